@@ -25,6 +25,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "uploads",
         "content",
         "mail",
+        "gaps",
         "import",
         "join",
         "log",

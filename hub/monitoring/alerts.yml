@@ -45,6 +45,14 @@ groups:
           summary: "{{ $value }} forums cannot be read"
           description: "None of their peers is connected. `hubctl forums --unhealthy` names them; `hubctl status` says which peers must come back."
 
+      - alert: LoopForumsLackMessages
+        expr: max(loop_forums_with_gap) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $value }} forums lack some of what was written"
+          description: "Only outdated copies were left of them. `hubctl status` names the peers that may have the rest: bring them back before their disks are erased."
+
       - alert: LoopForumsLackCopies
         expr: max(loop_forums_under_replicated_overdue) > 0
         for: 30m

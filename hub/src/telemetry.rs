@@ -45,6 +45,7 @@ const METRICS: &[(Kind, &str, &str)] = &[
         "loop_forums",
         "Forums by number of live copies: complete, serving, and on a connected peer. 0: nobody can read them.",
     ),
+    (Gauge, "loop_forums_with_gap", "Forums whose serving copies lack some of what was written."),
     (Gauge, "loop_forums_under_replicated", "Forums with fewer live copies than wanted."),
     (
         Gauge,

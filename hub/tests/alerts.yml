@@ -13,6 +13,7 @@ tests:
       - { series: 'loop_hubs_reachable{instance="h1"}', values: "3x180" }
       - { series: 'loop_forums{instance="h1", live="0"}', values: "0x180" }
       - { series: 'loop_forums_under_replicated_overdue{instance="h1"}', values: "0x180" }
+      - { series: 'loop_forums_with_gap{instance="h1"}', values: "0x180" }
       - { series: 'loop_peers{instance="h1"}', values: "10x180" }
       - { series: 'loop_peers_connected{instance="h1"}', values: "7x180" }
       - { series: 'loop_disk_short{instance="h1"}', values: "0x180" }
@@ -37,6 +38,7 @@ tests:
       - { series: 'loop_hubs_reachable{instance="h1"}', values: "2x180" }
       - { series: 'loop_forums{instance="h1", live="0"}', values: "3x180" }
       - { series: 'loop_forums_under_replicated_overdue{instance="h1"}', values: "1x180" }
+      - { series: 'loop_forums_with_gap{instance="h1"}', values: "1x180" }
       - { series: 'loop_peers{instance="h1"}', values: "10x180" }
       - { series: 'loop_peers_connected{instance="h1"}', values: "4x180" }
       - { series: 'loop_disk_short{instance="h1"}', values: "1x180" }
@@ -58,6 +60,7 @@ tests:
           - { labels: '{alertname="LoopDiskFillsUp"}', value: 1 }
           - { labels: '{alertname="LoopDiskShort"}', value: 1 }
           - { labels: '{alertname="LoopForumsLackCopies"}', value: 1 }
+          - { labels: '{alertname="LoopForumsLackMessages"}', value: 1 }
           - { labels: '{alertname="LoopForumsUnreadable"}', value: 1 }
           - { labels: '{alertname="LoopHubNotReady"}', value: 1 }
           - { labels: '{alertname="LoopHubSilent"}', value: 1 }

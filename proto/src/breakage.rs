@@ -118,6 +118,8 @@ breakages! {
     LastCopyRemoved = "last-copy-removed",
     /// A copy that is outdated goes where it cannot be brought up to date at once.
     OutdatedLetGo = "outdated-let-go",
+    /// A copy that lacks records comes to serve, and counts as complete.
+    GapNotNoted = "gap-not-noted",
     /// A forum with messages is closed as one that is empty.
     FullForumClosed = "full-forum-closed",
     /// A replaced copy is let go as soon as its successor serves, confirmed or not.

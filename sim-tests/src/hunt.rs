@@ -72,6 +72,7 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
         Breakage::UnconfirmedLead => ("outvoted-leader", &[FORUMS]),
         Breakage::LastCopyRemoved => ("late-removals", TAKEN),
         Breakage::OutdatedLetGo => ("outdated-copies", &["an outdated copy stays"]),
+        Breakage::GapNotNoted => ("complete-copy-returns", &["copies follow the log", "replicas agree"]),
         Breakage::ReplacedLetGoEarly => ("migration", TAKEN),
         Breakage::NewcomerCounts => ("guests", TAKEN),
         Breakage::AttendanceForgotten => ("leader-changes-while-away", &["an absence outlives its leaders"]),

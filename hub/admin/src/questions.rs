@@ -65,7 +65,7 @@ impl Admin {
         self.forums_that(peer, false, limit).await
     }
 
-    /// The same; `unhealthy`: only those with fewer live copies than wanted.
+    /// The same; `unhealthy`: only those with fewer live copies than wanted, or with a gap.
     pub async fn forums_that(
         &self,
         peer: Option<u32>,
@@ -147,6 +147,11 @@ impl Admin {
     pub async fn close_forum(&self, forum_id: u32) -> Result<(), AdminError> {
         let request = v1::CloseForumRequest { forum_id };
         ask!(self, close_forum, request).map(drop)
+    }
+
+    /// Gives up what a forum's serving copies lack.
+    pub async fn accept_forum_loss(&self, forum_id: u32) -> Result<(), AdminError> {
+        ask!(self, accept_forum_loss, v1::AcceptForumLossRequest { forum_id }).map(drop)
     }
 
     /// Says whose a forum is, by the address of an account; empty: nobody's.

@@ -19,8 +19,8 @@ use super::{
     subcommands::ForumCommand,
     talk::{Posted, Tail},
     view::{
-        BlockedView, ForumClosed, ForumView, ForumsView, Invited, Lacking, Named, OwnerChanged,
-        ReplicasChanged, WritersChanged,
+        BlockedView, ForumClosed, ForumView, ForumsView, GapView, Invited, Lacking, LossAccepted, Named,
+        OwnerChanged, ReplicasChanged, WritersChanged,
     },
 };
 
@@ -67,6 +67,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                 let which = self.which(id.as_ref(), name.as_deref())?;
                 return self.close_forum(which, *yes).await;
             }
+            ForumCommand::AcceptLoss { forum, yes } => return self.accept_loss(forum.0.get(), *yes).await,
             ForumCommand::Tail { name, limit, watch } => {
                 let forum = told(name, &mut self.outside.input)?;
                 let tail = Tail { forum: &forum, limit: *limit, watch: *watch, json: self.json };
@@ -120,6 +121,17 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         }
         self.admin.close_forum(closed.forum).await?;
         self.print(&closed)
+    }
+
+    async fn accept_loss(&mut self, forum: u32, yes: bool) -> Result<(), AdminError> {
+        let gap = self.admin.forum(Which::ForumId(forum)).await?.gap.map(GapView::from);
+        if let Some(gap) = &gap {
+            if !yes {
+                self.confirm(&gap.warning(forum), &format!("f{forum}"))?;
+            }
+            self.admin.accept_forum_loss(forum).await?;
+        }
+        self.print(&LossAccepted { forum, gap })
     }
 
     async fn replicas(&mut self, forum: u32, replicas: u32) -> Result<(), AdminError> {

@@ -37,7 +37,7 @@ use super::{
         EvidenceView, HubRemoved, IdsView, InvitationsView, InviteView, JoinCodesView, LimitsView,
         MigrationsView, Named, PasswordReset, PeerChanged, PeerTrusted, PeersView, ProjectionRebuilt,
         ProjectionVerified, ProjectionView, RealtimeConnectionsView, RealtimeUsersView, RemovedView,
-        SaidView, StatusView, StormView, TasksView, Verdict, VerifyView,
+        SaidView, StatusView, StormView, TasksView, Verdict, VerifyView, sole_copies_text,
     },
     watch::{self, MIGRATIONS_MAX},
 };
@@ -332,7 +332,8 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         let peer = self.resolve(wanted, &names)?;
         if let PeerCommand::Remove { yes: false, .. } = command {
             let (shown, typed) = (names.with_id(peer), names.typed(peer));
-            self.confirm(&removal(&shown, &typed), &typed)?;
+            let sole = names.get(peer).map_or(0, |info| info.sole_copies);
+            self.confirm(&removal(&shown, &typed, sole), &typed)?;
         }
         self.admin.set_peer_state(peer, state).await?;
         match command {
@@ -422,9 +423,10 @@ fn no_such_forum(id: u32, error: AdminError) -> AdminError {
     }
 }
 
-fn removal(shown: &str, typed: &str) -> String {
+fn removal(shown: &str, typed: &str, sole_copies: u32) -> String {
+    let loss = sole_copies_text(sole_copies).map(|loss| format!("{shown} has {loss}. ")).unwrap_or_default();
     format!(
-        "Removing {shown} treats it as lost for ever: its connections are refused and its forums have a replica less \
+        "{loss}Removing {shown} treats it as lost for ever: its connections are refused and its forums have a replica less \
          until others have copies. If it still runs, `hubctl peer drain {typed}` empties it first without that."
     )
 }
@@ -461,7 +463,8 @@ mod tests {
 
     #[test]
     fn removing_a_peer_says_what_to_do_instead() {
-        let means = removal("p3 attic", "attic");
+        let means = removal("p3 attic", "attic", 0);
+        assert!(removal("p3", "p3", 2).starts_with("p3 has THE ONLY UP-TO-DATE COPY of 2 forums: "));
         assert!(means.contains("p3 attic") && means.contains("`hubctl peer drain attic`"), "{means}");
     }
 }

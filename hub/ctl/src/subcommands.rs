@@ -265,6 +265,19 @@ pub enum ForumCommand {
         #[arg(long, value_name = "AUTHOR", default_value = "")]
         author: String,
     },
+    /// Give up the messages that a forum lacks. Asks for confirmation, or needs --yes
+    ///
+    /// A forum lacks messages if only an outdated copy was left of it. The hubs restore them by themselves when a
+    /// peer that has them connects, and `hubctl status` reports the forum until then. After this command it no longer
+    /// does, and the copies of those peers are overwritten or deleted.
+    AcceptLoss {
+        /// The forum's id, such as `12` or `f12`
+        #[arg(value_name = "ID")]
+        forum: ForumRef,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
     /// Delete a forum with all its messages, everywhere and for good. Asks for confirmation, or needs --yes
     ///
     /// Its name can be used again: the next message under it opens a new forum. Hubs close forums by themselves

@@ -23,6 +23,8 @@ pub struct Census {
     pub dead: Sample,
     /// With one where more are wanted.
     pub last: Sample,
+    /// Whose serving copies lack records.
+    pub gaps: Sample,
 }
 
 /// Some of many forums, and the peers that matter to them.
@@ -32,7 +34,7 @@ pub struct Sample {
     pub count: u64,
     /// The first of them.
     pub forums: Vec<ForumId>,
-    /// Some of the peers: those with a live copy, or where there is none those that are away and have one.
+    /// Some of the peers: those with a live copy, or where there is none those that are away and have one. Of a gap, its donors.
     pub peers: BTreeSet<PeerId>,
     /// Peers that are connected and lack a part of what was written.
     pub behind: BTreeSet<PeerId>,
@@ -73,6 +75,10 @@ impl Census {
         is_connected: impl Fn(PeerId) -> bool,
     ) -> bool {
         self.by_live[live.len().min(LIVE_MAX)] += 1;
+        if let Some(gap) = &forum.gap {
+            self.gaps.add(forum.id);
+            gap.donors.keys().for_each(|donor| add_some(&mut self.gaps.peers, *donor));
+        }
         match live {
             [] => {
                 self.dead.add(forum.id);

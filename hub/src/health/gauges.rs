@@ -37,6 +37,7 @@ fn set_forums(walked: &Walked) {
     for (live, forums) in LIVE.into_iter().zip(walked.census.by_live) {
         gauge!("loop_forums", "live" => live).set(forums as f64);
     }
+    gauge!("loop_forums_with_gap").set(walked.census.gaps.count as f64);
     gauge!("loop_forums_under_replicated").set(walked.below as f64);
     gauge!("loop_forums_under_replicated_overdue").set(walked.overdue as f64);
     gauge!("loop_forums_under_replicated_longest_seconds")

@@ -74,6 +74,8 @@ pub struct Copies {
     pub dead: Ailing,
     /// Those with one where more are wanted.
     pub last: Ailing,
+    /// Those whose serving copies lack records; the peers are their donors.
+    pub gaps: Ailing,
     /// Those with fewer than wanted for longer than the grace.
     pub overdue: Ailing,
 }
@@ -115,6 +117,7 @@ pub fn report(facts: &Facts) -> v1::HealthReport {
         forums_without_live_copy: count(|copies| copies.dead.count),
         forums_with_one_live_copy: count(|copies| copies.with_one),
         forums_below_wanted: count(|copies| copies.overdue.count),
+        forums_with_gap: count(|copies| copies.gaps.count),
         grace_ms: millis(facts.grace),
         problems,
         not_urgent: can_wait,
@@ -156,6 +159,7 @@ fn problems(facts: &Facts) -> (Vec<String>, Vec<String>) {
         (facts.peers_connected > 0 && !facts.takes_forums).then(|| NO_NEW_FORUMS.to_owned()),
         copies.is_none().then(|| NOT_LOOKED.to_owned()),
         of(|copies| &copies.dead).map(|dead| without_live_copy(dead, total)),
+        of(|copies| &copies.gaps).map(|gaps| with_gap(gaps, total)),
         lost,
         facts.quorum.then(|| hubs_away(facts)).flatten(),
     ];
@@ -289,6 +293,21 @@ fn without_live_copy(dead: &Ailing, total: u64) -> String {
     format!(
         "{} {has} no live copy: nobody can read {them} until {until}; `hubctl forums --unhealthy` shows all such",
         forums(dead, total)
+    )
+}
+
+fn with_gap(gaps: &Ailing, total: u64) -> String {
+    let lacks = if gaps.count == 1 { "lacks" } else { "lack" };
+    let next = match any_of(&gaps.peers) {
+        Some(donors) => format!(
+            "the hubs restore what {donors} has of it as soon as that is connected (`hubctl peer resume` if it was removed)"
+        ),
+        None => "no peer is known to have it".to_owned(),
+    };
+    format!(
+        "{} {lacks} some of what was written, because only an outdated copy was left: {next}; `hubctl forum show` says how \
+         much is missing, and `hubctl forum accept-loss` gives it up",
+        forums(gaps, total)
     )
 }
 

@@ -110,6 +110,7 @@ fn copies(walked: &Walked, state: &HubState) -> Copies {
         with_one: census.with(1),
         dead: ailing(&census.dead, state),
         last: ailing(&census.last, state),
+        gaps: ailing(&census.gaps, state),
         overdue: Ailing { count: walked.overdue, forums: walked.overdue_first.clone(), ..Ailing::default() },
     }
 }

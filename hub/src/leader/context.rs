@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 use super::board::PlanBoard;
 use crate::{
     config::HubConfig, content::Content, log::AgreedLog, mesh::Mesh, placement::balance::Policy,
-    raft::HubRaftNode,
+    raft::HubRaftNode, windows::Windows,
 };
 
 /// How long one of a leader's proposals is tried. Not longer: the next look decides anew on what is there then.
@@ -29,6 +29,8 @@ pub struct LeaderContext {
     pub mesh: Mesh,
     /// The way of files from peer to peer.
     pub content: Arc<Content>,
+    /// The way to peers' rows.
+    pub windows: Arc<Windows>,
     /// Where the newest plan is shown.
     pub plan: Arc<PlanBoard>,
     /// Who computes what takes long.

@@ -6,8 +6,8 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::{
     attendance::AttendanceDuty, balancing::Balancer, closing::Closing, confirming::Confirming,
-    context::LeaderContext, migrations::Migrations, spreading::Spreading, takeover::Takeover, trim::Trimming,
-    watch::Watch,
+    context::LeaderContext, migrations::Migrations, repair::Repairs, spreading::Spreading,
+    takeover::Takeover, trim::Trimming, watch::Watch,
 };
 
 /// How often the leader looks.
@@ -47,6 +47,7 @@ struct Duties {
     balancer: Balancer,
     confirming: Confirming,
     closing: Closing,
+    repairs: Repairs,
     spreading: Spreading,
     trimming: Trimming,
 }
@@ -64,6 +65,7 @@ impl Duties {
             balancer: Balancer::new(Arc::clone(&refused)),
             confirming: Confirming::new(refused),
             closing: Closing::default(),
+            repairs: Repairs::default(),
             spreading: Spreading::default(),
             trimming: Trimming::default(),
         }
@@ -82,6 +84,7 @@ impl Duties {
             self.confirming.step(cx, &unconfirmed, &self.watch, &present);
         }
         self.closing.step(cx, present.at).await;
+        self.repairs.step(cx, &present);
         self.spreading.step(cx, &self.watch, &present);
         if self.trimmed_at.elapsed() >= TRIM_EVERY {
             self.trimmed_at = Instant::now();

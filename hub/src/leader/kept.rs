@@ -181,7 +181,9 @@ impl<'a, P: Fn(PeerId) -> Option<Position>> Sight<'a, P> {
         let due = watermark.max(first);
         let mut serving = self.serving(forum).peekable();
         let has_all = |at: Position| at.is_here && at.cursor >= due && is_complete(forum, at.cursor);
-        serving.peek().is_none() || serving.any(has_all)
+        // An outdated copy may come to serve, and lacks the less for it.
+        let mut others = forum.draining().filter_map(|peer| self.known(peer));
+        serving.peek().is_none() && others.next().is_none() || serving.any(has_all)
     }
 }
 

@@ -1,6 +1,6 @@
 //! What only the leading hub does: moves primaries away from peers that do not answer, brings migrations to their end,
 //! has new copies compared, tells the log who comes and goes, closes forums in which there is nothing,
-//! has files copied that too few peers have, trims the log.
+//! repairs forums whose serving copies lack messages, has files copied that too few peers have, trims the log.
 //!
 //! Holds nothing that a new leader could not find out by itself. Only decisions are proposed.
 
@@ -13,6 +13,7 @@ mod context;
 mod duties;
 mod kept;
 mod migrations;
+mod repair;
 mod spreading;
 mod takeover;
 mod trim;

@@ -48,6 +48,7 @@ pub(super) async fn restart_replicas(cx: &PeersContext, peer: PeerId, hello: &v1
 
 fn tell_refusal(peer: PeerId, forum: ForumId, code: RejectionCode) {
     match code {
+        // Only in groups that do not note gaps yet.
         RejectionCode::LastReplica => tracing::error!(
             %peer, %forum,
             "records of this forum are lost: its only copy missed them, and the log has them no more"

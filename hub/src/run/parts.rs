@@ -225,6 +225,7 @@ impl Parts {
             log: self.log.clone(),
             mesh: self.mesh.clone(),
             content: self.content.clone(),
+            windows: self.windows.clone(),
             plan: self.plan.clone(),
             work: self.outside.sink(),
             shutdown: self.shutdown.clone(),

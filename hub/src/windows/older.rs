@@ -4,12 +4,17 @@ use std::{net::IpAddr, sync::Arc};
 
 use loop_hub_edge::gateway::CallError;
 use loop_net::turns::Turn;
-use loop_proto::{ids::ForumId, v1};
+use loop_proto::{
+    ids::{ForumId, PeerId},
+    v1,
+};
+use loop_raft_store::machine::HubState;
 use tokio::time::{Instant, timeout_at};
 
 use super::{
     LOADED_WITHIN, PAGES_MAX, Windows,
     check::{self, Page, Which},
+    question::Question,
     slot::{SharedSlot, in_background},
     view::{Older, Position},
 };
@@ -93,6 +98,21 @@ impl Windows {
     ) -> Result<(Vec<v1::MessageStored>, bool), CallError> {
         let _turn = self.turn(from, deadline).await?;
         let (_, page) = self.page(forum, Which::Above(id), PAGE_MESSAGES, deadline).await?;
+        Ok((page.messages, page.is_complete))
+    }
+
+    /// The same as the copy of one of these peers has them, also an outdated one. They are compared with nothing and not made harmless, so
+    /// they are not for readers.
+    pub async fn unverified_above(
+        &self,
+        holders: Vec<PeerId>,
+        forum: ForumId,
+        id: u32,
+        deadline: Instant,
+    ) -> Result<(Vec<v1::MessageStored>, bool), CallError> {
+        let question = |state: &HubState| Question::new(state, forum, Which::Above(id), PAGE_MESSAGES);
+        let question = self.state().and_then(|state| state.read(question)).ok_or(CallError::NoPeer)?;
+        let (_, page) = question.even_if_outdated().ask(&self.rows, holders, deadline).await?;
         Ok((page.messages, page.is_complete))
     }
 

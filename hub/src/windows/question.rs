@@ -60,6 +60,14 @@ impl Question {
         Self { sought: Some(sought.clone()), ..self }
     }
 
+    /// The same question for copies that are outdated, too.
+    pub fn even_if_outdated(mut self) -> Self {
+        if let Some(Kind::Forum(rows)) = &mut self.request.kind {
+            rows.even_if_outdated = true;
+        }
+        self
+    }
+
     /// Whether a message is wanted for what it says.
     pub fn wants(&self, message: &v1::MessageStored) -> bool {
         self.sought.as_ref().is_none_or(|sought| sought.is_in(message))

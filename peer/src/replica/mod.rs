@@ -125,6 +125,12 @@ impl Replica {
         self.forums.get(&forum).filter(serves).map(|forum| forum.epoch)
     }
 
+    /// Whether this peer keeps an outdated copy of a forum, and none is on its way.
+    pub fn has_outdated(&self, forum: ForumId) -> bool {
+        self.forums.get(&forum).is_some_and(|known| known.role == Role::Outdated)
+            && self.copies.is_whole(forum)
+    }
+
     /// How many forums this peer holds, or is getting, or has not got rid of.
     pub fn forum_count(&self) -> usize {
         self.copies.len()

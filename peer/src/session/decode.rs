@@ -61,6 +61,8 @@ pub enum Wanted {
         after: u32,
         /// At most so many.
         limit: usize,
+        /// Also from a copy that is outdated.
+        even_if_outdated: bool,
     },
     /// Those of a forum's messages that somebody searches for.
     Found {
@@ -244,7 +246,7 @@ fn forum_rows(asked: v1::ForumRows) -> Result<Wanted, Malformed> {
     let limit = asked.limit.min(PAGE_MESSAGES_MAX) as usize;
     let before = asked.before.map(|before| (before.shouted_at_s, before.id));
     Ok(match (asked.after_id, asked.containing.as_str()) {
-        (Some(after), _) => Wanted::ById { forum, after, limit },
+        (Some(after), _) => Wanted::ById { forum, after, limit, even_if_outdated: asked.even_if_outdated },
         (None, "") => Wanted::Forum { forum, before, limit },
         (None, text) => match Sought::read(text) {
             Some(sought) => Wanted::Found { forum, before, sought, limit },
@@ -428,13 +430,23 @@ mod tests {
         let before = Some(v1::MessagePosition { shouted_at_s: 9, id: 2 });
         let asked = |after_id, containing: &str| {
             let containing = containing.to_owned();
-            let rows = v1::ForumRows { forum_id: 7, before, limit: u32::MAX, after_id, containing };
+            let rows = v1::ForumRows {
+                forum_id: 7,
+                before,
+                limit: u32::MAX,
+                after_id,
+                containing,
+                even_if_outdated: false,
+            };
             let kind = Some(v1::rows_request::Kind::Forum(rows));
             read(v1::RowsRequest { id: 1, fence: 5, kind }).unwrap().wanted
         };
         let forum = ForumId::new(7).unwrap();
         assert_eq!(asked(None, ""), Wanted::Forum { forum, before: Some((9, 2)), limit: 1000 });
-        assert_eq!(asked(Some(0), "tea"), Wanted::ById { forum, after: 0, limit: 1000 });
+        assert_eq!(
+            asked(Some(0), "tea"),
+            Wanted::ById { forum, after: 0, limit: 1000, even_if_outdated: false }
+        );
         let sought = Sought::read("tea").unwrap();
         assert_eq!(asked(None, "Tea"), Wanted::Found { forum, before: Some((9, 2)), sought, limit: 1000 });
         // A newer hub may take longer ones.

@@ -121,7 +121,7 @@ impl Reader {
             Wanted::Forum { forum, before, limit } => {
                 self.look(move |backend| backend.forum_rows(forum, before, limit).map(page_reply)).await
             }
-            Wanted::ById { forum, after, limit } => {
+            Wanted::ById { forum, after, limit, .. } => {
                 self.look(move |backend| backend.forum_rows_by_id(forum, after, limit).map(page_reply)).await
             }
             Wanted::Found { forum, before, sought, limit } => {
@@ -314,10 +314,14 @@ impl Reads {
     }
 
     fn start(&mut self, read: Read, room: OwnedSemaphorePermit, replica: &Replica) -> Option<v1::RowsReply> {
-        if let Wanted::Forum { forum, .. } | Wanted::ById { forum, .. } | Wanted::Found { forum, .. } =
-            read.wanted
-            && replica.epoch_of(forum).is_none()
-        {
+        let has_rows = match read.wanted {
+            Wanted::ById { forum, even_if_outdated: true, .. } if replica.has_outdated(forum) => true,
+            Wanted::Forum { forum, .. } | Wanted::ById { forum, .. } | Wanted::Found { forum, .. } => {
+                replica.epoch_of(forum).is_some()
+            }
+            _ => true,
+        };
+        if !has_rows {
             return Some(refused(read.id));
         }
         let (reader, outbox, begun) =

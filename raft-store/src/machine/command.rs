@@ -16,6 +16,7 @@ use loop_proto::{
 
 mod accounts;
 mod aside;
+mod gaps;
 mod import;
 
 pub use super::unreadable::Unreadable;
@@ -23,6 +24,7 @@ pub use accounts::{
     ChangeForum, GrantForum, LogIn, OpenAccount, PASSWORD_HASH_BYTES_MAX, SetPassword, Subscribe, Subscriber,
 };
 pub use aside::{ForumAside, KeepAside};
+pub use gaps::{NoteRepair, REPAIRED_MAX, RepairMessages};
 pub use import::{SetIdsApart, StoreRows};
 
 use super::{
@@ -109,6 +111,9 @@ pub enum Command {
     MakeJoinCode(MakeJoinCode),
     RevokeJoinCode(u32),
     RenewPeer(RenewPeer),
+    RepairMessages(RepairMessages),
+    NoteRepair(NoteRepair),
+    AcceptLoss(ForumId),
 }
 
 /// Gives a forum its id, its replicas and its row.
@@ -283,11 +288,7 @@ impl TryFrom<v1::command::Body> for Command {
             Body::InvitePeer(wire) => Self::InvitePeer(wire.try_into()?),
             Body::AnswerInvitation(wire) => Self::AnswerInvitation(wire.try_into()?),
             Body::SeedReplica(wire) => seed(&wire)?,
-            Body::CutOver(wire) => Self::CutOver {
-                forum: forum(wire.forum_id)?,
-                invitation: invitation(wire.invitation_id)?,
-                caught_up_through: wire.caught_up_through,
-            },
+            Body::CutOver(wire) => cut_over(&wire)?,
             Body::CloseInvitation(wire) => Self::CloseInvitation(wire.try_into()?),
             Body::RemoveReplica(wire) => Self::RemoveReplica(wire.try_into()?),
             Body::RestartReplica(wire) => restart(&wire)?,
@@ -337,8 +338,16 @@ impl TryFrom<v1::command::Body> for Command {
             Body::MakeJoinCode(wire) => Self::MakeJoinCode(wire.try_into()?),
             Body::RevokeJoinCode(wire) => Self::RevokeJoinCode(wire.number),
             Body::RenewPeer(wire) => Self::RenewPeer(wire.try_into()?),
+            Body::RepairMessages(wire) => Self::RepairMessages(wire.try_into()?),
+            Body::NoteRepair(wire) => Self::NoteRepair(wire.try_into()?),
+            Body::AcceptLoss(wire) => Self::AcceptLoss(forum(wire.forum_id)?),
         })
     }
+}
+
+fn cut_over(wire: &v1::CutOver) -> Result<Command, Unreadable> {
+    let (forum, invitation) = (forum(wire.forum_id)?, invitation(wire.invitation_id)?);
+    Ok(Command::CutOver { forum, invitation, caught_up_through: wire.caught_up_through })
 }
 
 fn move_primary(wire: &v1::MovePrimary) -> Result<Command, Unreadable> {

@@ -17,6 +17,7 @@ use super::{
     content::ContentFile,
     event::Event,
     forum::{Access, Forum},
+    gap::Gap,
     invitations::Invitation,
     join_codes::CodeStep,
     level,
@@ -45,6 +46,10 @@ pub(super) enum Change {
     InvitationStored(Invitation),
     /// How many replicas a forum shall have.
     ReplicasWanted { forum: ForumId, wanted: Option<u32> },
+    /// What a forum's serving copies lack.
+    GapSet { forum: ForumId, gap: Option<Gap> },
+    /// What they lack is given up, and with it the fingerprints, by which every page would be wrong.
+    LossAccepted(ForumId),
     /// What a peer may hold.
     PeerStateSet { peer: PeerId, state: PeerState },
     /// Whether a peer is connected.
@@ -146,10 +151,9 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         Change::Reassigned { record, replicas } => reassign(state, record, replicas, events),
         Change::InvitationStored(invitation) => store_invitation(state, invitation, events),
         Change::ReplicasWanted { forum, wanted } => state.forums.want_replicas(forum, wanted),
-        Change::PeerStateSet { peer, state: to } => {
-            state.peers.set_state(peer, to);
-            events.push(Event::PeerStateChanged(peer));
-        }
+        Change::GapSet { forum, gap } => state.forums.set_gap(forum, gap),
+        Change::LossAccepted(forum) => accept_loss(state, forum),
+        Change::PeerStateSet { peer, state: to } => set_peer_state(state, peer, to, events),
         Change::PresenceNoted { peer, connected } => {
             state.peers.note_presence(peer, connected, state.steady());
         }
@@ -210,6 +214,16 @@ fn store_invitation(state: &mut HubState, invitation: Invitation, events: &mut V
     let forgotten = state.invitations.store(invitation, state.bounds.invitations_kept);
     let changed = std::iter::once(id).chain(forgotten);
     events.extend(changed.map(Event::InvitationChanged));
+}
+
+fn accept_loss(state: &mut HubState, forum: ForumId) {
+    state.forums.set_gap(forum, None);
+    state.fingerprints.forget(forum);
+}
+
+fn set_peer_state(state: &mut HubState, peer: PeerId, to: PeerState, events: &mut Vec<Event>) {
+    state.peers.set_state(peer, to);
+    events.push(Event::PeerStateChanged(peer));
 }
 
 fn set_owner(state: &mut HubState, forum: ForumId, owner: u32) {

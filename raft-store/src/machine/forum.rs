@@ -17,6 +17,7 @@ use loop_proto::{
 
 use super::{
     forum_index::{ForumIndex, Holdings, Traits},
+    gap::{Donor, Gap},
     occupancy::Occupancy,
     record::Assignment,
     replica::{Joining, Replica, ReplicaRole},
@@ -54,6 +55,8 @@ pub struct Forum {
     pub occupancy: Occupancy,
     /// Whose it is, and who may read it.
     pub access: Access,
+    /// What its serving copies lack, if anything. Boxed: hardly any forum has one.
+    pub gap: Option<Box<Gap>>,
 }
 
 /// Whose a forum is, and who may read it, as far as the hubs decide about it. Does not print: it holds what a password is
@@ -136,6 +139,7 @@ impl Forum {
             replicas_wanted: None,
             occupancy,
             access: Access::default(),
+            gap: None,
         }
     }
 
@@ -162,6 +166,11 @@ impl Forum {
     /// Who was replaced and waits to be let go.
     pub fn draining(&self) -> impl Iterator<Item = PeerId> + '_ {
         self.replicas.iter().filter(|replica| replica.is_draining()).map(|replica| replica.peer)
+    }
+
+    /// What `peer`'s copy has, if it is kept for what the serving ones lack.
+    pub fn donor(&self, peer: PeerId) -> Option<Donor> {
+        self.gap.as_ref()?.donors.get(&peer).copied()
     }
 
     /// Whether it has a password, so that only some may read it.
@@ -208,6 +217,7 @@ impl Forum {
             waits_since: self.waits_since,
             copies_at_rest: u8::try_from(copies).unwrap_or(0),
             is_private: self.is_private(),
+            has_gap: self.gap.is_some(),
         }
     }
 }
@@ -286,6 +296,11 @@ impl Forums {
         self.found(self.index.unsettled())
     }
 
+    /// Forums with a gap and an id above `after` (0: all), by id.
+    pub fn with_gap(&self, after: u32) -> impl Iterator<Item = &Forum> + '_ {
+        self.found(self.index.with_gap(after))
+    }
+
     /// All forums but those with just so many copies that all serve and were confirmed.
     pub fn not_at_rest_with(&self, copies: usize) -> impl Iterator<Item = &Forum> + '_ {
         self.found(self.index.not_at_rest_with(u8::try_from(copies).unwrap_or(u8::MAX)))
@@ -360,6 +375,11 @@ impl Forums {
     /// How many replicas a forum shall have.
     pub(super) fn want_replicas(&mut self, id: ForumId, wanted: Option<u32>) {
         self.edit(id, |forum| forum.replicas_wanted = wanted);
+    }
+
+    /// What a forum's serving copies lack.
+    pub(super) fn set_gap(&mut self, id: ForumId, gap: Option<Gap>) {
+        self.edit(id, |forum| forum.gap = gap.map(Box::new));
     }
 
     /// Whose a forum is, and who may read it.
@@ -447,6 +467,10 @@ fn check_forum(forum: &Forum, locked_stays: bool) -> Result<(), &'static str> {
     };
     if forum.replicas.iter().any(|replica| replica.joining().is_some() && replica.confirmed_at.is_some()) {
         return Err("a copy on its way was confirmed");
+    }
+    let mut donors = forum.gap.iter().flat_map(|gap| gap.donors.keys());
+    if !donors.all(|donor| forum.replica(*donor).is_some_and(Replica::is_outdated)) {
+        return Err("a donor has no outdated copy");
     }
     if forum.epoch.0 == 0 || !forum.replicas.iter().all(admitted) {
         return Err("a replica was admitted later than its forum's newest record");

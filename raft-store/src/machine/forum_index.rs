@@ -36,6 +36,7 @@ pub(super) struct Traits {
     pub copies_at_rest: u8,
     /// It has a password.
     pub is_private: bool,
+    pub has_gap: bool,
 }
 
 /// All indexes.
@@ -48,6 +49,7 @@ pub(super) struct ForumIndex {
     by_copies: OrdSet<(u8, ForumId)>,
     waiting: OrdSet<(TaskId, ForumId)>,
     empty: OrdSet<(HubTime, ForumId)>,
+    with_gap: OrdSet<((), ForumId)>,
     /// Peers without any forum are not in it.
     holdings: BTreeMap<PeerId, Holdings>,
 }
@@ -64,6 +66,7 @@ impl ForumIndex {
         if let Some(since) = traits.empty_since {
             self.empty.insert((since, id));
         }
+        shift(&mut self.with_gap, id, None, traits.has_gap.then_some(()));
         self.enter_replicas(id, traits.is_private, replicas);
     }
 
@@ -78,6 +81,7 @@ impl ForumIndex {
         if let Some(since) = traits.empty_since {
             self.empty.remove(&(since, id));
         }
+        shift(&mut self.with_gap, id, traits.has_gap.then_some(()), None);
         self.leave_replicas(id, traits.is_private, replicas);
     }
 
@@ -92,6 +96,7 @@ impl ForumIndex {
         shift(&mut self.by_copies, id, Some(before.copies_at_rest), Some(after.copies_at_rest));
         shift(&mut self.waiting, id, before.waits_since, after.waits_since);
         shift(&mut self.empty, id, before.empty_since, after.empty_since);
+        shift(&mut self.with_gap, id, before.has_gap.then_some(()), after.has_gap.then_some(()));
         if before.is_private != after.is_private {
             self.leave_replicas(id, before.is_private, replicas);
             self.enter_replicas(id, after.is_private, replicas);
@@ -173,6 +178,11 @@ impl ForumIndex {
         self.empty.iter().map(|(_, forum)| *forum)
     }
 
+    /// Forums with a gap and an id above `after` (0: all), by id.
+    pub fn with_gap(&self, after: u32) -> impl Iterator<Item = ForumId> + '_ {
+        of(&self.with_gap, (), after)
+    }
+
     /// Forums that are not at rest.
     pub fn unsettled(&self) -> impl Iterator<Item = ForumId> + '_ {
         self.by_copies.iter().take_while(|(copies, _)| *copies == 0).map(|(_, forum)| *forum)
@@ -200,9 +210,9 @@ fn shift<K: Ord + Copy>(index: &mut OrdSet<(K, ForumId)>, id: ForumId, before: O
     }
 }
 
-/// The forums of a peer with an id above `after` (0: all), by id.
-fn of(index: &OrdSet<(PeerId, ForumId)>, peer: PeerId, after: u32) -> impl Iterator<Item = ForumId> + '_ {
+/// The forums under one key with an id above `after` (0: all), by id.
+fn of<K: Ord + Copy>(index: &OrdSet<(K, ForumId)>, key: K, after: u32) -> impl Iterator<Item = ForumId> + '_ {
     let next = after.checked_add(1).and_then(ForumId::new).into_iter();
-    let entries = next.flat_map(move |next| index.range((peer, next)..));
-    entries.take_while(move |(of, _)| *of == peer).map(|(_, forum)| *forum)
+    let entries = next.flat_map(move |next| index.range((key, next)..));
+    entries.take_while(move |(of, _)| *of == key).map(|(_, forum)| *forum)
 }

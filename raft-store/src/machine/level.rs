@@ -71,8 +71,10 @@ pub const OUTDATED_COPIES: u32 = 12;
 pub const COMPARED_ROWS: u32 = 12;
 /// From here on accounts can be deleted.
 const REMOVED_ACCOUNTS: u32 = 12;
+/// From here on it is known when a forum's serving copies lack records, and other copies are kept until these are repaired.
+pub const GAPS: u32 = 13;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 12;
+pub const KNOWN: u32 = 13;
 
 /// The level that a command needs. Every command is named, so that whoever adds one decides.
 pub const fn needed(body: &Body) -> u32 {
@@ -110,6 +112,7 @@ pub const fn needed(body: &Body) -> u32 {
         Body::TrustPeer(_) => TRUST,
         Body::RenewPeer(_) => RENEWALS,
         Body::RemoveAccount(_) => REMOVED_ACCOUNTS,
+        Body::RepairMessages(_) | Body::NoteRepair(_) | Body::AcceptLoss(_) => GAPS,
         // Proposed when all hubs know the level it names.
         Body::RaiseLevel(_)
         | Body::OpenForum(_)

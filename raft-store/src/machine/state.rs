@@ -17,6 +17,7 @@ use super::{
     fingerprints::{Fingerprints, KnownMessages},
     forum::{Forum, Forums},
     forum_index::Holdings,
+    gap::Donor,
     invitations::{Invitation, InvitationStatus, Invitations},
     join_codes::{CodeHash, JoinCode, JoinCodes},
     last_said::LastSaid,
@@ -286,10 +287,12 @@ impl HubState {
     }
 
     /// Whether a replica that serves no more may do so again at once. One that was replaced has followed the stream. One that is outdated is
-    /// the best there is once the peers of all that serve are removed.
+    /// the best there is once the peers of all that serve are removed, or if it has all that these lack.
     pub fn may_serve_again(&self, forum: &Forum, replica: &Replica) -> bool {
         let is_removed = |peer: PeerId| self.peer(peer).is_none_or(|peer| peer.state == PeerState::Removed);
-        replica.is_draining() && (!replica.is_outdated() || forum.serving().all(is_removed))
+        let is_best =
+            || forum.donor(replica.peer) == Some(Donor::Complete) || forum.serving().all(is_removed);
+        replica.is_draining() && (!replica.is_outdated() || is_best())
     }
 
     /// Forums with an id above `after` (0: all) of which `peer` is the primary, by id.
@@ -311,6 +314,11 @@ impl HubState {
     /// Forums with a copy that is on its way, was replaced or was not confirmed, or for which a number of copies was asked for.
     pub fn forums_unsettled(&self) -> impl Iterator<Item = &Forum> + '_ {
         self.forums.unsettled()
+    }
+
+    /// Forums whose serving copies lack records, with an id above `after` (0: all), by id.
+    pub fn forums_with_gap(&self, after: u32) -> impl Iterator<Item = &Forum> + '_ {
+        self.forums.with_gap(after)
     }
 
     /// All forums but those with just so many copies that all serve and were confirmed: there, nothing goes on.

@@ -125,10 +125,15 @@ fn who_lacks_more_than_is_kept_starts_anew_unless_nobody_has_more() {
     story.write(FORUM, "again", "");
     story.answer(Answer { task: 7, forum: FORUM, peer: 1, epoch: 1, lie: None });
     set_aside(&mut story, 7, 8);
-    for (peer, expected) in [(1, (vec![2, 3], 1, false)), (2, (vec![3], 2, false)), (3, (vec![3], 2, true))] {
+    for (peer, expected) in [(1, (vec![2, 3], 1, false)), (2, (vec![3], 2, false))] {
         let outcome = comes_back(&mut story, peer, 6);
         assert_eq!(held(&story, &outcome), expected);
     }
+    comes_back(&mut story, 3, 6);
+    let last = story.state.forum(forum()).unwrap();
+    assert_eq!(last.serving().map(|peer| peer.get()).collect::<Vec<_>>(), [3]);
+    assert_eq!(last.gap.as_ref().map(|gap| gap.donors.len()), Some(2), "the others keep what they have");
+    assert_eq!(last.newest_facts, story.state.newest(), "it gets what is kept");
 }
 
 #[test]

@@ -160,19 +160,19 @@ fn without_another_copy_to_compare_with_a_copy_is_confirmed_as_it_is_and_never_b
 }
 
 /// Who serves a forum, is invited to it, and has an outdated copy of it.
-fn roles(story: &Story, forum: u32) -> [Vec<u32>; 3] {
+pub fn roles(story: &Story, forum: u32) -> [Vec<u32>; 3] {
     let held = story.state.forum(ForumId::new(forum).unwrap()).unwrap().assignment();
     let ids = |peers: &[PeerId]| -> Vec<u32> { peers.iter().map(|peer| peer.get()).collect() };
     let joining = held.joining.iter().map(|joining| joining.peer.get()).collect();
     [ids(&held.replicas), joining, ids(&held.outdated)]
 }
 
-fn newest_invitation(story: &Story) -> u64 {
+pub fn newest_invitation(story: &Story) -> u64 {
     story.state.invitations_newest_first().next().unwrap().id.get()
 }
 
 /// Forum f178 on p1, p2 and p3. Those that have all of it are away when p3 returns after a long time.
-fn outdated() -> Story {
+pub fn outdated() -> Story {
     let mut story = Story::with_a_forum(Bounds::STANDARD).at_newest_level();
     story.presence(&[], &[1, 2]);
     story.restart(178, 3);
@@ -263,7 +263,7 @@ fn an_outdated_copy_serves_only_when_the_peers_of_all_that_have_more_are_removed
     assert_eq!(roles(&story, 178), [vec![1, 2], vec![], vec![3]]);
     story.peer_state(2, PeerState::Removed);
     story.reinstate(178, 3);
-    assert_eq!(roles(&story, 178), [vec![1, 2, 3], vec![], vec![]]);
+    assert_eq!(roles(&story, 178), [vec![3], vec![], vec![1, 2]]);
 }
 
 #[test]

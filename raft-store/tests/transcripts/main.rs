@@ -11,6 +11,7 @@ mod digest;
 #[path = "../executor/mod.rs"]
 mod executor;
 mod failover;
+mod gaps;
 mod import;
 mod interruptions;
 mod invitations;

@@ -349,7 +349,7 @@ impl Story {
         }
     }
 
-    fn propose(&mut self, title: &str, body: Body) -> Kind {
+    pub fn propose(&mut self, title: &str, body: Body) -> Kind {
         self.proposals += 1;
         self.command(title, RequestId([self.proposals; 16]), body)
     }

@@ -124,6 +124,8 @@ pub struct World {
     pub coverage: BTreeMap<String, u64>,
     /// When to look at the peers' databases next.
     look_at: Duration,
+    /// The story has an operator give up the complete copies, so those that serve need not hold what the log came to.
+    expects_gaps: bool,
     /// What was moved between peers.
     meter: Meter,
     _listening: tracing::subscriber::DefaultGuard,
@@ -181,6 +183,7 @@ impl World {
             desk: Desk::new(),
             coverage: BTreeMap::new(),
             look_at: Duration::ZERO,
+            expects_gaps: false,
             meter: Meter::start(),
             folder: folder()?,
         };

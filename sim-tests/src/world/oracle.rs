@@ -28,6 +28,7 @@ struct Inner {
     counts: Counts,
     failures: BTreeMap<String, u64>,
     is_closing: bool,
+    is_paused: bool,
 }
 
 /// What clients did and got.
@@ -68,6 +69,16 @@ impl Oracle {
     /// Whether [`Self::close`] was called.
     pub fn is_closing(&self) -> bool {
         self.inner.lock().is_closing
+    }
+
+    /// Visitors begin nothing new for a while, or do so again.
+    pub fn pause(&self, is_paused: bool) {
+        self.inner.lock().is_paused = is_paused;
+    }
+
+    /// What [`Self::pause`] was told last.
+    pub fn is_paused(&self) -> bool {
+        self.inner.lock().is_paused
     }
 
     /// Never to be logged by anybody.

@@ -240,7 +240,7 @@ impl World {
     /// Looks at every copy there is and holds it against the others.
     pub(super) fn look_at_copies(&mut self) -> Result<(), Failure> {
         let copies = self.copies(false).map_err(Failure)?;
-        for copy in &copies {
+        for copy in copies.iter().filter(|_| !self.expects_gaps) {
             self.invariants.each(|invariant| invariant.on_copy(copy));
         }
         self.look_at_disks().map_err(Failure)?;

@@ -132,6 +132,7 @@ impl Visitor {
         while !self.oracle.is_closing() {
             let at = self.somewhere();
             match self.state.rng.random_range(0..20_u32) {
+                _ if self.oracle.is_paused() => {}
                 0..8 => self.commit(at, None).await,
                 8..11 => self.type_something(at).await,
                 11 => self.hide_own().await,

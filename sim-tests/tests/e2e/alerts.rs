@@ -1,6 +1,7 @@
 //! The alerts and the board in a real Prometheus: what they show of a system that is well and has something to do, and which alerts fire when
-//! a peer lies, a mail server refuses, there is no more room, and hubs and peers are killed. Two are tried by `hub/tests/alerts.yml` alone, on
-//! numbers that are made up: a disk that will be full in days, and a wrong clock, which all processes here have in common.
+//! a peer lies, a mail server refuses, there is no more room, and hubs and peers are killed. Three are tried by `hub/tests/alerts.yml` alone, on
+//! numbers that are made up: a disk that will be full in days; a wrong clock, which all processes here have in common; and forums that lack
+//! messages, whose metric `gaps.rs` looks at.
 
 use std::{
     fs,

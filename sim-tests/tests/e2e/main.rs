@@ -11,6 +11,7 @@ mod balance;
 mod browser;
 mod closing;
 mod downloads;
+mod gaps;
 mod group_secret;
 mod guests;
 mod hostile;

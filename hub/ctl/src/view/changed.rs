@@ -219,9 +219,25 @@ impl PeerChanged {
             ),
             v1::PeerState::Unspecified => "the hubs decide".to_owned(),
         };
+        let sole =
+            names.get(peer).filter(|_| to == v1::PeerState::Removed).map_or(0, |info| info.sole_copies);
+        let means = match sole_copies_text(sole) {
+            Some(loss) => format!("{means}. It has {loss}"),
+            None => means,
+        };
         let name = names.name(peer).map(ToOwned::to_owned);
         Self { peer, name, state: to.word(), forums, means, shown: names.with_id(peer) }
     }
+}
+
+/// What is lost with a peer that has so many forums alone; nothing for none.
+pub fn sole_copies_text(forums: u32) -> Option<String> {
+    let (forums, them) = match forums {
+        0 => return None,
+        1 => ("1 forum".to_owned(), "it"),
+        many => (format!("{many} forums"), "them"),
+    };
+    Some(format!("THE ONLY UP-TO-DATE COPY of {forums}: without it, some or all messages in {them} are lost"))
 }
 
 fn held(forums: u32) -> String {

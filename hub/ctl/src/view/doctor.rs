@@ -102,7 +102,8 @@ fn of_group(status: &v1::StatusReply) -> Vec<Line> {
         lines.push(Line::fine("disks", format!("{} or more are free for each hub", size(free))));
     }
     let health = status.health.as_ref().filter(|health| health.quorum);
-    if let Some(health) = health.filter(|of| (of.forums_without_live_copy, of.forums_below_wanted) == (0, 0))
+    if let Some(health) = health
+        .filter(|of| [of.forums_without_live_copy, of.forums_below_wanted, of.forums_with_gap] == [0; 3])
     {
         let (forums, grace) = (health.forums, long(health.grace_ms));
         let said = format!("none of {forums} has had too few live copies for more than {grace}");

@@ -5,7 +5,9 @@ use serde::Serialize;
 
 use super::{
     super::table::{Table, Width, clean},
-    View, ago, dash, long, more, peers, some, stage,
+    View, ago, dash,
+    gap::GapView,
+    long, more, peers, some, stage,
 };
 
 #[derive(Debug, Serialize)]
@@ -25,6 +27,8 @@ pub struct ForumView {
     unconfirmed: Vec<u32>,
     /// For how long fewer are live than wanted; nothing: they are not.
     below_for_ms: Option<u64>,
+    /// What the serving copies lack; nothing: they have all that was written.
+    gap: Option<GapView>,
     newest_record: u64,
     open_tasks: u64,
     tasks_appended: u64,
@@ -117,6 +121,7 @@ impl From<v1::ForumInfo> for ForumView {
             live: forum.live,
             unconfirmed: forum.unconfirmed,
             below_for_ms: forum.below_for_ms,
+            gap: forum.gap.map(GapView::from),
             newest_record: forum.newest_record,
             open_tasks: forum.open_tasks,
             tasks_appended: forum.tasks_appended,
@@ -138,6 +143,9 @@ impl ForumView {
         for peer in &self.draining {
             let role = if self.outdated.contains(peer) { "outdated" } else { "draining" };
             text += &format!(", p{peer} {role}");
+        }
+        if let Some(gap) = &self.gap {
+            text += &format!("; LACKS {}", gap.messages());
         }
         text
     }
@@ -183,8 +191,11 @@ impl View for ForumView {
             let JoiningView { peer, invitation, source, stage } = joining;
             text += &format!("joining   p{peer}, {stage}, copy from p{source} (invitation t{invitation})\n");
         }
+        text += &self.gap.as_ref().map(|gap| gap.text(self.forum, now_ms)).unwrap_or_default();
+        let others =
+            self.draining.iter().filter(|peer| !self.gap.as_ref().is_some_and(|gap| gap.is_donor(**peer)));
         let (outdated, replaced): (Vec<u32>, Vec<u32>) =
-            self.draining.iter().copied().partition(|peer| self.outdated.contains(peer));
+            others.partition(|peer| self.outdated.contains(peer));
         if !replaced.is_empty() {
             text += &format!("draining  {}\n", peers(&replaced));
         }

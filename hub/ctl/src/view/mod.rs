@@ -13,6 +13,7 @@ mod drain;
 mod events;
 mod evidence;
 mod forums;
+mod gap;
 mod group;
 mod health;
 mod imported;
@@ -40,7 +41,7 @@ pub use blocked::{BlockedView, Lacking};
 pub use bounds::BoundsView;
 pub use changed::{
     ForumClosed, HubRemoved, Invited, OwnerChanged, PasswordReset, PeerChanged, PeerTrusted, ReplicasChanged,
-    WritersChanged,
+    WritersChanged, sole_copies_text,
 };
 pub use content::{Change, ContentView, PublishedView, RemovedView};
 pub use doctor::DoctorView;
@@ -48,6 +49,7 @@ pub use drain::{DrainView, Moving};
 pub use events::{EventView, EventsView, Scene};
 pub use evidence::EvidenceView;
 pub use forums::{ForumView, ForumsView};
+pub use gap::{GapView, LossAccepted};
 pub use group::{IdsView, StatusView};
 pub use imported::ImportedView;
 pub use invitations::InvitationsView;

@@ -90,6 +90,17 @@ pub(super) async fn close_forum(
     Ok(v1::CloseForumReply {})
 }
 
+pub(super) async fn accept_loss(
+    cx: &AdminContext,
+    request: v1::AcceptForumLossRequest,
+) -> Result<v1::AcceptForumLossReply, Status> {
+    let forum = forum_id(request.forum_id)?;
+    let body = command::Body::AcceptLoss(v1::AcceptLoss { forum_id: request.forum_id });
+    propose(cx, cx.log.new_request(), body, Asked::Replicas, Some(forum)).await?;
+    tracing::warn!(%forum, "an operator has given up what a forum lacks");
+    Ok(v1::AcceptForumLossReply {})
+}
+
 pub(super) async fn peer_state(
     cx: &AdminContext,
     request: v1::ChangePeerStateRequest,

@@ -8,7 +8,7 @@ use loop_proto::{
     time::millis,
     v1,
 };
-use loop_raft_store::machine::{Forum, HubState, Peer, Record, Unwanted};
+use loop_raft_store::machine::{Forum, HubState, Peer, PeerState, Record, Unwanted};
 use prost::Message;
 use tonic::Status;
 
@@ -53,12 +53,13 @@ fn peer_info(
     at: Option<&PeerLocation>,
     patience: &Patience,
 ) -> v1::PeerInfo {
-    let (mut forums, mut primaries, mut joining) = (0, 0, 0);
+    let (mut forums, mut primaries, mut joining, mut sole_copies) = (0, 0, 0, 0);
     for forum in state.forums_of(peer.id) {
         let comes = forum.replica(peer.id).is_some_and(|replica| replica.joining().is_some());
         joining += u32::from(comes);
         forums += u32::from(!comes);
         primaries += u32::from(forum.primary == peer.id);
+        sole_copies += u32::from(is_sole_copy(state, forum, peer.id));
     }
     let status = at.and_then(PeerLocation::status).unwrap_or_default();
     v1::PeerInfo {
@@ -79,6 +80,7 @@ fn peer_info(
         memory_bytes: status.memory_bytes,
         requests: status.requests,
         joining,
+        sole_copies,
         // What the log knows of it is a moment old: who is here is not away.
         away_ms: at.is_none().then(|| peer.attendance.away_ms(patience.now).unwrap_or(0)),
         present_permille: peer.attendance.present_permille(patience.now),
@@ -96,13 +98,22 @@ fn peer_info(
     }
 }
 
+/// Whether `peer`'s copy is up to date, and no other one that may come back.
+fn is_sole_copy(state: &HubState, forum: &Forum, peer: PeerId) -> bool {
+    let counts =
+        |other: PeerId| other == peer || state.peer(other).is_some_and(|it| it.state != PeerState::Removed);
+    let current =
+        forum.replicas.iter().filter(|replica| replica.joining().is_none() && !replica.is_outdated());
+    current.map(|replica| replica.peer).filter(|other| counts(*other)).eq([peer])
+}
+
 pub(super) async fn forums(cx: &AdminContext, request: v1::ListForumsRequest) -> v1::ListForumsReply {
     let limit = page(request.limit, 1000);
     let look = Look::now(cx);
     if request.busiest {
         return look.busiest(limit);
     }
-    let asked_for = |forum: &&Forum| !request.unhealthy || look.is_short(forum);
+    let asked_for = |forum: &&Forum| !request.unhealthy || look.is_short(forum) || forum.gap.is_some();
     let mut forums: Vec<v1::ForumInfo> = match PeerId::new(request.peer_id) {
         Some(peer) => cx.log.read(|state| {
             let later = state.forums_of(peer).filter(|forum| forum.id.get() > request.after);
@@ -217,6 +228,11 @@ impl<'a> Look<'a> {
             messages_finished: forum.occupancy.finished_ever,
             messages_unfinished: forum.occupancy.unfinished,
             live: self.live(forum).map(PeerId::get).collect(),
+            gap: forum.gap.as_ref().map(|gap| v1::ForumGap {
+                since_ms: gap.since.0,
+                missing: gap.missing,
+                donors: gap.donors.keys().map(|donor| donor.get()).collect(),
+            }),
             ..Default::default()
         }
     }

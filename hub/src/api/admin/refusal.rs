@@ -46,6 +46,11 @@ pub(super) fn refusal(asked: Asked, no: &v1::Rejection, forum: Option<&Forum>) -
         RejectionCode::UnknownPeer => {
             Status::not_found(format!("no peer {held} has ever joined; `hubctl peers` lists them"))
         }
+        RejectionCode::AlreadyAReplica if peer.and_then(|peer| forum?.donor(peer)).is_some() => {
+            Status::failed_precondition(format!(
+                "{held} may have messages that {name} lacks, and a new copy would overwrite them: see `hubctl forum show {name}`"
+            ))
+        }
         RejectionCode::AlreadyAReplica => {
             let role = peer.and_then(|peer| forum?.replica(peer)).map(|replica| replica.role);
             Status::failed_precondition(holds_already(&held, &name, role))

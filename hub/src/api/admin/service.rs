@@ -92,6 +92,13 @@ impl AdminService for AdminGrpc {
         changes::close_forum(&self.cx, request.into_inner()).await.map(Response::new)
     }
 
+    async fn accept_forum_loss(
+        &self,
+        request: Request<v1::AcceptForumLossRequest>,
+    ) -> Answer<v1::AcceptForumLossReply> {
+        changes::accept_loss(&self.cx, request.into_inner()).await.map(Response::new)
+    }
+
     async fn change_forum_owner(
         &self,
         request: Request<v1::ChangeForumOwnerRequest>,

@@ -177,6 +177,7 @@ fn the_most_urgent_comes_first() {
         quorum: false,
         peers_connected: 0,
         copies: Some(Copies {
+            gaps: Ailing::default(),
             forums: 13,
             with_one: 1,
             dead: ailing(2, &[1, 2], &[]),

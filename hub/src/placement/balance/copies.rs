@@ -1,10 +1,10 @@
 //! Copies that are there: the last one is doubled first, replaced ones are taken back or let go, new ones are tried.
 
 use loop_proto::breakage::{self, Breakage};
-use loop_raft_store::machine::{Forum, HubState};
+use loop_raft_store::machine::{Donor, Forum, HubState};
 
 use super::{
-    forum_view::ForumView,
+    forum_view::{DrainingView, ForumView},
     planner::Planner,
     step::{Action, Step, Why},
 };
@@ -26,18 +26,26 @@ fn beginning_at(state: &HubState, first: usize) -> impl Iterator<Item = &Forum> 
 }
 
 impl Planner<'_> {
-    /// Replaced copies serve again where too few others do: nothing has to be copied for it. Outdated ones are brought up to date.
+    /// Replaced copies serve again where too few others do: nothing has to be copied for it. Outdated ones are brought up to date. A
+    /// complete donor takes the place of all that serve.
     pub(super) fn take_back(&mut self) {
         if breakage::is_on(Breakage::NotReinstated) {
             return;
         }
         for at in 0..self.view.forums.len() {
             let forum = &self.view.forums[at];
+            let is_complete =
+                |draining: &&DrainingView| draining.live && draining.donor == Some(Donor::Complete);
+            let complete = forum.draining.iter().filter(is_complete).map(|draining| draining.peer);
+            if let Some(peer) = complete.max_by_key(|peer| self.view.peers[*peer].standing) {
+                self.reinstate(at, peer);
+                continue;
+            }
             if forum.draining.is_empty() || self.here(forum) >= forum.wanted || !self.has_place(forum) {
                 continue;
             }
             let whole = forum.draining.iter().filter(|draining| draining.live);
-            // Outdated ones are among them only where nobody who serves comes back: what none of those that are taken back has is lost.
+            // Outdated ones are among them only where nobody who serves comes back. The forum has a gap from then on.
             let best = whole.max_by_key(|draining| {
                 let standing = self.view.peers[draining.peer].standing;
                 (draining.confirmed, !draining.is_outdated, draining.lacks_from, standing)
@@ -60,7 +68,7 @@ impl Planner<'_> {
         let may_take = |peer: &usize| {
             view.peers[*peer].inflow.all < self.policy.per_target_max && view.may_take(*peer, at)
         };
-        let mut outdated = forum.draining.iter().filter(|draining| draining.is_outdated);
+        let mut outdated = forum.draining.iter().filter(|draining| draining.may_be_replaced());
         outdated
             .find(|draining| has_place && may_move && may_take(&draining.peer))
             .map(|draining| draining.peer)
@@ -118,7 +126,7 @@ impl Planner<'_> {
         for at in 0..self.view.forums.len() {
             let forum = &self.view.forums[at];
             let early = breakage::is_on(Breakage::ReplacedLetGoEarly);
-            let due = forum.draining.iter().find(|draining| {
+            let due = forum.draining.iter().filter(|draining| draining.donor.is_none()).find(|draining| {
                 // However much its peer can be counted on, an outdated one is worth less than any of these.
                 let others = match draining.is_outdated {
                     true => Self::confirmed_live(forum).count(),
@@ -149,15 +157,18 @@ impl Planner<'_> {
             if !is_full || !is_whole || forum.planned {
                 continue;
             }
-            let replaced = forum.draining.iter().filter(|draining| !draining.live);
-            let replaced =
-                replaced.map(|draining| (draining.peer, draining.passed.max(draining.since_record)));
+            let draining = |is_donor: bool| {
+                let idle =
+                    forum.draining.iter().filter(move |one| !one.live && one.donor.is_some() == is_donor);
+                idle.map(|draining| (draining.peer, draining.passed.max(draining.since_record)))
+            };
             let gone = |peer: &usize| !self.view.peers[*peer].connected && *peer != forum.primary;
             let serving = forum.serving.iter().copied().filter(gone).map(|peer| (peer, 0));
             let key = |(peer, _): &(usize, u64)| (self.view.peers[*peer].standing, *peer);
-            let Some((peer, passed)) = replaced.min_by_key(key).or_else(|| serving.min_by_key(key)) else {
-                continue;
-            };
+            let least = draining(false).min_by_key(key).or_else(|| serving.min_by_key(key));
+            // A donor may have what no other copy has: it goes last, and only for a second live copy.
+            let donor = || draining(true).min_by_key(key).filter(|_| self.here(forum) < 2);
+            let Some((peer, passed)) = least.or_else(donor) else { continue };
             let action = Action::Remove { peer: self.view.peers[peer].id, passed, others_min: 1 };
             self.steps.push(Step { forum: forum.id, action, why: Why::NoRoom, held_back: false });
             self.view.forums[at].planned = true;

@@ -1,7 +1,7 @@
 //! One forum as a plan works on it: its copies by their peers' positions, what is under way taken as done.
 
 use loop_proto::ids::{ForumEpoch, ForumId, PeerId, TaskId};
-use loop_raft_store::machine::{Forum, HubState, Replica, ReplicaRole};
+use loop_raft_store::machine::{Donor, Forum, HubState, Replica, ReplicaRole};
 
 use super::{load::Load, policy::Policy};
 use crate::{mesh::traffic::ForumRate, placement::liveness};
@@ -40,6 +40,8 @@ pub(super) struct DrainingView {
     pub is_outdated: bool,
     /// From which record on, if that is known.
     pub lacks_from: Option<TaskId>,
+    /// What it has, if it is kept for what the serving copies lack.
+    pub donor: Option<Donor>,
     /// The cut-over's record.
     pub since_record: u64,
     /// How far its successor is or, without one, whoever serves.
@@ -51,11 +53,18 @@ pub(super) struct DrainingView {
     pub is_over: bool,
 }
 
+impl DrainingView {
+    /// Whether another copy may be written over it.
+    pub fn may_be_replaced(&self) -> bool {
+        self.is_outdated && self.donor.is_none()
+    }
+}
+
 impl ForumView {
     /// Whether it cannot be invited, because it has a copy or is on its way to one.
     pub fn holds(&self, peer: usize) -> bool {
         self.serving.contains(&peer)
-            || self.draining.iter().any(|draining| draining.peer == peer && !draining.is_outdated)
+            || self.draining.iter().any(|draining| draining.peer == peer && !draining.may_be_replaced())
             || self.joining.iter().any(|(target, _)| *target == peer)
     }
 
@@ -130,6 +139,7 @@ pub(super) fn forum_view(
                     peer,
                     is_outdated: replica.is_outdated(),
                     lacks_from: replica.lacks_from,
+                    donor: forum.donor(replica.peer),
                     since_record: since_record.get(),
                     passed: passed(forum, successor, cursor),
                     live: may_serve

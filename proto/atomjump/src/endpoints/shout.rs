@@ -37,7 +37,7 @@ const ADDRESS_CHARS_MAX: usize = 64;
 /// Where a whisper to all subscribers goes.
 const GROUP_ADDRESS: &str = "1.1.2.1";
 /// AtomJump's place for those who give none, degrees.
-const DEFAULT_PLACE: (f64, f64) = (51.0, 0.0);
+pub const DEFAULT_PLACE: (f64, f64) = (51.0, 0.0);
 /// Greatest latitude and longitude, degrees.
 pub const DEGREES_MAX: (f64, f64) = (90.0, 180.0);
 /// Longest latitude or longitude that is read, characters.

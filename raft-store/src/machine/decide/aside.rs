@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use loop_proto::{
-    ids::{ForumId, RequestId, TaskId},
+    ids::{ForumEpoch, ForumId, RequestId, TaskId},
     v1::{self, outcome::Kind},
 };
 
@@ -69,15 +69,19 @@ pub(super) fn completes(state: &HubState, forum: &Forum, missing_from: TaskId) -
 /// Appends all that is kept of a forum as one record, so that nobody ever sees a part of it.
 pub(super) fn say_again(state: &HubState, proposal: RequestId, forum: &Forum) -> Decided {
     let id = next_record(state, 0)?;
-    let facts = state.aside.get(forum.id).map(Kept::facts).unwrap_or_default();
-    let body = FactsBody { task: None, peer: None, epoch: forum.epoch, facts, receipt: None };
-    let record = Record::new(id, state.now, Some(forum.id), RecordBody::Facts(body));
     let made = Made::Restarted { forum: forum.id, record: id.get() };
     let assignment = Some((&forum.assignment()).into());
     Ok(Decision {
         answer: Kind::ReplicasChanged(v1::ReplicasChanged { assignment, record_id: id.get() }),
-        changes: vec![Change::SaidAgain(record), Change::ProposalMade { proposal, made }],
+        changes: vec![said_again(state, forum.id, forum.epoch, id), Change::ProposalMade { proposal, made }],
     })
+}
+
+/// That record, as number `id`.
+pub(super) fn said_again(state: &HubState, forum: ForumId, epoch: ForumEpoch, id: TaskId) -> Change {
+    let facts = state.aside.get(forum).map(Kept::facts).unwrap_or_default();
+    let body = FactsBody { task: None, peer: None, epoch, facts, receipt: None };
+    Change::SaidAgain(Record::new(id, state.now, Some(forum), RecordBody::Facts(body)))
 }
 
 /// Of a forum of which much is kept already nothing more is taken, until copies that are there have it.

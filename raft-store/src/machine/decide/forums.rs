@@ -24,7 +24,7 @@ use super::{
         Decided, Decision, check_room_for_work, exhausted, known_forum, next_record, not_taking,
         other_command, present_peer, rejection,
     },
-    replicas::ReplicaSetChange,
+    replica_set::ReplicaSetChange,
 };
 
 pub(super) fn open_forum(state: &HubState, command: &OpenForum) -> Decided {

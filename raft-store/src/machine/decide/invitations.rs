@@ -22,7 +22,8 @@ use super::{
     decision::{
         Decided, Decision, full, known_forum, next_record, not_taking, other_command, present_peer, rejection,
     },
-    replicas::{ReplicaSetChange, replacing, unchanged, wrong_stage},
+    replica_set::{ReplicaSetChange, replacing, unchanged},
+    replicas::wrong_stage,
 };
 
 pub(super) fn invite_peer(state: &HubState, proposal: RequestId, command: &InvitePeer) -> Decided {
@@ -53,7 +54,10 @@ pub(super) fn invite_peer(state: &HubState, proposal: RequestId, command: &Invit
 fn check_invited(state: &HubState, forum: &Forum, command: &InvitePeer) -> Result<(), v1::Rejection> {
     let target = present_peer(state, command.target)?;
     present_peer(state, command.source)?;
-    if forum.replica(target.id).is_some_and(|replica| !replica.is_outdated()) {
+    // A donor's rows would be overwritten.
+    if forum.replica(target.id).is_some_and(|replica| !replica.is_outdated())
+        || forum.donor(target.id).is_some()
+    {
         return Err(rejection(RejectionCode::AlreadyAReplica, target.id.get().into(), 0));
     }
     if target.state != PeerState::Active {

@@ -8,11 +8,13 @@ mod closing;
 mod content;
 mod decision;
 mod forums;
+mod gaps;
 mod import;
 mod invitations;
 mod join_codes;
 mod mail;
 mod peers;
+mod replica_set;
 mod replicas;
 mod session;
 mod settings;
@@ -101,6 +103,9 @@ pub(super) fn decide(state: &HubState, stamped: Stamped) -> Decided {
         Command::MakeJoinCode(command) => join_codes::make(state, command),
         Command::RevokeJoinCode(number) => join_codes::revoke(state, number),
         Command::RenewPeer(command) => peers::renew_peer(state, command),
+        Command::RepairMessages(command) => gaps::repair_messages(state, command),
+        Command::NoteRepair(command) => gaps::note_repair(state, &command),
+        Command::AcceptLoss(forum) => gaps::accept_loss(state, forum),
     }
 }
 

@@ -21,7 +21,7 @@ use super::{
     },
     decision::{Decided, Decision, exhausted, full, known_peer, next_record},
     join_codes::not_good,
-    replicas::ReplicaSetChange,
+    replica_set::ReplicaSetChange,
 };
 
 pub(super) fn register_peer(state: &HubState, command: RegisterPeer) -> Decided {

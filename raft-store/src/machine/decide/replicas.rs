@@ -1,9 +1,9 @@
-//! A forum's set of replicas: its next state as one record, and the ways out of it.
+//! Steps of a replica that has a copy: it is confirmed, removed, serves again, or has missed records.
 
 use loop_proto::{
     breakage::{self, Breakage},
-    ids::{ForumEpoch, ForumId, PeerId, RequestId, TaskId},
-    v1::{self, RejectionCode, outcome::Kind},
+    ids::{ForumId, PeerId, RequestId, TaskId},
+    v1::{self, RejectionCode},
 };
 
 use super::{
@@ -11,224 +11,19 @@ use super::{
         command::RemoveReplica,
         evolve::Change,
         forum::Forum,
-        invitations::{Cause, Invitation, InvitationStatus},
+        gap::Donor,
         level,
         peers::{Peer, PeerState},
         proposals::Made,
-        record::{Assignment, Record, RecordBody},
         replica::{JoinStage, Replica, ReplicaRole},
         state::HubState,
     },
     aside,
     decision::{
-        Decided, Decision, exhausted, known_forum, known_peer, next_record, other_command, present_peer,
-        rejection,
+        Decided, Decision, known_forum, known_peer, next_record, other_command, present_peer, rejection,
     },
+    replica_set::{ReplicaSetChange, is_confirmed_elsewhere, is_removed, replicas_changed, unchanged},
 };
-
-/// Copies of one returning peer that are invited at once. The others wait, as they are.
-const INVITED_AT_ONCE: usize = 16;
-
-/// What becomes of a forum's replicas, until it is a record.
-pub(super) struct ReplicaSetChange<'a> {
-    state: &'a HubState,
-    forum: &'a Forum,
-    epoch: ForumEpoch,
-    primary: PeerId,
-    replicas: Vec<Replica>,
-    invitations: Vec<Invitation>,
-}
-
-impl<'a> ReplicaSetChange<'a> {
-    /// The set as it is.
-    pub fn of(state: &'a HubState, forum: &'a Forum) -> Self {
-        let (epoch, primary, replicas) = (forum.epoch, forum.primary, forum.replicas.clone());
-        Self { state, forum, epoch, primary, replicas, invitations: Vec::new() }
-    }
-
-    /// The epoch it will have.
-    pub fn epoch(&self) -> ForumEpoch {
-        self.epoch
-    }
-
-    /// Makes `peer` the primary, under a new epoch.
-    pub fn lead(&mut self, peer: PeerId) -> Result<(), v1::Rejection> {
-        let step = u64::from(!breakage::is_on(Breakage::EpochNotRaised));
-        self.epoch = ForumEpoch(self.epoch.0.checked_add(step).ok_or_else(exhausted)?);
-        self.primary = peer;
-        Ok(())
-    }
-
-    /// Gives a peer a role, its first or another one. A copy that begins is another copy than the one before it, and one that is outdated
-    /// is not what the others are.
-    pub fn set(&mut self, peer: PeerId, role: ReplicaRole) {
-        match self.replicas.iter_mut().find(|replica| replica.peer == peer) {
-            Some(replica) => {
-                replica.role = role;
-                let is_same = replica.joining().is_none() && !replica.is_outdated();
-                replica.confirmed_at = replica.confirmed_at.filter(|_| is_same);
-                replica.lacks_from = replica.lacks_from.filter(|_| !replica.is_serving());
-            }
-            None => self.replicas.push(Replica { peer, role, confirmed_at: None, lacks_from: None }),
-        }
-    }
-
-    /// Takes note that a peer's copy was found equal to another's.
-    fn confirm(&mut self, peer: PeerId) {
-        let now = self.state.steady();
-        if let Some(replica) = self.replicas.iter_mut().find(|replica| replica.peer == peer) {
-            replica.confirmed_at = Some(now);
-        }
-    }
-
-    /// Takes a peer out.
-    pub fn remove(&mut self, peer: PeerId) {
-        self.replicas.retain(|replica| replica.peer != peer);
-        self.replace_nobody(peer);
-    }
-
-    /// Lets a peer keep what it has of the forum, which is outdated since record `id` and may be all that is left.
-    fn put_by(&mut self, id: TaskId, peer: PeerId) {
-        self.set(peer, ReplicaRole::Draining { since_record: id, successor: peer });
-        self.replace_nobody(peer);
-    }
-
-    /// Takes note from which record on a peer's copy lacks some. What it has lacked before it lacks still.
-    fn lacks(&mut self, peer: PeerId, from: Option<TaskId>) {
-        let replica = self.replicas.iter_mut().find(|replica| replica.peer == peer);
-        if let Some(replica) = replica.filter(|_| keeps_outdated(self.state)) {
-            replica.lacks_from = replica.lacks_from.or(from);
-        }
-    }
-
-    /// Who was to replace this peer is one more replica instead.
-    fn replace_nobody(&mut self, peer: PeerId) {
-        if let Some(successor) = replacing(self.state, self.forum, peer) {
-            self.note(Invitation { replaces: None, ..*successor });
-        }
-    }
-
-    /// Makes `target` a replica by a new invitation, which is the record `id`.
-    pub fn invite(
-        &mut self,
-        id: TaskId,
-        source: PeerId,
-        target: PeerId,
-        replaces: Option<PeerId>,
-        cause: Cause,
-    ) {
-        self.set(target, ReplicaRole::Joining { invitation: id, source, stage: JoinStage::Invited });
-        self.note(Invitation {
-            id,
-            forum: self.forum.id,
-            source,
-            target,
-            replaces,
-            cause,
-            status: InvitationStatus::Waiting,
-            reason: v1::RejectReason::Unspecified,
-            invited_at: self.state.now,
-            changed_at: self.state.now,
-            cut_over_at: None,
-        });
-    }
-
-    /// What has become of an invitation.
-    pub fn note(&mut self, invitation: Invitation) {
-        self.invitations.push(invitation);
-    }
-
-    /// Ends an open invitation without its target, by record `id`. Whoever had an outdated copy before has it again, unless its version
-    /// does not know such: that would wait for the other copy for ever.
-    pub fn end(
-        &mut self,
-        id: TaskId,
-        invitation: &Invitation,
-        status: InvitationStatus,
-        reason: v1::RejectReason,
-    ) {
-        let ended = self.replicas.extract_if(.., |replica| replica.peer == invitation.target).next();
-        let is_known = self.state.peer(invitation.target).is_some_and(|peer| peer.keeps_outdated);
-        if invitation.cause == Cause::Behind && is_known && keeps_outdated(self.state) {
-            self.put_by(id, invitation.target);
-            self.lacks(invitation.target, ended.and_then(|replica| replica.lacks_from));
-        }
-        self.note(Invitation { status, reason, changed_at: self.state.now, ..*invitation });
-    }
-
-    /// Has a copy made anew that lacks records which are gone from the log.
-    fn begin_anew(&mut self, id: TaskId, replica: &Replica) {
-        let (state, peer, source) = (self.state, replica.peer, self.primary);
-        let keeps_outdated = keeps_outdated(state);
-        if let ReplicaRole::Joining { invitation, .. } = replica.role {
-            let before = state.invitation(invitation);
-            if let Some(before) = before {
-                self.end(id, before, InvitationStatus::Timeout, v1::RejectReason::Unspecified);
-            }
-            // Of one that had nothing before there is nothing to be kept.
-            let cause = before.filter(|_| keeps_outdated).map_or(Cause::Behind, |before| before.cause);
-            let replaces = before.and_then(|before| before.replaces);
-            return self.invite(id, source, peer, replaces, cause);
-        }
-        let is_awaited = match replica.is_serving() {
-            true => replacing(state, self.forum, peer).is_none(),
-            // Its rows stay until its peer has those of the others, whom nobody has compared with anything yet.
-            false => replica.confirmed_at.is_some() && !is_confirmed_elsewhere(state, self.forum, peer),
-        };
-        let fits = (state.invitations.open_len() as u64) < state.bounds.invitations_open_max;
-        if fits && is_awaited && (!keeps_outdated || self.can_be_given(peer)) {
-            self.invite(id, source, peer, None, Cause::Behind);
-        } else if keeps_outdated {
-            self.put_by(id, peer);
-        } else {
-            self.remove(peer);
-        }
-    }
-
-    /// Whether somebody is there who serves, and the peer takes one more copy: it puts off what goes beyond that.
-    fn can_be_given(&self, peer: PeerId) -> bool {
-        let is_there = |other: PeerId| other != peer && self.state.peer(other).is_some_and(Peer::is_present);
-        self.state.open_invitations_to(peer).take(INVITED_AT_ONCE).count() < INVITED_AT_ONCE
-            && self.forum.serving().any(is_there)
-    }
-
-    /// The record `id` that shows the set, and the changes that make it so.
-    pub fn recorded(self, id: TaskId) -> (Assignment, Vec<Change>) {
-        let assignment = Assignment::of(self.epoch, self.primary, &self.replicas);
-        let body = RecordBody::Assignment(assignment.clone());
-        let record = Record::new(id, self.state.now, Some(self.forum.id), body);
-        let mut changes = vec![Change::Reassigned { record, replicas: self.replicas }];
-        changes.extend(self.invitations.into_iter().map(Change::InvitationStored));
-        (assignment, changes)
-    }
-
-    /// The decision for this set, under the next record.
-    pub fn decided(self) -> Decided {
-        let id = next_record(self.state, 0)?;
-        let (assignment, changes) = self.recorded(id);
-        Ok(Decision { answer: replicas_changed(&assignment, id.get()), changes })
-    }
-}
-
-/// The open invitation whose target is to take this replica's place.
-pub(super) fn replacing<'a>(state: &'a HubState, forum: &'a Forum, peer: PeerId) -> Option<&'a Invitation> {
-    let mut invitations = forum.joining().filter_map(|joining| state.invitation(joining.invitation));
-    invitations.find(|invitation| invitation.replaces == Some(peer))
-}
-
-/// Whether a copy that cannot be brought up to date at once is kept.
-fn keeps_outdated(state: &HubState) -> bool {
-    state.level >= level::OUTDATED_COPIES && !breakage::is_on(Breakage::OutdatedLetGo)
-}
-
-/// The answer to a step that was taken before.
-pub(super) fn unchanged(forum: &Forum, record_id: u64) -> Decision {
-    Decision::unchanged(replicas_changed(&forum.assignment(), record_id))
-}
-
-fn replicas_changed(assignment: &Assignment, record_id: u64) -> Kind {
-    Kind::ReplicasChanged(v1::ReplicasChanged { assignment: Some(assignment.into()), record_id })
-}
 
 /// Takes a copy away, if enough others are known to be whole and there. A draining one also waits until its successor has
 /// the cut-over on disk.
@@ -246,6 +41,11 @@ pub(super) fn remove_replica(state: &HubState, command: &RemoveReplica) -> Decid
         ReplicaRole::Serving { .. } | ReplicaRole::Draining { .. } => {}
     }
     check_others(state, forum, replica, command.others_min)?;
+    // A donor goes only where the forum could get no other copy as long as it stays.
+    let has_room = forum.replicas.len() as u64 + 1 < state.bounds.replicas_of_any_role_max();
+    if forum.donor(peer).is_some() && has_room {
+        return Err(rejection(RejectionCode::LastReplica, held, 0));
+    }
     if forum.primary == peer {
         return Err(wrong_stage(held, None));
     }
@@ -306,10 +106,6 @@ pub(super) fn confirm_replica(
     next.decided()
 }
 
-fn is_removed(state: &HubState, peer: PeerId) -> bool {
-    state.peer(peer).is_none_or(|peer| peer.state == PeerState::Removed)
-}
-
 /// A replaced one has followed the stream, so it can serve again at once. An outdated one may where it is the best there is.
 pub(super) fn reinstate_replica(state: &HubState, forum: ForumId, peer: PeerId) -> Decided {
     let forum = known_forum(state, forum)?;
@@ -325,14 +121,36 @@ pub(super) fn reinstate_replica(state: &HubState, forum: ForumId, peer: PeerId) 
         ReplicaRole::Draining { .. } => {}
     }
     let mut next = ReplicaSetChange::of(state, forum);
-    next.set(peer, ReplicaRole::Serving { since: next.epoch() });
+    if !replica.is_outdated() || !notes_gaps(state) {
+        next.set(peer, ReplicaRole::Serving { since: next.epoch() });
+    } else if forum.donor(peer) == Some(Donor::Complete) {
+        next.close_gap(next_record(state, 0)?, peer)?;
+    } else {
+        return serve_with_gap(state, forum, peer);
+    }
     next.decided()
+}
+
+fn notes_gaps(state: &HubState) -> bool {
+    state.level >= level::GAPS && !breakage::is_on(Breakage::GapNotNoted)
+}
+
+/// A copy that lacks records is the best there is. It gets what is kept aside, which is the last part of these.
+fn serve_with_gap(state: &HubState, forum: &Forum, peer: PeerId) -> Decided {
+    let id = next_record(state, 0)?;
+    let mut next = ReplicaSetChange::of(state, forum);
+    next.open_gap(id, peer)?;
+    let (assignment, mut changes) = next.recorded(id);
+    if state.aside.get(forum.id).is_some() {
+        changes.push(aside::said_again(state, forum.id, assignment.epoch, next_record(state, 1)?));
+    }
+    Ok(Decision { answer: replicas_changed(&assignment, id.get()), changes })
 }
 
 /// The peer's copy cannot be brought up to date from the log, so it starts as an invited one. Where it cannot now, it is kept as it is:
 /// nobody who has more is there, or many others of its copies are invited already. Where no other replica serves, one that it replaced
-/// does again. Where all that it lacks from `missing_from` on is kept aside, it gets that and stays what it is; also the last one, which
-/// nobody can give more.
+/// does again. Where all that it lacks from `missing_from` on is kept aside, it gets that and stays what it is. The last one goes on
+/// serving, with a gap.
 pub(super) fn restart_replica(
     state: &HubState,
     proposal: RequestId,
@@ -350,7 +168,7 @@ pub(super) fn restart_replica(
     let held = u64::from(peer.get());
     let replica = forum.replica(peer).ok_or_else(|| rejection(RejectionCode::NotAReplica, held, 0))?;
     if replica.is_outdated() {
-        return Ok(unchanged(forum, 0));
+        return Ok(missed_again(forum, peer));
     }
     let has_rows = replica.joining().is_none();
     if has_rows && missing_from.is_some_and(|first| aside::completes(state, forum, first)) {
@@ -358,11 +176,9 @@ pub(super) fn restart_replica(
     }
     let mut next = ReplicaSetChange::of(state, forum);
     if replica.is_serving() {
-        let last = || rejection(RejectionCode::LastReplica, held, 0);
         let replaced = || replaced_heir(state, forum);
         let Some(heir) = heir(state, forum, peer).or_else(replaced) else {
-            let is_kept = state.aside.get(forum.id).is_some();
-            return if is_kept { aside::say_again(state, proposal, forum) } else { Err(last()) };
+            return restart_last(state, proposal, forum, peer);
         };
         if forum.primary == peer {
             next.lead(heir)?;
@@ -380,6 +196,31 @@ pub(super) fn restart_replica(
     Ok(Decision { answer: replicas_changed(&assignment, id.get()), changes })
 }
 
+/// An outdated copy has missed more records. If it was a complete donor, it is so no more.
+fn missed_again(forum: &Forum, peer: PeerId) -> Decision {
+    let mut decision = unchanged(forum, 0);
+    if let Some(gap) = forum.gap.as_deref().filter(|_| forum.donor(peer) == Some(Donor::Complete)) {
+        let mut gap = gap.clone();
+        gap.donors.insert(peer, Donor::Partial);
+        decision.changes.push(Change::GapSet { forum: forum.id, gap: Some(gap) });
+    }
+    decision
+}
+
+/// The only copy that can serve has missed records.
+fn restart_last(state: &HubState, proposal: RequestId, forum: &Forum, peer: PeerId) -> Decided {
+    if notes_gaps(state) {
+        let mut decision = serve_with_gap(state, forum, peer)?;
+        let made = Made::Restarted { forum: forum.id, record: next_record(state, 0)?.get() };
+        decision.changes.push(Change::ProposalMade { proposal, made });
+        return Ok(decision);
+    }
+    match state.aside.get(forum.id) {
+        Some(_) => aside::say_again(state, proposal, forum),
+        None => Err(rejection(RejectionCode::LastReplica, peer.get().into(), 0)),
+    }
+}
+
 /// The same decision, which takes note of whether the peer's version knows outdated copies.
 pub(super) fn with_version(
     state: &HubState,
@@ -391,12 +232,6 @@ pub(super) fn with_version(
     let noted = state.level >= level::OUTDATED_COPIES && is_new;
     restarted.changes.extend(noted.then_some(Change::OutdatedKept { peer, is_so: keeps_outdated }));
     restarted
-}
-
-/// Whether another has a copy that was compared, those apart whose peers are removed.
-fn is_confirmed_elsewhere(state: &HubState, forum: &Forum, peer: PeerId) -> bool {
-    let mut others = forum.replicas.iter().filter(|other| other.peer != peer);
-    others.any(|other| other.confirmed_at.is_some() && !is_removed(state, other.peer))
 }
 
 /// Who serves when `peer` does not: the first other replica, one with a confirmed copy on an active peer that is there, if there

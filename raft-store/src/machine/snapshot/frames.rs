@@ -15,6 +15,7 @@ use super::{
         content::ContentFile,
         fingerprints::{Fingerprint, Known},
         forum::Forum,
+        gap::{Donor, Gap},
         invitations::Invitation,
         join_codes::{JoinCode, JoinCodes},
         last_said::{LastSaid, Said},
@@ -32,8 +33,9 @@ use super::{
     framing::{put, put_bytes, put_session},
     wire::{
         AccountFrame, AnsweredFrame, AsideFrame, AskedMailFrame, AttendanceFrame, BreachFrame, DrainingFrame,
-        ForumFrame, Head, InvitationFrame, JoinCodeFrame, JoinCodesFrame, KnownFrame, LastSaidFrame,
-        MadeFrame, MailFrame, OpenFrame, OpenMessageFrame, PeerFrame, ProposalFrame, ReplicaFrame, RoleFrame,
+        ForumFrame, GapFrame, Head, InvitationFrame, JoinCodeFrame, JoinCodesFrame, KnownFrame,
+        LastSaidFrame, MadeFrame, MailFrame, OpenFrame, OpenMessageFrame, PeerFrame, ProposalFrame,
+        ReplicaFrame, RoleFrame,
     },
 };
 
@@ -276,6 +278,19 @@ pub(super) fn forum_frame(forum: &Forum) -> ForumFrame {
         group_user: forum.access.group_user.unwrap_or(0),
         assisted: forum.access.is_assisted,
         writable: forum.access.is_writable,
+        gap: forum.gap.as_deref().map(gap_frame),
+    }
+}
+
+fn gap_frame(gap: &Gap) -> GapFrame {
+    let of =
+        |kind: Donor| gap.donors.iter().filter(|donor| *donor.1 == kind).map(|donor| donor.0.get()).collect();
+    GapFrame {
+        record: gap.record.get(),
+        since_ms: gap.since.0,
+        missing: gap.missing,
+        complete: of(Donor::Complete),
+        partial: of(Donor::Partial),
     }
 }
 

@@ -10,6 +10,7 @@ use super::{
         content::ContentFile,
         fingerprints::{Fingerprint, Known},
         forum::{Access, Forum, Forums},
+        gap::{Donor, Gap},
         invitations::{Invitation, InvitationStatus, Invitations},
         join_codes::{self, JoinCode, JoinCodes},
         last_said::{LastSaid, Said},
@@ -30,9 +31,9 @@ use super::{
     error::BadSnapshot,
     framing::Reader,
     wire::{
-        AccountFrame, AnsweredFrame, AsideFrame, AttendanceFrame, ForumFrame, Head, InvitationFrame,
-        JoinCodesFrame, KnownFrame, LastSaidFrame, MadeFrame, MailFrame, OpenFrame, OpenMessageFrame,
-        PeerFrame, ProposalFrame, ReplicaFrame, RoleFrame, SessionFrame,
+        AccountFrame, AnsweredFrame, AsideFrame, AttendanceFrame, ForumFrame, GapFrame, Head,
+        InvitationFrame, JoinCodesFrame, KnownFrame, LastSaidFrame, MadeFrame, MailFrame, OpenFrame,
+        OpenMessageFrame, PeerFrame, ProposalFrame, ReplicaFrame, RoleFrame, SessionFrame,
     },
 };
 use loop_proto::{
@@ -231,6 +232,7 @@ fn read_forums(frames: &mut Reader<'_>, head: &Head, forums: &mut Forums) -> Rea
             opened_at: HubTime(frame.opened_at_ms),
             replicas_wanted: frame.replicas_wanted,
             occupancy: read_occupancy(&frame)?,
+            gap: frame.gap.as_ref().map(read_gap).transpose()?.map(Box::new),
             access: read_access(frame),
         };
         forums.push(forum);
@@ -240,6 +242,18 @@ fn read_forums(frames: &mut Reader<'_>, head: &Head, forums: &mut Forums) -> Rea
     }
     forums.go_on_from(head.next_forum);
     Ok(())
+}
+
+fn read_gap(frame: &GapFrame) -> Read<Gap> {
+    let complete = frame.complete.iter().map(|peer| (*peer, Donor::Complete));
+    let donors = complete.chain(frame.partial.iter().map(|peer| (*peer, Donor::Partial)));
+    let donor = |(peer, donor)| Ok((PeerId::new(peer).ok_or(bad("a gap's donor"))?, donor));
+    Ok(Gap {
+        record: TaskId::new(frame.record).ok_or(bad("a gap's record"))?,
+        since: HubTime(frame.since_ms),
+        missing: frame.missing,
+        donors: donors.map(donor).collect::<Read<_>>()?,
+    })
 }
 
 fn read_access(frame: ForumFrame) -> Access {

@@ -304,6 +304,23 @@ pub(super) struct ForumFrame {
     pub assisted: bool,
     #[prost(bool, tag = "22")]
     pub writable: bool,
+    #[prost(message, optional, tag = "23")]
+    pub gap: Option<GapFrame>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct GapFrame {
+    #[prost(uint64, tag = "1")]
+    pub record: u64,
+    #[prost(uint64, tag = "2")]
+    pub since_ms: u64,
+    #[prost(uint64, optional, tag = "3")]
+    pub missing: Option<u64>,
+    /// Donors of either kind.
+    #[prost(uint32, repeated, tag = "4")]
+    pub complete: Vec<u32>,
+    #[prost(uint32, repeated, tag = "5")]
+    pub partial: Vec<u32>,
 }
 
 #[derive(Clone, PartialEq, Message)]

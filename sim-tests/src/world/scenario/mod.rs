@@ -134,6 +134,12 @@ pub const SCENARIOS: &[Scenario] = &[
         outdated::outdated_copies,
     )
     .in_a(outdated::on_two_peers),
+    Scenario::new(
+        "complete-copy-returns",
+        "outdated copies serve because a peer was removed, and that peer is taken back",
+        outdated::complete_copy_returns,
+    )
+    .in_a(outdated::on_two_peers),
     Scenario::new("hot-forum", "a forum gets busy, gets help, and nothing thrashes", moves::hot_forum),
     Scenario::new("migration-steps", "somebody falls at each step of a move", moves::steps),
     Scenario::new(

@@ -36,25 +36,8 @@ pub(super) fn on_two_peers(_seed: u64) -> Shape {
 /// A peer is away for longer than the log is kept, and everything moves on without it. When it returns, the only one that has more has
 /// left. It is back for a moment, and then for good. All the time the returned peer keeps what it has.
 pub(super) fn outdated_copies(world: &mut World) -> Result<(), Failure> {
-    world.tune(|tuning| {
-        (tuning.retained_records, tuning.replicas, tuning.peer_grace_s) = (200, 2, 600);
-    });
-    begin(world)?;
-    let (old, besides) = (world.peer_id(OLD), world.peer_id(BESIDES));
-    let old = old.expect("it has joined");
-    world.desk.order(Order::State(besides.expect("it has joined"), PeerState::Paused));
-    world.run_until("one is paused", secs(60), |world| match world.desk.is_idle() {
-        true => Ok(()),
-        false => Err("the operator waits".into()),
-    })?;
-    world.add_visitors_who(FORUMS, WRITER);
-    world.run_until("all forums are on two peers", secs(300), |world| {
-        held(world, OLD).and(held(world, NEW)).map(drop)
-    })?;
-    world.leaves(OLD, Exit::Power);
-    let before = held(world, OLD).map_err(Failure)?;
-    everything_moves_on(world, &before)?;
-
+    let before = one_falls_behind(world)?;
+    let old = world.peer_id(OLD).expect("it has joined");
     world.leaves(NEW, Exit::Power);
     let pause = millis(world, 0, 10_000);
     world.run_for(pause)?;
@@ -79,6 +62,55 @@ pub(super) fn outdated_copies(world: &mut World) -> Result<(), Failure> {
     check_kept(world, &before)?;
     world.returns(NEW);
     world.settle()
+}
+
+/// The same, but an operator removes the one that has more, so that the outdated copies serve. Then it is taken back, and its copies take
+/// their place. Nobody reads meanwhile: they would be shown less than was written.
+pub(super) fn complete_copy_returns(world: &mut World) -> Result<(), Failure> {
+    one_falls_behind(world)?;
+    let [old, new] = [OLD, NEW].map(|peer| world.peer_id(peer).expect("it has joined"));
+    world.oracle.pause(true);
+    world.run_for(secs(10))?;
+    world.leaves(NEW, Exit::Power);
+    world.returns(OLD);
+    all_are(world, "outdated", |held| held.outdated.contains(&old))?;
+
+    world.expects_gaps = true;
+    world.desk.order(Order::State(new, PeerState::Removed));
+    all_are(world, "served with a gap", |held| held.replicas.contains(&old))?;
+    let pause = millis(world, 0, 20_000);
+    world.run_for(pause)?;
+    world.desk.order(Order::State(new, PeerState::Active));
+    world.run_for(secs(5))?;
+    world.returns(NEW);
+    world.run_for(secs(60))?;
+    world.expects_gaps = false;
+    world.look_at_copies()?;
+    world.oracle.pause(false);
+    world.run_for(secs(5))?;
+    world.settle()
+}
+
+/// All forums are on two peers, one of which leaves for longer than the log is kept. What it had then.
+fn one_falls_behind(world: &mut World) -> Result<Held, Failure> {
+    world.tune(|tuning| {
+        (tuning.retained_records, tuning.replicas, tuning.peer_grace_s) = (200, 2, 600);
+    });
+    begin(world)?;
+    let besides = world.peer_id(BESIDES).expect("it has joined");
+    world.desk.order(Order::State(besides, PeerState::Paused));
+    world.run_until("one is paused", secs(60), |world| match world.desk.is_idle() {
+        true => Ok(()),
+        false => Err("the operator waits".into()),
+    })?;
+    world.add_visitors_who(FORUMS, WRITER);
+    world.run_until("all forums are on two peers", secs(300), |world| {
+        held(world, OLD).and(held(world, NEW)).map(drop)
+    })?;
+    world.leaves(OLD, Exit::Power);
+    let before = held(world, OLD).map_err(Failure)?;
+    everything_moves_on(world, &before)?;
+    Ok(before)
 }
 
 /// What a peer has on its disk, if that is something of every forum.

@@ -1,0 +1,73 @@
+//! Repairs of a forum whose serving copies lack records. Whatever a donor has sent counts only if it has the message's fingerprint.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use loop_proto::{
+    ids::ForumId,
+    v1::{self, RejectionCode, fact::Kind as FactKind},
+};
+
+use super::{
+    super::{
+        command::{NoteRepair, RepairMessages},
+        evolve::Change,
+        fingerprints::{Fingerprint, KnownMessages},
+        gap::Gap,
+        record::{FactsBody, Record, RecordBody},
+        state::HubState,
+    },
+    aside::check_room_aside,
+    decision::{Decided, Decision, check_room_for_work, known_forum, next_record, rejection},
+};
+
+/// Decided by the fingerprints at this position, so a message that was changed or deleted since the rows were read stays as it is. The
+/// hubs have counted all of these messages before: nothing but the peers' rows changes.
+pub(super) fn repair_messages(state: &HubState, command: RepairMessages) -> Decided {
+    let RepairMessages { forum, restored, hidden } = command;
+    let forum = known_forum(state, forum)?;
+    let Some(known) = state.known_messages(forum.id) else { return Ok(Decision::done(Vec::new())) };
+    let shown =
+        fingerprints(&known, restored.iter().map(|row| row.id).chain(hidden.iter().copied()).collect());
+    let restored = restored.into_iter().filter(|row| shown.get(&row.id) == Some(&known.fingerprint(row)));
+    // That a message has no fingerprint says nothing where some were dropped.
+    let hidden = hidden.into_iter().filter(|id| known.is_complete() && !shown.contains_key(id));
+    let hide =
+        |id| FactKind::MessageHidden(v1::MessageHidden { id, forum_id: forum.id.get(), finished: true });
+    let facts: Vec<FactKind> = restored.map(FactKind::MessageStored).chain(hidden.map(hide)).collect();
+    if facts.is_empty() {
+        return Ok(Decision::done(Vec::new()));
+    }
+    check_room_for_work(state)?;
+    check_room_aside(state, forum.id)?;
+    let body = FactsBody::of_hubs(forum.epoch, facts);
+    let (held, most) = (body.facts.len() as u64, state.bounds.facts_bytes_max);
+    if held > most {
+        return Err(rejection(RejectionCode::Malformed, held, most));
+    }
+    let record = Record::new(next_record(state, 0)?, state.now, Some(forum.id), RecordBody::Facts(body));
+    Ok(Decision::done(vec![Change::RecordAppended(record)]))
+}
+
+/// What is known of these messages.
+fn fingerprints(known: &KnownMessages, ids: BTreeSet<u32>) -> BTreeMap<u32, Fingerprint> {
+    let (Some(first), Some(last)) = (ids.first(), ids.last()) else { return BTreeMap::new() };
+    let wanted = known.with_ids(*first..=*last).filter(|message| ids.contains(&message.id));
+    wanted.map(|message| (message.id, *message)).collect()
+}
+
+/// Donors that are none any more stay as outdated copies, and are replaced or removed like others.
+pub(super) fn note_repair(state: &HubState, command: &NoteRepair) -> Decided {
+    let forum = known_forum(state, command.forum)?;
+    let Some(gap) = forum.gap.as_deref().filter(|gap| gap.record == command.gap) else {
+        return Ok(Decision::done(Vec::new()));
+    };
+    let mut left = Gap { missing: Some(command.missing), ..gap.clone() };
+    left.donors.retain(|peer, _| !command.exhausted.contains(peer));
+    let gap = (command.missing > 0).then_some(left);
+    Ok(Decision::done(vec![Change::GapSet { forum: forum.id, gap }]))
+}
+
+pub(super) fn accept_loss(state: &HubState, forum: ForumId) -> Decided {
+    let has_gap = known_forum(state, forum)?.gap.is_some();
+    Ok(Decision::done(has_gap.then_some(Change::LossAccepted(forum)).into_iter().collect()))
+}
