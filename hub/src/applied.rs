@@ -108,7 +108,7 @@ impl ApplySink for OnApplied {
                     self.tell_browsers(record);
                     shown.extend(record.forum.filter(|_| matches!(record.body, RecordBody::Facts(_))));
                 }
-                Event::ForumOpened(forum) => shown.push(*forum),
+                Event::ForumOpened(forum) | Event::RowsReplaced(forum) => shown.push(*forum),
                 Event::PeerStateChanged(peer) => self.part_from_unwanted(*peer),
                 _ => {}
             }

@@ -300,7 +300,7 @@ fn with_gap(gaps: &Ailing, total: u64) -> String {
     let lacks = if gaps.count == 1 { "lacks" } else { "lack" };
     let next = match any_of(&gaps.peers) {
         Some(donors) => format!(
-            "the hubs restore what {donors} has of it as soon as that is connected (`hubctl peer resume` if it was removed)"
+            "the hubs restore what they can verify as soon as {donors} is connected (`hubctl peer resume` if it was removed)"
         ),
         None => "no peer is known to have it".to_owned(),
     };

@@ -18,7 +18,7 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::{
-    Forum, HubState, PeerState, Record,
+    Forum, HubState, Record,
     aside::{BEGUN_MAX, Kept},
     level,
 };
@@ -88,7 +88,7 @@ impl<'a, P: Fn(PeerId) -> Option<Position>> Sight<'a, P> {
     /// Where a peer is that may still come.
     fn known(&self, peer: PeerId) -> Option<Position> {
         let seen = (self.position)(peer).unwrap_or(Position { cursor: 0, is_here: false });
-        Some(seen).filter(|_| !is_removed(self.state, peer))
+        Some(seen).filter(|_| !self.state.is_removed(peer))
     }
 
     fn through(&self, peers: impl Iterator<Item = PeerId>) -> u64 {
@@ -182,8 +182,8 @@ impl<'a, P: Fn(PeerId) -> Option<Position>> Sight<'a, P> {
         let mut serving = self.serving(forum).peekable();
         let has_all = |at: Position| at.is_here && at.cursor >= due && is_complete(forum, at.cursor);
         // An outdated copy may come to serve, and lacks the less for it.
-        let mut others = forum.draining().filter_map(|peer| self.known(peer));
-        serving.peek().is_none() && others.next().is_none() || serving.any(has_all)
+        let may_serve = |peer| self.state.level() >= level::GAPS && !self.state.is_removed(peer);
+        serving.peek().is_none() && !forum.draining().any(may_serve) || serving.any(has_all)
     }
 }
 
@@ -197,10 +197,6 @@ fn through(peers: impl Iterator<Item = Position>, copies: usize, everywhere: boo
     cursors.sort_unstable_by(|one, other| other.cmp(one));
     cursors.truncate(copies);
     cursors.last().copied().unwrap_or(u64::MAX)
-}
-
-fn is_removed(state: &HubState, peer: PeerId) -> bool {
-    state.peer(peer).is_none_or(|peer| peer.state == PeerState::Removed)
 }
 
 /// Whether the log holds more than so many halves of its budget, in records or in bytes.

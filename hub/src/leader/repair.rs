@@ -1,9 +1,14 @@
 //! Repairs forums whose serving copies lack records: compares these copies with the fingerprints of the forum's messages, fetches what
-//! is missing from donors, and hides what was deleted. A complete donor needs none of this: the plan lets it serve.
+//! is missing from donors, and hides what was deleted. A complete donor is not asked: the plan lets it serve, and then its
+//! copy is compared in the same way.
 //!
 //! Believes no donor: a row is taken if it has the message's fingerprint, which the log checks once more.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::BTreeMap,
+    ops::Bound::{Excluded, Unbounded},
+    time::Duration,
+};
 
 use loop_hub_edge::gateway::CallError;
 use loop_proto::{
@@ -26,16 +31,19 @@ const LOOKED_AT_MAX: usize = 2048;
 const AT_ONCE: usize = 4;
 /// How long a page of rows may take.
 const PAGE_WITHIN: Duration = Duration::from_secs(10);
+/// How much longer a peer is waited for in all with each row that it sends: a full page earns the time of the next one.
+const PER_ROW: Duration = Duration::from_millis(20);
 /// After a repair that left something undone, the same one waits for so long, and each further time for twice as long.
 const AGAIN_AFTER: Duration = Duration::from_secs(5);
-const DOUBLINGS_MAX: u32 = 9;
+const DOUBLINGS_MAX: u32 = 12;
 
 /// One pass over one forum.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Repair {
     forum: ForumId,
     gap: TaskId,
-    /// Those that are connected.
+    /// Of both, those that are connected.
+    serving: Vec<PeerId>,
     donors: Vec<PeerId>,
 }
 
@@ -100,25 +108,31 @@ impl Repairs {
     }
 }
 
-/// The repair that may get a forum further: its messages were not counted yet, or a donor is there.
+/// What can be done for a forum now. Also without a donor: what is missing may have been deleted since it was counted.
 fn needed(forum: &Forum, present: &Present) -> Option<Repair> {
     let gap = forum.gap.as_ref()?;
     let is_here = |peer: &PeerId| present.peers.contains_key(peer);
     let donors: Vec<PeerId> = gap.donors.keys().copied().filter(is_here).collect();
+    let serving: Vec<PeerId> = forum.serving().filter(is_here).collect();
     let is_replaced = donors.iter().any(|peer| forum.donor(*peer) == Some(Donor::Complete));
-    let can_help = gap.missing.is_none() || !donors.is_empty();
-    let is_served = forum.serving().any(|peer| is_here(&peer));
-    (can_help && is_served && !is_replaced).then_some(Repair { forum: forum.id, gap: gap.record, donors })
+    (!serving.is_empty() && !is_replaced).then_some(Repair {
+        forum: forum.id,
+        gap: gap.record,
+        serving,
+        donors,
+    })
 }
 
 /// Why a pass ends early.
 #[derive(Debug, thiserror::Error)]
 enum Failed {
-    #[error("the hubs have no fingerprints of this forum, or it has another gap by now")]
+    #[error("the forum's gap has closed, or it has another one")]
+    Overtaken,
+    #[error("the hubs do not have the fingerprints of all its messages, so they cannot tell what is missing")]
     Unknown,
     #[error("a serving copy shows more messages than were ever written")]
     TooMany,
-    #[error("no serving copy answers: {0}")]
+    #[error("a serving copy does not answer: {0}")]
     Rows(#[from] CallError),
     #[error(transparent)]
     Stale(#[from] Stale),
@@ -128,12 +142,12 @@ enum Failed {
 
 async fn run(cx: LeaderContext, repair: Repair) -> ForumId {
     let forum = repair.forum;
-    let mut pass = Pass { cx: &cx, repair, restored: 0, hidden: 0, missing: 0 };
+    let mut pass = Pass { cx: &cx, repair, patience: BTreeMap::new(), restored: 0, hidden: 0 };
     let outcome = pass.run().await;
-    let Pass { restored, hidden, missing, .. } = pass;
+    let Pass { restored, hidden, .. } = pass;
     match outcome {
-        Ok(()) if missing == 0 => tracing::info!(%forum, restored, hidden, "repaired a forum"),
-        Ok(()) => {
+        Ok(0) => tracing::info!(%forum, restored, hidden, "a forum that had a gap has all its messages"),
+        Ok(missing) => {
             tracing::warn!(%forum, restored, hidden, missing, "a forum lacks messages that no connected peer has")
         }
         Err(error) => tracing::warn!(%forum, restored, hidden, %error, "could not repair a forum"),
@@ -141,75 +155,88 @@ async fn run(cx: LeaderContext, repair: Repair) -> ForumId {
     forum
 }
 
-/// A repair under way, and how many messages it has met of each kind.
+/// A repair under way, and how many messages it has changed.
 struct Pass<'a> {
     cx: &'a LeaderContext,
     /// Without the donors that have failed to answer: they may have something still.
     repair: Repair,
+    /// For how long each peer is still waited for. One that sends a row at a time would keep other forums from their turn.
+    patience: BTreeMap<PeerId, Duration>,
     restored: u64,
     hidden: u64,
-    missing: u64,
 }
 
 /// What is agreed about the forum at one moment.
 struct Agreed {
-    known: KnownMessages,
-    serving: Vec<PeerId>,
+    known: Option<KnownMessages>,
+    is_covered: bool,
     /// No copy has more messages.
     messages_max: u64,
 }
 
 impl Pass<'_> {
-    async fn run(&mut self) -> Result<(), Failed> {
-        let (mut after, mut read) = (0, 0);
-        let known = loop {
-            let before = self.agreed()?;
-            let (rows, is_last) = self.page(before.serving, after).await?;
-            // The rows may hold what this hub has not applied yet.
-            self.cx.log.fresh(Instant::now() + PAGE_WITHIN).await?;
-            let now = self.agreed()?;
-            read += rows.len() as u64;
-            if read > now.messages_max {
-                return Err(Failed::TooMany);
-            }
-            let last = rows.last().filter(|_| !is_last).map_or(u32::MAX, |row| row.id);
-            let Difference { missing, deleted } =
-                difference([&before.known, &now.known], &rows, (after, last));
-            self.hide(&deleted).await?;
-            self.restore(&now.known, missing).await?;
-            if last == u32::MAX {
-                break now.known;
-            }
-            after = last;
-        };
-        // Of messages without a fingerprint nobody can say whether they are missing, so the gap and its donors stay.
-        if !known.is_complete() {
+    /// Returns how many messages are still missing.
+    async fn run(&mut self) -> Result<u64, Failed> {
+        // Each of them: one alone could show rows that the others lack.
+        let mut missing = 0;
+        for peer in self.repair.serving.clone() {
+            missing = missing.max(self.mend(peer).await?);
+        }
+        // Nobody can say whether messages without a fingerprint are there, unless the copy has missed no record.
+        let Agreed { known, is_covered, .. } = self.agreed()?;
+        if !is_covered && !known.is_some_and(|known| known.is_complete()) {
             return Err(Failed::Unknown);
         }
-        let note = v1::NoteRepair {
-            forum_id: self.repair.forum.get(),
-            gap_record: self.repair.gap.get(),
-            missing: self.missing,
-            exhausted: self.repair.donors.iter().map(|peer| peer.get()).collect(),
-        };
-        Ok(self.cx.log.propose(command::Body::NoteRepair(note), PROPOSE_WITHIN).await?)
+        let (forum_id, gap_record) = (self.repair.forum.get(), self.repair.gap.get());
+        let exhausted = self.repair.donors.iter().map(|peer| peer.get()).collect();
+        let note = v1::NoteRepair { forum_id, gap_record, missing, exhausted };
+        self.cx.log.propose(command::Body::NoteRepair(note), PROPOSE_WITHIN).await?;
+        Ok(missing)
+    }
+
+    /// Goes through one serving copy. What it repairs, it repairs for all. Returns how many messages are still missing.
+    async fn mend(&mut self, peer: PeerId) -> Result<u64, Failed> {
+        let (mut after, mut read, mut left) = (0, 0, 0);
+        while after < u32::MAX {
+            let Some(before) = self.agreed()?.known else { break };
+            let (rows, last) = self.page(peer, after).await?;
+            // The rows may hold what this hub has not applied yet.
+            self.cx.log.fresh(Instant::now() + PAGE_WITHIN).await?;
+            let Agreed { known: Some(now), messages_max, .. } = self.agreed()? else { break };
+            read += rows.len() as u64;
+            if read > messages_max {
+                return Err(Failed::TooMany);
+            }
+            let Difference { missing, deleted } = difference([&before, &now], &rows, (after, last));
+            self.hide(&deleted).await?;
+            left += self.restore(&now, missing).await?;
+            after = last;
+        }
+        Ok(left)
     }
 
     fn agreed(&self) -> Result<Agreed, Failed> {
         let agreed = self.cx.log.read(|state| {
             let forum = state.forum(self.repair.forum)?;
-            forum.gap.as_ref().filter(|gap| gap.record == self.repair.gap)?;
+            let gap = forum.gap.as_ref().filter(|gap| gap.record == self.repair.gap)?;
             Some(Agreed {
-                known: state.known_messages(forum.id)?,
-                serving: forum.serving().collect(),
+                known: state.known_messages(forum.id),
+                is_covered: gap.is_covered,
                 messages_max: forum.tasks_appended + forum.occupancy.finished_ever,
             })
         });
-        agreed.ok_or(Failed::Unknown)
+        agreed.ok_or(Failed::Overtaken)
     }
 
-    async fn page(&self, of: Vec<PeerId>, after: u32) -> Result<(Vec<v1::MessageStored>, bool), CallError> {
-        self.cx.windows.unverified_above(of, self.repair.forum, after, Instant::now() + PAGE_WITHIN).await
+    /// A peer's next messages above an id, and up to which id these are all that it has.
+    async fn page(&mut self, peer: PeerId, after: u32) -> Result<(Vec<v1::MessageStored>, u32), CallError> {
+        let (patience, asked_at) = (self.patience.entry(peer).or_insert(PAGE_WITHIN), Instant::now());
+        let deadline = asked_at + PAGE_WITHIN.min(*patience);
+        let (rows, is_last) =
+            self.cx.windows.unverified_above(peer, self.repair.forum, after, deadline).await?;
+        *patience = patience.saturating_sub(asked_at.elapsed()) + PER_ROW * rows.len() as u32;
+        let last = rows.last().filter(|_| !is_last).map_or(u32::MAX, |row| row.id);
+        Ok((rows, last))
     }
 
     async fn hide(&mut self, deleted: &[u32]) -> Result<(), Failed> {
@@ -220,16 +247,15 @@ impl Pass<'_> {
         Ok(())
     }
 
-    /// Asks one donor after the other for what is still missing.
-    async fn restore(&mut self, known: &KnownMessages, mut missing: Missing) -> Result<(), Failed> {
+    /// Asks one donor after the other for what is still missing. Returns how many messages none of them has.
+    async fn restore(&mut self, known: &KnownMessages, mut missing: Missing) -> Result<u64, Failed> {
         for donor in self.repair.donors.clone() {
             let mut after = 0;
-            while let Some((next, _)) = missing.range(after + 1..).next() {
-                let Ok((rows, is_last)) = self.page(vec![donor], next - 1).await else {
+            while let Some((next, _)) = missing.range((Excluded(after), Unbounded)).next() {
+                let Ok((rows, last)) = self.page(donor, next - 1).await else {
                     self.repair.donors.retain(|other| *other != donor);
                     break;
                 };
-                let last = rows.last().filter(|_| !is_last).map_or(u32::MAX, |row| row.id);
                 let is_missing =
                     |row: &v1::MessageStored| missing.get(&row.id) == Some(&known.fingerprint(row));
                 let found: Vec<_> =
@@ -237,19 +263,14 @@ impl Pass<'_> {
                 for row in &found {
                     missing.remove(&row.id);
                 }
+                self.restored += found.len() as u64;
                 for restored in portions(found) {
-                    let count = restored.len() as u64;
                     self.propose(restored, Vec::new()).await?;
-                    self.restored += count;
-                }
-                if last == u32::MAX {
-                    break;
                 }
                 after = last;
             }
         }
-        self.missing += missing.len() as u64;
-        Ok(())
+        Ok(missing.len() as u64)
     }
 
     async fn propose(&self, restored: Vec<v1::MessageStored>, hidden: Vec<u32>) -> Result<(), ProposeError> {

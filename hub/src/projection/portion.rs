@@ -61,7 +61,7 @@ impl Touched {
             }
             Event::PeerRegistered(peer) | Event::PeerStateChanged(peer) => self.peers.extend([*peer]),
             Event::InvitationChanged(invitation) => self.invitations.extend([*invitation]),
-            Event::Trimmed { .. } => {}
+            Event::RowsReplaced(_) | Event::Trimmed { .. } => {}
         }
     }
 

@@ -156,7 +156,7 @@ impl Windows {
                     slot.of_new_forum(MESSAGES_MAX);
                     self.resize(*forum, &slot, slot.bytes());
                 }
-                Event::ForumClosed(forum) => self.forget(*forum),
+                Event::ForumClosed(forum) | Event::RowsReplaced(forum) => self.forget(*forum),
                 Event::PeerStateChanged(peer) if self.is_suspended(*peer) => {
                     let dropped = self.table.lock().drop_sent_by(*peer);
                     discard(&dropped);

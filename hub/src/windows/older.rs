@@ -101,18 +101,18 @@ impl Windows {
         Ok((page.messages, page.is_complete))
     }
 
-    /// The same as the copy of one of these peers has them, also an outdated one. They are compared with nothing and not made harmless, so
+    /// The same as this peer's copy has them, also an outdated one. They are compared with nothing and not made harmless, so
     /// they are not for readers.
     pub async fn unverified_above(
         &self,
-        holders: Vec<PeerId>,
+        peer: PeerId,
         forum: ForumId,
         id: u32,
         deadline: Instant,
     ) -> Result<(Vec<v1::MessageStored>, bool), CallError> {
         let question = |state: &HubState| Question::new(state, forum, Which::Above(id), PAGE_MESSAGES);
         let question = self.state().and_then(|state| state.read(question)).ok_or(CallError::NoPeer)?;
-        let (_, page) = question.even_if_outdated().ask(&self.rows, holders, deadline).await?;
+        let (_, page) = question.even_if_outdated().ask(&self.rows, vec![peer], deadline).await?;
         Ok((page.messages, page.is_complete))
     }
 

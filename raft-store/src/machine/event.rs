@@ -24,6 +24,9 @@ pub enum Event {
         /// Who is a replica in no role any more.
         left: Vec<PeerId>,
     },
+    /// A forum's rows may differ from those that were read before, without facts in the log: another copy serves, or what was missing is
+    /// given up.
+    RowsReplaced(ForumId),
     /// An invitation was made, has come further, or is remembered no more.
     InvitationChanged(TaskId),
     /// An operator changed what a peer may hold.

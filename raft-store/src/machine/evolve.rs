@@ -151,8 +151,8 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         Change::Reassigned { record, replicas } => reassign(state, record, replicas, events),
         Change::InvitationStored(invitation) => store_invitation(state, invitation, events),
         Change::ReplicasWanted { forum, wanted } => state.forums.want_replicas(forum, wanted),
-        Change::GapSet { forum, gap } => state.forums.set_gap(forum, gap),
-        Change::LossAccepted(forum) => accept_loss(state, forum),
+        Change::GapSet { forum, gap } => set_gap(state, forum, gap, events),
+        Change::LossAccepted(forum) => accept_loss(state, forum, events),
         Change::PeerStateSet { peer, state: to } => set_peer_state(state, peer, to, events),
         Change::PresenceNoted { peer, connected } => {
             state.peers.note_presence(peer, connected, state.steady());
@@ -216,9 +216,20 @@ fn store_invitation(state: &mut HubState, invitation: Invitation, events: &mut V
     events.extend(changed.map(Event::InvitationChanged));
 }
 
-fn accept_loss(state: &mut HubState, forum: ForumId) {
+fn set_gap(state: &mut HubState, forum: ForumId, gap: Option<Gap>, events: &mut Vec<Event>) {
+    if gap.as_ref().is_some_and(|gap| gap.is_covered && gap.missing.is_none()) {
+        events.push(Event::RowsReplaced(forum));
+    }
+    state.forums.set_gap(forum, gap);
+}
+
+/// Where no message is missing, the fingerprints are right, and stay.
+fn accept_loss(state: &mut HubState, forum: ForumId, events: &mut Vec<Event>) {
+    if state.forum(forum).and_then(|forum| forum.gap.as_ref()?.missing) != Some(0) {
+        state.fingerprints.forget(forum);
+        events.push(Event::RowsReplaced(forum));
+    }
     state.forums.set_gap(forum, None);
-    state.fingerprints.forget(forum);
 }
 
 fn set_peer_state(state: &mut HubState, peer: PeerId, to: PeerState, events: &mut Vec<Event>) {

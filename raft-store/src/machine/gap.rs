@@ -16,8 +16,17 @@ pub struct Gap {
     pub since: HubTime,
     /// How many messages are missing. `None`: they were not counted.
     pub missing: Option<u64>,
+    /// A complete donor serves by now. The gap stays until its messages were verified, so that a false copy replaces no other.
+    pub is_covered: bool,
     /// Whose outdated copies may have some of what is missing.
     pub donors: BTreeMap<PeerId, Donor>,
+}
+
+impl Gap {
+    /// Whether a copy may return that has more than messages: subscriptions and the forum's own row cannot be merged.
+    pub fn has_complete_donor(&self) -> bool {
+        self.donors.values().any(|donor| *donor == Donor::Complete)
+    }
 }
 
 /// What a donor has.

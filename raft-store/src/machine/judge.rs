@@ -61,6 +61,13 @@ pub(super) fn judge_in(
     judge_call(call.as_ref(), task, &Claim { known, ..*claim }, Extent::ButForText)
 }
 
+/// The facts that remove the message which a task wants to go; `None`: it is no such task.
+pub(super) fn removal(record: &Record, task: &TaskBody) -> Option<v1::Facts> {
+    let (id, forum_id) = (going(&call_of(record, task)?)?.get(), record.forum?.get());
+    let kind = Some(Kind::MessageRemoved(v1::MessageRemoved { id, forum_id }));
+    Some(v1::Facts { facts: vec![v1::Fact { kind }] })
+}
+
 /// Whether a message of that time repeats one with one of these hashes. `None`: it is not said to, or that is not known any more.
 fn is_repeated(state: &HubState, forum: ForumId, at: HubTime, hashes: &[u32]) -> Option<bool> {
     if hashes.is_empty() || breakage::is_on(Breakage::RepetitionBelieved) {

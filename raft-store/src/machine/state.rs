@@ -286,10 +286,15 @@ impl HubState {
         self.forums_of(peer).filter(move |forum| is_behind(forum) || is_joining(forum))
     }
 
+    /// Whether an operator has removed a peer, or there is none of that id.
+    pub fn is_removed(&self, peer: PeerId) -> bool {
+        self.peer(peer).is_none_or(|peer| peer.state == PeerState::Removed)
+    }
+
     /// Whether a replica that serves no more may do so again at once. One that was replaced has followed the stream. One that is outdated is
     /// the best there is once the peers of all that serve are removed, or if it has all that these lack.
     pub fn may_serve_again(&self, forum: &Forum, replica: &Replica) -> bool {
-        let is_removed = |peer: PeerId| self.peer(peer).is_none_or(|peer| peer.state == PeerState::Removed);
+        let is_removed = |peer| self.is_removed(peer);
         let is_best =
             || forum.donor(replica.peer) == Some(Donor::Complete) || forum.serving().all(is_removed);
         replica.is_draining() && (!replica.is_outdated() || is_best())

@@ -217,7 +217,7 @@ proptest! {
                         assert!(*through > trimmed && *through <= newest && *through <= may_go);
                         trimmed = *through;
                     }
-                    Event::ForumOpened(id) => assert!(state.forum(*id).is_some()),
+                    Event::ForumOpened(id) | Event::RowsReplaced(id) => assert!(state.forum(*id).is_some()),
                     Event::InvitationChanged(id) => assert!(id.get() <= newest, "of a record that there is"),
                     Event::ForumClosed(id) => {
                         assert!(state.was_closed(*id) && state.forums().all(|forum| forum.id != *id));

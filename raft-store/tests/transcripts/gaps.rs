@@ -64,8 +64,13 @@ fn a_complete_copy_that_returns_is_not_overwritten_and_takes_the_place_of_the_sh
     story.reinstate(178, 1);
     story.cut_over(178, invitation, u64::MAX);
     assert_eq!(roles(&story, 178), [vec![1], vec![], vec![2, 3, 4]], "p4 was given the short copy");
-    assert_eq!((forum(&story).primary.get(), donors(&story)), (1, None));
-    assert!(forum(&story).epoch > epoch);
+    assert!(forum(&story).primary.get() == 1 && forum(&story).epoch > epoch);
+    assert!(story.told().contains("f178 has other rows"));
+    let kept = vec![(2, Partial), (3, Partial), (4, Partial)];
+    assert_eq!(donors(&story), Some(kept), "until it is known that p1 has what it says");
+    let gap = forum(&story).gap.as_ref().unwrap().record;
+    note(&mut story, gap, 0, &[]);
+    assert_eq!(donors(&story), None);
 }
 
 #[test]
@@ -103,14 +108,16 @@ fn a_copy_that_served_with_a_gap_is_never_taken_for_complete_and_what_was_noted_
 }
 
 #[test]
-fn donors_are_released_when_they_have_no_more_and_all_of_them_when_nothing_is_missing_or_it_is_given_up() {
+fn a_donor_is_released_when_it_has_no_more_and_a_complete_one_only_when_an_operator_gives_it_up() {
     let mut story = with_gap();
     let gap = forum(&story).gap.as_ref().unwrap().record;
-    note(&mut story, gap, 5, &[1]);
+    story.peer_state(1, PeerState::Active);
+    story.restart(178, 1);
+    note(&mut story, gap, 5, &[1, 2]);
     assert_eq!(donors(&story), Some(vec![(2, Complete)]));
     assert_eq!(forum(&story).gap.as_ref().unwrap().missing, Some(5));
     note(&mut story, gap, 0, &[]);
-    assert_eq!(donors(&story), None);
+    assert_eq!(donors(&story), Some(vec![(2, Complete)]), "it may have been made read-only");
 
     let mut story = with_gap();
     story.propose("accept the loss", Body::AcceptLoss(v1::AcceptLoss { forum_id: 178 }));

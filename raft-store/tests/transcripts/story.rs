@@ -495,6 +495,7 @@ fn shown(event: &Event) -> Option<String> {
         Event::RecordAppended(record) => format!("{record:?}"),
         Event::ForumOpened(id) => format!("{id} opened"),
         Event::ForumClosed(id) => format!("{id} closed"),
+        Event::RowsReplaced(id) => format!("{id} has other rows"),
         Event::PeerRegistered(id) => format!("{id} registered"),
         Event::ReplicasChanged { forum, left } if left.is_empty() => format!("{forum} is held differently"),
         Event::ReplicasChanged { forum, left } => format!("{forum} is held differently, {left:?} left"),

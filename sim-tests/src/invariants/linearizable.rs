@@ -89,14 +89,17 @@ impl Invariant for Linearizable {
         "each forum is linearizable"
     }
 
-    /// The hubs themselves take away what somebody typed and left behind.
+    /// The hubs themselves take away what somebody typed and left behind, and blank it where a gap opens.
     fn on_record(&mut self, record: &v1::Record) -> Result<(), String> {
         if !matches!(&record.body, Some(Body::Facts(facts)) if facts.peer_id == 0) {
             return Ok(());
         }
         for fact in facts_of(record) {
-            let Kind::MessageRemoved(removed) = fact else { continue };
-            let id = u64::from(removed.id);
+            let id = match fact {
+                Kind::MessageRemoved(removed) => u64::from(removed.id),
+                Kind::MessageStored(blank) if !blank.active => u64::from(blank.id),
+                _ => continue,
+            };
             let forum = self.homes.get(&id).and_then(|home| self.forums.get_mut(home));
             if let Some(message) = forum.and_then(|forum| forum.messages.get_mut(&id)) {
                 message.hidden.asked.get_or_insert(0);

@@ -7,7 +7,7 @@ use loop_proto::{
     ids::{ForumId, PeerId, TaskId},
     v1::{self, command},
 };
-use loop_raft_store::machine::{Forum, PeerState};
+use loop_raft_store::machine::Forum;
 
 use super::{
     agenda::{Event, HOUR, Ms, SECOND},
@@ -275,7 +275,7 @@ impl World {
         };
         let kept =
             plan_adapter::durable_watermark(state, |peer| Some((seen(peer)?, self.machines[index(peer)].up)));
-        let is_removed = |peer: PeerId| state.peer(peer).is_none_or(|peer| peer.state == PeerState::Removed);
+        let is_removed = |peer| state.is_removed(peer);
         let lost = |peer: PeerId| {
             let away = self.leader.away(peer, self.now);
             is_removed(peer) || away.is_some_and(|away| plan_adapter::is_lost(state, peer, away))

@@ -43,14 +43,19 @@ async fn two_copies_that_each_lack_messages_are_merged_unless_an_operator_has_gi
     system.cluster.kill(OLD).await?;
     merged.hide(&hub, written.remove(1), false).await?;
     write(&given_up, &hub, 1..3).await?;
-    written.extend(write(&merged, &hub, 3..63).await?);
+    written.extend(write(&merged, &hub, 3..64).await?);
+    let typed = sid(&merged.type_first_key(&hub, 1000).await?);
     the_log_moves_on(&system).await?;
     system.cluster.kill(NEW).await?;
     system.cluster.restart(OLD).await?;
     the_last_complete_copies_are_removed(&system, [&merged, &given_up]).await?;
     assert_eq!(shown(&merged, &hub).await?, written[..2], "what was deleted meanwhile is not shown again");
 
-    written.extend(write(&merged, &hub, 63..123).await?);
+    // The serving copy has seen neither of these two messages.
+    merged.commit(&hub, &Commit { shout_id: typed, ..Commit::new(1000, "typed before the gap") }).await?;
+    merged.hide(&hub, written.pop().expect("the newest"), false).await?;
+    written.extend(typed);
+    written.extend(write(&merged, &hub, 64..124).await?);
     the_log_moves_on(&system).await?;
     a_loss_is_accepted(&system, &given_up).await?;
     set_peer_state(&system, NEW, PeerState::Active).await?;
@@ -110,7 +115,7 @@ async fn the_last_complete_copies_are_removed(system: &System, visitors: [&Visit
     })
     .await;
     done(system, 0, &format!("peer remove p{new} --yes")).await?;
-    for (visitor, missing) in visitors.into_iter().zip([60, 2]) {
+    for (visitor, missing) in visitors.into_iter().zip([61, 2]) {
         let forum = system.forum(visitor.forum()).await?.forum_id;
         eventually("counted", SOON, || async {
             let gap = done(system, 0, &format!("forum show f{forum}")).await?["gap"].take();

@@ -24,6 +24,7 @@ impl GapView {
     /// `3 messages`.
     pub(super) fn messages(&self) -> String {
         match self.missing {
+            Some(0) => "possible changes of settings".to_owned(),
             Some(1) => "1 message".to_owned(),
             Some(many) => format!("{many} messages"),
             None => "an unknown number of messages".to_owned(),
@@ -38,6 +39,12 @@ impl GapView {
     pub(super) fn text(&self, forum: u32, now_ms: u64) -> String {
         let next = match self.donors.is_empty() {
             true => "No peer is known to have them".to_owned(),
+            false if self.missing.is_none() => {
+                format!(
+                    "Those that the hubs can verify are restored from {} when connected",
+                    peers(&self.donors)
+                )
+            }
             false => format!("They are restored from {} when connected", peers(&self.donors)),
         };
         let (messages, since) = (self.messages(), ago(self.since_ms, now_ms));

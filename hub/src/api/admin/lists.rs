@@ -8,7 +8,7 @@ use loop_proto::{
     time::millis,
     v1,
 };
-use loop_raft_store::machine::{Forum, HubState, Peer, PeerState, Record, Unwanted};
+use loop_raft_store::machine::{Forum, HubState, Peer, Record, Unwanted};
 use prost::Message;
 use tonic::Status;
 
@@ -100,8 +100,7 @@ fn peer_info(
 
 /// Whether `peer`'s copy is up to date, and no other one that may come back.
 fn is_sole_copy(state: &HubState, forum: &Forum, peer: PeerId) -> bool {
-    let counts =
-        |other: PeerId| other == peer || state.peer(other).is_some_and(|it| it.state != PeerState::Removed);
+    let counts = |other: PeerId| other == peer || !state.is_removed(other);
     let current =
         forum.replicas.iter().filter(|replica| replica.joining().is_none() && !replica.is_outdated());
     current.map(|replica| replica.peer).filter(|other| counts(*other)).eq([peer])

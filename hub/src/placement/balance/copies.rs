@@ -157,18 +157,21 @@ impl Planner<'_> {
             if !is_full || !is_whole || forum.planned {
                 continue;
             }
-            let draining = |is_donor: bool| {
-                let idle =
-                    forum.draining.iter().filter(move |one| !one.live && one.donor.is_some() == is_donor);
-                idle.map(|draining| (draining.peer, draining.passed.max(draining.since_record)))
+            let idle = |is_donor: bool| {
+                forum.draining.iter().filter(move |one| !one.live && one.donor.is_some() == is_donor)
             };
+            let with_passed = |one: &DrainingView| (one.peer, one.passed.max(one.since_record));
             let gone = |peer: &usize| !self.view.peers[*peer].connected && *peer != forum.primary;
             let serving = forum.serving.iter().copied().filter(gone).map(|peer| (peer, 0));
             let key = |(peer, _): &(usize, u64)| (self.view.peers[*peer].standing, *peer);
-            let least = draining(false).min_by_key(key).or_else(|| serving.min_by_key(key));
-            // A donor may have what no other copy has: it goes last, and only for a second live copy.
-            let donor = || draining(true).min_by_key(key).filter(|_| self.here(forum) < 2);
-            let Some((peer, passed)) = least.or_else(donor) else { continue };
+            let least = idle(false).map(with_passed).min_by_key(key).or_else(|| serving.min_by_key(key));
+            // A donor may have what no other copy has: it goes last, and only if there can be no second live copy otherwise.
+            let must_go = held >= self.view.roles_max && self.here(forum) < 2 && forum.joining.is_empty();
+            let worth = |one: &&DrainingView| {
+                (one.donor == Some(Donor::Complete), self.view.peers[one.peer].connected, key(&(one.peer, 0)))
+            };
+            let donor = idle(true).filter(|_| must_go).min_by_key(worth).map(with_passed);
+            let Some((peer, passed)) = least.or(donor) else { continue };
             let action = Action::Remove { peer: self.view.peers[peer].id, passed, others_min: 1 };
             self.steps.push(Step { forum: forum.id, action, why: Why::NoRoom, held_back: false });
             self.view.forums[at].planned = true;

@@ -134,12 +134,15 @@ pub(super) fn forum_view(
                         let at = successor.confirmed_at.map(|at| at.0.saturating_add(policy.copy_grace_ms));
                         at.is_some_and(|over| over <= state.steady().0)
                     });
-                let may_serve = state.may_serve_again(forum, replica);
+                // A donor whose peer is below the trim point is about to say that it is complete no more.
+                let follows = cursor(replica.peer).is_some_and(|cursor| cursor >= state.trimmed_through());
+                let donor = forum.donor(replica.peer);
+                let may_serve = state.may_serve_again(forum, replica) && (donor.is_none() || follows);
                 view.draining.push(DrainingView {
                     peer,
                     is_outdated: replica.is_outdated(),
                     lacks_from: replica.lacks_from,
-                    donor: forum.donor(replica.peer),
+                    donor,
                     since_record: since_record.get(),
                     passed: passed(forum, successor, cursor),
                     live: may_serve

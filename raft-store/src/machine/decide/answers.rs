@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use loop_atomjump::{Claim, Known};
+use loop_atomjump::{Claim, Known, Rule};
 use loop_proto::{
     breakage::{self, Breakage},
     ids::{MessageId, RequestId, TaskId},
@@ -15,7 +15,7 @@ use super::{
     super::{
         command::AnswerTask,
         evolve::Change,
-        judge::judge_in,
+        judge::{judge_in, removal},
         level,
         open_messages::Step,
         record::{FactsBody, Record, RecordBody, TaskBody},
@@ -50,8 +50,14 @@ pub(super) fn answer_task(state: &HubState, proposal: RequestId, command: Answer
     let Ok(facts) = v1::Facts::decode(command.facts.clone()) else {
         return Err(rejection(RejectionCode::Malformed, held, 0));
     };
-    check_rules(state, record, task, &facts, &command)?;
-    let facts = without_late_hides(state, facts);
+    let facts = match check_rules(state, record, task, &facts, &command) {
+        Ok(()) => without_late_hides(state, facts),
+        // The log knows that the message must go, and the copy has never had it. A repair would bring it back.
+        Err(Rule::Missing) if forum.gap.is_some() => {
+            removal(record, task).ok_or_else(|| broken(Rule::Missing))?
+        }
+        Err(rule) => return Err(broken(rule)),
+    };
     check_room_aside(state, forum.id)?;
     let id = next_record(state, 0)?;
     Ok(Decision {
@@ -85,7 +91,7 @@ fn check_rules(
     task: &TaskBody,
     facts: &v1::Facts,
     command: &AnswerTask,
-) -> Result<(), v1::Rejection> {
+) -> Result<(), Rule> {
     if breakage::is_on(Breakage::ConformUnchecked) {
         return Ok(());
     }
@@ -96,7 +102,10 @@ fn check_rules(
         known: Known::default(),
     };
     judge_in(state, record, task, &claim, &command.repeats)
-        .map_err(|rule| rejection(RejectionCode::BreaksRules, rule.number().into(), 0))
+}
+
+fn broken(rule: Rule) -> v1::Rejection {
+    rejection(RejectionCode::BreaksRules, rule.number().into(), 0)
 }
 
 /// Who is said to have stopped typing may have sent the message since. Volunteers' machines of earlier versions hide it all the same: it stays.

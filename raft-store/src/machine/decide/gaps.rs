@@ -1,9 +1,12 @@
 //! Repairs of a forum whose serving copies lack records. Whatever a donor has sent counts only if it has the message's fingerprint.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use loop_proto::{
-    ids::ForumId,
+    ids::{ForumEpoch, ForumId, TaskId},
     v1::{self, RejectionCode, fact::Kind as FactKind},
 };
 
@@ -12,13 +15,45 @@ use super::{
         command::{NoteRepair, RepairMessages},
         evolve::Change,
         fingerprints::{Fingerprint, KnownMessages},
-        gap::Gap,
+        forum::Forum,
+        gap::{Donor, Gap},
         record::{FactsBody, Record, RecordBody},
         state::HubState,
     },
     aside::check_room_aside,
     decision::{Decided, Decision, check_room_for_work, known_forum, next_record, rejection},
 };
+
+/// Most unfinished messages of one forum that get a row when a gap opens: some 300 KB.
+const UNFINISHED_MAX: usize = 4096;
+
+/// Record `id` with a blank, hidden row for each of the forum's unfinished messages, if it has any. A copy that lacks such a row could not
+/// answer the task that finishes the message, and no later task either.
+pub(super) fn unfinished_rows(
+    state: &HubState,
+    forum: &Forum,
+    epoch: ForumEpoch,
+    id: TaskId,
+) -> Option<Change> {
+    if forum.occupancy.unfinished == 0 {
+        return None;
+    }
+    let mut open: Vec<_> = state.open_messages.iter().filter(|(_, open)| open.forum == forum.id).collect();
+    open.sort_unstable_by_key(|(message, _)| Reverse(*message));
+    let rows = open.into_iter().take(UNFINISHED_MAX).map(|(message, open)| {
+        FactKind::MessageStored(loop_atomjump::restored(v1::MessageStored {
+            id: message.get(),
+            forum_id: forum.id.get(),
+            shouted_at_s: state.now.seconds(),
+            status: v1::MessageStatus::Typing.into(),
+            author_id: open.author,
+            author_address: open.address.clone(),
+            ..Default::default()
+        }))
+    });
+    let body = RecordBody::Facts(FactsBody::of_hubs(epoch, rows));
+    Some(Change::RecordAppended(Record::new(id, state.now, Some(forum.id), body)))
+}
 
 /// Decided by the fingerprints at this position, so a message that was changed or deleted since the rows were read stays as it is. The
 /// hubs have counted all of these messages before: nothing but the peers' rows changes.
@@ -55,15 +90,16 @@ fn fingerprints(known: &KnownMessages, ids: BTreeSet<u32>) -> BTreeMap<u32, Fing
     wanted.map(|message| (message.id, *message)).collect()
 }
 
-/// Donors that are none any more stay as outdated copies, and are replaced or removed like others.
+/// Donors that are none any more stay as outdated copies, and are replaced or removed like others. A complete one is waited for even if no
+/// message is missing: the forum may have been made read-only during the gap.
 pub(super) fn note_repair(state: &HubState, command: &NoteRepair) -> Decided {
     let forum = known_forum(state, command.forum)?;
     let Some(gap) = forum.gap.as_deref().filter(|gap| gap.record == command.gap) else {
         return Ok(Decision::done(Vec::new()));
     };
     let mut left = Gap { missing: Some(command.missing), ..gap.clone() };
-    left.donors.retain(|peer, _| !command.exhausted.contains(peer));
-    let gap = (command.missing > 0).then_some(left);
+    left.donors.retain(|peer, donor| *donor == Donor::Complete || !command.exhausted.contains(peer));
+    let gap = (command.missing > 0 || left.has_complete_donor()).then_some(left);
     Ok(Decision::done(vec![Change::GapSet { forum: forum.id, gap }]))
 }
 

@@ -1,7 +1,5 @@
 //! A forum's next set of replicas, until it is a record. Never decides whether a step may be taken.
 
-use std::collections::BTreeMap;
-
 use loop_proto::{
     breakage::{self, Breakage},
     ids::{ForumEpoch, PeerId, TaskId},
@@ -15,7 +13,7 @@ use super::{
         gap::{Donor, Gap},
         invitations::{Cause, Invitation, InvitationStatus},
         level,
-        peers::{Peer, PeerState},
+        peers::Peer,
         record::{Assignment, Record, RecordBody},
         replica::{JoinStage, Replica, ReplicaRole},
         state::HubState,
@@ -96,25 +94,23 @@ impl<'a> ReplicaSetChange<'a> {
         }
     }
 
-    /// From record `id` on only `peer` serves, with a copy that lacks records. Every other copy may have some of them.
+    /// From record `id` on only `peer` serves, with a copy that lacks records or is a complete donor's. Every other copy becomes a donor.
     pub fn open_gap(&mut self, id: TaskId, peer: PeerId) -> Result<(), v1::Rejection> {
         self.serve_alone(id, peer)?;
-        let donor = |peer: PeerId| {
-            let is_confirmed = self.forum.replica(peer).is_some_and(|was| was.confirmed_at.is_some());
-            let is_complete = is_confirmed && self.forum.gap.is_none();
-            self.forum.donor(peer).unwrap_or(if is_complete { Donor::Complete } else { Donor::Partial })
+        let before = self.forum.gap.as_deref();
+        let is_covered = self.forum.donor(peer) == Some(Donor::Complete);
+        let is_complete = |other: PeerId| match before {
+            // Complete donors would take turns for ever.
+            Some(_) if is_covered => false,
+            Some(gap) if !gap.is_covered => self.forum.donor(other) == Some(Donor::Complete),
+            _ => self.forum.replica(other).is_some_and(|was| was.confirmed_at.is_some()),
         };
         let others = self.replicas.iter().map(|replica| replica.peer).filter(|other| *other != peer);
-        let donors: BTreeMap<PeerId, Donor> = others.map(|other| (other, donor(other))).collect();
-        let since = self.gap.as_ref().map_or(self.state.now, |gap| gap.since);
-        self.gap = Some(Gap { record: id, since, missing: None, donors });
+        let donor = |other| (other, if is_complete(other) { Donor::Complete } else { Donor::Partial });
+        let since = before.map_or(self.state.now, |gap| gap.since);
+        self.gap =
+            Some(Gap { record: id, since, missing: None, is_covered, donors: others.map(donor).collect() });
         Ok(())
-    }
-
-    /// From record `id` on only `peer` serves, with a copy that has all that the others lack.
-    pub fn close_gap(&mut self, id: TaskId, peer: PeerId) -> Result<(), v1::Rejection> {
-        self.gap = None;
-        self.serve_alone(id, peer)
     }
 
     /// Serving copies must be equal, so all that differ from `peer`'s are outdated, those that were on their way included.
@@ -287,9 +283,5 @@ pub(super) fn replicas_changed(assignment: &Assignment, record_id: u64) -> Kind 
 /// Whether another has a copy that was compared, those apart whose peers are removed.
 pub(super) fn is_confirmed_elsewhere(state: &HubState, forum: &Forum, peer: PeerId) -> bool {
     let mut others = forum.replicas.iter().filter(|other| other.peer != peer);
-    others.any(|other| other.confirmed_at.is_some() && !is_removed(state, other.peer))
-}
-
-pub(super) fn is_removed(state: &HubState, peer: PeerId) -> bool {
-    state.peer(peer).is_none_or(|peer| peer.state == PeerState::Removed)
+    others.any(|other| other.confirmed_at.is_some() && !state.is_removed(other.peer))
 }

@@ -22,7 +22,8 @@ use super::{
     decision::{
         Decided, Decision, known_forum, known_peer, next_record, other_command, present_peer, rejection,
     },
-    replica_set::{ReplicaSetChange, is_confirmed_elsewhere, is_removed, replicas_changed, unchanged},
+    gaps,
+    replica_set::{ReplicaSetChange, is_confirmed_elsewhere, replicas_changed, unchanged},
 };
 
 /// Takes a copy away, if enough others are known to be whole and there. A draining one also waits until its successor has
@@ -42,7 +43,7 @@ pub(super) fn remove_replica(state: &HubState, command: &RemoveReplica) -> Decid
     }
     check_others(state, forum, replica, command.others_min)?;
     // A donor goes only where the forum could get no other copy as long as it stays.
-    let has_room = forum.replicas.len() as u64 + 1 < state.bounds.replicas_of_any_role_max();
+    let has_room = (forum.replicas.len() as u64) < state.bounds.replicas_of_any_role_max();
     if forum.donor(peer).is_some() && has_room {
         return Err(rejection(RejectionCode::LastReplica, held, 0));
     }
@@ -120,14 +121,11 @@ pub(super) fn reinstate_replica(state: &HubState, forum: ForumId, peer: PeerId) 
         }
         ReplicaRole::Draining { .. } => {}
     }
-    let mut next = ReplicaSetChange::of(state, forum);
-    if !replica.is_outdated() || !notes_gaps(state) {
-        next.set(peer, ReplicaRole::Serving { since: next.epoch() });
-    } else if forum.donor(peer) == Some(Donor::Complete) {
-        next.close_gap(next_record(state, 0)?, peer)?;
-    } else {
+    if replica.is_outdated() && notes_gaps(state) {
         return serve_with_gap(state, forum, peer);
     }
+    let mut next = ReplicaSetChange::of(state, forum);
+    next.set(peer, ReplicaRole::Serving { since: next.epoch() });
     next.decided()
 }
 
@@ -135,15 +133,18 @@ fn notes_gaps(state: &HubState) -> bool {
     state.level >= level::GAPS && !breakage::is_on(Breakage::GapNotNoted)
 }
 
-/// A copy that lacks records is the best there is. It gets what is kept aside, which is the last part of these.
+/// A copy that lacks records, or has lacked them, is the best there is. It gets what is kept aside, which is the last part of these.
 fn serve_with_gap(state: &HubState, forum: &Forum, peer: PeerId) -> Decided {
     let id = next_record(state, 0)?;
     let mut next = ReplicaSetChange::of(state, forum);
     next.open_gap(id, peer)?;
     let (assignment, mut changes) = next.recorded(id);
-    if state.aside.get(forum.id).is_some() {
+    let is_kept = state.aside.get(forum.id).is_some();
+    if is_kept {
         changes.push(aside::said_again(state, forum.id, assignment.epoch, next_record(state, 1)?));
     }
+    let next = next_record(state, 1 + u64::from(is_kept))?;
+    changes.extend(gaps::unfinished_rows(state, forum, assignment.epoch, next));
     Ok(Decision { answer: replicas_changed(&assignment, id.get()), changes })
 }
 
@@ -249,7 +250,7 @@ fn heir(state: &HubState, forum: &Forum, peer: PeerId) -> Option<PeerId> {
 /// Who serves again when nobody else does: a replaced replica that still follows, one with a confirmed copy if there is one.
 fn replaced_heir(state: &HubState, forum: &Forum) -> Option<PeerId> {
     let replaced = forum.replicas.iter().filter(|replica| replica.is_draining() && !replica.is_outdated());
-    let present = replaced.filter(|replica| !is_removed(state, replica.peer));
+    let present = replaced.filter(|replica| !state.is_removed(replica.peer));
     present.min_by_key(|replica| replica.confirmed_at.is_none()).map(|replica| replica.peer)
 }
 

@@ -289,6 +289,7 @@ fn gap_frame(gap: &Gap) -> GapFrame {
         record: gap.record.get(),
         since_ms: gap.since.0,
         missing: gap.missing,
+        covered: gap.is_covered,
         complete: of(Donor::Complete),
         partial: of(Donor::Partial),
     }

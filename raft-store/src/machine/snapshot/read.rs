@@ -252,6 +252,7 @@ fn read_gap(frame: &GapFrame) -> Read<Gap> {
         record: TaskId::new(frame.record).ok_or(bad("a gap's record"))?,
         since: HubTime(frame.since_ms),
         missing: frame.missing,
+        is_covered: frame.covered,
         donors: donors.map(donor).collect::<Read<_>>()?,
     })
 }

@@ -321,6 +321,8 @@ pub(super) struct GapFrame {
     pub complete: Vec<u32>,
     #[prost(uint32, repeated, tag = "5")]
     pub partial: Vec<u32>,
+    #[prost(bool, tag = "6")]
+    pub covered: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
