@@ -5,7 +5,7 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
         mpsc::{Receiver, RecvTimeoutError, SyncSender, TryRecvError, TrySendError, sync_channel},
     },
     thread::JoinHandle,
@@ -41,9 +41,14 @@ pub enum WriteMode {
 
 /// Batches that wait for the disk at most; then whoever applies waits as well.
 const QUEUE_BATCHES: usize = 256;
-/// From one transaction's end to the next one's start. Nobody waits for a peer's disk before a browser is answered:
-/// what is acknowledged is on the hubs' disks. So a busy peer makes some 50 fsyncs a second, not one for every batch.
-const TRANSACTION_EVERY: Duration = Duration::from_millis(20);
+/// Shortest pause between two transactions. Nobody waits for a peer's disk before a browser is answered: what is acknowledged is on
+/// the hubs' disks.
+const PAUSE: Duration = Duration::from_millis(20);
+/// So many pauses follow one another while little waits. Each transaction writes the last page of every busy forum's index again, and
+/// syncs: ten a second cost a volunteer's disk and processor much less than fifty.
+const PAUSES_MAX: u32 = 5;
+/// What is not little. Hubs judge a copy by its cursor on disk, and cut over to it only within 1,024 records of the log's end.
+const LITTLE_RECORDS: u64 = 512;
 /// Rows of one transaction, about: enough to make the fsync's share small.
 const TRANSACTION_CHANGES: usize = 4096;
 
@@ -84,6 +89,8 @@ struct Shared {
     is_abandoned: AtomicBool,
     /// What is in the queue.
     queued: AtomicUsize,
+    /// The newest record that was queued.
+    queued_through: AtomicU64,
 }
 
 #[derive(Default)]
@@ -124,6 +131,7 @@ impl Writer {
             hurried: Condvar::new(),
             is_abandoned: AtomicBool::new(false),
             queued: AtomicUsize::new(0),
+            queued_through: AtomicU64::new(cursor),
         });
         let has_discards = joining::has_discards(&connection).map_err(failed)?;
         let disk = Disk {
@@ -160,6 +168,7 @@ impl Writer {
         if breakage::is_on(Breakage::FactsWithoutCursor) {
             self.write_beside(&std::mem::take(&mut changes), 0)?;
         }
+        self.shared.queued_through.fetch_max(through, Ordering::Relaxed);
         self.send(Message::Batch { changes, through })
     }
 
@@ -395,11 +404,24 @@ impl Disk {
         if progress.is_closing {
             return !progress.is_full;
         }
-        if !std::mem::take(&mut progress.is_hurried) {
-            let pause = if progress.is_full { ROOM_EVERY } else { TRANSACTION_EVERY };
+        if std::mem::take(&mut progress.is_hurried) {
+            return true;
+        }
+        let (pause, pauses) = if progress.is_full { (ROOM_EVERY, 1) } else { (PAUSE, PAUSES_MAX) };
+        for _ in 0..pauses {
             self.shared.hurried.wait_for(&mut progress, pause);
+            if progress.is_hurried || self.has_discards || !self.has_little(progress.durable) {
+                break;
+            }
         }
         true
+    }
+
+    fn has_little(&self, durable: u64) -> bool {
+        let Shared { queued, queued_through, .. } = &*self.shared;
+        self.held.is_none()
+            && queued.load(Ordering::Relaxed) < QUEUE_BATCHES / 2
+            && queued_through.load(Ordering::Relaxed) < durable.saturating_add(LITTLE_RECORDS)
     }
 
     /// Writes what there is, as far as there is room, without waiting for more.
