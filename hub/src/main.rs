@@ -19,6 +19,7 @@ use loop_hub::{
 use loop_net::{doctor::Report, io::Io, log_filter::log_filter, systemd};
 use metrics_exporter_prometheus::PrometheusBuilder;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tracing_subscriber::EnvFilter;
@@ -143,7 +144,7 @@ fn try_main() -> anyhow::Result<ExitCode> {
     let metrics =
         PrometheusBuilder::new().set_buckets(&SECONDS).and_then(PrometheusBuilder::install_recorder);
     let metrics = metrics.context("cannot set up metrics")?;
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let runtime = runtime(config.threads).context("cannot start the threads")?;
     let outside = with_tls(Outside::new(Io::system()).with_helper(OWN_PROGRAM), &config)?;
     runtime.block_on(async {
         let shutdown = CancellationToken::new();
@@ -153,6 +154,15 @@ fn try_main() -> anyhow::Result<ExitCode> {
     })?;
     tracing::info!("stopped");
     Ok(ExitCode::SUCCESS)
+}
+
+/// A single thread has no other to wake for each message between its tasks.
+fn runtime(threads: Option<usize>) -> std::io::Result<Runtime> {
+    match threads {
+        Some(1) => Builder::new_current_thread().enable_all().build(),
+        Some(threads) => Builder::new_multi_thread().worker_threads(threads).enable_all().build(),
+        None => Builder::new_multi_thread().enable_all().build(),
+    }
 }
 
 /// Logs for people, or for programs that gather logs.
@@ -202,7 +212,7 @@ fn read(
 
 /// What keeps a hub of this configuration from working.
 fn look_after(config: &HubConfig, file: Option<&Path>) -> anyhow::Result<Report> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = Builder::new_current_thread().enable_all().build()?;
     let report = runtime.block_on(doctor::examine(config, &Outside::new(Io::system()), file));
     // The system may look for a name for much longer than anybody waits.
     runtime.shutdown_timeout(Duration::ZERO);

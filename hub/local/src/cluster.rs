@@ -137,12 +137,14 @@ impl LocalCluster {
 
     /// The hub at this place, not started.
     pub(super) fn hub_process(&self, at: usize) -> Process {
-        let secrets = [
+        let threads = threads_each(self.layout.hub.len());
+        let variables = [
+            (THREADS, &threads),
             ("LOOP_HUB_JOIN_TOKEN", &self.join_token),
             ("LOOP_HUB_ADMIN_TOKEN", &self.admin_token),
             ("LOOP_HUB_GROUP_SECRET", &self.group_secret),
         ];
-        self.process(self.layout.hub_name(at), &self.hub_program, self.hub_args(at), &secrets)
+        self.process(self.layout.hub_name(at), &self.hub_program, self.hub_args(at), &variables)
     }
 
     fn process(
@@ -150,12 +152,12 @@ impl LocalCluster {
         name: String,
         program: &Path,
         args: Vec<String>,
-        secrets: &[(&str, &String)],
+        variables: &[(&str, &String)],
     ) -> Process {
         let log = self.config.data_dir.join("logs").join(format!("{name}.log"));
-        // Not as arguments: everybody on the machine can read those.
-        let secrets = secrets.iter().map(|(variable, secret)| ((*variable).to_owned(), (*secret).clone()));
-        let env = self.config.env.iter().cloned().chain(secrets).collect();
+        // Secrets are among them: everybody on the machine can read arguments.
+        let variables = variables.iter().map(|(variable, value)| ((*variable).to_owned(), (*value).clone()));
+        let env = self.config.env.iter().cloned().chain(variables).collect();
         Process::new(name, program.to_path_buf(), args, env, log, self.guard.group())
     }
 
@@ -495,4 +497,15 @@ impl Args {
     fn more(self, more: &[String]) -> Vec<String> {
         self.0.into_iter().chain(more.iter().cloned()).collect()
     }
+}
+
+/// Not a flag: hubs of earlier versions, which an upgrade begins with, would refuse that.
+const THREADS: &str = "LOOP_HUB_THREADS";
+
+/// Hubs on one machine share its processors, unless their user has said otherwise: with a thread for every processor each, they only
+/// wake one another.
+#[expect(clippy::disallowed_methods, reason = "the launcher passes its environment on")]
+fn threads_each(hubs: usize) -> String {
+    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+    std::env::var(THREADS).unwrap_or_else(|_| (processors / hubs.max(1)).max(1).to_string())
 }

@@ -55,6 +55,7 @@ impl HubConfig {
             peer_heartbeat_ms: Some(millis(self.peer_heartbeat)),
             retained_records: Some(self.retained_records),
             window_mib: Some(self.window_bytes_max as u64 / MIB),
+            threads: self.threads,
             min_free_mib: Some(self.min_free_bytes / MIB),
             projection_url: self.projection.as_ref().map(|projection| projection.url_masked.clone()),
             projection_engine: self.projection.as_ref().map(|projection| projection.engine),

@@ -143,6 +143,8 @@ pub struct HubConfig {
     pub retained_records: u64,
     /// Memory for windows, bytes.
     pub window_bytes_max: usize,
+    /// Threads of the runtime; `None`: one for each processor.
+    pub threads: Option<usize>,
     /// Disk space to keep free, bytes; 0: none.
     pub min_free_bytes: u64,
     /// Where rows are written for questions in SQL; `None`: nowhere.
@@ -320,6 +322,7 @@ impl TryFrom<Options> for HubConfig {
             empty_forum_age_ms: Bounds::STANDARD.empty_forum_age_ms,
             retained_records: options.retained_records.unwrap_or(1_000_000),
             window_bytes_max: usize::try_from(bytes(options.window_mib, 256)).unwrap_or(usize::MAX),
+            threads: options.threads,
             min_free_bytes: bytes(options.min_free_mib, 512),
             snapshot_entries: options.snapshot_entries.unwrap_or(100_000),
             connections: Connections::usual_but(options.connections_max),
@@ -378,6 +381,9 @@ impl HubConfig {
         }
         if self.window_bytes_max < WINDOW_BYTES_MIN {
             return invalid("--window-mib is at least 16: one forum may take as much");
+        }
+        if self.threads.is_some_and(|threads| !(1..=1024).contains(&threads)) {
+            return invalid("--threads is 1 to 1024");
         }
         if self.retained_records < 1000 || self.snapshot_entries < 100 || self.connections.browsers < 16 {
             return invalid(
@@ -498,6 +504,7 @@ mod tests {
             assert!(refused(options).contains("--replicas-max"));
         }
         assert!(refused(Options { peer_grace_s: Some(0), ..options() }).contains("--peer-grace-s"));
+        assert!(refused(Options { threads: Some(0), ..options() }).contains("--threads"));
         assert!(refused(Options { window_mib: Some(15), ..options() }).contains("--window-mib"));
         assert!(refused(Options { invitation_timeout_s: Some(u64::MAX), ..options() }).contains("a year"));
         let everybody = Some("10.0.0.7,0.0.0.0/0".into());

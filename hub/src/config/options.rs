@@ -220,6 +220,10 @@ pub struct Options {
     /// Memory for the newest messages of forums that people are reading, MiB [default: 256]
     #[arg(long, env = "LOOP_HUB_WINDOW_MIB", help_heading = RAFT)]
     pub window_mib: Option<u64>,
+    /// Threads that serve requests, 1 to 1024. On a machine that the hub shares with other busy programs, fewer
+    /// are faster. Disk access, passwords and images have their own [default: one for each processor]
+    #[arg(long, env = "LOOP_HUB_THREADS", help_heading = RAFT)]
+    pub threads: Option<usize>,
     /// Disk space to keep free, MiB. With less, this hub accepts no new messages but still shows existing
     /// ones. 0: write until the disk is full [default: 512]
     #[arg(long, env = "LOOP_HUB_MIN_FREE_MIB", help_heading = RAFT)]
@@ -372,10 +376,10 @@ impl Options {
             session_reads_per_min address_reads_per_min forum_reads_per_min replicas replicas_max balance
             peer_grace_s peer_probation_s copy_grace_s private_forums invitation_timeout_s heartbeat_ms
             election_min_ms election_max_ms takeover_ms peer_heartbeat_ms retained_records snapshot_entries
-            window_mib min_free_mib projection_url projection_engine projection_records connections_max
-            realtime realtime_ports mesh_peer mesh_listen storm assist assist_ice_servers assist_addresses
-            geo_database assist_fugitive devices devices_fail_ratio devices_ping_s otlp_endpoint otlp_one_in
-            insecure_plaintext log log_json
+            window_mib threads min_free_mib projection_url projection_engine projection_records
+            connections_max realtime realtime_ports mesh_peer mesh_listen storm assist assist_ice_servers
+            assist_addresses geo_database assist_fugitive devices devices_fail_ratio devices_ping_s
+            otlp_endpoint otlp_one_in insecure_plaintext log log_json
         )
     }
 }
