@@ -16,7 +16,10 @@ use loop_benches::{
     },
     projection_cap,
 };
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::{
+    runtime::Builder,
+    signal::unix::{SignalKind, signal},
+};
 
 /// Puts load on a whole system and prints rates and latencies.
 ///
@@ -148,9 +151,15 @@ enum Alone {
     ProjectionCap(projection_cap::Options),
 }
 
-#[tokio::main]
-async fn main() -> ExitCode {
+fn main() -> std::io::Result<ExitCode> {
     let args = Args::parse();
+    // In comparisons the clients share the machine with what they measure. One thread is enough for them, and costs a fifth less.
+    let is_compared = matches!(args.command, What::Tabled(_));
+    let mut runtime = if is_compared { Builder::new_current_thread() } else { Builder::new_multi_thread() };
+    Ok(runtime.enable_all().build()?.block_on(measure(args)))
+}
+
+async fn measure(args: Args) -> ExitCode {
     let mut rows: Vec<Row> = Vec::new();
     let outcome = tokio::select! {
         outcome = run(&args, &mut rows) => outcome,

@@ -57,7 +57,7 @@ pub struct Options {
     #[arg(long, default_value_t = 1000)]
     pub many: usize,
     /// Messages in each of those
-    #[arg(long, default_value_t = 30)]
+    #[arg(long, default_value_t = 200)]
     pub messages_each: usize,
 }
 
