@@ -40,7 +40,7 @@ pub async fn look(
     let mut lines = vec![Line::fine("settings", settings(config))];
     lines.extend(as_root());
     lines.extend(file.and_then(open_to_all));
-    if let Some(Ok(free)) = outside.free_bytes(&folder.there) {
+    if let Some(Ok(free)) = outside.free_bytes(&folder.there).await {
         lines.push(disk(free, config.min_free_bytes, "this hub takes no new messages", "--min-free-mib"));
     }
     lines.extend(shortages(&folder.there));

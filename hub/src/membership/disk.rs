@@ -21,7 +21,7 @@ impl Membership {
     /// Looks as long as this hub runs, unless there is nothing to be seen.
     pub async fn watch_disk(self, outside: Outside) {
         let mut hand_over_from = Instant::now();
-        while let Some(seen) = outside.free_bytes(&self.config.data_dir) {
+        while let Some(seen) = outside.free_bytes(&self.config.data_dir).await {
             match seen {
                 Ok(free) => self.saw_free(free),
                 Err(error) => tracing::debug!(%error, "nobody knows how much of the disk is free"),
