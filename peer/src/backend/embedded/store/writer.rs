@@ -47,8 +47,8 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// So many pauses follow one another while little waits. Each transaction writes the last page of every busy forum's index again, and
 /// syncs: ten a second cost a volunteer's disk and processor much less than fifty.
 const PAUSES_MAX: u32 = 5;
-/// What is not little. Hubs judge a copy by its cursor on disk, and cut over to it only within 1,024 records of the log's end.
-const LITTLE_RECORDS: u64 = 512;
+/// What is not little. Hubs judge a copy by its cursor on disk: copies within 256 records of each other are equally good heirs.
+const LITTLE_RECORDS: u64 = 256;
 /// Rows of one transaction, about: enough to make the fsync's share small.
 const TRANSACTION_CHANGES: usize = 4096;
 
