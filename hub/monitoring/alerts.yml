@@ -50,7 +50,7 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value }} forums lack some of what was written"
+          summary: "{{ $value }} forums may lack some of what was written"
           description: "Only outdated copies were left of them. `hubctl status` names the peers that may have the rest: bring them back before their disks are erased."
 
       - alert: LoopForumsLackCopies

@@ -70,6 +70,8 @@ impl Backup<'_> {
     pub async fn run(&self, admin: &Admin) -> Result<BackupView, AdminError> {
         make_folder(self.dir)?;
         let (forums, _) = admin.forums(None, u32::MAX).await?;
+        let with_gap =
+            forums.iter().filter(|forum| forum.gap.is_some()).map(|forum| forum.forum_id).collect();
         let template = "copying forums {bar:30} {pos}/{len} {eta}";
         let bar = progress::bar(forums.len() as u64, template, self.watched);
         let copies = stream::iter(&forums).map(|forum| self.keep(admin, forum.forum_id, &bar));
@@ -93,6 +95,7 @@ impl Backup<'_> {
             begun_at_ms: self.now_ms,
             forums: kept,
             missing,
+            with_gap,
             ids,
             accounts: accounts.len(),
         };

@@ -426,7 +426,7 @@ fn no_such_forum(id: u32, error: AdminError) -> AdminError {
 fn removal(shown: &str, typed: &str, sole_copies: u32) -> String {
     let loss = sole_copies_text(sole_copies).map(|loss| format!("{shown} has {loss}. ")).unwrap_or_default();
     format!(
-        "{loss}Removing {shown} treats it as lost for ever: its connections are refused and its forums have a replica less \
+        "{loss}Removing {shown} treats it as lost: its connections are refused and its forums have a replica less \
          until others have copies. If it still runs, `hubctl peer drain {typed}` empties it first without that."
     )
 }
@@ -464,7 +464,9 @@ mod tests {
     #[test]
     fn removing_a_peer_says_what_to_do_instead() {
         let means = removal("p3 attic", "attic", 0);
-        assert!(removal("p3", "p3", 2).starts_with("p3 has THE ONLY UP-TO-DATE COPY of 2 forums: "));
+        assert!(
+            removal("p3", "p3", 2).starts_with("p3 has THE ONLY COPY KNOWN TO BE UP TO DATE of 2 forums: ")
+        );
         assert!(means.contains("p3 attic") && means.contains("`hubctl peer drain attic`"), "{means}");
     }
 }

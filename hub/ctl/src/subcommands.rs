@@ -340,7 +340,7 @@ pub enum PeerCommand {
         #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
         owner: Option<String>,
     },
-    /// Treat a peer as lost for good. Asks for confirmation, or needs --yes
+    /// Treat a peer as lost, until `peer resume`. Asks for confirmation, or needs --yes
     ///
     /// Hubs refuse its connections, and its forums get other replicas at once. If it still runs, `drain` it first:
     /// then no forum is short of a replica meanwhile.

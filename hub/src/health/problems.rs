@@ -297,16 +297,13 @@ fn without_live_copy(dead: &Ailing, total: u64) -> String {
 }
 
 fn with_gap(gaps: &Ailing, total: u64) -> String {
-    let lacks = if gaps.count == 1 { "lacks" } else { "lack" };
     let next = match any_of(&gaps.peers) {
-        Some(donors) => format!(
-            "the hubs restore what they can verify as soon as {donors} is connected (`hubctl peer resume` if it was removed)"
-        ),
+        Some(donors) => format!("{donors} may have it (`hubctl peer resume` if it was removed)"),
         None => "no peer is known to have it".to_owned(),
     };
     format!(
-        "{} {lacks} some of what was written, because only an outdated copy was left: {next}; `hubctl forum show` says how \
-         much is missing, and `hubctl forum accept-loss` gives it up",
+        "{} may lack some of what was written, because only an outdated copy was left: {next}; `hubctl forum show` says \
+         what is missing and what to do",
         forums(gaps, total)
     )
 }

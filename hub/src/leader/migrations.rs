@@ -33,6 +33,8 @@ const STEPS_MAX: usize = 256;
 /// How many times its patience a target has while nothing is heard of how far it is: the giver makes its copy, or the
 /// target turns it into rows.
 const UNSEEN_PATIENCE: u32 = 10;
+/// How long a target has to say that it has all of a copy whose givers were removed. The forum may be waiting for this move to end.
+const WITHOUT_GIVER: Duration = Duration::from_secs(5);
 
 /// What the leader has seen so far. Forgotten with the lead.
 #[derive(Default)]
@@ -113,7 +115,9 @@ impl Migrations {
         }
         let peer = state.peer(invitation.target);
         let wanted = peer.is_some_and(|peer| matches!(peer.state, PeerState::Active | PeerState::Paused));
-        let stands_still = present.at.duration_since(seen.since) >= seen.mark.patience(patience);
+        let is_hopeless = seen.mark.needs_giver() && forum.serving().all(|peer| state.is_removed(peer));
+        let patience = if is_hopeless { WITHOUT_GIVER.min(patience) } else { seen.mark.patience(patience) };
+        let stands_still = present.at.duration_since(seen.since) >= patience;
         // What a peer has of a forum goes when it is let go, unless it keeps outdated copies. As long as nobody is there who has more, that
         // is the best there is.
         let is_best =
@@ -136,6 +140,11 @@ impl Seen {
 }
 
 impl Mark {
+    /// Whether the target has yet to get some of the copy, as far as it has said.
+    fn needs_giver(&self) -> bool {
+        self.stage != JoinStage::CatchingUp && !self.unseen
+    }
+
     /// How long a target may stand still here.
     fn patience(&self, unanswered: Duration) -> Duration {
         match self.stage {

@@ -178,10 +178,16 @@ impl Pass<'_> {
     /// Returns how many messages are still missing.
     async fn run(&mut self) -> Result<u64, Failed> {
         // Each of them: one alone could show rows that the others lack.
-        let mut missing = 0;
+        let (mut missing, mut unread) = (0, Ok(()));
         for peer in self.repair.serving.clone() {
-            missing = missing.max(self.mend(peer).await?);
+            match self.mend(peer).await {
+                Ok(left) => missing = missing.max(left),
+                // One bad copy does not keep the others from being mended.
+                Err(error @ (Failed::Rows(_) | Failed::TooMany)) => unread = Err(error),
+                Err(error) => return Err(error),
+            }
         }
+        unread?;
         // Nobody can say whether messages without a fingerprint are there, unless the copy has missed no record.
         let Agreed { known, is_covered, .. } = self.agreed()?;
         if !is_covered && !known.is_some_and(|known| known.is_complete()) {

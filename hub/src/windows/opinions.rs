@@ -243,8 +243,11 @@ impl Opinions {
         if are_disbelieved {
             self.disbelieved.lock().add(question.forum);
         }
+        // What the copies of a forum with a gap lack is reported as that, and is not their peers' fault.
+        let has_gap =
+            self.log.read(|state| state.forum(question.forum).is_some_and(|forum| forum.gap.is_some()));
         let mut is_new = false;
-        for (sent, found) in &wrong {
+        for (sent, found) in wrong.iter().filter(|_| !has_gap) {
             let details = format!(
                 "{}; no peer that can be asked has what the hubs know, so it is shown",
                 found.in_words()

@@ -170,6 +170,19 @@ pub fn going(call: &Call) -> Option<MessageId> {
     if call.endpoint == Endpoint::HideMessage { hide::named(&call.request) } else { None }
 }
 
+/// The fact that must follow from a call that wants this message to go. `None`: it may stay.
+pub fn removal(call: &Call, message: Going) -> Option<Kind> {
+    let (id, forum_id) = (going(call)?.get(), call.forum?.get());
+    let (only_typed, is_own) = (hide::only_typed(&call.request), message.is_own == Some(true));
+    if !message.is_shown || !is_own && !call.request.moderates {
+        return None;
+    }
+    if message.is_typed && (only_typed || !is_own) {
+        return Some(Kind::MessageHidden(v1::MessageHidden { id, forum_id, finished: false }));
+    }
+    (!only_typed).then_some(Kind::MessageRemoved(v1::MessageRemoved { id, forum_id }))
+}
+
 /// What may become of the message that the call goes on with, by whichever rules and whoever else has its author's name. None, if there is
 /// nothing to be seen in it: that is hidden whatever was said before.
 pub fn drafts(call: &Call, session: Session<'_>) -> Vec<v1::MessageStored> {
@@ -323,12 +336,7 @@ fn conform_hide(call: &Call, claim: &Claim<'_>) -> Result<(), Rule> {
     let (only_typed, moderates) = (hide::only_typed(&call.request), call.request.moderates);
     let going = claim.known.going;
     let (id, forum_id) = match claim.facts {
-        [] => {
-            let must_go = |going: Going| {
-                going.is_shown && (going.is_own == Some(true) || moderates) && (going.is_typed || !only_typed)
-            };
-            return ensure(!going.is_some_and(must_go), Rule::Missing);
-        }
+        [] => return ensure(going.is_none_or(|going| removal(call, going).is_none()), Rule::Missing),
         [v1::Fact { kind: Some(Kind::MessageRemoved(removed)) }] if !only_typed => {
             (removed.id, removed.forum_id)
         }

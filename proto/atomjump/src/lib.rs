@@ -32,7 +32,7 @@ mod whole;
 mod window;
 
 pub use call::{Call, Given};
-pub use conform::{Claim, Extent, Going, Known, Rule, conform, drafts, going};
+pub use conform::{Claim, Extent, Going, Known, Rule, conform, drafts, going, removal};
 pub use email::{EMAIL_BYTES_MAX, email};
 pub use endpoints::{
     Answer, download, find,

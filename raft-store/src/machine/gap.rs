@@ -23,6 +23,11 @@ pub struct Gap {
 }
 
 impl Gap {
+    /// Whether messages were counted as missing.
+    pub fn lacks_messages(&self) -> bool {
+        self.missing.is_some_and(|missing| missing > 0)
+    }
+
     /// Whether a copy may return that has more than messages: subscriptions and the forum's own row cannot be merged.
     pub fn has_complete_donor(&self) -> bool {
         self.donors.values().any(|donor| *donor == Donor::Complete)

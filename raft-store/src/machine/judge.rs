@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use loop_atomjump::{
-    Call, Claim, Extent, Given, Going, Known, Rule, Session, conform, drafts, going, repeated_since,
+    Call, Claim, Extent, Given, Going, Known, Rule, Session, conform, drafts, going, removal, repeated_since,
 };
 use loop_proto::{
     breakage::{self, Breakage},
@@ -61,11 +61,11 @@ pub(super) fn judge_in(
     judge_call(call.as_ref(), task, &Claim { known, ..*claim }, Extent::ButForText)
 }
 
-/// The facts that remove the message which a task wants to go; `None`: it is no such task.
-pub(super) fn removal(record: &Record, task: &TaskBody) -> Option<v1::Facts> {
-    let (id, forum_id) = (going(&call_of(record, task)?)?.get(), record.forum?.get());
-    let kind = Some(Kind::MessageRemoved(v1::MessageRemoved { id, forum_id }));
-    Some(v1::Facts { facts: vec![v1::Fact { kind }] })
+/// The facts of a task that wants a message to go, if the log knows by itself that it must.
+pub(super) fn known_removal(state: &HubState, record: &Record, task: &TaskBody) -> Option<v1::Facts> {
+    let call = call_of(record, task)?;
+    let kind = removal(&call, known_of(state, record.forum?, going(&call)?, task))?;
+    Some(v1::Facts { facts: vec![v1::Fact { kind: Some(kind) }] })
 }
 
 /// Whether a message of that time repeats one with one of these hashes. `None`: it is not said to, or that is not known any more.

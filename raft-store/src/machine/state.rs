@@ -292,11 +292,13 @@ impl HubState {
     }
 
     /// Whether a replica that serves no more may do so again at once. One that was replaced has followed the stream. One that is outdated is
-    /// the best there is once the peers of all that serve are removed, or if it has all that these lack.
+    /// the best there is once the peers of all that serve are removed, or if it has all that these lack. One that has made way for a
+    /// complete donor takes over again if that leaves before it was verified.
     pub fn may_serve_again(&self, forum: &Forum, replica: &Replica) -> bool {
-        let is_removed = |peer| self.is_removed(peer);
-        let is_best =
-            || forum.donor(replica.peer) == Some(Donor::Complete) || forum.serving().all(is_removed);
+        let is_covered = forum.gap.as_ref().is_some_and(|gap| gap.is_covered);
+        let is_gone =
+            |peer| self.is_removed(peer) || is_covered && !self.peer(peer).is_some_and(Peer::is_present);
+        let is_best = || forum.donor(replica.peer) == Some(Donor::Complete) || forum.serving().all(is_gone);
         replica.is_draining() && (!replica.is_outdated() || is_best())
     }
 

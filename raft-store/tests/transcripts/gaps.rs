@@ -74,6 +74,20 @@ fn a_complete_copy_that_returns_is_not_overwritten_and_takes_the_place_of_the_sh
 }
 
 #[test]
+fn a_complete_copy_that_leaves_again_before_it_was_verified_does_not_take_the_forum_with_it() {
+    let mut story = with_gap();
+    story.peer_state(1, PeerState::Active);
+    story.presence(&[1, 3], &[]);
+    story.reinstate(178, 1);
+    story.reinstate(178, 3);
+    assert_eq!(roles(&story, 178)[0], [1]);
+    story.presence(&[3], &[1]);
+    story.reinstate(178, 3);
+    assert_eq!(roles(&story, 178)[0], [3]);
+    assert_eq!(donors(&story), Some(vec![(1, Complete), (2, Partial)]));
+}
+
+#[test]
 fn a_donor_that_has_missed_records_itself_does_not_serve() {
     let mut story = with_gap();
     story.peer_state(1, PeerState::Active);
@@ -124,6 +138,29 @@ fn a_donor_is_released_when_it_has_no_more_and_a_complete_one_only_when_an_opera
     story.peer_state(1, PeerState::Active);
     story.invite(178, 1, 3, 0);
     assert_eq!((roles(&story, 178), donors(&story)), ([vec![3], vec![1], vec![2]], None));
+}
+
+#[test]
+fn a_peer_that_had_nothing_and_returns_with_an_older_disk_is_asked_again_before_its_copy_is_overwritten() {
+    let mut story = with_gap();
+    let gap = forum(&story).gap.as_ref().unwrap().record;
+    story.presence(&[1, 3], &[]);
+    story.peer_state(1, PeerState::Active);
+    story.restart(178, 1);
+    note(&mut story, gap, 8, &[1]);
+    story.restart(178, 1);
+    assert_eq!(donors(&story), Some(vec![(1, Partial), (2, Complete)]));
+
+    note(&mut story, gap, 8, &[1]);
+    story.invite(178, 1, 3, 0);
+    let invitation = newest_invitation(&story);
+    story.accept(178, invitation, 1);
+    story.seed(178, invitation, 1, invitation + 1);
+    story.cut_over(178, invitation, u64::MAX);
+    assert_eq!(roles(&story, 178), [vec![1, 3], vec![], vec![2]]);
+    story.restart(178, 1);
+    assert_eq!(roles(&story, 178), [vec![3], vec![], vec![1, 2]]);
+    assert_eq!(donors(&story), Some(vec![(1, Partial), (2, Complete)]));
 }
 
 #[test]

@@ -129,3 +129,35 @@ fn nobody_waits_for_ever_because_no_peer_says_what_the_log_knows() {
     story.later(1);
     assert!(matches!(story.answer(answer), Kind::TaskAnswered(_)));
 }
+
+/// The first peer goes on alone, although it has missed records.
+fn open_gap(story: &mut Story) {
+    for peer in [2, 3] {
+        story.peer_state(peer, v1::PeerState::Removed);
+    }
+    story.restart(FORUM, 1);
+    assert_eq!(story.state.forums_with_gap(0).count(), 1);
+}
+
+#[test]
+fn a_deletion_that_has_waited_for_long_takes_effect_although_the_copy_with_a_gap_lacks_the_message() {
+    let mut story = story();
+    assert!(takes(&mut story, TYPES, None) && takes(&mut story, SENDS, None));
+    let Kind::TaskAppended(appended) = story.send(REMOVES) else { panic!("it is no task") };
+    story.later(120_000);
+    open_gap(&mut story);
+    let lie = Some(CHANGES_NOTHING);
+    let answer = Answer { task: appended.task_id, forum: FORUM, peer: 1, epoch: 1, lie };
+    assert!(matches!(story.answer(answer), Kind::TaskAnswered(_)));
+    assert!(story.copies.message(2867).is_none());
+}
+
+#[test]
+fn a_copy_with_a_gap_cannot_make_a_message_go_while_its_author_only_pauses() {
+    let mut story = story();
+    open_gap(&mut story);
+    assert!(takes(&mut story, TYPES, None) && takes(&mut story, STOPS, Some(CHANGES_NOTHING)));
+    assert!(!story.copies.message(2867).unwrap().active);
+    assert!(takes(&mut story, SENDS, None));
+    assert_eq!(story.copies.message(2867).map(|row| row.active), Some(true));
+}

@@ -111,7 +111,9 @@ async fn the_last_complete_copies_are_removed(system: &System, visitors: [&Visit
     eventually("a warning", SOON, || async {
         let asked =
             ask(system, 0, &format!("peer remove p{new}")).await.map_err(|error| error.to_string())?;
-        expect::ensure(asked.err.contains("THE ONLY UP-TO-DATE COPY of 2 forums"), || format!("{asked:?}"))
+        expect::ensure(asked.err.contains("THE ONLY COPY KNOWN TO BE UP TO DATE of 2 forums"), || {
+            format!("{asked:?}")
+        })
     })
     .await;
     done(system, 0, &format!("peer remove p{new} --yes")).await?;
@@ -138,6 +140,9 @@ async fn the_last_complete_copies_are_removed(system: &System, visitors: [&Visit
 
 async fn a_loss_is_accepted(system: &System, visitor: &Visitor) -> Result<()> {
     let forum = system.forum(visitor.forum()).await?.forum_id;
+    let folder = tempfile::tempdir()?;
+    let backup = ask(system, 0, &format!("backup {}", folder.path().join("short").display())).await?;
+    assert!(backup.code != Some(0) && backup.err.contains("may lack messages"), "{backup:?}");
     let asked = ask(system, 0, &format!("forum accept-loss f{forum}")).await?;
     assert!(asked.code == Some(2) && asked.err.contains("without 2 messages for ever"), "{asked:?}");
     let accepted = done(system, 0, &format!("forum accept-loss f{forum} --yes")).await?;

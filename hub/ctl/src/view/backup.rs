@@ -15,6 +15,8 @@ pub struct BackupView {
     pub forums: Vec<Kept>,
     /// Those that nobody has given.
     pub missing: Vec<Missing>,
+    /// Those whose copies here may lack messages, because the peers' do.
+    pub with_gap: Vec<u32>,
     /// The numbers given next: none in the copies is above them.
     pub ids: IdsView,
     /// How many people have an account.
@@ -52,17 +54,24 @@ pub struct Missing {
 impl BackupView {
     /// What is lacking, in a sentence with what to do.
     pub fn problem(&self) -> Option<String> {
-        let missing: Vec<String> =
-            self.missing.iter().take(10).map(|one| format!("f{}", one.forum)).collect();
-        let more = if self.missing.len() > missing.len() { " and others" } else { "" };
-        (!missing.is_empty()).then(|| {
+        let missing = some_of(self.missing.iter().map(|one| one.forum)).map(|forums| {
             format!(
-                "there is no copy of {}{more}: see with `hubctl forums --unhealthy` whether their peers are connected, and make \
-                 another backup then",
-                missing.join(", ")
+                "there is no copy of {forums}: see with `hubctl forums --unhealthy` whether their peers are connected, and make \
+                 another backup then"
             )
-        })
+        });
+        let short = some_of(self.with_gap.iter().copied()).map(|forums| {
+            format!("{forums} may lack messages, also in this backup: keep your earlier backups, and see `hubctl forum show`")
+        });
+        missing.into_iter().chain(short).reduce(|first, second| format!("{first}; {second}"))
     }
+}
+
+/// `f1, f2 and others`; `None`: there are none.
+fn some_of(mut forums: impl Iterator<Item = u32>) -> Option<String> {
+    let named: Vec<String> = forums.by_ref().take(10).map(|forum| format!("f{forum}")).collect();
+    let more = if forums.next().is_some() { " and others" } else { "" };
+    (!named.is_empty()).then(|| format!("{}{more}", named.join(", ")))
 }
 
 impl View for BackupView {

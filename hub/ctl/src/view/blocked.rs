@@ -76,7 +76,7 @@ impl<V> Lacking<V> {
 
 impl<V: View> View for Lacking<V> {
     fn text_within(&self, now_ms: u64, width: Width) -> String {
-        let lacks = self.blocked.as_ref().map(|blocked| format!("lacks     {}", blocked.sentence()));
+        let lacks = self.blocked.as_ref().map(|blocked| format!("blocked   {}", blocked.sentence()));
         let lacks = lacks.map(|lacks| width.wrap(&lacks, 10)).unwrap_or_default();
         self.view.text_within(now_ms, width) + &lacks
     }
@@ -104,7 +104,7 @@ mod tests {
         let text = Lacking::new(Forum { forum: 178 }, Some(blocked)).text(0);
         assert_eq!(
             text,
-            "forum     f178\nlacks     f178 needs one more copy; no other peer can help: there is\n          no other \
+            "forum     f178\nblocked   f178 needs one more copy; no other peer can help: there is\n          no other \
              peer\n"
         );
         let whole = Lacking::new(Forum { forum: 178 }, None);

@@ -237,7 +237,9 @@ pub fn sole_copies_text(forums: u32) -> Option<String> {
         1 => ("1 forum".to_owned(), "it"),
         many => (format!("{many} forums"), "them"),
     };
-    Some(format!("THE ONLY UP-TO-DATE COPY of {forums}: without it, some or all messages in {them} are lost"))
+    Some(format!(
+        "THE ONLY COPY KNOWN TO BE UP TO DATE of {forums}: without it, messages in {them} may be lost"
+    ))
 }
 
 fn held(forums: u32) -> String {

@@ -138,6 +138,15 @@ impl Scene {
             (1.., 0) => all.push(("forums-back", None, "every forum has a live copy again".to_owned())),
             _ => {}
         }
+        match (was.forums_with_gap, is.forums_with_gap) {
+            (before, now) if now > before => {
+                all.push(("gaps-opened", None, format!("forums that may lack messages: {now}")));
+            }
+            (1.., 0) if is.quorum => {
+                all.push(("gaps-closed", None, "no forum has a gap any more".to_owned()))
+            }
+            _ => {}
+        }
         all
     }
 

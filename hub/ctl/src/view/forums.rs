@@ -145,7 +145,7 @@ impl ForumView {
             text += &format!(", p{peer} {role}");
         }
         if let Some(gap) = &self.gap {
-            text += &format!("; LACKS {}", gap.messages());
+            text += &format!("; {}", gap.brief());
         }
         text
     }

@@ -5,6 +5,9 @@ use serde::Serialize;
 
 use super::{super::table::Width, View, ago, peers};
 
+/// Without all fingerprints, the hubs cannot tell a deleted message from an old one.
+const DELETED_SHOWN: &str = "Messages that were deleted meanwhile may be shown again";
+
 #[derive(Debug, Serialize)]
 pub struct GapView {
     since_ms: u64,
@@ -12,17 +15,22 @@ pub struct GapView {
     missing: Option<u64>,
     /// Peers whose copies may have some of them.
     donors: Vec<u32>,
+    /// A copy that has missed nothing serves by now.
+    covered: bool,
+    /// The hubs have the fingerprints of all messages of the forum.
+    countable: bool,
 }
 
 impl From<v1::ForumGap> for GapView {
     fn from(gap: v1::ForumGap) -> Self {
-        Self { since_ms: gap.since_ms, missing: gap.missing, donors: gap.donors }
+        let v1::ForumGap { since_ms, missing, donors, covered, countable } = gap;
+        Self { since_ms, missing, donors, covered, countable }
     }
 }
 
 impl GapView {
     /// `3 messages`.
-    pub(super) fn messages(&self) -> String {
+    fn messages(&self) -> String {
         match self.missing {
             Some(0) => "possible changes of settings".to_owned(),
             Some(1) => "1 message".to_owned(),
@@ -31,36 +39,61 @@ impl GapView {
         }
     }
 
+    const fn is_being_verified(&self) -> bool {
+        self.covered && self.missing.is_none()
+    }
+
     pub(super) fn is_donor(&self, peer: u32) -> bool {
         self.donors.contains(&peer)
     }
 
+    /// A few words for a table.
+    pub(super) fn brief(&self) -> String {
+        match self.is_being_verified() {
+            true => "a complete copy is being verified".to_owned(),
+            false => format!("LACKS {}", self.messages()),
+        }
+    }
+
     /// Lines for `forum show`.
     pub(super) fn text(&self, forum: u32, now_ms: u64) -> String {
-        let next = match self.donors.is_empty() {
-            true => "No peer is known to have them".to_owned(),
-            false if self.missing.is_none() => {
-                format!(
-                    "Those that the hubs can verify are restored from {} when connected",
-                    peers(&self.donors)
-                )
+        let (messages, since, donors) = (self.messages(), ago(self.since_ms, now_ms), peers(&self.donors));
+        if self.is_being_verified() {
+            let line =
+                format!("gap       noticed {since}. A complete copy has returned and is being verified");
+            return Width::USUAL.wrap(&line, 10);
+        }
+        let next = match (self.countable, self.donors.is_empty()) {
+            (true, true) => "No peer is known to have them".to_owned(),
+            (true, false) => {
+                format!("They are restored from {donors} when that and a serving peer are connected")
             }
-            false => format!("They are restored from {} when connected", peers(&self.donors)),
+            (false, true) => format!("No peer is known to have them. {DELETED_SHOWN}"),
+            (false, false) => format!(
+                "The hubs know only the newer messages of this forum, and restore these from {donors} when connected. \
+                 {DELETED_SHOWN}. Unless a copy returns that has missed nothing, this does not end by itself, and no new copy \
+                 goes to these peers"
+            ),
         };
-        let (messages, since) = (self.messages(), ago(self.since_ms, now_ms));
         let line = format!(
-            "LACKS     {messages}, noticed {since}. {next}; `hubctl forum accept-loss f{forum}` gives them up"
+            "LACKS     {messages}, noticed {since}. {next}; `hubctl forum accept-loss f{forum}` gives up what is missing"
         );
         Width::USUAL.wrap(&line, 10)
     }
 
     /// What giving it up would mean.
     pub fn warning(&self, forum: u32) -> String {
+        if self.is_being_verified() {
+            return format!(
+                "A complete copy of f{forum} is being verified. This ends that, and nobody will check its messages."
+            );
+        }
         let copies = match self.donors.is_empty() {
             true => "No peer is known to have them.".to_owned(),
-            false => format!("What {} may have of them is overwritten or deleted.", peers(&self.donors)),
+            false => format!("What {} may have of them will be overwritten or deleted.", peers(&self.donors)),
         };
-        format!("f{forum} goes on without {} for ever. {copies}", self.messages())
+        let deleted = if self.countable { String::new() } else { format!(" {DELETED_SHOWN}.") };
+        format!("f{forum} will go on without {} for ever. {copies}{deleted}", self.messages())
     }
 }
 
@@ -75,8 +108,29 @@ pub struct LossAccepted {
 impl View for LossAccepted {
     fn text_within(&self, _now_ms: u64, _width: Width) -> String {
         match &self.gap {
+            Some(gap) if gap.is_being_verified() => {
+                format!("f{} goes on with the copy that returned\n", self.forum)
+            }
             Some(gap) => format!("f{} goes on without {}\n", self.forum, gap.messages()),
             None => format!("f{} lacks nothing, so nothing was changed\n", self.forum),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn shown(covered: bool, countable: bool) -> String {
+        let gap = GapView { since_ms: 0, missing: None, donors: vec![1], covered, countable };
+        gap.text(178, 0).split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn an_operator_is_told_whether_to_wait_or_to_decide() {
+        assert!(shown(false, true).contains("They are restored from p1"));
+        assert!(shown(false, false).contains("does not end by itself"));
+        let verified = shown(true, false);
+        assert!(!verified.contains("LACKS") && !verified.contains("accept-loss"), "{verified}");
     }
 }

@@ -329,7 +329,7 @@ async function showForums() {
     forum.epoch.toLocaleString(),
     { acts: [['Move', `f${forum.forum}`, () => offerMove(forum)], ['Move back', `f${forum.forum}`, () => order('/api/reverse', { forum: forum.forum })]] },
   ]));
-  const kind = asked.unhealthy ? 'Forums with too few copies' : asked.busiest ? 'Busiest forums' : 'All forums';
+  const kind = asked.unhealthy ? 'Forums with too few copies, or that may lack messages' : asked.busiest ? 'Busiest forums' : 'All forums';
   const which = asked.peer ? `Forums on ${named(asked.peer)}` : kind;
   const page = `${which}${asked.after ? `, after f${asked.after}` : ''}${found.forums.length ? '' : ': none'}`;
   say('shown', said || (asked.name ? 'The forum of that name' : page));
@@ -364,9 +364,9 @@ function holders({ primary, replicas, joining }) {
   return [primary, ...others].map(named).concat(joining.map((peer) => `${named(peer)} (being copied)`)).join(', ');
 }
 
-function live({ live: copies, replicas_wanted: wanted, below_for_ms: below }) {
-  const text = `${copies.length} of ${wanted}`;
-  return below === null ? text : { text: `${text} for ${lasting(below)}`, like: 'bad' };
+function live({ live: copies, replicas_wanted: wanted, below_for_ms: below, has_gap: hasGap }) {
+  const text = `${copies.length} of ${wanted}${below === null ? '' : ` for ${lasting(below)}`}${hasGap ? '; may lack messages' : ''}`;
+  return below === null && !hasGap ? text : { text, like: 'bad' };
 }
 
 byId('find').addEventListener('submit', (event) => {

@@ -129,6 +129,8 @@ struct Forum {
     live: Vec<u32>,
     replicas_wanted: u32,
     below_for_ms: Option<u64>,
+    /// Its serving copies may lack some of what was written.
+    has_gap: bool,
     open_tasks: u64,
     tasks_per_minute: u64,
     reads_per_minute: u64,
@@ -337,6 +339,7 @@ fn forum(info: v1::ForumInfo) -> Forum {
         live: info.live,
         replicas_wanted: info.replicas_wanted,
         below_for_ms: info.below_for_ms,
+        has_gap: info.gap.is_some(),
         open_tasks: info.open_tasks,
         tasks_per_minute: info.tasks_per_minute,
         reads_per_minute: info.reads_per_minute,

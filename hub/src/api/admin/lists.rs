@@ -98,9 +98,9 @@ fn peer_info(
     }
 }
 
-/// Whether `peer`'s copy is up to date, and no other one that may come back.
+/// Whether `peer`'s copy is up to date, and no other one is known to be: a peer that is away may return with an outdated one.
 fn is_sole_copy(state: &HubState, forum: &Forum, peer: PeerId) -> bool {
-    let counts = |other: PeerId| other == peer || !state.is_removed(other);
+    let counts = |other: PeerId| other == peer || state.peer(other).is_some_and(Peer::is_present);
     let current =
         forum.replicas.iter().filter(|replica| replica.joining().is_none() && !replica.is_outdated());
     current.map(|replica| replica.peer).filter(|other| counts(*other)).eq([peer])
@@ -231,12 +231,14 @@ impl<'a> Look<'a> {
                 since_ms: gap.since.0,
                 missing: gap.missing,
                 donors: gap.donors.keys().map(|donor| donor.get()).collect(),
+                covered: gap.is_covered,
+                ..Default::default()
             }),
             ..Default::default()
         }
     }
 
-    /// What the forum has to do, and for how long it has been short of copies, as this hub has seen and heard.
+    /// What the forum has to do, for how long it has been short of copies and whether its gap can be measured, as this hub has seen and heard.
     fn add_seen(&self, info: &mut v1::ForumInfo) {
         let Some(forum) = ForumId::new(info.forum_id) else { return };
         let rate = self.cx.mesh.traffic.forum(forum);
@@ -244,6 +246,10 @@ impl<'a> Look<'a> {
         info.reads_per_minute = rate.reads_per_minute;
         if info.live.len() < info.replicas_wanted as usize {
             info.below_for_ms = Some(millis(self.cx.health.below_for(forum)));
+        }
+        if let Some(gap) = &mut info.gap {
+            let known = self.cx.log.read(|state| state.known_messages(forum));
+            gap.countable = known.is_some_and(|known| known.is_complete());
         }
     }
 }

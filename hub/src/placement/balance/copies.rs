@@ -44,8 +44,7 @@ impl Planner<'_> {
             if forum.draining.is_empty() || self.here(forum) >= forum.wanted || !self.has_place(forum) {
                 continue;
             }
-            let whole = forum.draining.iter().filter(|draining| draining.live);
-            // Outdated ones are among them only where nobody who serves comes back. The forum has a gap from then on.
+            let whole = forum.draining.iter().filter(|draining| self.may_take_back(forum, draining));
             let best = whole.max_by_key(|draining| {
                 let standing = self.view.peers[draining.peer].standing;
                 (draining.confirmed, !draining.is_outdated, draining.lacks_from, standing)
@@ -56,6 +55,11 @@ impl Planner<'_> {
                 self.invite_to(at, peer, None, Why::TakenBack);
             }
         }
+    }
+
+    /// An outdated copy opens a gap and ends all invitations, so it serves only where no better one is to be expected.
+    pub(super) fn may_take_back(&self, forum: &ForumView, draining: &DrainingView) -> bool {
+        draining.live && (!draining.is_outdated || self.here(forum) == 0 && !forum.is_arriving)
     }
 
     /// Who has an outdated copy and can be given another one now. There may be thousands, and none of them waits for the others.

@@ -1,7 +1,7 @@
 //! One forum as a plan works on it: its copies by their peers' positions, what is under way taken as done.
 
 use loop_proto::ids::{ForumEpoch, ForumId, PeerId, TaskId};
-use loop_raft_store::machine::{Donor, Forum, HubState, Replica, ReplicaRole};
+use loop_raft_store::machine::{Donor, Forum, HubState, JoinStage, Replica, ReplicaRole};
 
 use super::{load::Load, policy::Policy};
 use crate::{mesh::traffic::ForumRate, placement::liveness};
@@ -21,6 +21,8 @@ pub(super) struct ForumView {
     pub confirmed: Vec<usize>,
     /// Whom those on their way replace.
     pub joining: Vec<(usize, Option<usize>)>,
+    /// One of these is connected and has accepted its invitation, so it may have all rows already.
+    pub is_arriving: bool,
     pub draining: Vec<DrainingView>,
     pub wanted: usize,
     /// It has a password, so that only some may read it.
@@ -112,6 +114,7 @@ pub(super) fn forum_view(
         live: liveness::live(forum, cursor).map(position).collect(),
         confirmed: Vec::with_capacity(forum.replicas.len()),
         joining: Vec::new(),
+        is_arriving: false,
         draining: Vec::new(),
         wanted: liveness::wanted(forum, policy.replicas),
         is_private: forum.is_private(),
@@ -151,7 +154,8 @@ pub(super) fn forum_view(
                     is_over,
                 });
             }
-            ReplicaRole::Joining { invitation, .. } => {
+            ReplicaRole::Joining { invitation, stage, .. } => {
+                view.is_arriving |= stage != JoinStage::Invited && cursor(replica.peer).is_some();
                 let replaces = state.invitation(invitation).and_then(|i| i.replaces);
                 view.joining.push((peer, replaces.map(position)));
             }

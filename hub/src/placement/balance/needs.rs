@@ -51,7 +51,7 @@ impl Planner<'_> {
         let counted = forum.holders().filter(stay).filter(|peer| self.view.counts(*peer)).count();
         let useful = |draining: &&DrainingView| {
             let counts = self.view.counts(draining.peer);
-            draining.live && stay(&draining.peer) && (staying < forum.wanted || counts)
+            self.may_take_back(forum, draining) && stay(&draining.peer) && (staying < forum.wanted || counts)
         };
         let key = |draining: &&DrainingView| (draining.confirmed, self.view.peers[draining.peer].standing);
         let replaced = forum.draining.iter().filter(useful).max_by_key(key);

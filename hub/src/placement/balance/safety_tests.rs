@@ -332,6 +332,26 @@ fn an_outdated_copy_goes_once_as_many_as_wanted_have_more_and_are_there() {
 }
 
 #[test]
+fn an_outdated_copy_does_not_end_the_invitation_of_a_peer_that_may_have_all_rows() {
+    let mut world = with_outdated_copies(1);
+    world.join("");
+    let action = Action::Invite { target: peer(4), source: peer(1), replaces: None };
+    world.carry_out(&Step { forum: forum(1), action, why: Why::TooFew, held_back: false });
+    let invitation_id = world.state.open_invitations().next().unwrap().id.get();
+    let answer = v1::AnswerInvitation { forum_id: 1, invitation_id, peer_id: 4, accepted: true, reason: 0 };
+    world.apply(command::Body::AnswerInvitation(answer));
+    for id in [1, 2] {
+        world.set_state(id, v1::PeerState::Removed);
+        world.load.peers.remove(&peer(id));
+    }
+    let reinstates =
+        |world: &World| world.plan().iter().any(|step| step.action == Action::Reinstate { peer: peer(3) });
+    assert!(!reinstates(&world));
+    world.away(4, 30_000);
+    assert!(reinstates(&world));
+}
+
+#[test]
 fn of_several_outdated_copies_the_one_that_has_most_serves_when_nobody_who_serves_comes_back() {
     for (second, third, best) in [(5, 9, 3), (9, 5, 2)] {
         let mut world = World::new(3);

@@ -15,7 +15,7 @@ use super::{
     super::{
         command::AnswerTask,
         evolve::Change,
-        judge::{judge_in, removal},
+        judge::{judge_in, known_removal},
         level,
         open_messages::Step,
         record::{FactsBody, Record, RecordBody, TaskBody},
@@ -50,14 +50,10 @@ pub(super) fn answer_task(state: &HubState, proposal: RequestId, command: Answer
     let Ok(facts) = v1::Facts::decode(command.facts.clone()) else {
         return Err(rejection(RejectionCode::Malformed, held, 0));
     };
-    let facts = match check_rules(state, record, task, &facts, &command) {
-        Ok(()) => without_late_hides(state, facts),
-        // The log knows that the message must go, and the copy has never had it. A repair would bring it back.
-        Err(Rule::Missing) if forum.gap.is_some() => {
-            removal(record, task).ok_or_else(|| broken(Rule::Missing))?
-        }
-        Err(rule) => return Err(broken(rule)),
-    };
+    // A copy with a gap may never have had the message that is deleted, and a repair would bring it back.
+    let facts = forum.gap.as_ref().and_then(|_| known_removal(state, record, task)).unwrap_or(facts);
+    check_rules(state, record, task, &facts, &command).map_err(broken)?;
+    let facts = without_late_hides(state, facts);
     check_room_aside(state, forum.id)?;
     let id = next_record(state, 0)?;
     Ok(Decision {

@@ -103,7 +103,8 @@ impl<'a> ReplicaSetChange<'a> {
             // Complete donors would take turns for ever.
             Some(_) if is_covered => false,
             Some(gap) if !gap.is_covered => self.forum.donor(other) == Some(Donor::Complete),
-            _ => self.forum.replica(other).is_some_and(|was| was.confirmed_at.is_some()),
+            Some(gap) => !gap.lacks_messages() && self.forum.is_served_by(other),
+            None => self.forum.replica(other).is_some_and(|was| was.confirmed_at.is_some()),
         };
         let others = self.replicas.iter().map(|replica| replica.peer).filter(|other| *other != peer);
         let donor = |other| (other, if is_complete(other) { Donor::Complete } else { Donor::Partial });
@@ -138,6 +139,18 @@ impl<'a> ReplicaSetChange<'a> {
     fn put_by(&mut self, id: TaskId, peer: PeerId) {
         self.set(peer, ReplicaRole::Draining { since_record: id, successor: peer });
         self.replace_nobody(peer);
+    }
+
+    /// Keeps a copy that has missed records as a donor, if the forum lacks messages: its peer may have come with another disk than before.
+    /// Returns whether it does.
+    pub fn keep_as_donor(&mut self, id: TaskId, replica: &Replica) -> bool {
+        let Some(gap) = self.gap.as_mut().filter(|gap| gap.lacks_messages() && replica.joining().is_none())
+        else {
+            return false;
+        };
+        gap.donors.insert(replica.peer, Donor::Partial);
+        self.put_by(id, replica.peer);
+        true
     }
 
     /// Takes note from which record on a peer's copy lacks some. What it has lacked before it lacks still.

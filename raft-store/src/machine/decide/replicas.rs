@@ -11,7 +11,7 @@ use super::{
         command::RemoveReplica,
         evolve::Change,
         forum::Forum,
-        gap::Donor,
+        gap::{Donor, Gap},
         level,
         peers::{Peer, PeerState},
         proposals::Made,
@@ -189,7 +189,9 @@ pub(super) fn restart_replica(
         }
     }
     let id = next_record(state, 0)?;
-    next.begin_anew(id, replica);
+    if !next.keep_as_donor(id, replica) {
+        next.begin_anew(id, replica);
+    }
     next.lacks(peer, missing_from);
     let (assignment, mut changes) = next.recorded(id);
     let made = Made::Restarted { forum: forum.id, record: id.get() };
@@ -197,10 +199,12 @@ pub(super) fn restart_replica(
     Ok(Decision { answer: replicas_changed(&assignment, id.get()), changes })
 }
 
-/// An outdated copy has missed more records. If it was a complete donor, it is so no more.
+/// An outdated copy has missed more records. If it was a complete donor, it is so no more. If it was asked in vain, it may be another
+/// one by now.
 fn missed_again(forum: &Forum, peer: PeerId) -> Decision {
     let mut decision = unchanged(forum, 0);
-    if let Some(gap) = forum.gap.as_deref().filter(|_| forum.donor(peer) == Some(Donor::Complete)) {
+    let is_asked = |gap: &&Gap| forum.donor(peer) == Some(Donor::Complete) || gap.lacks_messages();
+    if let Some(gap) = forum.gap.as_deref().filter(is_asked) {
         let mut gap = gap.clone();
         gap.donors.insert(peer, Donor::Partial);
         decision.changes.push(Change::GapSet { forum: forum.id, gap: Some(gap) });
