@@ -308,7 +308,7 @@ async fn forums_with_too_few_live_copies_are_told_listed_and_counted() {
     // Nobody else is there to take a third copy.
     eventually(|| async {
         let (_, shown) = ctl(&hub, &format!("forum show f{}", opened[0])).await;
-        if shown.contains("lacks ") && shown.contains("garden shed") { Ok(()) } else { Err(shown) }
+        if shown.contains("blocked ") && shown.contains("garden shed") { Ok(()) } else { Err(shown) }
     })
     .await;
 
