@@ -16,7 +16,7 @@ use loop_proto::{
     ids::{ForumEpoch, ForumId, PeerId, TaskId},
     v1::{self, command},
 };
-use loop_raft_store::machine::{HubState, Peer, PeerState, Replica};
+use loop_raft_store::machine::{HubState, Peer, Replica};
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
@@ -293,7 +293,7 @@ fn witnesses(
     connected: impl Fn(PeerId) -> bool,
     is_lost: impl Fn(PeerId) -> bool,
 ) -> Option<BTreeSet<PeerId>> {
-    let present = |id: PeerId| state.peer(id).is_some_and(|peer| peer.state != PeerState::Removed);
+    let present = |id: PeerId| !state.is_removed(id);
     let replicas = state.forum(forum).map(|forum| forum.replicas.as_slice()).unwrap_or_default();
     let others = || replicas.iter().filter(|other| other.peer != peer && present(other.peer));
     let counted: BTreeSet<PeerId> =

@@ -1,6 +1,15 @@
 //! The geo codes of `tbl_ssshout`: latitude and longitude with their bits interleaved. Stored because the columns
 //! exist; nothing reads them back.
 
+use loop_proto::v1;
+
+/// The row with all its columns for a place: latitude and longitude, degrees.
+pub fn placed(row: v1::MessageStored, (latitude, longitude): (f64, f64)) -> v1::MessageStored {
+    let Codes { peano1, peano2, peano1inv, peano2inv } = codes(latitude, longitude);
+    let (latitude, longitude) = (format!("{latitude:.7}"), format!("{longitude:.7}"));
+    v1::MessageStored { latitude, longitude, peano1, peano2, peano1inv, peano2inv, ..row }
+}
+
 /// The four codes of one place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Codes {

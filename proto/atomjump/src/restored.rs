@@ -8,19 +8,12 @@ use crate::{endpoints::shout::DEFAULT_PLACE, peano};
 /// is shown, is the default one.
 pub fn restored(message: v1::MessageStored) -> v1::MessageStored {
     let is_typing = message.status() == v1::MessageStatus::Typing;
-    let (latitude, longitude) = DEFAULT_PLACE;
-    let codes = peano::codes(latitude, longitude);
-    v1::MessageStored {
+    let row = v1::MessageStored {
         status: if is_typing { v1::MessageStatus::Typing } else { v1::MessageStatus::Final }.into(),
         author_id: message.author_id.filter(|id| *id != 0),
         whisper_to_id: message.whisper_to_id.filter(|id| *id != 0),
-        latitude: format!("{latitude:.7}"),
-        longitude: format!("{longitude:.7}"),
-        peano1: codes.peano1,
-        peano2: codes.peano2,
-        peano1inv: codes.peano1inv,
-        peano2inv: codes.peano2inv,
         sentiment: None,
         ..message
-    }
+    };
+    peano::placed(row, DEFAULT_PLACE)
 }

@@ -216,8 +216,7 @@ fn source(cx: &AdminContext, forum: ForumId, leaves: Option<PeerId>) -> Result<P
 pub(super) fn known(cx: &AdminContext, forum: ForumId) -> Result<(PeerId, Vec<PeerId>), Status> {
     let found = cx.log.read(|state| {
         let forum = state.forum(forum)?;
-        let present = |peer: &PeerId| state.peer(*peer).is_some_and(|p| p.state != PeerState::Removed);
-        Some((forum.primary, forum.serving().filter(present).collect()))
+        Some((forum.primary, forum.serving().filter(|peer| !state.is_removed(*peer)).collect()))
     });
     found.ok_or_else(|| {
         let code = v1::RejectionCode::UnknownForum.into();

@@ -207,9 +207,7 @@ impl<'a> Draft<'a> {
         let request = &self.call.request;
         let status = if self.is_typing { v1::MessageStatus::Typing } else { v1::MessageStatus::Final };
         let (whisper_to_address, whisper_to_id) = whisper_target(request, group);
-        let (latitude, longitude) = self.place;
-        let codes = peano::codes(latitude, longitude);
-        v1::MessageStored {
+        let row = v1::MessageStored {
             id: id.get(),
             forum_id: self.call.forum.map_or(0, |forum| forum.get()),
             text: String::new(),
@@ -222,14 +220,9 @@ impl<'a> Draft<'a> {
             author_name: self.author_name().to_owned(),
             whisper_to_address,
             whisper_to_id,
-            latitude: format!("{latitude:.7}"),
-            longitude: format!("{longitude:.7}"),
-            peano1: codes.peano1,
-            peano2: codes.peano2,
-            peano1inv: codes.peano1inv,
-            peano2inv: codes.peano2inv,
-            sentiment: None,
-        }
+            ..Default::default()
+        };
+        peano::placed(row, self.place)
     }
 
     /// Goes on with an unfinished message. It stays where it was begun.

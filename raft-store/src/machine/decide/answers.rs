@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use loop_atomjump::{Claim, Known, Rule};
+use loop_atomjump::{Claim, Known};
 use loop_proto::{
     breakage::{self, Breakage},
     ids::{MessageId, RequestId, TaskId},
@@ -52,7 +52,7 @@ pub(super) fn answer_task(state: &HubState, proposal: RequestId, command: Answer
     };
     // A copy with a gap may never have had the message that is deleted, and a repair would bring it back.
     let facts = forum.gap.as_ref().and_then(|_| known_removal(state, record, task)).unwrap_or(facts);
-    check_rules(state, record, task, &facts, &command).map_err(broken)?;
+    check_rules(state, record, task, &facts, &command)?;
     let facts = without_late_hides(state, facts);
     check_room_aside(state, forum.id)?;
     let id = next_record(state, 0)?;
@@ -87,7 +87,7 @@ fn check_rules(
     task: &TaskBody,
     facts: &v1::Facts,
     command: &AnswerTask,
-) -> Result<(), Rule> {
+) -> Result<(), v1::Rejection> {
     if breakage::is_on(Breakage::ConformUnchecked) {
         return Ok(());
     }
@@ -98,10 +98,7 @@ fn check_rules(
         known: Known::default(),
     };
     judge_in(state, record, task, &claim, &command.repeats)
-}
-
-fn broken(rule: Rule) -> v1::Rejection {
-    rejection(RejectionCode::BreaksRules, rule.number().into(), 0)
+        .map_err(|rule| rejection(RejectionCode::BreaksRules, rule.number().into(), 0))
 }
 
 /// Who is said to have stopped typing may have sent the message since. Volunteers' machines of earlier versions hide it all the same: it stays.
