@@ -4,7 +4,10 @@
 #[path = "../../sim-tests/tests/simulations/support/part.rs"]
 mod part;
 
-use std::process::{Output, Stdio};
+use std::{
+    path::Path,
+    process::{Output, Stdio},
+};
 
 use serde_json::Value;
 use tokio::process::Command;
@@ -116,6 +119,20 @@ fn assert_php(rows: &[Value]) {
     assert_rows(rows, &["sled", "segment", "php"], &["commit, 1 at a time", "commit, 32 at a time"]);
 }
 
+/// This build, with itself as the other one.
+fn against() -> String {
+    let programs = Path::new(env!("CARGO_BIN_EXE_load")).with_file_name("");
+    format!("against {} --rounds 1 --seconds 0.5 --warmup 0.1 --in-flight 8", programs.display())
+}
+
+fn assert_against(rows: &[Value]) {
+    assert_rows(rows, &["this", "other"], &["write, one hub", "write, all hubs"]);
+    for row in rows {
+        let is_counted = |whose: &str| row["cores"][whose].as_f64() > Some(0.0);
+        assert!(is_counted("servers") && is_counted("peers"), "{row}");
+    }
+}
+
 const SNAPSHOT: &str = "snapshot --mib 4 --break-every 1 --link-mib 2";
 
 fn assert_snapshot(lines: &[Value]) {
@@ -224,7 +241,7 @@ type Workload = (String, fn(&[Value]));
 async fn every_workload_has_successes_and_no_failure() {
     let suite = |engine: &str| format!("run --engine {engine} {SUITE}");
     // A commit runs every fourth of these, so those that take long are spread.
-    let all: [Workload; 15] = [
+    let all: [Workload; 16] = [
         (suite("sled"), |rows| assert_suite("sled", rows)),
         (suite("segment"), |rows| assert_suite("segment", rows)),
         (HOT.to_owned(), assert_hot),
@@ -240,6 +257,7 @@ async fn every_workload_has_successes_and_no_failure() {
         (PHP.to_owned(), assert_php),
         (SNAPSHOT.to_owned(), assert_snapshot),
         (FEED.to_owned(), assert_feed),
+        (against(), assert_against),
     ];
     for (arguments, came_to) in part::one_in(PARTS, Vec::from(all)) {
         came_to(&load(&arguments).await.lines());

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use clap::{Parser, Subcommand, ValueEnum};
 use loop_benches::{
     load::{
-        Pace, Span, cpu, crowd, feed, gap, hot, meet, migrate, observers, overload, php, projection,
+        Pace, Span, against, cpu, crowd, feed, gap, hot, meet, migrate, observers, overload, php, projection,
         reads::{self, Found},
         report::{self, Row},
         seconds, snapshot,
@@ -96,6 +96,8 @@ enum Tabled {
         #[arg(long, default_value_t = 3)]
         rounds: usize,
     },
+    /// Commits through this build and through another one in turn, several rounds, and the ratios
+    Against(against::Options),
     /// Polls of our hubs and of a Node program with MariaDB in turn, several rounds, and the ratios
     Reads(reads::Options),
     /// Polls of one, two and four hubs without a vote: what each costs them, and what it costs the others
@@ -378,6 +380,13 @@ async fn tabled(args: &Args, what: &Tabled, span: Span, rows: &mut Vec<Row>) -> 
             php::run(&args.own, *rounds, span, &mut told).await?;
             if !args.json {
                 println!("{}", php::summary(rows));
+            }
+            Ok(())
+        }
+        Tabled::Against(options) => {
+            against::run(&plan(&[]), options, &mut told).await?;
+            if !args.json {
+                println!("{}", against::summary(rows));
             }
             Ok(())
         }

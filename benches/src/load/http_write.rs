@@ -59,10 +59,15 @@ pub struct Writers(Vec<Writer>);
 
 /// Lets so many arrive in so many new forums.
 pub async fn arrive(system: &System, through: Through, writers: usize, forums: usize) -> Result<Writers> {
+    let hubs: Vec<_> = (0..system.hubs.len()).map(|at| through.address(system, at).to_owned()).collect();
+    arrive_at(&hubs, writers, forums).await
+}
+
+/// The same at hubs with these HTTP addresses, each in turn.
+pub async fn arrive_at(hubs: &[String], writers: usize, forums: usize) -> Result<Writers> {
     let names: Vec<String> = (0..forums.max(1)).map(|_| unique("load-forum-")).collect();
     let mut clients = Vec::with_capacity(writers);
-    for at in 0..writers {
-        let address = through.address(system, at);
+    for (at, address) in hubs.iter().cycle().take(writers).enumerate() {
         let visitor =
             Visitor::arrive(address, &names[at % names.len()]).await.context("a visitor's arrival")?;
         clients.push(Writer { visitor, ids: Vec::new() });

@@ -3,6 +3,7 @@
 //! It measures from outside, through the doors that browsers, peers and hubs use. Never judges a figure, and never knows how the parts
 //! inside are made, but for the state that `snapshot` has a hub begin with.
 
+pub mod against;
 mod at_once;
 mod clients;
 pub mod cpu;

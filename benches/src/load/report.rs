@@ -52,7 +52,7 @@ pub fn head() -> String {
 
 impl Row {
     /// Processor time of all servers and peers for one request, microseconds.
-    fn cpu_us(&self) -> f64 {
+    pub(super) fn cpu_us(&self) -> f64 {
         let [servers, peers, _] = self.cores;
         if self.summary.rate > 0.0 { (servers + peers) * 1e6 / self.summary.rate } else { 0.0 }
     }

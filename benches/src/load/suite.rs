@@ -49,7 +49,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    fn pace(&self) -> Pace {
+    pub(super) fn pace(&self) -> Pace {
         self.rate.map_or(Pace::Closed, Pace::Open)
     }
 
