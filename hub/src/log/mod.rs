@@ -3,8 +3,10 @@
 mod agreed;
 mod change;
 mod door;
+mod group_commit;
 mod index;
 mod lead;
+mod pace;
 mod proposer;
 mod route;
 mod service;
