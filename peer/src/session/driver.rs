@@ -2,7 +2,7 @@
 //!
 //! Executions run inline: they work on memory, into which a forum is read before, and one after another is what the core demands per forum
 //! anyway. So a simulation runs exactly this. Never touches the network: what must be sent is handed to the caller one by
-//! one, so that an answer is on its way while the next task executes.
+//! one, so that answers can be on their way while a backlog executes.
 
 use std::{
     collections::{BTreeMap, VecDeque},

@@ -40,6 +40,10 @@ use crate::{
 /// How long the hub is given, on shutdown, to take what is on its way to it.
 const FAREWELL: Duration = Duration::from_millis(500);
 
+/// Most answers that are sent together, about a millisecond of work. Each packet wakes a thread here and one at the hub, which costs more
+/// than an execution does.
+const ANSWERS_TOGETHER: usize = 16;
+
 /// How a work stream ended.
 #[derive(Debug)]
 pub enum Ended {
@@ -255,12 +259,13 @@ impl<'a> Worker<'a> {
     /// Gives the core an input and carries out what follows, sending each answer before the next execution.
     async fn push(&mut self, input: Input) -> Step {
         self.peer.driver.push(input).map_err(|error| drive_error(error.into()))?;
+        let mut answers = Vec::new();
         while let Some(effect) = self.peer.driver.next().map_err(drive_error)? {
+            if answers.len() == ANSWERS_TOGETHER || !matches!(effect, Effect::Send(_)) {
+                self.send_answers(&mut answers).await?;
+            }
             match effect {
-                Effect::Send(answer) => {
-                    self.peer.has_answered = true;
-                    self.send(peer_to_hub::Kind::Answer(*answer)).await?;
-                }
+                Effect::Send(answer) => answers.push(*answer),
                 Effect::RetryLater { forum, attempt } => {
                     self.timers.put_off(Later::Retry(forum), attempt, Instant::now());
                 }
@@ -279,6 +284,14 @@ impl<'a> Worker<'a> {
                 Effect::Seeded(seeded) => self.send(peer_to_hub::Kind::Seeded(seeded)).await?,
                 Effect::Audit { forum, record, digest } => self.report_digest(forum, record, digest),
             }
+        }
+        self.send_answers(&mut answers).await
+    }
+
+    async fn send_answers(&mut self, answers: &mut Vec<v1::Answer>) -> Step {
+        for answer in answers.drain(..) {
+            self.peer.has_answered = true;
+            self.send(peer_to_hub::Kind::Answer(answer)).await?;
         }
         Ok(())
     }
