@@ -17,9 +17,15 @@ pub struct ListPlace {
 }
 
 impl ListPlace {
-    /// The list, if it is what would be made in this form now.
+    /// The list as it would be made now, if it has this form.
     pub fn at(&self, form: ListForm, now_s: u64) -> Option<Bytes> {
-        self.list.lock().as_ref()?.at(form, now_s)
+        let mut list = self.list.lock();
+        let list = list.as_mut()?;
+        let (before, json) = (list.bytes(), list.at(form, now_s));
+        if list.bytes() > before {
+            self.is_new.store(true, Ordering::Relaxed);
+        }
+        json
     }
 
     /// Keeps a list, in the place of any other.
@@ -96,18 +102,19 @@ mod tests {
     }
 
     #[test]
-    fn a_list_is_made_anew_only_where_it_says_something_else() {
+    fn a_kept_list_is_what_would_be_made_at_any_time_and_needs_no_rows_for_that() {
         let (window, list) = (window(""), ListPlace::default());
-        let mut made = Vec::new();
-        let times = [(5, 130), (5, 130), (5, 131), (5, 200), (5, 249), (5, 250)];
-        let later = [(5, DAY_S), (5, DAY_S + 60), (5, DAY_S + 61), (0, DAY_S + 61)];
-        for (records, now_s) in times.into_iter().chain(later) {
-            let kept = shown(&window, Some(&list), records, now_s);
-            assert_eq!(kept, shown(&window, None, records, now_s), "{records} at {now_s}");
-            made.push(list.has_grown());
+        shown(&window, Some(&list), 5, 100);
+        let forum = window.forum().cloned();
+        let no_rows = ForumWindow::new(Rows { forum, is_complete: true, ..Rows::default() }, 100);
+        let mut counted = 0;
+        for now_s in [100, 101, 102, 110, 109, 160, 219, 220, DAY_S, DAY_S + 61, 900 * DAY_S, 50] {
+            let kept = shown(&no_rows, Some(&list), 5, now_s);
+            assert_eq!(kept, shown(&window, None, 5, now_s), "at {now_s}");
+            counted = if list.has_grown() { list.bytes() } else { counted };
+            assert!(list.bytes() <= counted, "it has grown unnoticed at {now_s}");
         }
-        assert_eq!(made, [true, false, true, true, false, true, true, false, true, true]);
-        assert!(list.bytes() > 0);
+        assert_eq!(shown(&window, Some(&list), 0, 130), shown(&window, None, 0, 130), "another form");
     }
 
     #[test]

@@ -7,7 +7,7 @@ use super::{Answer, FAST_HTML, HTML};
 use crate::{
     json,
     language::Language,
-    list::{Dialect, KeptList, LASTS_S, ListForm},
+    list::{Age, Dialect, KeptList, ListForm},
     request::Request,
     session::Session,
     view::{ReadView, Row, Viewer},
@@ -17,7 +17,9 @@ use crate::{
 const ROWS_MIN: usize = 100;
 /// Most messages of one answer, whatever is asked for.
 const ROWS_MAX: usize = 1000;
-/// Room for a usual list, bytes: 26 messages, each with some 300 around what is said.
+/// Messages of a usual list.
+const USUAL_ROWS: usize = 26;
+/// Room for such a list, bytes: each message has some 300 around what is said.
 const USUAL_BYTES: usize = 16 * 1024;
 /// Room for what stands around the list.
 const FRAME_BYTES: usize = 64;
@@ -129,7 +131,7 @@ pub(super) fn reader<'a, V: ReadView>(
     Some(Viewer { user, ip: &request.ip, group: forum.group_user_id.filter(|_| is_subscriber) })
 }
 
-/// Writes `"res":[…]`; empty where the session may not read the forum. A list that is kept is not written: it is given with its place.
+/// Writes `"res":[]`, and gives the list that belongs between the brackets with its place; none where the session may not read the forum.
 fn write_list<V: ReadView>(
     out: &mut Vec<u8>,
     request: &Request,
@@ -137,41 +139,40 @@ fn write_list<V: ReadView>(
     view: &V,
     form: ListForm,
 ) -> Result<Option<(usize, Bytes)>, V::Error> {
-    out.extend_from_slice(b"\"res\":[");
-    let mut kept = None;
-    if let Some(viewer) = reader(request, session, view).filter(|_| form.limit > 0) {
-        kept = view.kept_list(form, request.now_s).map(|list| (out.len(), list));
-        if kept.is_none() {
-            write_elements(out, &viewer, request.now_s, view, form)?;
-        }
-    }
-    out.push(b']');
-    Ok(kept)
+    out.extend_from_slice(b"\"res\":[]");
+    let Some(viewer) = reader(request, session, view).filter(|_| form.limit > 0) else { return Ok(None) };
+    let list = match view.kept_list(form, request.now_s) {
+        Some(list) => list,
+        None => elements(&viewer, request.now_s, view, form)?,
+    };
+    Ok(Some((out.len() - 1, list)))
 }
 
-fn write_elements<V: ReadView>(
-    out: &mut Vec<u8>,
+fn elements<V: ReadView>(
     viewer: &Viewer<'_>,
     now_s: u64,
     view: &V,
     form: ListForm,
-) -> Result<(), V::Error> {
-    out.reserve(USUAL_BYTES);
-    let start = out.len();
-    let mut lasts_s = LASTS_S;
+) -> Result<Bytes, V::Error> {
+    let (mut json, mut ages) = (Vec::with_capacity(USUAL_BYTES), Vec::with_capacity(USUAL_ROWS));
     view.newest(viewer, form.limit, &mut |row| {
-        if out.len() > start {
-            out.push(b',');
+        if !json.is_empty() {
+            json.push(b',');
         }
-        write_element(out, row, viewer, now_s, form);
-        lasts_s = form.lasts(now_s.saturating_sub(row.message.shouted_at_s), lasts_s);
+        ages.push(write_element(&mut json, row, viewer, now_s, form));
     })?;
-    view.keep_list(form.limit, &|| KeptList::new(form, now_s, lasts_s, &out[start..]));
-    Ok(())
+    view.keep_list(form.limit, &|| KeptList::new(form, now_s, json.clone(), ages.clone()));
+    Ok(json.into())
 }
 
-pub(super) fn write_element(out: &mut Vec<u8>, row: &Row, viewer: &Viewer<'_>, now_s: u64, form: ListForm) {
-    let (count, unit, ago) = form.ago(now_s.saturating_sub(row.message.shouted_at_s));
+/// Writes one message, and says where its age is.
+pub(super) fn write_element(
+    out: &mut Vec<u8>,
+    row: &Row,
+    viewer: &Viewer<'_>,
+    now_s: u64,
+    form: ListForm,
+) -> Age {
     let (id, html) = (u64::from(row.message.id), &row.message.html);
     match form.dialect {
         Dialect::Php => {
@@ -189,31 +190,13 @@ pub(super) fn write_element(out: &mut Vec<u8>, row: &Row, viewer: &Viewer<'_>, n
             out.extend_from_slice(b",\"ago\":\"");
         }
     }
-    let before = form.language.before();
-    out.extend_from_slice(before.as_bytes());
-    json::number(out, count);
-    out.push(b' ');
-    write_word(out, unit, form.dialect);
-    if before.is_empty() {
-        out.push(b' ');
-        write_word(out, ago, form.dialect);
-    }
+    let age = form.write_age(out, row.message.shouted_at_s, now_s);
     out.extend_from_slice(if viewer.is_whisper(&row.message) {
         b"\",\"whisper\":true}"
     } else {
         b"\",\"whisper\":false}"
     });
-}
-
-/// A word of our own, inside a JSON string that is open.
-fn write_word(out: &mut Vec<u8>, word: &str, dialect: Dialect) {
-    if word.is_ascii() || dialect == Dialect::Fast {
-        out.extend_from_slice(word.as_bytes());
-        return;
-    }
-    let mut quoted = Vec::with_capacity(word.len() * 3);
-    json::php_string(&mut quoted, word);
-    out.extend_from_slice(&quoted[1..quoted.len() - 1]);
+    age
 }
 
 #[cfg(test)]
