@@ -53,7 +53,7 @@ struct Entry {
 }
 
 /// How many there is room for at first.
-const USUAL: usize = 16;
+const USUAL: usize = 24;
 
 impl Params {
     /// Reads `query` (without `?`), then `form`, which wins. Either may be empty.
@@ -75,6 +75,14 @@ impl Params {
         let value = self.decode(value);
         if value.len() > value_bytes_max {
             return Err(TooMuch::Value(value_bytes_max));
+        }
+        // Nearly every name is read as it was sent.
+        let is_plain = name.iter().all(|byte| !matches!(byte, b'+' | b'%' | b' ' | b'.' | b'['));
+        if is_plain && !name.is_empty() {
+            let start = self.decoded.len();
+            self.decoded.extend_from_slice(name);
+            self.entries.push(Entry { name: start..self.decoded.len(), value, is_array: false });
+            return Ok(());
         }
         let all = self.decode(name);
         let (name, is_array) = read_name(&mut self.decoded[all.clone()]);

@@ -238,6 +238,15 @@ fn check_author(
     open: &Record,
     facts: &[v1::Fact],
 ) -> Result<Option<PeerId>, NotTaken> {
+    let taken_away = |fact: &v1::Fact| match &fact.kind {
+        Some(Kind::MessageRemoved(removed)) => Some(removed.id),
+        Some(Kind::MessageHidden(hidden)) => Some(hidden.id),
+        _ => None,
+    };
+    let mut taken_away = facts.iter().filter_map(taken_away).peekable();
+    if taken_away.peek().is_none() {
+        return Ok(None);
+    }
     let task = open.task();
     let session = task.and_then(|task| task.session.as_deref());
     let request = task.and_then(|task| v1::ClientRequest::decode(task.request.clone()).ok());
@@ -248,12 +257,7 @@ fn check_author(
     }
     let ip = fake_ip(session.map_or("", |session| &session.id).as_bytes());
     let viewer = Viewer { user: Session::of(session).user(), ip: &ip, group: None };
-    for fact in facts {
-        let id = match &fact.kind {
-            Some(Kind::MessageRemoved(removed)) => removed.id,
-            Some(Kind::MessageHidden(hidden)) => hidden.id,
-            _ => continue,
-        };
+    for id in taken_away {
         let Some((row, sent_by)) = cx.windows.message(forum, id) else { continue };
         if !viewer.is_author(&row.message) {
             let other = against(peer, sent_by)?;

@@ -16,6 +16,7 @@ use crate::{
         shout::{self, DEGREES_MAX, Draft, NAME_CHARS_MAX},
     },
     executed::{lid, status},
+    peano::degrees_text,
     request::message_id,
     session::Session,
     text::Rules,
@@ -323,7 +324,7 @@ fn check_place(is_new: bool, expected: &v1::MessageStored, message: &v1::Message
         return ensure(is_there && codes(expected) == codes(message), Rule::Place);
     }
     let degrees = |text: &str, most| {
-        shout::degrees_of(text, most).filter(|degrees| format!("{degrees:.7}") == text).ok_or(Rule::Place)
+        shout::degrees_of(text, most).filter(|degrees| degrees_text(*degrees) == text).ok_or(Rule::Place)
     };
     degrees(&message.latitude, DEGREES_MAX.0)?;
     degrees(&message.longitude, DEGREES_MAX.1)?;

@@ -89,8 +89,11 @@ fn is_whisper(value: &str) -> bool {
 
 /// Whether nothing in it ends a string of script inside an attribute; a backslash only as `\u` and four digits.
 fn is_script_string(text: &str) -> bool {
+    let ends = |c: char| {
+        c.is_control() || matches!(c, '"' | '\'' | '\\' | '<' | '>' | '&' | '`' | '\u{2028}' | '\u{2029}')
+    };
     let mut rest = text;
-    while let Some(at) = rest.find(|c: char| c.is_control() || "\"'\\<>&`\u{2028}\u{2029}".contains(c)) {
+    while let Some(at) = rest.find(ends) {
         let digits = rest[at..].strip_prefix("\\u").and_then(|rest| rest.get(..4));
         if !digits.is_some_and(|digits| digits.bytes().all(|b| b.is_ascii_hexdigit())) {
             return false;

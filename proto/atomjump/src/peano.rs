@@ -6,8 +6,18 @@ use loop_proto::v1;
 /// The row with all its columns for a place: latitude and longitude, degrees.
 pub fn placed(row: v1::MessageStored, (latitude, longitude): (f64, f64)) -> v1::MessageStored {
     let Codes { peano1, peano2, peano1inv, peano2inv } = codes(latitude, longitude);
-    let (latitude, longitude) = (format!("{latitude:.7}"), format!("{longitude:.7}"));
+    let (latitude, longitude) = (degrees_text(latitude), degrees_text(longitude));
     v1::MessageStored { latitude, longitude, peano1, peano2, peano1inv, peano2inv, ..row }
+}
+
+/// Degrees as their column has them, with seven decimals.
+pub fn degrees_text(degrees: f64) -> String {
+    // Nearly everybody is at the default place, and whole numbers are the slowest for the general method.
+    let whole = degrees as u8;
+    if f64::from(whole).to_bits() == degrees.to_bits() {
+        return format!("{whole}.0000000");
+    }
+    format!("{degrees:.7}")
 }
 
 /// The four codes of one place.
@@ -60,6 +70,13 @@ mod tests {
             peano2inv: 1_021_675_180,
         };
         assert_eq!(codes(51.0, 0.0), expected);
+    }
+
+    #[test]
+    fn whole_degrees_are_written_like_all_others() {
+        for degrees in [0.0, -0.0, 51.0, -51.0, 51.5, 180.0, 255.0, 256.0, 1e-9, f64::NAN] {
+            assert_eq!(degrees_text(degrees), format!("{degrees:.7}"));
+        }
     }
 
     #[test]

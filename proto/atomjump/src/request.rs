@@ -155,8 +155,15 @@ pub(crate) fn is_nobodys(address: &str) -> bool {
 
 /// `192.` and the codes of the session id's first three characters; 0 for those it lacks.
 pub fn fake_ip(session_id: &[u8]) -> String {
-    let code = |at: usize| session_id.get(at).copied().unwrap_or(0);
-    format!("192.{}.{}.{}", code(0), code(1), code(2))
+    // Without `format!`, which was a hundredth of a poll.
+    let mut address = String::with_capacity("192.255.255.255".len());
+    address.push_str("192");
+    for code in (0..3).map(|at| session_id.get(at).copied().unwrap_or(0)) {
+        address.push('.');
+        let places = [100, 10, 1].into_iter().filter(|place| code >= *place || *place == 1);
+        address.extend(places.map(|place| char::from(b'0' + code / place % 10)));
+    }
+    address
 }
 
 fn header<'a>(request: &'a v1::ClientRequest, name: &str) -> Option<&'a Bytes> {
@@ -219,6 +226,14 @@ mod tests {
             (request.ip.as_str(), request.base_url.as_str(), request.records()),
             ("192.101.57.107", "http://h/api", 2)
         );
+    }
+
+    #[test]
+    fn an_address_has_the_first_three_codes_of_its_session_in_decimal() {
+        for code in 0..=u8::MAX {
+            assert_eq!(fake_ip(&[code, 105, code, 7]), format!("192.{code}.105.{code}"));
+        }
+        assert_eq!((fake_ip(b""), fake_ip(b"a")), (NOBODYS_ADDRESS.to_owned(), "192.97.0.0".to_owned()));
     }
 
     #[test]

@@ -4,11 +4,16 @@
 //! `imbl`: a copy takes their root, and a change then copies a few small nodes. Iteration order depends on the entries alone, so it is
 //! the same on every hub.
 
+use std::sync::Arc;
+
 use imbl::OrdMap;
 use loop_proto::ids::{ForumKey, MessageId, RequestId};
 
 /// Parts of a map, all maps alike. Part of the format: hubs of different versions compare what they sample.
 pub(super) const PARTS: usize = 1024;
+
+/// Parts that a copy shares, or copies, together.
+const SHELF: usize = 32;
 
 /// Most entries of a sample.
 const SAMPLE_MAX: usize = 64;
@@ -20,16 +25,25 @@ pub(super) trait Keyed: Ord + Copy {
 }
 
 /// A map of point look-ups.
-#[derive(Clone, PartialEq)]
+#[derive(Clone)]
 pub(super) struct SharedMap<K: Ord, V> {
-    // By number, of those below `PARTS`. Empty parts are not there, so that equal maps have equal parts.
-    parts: OrdMap<usize, OrdMap<K, V>>,
+    // The parts by number, found without a search. A shelf is made with its first entry.
+    shelves: [Option<Shelf<K, V>>; PARTS / SHELF],
     len: usize,
+}
+
+type Shelf<K, V> = Arc<[OrdMap<K, V>; SHELF]>;
+
+/// A shelf that has become empty is as good as none.
+impl<K: Keyed, V: Clone + PartialEq> PartialEq for SharedMap<K, V> {
+    fn eq(&self, other: &Self) -> bool {
+        self.len == other.len && self.iter().eq(other.iter())
+    }
 }
 
 impl<K: Ord, V> Default for SharedMap<K, V> {
     fn default() -> Self {
-        Self { parts: OrdMap::new(), len: 0 }
+        Self { shelves: Default::default(), len: 0 }
     }
 }
 
@@ -39,51 +53,54 @@ impl<K: Keyed, V: Clone> SharedMap<K, V> {
     }
 
     pub fn get(&self, key: &K) -> Option<&V> {
-        self.parts.get(&part(key))?.get(key)
+        self.part(part(key))?.get(key)
     }
 
     pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         // On the way to what is not there, nodes would be copied for nothing; so in `remove`.
         self.get(key)?;
-        self.parts.get_mut(&part(key))?.get_mut(key)
+        self.part_mut(part(key)).get_mut(key)
     }
 
     /// The value it replaces, if there was one.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
-        let before = self.parts.entry(part(&key)).or_default().insert(key, value);
+        let before = self.part_mut(part(&key)).insert(key, value);
         self.len += usize::from(before.is_none());
         before
     }
 
     pub fn remove(&mut self, key: &K) -> Option<V> {
         self.get(key)?;
-        let number = part(key);
-        let part = self.parts.get_mut(&number)?;
-        let removed = part.remove(key);
-        if part.is_empty() {
-            self.parts.remove(&number);
-        }
         self.len -= 1;
-        removed
+        self.part_mut(part(key)).remove(key)
     }
 
     /// Some entries, others in each round: those of one part, or of a large one as many as may be. After some rounds each entry
     /// had its turn.
     pub fn sample(&self, round: u64) -> impl Iterator<Item = (&K, &V)> {
         let (part, turn) = ((round % PARTS as u64) as usize, (round / PARTS as u64) as usize);
-        let len = self.parts.get(&part).map_or(0, |part| part.len());
+        let len = self.part(part).map_or(0, OrdMap::len);
         let first = turn.wrapping_mul(SAMPLE_MAX) % len.max(1);
         self.of_part(part).skip(first).take(SAMPLE_MAX)
     }
 
     /// The entries of one part, of [`PARTS`].
     pub fn of_part(&self, part: usize) -> impl Iterator<Item = (&K, &V)> {
-        self.parts.get(&part).into_iter().flat_map(|part| part.iter())
+        self.part(part).into_iter().flat_map(|part| part.iter())
     }
 
     /// All entries, part by part.
     pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
-        self.parts.values().flat_map(|part| part.iter())
+        let parts = self.shelves.iter().flatten().flat_map(|shelf| shelf.iter());
+        parts.filter(|part| !part.is_empty()).flat_map(|part| part.iter())
+    }
+
+    fn part(&self, part: usize) -> Option<&OrdMap<K, V>> {
+        Some(&self.shelves.get(part / SHELF)?.as_ref()?[part % SHELF])
+    }
+
+    fn part_mut(&mut self, part: usize) -> &mut OrdMap<K, V> {
+        &mut Arc::make_mut(self.shelves[part / SHELF].get_or_insert_default())[part % SHELF]
     }
 }
 

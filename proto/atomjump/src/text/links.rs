@@ -234,6 +234,8 @@ fn forum(rest: &str) -> Option<(Node<'_>, usize)> {
 
 /// `http://example.com/path`, `www.example.com`
 fn address(rest: &str) -> Option<(Node<'_>, usize)> {
+    // Most words are none, which shows at a glance.
+    rest.bytes().take_while(|byte| !byte.is_ascii_whitespace()).find(|byte| *byte == b'.')?;
     let ends =
         |c: char| c.is_whitespace() || c.is_control() || "\"'<>`\\".contains(c) || WIDE_MARKS.contains(c);
     let text = without_marks(&rest[..rest.find(ends).unwrap_or(rest.len())]);
