@@ -19,7 +19,6 @@ use loop_raft_store::{
         disk::{Dir, RealDir},
     },
 };
-use tokio::task::spawn_blocking;
 
 type OpenDir = dyn Fn(&Path) -> io::Result<Arc<dyn Dir>> + Send + Sync;
 
@@ -114,12 +113,8 @@ impl Outside {
     /// How many bytes are free on the disk that a folder is on; `None`: nobody ever knows.
     pub async fn free_bytes(&self, folder: &Path) -> Option<io::Result<u64>> {
         let (free_bytes, folder) = (self.free_bytes.clone()?, folder.to_owned());
-        let look = move || free_bytes(&folder);
-        Some(match self.sink {
-            // A file system that hangs must not stop the hub's tasks.
-            Sink::Thread => spawn_blocking(look).await.unwrap_or_else(|error| Err(io::Error::other(error))),
-            Sink::Inline | Sink::Task => look(),
-        })
+        // A file system that hangs must not stop the hub's tasks.
+        Some(self.sink.run(move || free_bytes(&folder)).await.flatten())
     }
 
     /// Who writes to such a directory.

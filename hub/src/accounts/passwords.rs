@@ -7,7 +7,7 @@ use loop_atomjump::options::atomjumps_hash;
 use loop_hub_edge::gateway::CallError;
 use loop_net::io::Io;
 use loop_raft_store::log_store::Sink;
-use tokio::{sync::Semaphore, task::spawn_blocking};
+use tokio::sync::Semaphore;
 
 /// How many are computed at once, each with 19 MiB of memory and some 20 ms of a processor.
 const AT_ONCE: usize = 2;
@@ -96,10 +96,7 @@ impl Passwords {
     ) -> Result<T, CallError> {
         let Ok(_place) = self.waiting.try_acquire() else { return Err(CallError::Overloaded) };
         let Ok(_turn) = self.running.acquire().await else { return Err(CallError::Overloaded) };
-        match self.work {
-            Sink::Thread => spawn_blocking(job).await.map_err(|_| CallError::Overloaded),
-            Sink::Inline | Sink::Task => Ok(job()),
-        }
+        self.work.run(job).await.map_err(|_| CallError::Overloaded)
     }
 }
 

@@ -7,7 +7,6 @@ mod log_bytes;
 mod snapshot_data;
 mod snapshot_file;
 mod snapshot_inbox;
-mod work;
 
 use std::{io, path::Path, sync::Arc, time::Duration, vec};
 
@@ -27,7 +26,7 @@ pub use self::{
     snapshot_inbox::{Incoming, SnapshotInbox},
 };
 
-use self::{log_bytes::LogBytes, snapshot_file::SnapshotFile, work::run_job};
+use self::{log_bytes::LogBytes, snapshot_file::SnapshotFile};
 use crate::{
     log_store::{
         Sink,
@@ -348,18 +347,14 @@ impl RaftStateMachine<HubRaft> for StateMachine {
             snapshots.adopt(snapshot)?;
             Ok(held)
         };
-        let held = run_job(self.work, job).await?;
+        let held = self.work.run(job).await??;
         self.log_bytes.begin_anew();
         let applied = held.index();
         let old = std::mem::replace(&mut *self.shared.write(), held);
         self.sink.replaced(applied);
         self.applied.send_replace(applied);
         // A large state takes long to take apart; nobody waits for it.
-        let discard = move || {
-            drop(old);
-            Ok(())
-        };
-        run_job(self.work, discard).await
+        self.work.run(move || drop(old)).await
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
@@ -381,6 +376,6 @@ impl RaftSnapshotBuilder<HubRaft> for SnapshotBuilder {
         let held = self.held.take().ok_or_else(|| io::Error::other("a builder builds one snapshot"))?;
         let snapshots = self.snapshots.clone();
         let job = move || snapshots.build(held.meta(), |out| snapshot::write(&held.hub, out));
-        run_job(self.work, job).await
+        self.work.run(job).await?
     }
 }

@@ -12,7 +12,6 @@ use parking_lot::Mutex;
 use super::{
     snapshot_data::{Snapshot, SnapshotData, TempFile},
     snapshot_file::{SUFFIX, data_start, write_head},
-    work::run_job,
 };
 use crate::{
     log_store::{Sink, disk::Dir},
@@ -108,14 +107,14 @@ impl Incoming {
             return Err(refused("the snapshot's bytes do not match its checksum"));
         }
         let meta = snapshot_meta_from_proto(&proto).map_err(|error| refused(&error.to_string()))?;
-        run_job(self.inbox.work, move || {
+        let finish = move || {
             write_head(&*file.file, &proto)?;
             file.file.sync_all()?;
             let start = data_start(&proto);
             let snapshot = SnapshotData { file, start, len: proto.bytes, crc32: proto.crc32 };
             Ok(Snapshot { meta, snapshot })
-        })
-        .await
+        };
+        self.inbox.work.run(finish).await?
     }
 
     /// It is not needed here any more.

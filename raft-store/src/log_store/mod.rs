@@ -73,6 +73,17 @@ pub enum Sink {
     Task,
 }
 
+impl Sink {
+    /// Runs a job that blocks where it holds up nobody else: on a thread for such work, but in a simulation at once. Fails if the job
+    /// panics or the runtime ends.
+    pub async fn run<T: Send + 'static>(self, job: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
+        match self {
+            Self::Thread => tokio::task::spawn_blocking(job).await.map_err(io::Error::other),
+            Self::Inline | Self::Task => Ok(job()),
+        }
+    }
+}
+
 /// How to open a log.
 #[derive(Debug, Clone)]
 pub struct LogStoreConfig {
@@ -96,7 +107,7 @@ impl LogStoreConfig {
         Self {
             dir: dir.into(),
             engine,
-            cache_bytes: 64 << 20,
+            cache_bytes: 16 << 20,
             queue_bytes: 64 << 20,
             segment_bytes: 64 << 20,
             sled_cache_bytes: 64 << 20,
