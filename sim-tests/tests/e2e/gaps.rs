@@ -71,6 +71,8 @@ async fn two_copies_that_each_lack_messages_are_merged_unless_an_operator_has_gi
     assert_eq!(shown(&merged, &hub).await?, written);
     assert_eq!(shown(&given_up, &hub).await?.len(), 1);
     eventually("all is well", SOON, || done(&system, 0, "status")).await;
+    let evidence = done(&system, 0, "evidence").await?;
+    assert_eq!(evidence["cases"], json!([]), "a gap is not the fault of the peers that have it");
     system.assert_nobody_fell();
     Ok(())
 }

@@ -280,6 +280,22 @@ mod tests {
     }
 
     #[test]
+    fn a_new_gap_is_told_and_the_end_of_the_last_one_by_a_hub_that_can_know() {
+        let with = |gaps, leader| {
+            let mut scene = scene(leader, &[(1, true)]);
+            scene.status.health.as_mut().unwrap().forums_with_gap = gaps;
+            scene
+        };
+        let of_gaps = |before, now, leader| -> Vec<&str> {
+            let events = with(now, leader).since(&with(before, leader), 5);
+            events.iter().map(|event| event.what).filter(|what| what.starts_with("gaps")).collect()
+        };
+        assert_eq!(of_gaps(1, 2, Some(1)), ["gaps-opened"]);
+        assert_eq!(of_gaps(2, 0, Some(1)), ["gaps-closed"]);
+        assert!(of_gaps(2, 1, Some(1)).is_empty() && of_gaps(2, 0, None).is_empty());
+    }
+
+    #[test]
     fn what_differs_between_two_looks_has_happened() {
         let before = scene(Some(2), &[(1, true), (2, true), (3, false)]);
         assert!(before.since(&scene(Some(2), &[(1, true), (2, true), (3, false)]), 5).is_empty());

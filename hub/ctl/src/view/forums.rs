@@ -204,7 +204,7 @@ impl View for ForumView {
         }
         text += &self.people.as_ref().map(|people| people.text(self.forum)).unwrap_or_default();
         text + &format!(
-            "newest    record t{}\ntasks     {} appended, {} open\nlately    {} tasks and {} reads a minute\n",
+            "newest    record t{}\ntasks     {} appended, {} open\nlately    tasks {}/min, reads {}/min\n",
             self.newest_record,
             self.tasks_appended,
             self.open_tasks,

@@ -355,6 +355,17 @@ mod tests {
     }
 
     #[test]
+    fn a_forum_with_a_gap_is_marked() {
+        let with = |gap| v1::ForumInfo { gap, ..Default::default() };
+        let found = v1::ListForumsReply {
+            forums: vec![with(Some(Default::default())), with(None)],
+            ..Default::default()
+        };
+        let json: serde_json::Value = serde_json::from_slice(&forums(found)).unwrap();
+        assert_eq!([0, 1].map(|at| json["forums"][at]["has_gap"].as_bool()), [Some(true), Some(false)]);
+    }
+
+    #[test]
     fn how_far_hubs_are_behind_is_told_once_somebody_knows() {
         let hub = |node_id, matched_index| v1::HubInfo {
             node: Some(v1::HubNode { node_id, ..Default::default() }),

@@ -200,7 +200,7 @@ impl Import<'_> {
             Some((forum, true, _)) => {
                 self.totals().forums_left_out += 1;
                 return Ok(Some(format!(
-                    "forum {} of the old server, {:?}: people write in the forum of this name already, which is {forum} here",
+                    "forum {} of the file, {:?}: people write in the forum of this name already, which is {forum} here",
                     row.id, row.title
                 )));
             }
