@@ -5,7 +5,7 @@ use std::hint::black_box;
 use bytes::Bytes;
 use criterion::{Criterion, criterion_group, criterion_main};
 use loop_hub_edge::{
-    Outside,
+    Environment,
     shim::{self, Rules},
 };
 use loop_proto::v1::Endpoint;
@@ -24,7 +24,7 @@ search-secure.php%253Fwidth%253D1322%2526height%253D302%2526uniqueFeedbackId%253
 /// Predictable, so that only parsing is measured.
 struct Fixed;
 
-impl Outside for Fixed {
+impl Environment for Fixed {
     fn fill_random(&self, bytes: &mut [u8]) {
         bytes.fill(7);
     }

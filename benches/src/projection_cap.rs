@@ -54,7 +54,7 @@ pub struct Options {
     pub cap_mib: Option<u64>,
 }
 
-/// What it came to.
+/// The results.
 #[derive(Debug, Default)]
 pub struct Found {
     tasks: u64,

@@ -4,7 +4,7 @@
 //! ARCHITECTURE.md.
 
 pub mod config;
-pub mod outside;
+pub mod environment;
 
 mod acme;
 mod error;

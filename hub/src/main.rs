@@ -12,9 +12,9 @@ use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use loop_hub::{
     SECONDS,
     config::{Connections, HubConfig, Options},
-    doctor, helper,
-    outside::Outside,
-    run,
+    doctor,
+    environment::Environment,
+    helper, run,
 };
 use loop_net::{doctor::Report, io::Io, log_filter::log_filter, systemd};
 use metrics_exporter_prometheus::PrometheusBuilder;
@@ -145,12 +145,12 @@ fn try_main() -> anyhow::Result<ExitCode> {
         PrometheusBuilder::new().set_buckets(&SECONDS).and_then(PrometheusBuilder::install_recorder);
     let metrics = metrics.context("cannot set up metrics")?;
     let runtime = runtime(config.threads).context("cannot start the threads")?;
-    let outside = with_tls(Outside::new(Io::system()).with_helper(OWN_PROGRAM), &config)?;
+    let env = with_tls(Environment::new(Io::system()).with_helper(OWN_PROGRAM), &config)?;
     runtime.block_on(async {
         let shutdown = CancellationToken::new();
         tokio::spawn(stop_on_signal(shutdown.clone()));
         tokio::spawn(systemd::tell());
-        run::run(config, outside, metrics, shutdown).await
+        run::run(config, env, metrics, shutdown).await
     })?;
     tracing::info!("stopped");
     Ok(ExitCode::SUCCESS)
@@ -213,16 +213,16 @@ fn read(
 /// What keeps a hub of this configuration from working.
 fn look_after(config: &HubConfig, file: Option<&Path>) -> anyhow::Result<Report> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
-    let report = runtime.block_on(doctor::examine(config, &Outside::new(Io::system()), file));
+    let report = runtime.block_on(doctor::examine(config, &Environment::new(Io::system()), file));
     // The system may look for a name for much longer than anybody waits.
     runtime.shutdown_timeout(Duration::ZERO);
     Ok(report)
 }
 
 /// The same outside with TLS, if the hub has what that is made of.
-fn with_tls(outside: Outside, config: &HubConfig) -> anyhow::Result<Outside> {
+fn with_tls(env: Environment, config: &HubConfig) -> anyhow::Result<Environment> {
     let Some((tls, key)) = run::tls::of_group(config).context("cannot make a certificate")? else {
-        return Ok(outside);
+        return Ok(env);
     };
     match run::tls::write_join_string(config, key) {
         Ok(path) => {
@@ -230,7 +230,7 @@ fn with_tls(outside: Outside, config: &HubConfig) -> anyhow::Result<Outside> {
         }
         Err(error) => tracing::warn!(%error, "cannot write down the join string"),
     }
-    Ok(outside.with_tls(tls))
+    Ok(env.with_tls(tls))
 }
 
 /// Raises the limit of open files as far as the system lets this process. The limit then.

@@ -42,10 +42,10 @@ use crate::{
     acme::Renewal,
     api::{HubGateway, admin},
     config::{HttpsConfig, HubConfig},
+    environment::Environment,
     group::{HubDoor, Standing},
     leader, membership,
     mesh::tell_traffic,
-    outside::Outside,
     peers::{PeerGrpc, PeerGuard},
     raft::{self, RaftGrpc},
     sizes, telemetry,
@@ -68,24 +68,24 @@ macro_rules! sized {
 /// crate's unit tests, which start none.
 pub fn run(
     config: HubConfig,
-    outside: Outside,
+    env: Environment,
     metrics: PrometheusHandle,
     shutdown: CancellationToken,
 ) -> BoxFuture<'static, Result<(), HubError>> {
-    Box::pin(live(config, outside, metrics, shutdown))
+    Box::pin(live(config, env, metrics, shutdown))
 }
 
 async fn live(
     config: HubConfig,
-    outside: Outside,
+    env: Environment,
     metrics: PrometheusHandle,
     shutdown: CancellationToken,
 ) -> Result<(), HubError> {
     telemetry::describe();
-    let ports = Ports::bind(&outside, &config).await?;
+    let ports = Ports::bind(&env, &config).await?;
     let hub_down = CancellationToken::new();
     let https = ports.https.clone();
-    let hub = parts::open(Arc::new(config), outside, https.clone(), hub_down.clone()).await?;
+    let hub = parts::open(Arc::new(config), env, https.clone(), hub_down.clone()).await?;
     hub.membership().recall().await?;
     let mut servers = hub.serve(ports, metrics.clone());
     let duties = hub.start_duties(metrics, https);
@@ -106,7 +106,7 @@ async fn live(
                     Err(HubError::Outvoted { index: outvoted.index, by: by.join(" and ") })
                 }
                 () = membership.removed_from_group() => {
-                    membership::note_taken_out(&*hub.log_dir);
+                    membership::note_removed_from_group(&*hub.log_dir);
                     tracing::warn!("this hub was taken out of the group: it stops, and its data is of no more use");
                     Ok(())
                 }
@@ -149,7 +149,7 @@ impl Parts {
         let (membership, health, down) = (self.membership(), self.health.clone(), self.shutdown.clone());
         if let Some(projection) = &self.projection {
             // Ends by itself, and is waited for.
-            let name = self.outside.io.random_id();
+            let name = self.env.io.random_id();
             tokio::spawn(projection.clone().run(name, down.clone()));
         }
         if let Some(hall) = &self.assist {
@@ -158,7 +158,7 @@ impl Parts {
         let mut duties = vec![
             tokio::spawn(keep_metrics_small(metrics)),
             tokio::spawn(membership.clone().follow()),
-            tokio::spawn(membership.clone().watch_disk(self.outside.clone())),
+            tokio::spawn(membership.clone().watch_disk(self.env.clone())),
             tokio::spawn(membership.settle()),
             tokio::spawn(membership::finish_joint_config(self.changes.clone(), self.raft.clone())),
             tokio::spawn(membership::register(
@@ -170,7 +170,7 @@ impl Parts {
             tokio::spawn(raft::succeed(self.raft.clone(), self.mesh.group.clone())),
             tokio::spawn(self.link_keeper().run()),
             tokio::spawn(tell_traffic(self.mesh.clone(), down.clone())),
-            tokio::spawn(sizes::watch(self.outside.clone(), self.log.clone(), self.held())),
+            tokio::spawn(sizes::watch(self.env.clone(), self.log.clone(), self.held())),
             tokio::spawn(self.windows.clone().tidy()),
             tokio::spawn(async move { health.run(down).await }),
             tokio::spawn(leader::run(self.leader())),
@@ -178,7 +178,7 @@ impl Parts {
             tokio::spawn(self.mesh.realtime.clone().take_care(self.shutdown.clone())),
         ];
         for at in 0..self.config.realtime.servers.len() {
-            let io = self.outside.plain().clone();
+            let io = self.env.plain().clone();
             let dial = move |addr: SocketAddr| {
                 let io = io.clone();
                 async move { io.dial(addr.to_string()).await }
@@ -190,7 +190,7 @@ impl Parts {
             duties.push(tokio::spawn(self.mesh.realtime.clone().storm(self.shutdown.clone())));
         }
         duties.extend(self.people.mailer.clone().map(|mailer| tokio::spawn(mailer.run())));
-        let key = self.outside.tls().map(|tls| tls.key());
+        let key = self.env.tls().map(|tls| tls.key());
         duties.extend(key.map(|key| {
             tokio::spawn(tls::keep_join_string(self.config.clone(), self.mesh.group.clone(), key))
         }));
@@ -202,7 +202,7 @@ impl Parts {
     fn renewal(&self, https: Option<Https>) -> Option<Renewal> {
         let HttpsConfig { files, acme, .. } = self.config.https.clone();
         let (config, files, https) = (acme?, files?, https?);
-        Some(Renewal { config, files, https, io: self.outside.plain().clone() })
+        Some(Renewal { config, files, https, io: self.env.plain().clone() })
     }
 
     /// Serves every port. Each server ends when the hub goes down.
@@ -297,15 +297,15 @@ impl Parts {
         };
         let mounts = mounts::mounts(
             &self.config,
-            &self.outside.io,
+            &self.env.io,
             &self.mesh.door,
             self.assist.as_ref(),
             gateway.clone(),
             &self.shutdown,
         );
-        let (outside, down) = (Arc::new(self.outside.io.clone()), self.shutdown.clone());
+        let (env, down) = (Arc::new(self.env.io.clone()), self.shutdown.clone());
         tokio::spawn(async move {
-            loop_hub_edge::serve(acceptors, config, gateway, mounts, outside, down)
+            loop_hub_edge::serve(acceptors, config, gateway, mounts, env, down)
                 .await
                 .map_err(|error| error.to_string())
         })

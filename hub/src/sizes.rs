@@ -4,42 +4,43 @@
 
 use std::time::Duration;
 
-use loop_net::sizes::Size;
+use loop_net::sizes::ResourceUsage;
 use loop_proto::{content::FILES_MAX, uploads::UPLOADS_MAX};
 use loop_raft_store::machine::{
     aside, bounds::LOG_BUDGETS_FOR_STEPS, fingerprints, last_said, mail::ASKED_MAX,
 };
 use metrics::gauge;
 
-use crate::{log::AgreedLog, outside::Outside};
+use crate::{environment::Environment, log::AgreedLog};
 
 /// How often it is looked at.
-const EVERY: Duration = Duration::from_secs(1);
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Something whose size others decide: name, how much of it there is, and the most there may be.
 pub type Held = (&'static str, (usize, usize));
 
 /// Looks once a second, for as long as the hub runs.
-pub async fn watch(outside: Outside, log: AgreedLog, held: impl Fn() -> Vec<Held>) {
+pub async fn watch(env: Environment, log: AgreedLog, held: impl Fn() -> Vec<Held>) {
     loop {
-        tokio::time::sleep(EVERY).await;
-        let mut sizes: Vec<Size> = held().into_iter().map(|(what, held)| Size::new(what, held)).collect();
+        tokio::time::sleep(REPORT_INTERVAL).await;
+        let mut sizes: Vec<ResourceUsage> =
+            held().into_iter().map(|(what, held)| ResourceUsage::new(what, held)).collect();
         sizes.extend(agreed(&log));
         for size in &sizes {
             gauge!("loop_held", "what" => size.what).set(size.now as f64);
             gauge!("loop_held_limit", "what" => size.what).set(size.limit as f64);
         }
-        outside.tell_sizes(&sizes);
+        env.tell_sizes(&sizes);
     }
 }
 
 /// What the hubs agree on, against the bounds that are part of it.
-fn agreed(log: &AgreedLog) -> Vec<Size> {
+fn agreed(log: &AgreedLog) -> Vec<ResourceUsage> {
     let (counts, unnamed, mails, bounds) = log.read(|state| {
         (state.counts(), state.uploads().unnamed(), state.mail().asked().len(), *state.bounds())
     });
-    let size = |what, now: usize, limit| Size { what, now: now as u64, limit };
-    let bytes = |what, now, limit| Size { what, now, limit };
+    let size = |what, now: usize, limit| ResourceUsage { what, now: now as u64, limit };
+    let bytes = |what, now, limit| ResourceUsage { what, now, limit };
     vec![
         size("forums", counts.forums, bounds.forums_max),
         size("peers", counts.peers, bounds.peers_max),

@@ -146,7 +146,7 @@ const METRICS: &[(Kind, &str, &str)] = &[
     (
         Counter,
         "loop_realtime_dropped_total",
-        "What Socket.IO clients sent or should have got and what came to nothing, by reason.",
+        "Messages from or for Socket.IO clients that were dropped, by reason.",
     ),
     (Counter, "loop_realtime_lists_sent_total", "Lists of users handed to clients."),
     (

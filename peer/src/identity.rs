@@ -18,9 +18,9 @@ const FILE: &str = "identity.json";
 
 /// 32 random bytes with which a peer proves who it is, or signs what it says. Never printed.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Secret([u8; 32]);
+pub struct PeerSecret([u8; 32]);
 
-impl Secret {
+impl PeerSecret {
     /// One that nobody has had before.
     pub fn random(outside: &Io) -> Self {
         let mut bytes = [0; 32];
@@ -54,7 +54,7 @@ impl Secret {
     }
 }
 
-impl fmt::Debug for Secret {
+impl fmt::Debug for PeerSecret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Secret(…)")
     }
@@ -64,7 +64,7 @@ impl fmt::Debug for Secret {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// Its own secret.
-    pub secret: Secret,
+    pub secret: PeerSecret,
     /// The id the hubs gave it; `None` until it has joined.
     pub peer_id: Option<PeerId>,
     /// When it joined, Unix time in milliseconds; 0 until then.
@@ -123,7 +123,7 @@ impl Identity {
         let stored: Stored = serde_json::from_str(&text)
             .map_err(|error| corrupt(&format!("line {} is malformed", error.line())))?;
         let secret =
-            Secret::from_hex(&stored.secret).ok_or_else(|| corrupt("its secret is not 64 hex digits"))?;
+            PeerSecret::from_hex(&stored.secret).ok_or_else(|| corrupt("its secret is not 64 hex digits"))?;
         let peer_id = match stored.peer_id {
             Some(raw) => Some(PeerId::new(raw).ok_or_else(|| corrupt("its peer id is 0"))?),
             None => None,
@@ -160,7 +160,7 @@ mod tests {
     fn an_identity_survives_a_restart_and_only_its_owner_can_read_it() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(Identity::load(dir.path()).unwrap(), None);
-        let mut identity = Identity { secret: Secret::new([7; 32]), peer_id: None, joined_at_ms: 0 };
+        let mut identity = Identity { secret: PeerSecret::new([7; 32]), peer_id: None, joined_at_ms: 0 };
         identity.store(dir.path()).unwrap();
         identity.peer_id = PeerId::new(9);
         identity.joined_at_ms = 5;
@@ -183,14 +183,14 @@ mod tests {
 
     #[test]
     fn a_secret_does_not_print() {
-        let secret = Secret::new([1; 32]);
+        let secret = PeerSecret::new([1; 32]);
         assert!(!format!("{secret:?}").contains(&secret.to_hex()[..4]));
     }
 
     #[test]
     fn a_file_others_could_read_is_tightened() {
         let dir = tempfile::tempdir().unwrap();
-        let identity = Identity { secret: Secret::new([7; 32]), peer_id: None, joined_at_ms: 0 };
+        let identity = Identity { secret: PeerSecret::new([7; 32]), peer_id: None, joined_at_ms: 0 };
         identity.store(dir.path()).unwrap();
         let path = dir.path().join(FILE);
         fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();

@@ -15,7 +15,7 @@ use std::{
 use futures::future::BoxFuture;
 use loop_net::{
     io::{BoxedConnection, connect},
-    sizes::{Size, TellSizes},
+    sizes::{ResourceUsage, TellSizes},
 };
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -143,13 +143,13 @@ fn dial(authority: String) -> BoxFuture<'static, io::Result<BoxedConnection>> {
     })
 }
 
-/// A volunteer has no metrics to look at: what comes to be more than half full is worth a line, and what stays so is not.
+/// A volunteer has no metrics to look at: a line is logged when something becomes more than half full, and not again while it stays so.
 fn log_the_large() -> Arc<TellSizes> {
     let told = Mutex::new(BTreeSet::new());
-    Arc::new(move |sizes: &[Size]| {
+    Arc::new(move |sizes: &[ResourceUsage]| {
         let large = || sizes.iter().filter(|size| size.now > size.limit / 2);
         let before = std::mem::replace(&mut *told.lock(), large().map(|size| size.what).collect());
-        for Size { what, now, limit } in large().filter(|size| !before.contains(size.what)) {
+        for ResourceUsage { what, now, limit } in large().filter(|size| !before.contains(size.what)) {
             tracing::info!(what, now, limit, "more than half of the room for this is taken");
         }
     })

@@ -5,18 +5,18 @@ use std::path::Path;
 
 use loop_net::{private_file, signed::Signer};
 
-use crate::identity::{IdentityError, Secret};
+use crate::identity::{IdentityError, PeerSecret};
 
 const FILE: &str = "signing-key";
 
 /// The key that the data folder `dir` has. One that cannot be read is none: another does as well.
 pub fn load(dir: &Path) -> Option<Signer> {
     let text = private_file::read(&dir.join(FILE)).ok()??;
-    Secret::from_hex(text.trim()).map(|secret| Signer::new(secret.expose()))
+    PeerSecret::from_hex(text.trim()).map(|secret| Signer::new(secret.expose()))
 }
 
 /// The same; a new one, made of `secret`, where there is none.
-pub fn load_or_make(dir: &Path, secret: &Secret) -> Result<Signer, IdentityError> {
+pub fn load_or_make(dir: &Path, secret: &PeerSecret) -> Result<Signer, IdentityError> {
     if let Some(signer) = load(dir) {
         return Ok(signer);
     }
@@ -41,7 +41,7 @@ mod tests {
     #[test]
     fn a_folder_keeps_its_key_until_it_is_another_peers() {
         let dir = tempfile::tempdir().unwrap();
-        let key = |seed| load_or_make(dir.path(), &Secret::new([seed; 32])).unwrap().key();
+        let key = |seed| load_or_make(dir.path(), &PeerSecret::new([seed; 32])).unwrap().key();
         let first = key(1);
         assert_eq!(
             (key(2), load(dir.path()).map(|signer| signer.key())),

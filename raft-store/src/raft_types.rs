@@ -69,7 +69,7 @@ impl fmt::Display for Proposal {
     }
 }
 
-/// What a proposal came to. Entries that are no command (blank, membership) have an outcome without a kind.
+/// The outcome of a proposal. Entries that are no command (blank, membership) have an outcome without a kind.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Reply(pub v1::Outcome);
 

@@ -7,7 +7,7 @@ use serde_json::Value;
 /// The literal AtomJump's form carries; without it nothing is stored.
 const CS: &str = "21633478";
 
-/// What a call came to, when it was no usable answer.
+/// Why a call has no usable answer.
 #[derive(Debug)]
 pub enum CallFailure {
     /// No connection, a broken one, or no answer in time.

@@ -115,7 +115,7 @@ const WITHOUT_CIRCLES: &[&str] = &[
 /// The rooms of a hub, as in ARCHITECTURE's map: each uses those before it, and none after.
 const ROOMS: [&str; 28] = [
     "config",
-    "outside",
+    "environment",
     "error",
     "acme",
     "group",

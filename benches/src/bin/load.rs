@@ -1,4 +1,4 @@
-//! `load`: puts load on a whole system and prints what it came to.
+//! `load`: puts load on a whole system and prints the results.
 
 use std::{process::ExitCode, time::Duration};
 
@@ -113,7 +113,7 @@ enum Tabled {
     },
 }
 
-// Each has a way of its own to say what it came to.
+// Each prints its results in a format of its own.
 #[derive(Debug, Subcommand)]
 enum Alone {
     /// How long people wait when the leading hub is killed, and the peer that executes their requests
@@ -284,7 +284,7 @@ async fn keep_rows(
     projection::run(&args.own, options, told).await
 }
 
-/// Prints what it came to; an error if somebody was not sent something.
+/// Prints the results; an error if somebody was not sent something.
 async fn watch(args: &Args, options: watch::Options) -> Result<()> {
     let system = System::start("sled", &args.own).await?;
     let watched = watch::run(&system, options).await;
@@ -296,7 +296,7 @@ async fn watch(args: &Args, options: watch::Options) -> Result<()> {
     Ok(())
 }
 
-/// Prints what it came to; an error if somebody was not introduced.
+/// Prints the results; an error if somebody was not introduced.
 async fn meet(args: &Args, browsers: usize) -> Result<()> {
     let system = System::start_with("sled", &args.own, |config| {
         (config.hubs, config.peers) = (1, 1);

@@ -46,7 +46,7 @@ impl Door {
         self.asks.send(ask).await.ok().context("the leader closed the stream")
     }
 
-    /// The next answer: which command, and what it came to.
+    /// The next answer: which command, and its outcome.
     pub async fn answer(&mut self) -> Result<(u64, Result<outcome::Kind, String>)> {
         let answer = self.answers.message().await?.context("the leader ended the stream")?;
         let came_to = match answer.kind {

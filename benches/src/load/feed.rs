@@ -225,7 +225,7 @@ impl<'a> Hall<'a> {
         Row { connected, forums, rate: self.rate, copies: 0, cores: 0.0, sending_us: None }
     }
 
-    /// Commits marks in these forums, each of which so many of the peers hold. `nobody`: what the same came to with none of them.
+    /// Commits marks in these forums, each of which so many of the peers hold. `nobody`: the result of the same without any of them.
     async fn write(&self, forums: &[u32], copies: usize, nobody: Option<&Row>) -> Result<Row> {
         let (hubs, _) = self.system.pids();
         let mut marks = Marks::new(Door::open(self.system).await?, forums.to_vec());

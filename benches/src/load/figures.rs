@@ -1,4 +1,4 @@
-//! What a run came to: latencies in an HDR histogram, failures by number and first reason.
+//! The results of a run: latencies in an HDR histogram, failures by number and first reason.
 
 use std::time::Duration;
 

@@ -54,7 +54,7 @@ impl Victim {
     }
 }
 
-/// What one death came to.
+/// The effect of killing one process.
 #[derive(Clone, Copy, Debug)]
 pub struct Gap {
     /// Who was killed.

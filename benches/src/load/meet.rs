@@ -43,7 +43,7 @@ pub struct Options {
     pub rate: f64,
 }
 
-/// What it came to.
+/// The results.
 pub struct Met {
     browsers: usize,
     /// From when the second browser was to look for others until the first one has its answer.

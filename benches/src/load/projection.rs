@@ -60,7 +60,7 @@ pub struct Options {
     pub span: Span,
 }
 
-/// What it came to beside the runs.
+/// The results that belong to no single run.
 #[derive(Clone, Debug)]
 pub struct Found {
     /// For how long the oldest had waited that was not in the tables, each time that somebody looked.

@@ -130,7 +130,7 @@ pub(super) async fn reader(http: &str, forums: &[Forum], first: usize) -> Result
     Reader::new(http, FAST_HOST, &session, forums, first).await
 }
 
-/// What the comparison came to beside its rows.
+/// The results that belong to no single row.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Found {
     /// Bytes of an answer, ours and Node's.

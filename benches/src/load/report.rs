@@ -15,7 +15,7 @@ pub struct Row {
     pub workload: String,
     /// Which round, from 1.
     pub round: usize,
-    /// What it came to.
+    /// Rate and latencies.
     pub summary: Summary,
     /// Processor seconds a second while measuring: servers (hubs or etcd), peers, this driver.
     pub cores: [f64; 3],

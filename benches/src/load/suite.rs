@@ -78,7 +78,7 @@ impl<'a> Bench<'a> {
         Self { name, round, span, servers, peers, told }
     }
 
-    /// Runs one workload and tells what it came to; how many requests were answered. Processor time is an average over all of `work`,
+    /// Runs one workload and reports its results; returns how many requests were answered. Processor time is an average over all of `work`,
     /// warming up included: what is to be made ready for it is done before.
     pub async fn run(
         &mut self,

@@ -47,7 +47,7 @@ pub struct Options {
     pub pause_ms: u64,
 }
 
-/// What it came to.
+/// The results.
 pub struct Watched {
     options: Options,
     /// From a writer's answer to its message at a watcher.

@@ -39,7 +39,7 @@ pub struct Options {
     pub turns_ms: u64,
 }
 
-/// What one size came to, in the order in which it is printed.
+/// The results for one size, in the order in which they are printed.
 type Figures = Vec<(&'static str, f64)>;
 
 /// Bytes of memory for each forum, session and peer.

@@ -11,7 +11,7 @@ use tokio::{
 use tungstenite::handshake::derive_accept_key;
 
 /// How long either side may take.
-const WITHIN: Duration = Duration::from_secs(30);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Longest request or answer. Browsers send cookies.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
@@ -58,7 +58,7 @@ fn accept(head: &[u8]) -> Result<String, &'static str> {
 
 /// The server's side: answers a request. An error if it was none for a WebSocket; whoever sent it has been told.
 pub async fn take(stream: &mut TcpStream) -> Result<()> {
-    let (head, behind) = timeout(WITHIN, head(stream)).await.context("no request came")??;
+    let (head, behind) = timeout(HANDSHAKE_TIMEOUT, head(stream)).await.context("no request came")??;
     match accept(&head) {
         Ok(key) if behind.is_empty() => {
             let answer = format!(
@@ -82,7 +82,7 @@ pub async fn refuse(stream: &mut TcpStream, status: &str, why: &str) {
         "HTTP/1.1 {status}\r\nContent-Type: text/plain\r\nContent-Length: {length}\r\nConnection: close\r\n\
          Access-Control-Allow-Origin: *\r\n\r\n{why}\n"
     );
-    let _ = timeout(WITHIN, stream.write_all(answer.as_bytes())).await;
+    let _ = timeout(HANDSHAKE_TIMEOUT, stream.write_all(answer.as_bytes())).await;
 }
 
 /// The client's side: asks for a WebSocket at this path. What the server has sent on it by then.
@@ -92,7 +92,7 @@ pub async fn ask(stream: &mut TcpStream, path: &str) -> Result<Vec<u8>> {
          Connection: Upgrade\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {KEY}\r\n\r\n"
     );
     stream.write_all(request.as_bytes()).await?;
-    let (head, behind) = timeout(WITHIN, head(stream)).await.context("no answer came")??;
+    let (head, behind) = timeout(HANDSHAKE_TIMEOUT, head(stream)).await.context("no answer came")??;
     let status = String::from_utf8_lossy(head.split(|byte| *byte == b'\r').next().unwrap_or_default());
     let why = String::from_utf8_lossy(&behind);
     ensure!(status.starts_with("HTTP/1.1 101"), "the server has answered {status}: {}", why.trim());

@@ -39,7 +39,7 @@ const POKES_AT_ONCE: usize = 4096;
 const LINES_MAX: usize = 8 << 20;
 
 /// How often it is looked who has not answered.
-const LOOK: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A worker that takes nothing for so long hangs.
 const TAKES_WITHIN: Duration = Duration::from_secs(30);
@@ -154,7 +154,7 @@ impl Server {
 
     /// Serves until a worker fails.
     pub async fn run(&mut self) -> Result<()> {
-        let mut look = interval(LOOK);
+        let mut look = interval(CHECK_INTERVAL);
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut is_more = false;
         loop {

@@ -44,7 +44,7 @@ const BACKLOG: u32 = 65_535;
 const ENTER_WITHIN: Duration = Duration::from_secs(20);
 
 /// How often it is looked who must be pinged or has not entered.
-const LOOK: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How a worker is set.
 #[derive(Clone, Copy, Debug)]
@@ -316,7 +316,7 @@ impl Worker {
 
     /// Looks after clients that say nothing.
     async fn look(&self) {
-        let mut look = interval(LOOK);
+        let mut look = interval(CHECK_INTERVAL);
         loop {
             look.tick().await;
             while let Some(connection) = self.due(&self.to_enter) {

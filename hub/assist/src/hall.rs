@@ -35,7 +35,7 @@ use crate::{
 };
 
 /// How often it is looked whether somebody has kept another one waiting for too long.
-const LOOK: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Who wants to be introduced to readers of a forum.
 #[derive(Clone, PartialEq, Eq)]
@@ -140,7 +140,7 @@ impl Hall {
             tokio::select! {
                 biased;
                 () = shutdown.cancelled() => return,
-                () = sleep(LOOK) => {}
+                () = sleep(CHECK_INTERVAL) => {}
             }
             self.look_after();
         }

@@ -10,18 +10,18 @@ use loop_proto::time::millis;
 use tokio::time::Instant;
 
 use super::{
-    outside::Run,
+    environment::Run,
     view::{EventView, EventsView, Scene},
     watch::{MIGRATIONS_MAX, repeat},
 };
 
 /// How often hubs are asked: what is started again at once is away for little longer.
-const EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     /// The newest `limit` of before, and with `follow` all that come.
     pub async fn events(&mut self, limit: u32, follow: bool) -> Result<(), AdminError> {
-        let (begin, started_ms) = (Instant::now(), self.outside.now_ms);
+        let (begin, started_ms) = (Instant::now(), self.env.now_ms);
         let mut scene = look(&self.admin).await?;
         let events = scene.history(limit as usize, started_ms);
         if !follow {
@@ -61,7 +61,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             };
             lines(&events)
         };
-        repeat(EVERY, &mut self.outside.out, happens).await
+        repeat(POLL_INTERVAL, &mut self.env.out, happens).await
     }
 }
 

@@ -13,9 +13,9 @@ use loop_proto::{
 use tokio::time::{Instant, sleep};
 
 use super::{
+    environment::Run,
     ids::ForumRef,
     names::PeerRef,
-    outside::Run,
     subcommands::ForumCommand,
     talk::{Posted, Tail},
     view::{
@@ -69,12 +69,12 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             }
             ForumCommand::AcceptLoss { forum, yes } => return self.accept_loss(forum.0.get(), *yes).await,
             ForumCommand::Tail { name, limit, watch } => {
-                let forum = told(name, &mut self.outside.input)?;
+                let forum = told(name, &mut self.env.input)?;
                 let tail = Tail { forum: &forum, limit: *limit, watch: *watch, json: self.json };
-                return tail.run(&self.admin, &mut self.outside.out).await;
+                return tail.run(&self.admin, &mut self.env.out).await;
             }
             ForumCommand::Post { name, text, author } => {
-                let forum = told(name, &mut self.outside.input)?;
+                let forum = told(name, &mut self.env.input)?;
                 let posted = Posted::new(&self.admin, forum, text, author).await?;
                 return self.print(&posted);
             }
@@ -109,7 +109,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     fn which(&mut self, id: Option<&ForumRef>, name: Option<&str>) -> Result<Which, AdminError> {
         match (id, name) {
             (Some(id), _) => Ok(Which::ForumId(id.0.get())),
-            (None, Some(name)) => Ok(Which::Key(key(name, &mut self.outside.input)?.0.to_vec().into())),
+            (None, Some(name)) => Ok(Which::Key(key(name, &mut self.env.input)?.0.to_vec().into())),
             (None, None) => Err(AdminError::Usage("name a forum by id or by --name".into())),
         }
     }

@@ -8,7 +8,7 @@ use std::{
 
 use clap::{CommandFactory, FromArgMatches, Parser, error::ErrorKind as UsageError};
 use loop_admin::{AdminError, usage_json};
-use loop_hubctl::{Args, Outside, Width, run};
+use loop_hubctl::{Args, Environment, Width, run};
 use loop_net::io::Io;
 
 #[tokio::main(flavor = "current_thread")]
@@ -17,7 +17,7 @@ async fn main() -> ExitCode {
         Ok(args) => args,
         Err(error) => return unreadable(&error),
     };
-    let outside = Outside {
+    let env = Environment {
         now_ms: Io::system().now_ms(),
         input: io::stdin().lock(),
         out: io::stdout().lock(),
@@ -25,7 +25,7 @@ async fn main() -> ExitCode {
         terminal: terminal(),
         asks: io::stdin().is_terminal() && io::stderr().is_terminal(),
     };
-    match run(&args, outside).await {
+    match run(&args, env).await {
         Ok(()) => ExitCode::SUCCESS,
         // `hubctl forums | head` closes the pipe: nobody is left to be told.
         Err(AdminError::Print(error)) if error.kind() == ErrorKind::BrokenPipe => ExitCode::SUCCESS,

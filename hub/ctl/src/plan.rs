@@ -6,7 +6,7 @@ use loop_admin::AdminError;
 use loop_proto::v1::PlannedStep;
 
 use super::{
-    outside::Run,
+    environment::Run,
     view::{PlanCarriedOut, PlanView},
 };
 

@@ -19,11 +19,11 @@ use super::{
     args::{Args, Command},
     backup::Backup,
     drain::Drain,
+    environment::{Environment, Run},
     folder,
     ids::AccountRef,
     import::import,
     invite::{Invite, InviteCommand},
-    outside::{Outside, Run},
     progress::awaited,
     publish::{self, Publish},
     restore::Restore,
@@ -45,11 +45,11 @@ use super::{
 /// Asks, or changes, what `args` say and writes the answer.
 pub async fn run<I: Read, O: Write, E: Write>(
     args: &Args,
-    outside: Outside<I, O, E>,
+    env: Environment<I, O, E>,
 ) -> Result<(), AdminError> {
     let admin = if args.command.asks_hubs() { admin(args)? } else { Admin::new(&[], args.timeout)? };
-    let width = if args.wide { Width::WIDE } else { outside.terminal.unwrap_or(Width::USUAL) };
-    Run { admin, json: args.json, width, outside }.run(&args.command).await
+    let width = if args.wide { Width::WIDE } else { env.terminal.unwrap_or(Width::USUAL) };
+    Run { admin, json: args.json, width, env }.run(&args.command).await
 }
 
 fn admin(args: &Args) -> Result<Admin, AdminError> {
@@ -340,7 +340,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             PeerCommand::Drain { watch: true, wait, interval_ms, .. } => {
                 let drain =
                     Drain { peer, every: *interval_ms, wait: *wait, shown: self.shown(), width: self.width };
-                drain.watch(&self.admin, &names, &mut self.outside.out).await
+                drain.watch(&self.admin, &names, &mut self.env.out).await
             }
             _ => self.print(&PeerChanged::new(peer, state, &names)),
         }
@@ -366,9 +366,9 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     }
 
     async fn migrations(&mut self, watch: bool, every: Duration) -> Result<(), AdminError> {
-        let (now_ms, width, shown) = (self.outside.now_ms, self.width, self.shown());
+        let (now_ms, width, shown) = (self.env.now_ms, self.width, self.shown());
         if watch {
-            return watch::watch(&self.admin, every, shown, (now_ms, width), &mut self.outside.out).await;
+            return watch::watch(&self.admin, every, shown, (now_ms, width), &mut self.env.out).await;
         }
         let open = self.admin.invitations(true, MIGRATIONS_MAX).await?;
         let view = MigrationsView::new(open, None, now_ms);
@@ -377,15 +377,14 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     }
 
     async fn backup(&mut self, dir: &Path, without_majority: bool) -> Result<(), AdminError> {
-        let backup =
-            Backup { dir, without_majority, now_ms: self.outside.now_ms, watched: self.is_watched() };
+        let backup = Backup { dir, without_majority, now_ms: self.env.now_ms, watched: self.is_watched() };
         let view = backup.run(&self.admin).await?;
         self.print(&view)?;
         view.problem().map_or(Ok(()), |why| Err(AdminError::Unfinished(why)))
     }
 
     async fn restore(&mut self, dir: &Path, drill: bool) -> Result<(), AdminError> {
-        let restore = Restore { dir, drill, now_ms: self.outside.now_ms, watched: self.is_watched() };
+        let restore = Restore { dir, drill, now_ms: self.env.now_ms, watched: self.is_watched() };
         let view = restore.run(&self.admin).await?;
         self.print(&view)?;
         view.problem().map_or(Ok(()), |why| Err(AdminError::Unequal(why)))
@@ -440,7 +439,7 @@ mod tests {
     /// What is printed without a hub.
     async fn printed(line: [&str; 3]) -> String {
         let (args, mut out) = (Args::parse_from(line), Vec::new());
-        let outside = Outside {
+        let env = Environment {
             now_ms: 0,
             input: std::io::empty(),
             out: &mut out,
@@ -448,7 +447,7 @@ mod tests {
             terminal: None,
             asks: false,
         };
-        run(&args, outside).await.unwrap();
+        run(&args, env).await.unwrap();
         String::from_utf8(out).unwrap()
     }
 

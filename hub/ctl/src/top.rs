@@ -8,13 +8,13 @@ use std::{
 use loop_admin::{Admin, AdminError};
 
 use super::{
-    outside::Run,
+    environment::Run,
     view::{TopView, View},
     watch::{redrawn, repeat, unanswered},
 };
 
 /// How often hubs are asked.
-const EVERY: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     /// At most `limit` forums, and as many peers.
@@ -29,7 +29,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Err(why @ AdminError::Unreachable { .. }) => Ok(unanswered(&why.to_string())),
             Err(error) => Err(error),
         };
-        repeat(EVERY, &mut self.outside.out, shown).await
+        repeat(POLL_INTERVAL, &mut self.env.out, shown).await
     }
 }
 

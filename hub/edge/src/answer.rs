@@ -400,7 +400,7 @@ fn insert(headers: &mut HeaderMap, name: HeaderName, value: &str) {
 /// How much longer than a call's own time the edge waits before it answers in its place.
 pub const GRACE: Duration = Duration::from_millis(500);
 
-/// What a call comes to. Whoever serves it keeps to its time; `late` is said of one that has not.
+/// The result of a call. The gateway keeps the deadline itself; if it does not, the error is `late`.
 pub async fn in_time<T, E: From<CallError>>(
     served: impl Future<Output = Result<T, E>>,
     within: Duration,

@@ -17,8 +17,8 @@ use serde_json::{Map, Value, json};
 use super::{
     answer::{self, Answer},
     config::HttpConfig,
+    environment::Environment,
     mount::Newcomer,
-    outside::Outside,
     sender,
     shim::{self, Parsed, Refusal, Rules},
     static_dir,
@@ -33,13 +33,13 @@ const NAMED_MAX: usize = 32;
 const READ_MAX: u64 = 8 << 20;
 
 /// Who wants to be introduced to readers of which forum. Parameters are those of `search-chat.php`.
-pub fn newcomer(parts: &Parts, rules: &Rules, outside: &dyn Outside) -> Result<Newcomer, Refusal> {
+pub fn newcomer(parts: &Parts, rules: &Rules, env: &dyn Environment) -> Result<Newcomer, Refusal> {
     let head = shim::head(parts, rules)?;
     // Any page may open a WebSocket, and the browser adds the cookies that belong here. What is no browser names no page.
     if parts.headers.get(ORIGIN).is_some_and(|page| !sender::is_own(page, &head.base_url)) {
         return Err(Refusal::Foreign);
     }
-    match shim::parse(parts, &head, Endpoint::SearchChat, Bytes::new(), outside)? {
+    match shim::parse(parts, &head, Endpoint::SearchChat, Bytes::new(), env)? {
         Parsed::Call(call) => {
             let forum = call.call.forum.ok_or(Refusal::NoForum)?;
             Ok(Newcomer { session_id: call.call.request.session_id, forum, from: counted(head.from) })

@@ -223,7 +223,7 @@ pub trait Gateway: Send + Sync + 'static {
     fn read(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>>;
 
     /// Answers what people say of themselves and of their forums. What they say, passwords among it, is kept by nobody. Where the
-    /// session comes to may more by it, it goes on under the key `next`: its id from before may be known to others.
+    /// session gains rights by it, it goes on under the key `next`: its id from before may be known to others.
     fn account(&self, call: ClientCall, next: String, within: Duration) -> BoxFuture<'_, Identified>;
 
     /// Follows a link out of a mail. Where no mail is sent, none leads anywhere.

@@ -10,7 +10,7 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use super::{
     answer::{self, Answer},
     dashboard::Dashboard,
-    outside::Outside,
+    environment::Environment,
     readiness,
 };
 use crate::gateway::Gateway;
@@ -46,7 +46,7 @@ pub struct Operators {
     /// For people.
     pub dashboard: Dashboard,
     /// The clock.
-    pub outside: Arc<dyn Outside>,
+    pub env: Arc<dyn Environment>,
 }
 
 impl Operators {
@@ -57,6 +57,6 @@ impl Operators {
             Some(answer) => answer,
             None => self.dashboard.answer(request).await,
         };
-        answer::finish(answer, is_head, self.outside.unix_seconds())
+        answer::finish(answer, is_head, self.env.unix_seconds())
     }
 }

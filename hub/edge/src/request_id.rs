@@ -7,7 +7,7 @@
 use loop_proto::ids::{ForumKey, RequestId};
 use sha2::{Digest, Sha256};
 
-use super::outside::Outside;
+use super::environment::Environment;
 
 /// Parts of a commit that a re-send repeats.
 pub struct Commit<'a> {
@@ -40,9 +40,9 @@ pub fn of_commit(commit: &Commit<'_>) -> RequestId {
 }
 
 /// A request that is never sent again.
-pub fn unique(outside: &dyn Outside) -> RequestId {
+pub fn unique(env: &dyn Environment) -> RequestId {
     let mut id = [0; 16];
-    outside.fill_random(&mut id);
+    env.fill_random(&mut id);
     RequestId(id)
 }
 

@@ -66,14 +66,14 @@ pub enum Route {
 
 /// A path, taken apart once.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place<'a> {
+pub struct RequestPath<'a> {
     /// Whether it began with `/api`.
     pub api: bool,
     /// Without `/api`, decoded, beginning with one `/`; `None` if that is not clean text.
     pub decoded: Option<Cow<'a, str>>,
 }
 
-impl<'a> Place<'a> {
+impl<'a> RequestPath<'a> {
     /// Takes a request's path apart.
     pub fn of(path: &'a str) -> Self {
         let path = one_leading_slash(path);
@@ -227,7 +227,7 @@ mod tests {
     use super::*;
 
     fn route(path: &str) -> Route {
-        Place::of(path).route(false)
+        RequestPath::of(path).route(false)
     }
 
     #[test]
@@ -238,7 +238,7 @@ mod tests {
             assert_eq!(route(path), Route::Peer(Endpoint::SearchChat), "{path}");
         }
         for (path, decoded) in [("/api/a%20b.png", "/a b.png"), ("/apis/x", "/apis/x"), ("/api", "/")] {
-            assert_eq!(Place::of(path).decoded.as_deref(), Some(decoded));
+            assert_eq!(RequestPath::of(path).decoded.as_deref(), Some(decoded));
         }
     }
 
@@ -256,7 +256,7 @@ mod tests {
 
     #[test]
     fn the_fast_host_speaks_its_dialect_without_the_prefix_only() {
-        let fast = |path| Place::of(path).route(true);
+        let fast = |path| RequestPath::of(path).route(true);
         assert_eq!(fast("/search-chat.php"), Route::Peer(Endpoint::FastSearchChat));
         assert_eq!(fast("/api/search-chat.php"), Route::Peer(Endpoint::SearchChat));
     }
@@ -271,14 +271,14 @@ mod tests {
         assert_eq!((route("/link.php"), route("/api/unsubscribe.php")), (Route::Link, Route::Unsubscribe));
         assert_eq!(route("/download"), route("/api/download.php"));
         assert_eq!(route("/images/x.png"), Route::File);
-        assert_eq!(Place::of("/%ff").decoded, None);
-        assert_eq!(Place::of("/a%00b").decoded, None);
+        assert_eq!(RequestPath::of("/%ff").decoded, None);
+        assert_eq!(RequestPath::of("/a%00b").decoded, None);
     }
 
     proptest::proptest! {
         #[test]
         fn any_path_has_a_route(path: String) {
-            let place = Place::of(&path);
+            let place = RequestPath::of(&path);
             let _ = place.route(true);
             let begins = place.decoded.unwrap_or_default().starts_with("//");
             proptest::prop_assert!(!begins || path.contains('%'));

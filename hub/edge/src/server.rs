@@ -13,7 +13,7 @@ use loop_net::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{config::HttpConfig, mount::Mounts, outside::Outside, service::Edge};
+use super::{config::HttpConfig, environment::Environment, mount::Mounts, service::Edge};
 use crate::gateway::Gateway;
 
 /// Room for a URL at its limit and the headers beside it.
@@ -36,11 +36,11 @@ pub async fn serve(
     config: HttpConfig,
     gateway: Arc<dyn Gateway>,
     mounts: Mounts,
-    outside: Arc<dyn Outside>,
+    env: Arc<dyn Environment>,
     shutdown: CancellationToken,
 ) -> io::Result<()> {
     let limits = limits("http", &config);
-    let edge = Arc::new(Edge::new(config, gateway, mounts, outside, shutdown.clone())?);
+    let edge = Arc::new(Edge::new(config, gateway, mounts, env, shutdown.clone())?);
     let service = move |request| {
         let edge = edge.clone();
         async move { edge.answer(request).await }

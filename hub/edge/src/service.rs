@@ -20,13 +20,13 @@ use super::{
     assist, base_url,
     body::{Bodies, BodyError, Form, waits_for_continue},
     config::HttpConfig,
+    environment::Environment,
     forms, mail_links, measure,
     mount::Mounts,
-    outside::Outside,
     pages, payment, plugins,
     programs::{self, ForumRpc, ForumServer, Way},
     readiness,
-    route::{self, Place, Route},
+    route::{self, RequestPath, Route},
     sender,
     shim::{self, Call, Door, Head, Parsed, Refusal, ReplyContext, Rules},
     slots::{Slots, Wanted},
@@ -42,7 +42,7 @@ pub struct Edge {
     rules: Rules,
     gateway: Arc<dyn Gateway>,
     mounts: Mounts,
-    outside: Arc<dyn Outside>,
+    env: Arc<dyn Environment>,
     statics: Arc<Statics>,
     bodies: Bodies,
     uploads: Uploads,
@@ -67,7 +67,7 @@ impl Edge {
         config: HttpConfig,
         gateway: Arc<dyn Gateway>,
         mounts: Mounts,
-        outside: Arc<dyn Outside>,
+        env: Arc<dyn Environment>,
         shutdown: CancellationToken,
     ) -> io::Result<Self> {
         let rules = Rules {
@@ -76,7 +76,7 @@ impl Edge {
             pays: config.payment_url.is_some(),
         };
         let watching = Watching::new(config.lasting_max, shutdown);
-        let served = |forums| ForumRpc::among(watching.clone(), forums, outside.clone(), &config).server();
+        let served = |forums| ForumRpc::among(watching.clone(), forums, env.clone(), &config).server();
         Ok(Self {
             forums: mounts.forums.clone().map(served),
             rules,
@@ -89,7 +89,7 @@ impl Edge {
             config,
             gateway,
             mounts,
-            outside,
+            env,
         })
     }
 
@@ -102,7 +102,7 @@ impl Edge {
             let answer = self.program(forums.clone(), request).await;
             self.answers.note("forum_service", programs::class(&answer), None, began.elapsed());
             let answer = if is_of_page { programs::web::to_page(answer) } else { answer };
-            return answer::dated(answer, self.outside.unix_seconds());
+            return answer::dated(answer, self.env.unix_seconds());
         }
         // Others, such as curl, ask whether they may go on with HTTP/2.
         let upgrades =
@@ -131,7 +131,7 @@ impl Edge {
             self.bodies.discard(body).await;
         }
         self.answers.note(label, answer.status().as_u16(), forum, began.elapsed());
-        answer::finish(answer, parts.method == Method::HEAD, self.outside.unix_seconds())
+        answer::finish(answer, parts.method == Method::HEAD, self.env.unix_seconds())
     }
 
     /// A program's call, which is bounded as a browser's form is.
@@ -165,14 +165,14 @@ impl Edge {
             }
         }
         measure::counted(label, answer.status().as_u16());
-        answer::dated(answer, self.outside.unix_seconds())
+        answer::dated(answer, self.env.unix_seconds())
     }
 
     /// Somebody wants to meet others who read a forum.
     async fn introduce(&self, request: Request<Incoming>) -> Answer {
         let Some(mount) = &self.mounts.assist else { return answer::no_such_script() };
         let (parts, body) = request.into_parts();
-        let newcomer = match assist::newcomer(&parts, &self.rules, &*self.outside) {
+        let newcomer = match assist::newcomer(&parts, &self.rules, &*self.env) {
             Ok(newcomer) => newcomer,
             Err(refusal) => return answer::refused(refusal),
         };
@@ -187,7 +187,9 @@ impl Edge {
             let path = parts.uri.path();
             let of_all_sites = match self.forums.is_some() && programs::web::is_path(path) {
                 true => Some(programs::web::SENT),
-                false => route::is_for_all_sites(Place::of(path).route(false)).then_some("last-event-id"),
+                false => {
+                    route::is_for_all_sites(RequestPath::of(path).route(false)).then_some("last-event-id")
+                }
             };
             return simple(answer::methods(of_all_sites), "options", Some(body));
         }
@@ -219,7 +221,7 @@ impl Edge {
                 pages::multi(self.gateway.hub_http_addrs().len())
             }
             Route::RealtimePage | Route::MultiPage => answer::no_such_script(),
-            Route::Running => pages::running(&head.base_url, self.outside.unix_seconds()),
+            Route::Running => pages::running(&head.base_url, self.env.unix_seconds()),
             Route::InitSessions => self.init_sessions(parts),
             Route::CheckStatus if self.gateway.health().ready => {
                 answer::with_body(StatusCode::OK, answer::HTML, "")
@@ -264,17 +266,17 @@ impl Edge {
             Ok(asked) => asked,
             Err(answer) => return simple(answer, label, unread),
         };
-        match shim::parse(parts, head, endpoint, form.bytes.clone(), &*self.outside) {
+        match shim::parse(parts, head, endpoint, form.bytes.clone(), &*self.env) {
             Ok(Parsed::Call(call)) => {
                 let label = route::label(Route::Peer(call.reply.endpoint));
                 let forum = call.call.forum;
                 Answered { answer: self.call(*call).await, label, forum, unread }
             }
             Ok(Parsed::Nothing(call)) => {
-                simple(answer::nothing_removed(&call.reply, self.outside.unix_seconds()), label, unread)
+                simple(answer::nothing_removed(&call.reply, self.env.unix_seconds()), label, unread)
             }
             Ok(Parsed::Running) => {
-                simple(pages::running(&head.base_url, self.outside.unix_seconds()), "running", unread)
+                simple(pages::running(&head.base_url, self.env.unix_seconds()), "running", unread)
             }
             Err(refusal) => simple(answer::refused(refusal), label, unread),
         }
@@ -288,7 +290,7 @@ impl Edge {
             Ok(asked) => asked,
             Err(answer) => return simple(answer, label, unread),
         };
-        let parsed = shim::parse(parts, head, Endpoint::Unspecified, form.bytes.clone(), &*self.outside);
+        let parsed = shim::parse(parts, head, Endpoint::Unspecified, form.bytes.clone(), &*self.env);
         let Call { call, reply, .. } = match parsed {
             Ok(Parsed::Call(call)) => *call,
             Ok(Parsed::Nothing(_) | Parsed::Running) => {
@@ -322,7 +324,7 @@ impl Edge {
                     changes =
                         changes.map(move |change| assist::change_with_hashes(change, &*gateway)).boxed();
                 }
-                answer::watched(&reply, watching::events(changes, place), self.outside.unix_seconds())
+                answer::watched(&reply, watching::events(changes, place), self.env.unix_seconds())
             }
             Err(error) => answer::unserved(&error),
         }
@@ -347,7 +349,7 @@ impl Edge {
         if parts.method != Method::GET {
             return Err(Refusal::Method);
         }
-        match shim::parse(parts, head, Endpoint::SearchChat, Bytes::new(), &*self.outside)? {
+        match shim::parse(parts, head, Endpoint::SearchChat, Bytes::new(), &*self.env)? {
             Parsed::Call(call) if call.call.forum.is_some() => Ok(*call),
             _ => Err(Refusal::NoForum),
         }
@@ -400,14 +402,14 @@ impl Edge {
         };
         // AtomJump's page asks for this again at once, and for ever, until it is told that it is done. What then stays goes by itself.
         if stops_typing && matches!(told, Err(CallError::TooFast(_))) {
-            return answer::nothing_removed(&reply, self.outside.unix_seconds());
+            return answer::nothing_removed(&reply, self.env.unix_seconds());
         }
         self.told(&reply, told)
     }
 
     /// A call after which the session may go on under another id.
     async fn account(&self, call: ClientCall, reply: ReplyContext) -> Answer {
-        let (next, within) = (reply.session.next(&*self.outside), self.config.write_within);
+        let (next, within) = (reply.session.next(&*self.env), self.config.write_within);
         let served = timeout(within + answer::GRACE, self.gateway.account(call, next.key(), within)).await;
         let Identified { answer, goes_on_as_next } =
             served.unwrap_or_else(|_| Identified::as_before(Err(CallError::Indeterminate)));
@@ -422,7 +424,7 @@ impl Edge {
     }
 
     fn told(&self, reply: &ReplyContext, answer: Result<Made, CallError>) -> Answer {
-        let now = self.outside.unix_seconds();
+        let now = self.env.unix_seconds();
         match answer {
             Ok(made) => {
                 let made = match reply.names_pictures && made.jsonp {
@@ -446,8 +448,8 @@ impl Edge {
     }
 
     fn init_sessions(&self, parts: &Parts) -> Answer {
-        match shim::session(parts, Door::Read, &*self.outside) {
-            Ok(session) => pages::init_sessions(&session, self.outside.unix_seconds()),
+        match shim::session(parts, Door::Read, &*self.env) {
+            Ok(session) => pages::init_sessions(&session, self.env.unix_seconds()),
             Err(refusal) => answer::refused(refusal),
         }
     }
@@ -476,13 +478,13 @@ impl Edge {
     /// A picture that somebody sends.
     async fn upload(&self, parts: &Parts, head: &Head<'_>, body: Incoming) -> Answered {
         let label = route::label(head.route);
-        let session = match shim::session(parts, Door::Write, &*self.outside) {
+        let session = match shim::session(parts, Door::Write, &*self.env) {
             Ok(session) => session,
             Err(refusal) => return simple(answer::refused(refusal), label, Some(body)),
         };
         let mut unread = Some(body);
         let answer = self.uploads.answer(parts, head, &session, &mut unread).await;
-        simple(uploads::with_cookie(answer, &session, self.outside.unix_seconds()), label, unread)
+        simple(uploads::with_cookie(answer, &session, self.env.unix_seconds()), label, unread)
     }
 }
 

@@ -16,7 +16,7 @@ use loop_proto::{
 };
 use sha2::{Digest, Sha256};
 
-use super::outside::Outside;
+use super::environment::Environment;
 
 /// Length of a minted id, PHP's own: 26 characters of 5 bits.
 const MINTED_LEN: usize = 26;
@@ -64,14 +64,14 @@ impl Session {
     }
 
     /// Takes `ses`; else, for readers, `sessionId`; else the cookie; else, or if that one is malformed, a new one.
-    pub fn choose(endpoint: Endpoint, params: &Params, cookies: &Cookies<'_>, outside: &dyn Outside) -> Self {
+    pub fn choose(endpoint: Endpoint, params: &Params, cookies: &Cookies<'_>, env: &dyn Environment) -> Self {
         let ses = params.non_empty("ses");
         let reads = matches!(endpoint, Endpoint::SearchChat | Endpoint::FastSearchChat);
         let reader = params.non_empty("sessionId").filter(|_| reads);
         let cookie = cookies.get("PHPSESSID").filter(|value| !value.is_empty());
         let named = ses.or(reader).or(cookie);
         let Some(id) = named.and_then(legal) else {
-            return Self { id: mint(outside), set_cookie: true, given: false };
+            return Self { id: mint(env), set_cookie: true, given: false };
         };
         match cookies.next_of(id) {
             Some(next) => Self { id: next.to_owned(), set_cookie: true, given: true },
@@ -84,10 +84,10 @@ impl Session {
         key_of(&self.id)
     }
 
-    /// The same session under an id that nobody knows yet, for when it comes to may more than before. Its address stays.
-    pub fn next(&self, outside: &dyn Outside) -> Self {
+    /// The same session under an id that nobody knows yet, for when it gains rights. Its address stays.
+    pub fn next(&self, env: &dyn Environment) -> Self {
         let shown = &self.id[..self.id.len().min(SHOWN_LEN)];
-        let id = format!("{shown}{}", &mint(outside)[shown.len()..]);
+        let id = format!("{shown}{}", &mint(env)[shown.len()..]);
         Self { id, set_cookie: true, given: false }
     }
 
@@ -125,9 +125,9 @@ fn legal(id: &[u8]) -> Option<&str> {
     std::str::from_utf8(id).ok().filter(|id| is_session_id(id.as_bytes()))
 }
 
-fn mint(outside: &dyn Outside) -> String {
+fn mint(env: &dyn Environment) -> String {
     let mut chance = [0u8; MINTED_LEN];
-    outside.fill_random(&mut chance);
+    env.fill_random(&mut chance);
     in_phps_characters(&chance)
 }
 
@@ -229,7 +229,7 @@ mod tests {
 
     struct Fixed;
 
-    impl Outside for Fixed {
+    impl Environment for Fixed {
         fn fill_random(&self, bytes: &mut [u8]) {
             for (n, byte) in (0u8..).zip(bytes) {
                 *byte = n.wrapping_mul(37);

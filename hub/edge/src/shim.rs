@@ -31,10 +31,10 @@ use loop_proto::{
 
 use super::{
     base_url::{self, BadHost},
+    environment::Environment,
     jsonp::{BadCallback, Callback},
-    outside::Outside,
     request_id::{self, Commit},
-    route::{self, Place, Route},
+    route::{self, RequestPath, Route},
     sender,
     session::{Cookies, Session},
 };
@@ -58,7 +58,7 @@ pub struct Rules {
 #[derive(Clone, Debug)]
 pub struct Head<'a> {
     /// The path.
-    pub place: Place<'a>,
+    pub place: RequestPath<'a>,
     /// Where it leads.
     pub route: Route,
     /// `scheme://authority[/api]`.
@@ -162,7 +162,7 @@ pub fn head<'a>(parts: &'a Parts, rules: &Rules) -> Result<Head<'a>, Refusal> {
     if length > rules.url_bytes_max {
         return Err(Refusal::UrlTooLong(rules.url_bytes_max));
     }
-    let place = Place::of(parts.uri.path());
+    let place = RequestPath::of(parts.uri.path());
     let authority = base_url::authority(&parts.uri, &parts.headers);
     let route = place.route(authority.is_ok_and(base_url::is_fast_host));
     // Each hub has a name of its own: pages and links go on with the one by which their reader has come.
@@ -190,8 +190,8 @@ pub fn query(parts: &Parts) -> Result<Params, TooMuch> {
 }
 
 /// Whose request it is that comes by this door, where nothing else matters of it.
-pub fn session(parts: &Parts, door: Door, outside: &dyn Outside) -> Result<Session, Refusal> {
-    let (_, session) = visitor(Endpoint::Unspecified, door, &parts.headers, &query(parts)?, outside)?;
+pub fn session(parts: &Parts, door: Door, env: &dyn Environment) -> Result<Session, Refusal> {
+    let (_, session) = visitor(Endpoint::Unspecified, door, &parts.headers, &query(parts)?, env)?;
     Ok(session)
 }
 
@@ -206,7 +206,7 @@ pub fn parse(
     head: &Head<'_>,
     endpoint: Endpoint,
     form: Bytes,
-    outside: &dyn Outside,
+    env: &dyn Environment,
 ) -> Result<Parsed, Refusal> {
     let mut params = Params::parse(query_of(parts), &form, Limits::default())?;
     let endpoint = match endpoint {
@@ -223,7 +223,7 @@ pub fn parse(
     };
     let forum = forum_of(endpoint, &params).map(ForumKey::of_name);
     let door = door_of(parts, head, endpoint, &params, forum)?;
-    let (cookies, session) = visitor(endpoint, door, &parts.headers, &params, outside)?;
+    let (cookies, session) = visitor(endpoint, door, &parts.headers, &params, env)?;
     let is_named_by_link = is_link(&parts.headers) && params.non_empty("ses").is_some();
     let may_go_on = !is_named_by_link && !is_of_another_site(&parts.headers, door);
     let is_foreign = door == Door::Write && (is_foreign(parts, head, &params) || is_shown(parts, &params));
@@ -238,7 +238,7 @@ pub fn parse(
     };
     let request_id = match commit {
         Some(commit) => request_id::of_commit(&commit),
-        None => request_id::unique(outside),
+        None => request_id::unique(env),
     };
     let remote_app = params.get("remoteapp") == Some(b"true");
     let names_pictures = params.non_empty("img_hash").is_some();
@@ -358,11 +358,11 @@ fn visitor<'a>(
     door: Door,
     headers: &'a HeaderMap,
     params: &Params,
-    outside: &dyn Outside,
+    env: &dyn Environment,
 ) -> Result<(Cookies<'a>, Session), Refusal> {
     let is_elsewhere = is_of_another_site(headers, door);
     let cookies = if is_elsewhere { Cookies::default() } else { cookies(headers) };
-    let session = session_of(endpoint, headers, params, &cookies, outside)?;
+    let session = session_of(endpoint, headers, params, &cookies, env)?;
     let session = Session { set_cookie: session.set_cookie && !is_elsewhere, ..session };
     Ok((cookies, session))
 }
@@ -377,7 +377,7 @@ fn session_of(
     headers: &HeaderMap,
     params: &Params,
     cookies: &Cookies<'_>,
-    outside: &dyn Outside,
+    env: &dyn Environment,
 ) -> Result<Session, Refusal> {
     if is_by_robot(headers) {
         return Ok(Session::none());
@@ -386,7 +386,7 @@ fn session_of(
     let none = Params::default();
     // The page would go on with it.
     let params = if is_link && endpoint == Endpoint::ChatPage { &none } else { params };
-    let session = Session::choose(endpoint, params, cookies, outside);
+    let session = Session::choose(endpoint, params, cookies, env);
     let session = Session { set_cookie: session.set_cookie && !(is_link && session.given), ..session };
     match endpoint {
         Endpoint::FastSearchChat if !session.given => Err(Refusal::NoSession),

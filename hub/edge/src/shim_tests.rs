@@ -7,7 +7,7 @@ use super::*;
 /// Counts, so that two unique ids differ.
 struct Counting(std::sync::atomic::AtomicU8);
 
-impl Outside for Counting {
+impl Environment for Counting {
     fn fill_random(&self, bytes: &mut [u8]) {
         bytes.fill(self.0.fetch_add(1, std::sync::atomic::Ordering::Relaxed));
     }
@@ -17,7 +17,7 @@ impl Outside for Counting {
     }
 }
 
-fn outside() -> Counting {
+fn env() -> Counting {
     Counting(1.into())
 }
 
@@ -33,14 +33,14 @@ fn request(method: &str, url: &str, headers: &[(&str, &str)]) -> Parts {
     builder.body(()).unwrap().into_parts().0
 }
 
-fn parsed(parts: &Parts, form: &str, outside: &Counting) -> Result<Parsed, Refusal> {
+fn parsed(parts: &Parts, form: &str, env: &Counting) -> Result<Parsed, Refusal> {
     let head = head(parts, &rules())?;
     let Route::Peer(endpoint) = head.route else { panic!("{:?} is no endpoint of a peer", head.route) };
-    parse(parts, &head, endpoint, Bytes::copy_from_slice(form.as_bytes()), outside)
+    parse(parts, &head, endpoint, Bytes::copy_from_slice(form.as_bytes()), env)
 }
 
 fn call_with(method: &str, url: &str, headers: &[(&str, &str)], form: &str) -> Call {
-    match parsed(&request(method, url, headers), form, &outside()) {
+    match parsed(&request(method, url, headers), form, &env()) {
         Ok(Parsed::Call(call) | Parsed::Nothing(call)) => *call,
         Ok(Parsed::Running) => panic!("{url} is the running page"),
         Err(refusal) => panic!("{url}: {refusal}"),
@@ -101,7 +101,7 @@ fn the_sample_reads_and_writes_go_to_their_forum() {
     let fast = request("GET", "/search-chat.php?passcode=ajps_test&sessionId=abc", &[]);
     let mut fast_parts = fast.clone();
     fast_parts.headers.insert("host", http::HeaderValue::from_static("fast.atomjump.com"));
-    let Ok(Parsed::Call(fast)) = parsed(&fast_parts, "", &outside()) else { panic!("not a call") };
+    let Ok(Parsed::Call(fast)) = parsed(&fast_parts, "", &env()) else { panic!("not a call") };
     assert_eq!(fast.reply.endpoint, Endpoint::FastSearchChat);
     assert!(!fast.reply.session.set_cookie && fast.call.opens.is_none());
     // Where it sends strangers must not be where they came from.
@@ -185,7 +185,7 @@ fn a_removal_of_nothing_asks_nobody() {
         "/de.php?passcode=f&mid=1%20or%201",
         "/de.php?passcode=&mid=5",
     ] {
-        assert!(matches!(parsed(&request("GET", url, &[]), "", &outside()), Ok(Parsed::Nothing(_))), "{url}");
+        assert!(matches!(parsed(&request("GET", url, &[]), "", &env()), Ok(Parsed::Nothing(_))), "{url}");
     }
     let removal = call("/de.php?passcode=f&mid=2867&just_typing=on");
     assert!(removal.door == Door::Write && !removal.call.creates_message && removal.call.opens.is_none());
@@ -193,23 +193,21 @@ fn a_removal_of_nothing_asks_nobody() {
 
 #[test]
 fn a_commit_sent_again_is_the_same_request_and_nothing_else_is() {
-    let id = |url: &str, outside: &Counting| {
-        let Ok(Parsed::Call(call)) = parsed(&request("GET", url, &[]), "", outside) else {
-            panic!("no call")
-        };
+    let id = |url: &str, env: &Counting| {
+        let Ok(Parsed::Call(call)) = parsed(&request("GET", url, &[]), "", env) else { panic!("no call") };
         call.call.request_id
     };
-    let outside = outside();
-    let first = id(&commit("&shout_id=&_=1"), &outside);
-    assert_eq!(first, id(&commit("&shout_id=2867&_=2"), &outside));
+    let env = env();
+    let first = id(&commit("&shout_id=&_=1"), &env);
+    assert_eq!(first, id(&commit("&shout_id=2867&_=2"), &env));
     let other_counter = commit("&shout_id=").replace("1583350964824", "1583350964999");
-    assert_eq!(first, id(&other_counter, &outside));
+    assert_eq!(first, id(&other_counter, &env));
     let other_page = commit("&shout_id=").replace("jQuery111007185678883165553", "jQuery999");
-    assert_ne!(first, id(&other_page, &outside));
-    assert_ne!(first, id(&commit("&shout_id=").replace("msg_id=1", "msg_id=2"), &outside));
-    assert_ne!(id(&typing(), &outside), id(&typing(), &outside));
+    assert_ne!(first, id(&other_page, &env));
+    assert_ne!(first, id(&commit("&shout_id=").replace("msg_id=1", "msg_id=2"), &env));
+    assert_ne!(id(&typing(), &env), id(&typing(), &env));
     let unnumbered = commit("&shout_id=").replace("msg_id=1", "msg_id=");
-    assert_ne!(id(&unnumbered, &outside), id(&unnumbered, &outside));
+    assert_ne!(id(&unnumbered, &env), id(&unnumbered, &env));
 }
 
 #[test]
@@ -317,7 +315,7 @@ fn what_another_sites_page_has_sent_is_nobodys_picture_and_gives_no_session() {
     let session = |site, mode, door, url: &str| {
         let own = ("cookie", "PHPSESSID=own");
         let parts = request("POST", url, &[("sec-fetch-site", site), ("sec-fetch-mode", mode), own]);
-        let session = session(&parts, door, &outside()).unwrap();
+        let session = session(&parts, door, &env()).unwrap();
         (session.id, session.set_cookie)
     };
     for (mode, url) in [("no-cors", "/upload-photo.php"), ("navigate", "/upload-photo.php?ses=evil")] {
@@ -353,7 +351,7 @@ fn another_sites_page_learns_no_session_from_a_cookie_and_writes_by_none() {
 #[test]
 fn a_commit_is_recognised_when_it_is_sent_again_after_a_log_in() {
     let before = call(&commit("")).reply.session;
-    let next = before.next(&outside());
+    let next = before.next(&env());
     let cookie = next.cookie_of_next(&before);
     let cookie = [("cookie", cookie.split(';').next().unwrap())];
     let first = call(&commit("")).call;
@@ -394,7 +392,7 @@ fn peers_get_few_headers() {
 
 #[test]
 fn what_is_refused_and_how() {
-    let refusal = |method: &str, url: &str| match parsed(&request(method, url, &[]), "", &outside()) {
+    let refusal = |method: &str, url: &str| match parsed(&request(method, url, &[]), "", &env()) {
         Err(refusal) => refusal,
         Ok(_) => panic!("{url} was taken"),
     };
@@ -407,10 +405,10 @@ fn what_is_refused_and_how() {
     assert_eq!(refusal("GET", "/search-chat.php?callback[]=x"), Refusal::BadCallback(BadCallback));
     let mut no_host = request("GET", READ, &[]);
     no_host.headers.remove("host");
-    assert!(matches!(parsed(&no_host, "", &outside()), Err(Refusal::BadHost(_))));
+    assert!(matches!(parsed(&no_host, "", &env()), Err(Refusal::BadHost(_))));
     let mut fast = request("GET", "/search-chat.php?passcode=f", &[]);
     fast.headers.insert("host", http::HeaderValue::from_static("fast.atomjump.com"));
-    assert!(matches!(parsed(&fast, "", &outside()), Err(Refusal::NoSession)));
+    assert!(matches!(parsed(&fast, "", &env()), Err(Refusal::NoSession)));
 }
 
 #[test]
@@ -424,7 +422,7 @@ fn what_came_by_tls_is_answered_with_links_by_https() {
 #[test]
 fn index_without_anything_to_do_is_a_page() {
     for url in ["/index.php", "/api/", "/index.php?passcode=f"] {
-        assert!(matches!(parsed(&request("GET", url, &[]), "", &outside()), Ok(Parsed::Running)), "{url}");
+        assert!(matches!(parsed(&request("GET", url, &[]), "", &env()), Ok(Parsed::Running)), "{url}");
     }
     assert_eq!(call("/index.php?remoteapp=true&passcode=f").reply.endpoint, Endpoint::Index);
 }
@@ -444,7 +442,7 @@ proptest::proptest! {
         if let Ok(head) = head(&parts, &rules())
             && let Route::Peer(endpoint) = head.route
         {
-            let _ = parse(&parts, &head, endpoint, form.into(), &outside());
+            let _ = parse(&parts, &head, endpoint, form.into(), &env());
         }
     }
 
@@ -475,7 +473,7 @@ fn who_somebody_is_concerns_no_other_site() {
     let foreign = [&[("sec-fetch-site", "cross-site")][..], &[("referer", "http://evil.example/")], &[]];
     for headers in foreign {
         for url in [login, "/logout.php", "/api/session?passcode=f"] {
-            let refused = parsed(&request("GET", url, headers), "", &outside());
+            let refused = parsed(&request("GET", url, headers), "", &env());
             assert!(matches!(refused, Err(Refusal::Foreign)), "{url} {headers:?}");
         }
         assert!(call_with("GET", removal, headers, "").call.is_foreign);

@@ -34,7 +34,7 @@ use super::{
     files::{self, File},
     icons, mount,
     ranges::Wanted,
-    route::{Place, Route},
+    route::{RequestPath, Route},
     shim::{Head, Refusal},
     static_dir::{self, StaticDir},
     uploads,
@@ -357,7 +357,7 @@ impl Statics {
 /// Whether a hub answers this decoded path by itself, so that a file published there would never be seen.
 pub fn is_hubs_own(path: &str) -> bool {
     let encoded = path.replace('%', "%25");
-    let place = Place::of(&encoded);
+    let place = RequestPath::of(&encoded);
     place.api
         || path == mount::DEVICES
         || place.route(false) != Route::File

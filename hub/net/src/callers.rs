@@ -40,7 +40,7 @@ pub fn network(from: IpAddr) -> IpAddr {
 }
 
 /// Headers a proxy adds: its own address says nothing about who called it.
-pub const PASSED_ON: [&str; 3] = ["forwarded", "x-forwarded-for", "x-real-ip"];
+pub const PROXY_HEADERS: [&str; 3] = ["forwarded", "x-forwarded-for", "x-real-ip"];
 
 /// What is kept of a secret to compare with: its SHA-256. Two of them compare in the same time wherever they differ.
 #[derive(Clone)]
@@ -64,7 +64,7 @@ impl Fingerprint {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
     /// A process on this machine.
-    Here,
+    Loopback,
     /// Another machine, or nobody knows.
     Elsewhere,
     /// A proxy on this machine, so anybody.
@@ -78,9 +78,9 @@ impl Origin {
         if !request.extensions().get::<CameFrom>().is_some_and(here) {
             return Self::Elsewhere;
         }
-        match PASSED_ON.iter().any(|header| request.metadata().contains_key(*header)) {
+        match PROXY_HEADERS.iter().any(|header| request.metadata().contains_key(*header)) {
             true => Self::Proxy,
-            false => Self::Here,
+            false => Self::Loopback,
         }
     }
 }

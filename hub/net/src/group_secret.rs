@@ -90,7 +90,7 @@ impl RequireSecret {
     fn check(&self, request: &Request<()>) -> Result<(), Status> {
         match &self.0 {
             Some(secret) => check_secret(secret, request),
-            None if Origin::of(request) == Origin::Here => Ok(()),
+            None if Origin::of(request) == Origin::Loopback => Ok(()),
             None => Err(Status::permission_denied(
                 "without a group secret a hub takes calls of other hubs from its own machine only: start all hubs \
                  with the same --group-secret",
@@ -130,7 +130,7 @@ mod tests {
     use tonic::Code;
 
     use super::*;
-    use crate::callers::{CameFrom, PASSED_ON};
+    use crate::callers::{CameFrom, PROXY_HEADERS};
 
     const SECRET: &str = "only-hubs-know-this";
 
@@ -154,7 +154,7 @@ mod tests {
         assert_eq!(code(&guard, &from("127.0.0.1:5", None)), Code::Ok);
         assert_eq!(code(&guard, &from("192.0.2.7:5", None)), Code::PermissionDenied);
         let mut proxied = from("127.0.0.1:5", None);
-        proxied.metadata_mut().insert(PASSED_ON[1], MetadataValue::from_static("203.0.113.9"));
+        proxied.metadata_mut().insert(PROXY_HEADERS[1], MetadataValue::from_static("203.0.113.9"));
         assert_eq!(code(&guard, &proxied), Code::PermissionDenied);
     }
 

@@ -2,7 +2,7 @@
 
 /// One of the things that are kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Size {
+pub struct ResourceUsage {
     /// Its name, as the metrics have it.
     pub what: &'static str,
     /// How much of it there is.
@@ -11,7 +11,7 @@ pub struct Size {
     pub limit: u64,
 }
 
-impl Size {
+impl ResourceUsage {
     /// So much of so much.
     pub fn new(what: &'static str, (now, limit): (usize, usize)) -> Self {
         Self { what, now: now as u64, limit: limit as u64 }
@@ -19,4 +19,4 @@ impl Size {
 }
 
 /// Hears how much a machine keeps.
-pub type TellSizes = dyn Fn(&[Size]) + Send + Sync;
+pub type TellSizes = dyn Fn(&[ResourceUsage]) + Send + Sync;

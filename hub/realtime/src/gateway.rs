@@ -41,7 +41,7 @@ use crate::{
 };
 
 /// How often it is looked whether a lease is over or a client has never entered, while there is something to look at.
-const LOOK: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How often sessions are counted.
 const COUNT: Duration = Duration::from_secs(1);
@@ -432,7 +432,7 @@ impl Realtime {
             tokio::select! {
                 biased;
                 () = shutdown.cancelled() => break,
-                () = sleep(LOOK), if something => self.look(),
+                () = sleep(CHECK_INTERVAL), if something => self.look(),
                 () = self.care.notified(), if !something => {}
             }
         }

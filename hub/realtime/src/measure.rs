@@ -2,7 +2,7 @@
 
 use metrics::{counter, gauge};
 
-/// Why something a client sent, or was to get, came to nothing.
+/// Why something a client sent, or was to get, was dropped.
 #[derive(Clone, Copy, Debug)]
 pub enum Dropped {
     /// The client has not read what waits for it.

@@ -54,7 +54,7 @@ const ANSWERS_WAITING_MAX: usize = 16 * 1024;
 const FULL: Duration = Duration::from_millis(5);
 
 /// How often it is looked who has not answered in time.
-const LOOK: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Packets for clients of this hub.
 pub type Packets = Vec<(ConnectionId, String)>;
@@ -278,7 +278,7 @@ impl Storms {
             Next::WhenThereIsRoom => sleep(FULL).await,
             // Whichever comes first.
             Next::WhenAnswered => {
-                let _ = timeout(LOOK, self.due.notified()).await;
+                let _ = timeout(CHECK_INTERVAL, self.due.notified()).await;
             }
             Next::WhenAsked => self.due.notified().await,
         }

@@ -72,7 +72,7 @@ impl Accounts {
         Self { log, windows, passwords, tries, links, assisted_forums }
     }
 
-    /// Serves a call, at the latest at `deadline`. `next` is the key under which its session goes on when it comes to may more.
+    /// Serves a call, at the latest at `deadline`. `next` is the key under which its session goes on when it gains rights.
     pub async fn answer(&self, call: ClientCall, next: String, deadline: Instant) -> Identified {
         let mut visit = Visit::of(&call, next, deadline);
         let answer = self.answer_visit(&call, &mut visit).await;

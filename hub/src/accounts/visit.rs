@@ -11,7 +11,7 @@ use tokio::time::Instant;
 pub(super) struct Visit {
     /// The session's key.
     pub session_id: String,
-    /// The key under which it goes on when it comes to may more. `None`: it does already, or not all hubs know of such a thing.
+    /// The key under which it goes on when it gains rights. `None`: it does already, or not all hubs know of such a thing.
     pub next: Option<String>,
     /// Whether it has.
     pub has_gone_on: bool,

@@ -24,7 +24,7 @@ use crate::{
 /// Peers that one request may go to: the second one where the first has not asked its script.
 const PEERS_MAX: usize = 2;
 /// Longest wait for one of them, a little longer than it waits for its script.
-const WITHIN: Duration = Duration::from_secs(4);
+const PEER_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Where plugins are.
 pub struct Plugins {
@@ -81,7 +81,7 @@ async fn first_answer(
     for (peer, at) in peers.into_iter().take(PEERS_MAX) {
         let kind = Some(Kind::Plugin(asked.clone()));
         let request = v1::RowsRequest { kind, ..Default::default() };
-        let until = deadline.min(Instant::now() + WITHIN);
+        let until = deadline.min(Instant::now() + PEER_TIMEOUT);
         match timeout_at(until, mesh.ask_rows(peer, &at, request)).await {
             Ok(Some(reply)) if reply.refused => {
                 tracing::debug!(%peer, "a peer cannot ask a plugin's script now, or has none of that name");
@@ -111,7 +111,8 @@ mod tests {
             let status = Some(v1::PeerStatus { plugins: peer_id != 4, ..Default::default() });
             v1::PresentPeer { peer_id, status, ..Default::default() }
         };
-        presence.heard(2, v1::PeerPresence { peers: (1..=5).map(peer).collect(), ..Default::default() });
+        presence
+            .merge_remote(2, v1::PeerPresence { peers: (1..=5).map(peer).collect(), ..Default::default() });
         let asked = |named: &[u32], holders: &[u32]| -> Vec<u32> {
             let ids = |peers: &[u32]| peers.iter().map(|peer| id(*peer)).collect::<Vec<_>>();
             let found = able(&presence, &ids(named), &ids(holders));

@@ -29,7 +29,7 @@ struct Waiting {
 }
 
 /// A place in the queue; leaving it frees what is kept for it.
-pub struct Place<'a> {
+pub struct WaitHandle<'a> {
     waiters: &'a Waiters,
     request: RequestId,
     /// Resolves when the answer is committed.
@@ -38,10 +38,10 @@ pub struct Place<'a> {
 
 impl Waiters {
     /// Starts to wait for a request that is about to be proposed.
-    pub fn enter(&self, request: RequestId) -> Place<'_> {
+    pub fn register(&self, request: RequestId) -> WaitHandle<'_> {
         let (tx, receipt) = oneshot::channel();
         self.0.lock().waiting.entry(request).or_default().told.push(tx);
-        Place { waiters: self, request, receipt }
+        WaitHandle { waiters: self, request, receipt }
     }
 
     /// How many requests are waited for.
@@ -81,7 +81,7 @@ impl Waiters {
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for WaitHandle<'_> {
     fn drop(&mut self) {
         let mut inner = self.waiters.0.lock();
         self.receipt.close();
@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn nothing_is_told_before_the_answer_is_committed() {
         let waiters = Waiters::default();
-        let mut place = waiters.enter(REQUEST);
+        let mut place = waiters.register(REQUEST);
         waiters.appended(REQUEST, task());
         assert!(place.receipt.try_recv().is_err());
         waiters.committed(task(), &receipt());
@@ -126,15 +126,15 @@ mod tests {
     fn connections_waiting_for_one_request_are_all_told_and_nothing_is_kept() {
         let waiters = Waiters::default();
         {
-            let mut first = waiters.enter(REQUEST);
-            let mut second = waiters.enter(REQUEST);
-            let gone = waiters.enter(REQUEST);
+            let mut first = waiters.register(REQUEST);
+            let mut second = waiters.register(REQUEST);
+            let gone = waiters.register(REQUEST);
             waiters.appended(REQUEST, task());
             drop(gone);
             waiters.committed(task(), &receipt());
             assert!(first.receipt.try_recv().is_ok() && second.receipt.try_recv().is_ok());
             // Sent again after its answer, while the others are still being told.
-            let mut late = waiters.enter(REQUEST);
+            let mut late = waiters.register(REQUEST);
             waiters.answered_before(REQUEST, &receipt());
             assert!(late.receipt.try_recv().is_ok());
         }

@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::{
     parts::{Calls, decoded},
     refused::not_agreed,
-    waiters::Place,
+    waiters::WaitHandle,
 };
 use crate::log::ProposeError;
 
@@ -92,7 +92,7 @@ impl Calls {
         if agreed_level >= level::TYPED_TEXT {
             call.request.text_rules = TextRules::NEWEST;
         }
-        let mut place = self.waiters.enter(call.request_id);
+        let mut place = self.waiters.register(call.request_id);
         let (forum, appended) = match self.append_to_forum(call, pictures, deadline).await? {
             Appending::Appended(forum, appended) => (forum, appended),
             Appending::Nothing(forum) => return Ok(Committed::Nothing(forum)),
@@ -295,7 +295,7 @@ pub(super) fn pictures_in(call: &ClientCall) -> BTreeSet<UploadName> {
     UploadName::all_in(&String::from_utf8_lossy(message))
 }
 
-async fn wait(place: &mut Place<'_>, deadline: Instant) -> Result<v1::Receipt, CallError> {
+async fn wait(place: &mut WaitHandle<'_>, deadline: Instant) -> Result<v1::Receipt, CallError> {
     timeout_at(deadline, &mut place.receipt)
         .await
         .map_err(|_| CallError::Pending)?

@@ -18,8 +18,8 @@ use rustix::process::geteuid;
 
 use crate::{
     config::{HttpsConfig, HubConfig},
+    environment::Environment,
     membership::{Identity, check_marks, whose},
-    outside::Outside,
     projection::try_out,
 };
 
@@ -32,7 +32,7 @@ const CERTIFICATE: &str = "certificate";
 /// What was found, and whose the data folder is, if it is somebody's.
 pub async fn look(
     config: &HubConfig,
-    outside: &Outside,
+    env: &Environment,
     file: Option<&Path>,
 ) -> (Vec<Line>, Option<Identity>) {
     let log = config.data_dir.join(LOG_FOLDER);
@@ -40,7 +40,7 @@ pub async fn look(
     let mut lines = vec![Line::fine("settings", settings(config))];
     lines.extend(as_root());
     lines.extend(file.and_then(open_to_all));
-    if let Some(Ok(free)) = outside.free_bytes(&folder.there).await {
+    if let Some(Ok(free)) = env.free_bytes(&folder.there).await {
         lines.push(disk(free, config.min_free_bytes, "this hub takes no new messages", "--min-free-mib"));
     }
     lines.extend(shortages(&folder.there));
@@ -49,9 +49,9 @@ pub async fn look(
     lines.push(line);
     let runs = is_locked(&log.join(LOCK));
     lines.push(in_use(&runs, "hub", "`hubctl status` says how that hub is"));
-    lines.extend(ports(config, &outside.io, runs.is_ok_and(|runs| runs)).await);
-    lines.extend(certificate(&config.https, outside.io.now_ms() / 1000));
-    lines.extend(mail_server(config, &outside.io).await);
+    lines.extend(ports(config, &env.io, runs.is_ok_and(|runs| runs)).await);
+    lines.extend(certificate(&config.https, env.io.now_ms() / 1000));
+    lines.extend(mail_server(config, &env.io).await);
     lines.extend(database(config).await);
     (lines, whose)
 }
@@ -266,7 +266,7 @@ mod tests {
 
     async fn wrong(options: Options) -> Vec<String> {
         let config = HubConfig::try_from(options).unwrap();
-        let (lines, _) = look(&config, &Outside::new(Io::system()), None).await;
+        let (lines, _) = look(&config, &Environment::new(Io::system()), None).await;
         let wrong = lines.into_iter().filter(|line| line.verdict == Verdict::Wrong);
         wrong.map(|Line { what, said, remedy, .. }| format!("{what}: {said}; {remedy}")).collect()
     }

@@ -11,16 +11,16 @@ use loop_net::doctor::Report;
 
 pub use here::time_left;
 
-use crate::{config::HubConfig, outside::Outside};
+use crate::{config::HubConfig, environment::Environment};
 
 /// Looks at this machine, and at the way to each of the other hubs. `file`: where the settings are from, if that is a file.
-pub async fn examine(config: &HubConfig, outside: &Outside, file: Option<&Path>) -> Report {
+pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>) -> Report {
     let mut report = Report::default();
-    let (lines, whose) = here::look(config, outside, file).await;
+    let (lines, whose) = here::look(config, env, file).await;
     for line in lines {
         report.add(None, line);
     }
-    for (hub, line) in others::look(config, &outside.io, whose).await {
+    for (hub, line) in others::look(config, &env.io, whose).await {
         report.add(Some(hub), line);
     }
     report

@@ -21,7 +21,7 @@ pub struct Outvoted {
     pub by: Vec<u64>,
 }
 
-/// What the hubs' states came to.
+/// The digests of the hubs' states.
 #[derive(Default)]
 pub struct Digests {
     /// By entry, and by hub.

@@ -38,7 +38,7 @@ use crate::{
 };
 
 /// How often.
-const EVERY: Duration = Duration::from_secs(1);
+const PLAN_INTERVAL: Duration = Duration::from_secs(1);
 /// What a new leader gives peers to show up before it plans with who is there.
 const SETTLE: Duration = Duration::from_secs(2);
 /// A plan is paid for by a pause of so many times its length: a twentieth of a processor at most.
@@ -108,7 +108,7 @@ impl Balancer {
     /// Has a plan made; it is there at once where nothing runs beside the runtime.
     fn begin(&mut self, cx: &LeaderContext, watch: &Watch, present: &Present) -> Option<(Plan, Duration)> {
         let now = present.at;
-        self.plan_at = now + EVERY;
+        self.plan_at = now + PLAN_INTERVAL;
         self.moved_at.retain(|_, at| now.duration_since(*at) < REST);
         // The log goes on while the plan is made.
         let state = cx.log.read(HubState::holders_only);

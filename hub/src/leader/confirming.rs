@@ -37,10 +37,10 @@ const PER_PEER: usize = 2;
 /// How often in a row a peer may be silent about its copies before that is taken for having none.
 const SILENCES_MAX: u32 = 3;
 /// How long replicas may take to tell their digests.
-const WITHIN: Duration = Duration::from_secs(60);
+const AUDIT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The same for one that has been silent about others.
 const WITHIN_IF_SILENT: Duration = Duration::from_secs(10);
-/// After one that came to nothing, the same forum is left alone for as long.
+/// After one that failed, the same forum is left alone for as long.
 const AGAIN_AFTER: Duration = Duration::from_secs(10);
 
 /// What this leader has seen. Forgotten with the lead.
@@ -154,7 +154,7 @@ async fn confirm(
     refused: &Mutex<BTreeSet<TaskId>>,
 ) {
     let is_silent = silences.lock().get(&peer).is_some_and(|times| *times >= SILENCES_MAX);
-    let within = if is_silent { WITHIN_IF_SILENT } else { WITHIN };
+    let within = if is_silent { WITHIN_IF_SILENT } else { AUDIT_TIMEOUT };
     let Some((record_id, compared)) = compare(cx, forum, peer, others, within).await else { return };
     let audit_record = match compared {
         Compared::Unknown => return,

@@ -11,7 +11,7 @@ use super::{
 };
 
 /// How often the leader looks.
-const LOOK: Duration = Duration::from_millis(50);
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// How often it is looked whether the log is to be trimmed.
 const TRIM_EVERY: Duration = Duration::from_millis(500);
 /// What a new leader gives links and peers to show up before it holds anybody's absence against them.
@@ -19,7 +19,7 @@ const SETTLE: Duration = Duration::from_millis(600);
 
 /// Runs until shutdown; does nothing while another hub leads.
 pub(crate) async fn run(cx: LeaderContext) {
-    let mut look = interval(LOOK);
+    let mut look = interval(CHECK_INTERVAL);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut duties: Option<Duties> = None;
     loop {

@@ -31,7 +31,7 @@ const COPIED_MAX: usize = 16;
 /// Files on their way at once.
 const AT_ONCE: usize = 3;
 /// How long one of them may take.
-const WITHIN: Duration = Duration::from_secs(60);
+const COPY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Peers that shall have a file.
 const COPIES_MIN: usize = 2;
 
@@ -133,7 +133,7 @@ fn due(
 /// Not tried again here: the next round finds it once more.
 async fn copy(cx: &LeaderContext, due: Due) {
     let Due { path, file, instead_of } = due;
-    let copied = timeout(WITHIN, cx.content.copy(&path, &file)).await;
+    let copied = timeout(COPY_TIMEOUT, cx.content.copy(&path, &file)).await;
     let Some(peer) = copied.ok().flatten() else {
         return tracing::debug!(path = untold(&path), "no other peer takes a file that too few have");
     };

@@ -35,7 +35,7 @@ use crate::{
 };
 
 /// How often it is looked what is due.
-const LOOK: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// What a new leader gives peers to show up before it asks them who subscribes: of what nobody can say then, nobody is told.
 const SETTLE: Duration = Duration::from_secs(3);
 /// How long a mail waits at most.
@@ -138,7 +138,7 @@ impl Mailer {
 
     /// Runs until shutdown.
     pub async fn run(self: Arc<Self>) {
-        let mut look = interval(LOOK);
+        let mut look = interval(CHECK_INTERVAL);
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut desk = Desk::new(Instant::now());
         loop {
@@ -180,7 +180,7 @@ impl Mailer {
         let Some(told) = self.log.read(told) else { return };
         let now = Instant::now();
         // Most forums have no subscribers: then the next messages are looked at.
-        while desk.notices.is_empty() && now.elapsed() < LOOK {
+        while desk.notices.is_empty() && now.elapsed() < CHECK_INTERVAL {
             let news = desk.news.get_or_insert_with(|| self.log.read(News::new));
             let mut said = news.hear(&self.log).await;
             if said.is_empty() {
@@ -209,9 +209,9 @@ impl Mailer {
         }
         desk.leads_since = desk.leads_since.or(Some(now));
         self.log.read(|state| {
-            let steady = state.steady().0;
+            let elapsed = state.elapsed().0;
             desk.asked.extend(state.mail().asked().map(|(number, asked)| {
-                let waited = Duration::from_millis(steady.saturating_sub(asked.asked_at.0));
+                let waited = Duration::from_millis(elapsed.saturating_sub(asked.asked_at.0));
                 let claim = v1::ClaimMail { asked: number, ..Default::default() };
                 Due::new(asked.mail.account, about(asked), claim, now + LATE.saturating_sub(waited))
             }));
@@ -220,7 +220,7 @@ impl Mailer {
 
     /// The next mail. Whoever asks for one while thousands of subscribers are told does not wait for these.
     fn next(&self, desk: &mut Desk) -> Option<Due> {
-        if desk.asked_at.elapsed() >= LOOK {
+        if desk.asked_at.elapsed() >= CHECK_INTERVAL {
             self.look_for_asked(desk);
         }
         desk.next(Instant::now())

@@ -8,8 +8,8 @@ use tokio::time::{Instant, sleep};
 
 use super::entry::{Membership, transfer_leadership};
 use crate::{
+    environment::Environment,
     group::{Disk, Standing},
-    outside::Outside,
 };
 
 /// How often.
@@ -19,9 +19,9 @@ const HAND_OVER_AGAIN: Duration = Duration::from_secs(60);
 
 impl Membership {
     /// Looks as long as this hub runs, unless there is nothing to be seen.
-    pub async fn watch_disk(self, outside: Outside) {
+    pub async fn watch_disk(self, env: Environment) {
         let mut hand_over_from = Instant::now();
-        while let Some(seen) = outside.free_bytes(&self.config.data_dir).await {
+        while let Some(seen) = env.free_bytes(&self.config.data_dir).await {
             match seen {
                 Ok(free) => self.saw_free(free),
                 Err(error) => tracing::debug!(%error, "nobody knows how much of the disk is free"),

@@ -12,7 +12,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::{changes::votes, folder::Folder};
+use super::{folder::Folder, reconfigure::votes};
 use crate::{
     config::HubConfig,
     error::HubError,

@@ -6,7 +6,7 @@ use loop_proto::hub_folder::{OUTVOTED, TAKEN_OUT};
 use loop_raft_store::log_store::{REPLACE, disk::Dir};
 
 /// Notes beside a hub's log that it was taken out of its group, so that no restart brings it back.
-pub fn note_taken_out(log_dir: &dyn Dir) {
+pub fn note_removed_from_group(log_dir: &dyn Dir) {
     note(log_dir, TAKEN_OUT, b"Out of its group: this log is of no more use.\n");
 }
 
@@ -63,7 +63,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let log = RealDir::open(folder.path()).unwrap();
         assert!(check_is_not_out(&log).is_ok());
-        note_taken_out(&log);
+        note_removed_from_group(&log);
         assert!(check_is_not_out(&log).unwrap_err().to_string().contains("cannot come back"));
         assert!(folder.path().join(TAKEN_OUT).exists(), "whoever starts hubs looks for it");
     }

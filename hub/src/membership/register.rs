@@ -13,7 +13,7 @@ use loop_raft_store::{
 use openraft::{ChangeMembers, async_runtime::watch::WatchReceiver};
 use tokio::time::sleep;
 
-use super::changes::Changes;
+use super::reconfigure::Changes;
 use crate::{log::AgreedLog, mesh::Mesh, raft::HubRaftNode};
 
 /// How often it is looked at.

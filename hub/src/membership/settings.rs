@@ -13,8 +13,8 @@ use super::entry::Membership;
 use crate::log::{PROPOSE_WITHIN, ProposeError};
 
 /// How often it is looked whether there is something to be agreed on, before a group is founded and after.
-const LOOK_AT_FIRST: Duration = Duration::from_millis(50);
-const LOOK: Duration = Duration::from_secs(1);
+const FIRST_CHECK_INTERVAL: Duration = Duration::from_millis(50);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Membership {
     /// Brings the group to the newest level that all its hubs know, and founds it, as long as this hub runs.
@@ -30,7 +30,7 @@ impl Membership {
                     self.found(founding).await;
                 }
             }
-            sleep(if is_founded { LOOK } else { LOOK_AT_FIRST }).await;
+            sleep(if is_founded { CHECK_INTERVAL } else { FIRST_CHECK_INTERVAL }).await;
         }
     }
 

@@ -130,7 +130,7 @@ impl PeerConnection {
     }
 
     /// Takes note of the peer's cursor, which never falls while it is connected, and is never above what it was sent.
-    pub fn reached(&self, cursor: u64) {
+    pub fn advance_cursor(&self, cursor: u64) {
         self.cursor.fetch_max(cursor.min(self.sent.load(Ordering::Relaxed)), Ordering::Relaxed);
     }
 
@@ -151,8 +151,8 @@ impl PeerConnection {
     }
 
     /// Takes the peer's heartbeat. Of a list longer than an honest peer sends only the beginning is kept.
-    pub fn said(&self, mut status: v1::PeerStatus) {
-        self.reached(status.cursor);
+    pub fn on_status(&self, mut status: v1::PeerStatus) {
+        self.advance_cursor(status.cursor);
         status.cursor = self.cursor();
         status.seeding.truncate(SEEDING_MAX);
         *self.status.lock() = Some(status);
@@ -247,7 +247,7 @@ impl PeerConnection {
     }
 
     /// Takes a measured answer into the moving average of its latency.
-    pub fn took(&self, micros: u32) {
+    pub fn record_latency(&self, micros: u32) {
         let old = self.latency_us();
         let new = if old == 0 { micros } else { old - old / 8 + micros / 8 };
         self.latency_us.store(new, Ordering::Relaxed);
@@ -319,7 +319,7 @@ mod tests {
         let peer = PeerId::new(1).unwrap();
         let connection = PeerConnection::new(peer, 1, &v1::Hello::default(), 10, None, tx);
         let says = |cursor| {
-            connection.said(v1::PeerStatus { cursor, ..Default::default() });
+            connection.on_status(v1::PeerStatus { cursor, ..Default::default() });
             (connection.cursor(), connection.present().status.unwrap().cursor)
         };
         assert_eq!(says(1 << 63), (10, 10));
@@ -337,10 +337,10 @@ mod tests {
         let (tx, _stream) = Queue::new(8, 8);
         let connection =
             PeerConnection::new(peer, presence.next_serial(), &v1::Hello::default(), 0, None, tx);
-        presence.arrived(connection.clone());
+        presence.register(connection.clone());
         let asked_before = connection.ask_rows(v1::RowsRequest::default()).unwrap();
         connection.gone.send_replace(true);
-        presence.left(&connection);
+        presence.unregister(&connection);
         assert!(asked_before.reply().await.is_err());
         assert!(connection.ask_rows(v1::RowsRequest::default()).is_err());
         assert_eq!(connection.executing(), 0);

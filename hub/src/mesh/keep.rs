@@ -122,7 +122,7 @@ impl LinkKeeper {
                 if let Some(log) = presence.log {
                     group.greetings().has_log(other, log);
                 }
-                self.mesh.presence.heard(other, presence);
+                self.mesh.presence.merge_remote(other, presence);
                 self.mesh.presence.part_from_copies(other, self.heartbeat);
             }
             link_reply::Kind::Version(version) => {

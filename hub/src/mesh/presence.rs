@@ -133,7 +133,7 @@ impl Presence {
     }
 
     /// A peer has connected here. An older connection of the same peer is told to go.
-    pub fn arrived(&self, connection: Arc<PeerConnection>) {
+    pub fn register(&self, connection: Arc<PeerConnection>) {
         let mut inner = self.inner.lock();
         if let Some(old) = inner.here.insert(connection.peer, connection) {
             old.news.end();
@@ -144,7 +144,7 @@ impl Presence {
     }
 
     /// A connection has ended; what it was asked and has not answered fails.
-    pub fn left(&self, connection: &PeerConnection) {
+    pub fn unregister(&self, connection: &PeerConnection) {
         let mut inner = self.inner.lock();
         if inner.here.get(&connection.peer).is_some_and(|current| current.serial == connection.serial) {
             inner.here.remove(&connection.peer);
@@ -161,7 +161,7 @@ impl Presence {
     }
 
     /// What another hub says of its peers, whole.
-    pub fn heard(&self, hub: u64, presence: v1::PeerPresence) {
+    pub fn merge_remote(&self, hub: u64, presence: v1::PeerPresence) {
         let known = |peer: v1::PresentPeer| Some((PeerId::new(peer.peer_id)?, Arc::new(peer)));
         let peers: BTreeMap<_, _> = presence.peers.into_iter().filter_map(known).collect();
         let mut inner = self.inner.lock();
@@ -365,7 +365,7 @@ mod tests {
         let (peer, hello) = (PeerId::new(peer).unwrap(), v1::Hello { run_id: 1, ..Default::default() });
         let place = Some([192, 0, 2, 1].into());
         let connection = PeerConnection::new(peer, presence.next_serial(), &hello, 0, place, tx);
-        presence.arrived(connection.clone());
+        presence.register(connection.clone());
         connection
     }
 
@@ -375,7 +375,7 @@ mod tests {
         let old = connection(&presence, 1);
         let new = connection(&presence, 1);
         assert!(*old.gone.borrow());
-        presence.left(&old);
+        presence.unregister(&old);
         assert_eq!(presence.here(new.peer).map(|c| c.serial), Some(new.serial));
     }
 
@@ -393,7 +393,7 @@ mod tests {
         assert_eq!(news_of(&new), Some(vec![]));
         presence.note(&Batch { newest: Some(5), for_all: vec![5], ..Batch::default() });
         assert_eq!((news_of(&new), news_of(&old)), (Some(vec![5]), None));
-        presence.left(&new);
+        presence.unregister(&new);
         assert_eq!(news_of(&new), None);
     }
 
@@ -425,12 +425,12 @@ mod tests {
     fn a_peer_is_found_here_first_then_by_the_other_hubs_word_until_that_hub_is_lost() {
         let presence = Presence::default();
         let word = v1::PresentPeer { peer_id: 1, cursor: 9, ..Default::default() };
-        presence.heard(2, v1::PeerPresence { peers: vec![word], ..Default::default() });
+        presence.merge_remote(2, v1::PeerPresence { peers: vec![word], ..Default::default() });
         let peer = PeerId::new(1).unwrap();
         assert!(matches!(presence.find(peer), Some(PeerLocation::Remote { hub: 2, .. })));
         let here = connection(&presence, 1);
         assert!(matches!(presence.find(peer), Some(PeerLocation::Local(_))));
-        presence.left(&here);
+        presence.unregister(&here);
         presence.lost(2);
         assert!(presence.find(peer).is_none() && presence.everyone().is_empty());
     }
@@ -448,14 +448,14 @@ mod tests {
             all.mark_unchanged();
             (changed, presence.count())
         };
-        presence.heard(2, word(5, &[1, 7]));
+        presence.merge_remote(2, word(5, &[1, 7]));
         assert_eq!(heard(&presence), (true, 2));
-        presence.heard(2, word(9, &[1, 7]));
+        presence.merge_remote(2, word(9, &[1, 7]));
         assert_eq!(heard(&presence), (false, 2), "the same peers, further on");
         let here = connection(&presence, 1);
         assert_eq!(heard(&presence), (true, 2), "on its way from one hub to another, a peer is one");
         here.sends(12);
-        here.reached(12);
+        here.advance_cursor(12);
         let cursors: Vec<(u32, u64)> =
             presence.cursors().into_iter().map(|(peer, cursor)| (peer.get(), cursor)).collect();
         assert_eq!(cursors, [(1, 12), (7, 9)]);
@@ -463,7 +463,7 @@ mod tests {
         assert_eq!(heard(&presence), (true, 1));
         presence.lost(2);
         assert_eq!(heard(&presence), (false, 1));
-        presence.left(&here);
+        presence.unregister(&here);
         assert_eq!(heard(&presence), (true, 0));
     }
 
@@ -472,7 +472,7 @@ mod tests {
         let presence = Presence::default();
         let here = connection(&presence, 1);
         here.sends(9);
-        here.said(v1::PeerStatus {
+        here.on_status(v1::PeerStatus {
             cursor: 9,
             disk_bytes: 5,
             seeding: vec![v1::SeedProgress::default(); 1000],
@@ -493,7 +493,7 @@ mod tests {
         let told = |run_id, silent_ms| {
             let peer =
                 v1::PresentPeer { peer_id: 1, run_id, connected_ms: 60_000, silent_ms, ..Default::default() };
-            presence.heard(2, v1::PeerPresence { peers: vec![peer], ..Default::default() });
+            presence.merge_remote(2, v1::PeerPresence { peers: vec![peer], ..Default::default() });
             presence.part_from_copies(2, Duration::ZERO);
             (presence.other_process(here.peer, 1).map(|other| other.run_id), *here.gone.borrow())
         };

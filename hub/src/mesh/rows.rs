@@ -122,7 +122,7 @@ impl PeerRows {
         counter!("loop_rows_asked_total").increment(1);
         let reply = self.mesh.ask_rows(peer, &at, request).await;
         if let (PeerLocation::Local(connection), Some(_)) = (&at, &reply) {
-            connection.took(micros(asked_at));
+            connection.record_latency(micros(asked_at));
         }
         histogram!("loop_rows_seconds").record(asked_at.elapsed().as_secs_f64());
         (peer, reply)
@@ -176,7 +176,7 @@ pub(crate) mod tests {
         let serial = mesh.presence.next_serial();
         let connection = PeerConnection::new(peer, serial, &v1::Hello::default(), 0, None, outgoing);
         connection.was_greeted();
-        mesh.presence.arrived(connection.clone());
+        mesh.presence.register(connection.clone());
         tokio::spawn(async move {
             while let Some(v1::HubToPeer { kind }) = sent.next().await {
                 let Some(hub_to_peer::Kind::Rows(asked)) = kind else { continue };

@@ -94,7 +94,7 @@ impl LinkService {
     }
 }
 
-/// What this hub runs; then presence when it changes and every heartbeat, what its state comes to, and the news for everybody.
+/// What this hub runs; then presence when it changes and every heartbeat, the digests of its state, and the news for everybody.
 async fn tell_presence(mesh: Mesh, heartbeat: Duration, version: v1::HubVersion, tx: Outgoing) {
     if tx.send(Ok(v1::LinkReply { kind: Some(link_reply::Kind::Version(version)) })).await.is_err() {
         return;

@@ -12,7 +12,7 @@ use loop_raft_store::{
     machine::{Forum, HubState},
 };
 
-use super::feed::{self, Held, Portion, Trimmed};
+use super::feed::{self, FeedBatch, Subscription, Trimmed};
 use crate::{
     log::{FAR, Found, Stretch, TaskIndex},
     projection::BestIndex,
@@ -60,9 +60,9 @@ impl CatchUp {
         &mut self,
         index: &BestIndex,
         reader: &StateReader,
-        held: &mut Held,
+        held: &mut Subscription,
         after: u64,
-    ) -> Result<Portion, Trimmed> {
+    ) -> Result<FeedBatch, Trimmed> {
         if let Some(asked) = self.question(after) {
             let Ok(found) = index.next(asked).await;
             self.found = found;
@@ -77,7 +77,7 @@ impl CatchUp {
         is_sent.then_some(&self.asked)
     }
 
-    fn portion(&self, state: &HubState, held: &mut Held, after: u64) -> Result<Portion, Trimmed> {
+    fn portion(&self, state: &HubState, held: &mut Subscription, after: u64) -> Result<FeedBatch, Trimmed> {
         // Behind its last record there is nothing for this peer.
         let is_last = self.found.through >= self.asked.through;
         let through = if is_last { self.through } else { self.found.through };
@@ -120,7 +120,7 @@ mod tests {
             before.into_iter().for_each(|step| log.step(step));
             let cursor = at.index(log.state.newest() as usize + 1) as u64;
             let greeted = |id| {
-                (Held::now(&log.state, peer(id)), CatchUp::since(&log.state, peer(id), cursor))
+                (Subscription::now(&log.state, peer(id)), CatchUp::since(&log.state, peer(id), cursor))
             };
             let greeted = [greeted(1), greeted(2)];
             since.into_iter().for_each(|step| log.step(step));

@@ -25,7 +25,7 @@ const BATCH_BYTES: usize = 1 << 20;
 /// The forums a peer was told it holds, by its stream so far: what follows is sent by position in the log and not by
 /// what holds by now, so that a peer reads of every change at the place where it happened.
 #[derive(Clone, Debug)]
-pub struct Held {
+pub struct Subscription {
     peer: PeerId,
     /// From which record on each of them is sent. A peer that is to get a copy needs nothing from before its
     /// invitation: the copy has it.
@@ -34,7 +34,7 @@ pub struct Held {
     told_through: u64,
 }
 
-impl Held {
+impl Subscription {
     /// What `peer` holds by now.
     pub fn now(state: &HubState, peer: PeerId) -> Self {
         Self::of(state, peer, state.forums_of(peer))
@@ -90,7 +90,7 @@ fn names(assignment: &Assignment, peer: PeerId) -> bool {
 
 /// What a peer is sent next.
 #[derive(Debug, Default)]
-pub struct Portion {
+pub struct FeedBatch {
     /// Encoded records, ascending.
     pub records: Vec<bytes::Bytes>,
     /// Nothing else for this peer up to this id.
@@ -114,9 +114,9 @@ pub fn next(
     reader: &StateReader,
     presence: &Presence,
     connection: &PeerConnection,
-    held: &mut Held,
+    held: &mut Subscription,
     after: u64,
-) -> Result<Portion, Trimmed> {
+) -> Result<FeedBatch, Trimmed> {
     let through = presence.noted_through().max(after);
     if let Some(ids) = connection.news.between(after, through, SCAN_MAX + 1) {
         return reader.read(|state| portion_of_noted(state, held, through, &ids));
@@ -131,16 +131,25 @@ pub fn next(
 
 /// What follows `after` for a peer that polls: of the forums that it held when it `began` to, which may be very many, and of those that it has
 /// got since.
-pub fn polled(reader: &StateReader, began: &HubState, peer: PeerId, after: u64) -> Result<Portion, Trimmed> {
-    reader.read(|state| portion_of(state, &mut Held::next(state, began, peer, after), after))
+pub fn polled(
+    reader: &StateReader,
+    began: &HubState,
+    peer: PeerId,
+    after: u64,
+) -> Result<FeedBatch, Trimmed> {
+    reader.read(|state| portion_of(state, &mut Subscription::next(state, began, peer, after), after))
 }
 
 /// Reads the log after `after`: the directory, and the forums in `held`. Ends with a record that invites the peer.
-fn portion(reader: &StateReader, held: &mut Held, after: u64) -> Result<Portion, Trimmed> {
+fn portion(reader: &StateReader, held: &mut Subscription, after: u64) -> Result<FeedBatch, Trimmed> {
     reader.read(|state| portion_of(state, held, after))
 }
 
-pub(super) fn portion_of(state: &HubState, held: &mut Held, after: u64) -> Result<Portion, Trimmed> {
+pub(super) fn portion_of(
+    state: &HubState,
+    held: &mut Subscription,
+    after: u64,
+) -> Result<FeedBatch, Trimmed> {
     check_is_kept(state, after)?;
     Ok(gather(state, held, state.records_after(after), state.newest()))
 }
@@ -155,24 +164,24 @@ fn check_is_kept(state: &HubState, after: u64) -> Result<(), Trimmed> {
 /// that.
 pub fn portion_of_named(
     state: &HubState,
-    held: &mut Held,
+    held: &mut Subscription,
     after: u64,
     through: u64,
     ids: &[u64],
-) -> Result<Portion, Trimmed> {
+) -> Result<FeedBatch, Trimmed> {
     check_is_kept(state, after)?;
     let ids = &ids[ids.partition_point(|id| *id <= after)..];
     let portion = portion_of_noted(state, held, through, &ids[..ids.len().min(SCAN_MAX + 1)])?;
-    Ok(Portion { more: true, ..portion })
+    Ok(FeedBatch { more: true, ..portion })
 }
 
 /// The same of the records that were noted for the peer, where nothing else concerns it up to `through`.
 fn portion_of_noted(
     state: &HubState,
-    held: &mut Held,
+    held: &mut Subscription,
     through: u64,
     ids: &[u64],
-) -> Result<Portion, Trimmed> {
+) -> Result<FeedBatch, Trimmed> {
     let records: Option<Vec<&Arc<Record>>> =
         ids.iter().map(|id| TaskId::new(*id).and_then(|id| state.record(id))).collect();
     let records = records.ok_or(Trimmed { trimmed_through: state.trimmed_through() })?;
@@ -182,11 +191,11 @@ fn portion_of_noted(
 /// As many of these records as one message takes, of those that are for the peer. Behind the last there is none up to `through`.
 fn gather<'a>(
     state: &HubState,
-    held: &mut Held,
+    held: &mut Subscription,
     records: impl Iterator<Item = &'a Arc<Record>>,
     through: u64,
-) -> Portion {
-    let mut portion = Portion::default();
+) -> FeedBatch {
+    let mut portion = FeedBatch::default();
     let mut bytes = 0;
     for (looked_at, record) in records.enumerate() {
         if looked_at == SCAN_MAX || bytes >= BATCH_BYTES {
@@ -349,7 +358,7 @@ pub(super) mod tests {
         }
 
         /// The ids sent after a position, where that ends, and whether an invitation is told.
-        fn sent(&self, held: &mut Held, after: u64) -> (Vec<u64>, u64, bool) {
+        fn sent(&self, held: &mut Subscription, after: u64) -> (Vec<u64>, u64, bool) {
             let portion = portion_of(&self.state, held, after).unwrap();
             let id = |record: &bytes::Bytes| v1::Record::decode(record.clone()).unwrap().id;
             (portion.records.iter().map(id).collect(), portion.through, portion.invited_to.is_some())
@@ -359,7 +368,7 @@ pub(super) mod tests {
     #[test]
     fn an_invited_peer_is_told_the_forum_at_that_place_and_gets_what_follows() {
         let mut log = Log::new();
-        let mut held = Held::now(&log.state, peer(2));
+        let mut held = Subscription::now(&log.state, peer(2));
         let before = log.state.newest();
         let unseen = log.task();
         let invited = log.invite();
@@ -377,7 +386,7 @@ pub(super) mod tests {
     fn a_peer_that_is_let_go_reads_so_and_nothing_after_it() {
         let mut log = Log::new();
         let invited = log.invite();
-        let mut held = Held::now(&log.state, peer(2));
+        let mut held = Subscription::now(&log.state, peer(2));
         let task = log.task();
         let closed = log.close(invited);
         let last = log.task();
@@ -387,7 +396,8 @@ pub(super) mod tests {
     #[test]
     fn every_peer_reads_that_a_forum_is_closed_and_nothing_of_it_after_that() {
         let mut log = Log::new();
-        let (mut holds, mut holds_not) = (Held::now(&log.state, peer(1)), Held::now(&log.state, peer(2)));
+        let (mut holds, mut holds_not) =
+            (Subscription::now(&log.state, peer(1)), Subscription::now(&log.state, peer(2)));
         let before = log.state.newest();
         let task = log.task();
         let closed = log.apply(command::Body::CloseForum(v1::CloseForum { forum_id: 1, forced: true }));
@@ -401,7 +411,7 @@ pub(super) mod tests {
         let mut log = Log::new();
         let invited = log.invite();
         let task = log.task();
-        let mut held = Held::now(&log.state, peer(2));
+        let mut held = Subscription::now(&log.state, peer(2));
         assert_eq!(log.sent(&mut held, 0), (vec![invited, task], task, false));
         let closed = log.close(invited);
         let again = log.invite();
@@ -413,14 +423,14 @@ pub(super) mod tests {
         let mut log = Log::new();
         let invited = log.invite();
         let closed = log.close(invited);
-        let mut held = Held::now(&log.state, peer(2));
+        let mut held = Subscription::now(&log.state, peer(2));
         assert_eq!(log.sent(&mut held, 0), (vec![], closed, false));
     }
 
     #[test]
     fn a_replica_gets_everything_of_its_forum() {
         let mut log = Log::new();
-        let mut held = Held::now(&log.state, peer(1));
+        let mut held = Subscription::now(&log.state, peer(1));
         let invited = log.invite();
         assert_eq!(log.sent(&mut held, 0), ((1..=invited).collect(), invited, false));
     }
@@ -457,12 +467,12 @@ pub(super) mod tests {
         log.task();
         log.invite();
         log.task();
-        assert_eq!(Held::now(&log.state, peer(1)).forums.len(), 50);
-        let next = |id, after| Held::next(&log.state, &log.state, peer(id), after);
+        assert_eq!(Subscription::now(&log.state, peer(1)).forums.len(), 50);
+        let next = |id, after| Subscription::next(&log.state, &log.state, peer(id), after);
         assert_eq!(next(1, before).forums.len(), 1);
         for after in 0..log.state.newest() {
             for id in [1, 2] {
-                let all = log.sent(&mut Held::now(&log.state, peer(id)), after);
+                let all = log.sent(&mut Subscription::now(&log.state, peer(id)), after);
                 assert_eq!(log.sent(&mut next(id, after), after), all, "p{id} after {after}");
             }
         }
@@ -476,14 +486,14 @@ pub(super) mod tests {
         let task = log.task();
         let closed = log.close(invited);
         let last = log.task();
-        let mut held = Held::next(&log.state, &began, peer(2), invited);
+        let mut held = Subscription::next(&log.state, &began, peer(2), invited);
         assert_eq!(log.sent(&mut held, invited), (vec![task, closed], last, false));
     }
 
     /// Everything that is sent after a position, and where each message ends.
     pub fn sent_all(
         mut after: u64,
-        mut next: impl FnMut(u64) -> Result<Portion, Trimmed>,
+        mut next: impl FnMut(u64) -> Result<FeedBatch, Trimmed>,
     ) -> (Vec<bytes::Bytes>, Vec<v1::ForumState>, u64) {
         let (mut records, mut forums) = (Vec::new(), Vec::new());
         loop {
@@ -506,7 +516,7 @@ pub(super) mod tests {
         ) {
             let mut log = Log::new();
             log.events.clear();
-            let mut held: Vec<Held> = (1..=2).map(|id| Held::now(&log.state, peer(id))).collect();
+            let mut held: Vec<Subscription> = (1..=2).map(|id| Subscription::now(&log.state, peer(id))).collect();
             let mut at = log.state.newest();
             for (step, is_last_of_batch) in steps {
                 log.step(step);

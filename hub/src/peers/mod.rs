@@ -8,13 +8,13 @@ mod catch_up;
 mod context;
 mod copies;
 mod feed;
+mod full_resync;
 mod guard;
 mod joining;
 mod lines;
 mod outgoing;
 mod reports;
 mod service;
-mod started_over;
 mod turn;
 mod work;
 

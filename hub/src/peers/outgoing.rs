@@ -24,7 +24,7 @@ use tokio::{
 use super::{
     catch_up::CatchUp,
     context::PeersContext,
-    feed::{self, Held, Trimmed},
+    feed::{self, Subscription, Trimmed},
 };
 use crate::{log::PROPOSE_WITHIN, mesh::connection::PeerConnection};
 
@@ -107,7 +107,7 @@ async fn send_all(
     let mut told_hubs = greeting.hubs.clone();
     connection.send(Kind::Welcome(greeting)).await?;
     let (mut held, mut catch_up) =
-        (Held::now(&holders.state, peer), CatchUp::of(&holders.state, peer, cursor));
+        (Subscription::now(&holders.state, peer), CatchUp::of(&holders.state, peer, cursor));
     for forum in holders.forums(peer, cursor).await {
         describe(connection, forum, hello.in_parts).await?;
     }

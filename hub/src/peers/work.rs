@@ -21,10 +21,10 @@ use super::{
     answers::{self, NotTaken},
     context::PeersContext,
     copies::refuse_copy,
+    full_resync::{AT_ONCE, restart_replicas},
     joining::rename,
     lines::Lines,
     outgoing, reports,
-    started_over::{AT_ONCE, restart_replicas},
 };
 use crate::{
     breaches::{Case, note_breach},
@@ -62,11 +62,11 @@ pub(super) async fn accept(
     let connection = PeerConnection::new(peer, serial, &hello, has, place, tx);
     let version: String = hello.version.chars().filter(|c| !c.is_control()).take(32).collect();
     tracing::info!(%peer, cursor = hello.cursor, version, "a peer has connected");
-    cx.mesh.presence.arrived(connection.clone());
+    cx.mesh.presence.register(connection.clone());
     // Removed or suspended in this moment? The event may have passed before this connection could be found.
     refuse_unwanted(&cx.log, peer).inspect_err(|_| {
         connection.gone.send_replace(true);
-        cx.mesh.presence.left(&connection);
+        cx.mesh.presence.unregister(&connection);
     })?;
     tokio::spawn({
         let (cx, connection) = (cx.clone(), connection.clone());
@@ -81,14 +81,14 @@ pub(super) async fn accept(
                 return;
             }
             connection.sends(hello.cursor);
-            connection.reached(hello.cursor);
+            connection.advance_cursor(hello.cursor);
             outgoing::run(cx, connection, hello).await;
         }
     });
     tokio::spawn(async move {
         let why = receive(&cx, &connection, &lines, incoming).await;
         connection.gone.send_replace(true);
-        cx.mesh.presence.left(&connection);
+        cx.mesh.presence.unregister(&connection);
         tracing::info!(%peer, why, "a peer's connection has ended");
         drop((cx, connection));
         // It may still read why. What it does not read by then goes: else it could leave as much behind with each call.
@@ -207,7 +207,7 @@ async fn take(
         peer_to_hub::Kind::Hello(_) => return Err(NotTaken::Malformed("a second Hello")),
         peer_to_hub::Kind::Status(status) => {
             answers::is_in_the_log(cx, status.cursor).await?;
-            connection.said(status);
+            connection.on_status(status);
         }
         peer_to_hub::Kind::Rows(reply) => connection.replied(reply),
         peer_to_hub::Kind::Answer(answer) => take_answer(cx, connection, answer).await?,

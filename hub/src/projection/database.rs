@@ -20,7 +20,7 @@ use super::{
 use crate::config::{ProjectionConfig, ProjectionEngine};
 
 /// Longest wait for any statement. A table with a million rows is emptied in less.
-const WITHIN: Duration = Duration::from_secs(15);
+const STATEMENT_TIMEOUT: Duration = Duration::from_secs(15);
 /// The database ends a connection, and with it the lock, that has said nothing for so long, seconds.
 const SILENCE_S: u32 = 60;
 /// Another hub that has written within this many seconds is at work.
@@ -63,9 +63,9 @@ pub struct Database {
 }
 
 async fn within<T>(query: impl Future<Output = mysql_async::Result<T>>) -> Result<T, Trouble> {
-    match timeout(WITHIN, query).await {
+    match timeout(STATEMENT_TIMEOUT, query).await {
         Ok(answer) => Ok(answer?),
-        Err(_) => Err(Trouble::silent(WITHIN)),
+        Err(_) => Err(Trouble::silent(STATEMENT_TIMEOUT)),
     }
 }
 
@@ -399,7 +399,7 @@ impl Database {
         let _ = self
             .run(&format!("UPDATE {MARK} SET bin_writer = {nobody} WHERE bin_writer = {}", hex(&self.writer)))
             .await;
-        let _ = timeout(WITHIN, self.conn.disconnect()).await;
+        let _ = timeout(STATEMENT_TIMEOUT, self.conn.disconnect()).await;
     }
 }
 

@@ -40,7 +40,7 @@ use crate::{
 };
 
 /// Longest wait for an answer: a peer waits with it.
-const WITHIN: Duration = Duration::from_millis(50);
+const QUERY_TIMEOUT: Duration = Duration::from_millis(50);
 /// For how long the database is not asked after it has failed, the first time and at most.
 const REST: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
 /// Questions at once; whoever comes then goes through the log.
@@ -89,7 +89,7 @@ pub enum Declined {
     Wrong,
 }
 
-/// What an answer came to.
+/// The result of checking an answer.
 enum Answer {
     Whole(Vec<u64>),
     /// What was asked for is not in the tables any more.
@@ -136,7 +136,7 @@ impl TableIndex {
     ) -> Self {
         let habit = Habit { rests_until: None, next_rest: REST.0, told: None };
         let turns = Semaphore::new(AT_ONCE);
-        Self { config, state, extent, status, within: WITHIN, turns, habit: Mutex::new(habit) }
+        Self { config, state, extent, status, within: QUERY_TIMEOUT, turns, habit: Mutex::new(habit) }
     }
 
     async fn ask(&self, named: &Named) -> Result<Answer, Trouble> {

@@ -12,7 +12,7 @@ const PAGE: usize = 4096;
 /// Differences that are named.
 const NAMED_MAX: usize = 100;
 
-/// What a comparison came to.
+/// The result of a comparison.
 #[derive(Clone, Debug, Default)]
 pub struct Verified {
     /// Of which moment both are.

@@ -41,7 +41,7 @@ const PAUSE: (Duration, Duration) = (Duration::from_millis(250), Duration::from_
 /// How often a comparison begins again because the tables were made anew meanwhile.
 const VERIFY_TRIES: usize = 3;
 /// Between two looks at whether the last step of the log has come.
-const LOOK: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// What operators ask the writer for.
 pub enum Order {
@@ -296,7 +296,7 @@ impl Writer {
             while self.written().applied < applied {
                 self.write_what_came(database, applied).await?;
                 // The step is in the state and on its way to the inbox.
-                sleep(LOOK).await;
+                sleep(POLL_INTERVAL).await;
             }
             if self.written().applied == applied {
                 let (expected, _) = self.expected(state).await?;

@@ -24,13 +24,13 @@ use tokio::sync::Notify;
 use super::client::HubTransport;
 use crate::{
     config::{HubConfig, LogEngineKind},
+    environment::Environment,
     group::Group,
-    outside::Outside,
 };
 
 /// Opens the folder of the log, for this process alone.
-pub fn open_log_dir(config: &HubConfig, outside: &Outside) -> io::Result<Arc<dyn Dir>> {
-    open_dir(outside, &log_path(config), "the log")
+pub fn open_log_dir(config: &HubConfig, env: &Environment) -> io::Result<Arc<dyn Dir>> {
+    open_dir(env, &log_path(config), "the log")
 }
 
 fn log_path(config: &HubConfig) -> PathBuf {
@@ -41,25 +41,25 @@ fn log_path(config: &HubConfig) -> PathBuf {
 /// on its disk.
 pub(crate) async fn start(
     config: &HubConfig,
-    outside: &Outside,
+    env: &Environment,
     log_dir: Arc<dyn Dir>,
     group: Arc<Group>,
     sink: Arc<dyn ApplySink>,
 ) -> io::Result<(HubRaftNode, StateReader, SnapshotInbox, LogEnd)> {
-    let sink = Arc::new(Told { witness: outside.witness(), sink, group: group.clone() });
-    let dir = open_dir(outside, &config.data_dir.join("snapshots"), "the snapshots")?;
+    let sink = Arc::new(Told { witness: env.witness(), sink, group: group.clone() });
+    let dir = open_dir(env, &config.data_dir.join("snapshots"), "the snapshots")?;
     let initial = HubState::new(Bounds::STANDARD);
-    let (machine, reader) = adapter::open_on(dir, outside.sink(), sink, initial, config.known_level)?;
+    let (machine, reader) = adapter::open_on(dir, env.sink(), sink, initial, config.known_level)?;
     let engine = match config.log_engine {
         LogEngineKind::Sled => Engine::Sled,
         LogEngineKind::Segment => Engine::Segment,
     };
-    let log = log_store::open_on(LogStoreConfig::new(log_path(config), engine), log_dir, outside.sink())
+    let log = log_store::open_on(LogStoreConfig::new(log_path(config), engine), log_dir, env.sink())
         .map_err(io::Error::other)?;
     let (own_log, end, applied) = (log.end(), log.end(), reader.clone());
     let began = end.synced().max(applied.applied_index());
     let through = move || end.synced().min(applied.applied_index());
-    group.greetings().opened_log(outside.io.now_ms(), began, through);
+    group.greetings().opened_log(env.io.now_ms(), began, through);
     let raft_config = Config {
         cluster_name: "loop-hubs".into(),
         heartbeat_interval: millis(config.heartbeat),
@@ -92,7 +92,7 @@ async fn snapshot_when(due: Arc<Notify>, raft: HubRaftNode) {
     }
 }
 
-/// Tells the hub what is applied, and before it a simulation that listens; and the other hubs what the state comes to.
+/// Tells the hub what is applied, and before it a simulation that listens; and the other hubs the digests of the state.
 struct Told {
     witness: Option<Arc<dyn ApplySink>>,
     sink: Arc<dyn ApplySink>,
@@ -126,8 +126,8 @@ impl ApplySink for Told {
     }
 }
 
-fn open_dir(outside: &Outside, dir: &Path, what: &str) -> io::Result<Arc<dyn Dir>> {
-    outside.open_dir(dir).map_err(|error| {
+fn open_dir(env: &Environment, dir: &Path, what: &str) -> io::Result<Arc<dyn Dir>> {
+    env.open_dir(dir).map_err(|error| {
         let why = match error.kind() {
             io::ErrorKind::ResourceBusy => "another process uses it".to_owned(),
             _ => error.to_string(),

@@ -29,13 +29,13 @@ pub(super) async fn serve(
         trusted_proxies: cx.config.trusted_proxies.clone(),
         ..HttpConfig::default()
     };
-    let outside = Arc::new(cx.io.clone());
+    let env = Arc::new(cx.io.clone());
     let (desk, token) = (admin::desk(cx.clone()), cx.config.admin_token.clone());
-    let forums = ForumRpc::new(gateway.clone(), outside.clone(), &config, down.clone());
+    let forums = ForumRpc::new(gateway.clone(), env.clone(), &config, down.clone());
     let operators = Operators {
         probes: Probes { gateway, prometheus },
-        dashboard: Dashboard::new(desk, outside.clone(), config.trusted_proxies.clone(), token, down.clone()),
-        outside,
+        dashboard: Dashboard::new(desk, env.clone(), config.trusted_proxies.clone(), token, down.clone()),
+        env,
     };
     let guard = cx.guard.clone();
     // Who asks what can be called may go on asking for ever, and there are few places on this port.

@@ -24,6 +24,7 @@ use crate::{
     },
     config::HubConfig,
     content::Content,
+    environment::Environment,
     error::HubError,
     group::{Freshness, Group},
     health::Health,
@@ -31,7 +32,6 @@ use crate::{
     log::{AgreedLog, LeaderIntake, ProposeService, Proposer, Routes},
     membership::{self, Changes, Folder, Membership},
     mesh::{LinkKeeper, LinkService, Mesh, rows::PeerRows},
-    outside::Outside,
     peers::{Allowance, PeersContext},
     placement::{Placement, policy},
     projection::{BestIndex, Projection},
@@ -45,7 +45,7 @@ use crate::{
 /// What the services are made of. Each of them uses some.
 pub(super) struct Parts {
     pub(super) config: Arc<HubConfig>,
-    pub(super) outside: Outside,
+    pub(super) env: Environment,
     pub(super) raft: HubRaftNode,
     pub(super) snapshots: SnapshotInbox,
     pub(super) log_dir: Arc<dyn Dir>,
@@ -75,13 +75,13 @@ pub(super) struct Parts {
 /// Opens the data and starts everything that has no socket.
 pub(super) async fn open(
     config: Arc<HubConfig>,
-    outside: Outside,
+    env: Environment,
     https: Option<Https>,
     shutdown: CancellationToken,
 ) -> Result<Parts, HubError> {
-    let io = outside.io.clone();
+    let io = env.io.clone();
     let unusable = |error| HubError::data(&config.data_dir, error);
-    let log_dir = raft::open_log_dir(&config, &outside).map_err(unusable)?;
+    let log_dir = raft::open_log_dir(&config, &env).map_err(unusable)?;
     membership::check_is_not_out(&*log_dir).map_err(unusable)?;
     let folder = Arc::new(own_folder(&config, &io, log_dir.clone()).map_err(unusable)?);
     let mesh = Mesh::new(known_hubs(&config, &io, &folder), mounts::realtime(&config, &io));
@@ -98,11 +98,11 @@ pub(super) async fn open(
         None => on_applied.clone(),
     };
     let (raft, state, snapshots, own_log) =
-        raft::start(&config, &outside, log_dir.clone(), mesh.group.clone(), sink).await.map_err(unusable)?;
+        raft::start(&config, &env, log_dir.clone(), mesh.group.clone(), sink).await.map_err(unusable)?;
     on_applied.attach(state.clone());
     windows.attach(state.clone());
     projection.iter().for_each(|projection| projection.attach(state.clone()));
-    let traces = Traces::start(config.traces.as_ref(), "loop-hub", config.hub_id, outside.plain());
+    let traces = Traces::start(config.traces.as_ref(), "loop-hub", config.hub_id, env.plain());
     let (group, known) = (mesh.group.clone(), config.known_level);
     let door = LeaderIntake::new(raft.clone(), state.clone(), group, known, traces.clone());
     let routes = Routes { group: mesh.group.clone(), door: door.clone(), own_log };
@@ -110,7 +110,7 @@ pub(super) async fn open(
     let log = AgreedLog::new(state, proposer, freshness, mesh.group.clone(), io.clone());
     windows.compare(Opinions::new(mesh.clone(), log.clone(), io.clone(), policy(&config)));
     let content = Content::new(mesh.clone(), io.clone(), log.clone());
-    let people = People::new(&config, &outside, &raft, &log, &windows, &shutdown);
+    let people = People::new(&config, &env, &raft, &log, &windows, &shutdown);
     let beside = beside(io, https, config.https.acme.is_some(), people.mailer.clone(), projection.clone());
     let health = Health::new(config.clone(), log.clone(), mesh.clone(), raft.clone(), beside);
     Ok(Parts {
@@ -121,7 +121,7 @@ pub(super) async fn open(
         transfer: transfer(&log, &mesh, &shutdown),
         guard: Guard::new(config.admin_token.as_ref(), config.trusted_proxies.clone()),
         config,
-        outside,
+        env,
         raft,
         snapshots,
         log_dir,
@@ -170,9 +170,9 @@ impl Parts {
     pub(super) fn membership(&self) -> Membership {
         Membership {
             config: self.config.clone(),
-            io: self.outside.io.clone(),
+            io: self.env.io.clone(),
             mesh: self.mesh.clone(),
-            has_certificates: self.outside.tls().is_some(),
+            has_certificates: self.env.tls().is_some(),
             folder: self.folder.clone(),
             raft: self.raft.clone(),
             log: self.log.clone(),
@@ -197,7 +197,7 @@ impl Parts {
     }
 
     pub(super) fn gateway(&self) -> HubGateway {
-        let (io, helper) = (self.outside.io.clone(), self.outside.helper());
+        let (io, helper) = (self.env.io.clone(), self.env.helper());
         HubGateway {
             calls: Arc::new(self.calls()),
             accounts: self.people.accounts.clone(),
@@ -227,7 +227,7 @@ impl Parts {
             content: self.content.clone(),
             windows: self.windows.clone(),
             plan: self.plan.clone(),
-            work: self.outside.sink(),
+            work: self.env.sink(),
             shutdown: self.shutdown.clone(),
         }
     }
@@ -261,7 +261,7 @@ impl Parts {
         let tables = self.projection.as_ref().and_then(|projection| projection.index());
         PeersContext {
             config: self.config.clone(),
-            io: self.outside.io.clone(),
+            io: self.env.io.clone(),
             log: self.log.clone(),
             index: BestIndex::new(self.log.state().clone(), tables),
             mesh: self.mesh.clone(),
@@ -278,8 +278,8 @@ impl Parts {
         AdminContext {
             config: self.config.clone(),
             guard: self.guard.clone(),
-            group_key: self.outside.tls().map(|tls| tls.key()),
-            io: self.outside.io.clone(),
+            group_key: self.env.tls().map(|tls| tls.key()),
+            io: self.env.io.clone(),
             raft: self.raft.clone(),
             changes: self.changes.clone(),
             log: self.log.clone(),

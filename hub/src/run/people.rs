@@ -7,9 +7,9 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     accounts::{Accounts, Links},
     config::HubConfig,
+    environment::Environment,
     log::AgreedLog,
     mail::{Mailer, MailerParts},
-    outside::Outside,
     raft::HubRaftNode,
     windows::Windows,
 };
@@ -26,13 +26,13 @@ impl People {
     /// Both use what is agreed and the forums' rows.
     pub fn new(
         config: &HubConfig,
-        outside: &Outside,
+        env: &Environment,
         raft: &HubRaftNode,
         log: &AgreedLog,
         windows: &Arc<Windows>,
         shutdown: &CancellationToken,
     ) -> Self {
-        let (io, log, windows) = (outside.io.clone(), log.clone(), windows.clone());
+        let (io, log, windows) = (env.io.clone(), log.clone(), windows.clone());
         // Without a secret there is no mail: the configuration sees to that.
         let mail = config.scripts.mail.clone().zip(config.group_secret.as_ref()).map(|(mail, secret)| {
             let links = Links::new(mail.public_url.clone(), secret, config.group_secret_old.as_ref());
@@ -43,7 +43,7 @@ impl People {
             log.clone(),
             windows.clone(),
             io.clone(),
-            outside.sink(),
+            env.sink(),
             links,
             config.assisted_forums(),
         );

@@ -35,8 +35,8 @@ use tower::Service;
 
 use crate::{
     config::{HttpsConfig, HubConfig},
+    environment::Environment,
     error::HubError,
-    outside::Outside,
     peers::ASKS_WITHIN,
 };
 
@@ -79,8 +79,8 @@ pub struct Ports {
 
 impl Ports {
     /// Binds them all, and says on which of them TLS is spoken.
-    pub async fn bind(outside: &Outside, config: &HubConfig) -> Result<Self, HubError> {
-        let io = &outside.io;
+    pub async fn bind(env: &Environment, config: &HubConfig) -> Result<Self, HubError> {
+        let io = &env.io;
         let mut browsers = vec![bind(io, "--http-listen", config.http_listen).await?];
         for port in &config.realtime.ports {
             let addr = SocketAddr::new(config.http_listen.ip(), *port);
@@ -102,7 +102,7 @@ impl Ports {
             browsers = browsers.into_iter().map(|acceptor| https.on(acceptor)).collect();
         }
         let bound = Self { browsers, peers, hubs, operators, classic, https };
-        Ok(match outside.tls() {
+        Ok(match env.tls() {
             Some(tls) => bound.secured(tls),
             None => bound,
         })

@@ -32,7 +32,7 @@ impl Transfer {
         // One without a header is refused for that.
         let header = first.chunk.as_ref().and_then(|chunk| chunk.header.clone()).unwrap_or_default();
         if let Err(status) = self.check_header(&header).await {
-            // The next peer is asked. Whoever waited may have gone.
+            // The next peer is asked. The receiver may have disconnected meanwhile.
             let _ = expected.begun.send(Err(status.message().to_owned()));
             // Only then: a suspended peer's connection ends, and whoever waits would hear of nothing else.
             if status.code() == Code::InvalidArgument {

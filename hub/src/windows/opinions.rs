@@ -45,7 +45,7 @@ use crate::{
 };
 
 /// How long a reader waits for a second opinion at most. Without one it is shown what there is.
-const WITHIN: Duration = Duration::from_millis(500);
+const OPINION_TIMEOUT: Duration = Duration::from_millis(500);
 /// Where two differ, it is worth more to know who is right.
 const SETTLED_WITHIN: Duration = Duration::from_secs(2);
 /// Most records that are looked at for what was written meanwhile.
@@ -274,7 +274,7 @@ impl Opinions {
         if !is_due {
             return sent;
         }
-        let until = deadline.min(Instant::now() + WITHIN);
+        let until = deadline.min(Instant::now() + OPINION_TIMEOUT);
         let others = self.others(question.forum, &[sent.0], true, until).await;
         if others.is_empty() {
             return sent;
@@ -440,7 +440,7 @@ impl Opinions {
 
     /// Another peer by whose rows this user may write in the forum, although `peer` says that only some may.
     pub(super) async fn lets_write(&self, forum: ForumId, user: Option<u32>, peer: PeerId) -> Option<PeerId> {
-        let until = Instant::now() + WITHIN;
+        let until = Instant::now() + OPINION_TIMEOUT;
         let question = self.log.read(|state| Question::new(state, forum, Which::Newest(None), 1))?;
         let others = self.others(forum, &[peer], false, until).await;
         let (other, page) = question.ask(&self.rows, others, until).await.ok()?;
@@ -449,7 +449,7 @@ impl Opinions {
 
     /// The forum's row as another owner's peer than `peer` has it. `None`: none says so in time.
     pub(super) async fn second_row(&self, forum: ForumId, peer: PeerId) -> Option<v1::ForumStored> {
-        let until = Instant::now() + WITHIN;
+        let until = Instant::now() + OPINION_TIMEOUT;
         let question = self.log.read(|state| Question::new(state, forum, Which::Newest(None), 1))?;
         let others = self.others(forum, &[peer], true, until).await;
         let (_, page) = question.ask(&self.rows, others, until).await.ok()?;

@@ -5,7 +5,7 @@ use std::{fs, net::SocketAddr};
 
 use loop_hub::{
     config::{HubConfig, Options},
-    outside::Outside,
+    environment::Environment,
     run::{self, HubError},
 };
 use loop_net::io::Io;
@@ -76,7 +76,7 @@ impl Two {
         let addresses = options.each_ref().map(|options| options.http_listen.unwrap());
         let lives = options.map(|options| {
             let config = HubConfig::try_from(options).unwrap();
-            tokio::spawn(run::run(config, Outside::new(Io::system()), metrics(), shutdown.clone()))
+            tokio::spawn(run::run(config, Environment::new(Io::system()), metrics(), shutdown.clone()))
         });
         for at in addresses {
             eventually(|| async move {

@@ -6,7 +6,7 @@ use loop_admin::Admin;
 use loop_hub::{
     config::{HubConfig, Options},
     doctor::examine,
-    outside::Outside,
+    environment::Environment,
     run::{self, HubError, tls},
 };
 use loop_net::io::Io;
@@ -63,17 +63,17 @@ fn config(id: u64, data_dir: PathBuf, addrs: &Addrs) -> HubConfig {
 
 /// What `loop-hub doctor` says of a hub that does not run.
 async fn doctor(id: u64, data_dir: PathBuf, addrs: &Addrs) -> String {
-    examine(&config(id, data_dir, addrs), &Outside::new(Io::system()), None).await.to_string()
+    examine(&config(id, data_dir, addrs), &Environment::new(Io::system()), None).await.to_string()
 }
 
 impl Hub {
     fn begin(id: u64, data_dir: PathBuf, addrs: &Addrs) -> Self {
-        Self::run(config(id, data_dir, addrs), Outside::new(Io::system()))
+        Self::run(config(id, data_dir, addrs), Environment::new(Io::system()))
     }
 
-    fn run(config: HubConfig, outside: Outside) -> Self {
+    fn run(config: HubConfig, env: Environment) -> Self {
         let shutdown = CancellationToken::new();
-        let life = tokio::spawn(run::run(config, outside, metrics(), shutdown.clone()));
+        let life = tokio::spawn(run::run(config, env, metrics(), shutdown.clone()));
         Self { shutdown, life }
     }
 
@@ -191,7 +191,7 @@ async fn hubs_with_different_group_secrets_say_so_of_each_other() {
         let config = config(id, temp.path().join(format!("hub-{id}")), &addrs);
         let config = HubConfig { group_secret, ..config };
         let (tls, _) = tls::of_group(&config).unwrap().unwrap();
-        Hub::run(config, Outside::new(Io::system()).with_tls(tls))
+        Hub::run(config, Environment::new(Io::system()).with_tls(tls))
     });
     for (id, said) in [(1, "answers for h2 has another --group-secret"), (2, "answers for h1 has another")] {
         eventually(|| async {

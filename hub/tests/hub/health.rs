@@ -11,8 +11,8 @@ use std::{
 };
 
 use clap::Parser;
-use loop_hub::{config::Options, outside::Outside as HubOutside};
-use loop_hubctl::{Args, Outside};
+use loop_hub::{config::Options, environment::Environment as HubOutside};
+use loop_hubctl::{Args, Environment};
 use loop_net::io::Io;
 use loop_proto::{
     import_file::ImportWriter,
@@ -56,7 +56,7 @@ pub async fn ctl_saying(hub: &LoneHub, line: &str) -> (u8, String, String) {
     let grpc = hub.grpc.to_string();
     let args = Args::parse_from(["hubctl", "--hub", &grpc].into_iter().chain(line.split(' ')));
     let mut out = Vec::new();
-    let outside = Outside {
+    let env = Environment {
         now_ms: 0,
         input: std::io::empty(),
         asks: false,
@@ -64,7 +64,7 @@ pub async fn ctl_saying(hub: &LoneHub, line: &str) -> (u8, String, String) {
         err: std::io::sink(),
         terminal: None,
     };
-    let failed = loop_hubctl::run(&args, outside).await.err();
+    let failed = loop_hubctl::run(&args, env).await.err();
     let code = failed.as_ref().map_or(0, |error| error.exit_code());
     let said = failed.map(|error| error.to_string()).unwrap_or_default();
     (code, String::from_utf8(out).unwrap(), said)
@@ -244,9 +244,9 @@ async fn a_hub_short_of_disk_space_refuses_what_is_new_and_says_so_until_there_i
     let folder = tempfile::tempdir().unwrap();
     let free = Arc::new(AtomicU64::new(100 << 20));
     let left = free.clone();
-    let outside = HubOutside::new(Io::system())
+    let env = HubOutside::new(Io::system())
         .with_free_bytes(Arc::new(move |_: &Path| Ok(left.load(Ordering::Relaxed))));
-    let hub = LoneHub::start_in(folder.path(), outside).await;
+    let hub = LoneHub::start_in(folder.path(), env).await;
     let _attic = Volunteer::join(&hub, "attic").await;
     eventually(|| async {
         let (status, told) = hub.ask("/readyz").await;

@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, path::Path};
 
-use loop_hub::{config::Options, outside::Outside};
+use loop_hub::{config::Options, environment::Environment};
 use loop_net::io::Io;
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
@@ -25,7 +25,7 @@ async fn start(dir: &Path, smtp: Option<SocketAddr>) -> LoneHub {
         public_url: smtp.map(|_| PUBLIC.into()),
         ..Options::default()
     };
-    LoneHub::start_with(options, dir, Outside::new(Io::system())).await
+    LoneHub::start_with(options, dir, Environment::new(Io::system())).await
 }
 
 /// Logs Ann in, or makes her account.

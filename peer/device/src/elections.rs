@@ -9,8 +9,8 @@ use tokio::time::sleep;
 
 use crate::{
     calls::{Answer, Ask},
+    environment::random,
     keys::Keys,
-    outside::random,
     presence::Presence,
     pulse::Pulse,
     reach::Reach,

@@ -11,7 +11,7 @@ use loop_devices::core::{DeviceId, to_hex};
 use x25519_dalek::{PublicKey, StaticSecret};
 
 use crate::{
-    outside::random,
+    environment::random,
     sealing::{Key, TAG_BYTES, derive, open, open_once, seal, seal_once},
 };
 

@@ -19,8 +19,8 @@ use tokio_util::io::ReaderStream;
 use crate::{
     blocks::{self, Writer},
     calls::CHUNK_BYTES,
+    environment::random,
     hubs::Hubs,
-    outside::random,
     pdf::{self, Described},
     private,
     pulse::Pulse,

@@ -24,7 +24,7 @@ use crate::{blocks, vault::Vault};
 pub const ARGUMENT: &str = "read-pdf";
 
 /// How long it may take.
-const WITHIN: Duration = Duration::from_secs(5);
+const EXTRACT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Larger files are described by hand: reading one takes as much memory.
 const FILE_BYTES_MAX: u64 = 128 << 20;
@@ -65,7 +65,7 @@ pub fn main() -> ExitCode {
 
 /// Has `program` read a sealed file. Nothing is said of what is no PDF, or a broken one.
 pub async fn read(program: &Path, vault: &Vault, file: &Path) -> Described {
-    let told = timeout(WITHIN, ask(program, vault, file)).await;
+    let told = timeout(EXTRACT_TIMEOUT, ask(program, vault, file)).await;
     told.ok().and_then(Result::ok).and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default()
 }
 

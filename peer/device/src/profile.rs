@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     calls::Contact,
+    environment::random,
     keys::Keys,
-    outside::random,
     store::{Kind, Store, StoreError},
 };
 

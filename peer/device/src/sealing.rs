@@ -4,7 +4,7 @@
 use loop_cipher::{decrypt, encrypt};
 use sha2::{Digest, Sha256};
 
-use crate::outside::random;
+use crate::environment::random;
 
 /// A key.
 pub type Key = [u8; 32];

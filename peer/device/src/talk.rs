@@ -10,8 +10,8 @@ use loop_devices::{
 
 use crate::{
     calls::ENTRIES_BYTES,
+    environment::{now_ms, random},
     keys::Keys,
-    outside::{now_ms, random},
     pulse::Pulse,
     room::{
         Body, Charter, Claim, Entry, Exchange, MEMBERS_MAX, Mandate, NotNow, Room, RoomId, TEXT_BYTES_MAX,

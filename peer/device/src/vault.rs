@@ -12,7 +12,7 @@ use argon2::{Algorithm, Argon2, Params, Version};
 use parking_lot::Mutex;
 
 use crate::{
-    outside::random,
+    environment::random,
     private,
     sealing::{self, ADDED_BYTES, Key, derive},
 };

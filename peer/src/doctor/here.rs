@@ -9,7 +9,7 @@ use super::finding::{Finding, Whose};
 use crate::{
     backend::embedded::{is_in_use, look_over},
     config::Config,
-    identity::{Identity, Secret},
+    identity::{Identity, PeerSecret},
     io::{Io, open_files_max},
     signing_key,
 };
@@ -18,7 +18,7 @@ use crate::{
 const LOOKS_WITHIN: Duration = Duration::from_secs(10);
 
 /// What was found, and who this peer is if it has joined.
-pub fn look(config: &Config, io: &Io) -> (Vec<Finding>, Option<(PeerId, Secret)>) {
+pub fn look(config: &Config, io: &Io) -> (Vec<Finding>, Option<(PeerId, PeerSecret)>) {
     let dir = &config.data_dir;
     let folder = Folder::look(dir);
     let (disk, short_of) = ((io.disk_space)(&folder.there), shortages(&folder.there));

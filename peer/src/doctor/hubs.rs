@@ -7,7 +7,7 @@ use tonic::{Code, metadata::MetadataMap};
 use super::finding::AtHub;
 use crate::{
     config::{Config, HubAddr, JoinToken},
-    identity::Secret,
+    identity::PeerSecret,
     io::Io,
     session::{
         link::{Caller, Link, LinkError, Me},
@@ -16,7 +16,12 @@ use crate::{
 };
 
 /// What was found at a hub, for the peer `member` or, if it has not joined, for who has the token.
-pub async fn look(config: &Config, io: &Io, member: Option<&(PeerId, Secret)>, hub: &HubAddr) -> Vec<AtHub> {
+pub async fn look(
+    config: &Config,
+    io: &Io,
+    member: Option<&(PeerId, PeerSecret)>,
+    hub: &HubAddr,
+) -> Vec<AtHub> {
     let secured = secured_to_look(io.clone(), config);
     let secure = config.hubs_key.is_some().then_some(&secured.net);
     let (steps, is_there) = reach(&io.net, secure, hub.as_str()).await;
@@ -31,7 +36,7 @@ pub async fn look(config: &Config, io: &Io, member: Option<&(PeerId, Secret)>, h
 async fn ask(
     config: &Config,
     io: &Io,
-    member: Option<&(PeerId, Secret)>,
+    member: Option<&(PeerId, PeerSecret)>,
     hub: &HubAddr,
     found: &mut Vec<AtHub>,
 ) {

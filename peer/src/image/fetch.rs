@@ -13,7 +13,7 @@ use super::error::NotRenewed;
 use crate::web_folder::WebFolder;
 
 /// Longest wait for anything to come.
-const WITHIN: Duration = Duration::from_secs(30);
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl WebFolder {
     /// Hands over what is in a file as it comes, `bytes_max` at most.
@@ -35,14 +35,14 @@ impl WebFolder {
         bytes_max: u64,
         take: &mut impl FnMut(&[u8]) -> io::Result<()>,
     ) -> Result<(), Box<dyn Error + Send + Sync>> {
-        let mut server = timeout(WITHIN, WebServer::connect(&self.address)).await??;
+        let mut server = timeout(READ_TIMEOUT, WebServer::connect(&self.address)).await??;
         let request = Request::get(path).header(HOST, &self.host).body(Full::<Bytes>::default())?;
-        let answer = timeout(WITHIN, server.ask(request)).await??;
+        let answer = timeout(READ_TIMEOUT, server.ask(request)).await??;
         if answer.status() != StatusCode::OK {
             return Err(format!("the server says {}", answer.status()).into());
         }
         let (mut body, mut left) = (answer.into_body(), bytes_max);
-        while let Some(frame) = timeout(WITHIN, body.frame()).await? {
+        while let Some(frame) = timeout(READ_TIMEOUT, body.frame()).await? {
             let Ok(piece) = frame?.into_data() else { continue };
             left = left.checked_sub(piece.len() as u64).ok_or("it is longer than it should be")?;
             take(&piece)?;

@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     backend::Backend,
-    identity::Secret,
+    identity::PeerSecret,
     io::{Aside, Io},
     limits::Limits,
 };
@@ -57,7 +57,7 @@ pub struct CheckpointTransfer {
     /// Who this peer is.
     pub me: PeerId,
     /// How it proves that; another one takes its place now and then.
-    pub secret: Mutex<Secret>,
+    pub secret: Mutex<PeerSecret>,
 }
 
 /// Why a copy is not there.

@@ -24,7 +24,7 @@ use tonic::{
 use super::outbox::Outbox;
 use crate::{
     config::{Config, HubAddr},
-    identity::Secret,
+    identity::PeerSecret,
     io::Io,
     said,
 };
@@ -140,7 +140,7 @@ fn code_word(code: Code) -> &'static str {
 
 /// Who calls, and how it proves that.
 #[derive(Clone)]
-pub struct Me(pub PeerId, pub Secret);
+pub struct Me(pub PeerId, pub PeerSecret);
 
 impl Me {
     fn says<T>(self, message: T) -> Request<T> {
@@ -225,7 +225,7 @@ impl Link {
     }
 
     /// Joins; the same secret is given the same id.
-    pub async fn join(&mut self, config: &Config, secret: &Secret) -> Result<PeerId, LinkError> {
+    pub async fn join(&mut self, config: &Config, secret: &PeerSecret) -> Result<PeerId, LinkError> {
         let request = v1::JoinRequest {
             name: config.name.clone(),
             secret: secret.expose().to_vec().into(),

@@ -48,7 +48,7 @@ use crate::{
     config::{Config, HubAddr, keep_hubs},
     error::PeerError,
     hubs_key::HubsKey,
-    identity::{Identity, IdentityError, Secret},
+    identity::{Identity, IdentityError, PeerSecret},
     io::Io,
     replica::Input,
     said, signing_key,
@@ -174,7 +174,7 @@ impl Session {
         broken: mpsc::Sender<String>,
     ) -> Result<Peer, PeerError> {
         let blocking = self.io.blocking;
-        let fresh = Secret::random(&self.io.net);
+        let fresh = PeerSecret::random(&self.io.net);
         let signer = Arc::new(signing_key::load_or_make(&self.config.data_dir, &fresh)?);
         let departures = Arc::<Departures>::default();
         let store = ContentStore::open(&self.config.data_dir, self.config.content_bytes);
@@ -237,7 +237,7 @@ impl Session {
         let mut identity = match Identity::load(&dir)? {
             Some(identity) => identity,
             None => {
-                let secret = Secret::random(&self.io.net);
+                let secret = PeerSecret::random(&self.io.net);
                 let fresh = Identity { secret, peer_id: None, joined_at_ms: 0 };
                 fresh.store(&dir)?;
                 fresh

@@ -10,13 +10,13 @@ use bytes::Bytes;
 use loop_proto::v1;
 
 use super::download::CheckpointTransfer;
-use crate::identity::{Identity, Secret};
+use crate::identity::{Identity, PeerSecret};
 
 /// The secret that is to follow the one of [`CheckpointTransfer`].
 pub struct Renewal {
     dir: PathBuf,
     joined_at_ms: u64,
-    next: Option<Secret>,
+    next: Option<PeerSecret>,
 }
 
 impl Renewal {
@@ -29,18 +29,18 @@ impl Renewal {
     /// disk does not take it, and the one before stays good.
     pub async fn answer(&mut self, transfer: &CheckpointTransfer, told: Bytes) -> Option<v1::Renewal> {
         // Written again if it is there: the process before this one may have ended before the disk had it for good.
-        let is_told = |secret: &&Secret| secret.sha256()[..] == told[..];
+        let is_told = |secret: &&PeerSecret| secret.sha256()[..] == told[..];
         let now = transfer.secret.lock().clone();
         let follows = self.next.as_ref().filter(is_told).or(Some(&now).filter(is_told));
         if let Some(secret) = follows.cloned() {
             self.keep(transfer, secret).await?;
             return Some(v1::Renewal { told, next: Bytes::new() });
         }
-        let next = self.next.get_or_insert_with(|| Secret::random(&transfer.io.net));
+        let next = self.next.get_or_insert_with(|| PeerSecret::random(&transfer.io.net));
         Some(v1::Renewal { told, next: Bytes::copy_from_slice(&next.sha256()) })
     }
 
-    async fn keep(&mut self, transfer: &CheckpointTransfer, secret: Secret) -> Option<()> {
+    async fn keep(&mut self, transfer: &CheckpointTransfer, secret: PeerSecret) -> Option<()> {
         let (peer_id, joined_at_ms) = (Some(transfer.me), self.joined_at_ms);
         let identity = Identity { secret: secret.clone(), peer_id, joined_at_ms };
         let dir = self.dir.clone();

@@ -1,6 +1,6 @@
 //! How much this peer keeps in memory for others, against what it may. Every bound is held where the thing is kept.
 
-use loop_net::sizes::Size;
+use loop_net::sizes::ResourceUsage;
 
 use super::{
     audits::{AUDITS_MAX, REPORTS_MAX},
@@ -21,5 +21,5 @@ pub fn tell(peer: &Peer, outbox: &Outbox, reads: &Reads) {
     ];
     let all = peer.driver.replica().held().into_iter();
     let all = all.chain(outbox.held()).chain(reads.held()).chain(single).chain(peer.driver.traces().held());
-    (peer.transfer.io.sizes)(&all.map(|(what, held)| Size::new(what, held)).collect::<Vec<_>>());
+    (peer.transfer.io.sizes)(&all.map(|(what, held)| ResourceUsage::new(what, held)).collect::<Vec<_>>());
 }

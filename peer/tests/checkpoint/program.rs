@@ -10,7 +10,7 @@ use std::{
 
 use loop_peer::{
     backend::Backend,
-    identity::{Identity, Secret},
+    identity::{Identity, PeerSecret},
 };
 use loop_proto::{
     ids::{ForumId, ForumKey, PeerId},
@@ -287,7 +287,7 @@ fn the_copy_of_a_folder_becomes_a_new_peers_and_what_it_kept_is_put_aside() {
     assert!(refusal(&program(dir.path(), &["reset-identity"])).contains("name it with --data-dir"));
     let backend = open(&data);
     fill(&backend);
-    let secret = Secret::new([7; 32]);
+    let secret = PeerSecret::new([7; 32]);
     Identity { secret, peer_id: PeerId::new(3), joined_at_ms: 5 }.store(&data).unwrap();
     assert!(refusal(&program(dir.path(), &["reset-identity"])).contains("used by another process"));
     backend.close();

@@ -8,7 +8,7 @@ use std::{
 
 use loop_peer::{
     config::JoinToken,
-    identity::{Identity, Secret},
+    identity::{Identity, PeerSecret},
 };
 use loop_proto::ids::PeerId;
 use tempfile::TempDir;
@@ -126,7 +126,7 @@ async fn whoever_was_forgotten_by_the_hubs_or_has_a_new_code_is_told_once_all_th
     let hub = Hub::start(1).await;
     hub.refuse_work(Status::unauthenticated("no peer has this id and secret"));
     let dir = tempfile::tempdir().unwrap();
-    let member = Identity { secret: Secret::new([7; 32]), peer_id: PeerId::new(1), joined_at_ms: 1 };
+    let member = Identity { secret: PeerSecret::new([7; 32]), peer_id: PeerId::new(1), joined_at_ms: 1 };
     member.store(dir.path()).unwrap();
     JoinToken::new("the first one").keep(dir.path()).unwrap();
     let arguments = ["--hub", &hub.addr, "--join-token", "another one"];
@@ -186,7 +186,7 @@ async fn the_doctor_says_what_is_wrong_and_changes_nothing() {
     assert!(wrong(&report)[0].starts_with("\"database\": \"damaged"), "{report:#}");
 
     let dir = tempfile::tempdir().unwrap();
-    let member = Identity { secret: Secret::new([7; 32]), peer_id: PeerId::new(1), joined_at_ms: 1 };
+    let member = Identity { secret: PeerSecret::new([7; 32]), peer_id: PeerId::new(1), joined_at_ms: 1 };
     member.store(dir.path()).unwrap();
     let of_member = async || -> serde_json::Value {
         let mut command = program(&dir);

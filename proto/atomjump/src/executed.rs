@@ -1,4 +1,4 @@
-//! What a write came to. Owns what every receipt has; never knows what a request means.
+//! The result of a write. Owns what every receipt has; never knows what a request means.
 
 use loop_proto::v1::{self, fact::Kind};
 

@@ -345,7 +345,7 @@ impl RaftStateMachine<HubRaft> for StateMachine {
                 )
             })?;
             snapshots.adopt(snapshot)?;
-            Ok(held)
+            io::Result::Ok(held)
         };
         let held = self.work.run(job).await??;
         self.log_bytes.begin_anew();

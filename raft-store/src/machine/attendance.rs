@@ -1,4 +1,4 @@
-//! How a peer comes and goes, as the leaders have seen it: coarse, bounded, in the log's steady time.
+//! How a peer comes and goes, as the leaders have seen it: coarse, bounded, in the log's elapsed time.
 //!
 //! Replicated, so that a change of the leader forgets nothing. Never knows what a peer holds.
 

@@ -24,7 +24,7 @@ use super::{
     mail::MailStep,
     open_messages::Step,
     peers::{Peer, PeerState},
-    proposals::Made,
+    proposals::ProposalOutcome,
     receipts::SeenAnswer,
     record::{Assignment, FactsBody, Record, RecordBody, TaskBody},
     replica::Replica,
@@ -89,7 +89,7 @@ pub(super) enum Change {
     /// What facts of a forum made of the unfinished messages.
     MessageStepped { forum: ForumId, step: Step },
     /// A hub's proposal is remembered for its retries.
-    ProposalMade { proposal: RequestId, made: Made },
+    ProposalMade { proposal: RequestId, made: ProposalOutcome },
     /// A file joins the manifest, or takes the place of the one of its path.
     ContentPublished { path: String, file: ContentFile },
     /// A path leaves the manifest.
@@ -155,13 +155,13 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         Change::LossAccepted(forum) => accept_loss(state, forum, events),
         Change::PeerStateSet { peer, state: to } => set_peer_state(state, peer, to, events),
         Change::PresenceNoted { peer, connected } => {
-            state.peers.note_presence(peer, connected, state.steady());
+            state.peers.note_presence(peer, connected, state.elapsed());
         }
         Change::PeerBreached { peer, rule } => {
-            state.peers.breached(peer, rule, state.steady());
+            state.peers.breached(peer, rule, state.elapsed());
             events.push(Event::PeerStateChanged(peer));
         }
-        Change::PeerDoubted { peer } => state.peers.doubt(peer, state.steady()),
+        Change::PeerDoubted { peer } => state.peers.doubt(peer, state.elapsed()),
         Change::OutdatedKept { peer, is_so } => state.peers.keep_outdated(peer, is_so),
         Change::PeerTrusted { peer } => state.peers.trust(peer),
         Change::DurableWatermarkRaised(through) => state.durable_watermark = through,
@@ -186,7 +186,7 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         Change::ForumOwned { forum, owner } => set_owner(state, forum, owner),
         Change::AccessSet { forum, access } => set_access(state, forum, access),
         Change::MessageStepped { forum, step } => {
-            let now = state.steady();
+            let now = state.elapsed();
             if let Some(was_open) = state.open_messages.step(forum, &step) {
                 state.forums.change(forum, now, |forum| forum.occupancy.follow(&step, was_open));
             }
@@ -194,7 +194,7 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
                 state.uploads.delete_message(message, forum);
             }
         }
-        Change::ProposalMade { proposal, made } => state.receipts.remember(state.steady(), proposal, made),
+        Change::ProposalMade { proposal, made } => state.receipts.remember(state.elapsed(), proposal, made),
         Change::ContentPublished { path, file } => state.manifest.put(path, file),
         Change::ContentRemoved { path } => state.manifest.remove(&path),
         Change::UploadStepped(step) => state.uploads.step(step),
@@ -252,7 +252,7 @@ pub(super) fn upkeep(state: &mut HubState, upkeep: Upkeep, events: &mut Vec<Even
     state.receipts.forget_proposals(upkeep.proposals);
     state.uploads.forget(upkeep.uploads);
     for (message, record) in upkeep.messages {
-        let now = state.steady();
+        let now = state.elapsed();
         if let Some(forum) = state.open_messages.lapse(message, now, &state.bounds) {
             let removed = Step::Removed(message);
             state.forums.change(forum, now, |forum| forum.occupancy.follow(&removed, true));
@@ -263,7 +263,7 @@ pub(super) fn upkeep(state: &mut HubState, upkeep: Upkeep, events: &mut Vec<Even
 }
 
 fn set_access(state: &mut HubState, forum: ForumId, access: Access) {
-    let now = state.steady();
+    let now = state.elapsed();
     state.forums.set_access(forum, now, access);
 }
 
@@ -272,7 +272,7 @@ fn raise_level(state: &mut HubState, to: u32, proposal: RequestId) {
         state.sessions.make_older(state.skew_ms);
     }
     if state.level < level::LOCKED_FORUMS_STAY && to >= level::LOCKED_FORUMS_STAY {
-        let now = state.steady();
+        let now = state.elapsed();
         state.forums.keep_locked(now);
     }
     if state.level < level::FINGERPRINTS && to >= level::FINGERPRINTS {
@@ -324,7 +324,7 @@ fn close(state: &mut HubState, record: Arc<Record>, id: ForumId, events: &mut Ve
         }
     }
     if forum.occupancy.unfinished > 0 {
-        let now = state.steady();
+        let now = state.elapsed();
         state.open_messages.lapse_all_of(id, now, &state.bounds);
     }
     state.uploads.close_forum(id);
@@ -356,7 +356,7 @@ fn append_with(
     }
     match record.forum {
         Some(forum) => {
-            let now = state.steady();
+            let now = state.elapsed();
             state.forums.change(forum, now, |forum| append_to(forum, &record));
         }
         None => state.directory_newest = record.id.get(),
@@ -430,7 +430,7 @@ fn facts_appended(state: &mut HubState, record: &Record, facts: &FactsBody, prop
             peer,
             record: record.id,
             proposal,
-            at: state.steady(),
+            at: state.elapsed(),
             receipt: facts.receipt.clone().unwrap_or_default(),
         };
         state.receipts.answer(task.request_id, answer);

@@ -68,7 +68,7 @@ pub use sessions::{SessionId, Visitor};
 pub use state::{HubState, NextIds};
 pub use uploads::{Upload, Uploads};
 
-/// What one command came to.
+/// The result of one command.
 #[derive(Clone, Debug)]
 pub struct Applied {
     /// The answer to whoever proposed it.

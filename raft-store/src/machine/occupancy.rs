@@ -22,7 +22,7 @@ pub struct Occupancy {
     pub(super) finished: Option<BTreeSet<MessageId>>,
     /// How many are not finished.
     pub unfinished: u64,
-    /// Since when there is nothing in it and nothing on its way into it, in the log's steady time; `None`: there is something.
+    /// Since when there is nothing in it and nothing on its way into it, in the log's elapsed time; `None`: there is something.
     pub empty_since: Option<HubTime>,
 }
 

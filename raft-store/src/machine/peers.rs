@@ -62,7 +62,7 @@ pub struct Peer {
     pub renewed_at: Option<HubTime>,
     /// Label for spreading replicas: whom an operator has named, by its join code or later, else what it says itself.
     pub owner: String,
-    /// Since when it is known, in steady time, if the hubs' token alone has let it in: nobody but itself says whose it is. Zero if it came
+    /// Since when it is known, in elapsed time, if the hubs' token alone has let it in: nobody but itself says whose it is. Zero if it came
     /// before the feature level that brings this; below that it is `None` for all.
     pub by_token: Option<HubTime>,
     /// Label for spreading replicas.
@@ -73,7 +73,7 @@ pub struct Peer {
     pub state: PeerState,
     /// How it comes and goes.
     pub attendance: Attendance,
-    /// When one of its copies was last found not to be what the others are, in steady time.
+    /// When one of its copies was last found not to be what the others are, in elapsed time.
     pub doubted_at: Option<HubTime>,
     /// The last time it said what cannot follow from its task.
     pub breach: Option<Breach>,
@@ -88,7 +88,7 @@ pub struct Breach {
     pub count: u32,
     /// The last rule, by its number.
     pub rule: u32,
-    /// When it happened last, in steady time.
+    /// When it happened last, in elapsed time.
     pub at: HubTime,
 }
 

@@ -13,9 +13,9 @@ use super::{queue::SharedQueue, shared::hash};
 /// When there are so many places to a part, on average, there will be twice as many parts.
 const PART_FULL: usize = 64;
 
-/// What a hub's proposal came to, to be said again to a retry.
+/// The outcome of a hub's proposal, which a retry gets again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Made {
+pub enum ProposalOutcome {
     /// A primary was moved.
     Move {
         /// The forum it led.
@@ -46,8 +46,8 @@ pub enum Made {
     },
 }
 
-/// When one was made, and what it came to.
-pub(super) type Proposal = (HubTime, RequestId, Made);
+/// When one was made, and its outcome.
+pub(super) type Proposal = (HubTime, RequestId, ProposalOutcome);
 
 /// Where a proposal is.
 #[derive(Clone, Copy)]
@@ -87,8 +87,8 @@ impl Proposals {
         self.all.len()
     }
 
-    /// What the proposal of that id came to.
-    pub fn get(&self, id: RequestId) -> Option<Made> {
+    /// The outcome of the proposal with that id.
+    pub fn get(&self, id: RequestId) -> Option<ProposalOutcome> {
         let hash = hash(&id);
         let alike = self.parts[self.part(hash)].iter().filter(|place| place.hash == hash);
         let mut all = alike.filter_map(|place| self.all.get(place.number.wrapping_sub(self.first) as usize));
@@ -164,7 +164,7 @@ mod tests {
         let mut id = [0; 16];
         id[..8].copy_from_slice(&number.to_le_bytes());
         let forum = ForumId::new(1).unwrap();
-        (HubTime(number), RequestId(id), Made::Audited { forum, record: number })
+        (HubTime(number), RequestId(id), ProposalOutcome::Audited { forum, record: number })
     }
 
     proptest! {

@@ -13,7 +13,7 @@ use loop_proto::{
 
 use super::{
     bounds::Bounds,
-    proposals::{Made, Proposal, Proposals},
+    proposals::{Proposal, ProposalOutcome, Proposals},
     queue::SharedQueue,
     shared::SharedMap,
 };
@@ -73,8 +73,8 @@ impl Receipts {
         Some((seen, seen.answer.as_ref()?))
     }
 
-    /// What the proposal of that id came to, if it is inside the window.
-    pub fn proposal(&self, id: RequestId) -> Option<Made> {
+    /// The outcome of the proposal with that id, if it is inside the window.
+    pub fn proposal(&self, id: RequestId) -> Option<ProposalOutcome> {
         self.proposals.get(id)
     }
 
@@ -131,7 +131,7 @@ impl Receipts {
     }
 
     /// Remembers a proposal that is not remembered.
-    pub(super) fn remember(&mut self, at: HubTime, id: RequestId, made: Made) {
+    pub(super) fn remember(&mut self, at: HubTime, id: RequestId, made: ProposalOutcome) {
         self.proposals.push((at, id, made));
     }
 

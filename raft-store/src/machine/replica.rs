@@ -25,7 +25,7 @@ pub struct Replica {
     pub peer: PeerId,
     /// How far it has come.
     pub role: ReplicaRole,
-    /// When its copy was found equal to another replica's, in the log's steady time; a forum's first replicas are from
+    /// When its copy was found equal to another replica's, in the log's elapsed time; a forum's first replicas are from
     /// the beginning. `None`: not yet, so nobody counts on it.
     pub confirmed_at: Option<HubTime>,
     /// From which record on it may lack some, if it is outdated or was when it was invited.

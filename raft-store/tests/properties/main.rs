@@ -31,7 +31,7 @@ fn newest() -> HubState {
     state
 }
 
-/// Runs a history; `look` sees each command, what it came to, and the state after it.
+/// Runs a history; `look` sees each command, its outcome, and the state after it.
 fn run(
     bounds: Bounds,
     steps: &[Step],

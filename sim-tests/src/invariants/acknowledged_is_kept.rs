@@ -95,7 +95,15 @@ mod tests {
             active: true,
             is_final: true,
         };
-        Copy { forum: 1, number: 0, peer: 1, cursor: 9, newest: 9, rows: rows.iter().map(row).collect() }
+        Copy {
+            forum: 1,
+            number: 0,
+            peer: 1,
+            cursor: 9,
+            newest: 9,
+            rows: rows.iter().map(row).collect(),
+            columns: 0,
+        }
     }
 
     #[test]

@@ -124,7 +124,15 @@ mod tests {
             active: true,
             is_final: true,
         };
-        Copy { forum: 7, number: 0, peer: 1, cursor, newest: cursor, rows: rows.iter().map(row).collect() }
+        Copy {
+            forum: 7,
+            number: 0,
+            peer: 1,
+            cursor,
+            newest: cursor,
+            rows: rows.iter().map(row).collect(),
+            columns: 0,
+        }
     }
 
     #[test]

@@ -126,6 +126,8 @@ pub struct Copy {
     pub newest: u64,
     /// All its messages, by id.
     pub rows: Vec<Row>,
+    /// A hash of every column of its messages, its subscriptions and its own row.
+    pub columns: u64,
 }
 
 /// The users that a peer knows which has all there is of them.

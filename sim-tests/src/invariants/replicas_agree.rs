@@ -1,10 +1,7 @@
 //! Replicas of a forum that have applied the same part of its stream hold the same rows, whenever they are looked at.
 //! In the end every peer knows the same users.
 
-use std::{
-    collections::BTreeMap,
-    hash::{DefaultHasher, Hash, Hasher},
-};
+use std::collections::BTreeMap;
 
 use super::{Commit, Copy, Invariant, Users};
 
@@ -17,21 +14,13 @@ pub struct ReplicasAgree {
     users: Option<Users>,
 }
 
-fn digest(copy: &Copy) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    for row in &copy.rows {
-        (row.id, &row.text, row.active, row.is_final).hash(&mut hasher);
-    }
-    hasher.finish()
-}
-
 impl Invariant for ReplicasAgree {
     fn name(&self) -> &'static str {
         "replicas agree"
     }
 
     fn on_copy(&mut self, copy: &Copy) -> Result<(), String> {
-        let found = digest(copy);
+        let found = copy.columns;
         let (first, peer) = *self.seen.entry((copy.forum, copy.newest)).or_insert((found, copy.peer));
         match first == found {
             true => Ok(()),
@@ -65,19 +54,23 @@ impl Invariant for ReplicasAgree {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replica::Row;
 
     #[test]
     fn different_rows_at_one_position_are_seen() {
-        let copy = |peer, newest, ids: &[u64]| {
-            let row = |id: &u64| Row { id: *id, text: "x".into(), active: true, is_final: true };
-            Copy { forum: 1, number: 0, peer, cursor: 99, newest, rows: ids.iter().map(row).collect() }
+        let copy = |peer, newest, columns| Copy {
+            forum: 1,
+            number: 0,
+            peer,
+            cursor: 99,
+            newest,
+            rows: Vec::new(),
+            columns,
         };
         let mut rule = ReplicasAgree::default();
-        assert_eq!(rule.on_copy(&copy(1, 5, &[1])), Ok(()));
-        assert_eq!(rule.on_copy(&copy(2, 6, &[1, 2])), Ok(()));
-        assert_eq!(rule.on_copy(&copy(2, 5, &[1])), Ok(()));
-        assert!(rule.on_copy(&copy(3, 6, &[1, 3])).is_err());
+        assert_eq!(rule.on_copy(&copy(1, 5, 1)), Ok(()));
+        assert_eq!(rule.on_copy(&copy(2, 6, 12)), Ok(()));
+        assert_eq!(rule.on_copy(&copy(2, 5, 1)), Ok(()));
+        assert!(rule.on_copy(&copy(3, 6, 13)).is_err());
     }
 
     #[test]

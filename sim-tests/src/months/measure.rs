@@ -46,7 +46,7 @@ pub struct Meter {
     pub moved: Vec<u64>,
     /// Copies that came to serve.
     pub copies: u32,
-    /// Copies that came to nothing.
+    /// Copies that failed.
     pub broken: u32,
     /// New primaries.
     pub primaries: u32,

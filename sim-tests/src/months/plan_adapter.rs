@@ -33,7 +33,7 @@ pub const INVITATION_TIMEOUT: Ms = 30 * SECOND;
 /// Who has come or gone is told once it has lasted, and something is told that often.
 const LASTS: Ms = 2 * SECOND;
 const TOLD_EVERY: Ms = 30 * SECOND;
-/// Copies of as many forums are compared at once, and one that came to nothing is not repeated at once.
+/// Copies of as many forums are compared at once, and one that failed is not repeated at once.
 const COMPARED_AT_ONCE: usize = 4;
 const COMPARED_AGAIN_AFTER: Ms = 10 * SECOND;
 
@@ -261,7 +261,7 @@ pub fn is_counted(state: &HubState, replica: &Replica) -> bool {
 
 /// For how long a peer had been away when a new leader first saw that it is.
 pub fn away_before(state: &HubState, peer: PeerId) -> Ms {
-    state.peer(peer).and_then(|peer| peer.attendance.away_ms(state.steady())).unwrap_or(0)
+    state.peer(peer).and_then(|peer| peer.attendance.away_ms(state.elapsed())).unwrap_or(0)
 }
 
 /// Whether the log waits for a peer no more that has been away for so long.

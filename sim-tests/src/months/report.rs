@@ -64,7 +64,7 @@ pub struct Report {
     pub copied_by_day: Vec<f64>,
     /// Copies that came to serve, per day.
     pub copies_per_day: f64,
-    /// Copies that came to nothing, per day.
+    /// Copies that failed, per day.
     pub broken_off_per_day: f64,
     /// New primaries, per day.
     pub primaries_per_day: f64,

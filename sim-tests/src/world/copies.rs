@@ -125,7 +125,7 @@ impl World {
     }
 
     fn has_faked(&self, id: u32) -> bool {
-        self.peer_of(id).is_some_and(|peer| self.peers[peer].tongue.faked())
+        self.peer_of(id).is_some_and(|peer| self.peers[peer].tamper.faked())
     }
 
     /// Whether a peer is connected and had this forum at the last look.

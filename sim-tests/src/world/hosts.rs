@@ -267,7 +267,7 @@ impl HubHost {
         })
     }
 
-    fn outside(&self, seed: u64) -> loop_hub::outside::Outside {
+    fn env(&self, seed: u64) -> loop_hub::environment::Environment {
         let (binding, dialling) = (self.machine.net.clone(), self.machine.net.clone());
         let bind = move |addr| -> BoxFuture<'static, _> {
             let net = binding.clone();
@@ -283,7 +283,7 @@ impl HubHost {
         let disk = self.disk.clone();
         let rng = StdRng::seed_from_u64(seed);
         let io = loop_net::io::Io::new(Arc::new(bind), Arc::new(dial), self.machine.clock(), rng);
-        loop_hub::outside::Outside::new(io)
+        loop_hub::environment::Environment::new(io)
             .with_disk(Arc::new(move |path: &Path| Ok(disk.dir(path))))
             .with_witness(self.ledger.witness(self.id))
             .with_sizes(self.sizes.of(&self.machine.name))
@@ -300,7 +300,7 @@ impl HubHost {
         let (shutdown, seed) = self.machine.begin();
         self.disk.end_process();
         let metrics = PrometheusBuilder::new().build_recorder().handle();
-        let ended = loop_hub::run::run(self.config()?, self.outside(seed), metrics, shutdown).await;
+        let ended = loop_hub::run::run(self.config()?, self.env(seed), metrics, shutdown).await;
         self.machine.end(ended.map_err(|error| error.to_string()));
         Ok(())
     }
@@ -329,7 +329,7 @@ pub struct PeerHost {
     /// What its volunteer gives, as of the beginning of each of its lives.
     pub given: Arc<Mutex<Given>>,
     /// What makes its words what they are when they leave it.
-    pub tongue: MessageTamper,
+    pub tamper: MessageTamper,
     /// Where it is told how much it keeps.
     pub sizes: Sizes,
 }
@@ -355,12 +355,12 @@ impl PeerHost {
 
     fn io(&self, seed: u64) -> loop_peer::io::Io {
         use rand::Rng;
-        let (net, tongue, trace) =
-            (self.machine.net.clone(), self.tongue.clone(), self.machine.trace.clone());
+        let (net, tamper, trace) =
+            (self.machine.net.clone(), self.tamper.clone(), self.machine.trace.clone());
         let dial = move |authority: String| -> BoxFuture<'static, _> {
             trace.dials_hub(&authority);
-            let (net, tongue) = (net.clone(), tongue.clone());
-            Box::pin(async move { tongue.behind(net.dial(&authority).await?) })
+            let (net, tamper) = (net.clone(), tamper.clone());
+            Box::pin(async move { tamper.behind(net.dial(&authority).await?) })
         };
         // A peer dials out, never in.
         let bind = |_: std::net::SocketAddr| -> BoxFuture<'static, io::Result<_>> {

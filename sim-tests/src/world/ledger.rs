@@ -23,6 +23,8 @@ use crate::invariants::Invariants;
 /// Entries of Raft's log between two at which the hubs' states are compared: to encode the state of a long story after
 /// each entry would take most of its time.
 const COMPARED_EVERY: u64 = 32;
+/// One seed in so many takes that time, and compares them after each entry.
+const THOROUGH_SEEDS: u64 = 100;
 
 /// All records, and who has to be told of them. Clones share it.
 #[derive(Clone)]
@@ -30,6 +32,7 @@ pub struct Ledger {
     inner: Arc<Mutex<Inner>>,
     invariants: Invariants,
     trace: Trace,
+    compared_every: u64,
 }
 
 /// Records that a peer never got because the log was trimmed before it came back.
@@ -77,8 +80,9 @@ struct Inner {
 
 impl Ledger {
     /// Empty.
-    pub fn new(invariants: Invariants, trace: Trace) -> Self {
-        Self { inner: Arc::default(), invariants, trace }
+    pub fn new(invariants: Invariants, trace: Trace, seed: u64) -> Self {
+        let compared_every = if seed % THOROUGH_SEEDS == 2 { 1 } else { COMPARED_EVERY };
+        Self { inner: Arc::default(), invariants, trace, compared_every }
     }
 
     /// A hub's ear, for one life of it.
@@ -226,7 +230,7 @@ impl Ledger {
                 inner.aside = (applied_index, records.map(|record| record.id.get()).collect());
             }
         }
-        if !applied_index.is_multiple_of(COMPARED_EVERY) {
+        if !applied_index.is_multiple_of(self.compared_every) {
             return;
         }
         let mut hasher = DefaultHasher::new();

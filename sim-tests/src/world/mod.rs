@@ -124,7 +124,7 @@ pub struct World {
     pub coverage: BTreeMap<String, u64>,
     /// When to look at the peers' databases next.
     look_at: Duration,
-    /// The story has an operator give up the complete copies, so those that serve need not hold what the log came to.
+    /// The story has an operator give up the complete copies, so those that serve need not hold all that the log has.
     expects_gaps: bool,
     /// What was moved between peers.
     meter: Meter,
@@ -162,7 +162,7 @@ impl World {
             seed,
             shape,
             rng,
-            ledger: Ledger::new(invariants.clone(), trace.clone()),
+            ledger: Ledger::new(invariants.clone(), trace.clone(), seed),
             oracle: Oracle::new(invariants.clone(), trace.clone(), logged.clone()),
             _listening: log::listen(trace.clone(), logged.clone()),
             trace,
@@ -261,7 +261,7 @@ impl World {
                 hubs: self.roster.clone(),
                 first: self.rng.random_range(0..self.hubs.len()),
                 given: Arc::default(),
-                tongue: MessageTamper::new(derive(self.seed, &name, 1)),
+                tamper: MessageTamper::new(derive(self.seed, &name, 1)),
                 sizes: self.sizes.clone(),
             };
             self.peers.push(host.clone());
@@ -374,12 +374,12 @@ impl World {
         if let Some(leak) = logged.leaks.first() {
             return Err(Failure(format!("secrets stay out of logs: {leak}")));
         }
-        let lied = |name: &str| self.peers.iter().any(|peer| peer.machine.name == name && peer.tongue.lied());
+        let lied = |name: &str| self.peers.iter().any(|peer| peer.machine.name == name && peer.tamper.lied());
         if let Some(peer) = logged.fed_back.iter().find(|peer| !lied(peer)) {
             return Err(Failure(format!("a feed begins where its peer is: that of {peer} went back")));
         }
         let faked = |error: &str| {
-            let mut peers = self.peers.iter().filter(|peer| peer.tongue.faked());
+            let mut peers = self.peers.iter().filter(|peer| peer.tamper.faked());
             peers.any(|peer| error.starts_with(&format!("{}: ", peer.machine.name)))
         };
         let excused = |error: &str| self.faults.excuse(error) || faked(error) || self.is_of_older_disk(error);

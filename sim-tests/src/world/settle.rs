@@ -4,11 +4,15 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    hash::{DefaultHasher, Hash, Hasher},
     time::Duration,
 };
 
 use loop_proto::ids::ForumKey;
-use rusqlite::{Connection, OpenFlags, OptionalExtension, types::Value};
+use rusqlite::{
+    Connection, OpenFlags, OptionalExtension,
+    types::{Value, ValueRef},
+};
 
 use super::{Failure, World, copies::Held, ledger::Gap, operator::Order};
 use crate::{
@@ -81,7 +85,7 @@ impl World {
     /// the rule about copies says so first.
     fn only_liars_are_found_out(&self) -> Result<(), Failure> {
         let found_out = self.logged.lock().found_out.clone();
-        let is_honest = |id: &u32| self.peer_of(*id).is_some_and(|peer| !self.peers[peer].tongue.lied());
+        let is_honest = |id: &u32| self.peer_of(*id).is_some_and(|peer| !self.peers[peer].tamper.lied());
         match found_out.into_iter().find(is_honest) {
             Some(peer) => Err(Failure(format!("only liars are found out: peer {peer} was"))),
             None => Ok(()),
@@ -113,7 +117,7 @@ impl World {
 
     /// How long hubs may take to find out that copies are none of which it was said that they had come.
     fn found_out_within(&self) -> Duration {
-        let any = self.peers.iter().any(|peer| peer.tongue.faked());
+        let any = self.peers.iter().any(|peer| peer.tamper.faked());
         if any { FOUND_OUT_WITHIN } else { Duration::ZERO }
     }
 
@@ -271,7 +275,7 @@ impl World {
         for peer in looked_at {
             let (Some(id), Some(db)) = (self.peer_id(peer), self.open(peer)?) else { continue };
             // Of one of which it was said that it had a copy that it has not, nothing can be asked.
-            if !all && self.peers[peer].tongue.faked() {
+            if !all && self.peers[peer].tamper.faked() {
                 continue;
             }
             let gaps = if all { Some(Vec::new()) } else { self.gaps_of(peer) };
@@ -324,7 +328,8 @@ impl World {
             let is_whole = |forum: &u32| self.ledger.has_whole(*forum, cursor, peer, gaps);
             let Some(forum) = found.into_iter().find(is_whole) else { continue };
             let newest = self.ledger.newest_of(forum, cursor);
-            copies.push(Copy { forum, number, peer, cursor, newest, rows: rows(&db, forum)? });
+            let (rows, columns) = (rows(&db, forum)?, columns(&db, forum)?);
+            copies.push(Copy { forum, number, peer, cursor, newest, rows, columns });
         }
         Ok(copies)
     }
@@ -369,6 +374,33 @@ fn users(db: &Connection, newest: u64) -> rusqlite::Result<Option<Vec<String>>> 
         Ok(format!("{:?}", values?))
     })?;
     rows.collect::<rusqlite::Result<_>>().map(Some)
+}
+
+/// A hash of all that the tables have of a forum, whatever columns there are.
+fn columns(db: &Connection, forum: u32) -> rusqlite::Result<u64> {
+    let mut hasher = DefaultHasher::new();
+    let tables = [
+        ("tbl_layer", "int_layer_id"),
+        ("tbl_layer_subscription", "int_user_id"),
+        ("tbl_ssshout", "int_ssshout_id"),
+    ];
+    for (table, key) in tables {
+        let mut statement =
+            db.prepare(&format!("SELECT * FROM {table} WHERE int_layer_id = ?1 ORDER BY {key}"))?;
+        let columns = statement.column_count();
+        let mut rows = statement.query([forum])?;
+        while let Some(row) = rows.next()? {
+            for column in 0..columns {
+                match row.get_ref(column)? {
+                    ValueRef::Null => None::<i64>.hash(&mut hasher),
+                    ValueRef::Integer(number) => Some(number).hash(&mut hasher),
+                    ValueRef::Real(number) => number.to_bits().hash(&mut hasher),
+                    ValueRef::Text(bytes) | ValueRef::Blob(bytes) => bytes.hash(&mut hasher),
+                }
+            }
+        }
+    }
+    Ok(hasher.finish())
 }
 
 fn rows(db: &Connection, forum: u32) -> rusqlite::Result<Vec<Row>> {

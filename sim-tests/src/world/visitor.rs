@@ -3,6 +3,7 @@
 
 use std::{io, time::Duration};
 
+use futures::future::join_all;
 use loop_proto::time::millis;
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::Value;
@@ -94,6 +95,17 @@ struct State {
     other: Option<(usize, u64)>,
 }
 
+/// A message on its way.
+struct Draft {
+    /// Its forum's place among the visitor's.
+    at: usize,
+    /// By what the oracle knows it.
+    commit: usize,
+    msg_id: u64,
+    typed: Option<(u64, u64)>,
+    parameters: Vec<(&'static str, String)>,
+}
+
 impl Visitor {
     /// A visitor's first state, from which every choice of it follows.
     fn state(seed: u64) -> State {
@@ -137,6 +149,7 @@ impl Visitor {
                 8..11 => self.type_something(at).await,
                 11 => self.hide_own().await,
                 12 => self.meddle().await,
+                13 => self.commit_two(at).await,
                 _ => drop(self.read(at).await),
             }
             self.pause().await;
@@ -248,34 +261,56 @@ impl Visitor {
 
     /// Sends a message until it is acknowledged.
     async fn commit(&mut self, at: usize, typed: Option<(u64, u64)>) {
+        let draft = self.draft(at, typed);
+        let (began, answer) = (self.oracle.elapsed(), self.call("index.php", &draft.parameters).await);
+        self.finish(&draft, began, answer).await;
+    }
+
+    /// Sends two messages at the same moment, as from two tabs: through any two hubs, to this forum and to any.
+    async fn commit_two(&mut self, at: usize) {
+        let other = self.state.rng.random_range(0..self.forums.len());
+        let drafts = [self.draft(at, None), self.draft(other, None)];
+        let calls = drafts.each_ref().map(|draft| self.call("index.php", &draft.parameters));
+        let (began, answers) = (self.oracle.elapsed(), join_all(calls).await);
+        for (draft, answer) in drafts.iter().zip(answers) {
+            self.finish(draft, began, answer).await;
+        }
+    }
+
+    fn draft(&mut self, at: usize, typed: Option<(u64, u64)>) -> Draft {
         self.state.sent += 1;
         let msg_id = self.state.sent;
         let ballast = "x".repeat(self.manner.ballast);
         let text = format!("{ballast}{}-n{msg_id}", self.name);
-        let (forum, name) = self.forums[at].clone();
-        let commit = self.oracle.sends(self.number, forum, &text, typed);
+        let (forum, name) = &self.forums[at];
+        let commit = self.oracle.sends(self.number, *forum, &text, typed);
         let said = Commit { shout_id: typed.map(|(id, _)| id), ..Commit::new(msg_id, &text) };
-        let parameters = client::shout(&name, &self.state.session, &said, "off");
-        loop {
-            let began = self.oracle.elapsed();
-            match self.call("index.php", &parameters).await {
-                Ok(answer) => return self.acknowledged(at, commit, msg_id, typed, &answer),
-                Err(failure) => self.failed(&failure),
-            }
-            self.oracle.unanswered(forum, Call::Write, began);
-            self.pause().await;
-            self.oracle.sends_again(commit);
+        Draft {
+            at,
+            commit,
+            msg_id,
+            typed,
+            parameters: client::shout(name, &self.state.session, &said, "off"),
         }
     }
 
-    fn acknowledged(
-        &mut self,
-        at: usize,
-        commit: usize,
-        msg_id: u64,
-        typed: Option<(u64, u64)>,
-        answer: &Value,
-    ) {
+    /// Takes the answer to the first sending of a message, and sends it again until it is acknowledged.
+    async fn finish(&mut self, draft: &Draft, mut began: Duration, mut answer: Result<Value, CallFailure>) {
+        loop {
+            match &answer {
+                Ok(answer) => return self.acknowledged(draft, answer),
+                Err(failure) => self.failed(failure),
+            }
+            self.oracle.unanswered(self.forums[draft.at].0, Call::Write, began);
+            self.pause().await;
+            self.oracle.sends_again(draft.commit);
+            began = self.oracle.elapsed();
+            answer = self.call("index.php", &draft.parameters).await;
+        }
+    }
+
+    fn acknowledged(&mut self, draft: &Draft, answer: &Value) {
+        let Draft { at, commit, msg_id, typed, .. } = *draft;
         let lid = answer["lid"].as_str().map(ToOwned::to_owned);
         // What was typed has its id already; AtomJump then says nothing.
         let id = match typed {
@@ -341,22 +376,30 @@ impl Visitor {
         }
     }
 
-    async fn call(&mut self, script: &str, parameters: &Parameters) -> Result<Value, CallFailure> {
+    /// A request through any hub. Others can be made while it is under way.
+    fn call(
+        &mut self,
+        script: &str,
+        parameters: &Parameters,
+    ) -> impl Future<Output = Result<Value, CallFailure>> + use<> {
         let (rng, hubs) = (&mut self.state.rng, self.hubs.names());
         let hub = hubs[rng.random_range(0..hubs.len())].clone();
         let callback = format!("{}_{}", self.state.page, self.state.page.len());
         let path = format!("/{script}?callback={callback}&{}&_=1", query(parameters));
         // AtomJump's browser waits 20 s; a shorter time makes more re-sends, which is the harder case.
         let patience = Duration::from_millis(rng.random_range(500..8000));
-        let answer = match timeout(patience, get(&self.net, &hub, &path)).await {
-            Ok(Ok(answer)) => answer,
-            Ok(Err(error)) => return Err(CallFailure::Network(error.kind().to_string())),
-            Err(_) => return Err(CallFailure::Network("none in time".into())),
-        };
-        let (status, body) = answer;
-        match status {
-            200 => unwrap_jsonp(&body, &callback).ok_or(CallFailure::Malformed(body)),
-            _ => Err(CallFailure::Status { status, retry_after: None, body }),
+        let net = self.net.clone();
+        async move {
+            let answer = match timeout(patience, get(&net, &hub, &path)).await {
+                Ok(Ok(answer)) => answer,
+                Ok(Err(error)) => return Err(CallFailure::Network(error.kind().to_string())),
+                Err(_) => return Err(CallFailure::Network("none in time".into())),
+            };
+            let (status, body) = answer;
+            match status {
+                200 => unwrap_jsonp(&body, &callback).ok_or(CallFailure::Malformed(body)),
+                _ => Err(CallFailure::Status { status, retry_after: None, body }),
+            }
         }
     }
 }

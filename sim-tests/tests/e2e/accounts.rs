@@ -33,7 +33,7 @@ async fn form(hub: &str, visitor: &Visitor, from: &str, fields: &[(&str, &str)])
     Ok(posted.header("x-forwarded-for", from).send().await?)
 }
 
-/// The same for whoever comes to may more by it: what they are told, and as whom they go on.
+/// The same for a session that gains rights by it: what they are told, and as whom they go on.
 pub async fn becomes(hub: &str, visitor: &Visitor, fields: &[(&str, &str)]) -> Result<(String, Visitor)> {
     let answer = form(hub, visitor, HOME, fields).await?;
     let next = answer.headers().get("loop-session").map(|id| id.to_str().map(str::to_owned)).transpose()?;

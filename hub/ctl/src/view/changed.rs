@@ -1,4 +1,4 @@
-//! What a change came to, and where to see how it goes on.
+//! The result of a change, and where to follow its progress.
 
 use loop_proto::v1;
 use serde::Serialize;

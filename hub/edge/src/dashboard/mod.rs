@@ -39,7 +39,7 @@ use crate::{
     answer::{self, Answer},
     base_url,
     body::{Bodies, waits_for_continue},
-    outside::Outside,
+    environment::Environment,
     sender,
     shim::{self, Refusal},
     statics,
@@ -81,7 +81,7 @@ const WRONG_TOKEN: &str = "This is not the hubs’ admin token.";
 /// Serves the page and what it asks.
 pub struct Dashboard {
     desk: Arc<dyn Desk>,
-    outside: Arc<dyn Outside>,
+    env: Arc<dyn Environment>,
     proxies: TrustedProxies,
     /// `None`: operators have no token to show, and this machine alone is served.
     door: Option<Door>,
@@ -97,14 +97,14 @@ impl Dashboard {
     /// one; else this machine alone is served. Pages that stay open are sent what happens until `down`.
     pub fn new(
         desk: Arc<dyn Desk>,
-        outside: Arc<dyn Outside>,
+        env: Arc<dyn Environment>,
         proxies: TrustedProxies,
         token: Option<Secret>,
         down: CancellationToken,
     ) -> Self {
         let bodies = Bodies::new(FORM_BYTES_MAX, FORMS_BYTES_MAX, FORM_WITHIN);
         let (door, places) = (token.map(Door::new), Places::new(OPEN_PAGES_MAX, OPEN_PAGES_MAX));
-        Self { desk, outside, proxies, door, newest: Arc::default(), places, bodies, down }
+        Self { desk, env, proxies, door, newest: Arc::default(), places, bodies, down }
     }
 
     /// Answers one request.
@@ -202,7 +202,7 @@ impl Dashboard {
 
     /// Why whoever asks is told nothing; `None`: they are an operator.
     fn refusal(&self, parts: &Parts) -> Option<Answer> {
-        let now = self.outside.unix_seconds();
+        let now = self.env.unix_seconds();
         if self.door.as_ref().is_some_and(|door| door.knows(&parts.headers, now)) {
             return None;
         }
@@ -232,7 +232,7 @@ impl Dashboard {
         let token = GroupKey::split(typed.trim()).map_or("", |(token, _)| token);
         match (self.admits_with(parts, token), &self.door) {
             (Ok(()), Some(door)) => {
-                go_home([door.cookie(authority(parts), self.outside.unix_seconds(), is_secure(parts))])
+                go_home([door.cookie(authority(parts), self.env.unix_seconds(), is_secure(parts))])
             }
             (Err(NoOperator::TooManyTries(seconds)), _) => too_many_tries(seconds),
             (Ok(()), None) | (Err(NoOperator::Stranger(_)), _) => {
@@ -252,7 +252,7 @@ impl Dashboard {
     }
 
     fn log_out(&self, parts: &Parts) -> Answer {
-        let now = self.outside.unix_seconds();
+        let now = self.env.unix_seconds();
         let forgotten = |door: &Door| door.forget(&parts.headers, now, is_secure(parts));
         go_home(self.door.as_ref().map(forgotten).unwrap_or_default())
     }

@@ -18,8 +18,8 @@ use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 use tonic::{Request, Status, metadata::MetadataMap};
 
 use crate::{
-    outside::Outside,
-    route::{Place, Route},
+    environment::Environment,
+    route::{RequestPath, Route},
     shim::{self, Call, Door, Head, Parsed},
 };
 
@@ -86,12 +86,12 @@ impl Caller {
     }
 
     /// A call to read in a forum.
-    pub fn reads(&self, forum: &str, outside: &dyn Outside) -> Result<Call, Status> {
-        self.call(Endpoint::SearchChat, &[("passcode", in_bounds(forum)?)], outside)
+    pub fn reads(&self, forum: &str, env: &dyn Environment) -> Result<Call, Status> {
+        self.call(Endpoint::SearchChat, &[("passcode", in_bounds(forum)?)], env)
     }
 
     /// A call to write a message.
-    pub fn posts(&self, asked: &v1::PostRequest, outside: &dyn Outside) -> Result<Call, Status> {
+    pub fn posts(&self, asked: &v1::PostRequest, env: &dyn Environment) -> Result<Call, Status> {
         let v1::PostRequest { forum, text, request_id, author, whisper_to } = asked;
         let length = text.chars().count();
         if length > MESSAGE_CHARS_KEPT {
@@ -120,7 +120,7 @@ impl Caller {
             ("your_name", author.as_bytes()),
             ("whisper_to", whisper_to.as_bytes()),
         ];
-        let call = self.call(Endpoint::Shout, &asked, outside)?;
+        let call = self.call(Endpoint::Shout, &asked, env)?;
         if call.door != Door::Write {
             return Err(Status::invalid_argument("there is nothing to be seen in text"));
         }
@@ -128,17 +128,17 @@ impl Caller {
     }
 
     /// A call to delete a message.
-    pub fn hides(&self, asked: &v1::HideRequest, outside: &dyn Outside) -> Result<Call, Status> {
+    pub fn hides(&self, asked: &v1::HideRequest, env: &dyn Environment) -> Result<Call, Status> {
         let Some(id) = MessageId::new(asked.id) else {
             return Err(Status::invalid_argument("id must name the message to delete"));
         };
         let id = id.get().to_string();
         let asked = [("passcode", in_bounds(&asked.forum)?), ("mid", id.as_bytes())];
-        self.call(Endpoint::HideMessage, &asked, outside)
+        self.call(Endpoint::HideMessage, &asked, env)
     }
 
     /// A call to log in, or to give a forum's password.
-    pub fn identifies(&self, asked: &v1::LogInRequest, outside: &dyn Outside) -> Result<Call, Status> {
+    pub fn identifies(&self, asked: &v1::LogInRequest, env: &dyn Environment) -> Result<Call, Status> {
         let v1::LogInRequest { email, password, forum, forum_password } = asked;
         let asked = match [email, password, forum, forum_password].map(|field| !field.is_empty()) {
             [true, true, false, false] => [("email-opt", email.as_bytes()), ("pd", password.as_bytes())],
@@ -151,24 +151,25 @@ impl Caller {
                 ));
             }
         };
-        self.call(Endpoint::Confirm, &asked, outside)
+        self.call(Endpoint::Confirm, &asked, env)
     }
 
     fn call(
         &self,
         endpoint: Endpoint,
         asked: &[(&str, &[u8])],
-        outside: &dyn Outside,
+        env: &dyn Environment,
     ) -> Result<Call, Status> {
         let (mut parts, ()) = http::Request::new(()).into_parts();
         (parts.method, parts.uri) = (Method::POST, Uri::from_static(SCRIPT));
         let Way { base_url, pays, from } = self.way.clone();
-        let head = Head { place: Place::of(SCRIPT), route: Route::Peer(endpoint), base_url, pays, from };
+        let head =
+            Head { place: RequestPath::of(SCRIPT), route: Route::Peer(endpoint), base_url, pays, from };
         let session = Some(("ses", self.session.as_bytes())).filter(|(_, id)| !id.is_empty());
         let pairs = asked.iter().copied().chain(session);
         let pairs = pairs.map(|(name, value)| format!("{name}={}", percent_encode(value, NON_ALPHANUMERIC)));
         let form = pairs.collect::<Vec<_>>().join("&");
-        match shim::parse(&parts, &head, endpoint, form.into(), outside) {
+        match shim::parse(&parts, &head, endpoint, form.into(), env) {
             Ok(Parsed::Call(call)) => Ok(*call),
             Ok(Parsed::Nothing(_) | Parsed::Running) => Err(Status::invalid_argument("nothing was asked")),
             Err(refusal) => Err(Status::invalid_argument(refusal.to_string())),

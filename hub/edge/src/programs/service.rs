@@ -23,8 +23,8 @@ use super::{
 use crate::{
     answer::{GRACE, in_time},
     config::HttpConfig,
+    environment::Environment,
     gateway::{CallError, ForumError, Forums, Identified},
-    outside::Outside,
     session::{Cookies, Session},
     watching::Watching,
 };
@@ -38,7 +38,7 @@ pub type ForumServer = ForumServiceServer<ForumRpc>;
 /// Serves programs.
 pub struct ForumRpc {
     forums: Arc<dyn Forums>,
-    outside: Arc<dyn Outside>,
+    env: Arc<dyn Environment>,
     watching: Watching,
     read_within: Duration,
     write_within: Duration,
@@ -48,22 +48,22 @@ impl ForumRpc {
     /// With as many streams as `config` allows, until `shutdown`.
     pub fn new(
         forums: Arc<dyn Forums>,
-        outside: Arc<dyn Outside>,
+        env: Arc<dyn Environment>,
         config: &HttpConfig,
         shutdown: CancellationToken,
     ) -> Self {
-        Self::among(Watching::new(config.lasting_max, shutdown), forums, outside, config)
+        Self::among(Watching::new(config.lasting_max, shutdown), forums, env, config)
     }
 
     /// On a port on which others watch, too.
     pub(crate) fn among(
         watching: Watching,
         forums: Arc<dyn Forums>,
-        outside: Arc<dyn Outside>,
+        env: Arc<dyn Environment>,
         config: &HttpConfig,
     ) -> Self {
         let HttpConfig { read_within, write_within, .. } = *config;
-        Self { forums, outside, watching, read_within, write_within }
+        Self { forums, env, watching, read_within, write_within }
     }
 
     /// The service, to be served.
@@ -90,14 +90,14 @@ impl ForumService for ForumRpc {
         _: Request<v1::OpenSessionRequest>,
     ) -> Result<Response<v1::OpenSessionReply>, Status> {
         let (none, cookies) = (Params::default(), Cookies::default());
-        let session = Session::choose(Endpoint::Unspecified, &none, &cookies, &*self.outside);
+        let session = Session::choose(Endpoint::Unspecified, &none, &cookies, &*self.env);
         Ok(Response::new(v1::OpenSessionReply { session: session.id }))
     }
 
     async fn log_in(&self, request: Request<v1::LogInRequest>) -> Result<Response<v1::LogInReply>, Status> {
         let within = asked::within(request.metadata(), self.write_within);
-        let call = Caller::with_session(&request)?.identifies(request.get_ref(), &*self.outside)?;
-        let (session, next) = (&call.reply.session, call.reply.session.next(&*self.outside));
+        let call = Caller::with_session(&request)?.identifies(request.get_ref(), &*self.env)?;
+        let (session, next) = (&call.reply.session, call.reply.session.next(&*self.env));
         let told = timeout(within + GRACE, self.forums.log_in(call.call, next.key(), within)).await;
         let late = |_| status::unserved(&CallError::Indeterminate);
         let Identified { answer, goes_on_as_next } = told.map_err(late)?;
@@ -122,7 +122,7 @@ impl ForumService for ForumRpc {
 
     async fn post(&self, request: Request<v1::PostRequest>) -> Result<Response<v1::PostReply>, Status> {
         let within = asked::within(request.metadata(), self.write_within);
-        let call = Caller::with_session(&request)?.posts(request.get_ref(), &*self.outside)?;
+        let call = Caller::with_session(&request)?.posts(request.get_ref(), &*self.env)?;
         let posted = self.forums.post(call.call, within);
         let id = served(within, CallError::Indeterminate, posted).await?;
         Ok(Response::new(v1::PostReply { id: id.get() }))
@@ -130,7 +130,7 @@ impl ForumService for ForumRpc {
 
     async fn hide(&self, request: Request<v1::HideRequest>) -> Result<Response<v1::HideReply>, Status> {
         let within = asked::within(request.metadata(), self.write_within);
-        let call = Caller::with_session(&request)?.hides(request.get_ref(), &*self.outside)?;
+        let call = Caller::with_session(&request)?.hides(request.get_ref(), &*self.env)?;
         served(within, CallError::Indeterminate, self.forums.hide(call.call, within)).await?;
         Ok(Response::new(v1::HideReply {}))
     }
@@ -139,7 +139,7 @@ impl ForumService for ForumRpc {
         let within = asked::within(request.metadata(), self.read_within);
         let page = request.get_ref();
         let (limit, before) = (asked::page_size(page)?, MessageId::new(page.before_id));
-        let call = Caller::of(&request)?.reads(&page.forum, &*self.outside)?;
+        let call = Caller::of(&request)?.reads(&page.forum, &*self.env)?;
         let read = self.forums.messages(call.call, before, limit, within);
         let messages = served(within, CallError::Timeout, read).await?;
         Ok(Response::new(v1::ReadReply { messages }))
@@ -147,7 +147,7 @@ impl ForumService for ForumRpc {
 
     async fn watch(&self, request: Request<v1::WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
         let within = asked::within(request.metadata(), self.read_within);
-        let call = Caller::of(&request)?.reads(&request.get_ref().forum, &*self.outside)?;
+        let call = Caller::of(&request)?.reads(&request.get_ref().forum, &*self.env)?;
         let after = asked::bookmark(request.into_inner())?;
         let place = self.watching.enter(call.call.from).ok_or_else(status::crowded)?;
         let followed = self.forums.follow(call.call, after, within);

@@ -28,8 +28,8 @@ use super::{Way, door, service::ForumRpc, web};
 use crate::{
     answer_body::AnswerBody,
     config::HttpConfig,
+    environment::Environment,
     gateway::{CallError, ClientCall, Followed, ForumError, Forums, Identified},
-    outside::Outside,
 };
 
 const SESSION: &str = "e9kk7qp45o5r85vr5bkrfr6ran";
@@ -93,7 +93,7 @@ impl Forums for Cluster {
 #[derive(Default)]
 struct Counting(AtomicU8);
 
-impl Outside for Counting {
+impl Environment for Counting {
     fn fill_random(&self, bytes: &mut [u8]) {
         bytes.fill_with(|| self.0.fetch_add(1, Ordering::Relaxed));
     }
@@ -107,8 +107,8 @@ impl Outside for Counting {
 fn service() -> (ForumRpc, Arc<Cluster>) {
     let cluster = Arc::new(Cluster::default());
     let config = HttpConfig { lasting_max: 1, ..HttpConfig::default() };
-    let outside = Arc::new(Counting::default());
-    (ForumRpc::new(cluster.clone(), outside, &config, CancellationToken::new()), cluster)
+    let env = Arc::new(Counting::default());
+    (ForumRpc::new(cluster.clone(), env, &config, CancellationToken::new()), cluster)
 }
 
 fn by<T>(session: &'static str, message: T) -> Request<T> {

@@ -19,7 +19,7 @@ use futures::{
 };
 use loop_atomjump::Answer;
 use loop_hub_edge::{
-    HttpConfig, Mounts, Outside,
+    Environment, HttpConfig, Mounts,
     gateway::{CallError, Change, ClientCall, Gateway, Identified, Published, UploadError},
     serve,
 };
@@ -231,7 +231,7 @@ pub fn usual(asked: &Asked) -> Result<Told, CallError> {
 
 struct Fixed(AtomicU64);
 
-impl Outside for Fixed {
+impl Environment for Fixed {
     fn fill_random(&self, bytes: &mut [u8]) {
         for byte in bytes {
             *byte = (self.0.fetch_add(0x9e37, Ordering::Relaxed) >> 3) as u8;
@@ -295,13 +295,13 @@ pub async fn start_with(
         next: Mutex::default(),
     });
     let shutdown = CancellationToken::new();
-    let outside = Arc::new(Fixed(AtomicU64::new(1)));
+    let env = Arc::new(Fixed(AtomicU64::new(1)));
     let served = tokio::spawn(serve(
         vec![Box::new(TcpAcceptor(listener))],
         config,
         cluster.clone(),
         mounts,
-        outside,
+        env,
         shutdown.clone(),
     ));
     Server { addr, cluster, shutdown, served }

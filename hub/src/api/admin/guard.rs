@@ -119,7 +119,7 @@ impl Gate {
 
 fn check_origin(request: &Request<()>) -> Result<(), Status> {
     Err(Status::permission_denied(match Origin::of(request) {
-        Origin::Here => return Ok(()),
+        Origin::Loopback => return Ok(()),
         Origin::Elsewhere => {
             "without an admin token a hub serves operators from its own machine only: run hubctl there, or start \
              all hubs with --admin-token and give it to hubctl too"
@@ -140,7 +140,7 @@ mod tests {
     use super::*;
     use loop_net::{
         admin_token::authorized,
-        callers::{CameFrom, PASSED_ON},
+        callers::{CameFrom, PROXY_HEADERS},
     };
 
     const TOKEN: &str = "correct horse battery";
@@ -192,7 +192,7 @@ mod tests {
     #[test]
     fn a_proxy_on_this_machine_opens_no_door() {
         let guard = open();
-        for header in PASSED_ON {
+        for header in PROXY_HEADERS {
             let mut request = from("127.0.0.1:5");
             request.metadata_mut().insert(header, MetadataValue::from_static("203.0.113.9"));
             assert_eq!(code(&guard, &request), Code::PermissionDenied, "{header}");

@@ -84,7 +84,7 @@ mod tests {
             let (tx, stream) = Queue::new(8, 4);
             let connection =
                 PeerConnection::new(peer, presence.next_serial(), &v1::Hello::default(), 40, None, tx);
-            presence.arrived(connection.clone());
+            presence.register(connection.clone());
             connection.sends(50);
             let records = v1::RecordBatch { records: vec![vec![0; bytes].into()], through: 50 };
             connection.send(Kind::Records(records)).await.unwrap();

@@ -14,7 +14,7 @@ use crate::group::HubChannel;
 pub(super) type Leader = AdminServiceClient<HubChannel>;
 
 /// Marks a question one hub passes on to another, which does not pass it on again.
-const PASSED_ON: &str = "loop-passed-on";
+const FORWARDED_ONCE: &str = "loop-passed-on";
 /// How long the leader may take. Less than hubctl waits for one hub.
 const ASK_WITHIN: Duration = Duration::from_secs(4);
 
@@ -28,7 +28,7 @@ pub(super) async fn to_leader<M, N, T, F>(
 where
     F: Future<Output = Result<Response<T>, Status>>,
 {
-    if asked.metadata().contains_key(PASSED_ON) {
+    if asked.metadata().contains_key(FORWARDED_ONCE) {
         return Err(nobody_leads(cx, "the lead is moving from hub to hub: ask again"));
     }
     let leader = cx.raft.current_leader().await;
@@ -37,7 +37,7 @@ where
         return Err(nobody_leads(cx, "no hub leads at the moment: ask again"));
     };
     let mut request = authorized(Request::new(message), cx.config.admin_token.as_ref());
-    request.metadata_mut().insert(PASSED_ON, MetadataValue::from_static("1"));
+    request.metadata_mut().insert(FORWARDED_ONCE, MetadataValue::from_static("1"));
     match timeout(ASK_WITHIN, ask(AdminServiceClient::new(channel), request)).await {
         Ok(Ok(reply)) => Ok(reply.into_inner()),
         Ok(Err(status)) => Err(refused(cx, leader, &status)),

@@ -24,7 +24,7 @@ const PLANNED_WITHIN: Duration = Duration::from_millis(3500);
 /// How long the leader may take to say what a forum lacks.
 const BLOCKED_WITHIN: Duration = Duration::from_secs(1);
 /// How often its plan is looked for.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(super) async fn show(
     cx: &AdminContext,
@@ -110,7 +110,7 @@ async fn newest(cx: &AdminContext) -> Result<Planned, Status> {
                 "the hub that leads has no plan yet: it leads since a moment ago, or reaches no majority of hubs",
             ));
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 

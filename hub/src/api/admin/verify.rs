@@ -18,11 +18,11 @@ use super::{
 use crate::mesh::audits::{LISTENED_FOR, Listener};
 
 /// How long replicas may take if the caller does not say.
-const WITHIN: Duration = Duration::from_secs(10);
+const AUDIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A replica that is not connected is waited for as long as this: it may be changing hubs.
 const AWAY_FOR: Duration = Duration::from_secs(3);
 /// How often it is looked who is connected.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(super) async fn verify(
     cx: &AdminContext,
@@ -30,7 +30,7 @@ pub(super) async fn verify(
 ) -> Result<v1::VerifyForumReply, Status> {
     let forum = forum_id(request.forum_id)?;
     let within = match request.within_ms {
-        0 => WITHIN,
+        0 => AUDIT_TIMEOUT,
         ms => Duration::from_millis(ms.into()).min(LISTENED_FOR),
     };
     // A peer may report before this hub hears of the mark.
@@ -98,7 +98,7 @@ impl Digests {
                     Some((peer, report)) => self.take(peer, report),
                     None => return,
                 },
-                () = sleep_until(until.min(now + LOOK)) => {}
+                () = sleep_until(until.min(now + POLL_INTERVAL)) => {}
                 () = cx.shutdown.cancelled() => return,
             }
         }

@@ -17,7 +17,7 @@ const TRIED: usize = 16;
 /// Whether something should go from a peer with `from` to one with `to`: at least two apart, and one of them more than
 /// a tenth away from even.
 fn is_uneven(from: usize, to: usize, mean: Mean) -> bool {
-    from >= to + 2 && (mean.is_far_below(from) || mean.is_far_above(to))
+    from >= to + 2 && (mean.is_exceeded_by_tenth(from) || mean.is_missed_by_tenth(to))
 }
 
 /// Orders equals otherwise for other peers: in the order of their ids the same few forums would move again and again.

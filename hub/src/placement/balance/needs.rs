@@ -42,7 +42,7 @@ impl Planner<'_> {
 
     fn need(&self, at: usize) -> Option<Need> {
         let forum = &self.view.forums[at];
-        // One invitation at a time for one forum: the next one is made from what the first came to.
+        // One invitation at a time for one forum: the next one depends on the result of the first.
         if forum.planned || !forum.joining.is_empty() {
             return None;
         }

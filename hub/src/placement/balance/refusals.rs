@@ -17,7 +17,7 @@ use super::{blocked::Obstacle, home::Home, policy::Policy};
 /// For how long a peer that said no is not asked again, milliseconds: when it was busy, when it takes nothing.
 const BUSY_FOR_MS: u64 = 5_000;
 const REFUSES_FOR_MS: u64 = 60_000;
-/// For how long a peer is not asked again for the same forum, milliseconds: when it came to nothing in time, which may
+/// For how long a peer is not asked again for the same forum, milliseconds: when it timed out, which may
 /// have been the giver's fault; when the peer would not or could not have it.
 const TIMED_OUT_FOR_MS: u64 = 60_000;
 const FAILED_FOR_MS: u64 = 600_000;
@@ -123,7 +123,7 @@ impl Refusals {
 /// Whether this giver was suspended lately: what came from it is not held against those who took it.
 fn was_suspended(state: &HubState, giver: PeerId) -> bool {
     let breach = state.peer(giver).and_then(|giver| giver.breach);
-    breach.is_some_and(|breach| state.steady().0.saturating_sub(breach.at.0) < FALSE_WITHIN_MS)
+    breach.is_some_and(|breach| state.elapsed().0.saturating_sub(breach.at.0) < FALSE_WITHIN_MS)
 }
 
 /// Whose fault it is that a copy is not what the others are.

@@ -20,7 +20,7 @@ const FOUNDED_WITHIN_MS: u64 = 24 * 3_600_000;
 /// What is to be proven, and how long an absence is borne.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Patience {
-    /// The log's steady time now.
+    /// The log's elapsed time now.
     pub now: HubTime,
     /// How long a peer must have been there to be counted on, milliseconds.
     pub probation_ms: u64,
@@ -140,7 +140,7 @@ mod tests {
         }
 
         fn judged(&self) -> (Patience, Peer) {
-            let now = self.state.steady();
+            let now = self.state.elapsed();
             let patience = Patience { now, probation_ms: 12 * HOUR, grace_ms: 10 * MINUTE };
             (patience, self.peer().clone())
         }

@@ -434,12 +434,12 @@ impl Mean {
     }
 
     /// Whether `count` lies more than a tenth above it.
-    pub fn is_far_below(self, count: usize) -> bool {
+    pub fn is_exceeded_by_tenth(self, count: usize) -> bool {
         count * self.of * 10 > self.sum * 11
     }
 
     /// Whether `count` lies more than a tenth below it.
-    pub fn is_far_above(self, count: usize) -> bool {
+    pub fn is_missed_by_tenth(self, count: usize) -> bool {
         count * self.of * 10 < self.sum * 9
     }
 }

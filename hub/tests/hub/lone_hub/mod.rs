@@ -16,7 +16,7 @@ use loop_admin::Admin;
 use loop_hub::{
     SECONDS,
     config::{HubConfig, Options},
-    outside::Outside,
+    environment::Environment,
     run::{self, HubError},
 };
 use loop_net::io::Io;
@@ -74,18 +74,18 @@ impl LoneHub {
     /// On the data in `dir`, which is made if there is none. A hub that has ended in this process a moment ago may still
     /// hold on to it.
     pub async fn start(dir: &Path) -> Self {
-        Self::start_in(dir, Outside::new(Io::system())).await
+        Self::start_in(dir, Environment::new(Io::system())).await
     }
 
     /// The same with what the test supplies.
-    pub async fn start_in(dir: &Path, outside: Outside) -> Self {
-        Self::start_with(Options::default(), dir, outside).await
+    pub async fn start_in(dir: &Path, env: Environment) -> Self {
+        Self::start_with(Options::default(), dir, env).await
     }
 
     /// The same with these options beside the usual ones.
-    pub async fn start_with(options: Options, dir: &Path, outside: Outside) -> Self {
+    pub async fn start_with(options: Options, dir: &Path, env: Environment) -> Self {
         eventually(|| async {
-            let mut hub = Self::begin(options.clone(), dir, outside.clone()).await;
+            let mut hub = Self::begin(options.clone(), dir, env.clone()).await;
             let admin = hub.admin();
             tokio::select! {
                 ended = &mut hub.life => Err(format!("{ended:?}")),
@@ -95,7 +95,7 @@ impl LoneHub {
         .await
     }
 
-    async fn begin(options: Options, dir: &Path, outside: Outside) -> Self {
+    async fn begin(options: Options, dir: &Path, env: Environment) -> Self {
         let (http, grpc, ops) = (free_port().await, free_port().await, free_port().await);
         let token = options.admin_token.clone();
         let options = options.or(Options {
@@ -117,7 +117,7 @@ impl LoneHub {
             Some(token) => admin.with_token(token.into()).unwrap(),
             None => admin,
         };
-        let life = tokio::spawn(run::run(config, outside, metrics(), shutdown.clone()));
+        let life = tokio::spawn(run::run(config, env, metrics(), shutdown.clone()));
         Self { http, grpc, ops, admin, shutdown, life }
     }
 

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::{keys::Keys, outside::random, pulse::Pulse, store::Store};
+use crate::{environment::random, keys::Keys, pulse::Pulse, store::Store};
 
 use super::{
     dial::of_group,

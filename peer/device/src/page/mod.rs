@@ -18,7 +18,7 @@ use sha2::{Digest, Sha256};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use crate::{device::Device, outside::random};
+use crate::{device::Device, environment::random};
 
 /// The page loads from here and nowhere else, runs no script that is not a file of it, and is in nobody's frame.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; \

@@ -5,7 +5,7 @@ use data_encoding::BASE64;
 use num_bigint::BigUint;
 use sha2::{Digest, Sha256};
 
-use crate::outside::random;
+use crate::environment::random;
 
 /// Keys of 2048 to 4096 bits. Shorter ones are broken, and longer ones cost whoever is asked.
 const KEY_BYTES: std::ops::RangeInclusive<usize> = 256..=512;

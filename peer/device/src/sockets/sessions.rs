@@ -10,7 +10,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use crate::outside::random;
+use crate::environment::random;
 
 /// Longest body of a request: a sealed message of another device, as text.
 pub const BODY_BYTES_MAX: usize = 512 * 1024;

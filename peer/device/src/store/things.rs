@@ -9,7 +9,7 @@ use serde::{
 
 use super::error::StoreError;
 use crate::{
-    outside::now_ms,
+    environment::now_ms,
     vault::{Mark, Vault},
 };
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::record::{Decoded, Fate};
+use super::record::{Decoded, Disposition};
 use crate::backend::{BackendError, Joining};
 
 /// Open invitations by forum.
@@ -69,16 +69,16 @@ impl JoiningForums {
     }
 
     /// What becomes of a record's rows. One to be staged for a forum that joins nowhere would be lost: it is refused.
-    pub fn fate(&self, record: &Decoded, staged: bool) -> Result<Fate, BackendError> {
+    pub fn disposition(&self, record: &Decoded, staged: bool) -> Result<Disposition, BackendError> {
         let open = record.forum.and_then(|forum| self.get(forum));
         match (open.map(|open| open.installed), staged) {
-            (Some(Some(installed)), _) if record.id <= installed => Ok(Fate::Skip),
-            (Some(None), true) => Ok(Fate::Stage),
+            (Some(Some(installed)), _) if record.id <= installed => Ok(Disposition::Skip),
+            (Some(None), true) => Ok(Disposition::Stage),
             (None, true) => Err(BackendError::Fatal(format!(
                 "record t{} is to be staged, but its forum has no open invitation",
                 record.id
             ))),
-            (Some(_), _) | (None, false) => Ok(Fate::Apply),
+            (Some(_), _) | (None, false) => Ok(Disposition::Apply),
         }
     }
 }

@@ -31,7 +31,7 @@ use directory::Directory;
 use forums::{ForumView, Forums};
 use joining::JoiningForums;
 pub(super) use record::Decoded;
-use record::Fate;
+use record::Disposition;
 pub(super) use store::access_word;
 use store::{Change, Store};
 pub use store::{Wholeness, WriteMode, is_in_use, look_over, set_aside};
@@ -56,7 +56,7 @@ impl EmbeddedConfig {
     }
 }
 
-/// What a task comes to, and the rows it begins from.
+/// The result of a task, and the rows that it started from.
 pub(super) struct Draft {
     /// What it changes.
     pub executed: Executed,
@@ -170,15 +170,15 @@ impl Backend for EmbeddedBackend {
         let decode = |record: AppliedRecord| {
             let staged = record.staged;
             let record = Decoded::of(record)?;
-            let fate = joining.fate(&record, staged)?;
-            Ok((record, fate))
+            let disposition = joining.disposition(&record, staged)?;
+            Ok((record, disposition))
         };
         let records = records.into_iter().map(decode).collect::<Result<Vec<_>, BackendError>>()?;
-        let changes = records.iter().flat_map(|(record, fate)| record.changes(*fate)).collect();
+        let changes = records.iter().flat_map(|(record, disposition)| record.changes(*disposition)).collect();
         self.store.write(changes, through)?;
         let durable = self.store.durable();
-        for (record, fate) in records {
-            if let Some(forum) = record.forum.filter(|_| fate == Fate::Apply) {
+        for (record, disposition) in records {
+            if let Some(forum) = record.forum.filter(|_| disposition == Disposition::Apply) {
                 self.forums.apply(forum, record.id, record.closes, &record.facts);
             }
             for fact in record.facts {

@@ -11,7 +11,7 @@ use crate::backend::{AppliedRecord, BackendError};
 
 /// Where the rows of a record go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum Disposition {
     /// Among the others.
     Apply,
     /// Aside, for the forum's open invitation.
@@ -45,16 +45,16 @@ impl Decoded {
     }
 
     /// What it changes on disk.
-    pub fn changes(&self, fate: Fate) -> Vec<Change> {
-        match (fate, self.forum) {
-            (Fate::Apply, _) | (Fate::Stage, None) => changes_of(&self.facts),
-            (Fate::Stage, Some(forum)) => vec![Change::Staged {
+    pub fn changes(&self, disposition: Disposition) -> Vec<Change> {
+        match (disposition, self.forum) {
+            (Disposition::Apply, _) | (Disposition::Stage, None) => changes_of(&self.facts),
+            (Disposition::Stage, Some(forum)) => vec![Change::Staged {
                 forum,
                 record: self.id,
                 facts: self.encoded.clone(),
                 rows: changes_of(&self.facts),
             }],
-            (Fate::Skip, _) => Vec::new(),
+            (Disposition::Skip, _) => Vec::new(),
         }
     }
 }

@@ -229,7 +229,7 @@ impl Server {
         is_at_it: &AtomicBool,
     ) -> Result<Option<Outcome>, Trouble> {
         let mut conn = self.database.take().await?;
-        // An earlier attempt may have gone through, and what it came to was lost on its way.
+        // An earlier attempt may have gone through, and its result was lost on the way.
         let mut outcome = task::outcome(&mut conn, order).await?;
         if outcome.is_none() && *may_ask {
             database::write(&mut conn, task::begin(order)).await?;

@@ -38,7 +38,7 @@ use super::{
 /// Steps that wait for the database at most. If there are more, all forums are copied anew.
 const STEPS_MAX: usize = 256;
 /// From one transaction to the next: nobody waits for it, and what comes meanwhile is written together.
-const EVERY: Duration = Duration::from_millis(20);
+const COMMIT_INTERVAL: Duration = Duration::from_millis(20);
 /// Between two attempts to reach the database.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// How long the end waits for what is still to be written.
@@ -150,7 +150,7 @@ impl Following {
                 tracing::info!("AtomJump's tables are kept up with the hubs again");
             }
             due.clear();
-            sleep(EVERY).await;
+            sleep(COMMIT_INTERVAL).await;
         }
     }
 

@@ -1,4 +1,4 @@
-//! What the PHP is asked for a task: a form of its own, made of what the task comes to.
+//! What the PHP is asked for a task: a form of its own, made from the task's result.
 //!
 //! AtomJump puts several parameters into its SQL as they come (`shout_id`, `mid`, `whisper_to`, `lat`), posts to social networks by
 //! `short_code`, and mails whoever a message names as `email:…`. So nothing a stranger has sent reaches it but the message and the

@@ -80,7 +80,8 @@ async fn answer(
     let form =
         if call.form.is_empty() { Bytes::new() } else { [&call.form[..], named.as_bytes()].concat().into() };
     let answered =
-        request::ask(php, &Question { script: &call.script, query: &query, form }, request::WITHIN).await;
+        request::ask(php, &Question { script: &call.script, query: &query, form }, request::ANSWER_TIMEOUT)
+            .await;
     // A session that cannot be ended now goes at the next start.
     if database::write(&mut conn, vec![task::end_session(&session)]).await.is_ok() {
         database.give_back(conn);

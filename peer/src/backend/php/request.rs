@@ -21,7 +21,7 @@ use super::{database::Trouble, fastcgi};
 use crate::php_place::{Fpm, PhpPlace, PhpUrl};
 
 /// Longest wait for an answer that comes at once from a healthy PHP.
-pub const WITHIN: Duration = Duration::from_secs(3);
+pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// What a peer sends.
 const FORM: &str = "application/x-www-form-urlencoded";
 
@@ -76,7 +76,7 @@ type Exchanged = Result<Answer, Box<dyn Error + Send + Sync>>;
 
 /// Posts a form to one of AtomJump's scripts.
 pub async fn post(php: &PhpPlace, script: &str, form: String) -> Result<Answer, Unanswered> {
-    ask(php, &Question { script, query: "", form: form.into() }, WITHIN).await
+    ask(php, &Question { script, query: "", form: form.into() }, ANSWER_TIMEOUT).await
 }
 
 /// Asks one of AtomJump's scripts. No cookies: without a php.ini they count as parameters, and go before those of the form.

@@ -28,7 +28,7 @@ pub struct World {
     record: u64,
 }
 
-/// What a write came to.
+/// The result of a write.
 pub struct Done {
     pub executed: Executed,
     /// Whether its outcome can follow from it.

@@ -13,7 +13,7 @@ use super::{
         command::{ForumAside, KeepAside},
         evolve::Change,
         forum::Forum,
-        proposals::Made,
+        proposals::ProposalOutcome,
         record::{FactsBody, Record, RecordBody},
         state::HubState,
     },
@@ -69,7 +69,7 @@ pub(super) fn completes(state: &HubState, forum: &Forum, missing_from: TaskId) -
 /// Appends all that is kept of a forum as one record, so that nobody ever sees a part of it.
 pub(super) fn say_again(state: &HubState, proposal: RequestId, forum: &Forum) -> Decided {
     let id = next_record(state, 0)?;
-    let made = Made::Restarted { forum: forum.id, record: id.get() };
+    let made = ProposalOutcome::Restarted { forum: forum.id, record: id.get() };
     let assignment = Some((&forum.assignment()).into());
     Ok(Decision {
         answer: Kind::ReplicasChanged(v1::ReplicasChanged { assignment, record_id: id.get() }),

@@ -1,4 +1,4 @@
-//! What a command comes to, and what all rules ask of the state: who is known, what there is room for, which ids come next.
+//! The decision about a command, and what all rules ask of the state: who is known, what there is room for, which ids come next.
 
 use loop_proto::{
     ids::{ForumId, MessageId, PeerId, TaskId},

@@ -14,7 +14,7 @@ use super::{
         level,
         occupancy::Occupancy,
         peers::PeerState,
-        proposals::Made,
+        proposals::ProposalOutcome,
         record::{Assignment, FactsBody, Record, RecordBody},
         replica::ReplicaRole,
         state::HubState,
@@ -49,7 +49,7 @@ pub(super) fn open_forum(state: &HubState, command: &OpenForum) -> Decided {
         outdated: Vec::new(),
     };
     let answer = forum_opened(id, &assignment, false);
-    let occupancy = Occupancy::of_new_forum(state.steady());
+    let occupancy = Occupancy::of_new_forum(state.elapsed());
     let mut forum = Forum::new(id, command.key, &assignment, state.now, occupancy);
     forum.access.is_writable = state.level >= level::REFUSALS;
     let row = new_rows::new_forum(id, command.key, &command.title, command.decays_at_s, state.now);
@@ -91,7 +91,7 @@ pub(super) fn move_primary(
     expected_epoch: ForumEpoch,
 ) -> Decided {
     match state.receipts.proposal(proposal) {
-        Some(Made::Move { forum: of, epoch }) if of == forum => {
+        Some(ProposalOutcome::Move { forum: of, epoch }) if of == forum => {
             return Ok(Decision::unchanged(moved(epoch)));
         }
         Some(_) => return Err(other_command()),
@@ -113,7 +113,7 @@ pub(super) fn move_primary(
     }
     let epoch = next.epoch();
     let (_, mut changes) = next.recorded(next_record(state, 0)?);
-    changes.push(Change::ProposalMade { proposal, made: Made::Move { forum: forum.id, epoch } });
+    changes.push(Change::ProposalMade { proposal, made: ProposalOutcome::Move { forum: forum.id, epoch } });
     Ok(Decision { answer: moved(epoch), changes })
 }
 
@@ -132,7 +132,7 @@ pub(super) fn set_forum_replicas(state: &HubState, forum: ForumId, replicas: u32
 
 pub(super) fn audit_forum(state: &HubState, proposal: RequestId, forum: ForumId) -> Decided {
     match state.receipts.proposal(proposal) {
-        Some(Made::Audited { forum: of, record }) if of == forum => {
+        Some(ProposalOutcome::Audited { forum: of, record }) if of == forum => {
             return Ok(Decision::unchanged(forum_audited(record)));
         }
         Some(_) => return Err(other_command()),
@@ -142,7 +142,7 @@ pub(super) fn audit_forum(state: &HubState, proposal: RequestId, forum: ForumId)
     check_room_for_work(state)?;
     let id = next_record(state, 0)?;
     let record = Record::new(id, state.now, Some(forum), RecordBody::Audit);
-    let made = Made::Audited { forum, record: id.get() };
+    let made = ProposalOutcome::Audited { forum, record: id.get() };
     let changes = vec![Change::RecordAppended(record), Change::ProposalMade { proposal, made }];
     Ok(Decision { answer: forum_audited(id.get()), changes })
 }

@@ -15,7 +15,7 @@ use super::{
         forum::Forum,
         invitations::{Cause, Invitation, InvitationStatus},
         peers::PeerState,
-        proposals::Made,
+        proposals::ProposalOutcome,
         replica::{JoinStage, Joining, ReplicaRole},
         state::HubState,
     },
@@ -28,7 +28,7 @@ use super::{
 
 pub(super) fn invite_peer(state: &HubState, proposal: RequestId, command: &InvitePeer) -> Decided {
     match state.receipts.proposal(proposal) {
-        Some(Made::Invited { forum, invitation }) if forum == command.forum => {
+        Some(ProposalOutcome::Invited { forum, invitation }) if forum == command.forum => {
             return Ok(Decision::unchanged(peer_invited(invitation)));
         }
         Some(_) => return Err(other_command()),
@@ -46,7 +46,7 @@ pub(super) fn invite_peer(state: &HubState, proposal: RequestId, command: &Invit
     let cause = if forum.replica(command.target).is_some() { Cause::Behind } else { command.cause };
     next.invite(id, command.source, command.target, command.replaces, cause);
     let (_, mut changes) = next.recorded(id);
-    let made = Made::Invited { forum: forum.id, invitation: id };
+    let made = ProposalOutcome::Invited { forum: forum.id, invitation: id };
     changes.push(Change::ProposalMade { proposal, made });
     Ok(Decision { answer: peer_invited(id), changes })
 }

@@ -14,7 +14,7 @@ use super::{
         gap::{Donor, Gap},
         level,
         peers::{Peer, PeerState},
-        proposals::Made,
+        proposals::ProposalOutcome,
         replica::{JoinStage, Replica, ReplicaRole},
         state::HubState,
     },
@@ -161,7 +161,9 @@ pub(super) fn restart_replica(
 ) -> Decided {
     let forum = known_forum(state, forum)?;
     match state.receipts.proposal(proposal) {
-        Some(Made::Restarted { forum: of, record }) if of == forum.id => return Ok(unchanged(forum, record)),
+        Some(ProposalOutcome::Restarted { forum: of, record }) if of == forum.id => {
+            return Ok(unchanged(forum, record));
+        }
         Some(_) => return Err(other_command()),
         None => {}
     }
@@ -194,7 +196,7 @@ pub(super) fn restart_replica(
     }
     next.lacks(peer, missing_from);
     let (assignment, mut changes) = next.recorded(id);
-    let made = Made::Restarted { forum: forum.id, record: id.get() };
+    let made = ProposalOutcome::Restarted { forum: forum.id, record: id.get() };
     changes.push(Change::ProposalMade { proposal, made });
     Ok(Decision { answer: replicas_changed(&assignment, id.get()), changes })
 }
@@ -216,7 +218,7 @@ fn missed_again(forum: &Forum, peer: PeerId) -> Decision {
 fn restart_last(state: &HubState, proposal: RequestId, forum: &Forum, peer: PeerId) -> Decided {
     if notes_gaps(state) {
         let mut decision = serve_with_gap(state, forum, peer)?;
-        let made = Made::Restarted { forum: forum.id, record: next_record(state, 0)?.get() };
+        let made = ProposalOutcome::Restarted { forum: forum.id, record: next_record(state, 0)?.get() };
         decision.changes.push(Change::ProposalMade { proposal, made });
         return Ok(decision);
     }

@@ -22,7 +22,7 @@ use super::{
         mail::{AskedMail, Mail},
         open_messages::OpenMessage,
         peers::Peer,
-        proposals::Made,
+        proposals::ProposalOutcome,
         receipts::{SeenAnswer, SeenRequest},
         record::Record,
         replica::{Replica, ReplicaRole},
@@ -48,7 +48,7 @@ pub(super) enum Frame<'a> {
     Record(&'a Record),
     Open(OpenFrame),
     Answered(RequestId, &'a SeenRequest, &'a SeenAnswer),
-    Proposal(HubTime, RequestId, Made),
+    Proposal(HubTime, RequestId, ProposalOutcome),
     Session(&'a Session),
     OpenMessage(MessageId, &'a OpenMessage, bool),
     Content(&'a str, &'a ContentFile),
@@ -361,12 +361,12 @@ fn answered_frame(id: RequestId, seen: &SeenRequest, answer: &SeenAnswer) -> Ans
     }
 }
 
-fn proposal_frame(at: HubTime, id: RequestId, made: Made) -> ProposalFrame {
+fn proposal_frame(at: HubTime, id: RequestId, made: ProposalOutcome) -> ProposalFrame {
     let (subject, made) = match made {
-        Made::Move { forum, epoch } => (forum.get(), MadeFrame::Move(epoch.0)),
-        Made::Invited { forum, invitation } => (forum.get(), MadeFrame::Invited(invitation.get())),
-        Made::Restarted { forum, record } => (forum.get(), MadeFrame::Restarted(record)),
-        Made::Audited { forum, record } => (forum.get(), MadeFrame::Audited(record)),
+        ProposalOutcome::Move { forum, epoch } => (forum.get(), MadeFrame::Move(epoch.0)),
+        ProposalOutcome::Invited { forum, invitation } => (forum.get(), MadeFrame::Invited(invitation.get())),
+        ProposalOutcome::Restarted { forum, record } => (forum.get(), MadeFrame::Restarted(record)),
+        ProposalOutcome::Audited { forum, record } => (forum.get(), MadeFrame::Audited(record)),
     };
     ProposalFrame { id: Bytes::copy_from_slice(&id.0), at_ms: at.0, subject, made: Some(made) }
 }

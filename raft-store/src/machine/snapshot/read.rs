@@ -19,7 +19,7 @@ use super::{
         occupancy::Occupancy,
         open_messages::OpenMessage,
         peers::{Breach, Peer, PeerState, Peers},
-        proposals::Made,
+        proposals::ProposalOutcome,
         receipts::SeenAnswer,
         record::Record,
         replica::{JoinStage, Replica, ReplicaRole},
@@ -428,16 +428,16 @@ fn read_receipts(frames: &mut Reader<'_>, head: &Head, state: &mut HubState) -> 
     Ok(())
 }
 
-fn made(frame: &ProposalFrame) -> Read<Made> {
+fn made(frame: &ProposalFrame) -> Read<ProposalOutcome> {
     let forum = || ForumId::new(frame.subject).ok_or(bad("a proposal's forum"));
     Ok(match frame.made.as_ref().ok_or(bad("a proposal's outcome"))? {
-        MadeFrame::Move(epoch) => Made::Move { forum: forum()?, epoch: ForumEpoch(*epoch) },
+        MadeFrame::Move(epoch) => ProposalOutcome::Move { forum: forum()?, epoch: ForumEpoch(*epoch) },
         MadeFrame::Invited(id) => {
             let invitation = TaskId::new(*id).ok_or(bad("a proposal's invitation"))?;
-            Made::Invited { forum: forum()?, invitation }
+            ProposalOutcome::Invited { forum: forum()?, invitation }
         }
-        MadeFrame::Restarted(record) => Made::Restarted { forum: forum()?, record: *record },
-        MadeFrame::Audited(record) => Made::Audited { forum: forum()?, record: *record },
+        MadeFrame::Restarted(record) => ProposalOutcome::Restarted { forum: forum()?, record: *record },
+        MadeFrame::Audited(record) => ProposalOutcome::Audited { forum: forum()?, record: *record },
     })
 }
 

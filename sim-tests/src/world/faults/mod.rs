@@ -349,7 +349,7 @@ impl World {
             (Place::ReadThrottle(name), _) => {
                 self.net_of(name).into_iter().for_each(|net| net.read_slowly(0))
             }
-            (Place::Words(name), _) => self.tongue_of(name).into_iter().for_each(|tongue| tongue.set(None)),
+            (Place::Words(name), _) => self.tamper_of(name).into_iter().for_each(|tamper| tamper.set(None)),
             (Place::Link((one, other)), FaultKind::Cut) => self.sim.repair(one.as_str(), other.as_str()),
             (Place::Link((one, other)), FaultKind::CutOneWay) => {
                 self.sim.repair_oneway(one.as_str(), other.as_str());

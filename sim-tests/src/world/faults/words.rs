@@ -23,8 +23,8 @@ impl World {
         peer.map(|peer| peer.machine.net().clone()).or_else(|| visitor().map(|(_, net)| net.clone()))
     }
 
-    pub(super) fn tongue_of(&self, name: &str) -> Option<MessageTamper> {
-        self.peers.iter().find(|peer| peer.machine.name == name).map(|peer| peer.tongue.clone())
+    pub(super) fn tamper_of(&self, name: &str) -> Option<MessageTamper> {
+        self.peers.iter().find(|peer| peer.machine.name == name).map(|peer| peer.tamper.clone())
     }
 
     /// A peer, or a browser, reads one to some twenty kilobytes a second.
@@ -57,7 +57,7 @@ impl World {
         let lies = self.note(Place::Words(machine.name.clone()), FaultKind::Wrong, time);
         if lies {
             self.trace.tell("fault", &format!("{} lies: {lie:?}", machine.name));
-            self.peers[peer].tongue.set(Some(lie));
+            self.peers[peer].tamper.set(Some(lie));
             // On its next connection somebody sits who can change its words.
             machine.net().hang_up();
             self.saw(lied(lie));

@@ -5,7 +5,7 @@ use loop_proto::{
     v1::{self, fact::Kind},
 };
 use prost::{Message, bytes::Bytes};
-use rand::{RngExt, rngs::StdRng};
+use rand::{RngExt, rngs::StdRng, seq::IndexedMutRandom};
 
 /// Script that must never be in a page.
 pub const SCRIPT: &str = "<img src=x onerror=alert(1)>";
@@ -35,7 +35,7 @@ pub fn unstopped() -> Option<u32> {
 pub fn about_facts(answer: &mut v1::Answer, rng: &mut StdRng) -> bool {
     let Ok(mut facts) = v1::Facts::decode(answer.facts.clone()) else { return false };
     let truth = answer.clone();
-    let way = unstopped().unwrap_or_else(|| rng.random_range(0..18));
+    let way = unstopped().unwrap_or_else(|| rng.random_range(0..20));
     match (way, facts.facts.first_mut().and_then(|fact| fact.kind.as_mut())) {
         (0, Some(Kind::MessageStored(message))) => message.html = SCRIPT.into(),
         (1, Some(Kind::MessageStored(message))) => message.text.push_str(", or not"),
@@ -55,6 +55,17 @@ pub fn about_facts(answer: &mut v1::Answer, rng: &mut StdRng) -> bool {
         (10, _) => facts.facts.push(fact(Kind::ForumStored(v1::ForumStored {
             id: answer.forum_id,
             password_hash: Some("0".repeat(32)),
+            ..Default::default()
+        }))),
+        (18, _) => facts.facts.push(fact(Kind::SubscriptionStored(v1::SubscriptionStored {
+            forum_id: answer.forum_id,
+            user_id: rng.random_range(414..430),
+            active: true,
+            ..Default::default()
+        }))),
+        (19, _) => facts.facts.push(fact(Kind::ForumChanged(v1::ForumChanged {
+            id: answer.forum_id,
+            title: Some(SCRIPT.into()),
             ..Default::default()
         }))),
         // Whether an old message is the asker's own only its replicas can tell.
@@ -109,7 +120,7 @@ pub fn about_rows(reply: &mut v1::RowsReply, rng: &mut StdRng) -> bool {
         return false;
     }
     let truth = reply.clone();
-    match (rng.random_range(0..8), reply.messages.first_mut()) {
+    match (rng.random_range(0..12), reply.messages.first_mut()) {
         (0, Some(message)) => message.forum_id += 1,
         (1, Some(message)) => message.text = "x".repeat(1 << 20),
         (2, Some(message)) => message.id = 0,
@@ -117,6 +128,10 @@ pub fn about_rows(reply: &mut v1::RowsReply, rng: &mut StdRng) -> bool {
         (4, _) => reply.as_of = 0,
         (5, _) => reply.messages.reverse(),
         (6, _) => reply.messages = vec![v1::MessageStored::default(); 2000],
+        (7, _) => reply.forum.iter_mut().for_each(|forum| forum.id += 1),
+        (8, _) => reply.forum.iter_mut().for_each(|forum| forum.title = "x".repeat(1 << 20)),
+        (9, _) => reply.subscriptions.push(v1::SubscriptionStored { user_id: 414, ..Default::default() }),
+        (10, _) if reply.user.is_some() => reply.user.iter_mut().for_each(|user| user.id += 1),
         (_, _) => (reply.messages, reply.complete) = (Vec::new(), false),
     }
     *reply != truth
@@ -134,6 +149,23 @@ pub fn about_one_message(reply: &mut v1::RowsReply, omits: bool) -> bool {
         }
         _ => return false,
     }
+    true
+}
+
+/// Changes a part of a copy: its bytes, or the digest that its header gives the rows. Whether there was something to lie about.
+pub fn about_copy(chunk: &mut v1::CheckpointChunk, rng: &mut StdRng) -> bool {
+    match &mut chunk.header {
+        Some(header) => rng.random_bool(0.5) && garble(&mut header.digest, rng),
+        None => garble(&mut chunk.data, rng),
+    }
+}
+
+/// Changes one bit. Whether there was any.
+pub fn garble(bytes: &mut Bytes, rng: &mut StdRng) -> bool {
+    let mut changed = bytes.to_vec();
+    let Some(byte) = changed.choose_mut(rng) else { return false };
+    *byte ^= 1;
+    *bytes = changed.into();
     true
 }
 

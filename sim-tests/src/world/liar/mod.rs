@@ -63,6 +63,10 @@ pub enum Lie {
     Omits,
     /// Changes what a message says in rows that are right but for that.
     Rewords,
+    /// Reports another digest than that of its copy.
+    FalseDigest,
+    /// Gives copies of its forums with other bytes, or under another digest.
+    FalseCopy,
 }
 
 /// Those that show by themselves, or do no harm.
@@ -82,6 +86,9 @@ pub const LIES: [Lie; 11] = [
 
 /// Those that nobody can tell from the truth who does not ask another peer.
 pub const PLAUSIBLE: [Lie; 2] = [Lie::Omits, Lie::Rewords];
+
+/// Those that concern whole copies.
+pub const OF_COPIES: [Lie; 2] = [Lie::FalseDigest, Lie::FalseCopy];
 
 /// Makes a peer's words what they are when they leave its machine. Clones are the same.
 #[derive(Clone)]
@@ -142,7 +149,7 @@ impl MessageTamper {
         let hub = PeerServiceClient::new(only(socket)?)
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX);
-        let service = PeerServiceServer::new(Between { hub, tongue: self.clone() })
+        let service = PeerServiceServer::new(Between { hub, tamper: self.clone() })
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX);
         // One connection comes; the server stays for it, and goes with the machine.
@@ -192,6 +199,11 @@ impl MessageTamper {
                 Some(Kind::Rows(reply)) => content::about_one_message(reply, lie == Lie::Omits),
                 _ => false,
             },
+            Lie::FalseDigest => match &mut message.kind {
+                Some(Kind::Audit(report)) => content::garble(&mut report.digest, &mut inner.rng),
+                _ => false,
+            },
+            Lie::FalseCopy => false,
             Lie::SeededAtOnce => return inner.seeded_at_once(message),
             Lie::Late | Lie::Twice => answers,
         };
@@ -210,6 +222,14 @@ impl MessageTamper {
 }
 
 impl Inner {
+    /// What is passed on of a part of a copy.
+    fn given(&mut self, mut given: v1::GivenChunk) -> v1::GivenChunk {
+        if let Some(chunk) = given.chunk.as_mut().filter(|_| self.lie == Some(Lie::FalseCopy)) {
+            self.told += u64::from(content::about_copy(chunk, &mut self.rng));
+        }
+        given
+    }
+
     /// What is said of a copy once it has been accepted.
     fn seeded_at_once(&mut self, message: v1::PeerToHub) -> Vec<Said> {
         let accepted = match &message.kind {
@@ -279,7 +299,7 @@ fn only(socket: Socket) -> io::Result<Channel> {
 /// Between a peer and its hub.
 struct Between {
     hub: PeerServiceClient<Channel>,
-    tongue: MessageTamper,
+    tamper: MessageTamper,
 }
 
 type Answer<T> = Result<Response<T>, Status>;
@@ -309,10 +329,10 @@ impl PeerService for Between {
     async fn work(&self, request: Request<Streaming<v1::PeerToHub>>) -> Answer<Self::WorkStream> {
         let (shown, _, mut said) = request.into_parts();
         let (tx, rx) = mpsc::channel(WAITING_MAX);
-        let tongue = self.tongue.clone();
+        let tamper = self.tamper.clone();
         tokio::spawn(async move {
             while let Some(Ok(message)) = said.next().await {
-                for (held, message) in tongue.twist(without_key(message)) {
+                for (held, message) in tamper.twist(without_key(message)) {
                     if held.is_zero() {
                         if tx.send(message).await.is_err() {
                             return;
@@ -341,7 +361,7 @@ impl PeerService for Between {
         &self,
         request: Request<v1::FetchCheckpointRequest>,
     ) -> Answer<Self::FetchCheckpointStream> {
-        if self.tongue.tells(Lie::SeededAtOnce) {
+        if self.tamper.tells(Lie::SeededAtOnce) {
             return Err(Status::unavailable("somebody between says that it has come already"));
         }
         let chunks = self.hub.clone().fetch_checkpoint(request).await?.into_inner();
@@ -352,7 +372,9 @@ impl PeerService for Between {
         &self,
         request: Request<Streaming<v1::GivenChunk>>,
     ) -> Answer<v1::GiveCheckpointReply> {
-        let given = request.map(|given| given.filter_map(|chunk| std::future::ready(chunk.ok())));
+        let tamper = self.tamper.clone();
+        let passed_on = move |chunk: Result<_, _>| chunk.ok().map(|chunk| tamper.0.lock().given(chunk));
+        let given = request.map(|given| given.filter_map(move |chunk| std::future::ready(passed_on(chunk))));
         self.hub.clone().give_checkpoint(given).await
     }
 }
@@ -373,8 +395,11 @@ mod tests {
         let messages = vec![message(2), message(1)];
         let rows =
             said(Kind::Rows(v1::RowsReply { as_of: 9, complete: true, messages, ..Default::default() }));
-        for lie in LIES.into_iter().chain(PLAUSIBLE) {
+        let audit = said(Kind::Audit(v1::AuditReport { digest: vec![7; 32].into(), ..Default::default() }));
+        for lie in LIES.into_iter().chain(PLAUSIBLE).chain(OF_COPIES) {
             let about = match lie {
+                Lie::FalseDigest => vec![&audit],
+                Lie::FalseCopy => vec![],
                 Lie::FalseRows | Lie::Omits | Lie::Rewords => vec![&rows],
                 Lie::HelloAhead => vec![&hello],
                 Lie::CursorAhead => vec![&status],
@@ -383,17 +408,17 @@ mod tests {
                 Lie::Late | Lie::Twice => vec![&answer, &rows],
                 Lie::OldEpoch | Lie::FutureEpoch | Lie::FalseFacts => vec![&answer],
             };
-            let tongue = MessageTamper::new(1);
+            let tamper = MessageTamper::new(1);
             let as_it_is = |message: &v1::PeerToHub| vec![(Duration::ZERO, message.clone())];
-            assert_eq!(tongue.twist(answer.clone()), as_it_is(&answer));
-            tongue.set(Some(lie));
-            for message in [&hello, &status, &answer, &accepts, &rows] {
-                let is_true = tongue.twist(message.clone()) == as_it_is(message);
+            assert_eq!(tamper.twist(answer.clone()), as_it_is(&answer));
+            tamper.set(Some(lie));
+            for message in [&hello, &status, &answer, &accepts, &rows, &audit] {
+                let is_true = tamper.twist(message.clone()) == as_it_is(message);
                 assert_eq!(is_true, !about.contains(&message), "{lie:?} {message:?}");
             }
-            assert_eq!(tongue.told(), about.len() as u64 - u64::from(lie == Lie::CursorBehind), "{lie:?}");
-            tongue.set(None);
-            assert_eq!(tongue.twist(answer.clone()), as_it_is(&answer));
+            assert_eq!(tamper.told(), about.len() as u64 - u64::from(lie == Lie::CursorBehind), "{lie:?}");
+            tamper.set(None);
+            assert_eq!(tamper.twist(answer.clone()), as_it_is(&answer));
         }
     }
 }

@@ -189,6 +189,8 @@ pub const SCENARIOS: &[Scenario] = &[
         .in_a(churn::many),
     Scenario::new("disk-liars", "peers lie about what they can hold and what they have", churn::disk_liars)
         .in_a(churn::few_stay),
+    Scenario::new("false-copies", "a peer gives false copies and reports false digests", churn::false_copies)
+        .in_a(churn::few_stay),
     Scenario::new("old-copy", "a peer comes back with an older disk", churn::old_copy).in_a(churn::many),
     Scenario::new("last-copy", "all peers of a forum but one leave, then that one", churn::last_copy)
         .in_a(churn::many),

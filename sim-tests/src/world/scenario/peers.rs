@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loop_peer::identity::{Identity, Secret};
+use loop_peer::identity::{Identity, PeerSecret};
 use rand::seq::IndexedRandom;
 
 use super::{begin, log_goes_on, millis, secs, strike};
@@ -121,7 +121,7 @@ pub(super) fn new_secrets(world: &mut World) -> Result<(), Failure> {
 }
 
 /// What is on the disks.
-fn secrets(world: &World) -> Vec<Option<Secret>> {
+fn secrets(world: &World) -> Vec<Option<PeerSecret>> {
     let kept = world.peers.iter().map(|peer| Identity::load(&peer.folder).ok().flatten());
     kept.map(|identity| identity.map(|identity| identity.secret)).collect()
 }

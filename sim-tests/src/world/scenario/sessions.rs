@@ -13,7 +13,7 @@ use crate::world::{
 const WANDERER: Manner =
     Manner { pause_max: Duration::from_millis(80), strays: 10, ballast: 0, habit: Habit::Stays };
 
-/// Requests of one session right after one another in several forums, through any hub, so that they are executed on
+/// Requests of one session right after one another, or at once, in several forums, through any hub, so that they are executed on
 /// different peers, with a primary or the leader lost in between. The session stays one user (*one user per session*),
 /// knows its own messages everywhere (a hide works for its author only), and reads what it has written.
 pub(super) fn session_across_peers(world: &mut World) -> Result<(), Failure> {

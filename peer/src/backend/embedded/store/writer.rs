@@ -67,13 +67,13 @@ enum Message {
 /// The queue's near end.
 pub struct Writer {
     queue: Mutex<Option<SyncSender<Message>>>,
-    hand: Hand,
+    committer: Committer,
     shared: Arc<Shared>,
     durable: watch::Receiver<u64>,
 }
 
-/// Whose hand writes.
-enum Hand {
+/// Who commits what is queued.
+enum Committer {
     Thread(Mutex<Option<JoinHandle<()>>>),
     /// Whoever calls [`Writer::commit_queued`] or has to wait.
     Caller(Box<Mutex<Disk>>),
@@ -144,8 +144,8 @@ impl Writer {
             shared: Arc::clone(&shared),
             moved,
         };
-        let hand = match mode {
-            WriteMode::WhenTold => Hand::Caller(Box::new(Mutex::new(disk))),
+        let committer = match mode {
+            WriteMode::WhenTold => Committer::Caller(Box::new(Mutex::new(disk))),
             WriteMode::Thread => {
                 let thread = std::thread::Builder::new()
                     .name("store-writer".to_owned())
@@ -153,10 +153,10 @@ impl Writer {
                     .map_err(|error| {
                         BackendError::Fatal(format!("cannot start the store's writer: {error}"))
                     })?;
-                Hand::Thread(Mutex::new(Some(thread)))
+                Committer::Thread(Mutex::new(Some(thread)))
             }
         };
-        Ok(Self { queue: Mutex::new(Some(queue)), hand, shared, durable })
+        Ok(Self { queue: Mutex::new(Some(queue)), committer, shared, durable })
     }
 
     /// Queues a batch.
@@ -174,9 +174,11 @@ impl Writer {
 
     /// Writes a part of a batch at once and by itself: for breakages, which take apart what belongs together.
     fn write_beside(&self, changes: &[Change], through: u64) -> Result<(), BackendError> {
-        match &self.hand {
-            Hand::Caller(disk) => write_group(&mut disk.lock().connection, changes, through).map_err(failed),
-            Hand::Thread(_) => Ok(()),
+        match &self.committer {
+            Committer::Caller(disk) => {
+                write_group(&mut disk.lock().connection, changes, through).map_err(failed)
+            }
+            Committer::Thread(_) => Ok(()),
         }
     }
 
@@ -203,7 +205,7 @@ impl Writer {
         let (done, result) = sync_channel(1);
         self.queue_job(Box::new(move |connection| match in_transaction(connection, work) {
             Err(error @ (BackendError::Fatal(_) | BackendError::Damaged(_))) => Err(error),
-            // What could not be done now has changed nothing. Whoever waited may have gone.
+            // A job that failed has changed nothing. The caller may have stopped waiting.
             worked => {
                 let _ = done.send(worked);
                 Ok(())
@@ -234,10 +236,10 @@ impl Writer {
             return Err(BackendError::Unavailable("the store is closed"));
         };
         self.shared.queued.fetch_add(1, Ordering::Relaxed);
-        let sent = match (&self.hand, queue.try_send(message)) {
+        let sent = match (&self.committer, queue.try_send(message)) {
             (_, Ok(())) => return Ok(()),
-            (Hand::Thread(_), Err(TrySendError::Full(message))) => queue.send(message).is_ok(),
-            (Hand::Caller(disk), Err(TrySendError::Full(message))) => {
+            (Committer::Thread(_), Err(TrySendError::Full(message))) => queue.send(message).is_ok(),
+            (Committer::Caller(disk), Err(TrySendError::Full(message))) => {
                 disk.lock().write_queued();
                 queue.try_send(message).is_ok()
             }
@@ -249,7 +251,7 @@ impl Writer {
 
     /// Writes what is queued, if nobody does so by itself.
     pub fn commit_queued(&self) -> Result<(), BackendError> {
-        if let Hand::Caller(disk) = &self.hand {
+        if let Committer::Caller(disk) = &self.committer {
             disk.lock().write_queued();
         }
         self.check()
@@ -263,7 +265,7 @@ impl Writer {
     /// Waits until `record` is on disk, but not until a disk that is full has room.
     pub fn wait(&self, record: u64) -> Result<(), BackendError> {
         self.commit_queued()?;
-        let writes_itself = matches!(self.hand, Hand::Thread(_));
+        let writes_itself = matches!(self.committer, Committer::Thread(_));
         let mut progress = self.shared.progress.lock();
         while writes_itself && progress.durable < record && !progress.has_halted() {
             progress.is_hurried = true;
@@ -302,8 +304,8 @@ impl Writer {
         self.shared.progress.lock().is_closing = true;
         self.hurry();
         let queue = self.queue.lock().take();
-        match &self.hand {
-            Hand::Thread(thread) => {
+        match &self.committer {
+            Committer::Thread(thread) => {
                 self.shared.queued.fetch_add(1, Ordering::Relaxed);
                 // A thread that is gone has said why already.
                 let _ = queue.map(|queue| queue.send(Message::Close));
@@ -311,7 +313,7 @@ impl Writer {
                     let _ = thread.join();
                 }
             }
-            Hand::Caller(disk) => disk.lock().write_queued(),
+            Committer::Caller(disk) => disk.lock().write_queued(),
         }
     }
 }
@@ -562,7 +564,7 @@ mod tests {
         let mut connection = Connection::open(dir.path().join("x.sqlite3")).unwrap();
         schema::prepare(&mut connection).unwrap();
         let writer = Writer::start(connection, 0, WriteMode::WhenTold).unwrap();
-        let Hand::Caller(disk) = &writer.hand else { unreachable!("nobody writes unless told to") };
+        let Committer::Caller(disk) = &writer.committer else { unreachable!("nobody writes unless told to") };
         let may_have = |pages: u32| {
             disk.lock().connection.pragma_update(None, "max_page_count", pages).unwrap();
         };

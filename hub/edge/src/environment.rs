@@ -3,7 +3,7 @@
 use loop_net::io::Io;
 
 /// Chance and time of day.
-pub trait Outside: Send + Sync + 'static {
+pub trait Environment: Send + Sync + 'static {
     /// Fills `bytes` with what nobody can guess: session ids are made of it.
     fn fill_random(&self, bytes: &mut [u8]);
 
@@ -11,7 +11,7 @@ pub trait Outside: Send + Sync + 'static {
     fn unix_seconds(&self) -> u64;
 }
 
-impl Outside for Io {
+impl Environment for Io {
     fn fill_random(&self, bytes: &mut [u8]) {
         Self::fill_random(self, bytes);
     }

@@ -9,7 +9,7 @@ use std::{
 use loop_net::{
     disk,
     io::Io,
-    sizes::{Size, TellSizes},
+    sizes::{ResourceUsage, TellSizes},
     tls::HubTls,
 };
 use loop_raft_store::{
@@ -27,7 +27,7 @@ pub type FreeBytes = dyn Fn(&Path) -> io::Result<u64> + Send + Sync;
 
 /// What the outside supplies. Cheap to clone.
 #[derive(Clone)]
-pub struct Outside {
+pub struct Environment {
     /// Sockets, clock and chance.
     pub io: Io,
     /// The same before there was TLS.
@@ -41,7 +41,7 @@ pub struct Outside {
     tls: Option<HubTls>,
 }
 
-impl Outside {
+impl Environment {
     /// The machine's own disk beside this.
     pub fn new(io: Io) -> Self {
         let open_dir = |path: &Path| Ok(Arc::new(RealDir::open(path)?) as Arc<dyn Dir>);
@@ -128,7 +128,7 @@ impl Outside {
     }
 
     /// Tells whoever wants to know how much is kept.
-    pub fn tell_sizes(&self, sizes: &[Size]) {
+    pub fn tell_sizes(&self, sizes: &[ResourceUsage]) {
         if let Some(told) = &self.sizes {
             told(sizes);
         }

@@ -13,7 +13,7 @@ use super::{
 };
 
 /// What a run of hubctl gets from the outside.
-pub struct Outside<I, O, E> {
+pub struct Environment<I, O, E> {
     /// Unix time when it was started, milliseconds: for "3 min ago".
     pub now_ms: u64,
     /// Where `--name -` and a yes are read from.
@@ -33,7 +33,7 @@ pub(super) struct Run<I, O, E> {
     pub admin: Admin,
     pub json: bool,
     pub width: Width,
-    pub outside: Outside<I, O, E>,
+    pub env: Environment<I, O, E>,
 }
 
 impl<I: Read, O: Write, E: Write> Run<I, O, E> {
@@ -44,7 +44,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
 
     /// How what changes is shown.
     pub fn shown(&self) -> Shown {
-        Shown::choose(self.json, self.outside.terminal.is_some())
+        Shown::choose(self.json, self.env.terminal.is_some())
     }
 
     /// Whether somebody sees a bar that moves.
@@ -54,14 +54,14 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
 
     /// A yes from whoever sits at the terminal. A script, which is what `--json` is for, is not asked.
     pub fn confirm(&mut self, means: &str, word: &str) -> Result<(), AdminError> {
-        let question = Question { means, word, asks: self.outside.asks && !self.json };
-        question.confirm(&mut self.outside.input, &mut self.outside.err)
+        let question = Question { means, word, asks: self.env.asks && !self.json };
+        question.confirm(&mut self.env.input, &mut self.env.err)
     }
 
     /// The id of a peer an order is about. Remarks if it could have been meant otherwise.
     pub fn resolve(&mut self, wanted: &PeerRef, names: &Names) -> Result<u32, AdminError> {
         if let Some(remark) = names.mistakable(wanted).filter(|_| !self.json) {
-            writeln!(self.outside.err, "hubctl: {remark}")?;
+            writeln!(self.env.err, "hubctl: {remark}")?;
         }
         names.id(wanted)
     }
@@ -71,14 +71,14 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         let text = if self.json {
             serde_json::to_string_pretty(view).map_err(std::io::Error::from)? + "\n"
         } else {
-            view.text_within(self.outside.now_ms, self.width)
+            view.text_within(self.env.now_ms, self.width)
         };
         self.write(text.as_bytes())
     }
 
     /// Writes what is no view, as it is.
     pub fn write(&mut self, text: &[u8]) -> Result<(), AdminError> {
-        self.outside.out.write_all(text)?;
-        Ok(self.outside.out.flush()?)
+        self.env.out.write_all(text)?;
+        Ok(self.env.out.flush()?)
     }
 }
