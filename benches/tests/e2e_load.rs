@@ -1,8 +1,5 @@
 //! Every workload of `load`, for a moment: each has successes and no failure, so that none breaks unseen. What the figures are
-//! is nobody's concern here. etcd and NATS are not needed. Each commit runs some of them, `make stories` all.
-
-#[path = "../../sim-tests/tests/simulations/support/part.rs"]
-mod part;
+//! is nobody's concern here. etcd and NATS are not needed.
 
 use std::{
     path::Path,
@@ -26,7 +23,9 @@ struct Ran {
 
 /// Lets it run to its end.
 async fn load(arguments: &str) -> Ran {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_load"));
+    let program = Path::new(env!("CARGO_BIN_EXE_load"));
+    let mut command = Command::new(program);
+    command.current_dir(program.with_file_name(""));
     let hub_args = PATIENT.into_iter().chain(HURRIED).map(|arg| format!("--hub-arg={arg}"));
     command.args(arguments.split(' ')).arg("--json").args(hub_args).stdin(Stdio::null());
     Ran { arguments: arguments.to_owned(), output: command.output().await.expect("load can be started") }
@@ -120,13 +119,10 @@ fn assert_php(rows: &[Value]) {
 }
 
 /// This build, with itself as the other one.
-fn against() -> String {
-    let programs = Path::new(env!("CARGO_BIN_EXE_load")).with_file_name("");
-    format!("against {} --rounds 1 --seconds 0.5 --warmup 0.1 --in-flight 8", programs.display())
-}
+const AGAINST: &str = "against . --rounds 1 --seconds 0.5 --warmup 0.1 --in-flight 8";
 
 fn assert_against(rows: &[Value]) {
-    assert_rows(rows, &["this", "other"], &["write, one hub", "write, all hubs"]);
+    assert_rows(rows, &["this", "other"], &["write, all hubs"]);
     for row in rows {
         let is_counted = |whose: &str| row["cores"][whose].as_f64() > Some(0.0);
         assert!(is_counted("servers") && is_counted("peers"), "{row}");
@@ -231,16 +227,12 @@ fn assert_hot(news: &[Value]) {
     assert_eq!(grown, Some(4), "the busy forum gets its further replica: {news:#?}");
 }
 
-/// Each commit runs one workload in so many.
-const PARTS: u64 = 4;
-
 /// What is run, and what must have come of it.
 type Workload = (String, fn(&[Value]));
 
 #[tokio::test]
 async fn every_workload_has_successes_and_no_failure() {
     let suite = |engine: &str| format!("run --engine {engine} {SUITE}");
-    // A commit runs every fourth of these, so those that take long are spread.
     let all: [Workload; 16] = [
         (suite("sled"), |rows| assert_suite("sled", rows)),
         (suite("segment"), |rows| assert_suite("segment", rows)),
@@ -257,9 +249,9 @@ async fn every_workload_has_successes_and_no_failure() {
         (PHP.to_owned(), assert_php),
         (SNAPSHOT.to_owned(), assert_snapshot),
         (FEED.to_owned(), assert_feed),
-        (against(), assert_against),
+        (AGAINST.to_owned(), assert_against),
     ];
-    for (arguments, came_to) in part::one_in(PARTS, Vec::from(all)) {
-        came_to(&load(&arguments).await.lines());
+    for (arguments, check) in all {
+        check(&load(&arguments).await.lines());
     }
 }

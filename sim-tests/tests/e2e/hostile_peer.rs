@@ -15,8 +15,6 @@ use loop_sim_tests::{
     stories::tell,
 };
 
-use crate::part::one_in;
-
 /// What an honest call may take beside all this, on two cores.
 const SLOWEST: Duration = Duration::from_secs(4);
 
@@ -66,9 +64,6 @@ const UNASKED: [(Attempt, Rule); 5] = [
     (Attempt::Cursor, Rule::Position),
 ];
 
-/// So many commits have all of either list between them: the way to a refusal is the same, and each rule has tests of its own.
-const PARTS: u64 = 5;
-
 #[tokio::test(flavor = "multi_thread")]
 async fn whatever_a_peer_says_that_cannot_be_is_refused_and_harms_nobody() -> Result<()> {
     let mut stage = Stage::set().await?;
@@ -82,18 +77,9 @@ async fn whatever_a_peer_says_that_cannot_be_is_refused_and_harms_nobody() -> Re
     tell("true answers at the wrong time", out_of_time(&mut stage, &mut all)).await;
     let planted = planted_session(&mut stage, &mut all);
     tell("a session in a field that nobody knows, from one of three machines of one owner", planted).await;
-    for attempt in one_in(2, vec![Attempt::Rows, Attempt::ScriptRows]) {
-        match attempt {
-            Attempt::Rows => tell("rows that cannot be those", impossible_rows(&mut stage, &mut all)).await,
-            _ => {
-                tell(
-                    "rows with script are a lie",
-                    rows_with_script_are_shown_to_nobody_and_the_log_proves_them_a_lie(&mut stage, &mut all),
-                )
-                .await
-            }
-        }
-    }
+    tell("rows that cannot be those", impossible_rows(&mut stage, &mut all)).await;
+    let script = rows_with_script_are_shown_to_nobody_and_the_log_proves_them_a_lie(&mut stage, &mut all);
+    tell("rows with script are a lie", script).await;
     stage.assert_unharmed(&all).await?;
     honest.assert_undisturbed(SLOWEST).await?;
     for member in stage.system.cluster.members() {
@@ -109,7 +95,7 @@ async fn an_answer_that_cannot_follow_from_its_task_is_refused_and_its_owner_is_
     stage: &mut Stage,
     all: &mut Vec<Attacked>,
 ) -> Result<()> {
-    for (attempt, rule) in one_in(PARTS, FALSE_ANSWERS.to_vec()) {
+    for (attempt, rule) in FALSE_ANSWERS {
         println!("{attempt}");
         let before = stage.count(BREACHES).await?;
         let mut hostile = stage.enter(attempt).await?;
@@ -126,7 +112,7 @@ async fn an_answer_that_cannot_follow_from_its_task_is_refused_and_its_owner_is_
 
 /// The same, without anybody who writes.
 async fn what_nobody_asked_for_is_refused_and_its_owner_is_named(stage: &mut Stage) -> Result<()> {
-    for (attempt, rule) in one_in(PARTS, UNASKED.to_vec()) {
+    for (attempt, rule) in UNASKED {
         println!("{attempt}");
         let before = stage.count(BREACHES).await?;
         let mut hostile = stage.enter(attempt).await?;
@@ -165,7 +151,7 @@ const OUT_OF_TIME: [(Attempt, &[&str]); 4] = [
 
 /// They are refused and counted, and nobody is blamed.
 async fn out_of_time(stage: &mut Stage, all: &mut Vec<Attacked>) -> Result<()> {
-    for (attempt, codes) in one_in(4, OUT_OF_TIME.to_vec()) {
+    for (attempt, codes) in OUT_OF_TIME {
         println!("{attempt}");
         let (refused, breaches) = (stage.count(REFUSED).await?, stage.count(BREACHES).await?);
         let mut hostile = stage.enter(attempt).await?;
