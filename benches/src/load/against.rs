@@ -1,27 +1,27 @@
 //! Comparison `against`: commits through this build and through another one, in turns. It shows what a change has done to the cost of a
 //! write, on a machine whose speed varies by more than that from one minute to the next.
 //!
-//! Each build is started by its own `loop-local`, as `make run` does, so the other one may have any flags and any protocol.
+//! Each build is started by its own `loop-local`, as `make run` does, so the other one may have any flags and any protocol. Writers
+//! use all hubs: through one, a leader might be compared with a follower.
 
 use std::{
-    fmt::Write,
     path::{Path, PathBuf},
     process::Stdio,
     time::Duration,
 };
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Error, Result, bail, ensure};
 use clap::Args;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use tokio::{
     io::{AsyncBufReadExt, BufReader, Lines},
     process::{Child, ChildStdout, Command},
-    time::timeout,
+    time::{Instant, timeout},
 };
 
 use super::{
-    http_write::{self, Through},
+    http_write,
     report::{self, Row},
     suite::{Bench, Plan, Told},
 };
@@ -31,10 +31,15 @@ const THIS: &str = "this";
 /// The one that is compared with.
 const OTHER: &str = "other";
 
+/// What both do.
+const WORKLOAD: &str = "write, all hubs";
+
 /// Connections, unless others are asked for.
 const WRITERS: usize = 32;
 /// Longest start of a system.
-const START_WITHIN: Duration = Duration::from_secs(120);
+const START_TIMEOUT: Duration = Duration::from_secs(120);
+/// Longest stop.
+const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What is compared with.
 #[derive(Args, Clone, Debug)]
@@ -59,7 +64,7 @@ struct Build {
 }
 
 /// What `loop-local` has started.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Default)]
 struct Processes {
     hubs: Vec<u32>,
     peers: Vec<u32>,
@@ -89,31 +94,33 @@ impl Build {
         let mut command = Command::new(&program);
         command.args(["--http-port", "0", "--grpc-port", "0", "--log-engine", engine]);
         command.arg("--data-dir").arg(folder.path()).arg("--bin-dir").arg(programs);
-        let local = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn();
+        let local = command.stdin(Stdio::null()).stdout(Stdio::piped()).kill_on_drop(true).spawn();
         let mut local = local.with_context(|| format!("cannot start {}", program.display()))?;
         let said = BufReader::new(local.stdout.take().context("its output is not piped")?).lines();
         let mut build = Self { local, said, processes: Processes::default(), _folder: folder };
-        let is_up = timeout(START_WITHIN, build.comes_up()).await.unwrap_or(Ok(false))?;
-        ensure!(is_up, "{} has not started three hubs and three peers", program.display());
+        let up = timeout(START_TIMEOUT, build.comes_up()).await.map_err(Error::from).flatten();
+        up.with_context(|| format!("{} has not started three hubs and three peers", program.display()))?;
         Ok(build)
     }
 
-    async fn comes_up(&mut self) -> Result<bool> {
+    /// Reads the table of processes, up to the line that says whether they serve.
+    async fn comes_up(&mut self) -> Result<()> {
         while let Some(line) = self.said.next_line().await? {
-            if line.starts_with("Open http") {
-                return Ok(self.processes.hubs.len() == 3 && self.processes.peers.len() == 3);
+            if line.contains("Ctrl-C") {
+                let Processes { hubs, peers, .. } = &self.processes;
+                ensure!(line.starts_with("Open http") && hubs.len() == 3 && peers.len() == 3, "{line}");
+                return Ok(());
             }
             self.processes.note(&line);
         }
-        Ok(false)
+        bail!("it has ended")
     }
 
-    async fn turn(&self, plan: &Plan, through: Through, name: (&str, usize), told: Told<'_>) -> Result<()> {
+    async fn turn(&self, plan: &Plan, name: &str, round: usize, told: Told<'_>) -> Result<()> {
         let Processes { hubs, peers, http } = &self.processes;
-        let http = if through == Through::One { &http[..1] } else { &http[..] };
         let writers = http_write::arrive_at(http, plan.in_flight.unwrap_or(WRITERS), plan.forums).await?;
-        let mut bench = Bench::of(name.0, name.1, plan.span, (hubs.clone(), peers.clone()), told);
-        bench.run(workload(through), writers.write(plan.pace(), plan.span)).await.map(drop)
+        let mut bench = Bench::of(name, round, plan.span, (hubs.clone(), peers.clone()), told);
+        bench.run(WORKLOAD.into(), writers.write(plan.pace(), plan.span)).await.map(drop)
     }
 }
 
@@ -122,15 +129,12 @@ impl Drop for Build {
         // Killed, it would leave hubs and peers behind; asked to end, it takes them with it.
         let pid = self.local.id().and_then(|pid| Pid::from_raw(pid.try_into().ok()?));
         if pid.is_some_and(|pid| kill_process(pid, Signal::TERM).is_ok()) {
-            while matches!(self.local.try_wait(), Ok(None)) {
+            let until = Instant::now() + STOP_TIMEOUT;
+            while matches!(self.local.try_wait(), Ok(None)) && Instant::now() < until {
                 std::thread::sleep(Duration::from_millis(10));
             }
         }
     }
-}
-
-fn workload(through: Through) -> String {
-    format!("write, {}", through.name())
 }
 
 /// Starts both builds and lets them take turns. Who begins changes with each round.
@@ -144,10 +148,8 @@ pub async fn run(plan: &Plan, options: &Options, told: Told<'_>) -> Result<()> {
     let other = Build::start(&options.other, &options.engine).await?;
     let mut builds = [(THIS, &this), (OTHER, &other)];
     for round in 1..=options.rounds {
-        for through in [Through::One, Through::All] {
-            for (name, build) in builds {
-                build.turn(plan, through, (name, round), &mut *told).await?;
-            }
+        for (name, build) in builds {
+            build.turn(plan, name, round, &mut *told).await?;
         }
         builds.reverse();
     }
@@ -156,17 +158,16 @@ pub async fn run(plan: &Plan, options: &Options, told: Told<'_>) -> Result<()> {
 
 /// Rates, latencies and ratios over the rounds.
 pub fn summary(rows: &[Row]) -> String {
-    let mut text = report::medians(rows);
-    text.push_str("\nratios round by round, this build to the other: processor time of a write; rate; p50\n");
-    for workload in [Through::One, Through::All].map(workload) {
-        let of = |value: fn(&Row) -> f64| {
-            let spread = report::ratios(rows, &workload, (THIS, OTHER), value);
-            spread.map(|spread| spread.text()).unwrap_or_default()
-        };
-        let (cpu, rate) = (of(Row::cpu_us), of(|row| row.summary.rate));
-        let p50 = of(|row| row.summary.p50.as_secs_f64());
-        // Writing to a String cannot fail.
-        let _ = writeln!(text, "{workload:<26} {cpu:>20} {rate:>20} {p50:>20}");
-    }
-    text
+    let of = |value: fn(&Row) -> f64| {
+        let spread = report::ratios(rows, WORKLOAD, (THIS, OTHER), value);
+        spread.map(|spread| spread.text()).unwrap_or_default()
+    };
+    format!(
+        "{}\nratios round by round, this build to the other\nprocessor time of a write {:>20}\nrate                      {:>20}\n\
+         p50                       {:>20}",
+        report::medians(rows),
+        of(Row::cpu_us),
+        of(|row| row.summary.rate),
+        of(|row| row.summary.p50.as_secs_f64()),
+    )
 }

@@ -28,7 +28,7 @@ struct Waiting {
     told: Vec<oneshot::Sender<v1::Receipt>>,
 }
 
-/// A place in the queue; leaving it frees what is kept for it.
+/// One caller that waits; dropping it frees what is kept for it.
 pub struct WaitHandle<'a> {
     waiters: &'a Waiters,
     request: RequestId,

@@ -298,7 +298,7 @@ mod tests {
     }
 
     /// Connects by name: somebody `listens` there, it `refuses`, or nothing comes back.
-    fn env() -> Io {
+    fn io() -> Io {
         Io::system().with_dial(Arc::new(|authority: String| {
             let dialled: BoxFuture<'static, io::Result<BoxedConnection>> = Box::pin(async move {
                 match authority.split(':').next() {
@@ -314,7 +314,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_hub_has_ended_when_there_is_no_link_to_it_and_it_is_refused_wherever_it_may_be() {
         let own = v1::HubNode { node_id: 1, ..Default::default() };
-        let group = Group::new(own, env(), AttachSecret::new(None));
+        let group = Group::new(own, io(), AttachSecret::new(None));
         let said = [(2, "refuses:1"), (2, "refuses:2"), (3, "listens:1"), (3, "refuses:1"), (4, "silent:1")];
         for (node_id, hub_addr) in said {
             group.learn(v1::HubNode { node_id, hub_addr: hub_addr.into(), ..Default::default() });

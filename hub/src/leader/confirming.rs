@@ -39,7 +39,7 @@ const SILENCES_MAX: u32 = 3;
 /// How long replicas may take to tell their digests.
 const AUDIT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The same for one that has been silent about others.
-const WITHIN_IF_SILENT: Duration = Duration::from_secs(10);
+const SILENT_AUDIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// After one that failed, the same forum is left alone for as long.
 const AGAIN_AFTER: Duration = Duration::from_secs(10);
 
@@ -154,7 +154,7 @@ async fn confirm(
     refused: &Mutex<BTreeSet<TaskId>>,
 ) {
     let is_silent = silences.lock().get(&peer).is_some_and(|times| *times >= SILENCES_MAX);
-    let within = if is_silent { WITHIN_IF_SILENT } else { AUDIT_TIMEOUT };
+    let within = if is_silent { SILENT_AUDIT_TIMEOUT } else { AUDIT_TIMEOUT };
     let Some((record_id, compared)) = compare(cx, forum, peer, others, within).await else { return };
     let audit_record = match compared {
         Compared::Unknown => return,

@@ -69,7 +69,7 @@ impl Watch {
         let away = may_be_away.into_iter().filter(|peer| !present.peers.contains_key(peer));
         for peer in away.filter_map(|peer| state.peer(peer)) {
             self.absent.entry(peer.id).or_insert_with(|| {
-                let told = peer.attendance.away_ms(state.elapsed()).unwrap_or(0);
+                let told = peer.attendance.away_ms(state.elapsed_time()).unwrap_or(0);
                 let told = if breakage::is_on(Breakage::AttendanceForgotten) { 0 } else { told };
                 Absence { since: present.at, before: Duration::from_millis(told) }
             });

@@ -1,4 +1,4 @@
-//! The leader's door: takes commands from its own and the other hubs' proposers, stamps the time, hands them to Raft.
+//! The leader's door: takes commands from its own and the other hubs' proposers, stamps the time, passes them to the group commit.
 //!
 //! Owns the clock of the log, which follows most hubs' clocks. Never retries: that is the proposer's.
 

@@ -3,7 +3,7 @@
 //! A round costs every hub a sync, several messages and as many wake-ups, however few commands it carries: about as much as a dozen
 //! commands do. Raft by itself starts one for whatever has arrived, and a busy group then spends half of its time on rounds. So while
 //! several commands are under way, they wait for one another. A committed task brings its answer, and a committed answer often the
-//! writer's next task: about as many commands are to come as there were. One command alone never waits.
+//! writer's next task: about as many commands are to come as there were. In a quiet group nobody waits.
 
 use std::time::Duration;
 

@@ -209,9 +209,9 @@ impl Mailer {
         }
         desk.leads_since = desk.leads_since.or(Some(now));
         self.log.read(|state| {
-            let elapsed = state.elapsed().0;
+            let elapsed_time = state.elapsed_time().0;
             desk.asked.extend(state.mail().asked().map(|(number, asked)| {
-                let waited = Duration::from_millis(elapsed.saturating_sub(asked.asked_at.0));
+                let waited = Duration::from_millis(elapsed_time.saturating_sub(asked.asked_at.0));
                 let claim = v1::ClaimMail { asked: number, ..Default::default() };
                 Due::new(asked.mail.account, about(asked), claim, now + LATE.saturating_sub(waited))
             }));

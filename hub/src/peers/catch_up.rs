@@ -12,7 +12,7 @@ use loop_raft_store::{
     machine::{Forum, HubState},
 };
 
-use super::feed::{self, FeedBatch, Subscription, Trimmed};
+use super::feed::{self, FeedBatch, HeldForums, Trimmed};
 use crate::{
     log::{FAR, Found, Stretch, TaskIndex},
     projection::BestIndex,
@@ -60,14 +60,14 @@ impl CatchUp {
         &mut self,
         index: &BestIndex,
         reader: &StateReader,
-        held: &mut Subscription,
+        held: &mut HeldForums,
         after: u64,
     ) -> Result<FeedBatch, Trimmed> {
         if let Some(asked) = self.question(after) {
             let Ok(found) = index.next(asked).await;
             self.found = found;
         }
-        reader.read(|state| self.portion(state, held, after))
+        reader.read(|state| self.feed_batch(state, held, after))
     }
 
     /// What to ask, if all that was named has been sent.
@@ -77,7 +77,7 @@ impl CatchUp {
         is_sent.then_some(&self.asked)
     }
 
-    fn portion(&self, state: &HubState, held: &mut Subscription, after: u64) -> Result<FeedBatch, Trimmed> {
+    fn feed_batch(&self, state: &HubState, held: &mut HeldForums, after: u64) -> Result<FeedBatch, Trimmed> {
         // Behind its last record there is nothing for this peer.
         let is_last = self.found.through >= self.asked.through;
         let through = if is_last { self.through } else { self.found.through };
@@ -91,7 +91,7 @@ mod tests {
 
     use super::{
         super::feed::{
-            portion_of,
+            feed_batch_of,
             tests::{Log, peer, sent_all},
         },
         *,
@@ -120,7 +120,7 @@ mod tests {
             before.into_iter().for_each(|step| log.step(step));
             let cursor = at.index(log.state.newest() as usize + 1) as u64;
             let greeted = |id| {
-                (Subscription::now(&log.state, peer(id)), CatchUp::since(&log.state, peer(id), cursor))
+                (HeldForums::now(&log.state, peer(id)), CatchUp::since(&log.state, peer(id), cursor))
             };
             let greeted = [greeted(1), greeted(2)];
             since.into_iter().for_each(|step| log.step(step));
@@ -128,14 +128,14 @@ mod tests {
                 let mut read = held.clone();
                 let found = sent_all(cursor, |after| {
                     if after >= far.through() {
-                        return portion_of(&log.state, &mut held, after);
+                        return feed_batch_of(&log.state, &mut held, after);
                     }
                     if let Some(asked) = far.question(after) {
                         far.found = named(&log.state, asked, few);
                     }
-                    far.portion(&log.state, &mut held, after)
+                    far.feed_batch(&log.state, &mut held, after)
                 });
-                prop_assert_eq!(found, sent_all(cursor, |after| portion_of(&log.state, &mut read, after)));
+                prop_assert_eq!(found, sent_all(cursor, |after| feed_batch_of(&log.state, &mut read, after)));
             }
         }
     }

@@ -25,7 +25,7 @@ const BATCH_BYTES: usize = 1 << 20;
 /// The forums a peer was told it holds, by its stream so far: what follows is sent by position in the log and not by
 /// what holds by now, so that a peer reads of every change at the place where it happened.
 #[derive(Clone, Debug)]
-pub struct Subscription {
+pub struct HeldForums {
     peer: PeerId,
     /// From which record on each of them is sent. A peer that is to get a copy needs nothing from before its
     /// invitation: the copy has it.
@@ -34,7 +34,7 @@ pub struct Subscription {
     told_through: u64,
 }
 
-impl Subscription {
+impl HeldForums {
     /// What `peer` holds by now.
     pub fn now(state: &HubState, peer: PeerId) -> Self {
         Self::of(state, peer, state.forums_of(peer))
@@ -114,19 +114,19 @@ pub fn next(
     reader: &StateReader,
     presence: &Presence,
     connection: &PeerConnection,
-    held: &mut Subscription,
+    held: &mut HeldForums,
     after: u64,
 ) -> Result<FeedBatch, Trimmed> {
     let through = presence.noted_through().max(after);
     if let Some(ids) = connection.news.between(after, through, SCAN_MAX + 1) {
-        return reader.read(|state| portion_of_noted(state, held, through, &ids));
+        return reader.read(|state| feed_batch_of_noted(state, held, through, &ids));
     }
     connection.news.begin();
-    let portion = portion(reader, held, after)?;
-    if !portion.more {
+    let feed_batch = feed_batch(reader, held, after)?;
+    if !feed_batch.more {
         connection.news.reached_end();
     }
-    Ok(portion)
+    Ok(feed_batch)
 }
 
 /// What follows `after` for a peer that polls: of the forums that it held when it `began` to, which may be very many, and of those that it has
@@ -137,17 +137,17 @@ pub fn polled(
     peer: PeerId,
     after: u64,
 ) -> Result<FeedBatch, Trimmed> {
-    reader.read(|state| portion_of(state, &mut Subscription::next(state, began, peer, after), after))
+    reader.read(|state| feed_batch_of(state, &mut HeldForums::next(state, began, peer, after), after))
 }
 
 /// Reads the log after `after`: the directory, and the forums in `held`. Ends with a record that invites the peer.
-fn portion(reader: &StateReader, held: &mut Subscription, after: u64) -> Result<FeedBatch, Trimmed> {
-    reader.read(|state| portion_of(state, held, after))
+fn feed_batch(reader: &StateReader, held: &mut HeldForums, after: u64) -> Result<FeedBatch, Trimmed> {
+    reader.read(|state| feed_batch_of(state, held, after))
 }
 
-pub(super) fn portion_of(
+pub(super) fn feed_batch_of(
     state: &HubState,
-    held: &mut Subscription,
+    held: &mut HeldForums,
     after: u64,
 ) -> Result<FeedBatch, Trimmed> {
     check_is_kept(state, after)?;
@@ -164,21 +164,21 @@ fn check_is_kept(state: &HubState, after: u64) -> Result<(), Trimmed> {
 /// that.
 pub fn portion_of_named(
     state: &HubState,
-    held: &mut Subscription,
+    held: &mut HeldForums,
     after: u64,
     through: u64,
     ids: &[u64],
 ) -> Result<FeedBatch, Trimmed> {
     check_is_kept(state, after)?;
     let ids = &ids[ids.partition_point(|id| *id <= after)..];
-    let portion = portion_of_noted(state, held, through, &ids[..ids.len().min(SCAN_MAX + 1)])?;
-    Ok(FeedBatch { more: true, ..portion })
+    let feed_batch = feed_batch_of_noted(state, held, through, &ids[..ids.len().min(SCAN_MAX + 1)])?;
+    Ok(FeedBatch { more: true, ..feed_batch })
 }
 
 /// The same of the records that were noted for the peer, where nothing else concerns it up to `through`.
-fn portion_of_noted(
+fn feed_batch_of_noted(
     state: &HubState,
-    held: &mut Subscription,
+    held: &mut HeldForums,
     through: u64,
     ids: &[u64],
 ) -> Result<FeedBatch, Trimmed> {
@@ -191,31 +191,31 @@ fn portion_of_noted(
 /// As many of these records as one message takes, of those that are for the peer. Behind the last there is none up to `through`.
 fn gather<'a>(
     state: &HubState,
-    held: &mut Subscription,
+    held: &mut HeldForums,
     records: impl Iterator<Item = &'a Arc<Record>>,
     through: u64,
 ) -> FeedBatch {
-    let mut portion = FeedBatch::default();
+    let mut feed_batch = FeedBatch::default();
     let mut bytes = 0;
     for (looked_at, record) in records.enumerate() {
         if looked_at == SCAN_MAX || bytes >= BATCH_BYTES {
-            portion.more = true;
-            return portion;
+            feed_batch.more = true;
+            return feed_batch;
         }
-        portion.through = record.id.get();
+        feed_batch.through = record.id.get();
         if !held.takes(record) {
             continue;
         }
         bytes += record.encoded.len();
-        portion.records.push(record.encoded.clone());
+        feed_batch.records.push(record.encoded.clone());
         if held.is_invited_by(record) {
-            portion.invited_to = forum_at(state, record);
-            portion.more = true;
-            return portion;
+            feed_batch.invited_to = forum_at(state, record);
+            feed_batch.more = true;
+            return feed_batch;
         }
     }
-    portion.through = through;
-    portion
+    feed_batch.through = through;
+    feed_batch
 }
 
 /// The forum as its assignment `record` left it.
@@ -358,24 +358,24 @@ pub(super) mod tests {
         }
 
         /// The ids sent after a position, where that ends, and whether an invitation is told.
-        fn sent(&self, held: &mut Subscription, after: u64) -> (Vec<u64>, u64, bool) {
-            let portion = portion_of(&self.state, held, after).unwrap();
+        fn sent(&self, held: &mut HeldForums, after: u64) -> (Vec<u64>, u64, bool) {
+            let feed_batch = feed_batch_of(&self.state, held, after).unwrap();
             let id = |record: &bytes::Bytes| v1::Record::decode(record.clone()).unwrap().id;
-            (portion.records.iter().map(id).collect(), portion.through, portion.invited_to.is_some())
+            (feed_batch.records.iter().map(id).collect(), feed_batch.through, feed_batch.invited_to.is_some())
         }
     }
 
     #[test]
     fn an_invited_peer_is_told_the_forum_at_that_place_and_gets_what_follows() {
         let mut log = Log::new();
-        let mut held = Subscription::now(&log.state, peer(2));
+        let mut held = HeldForums::now(&log.state, peer(2));
         let before = log.state.newest();
         let unseen = log.task();
         let invited = log.invite();
         let after = log.task();
-        let portion = portion_of(&log.state, &mut held, before).unwrap();
-        let told = portion.invited_to.unwrap();
-        assert_eq!((portion.records.len(), portion.through, portion.more), (1, invited, true));
+        let feed_batch = feed_batch_of(&log.state, &mut held, before).unwrap();
+        let told = feed_batch.invited_to.unwrap();
+        assert_eq!((feed_batch.records.len(), feed_batch.through, feed_batch.more), (1, invited, true));
         assert_eq!((told.as_of, told.open_tasks.len()), (invited, 2), "the tasks up to {unseen}");
         let joining = &told.assignment.unwrap().joining[0];
         assert_eq!((joining.peer_id, joining.invitation_id), (2, invited));
@@ -386,7 +386,7 @@ pub(super) mod tests {
     fn a_peer_that_is_let_go_reads_so_and_nothing_after_it() {
         let mut log = Log::new();
         let invited = log.invite();
-        let mut held = Subscription::now(&log.state, peer(2));
+        let mut held = HeldForums::now(&log.state, peer(2));
         let task = log.task();
         let closed = log.close(invited);
         let last = log.task();
@@ -397,7 +397,7 @@ pub(super) mod tests {
     fn every_peer_reads_that_a_forum_is_closed_and_nothing_of_it_after_that() {
         let mut log = Log::new();
         let (mut holds, mut holds_not) =
-            (Subscription::now(&log.state, peer(1)), Subscription::now(&log.state, peer(2)));
+            (HeldForums::now(&log.state, peer(1)), HeldForums::now(&log.state, peer(2)));
         let before = log.state.newest();
         let task = log.task();
         let closed = log.apply(command::Body::CloseForum(v1::CloseForum { forum_id: 1, forced: true }));
@@ -411,7 +411,7 @@ pub(super) mod tests {
         let mut log = Log::new();
         let invited = log.invite();
         let task = log.task();
-        let mut held = Subscription::now(&log.state, peer(2));
+        let mut held = HeldForums::now(&log.state, peer(2));
         assert_eq!(log.sent(&mut held, 0), (vec![invited, task], task, false));
         let closed = log.close(invited);
         let again = log.invite();
@@ -423,14 +423,14 @@ pub(super) mod tests {
         let mut log = Log::new();
         let invited = log.invite();
         let closed = log.close(invited);
-        let mut held = Subscription::now(&log.state, peer(2));
+        let mut held = HeldForums::now(&log.state, peer(2));
         assert_eq!(log.sent(&mut held, 0), (vec![], closed, false));
     }
 
     #[test]
     fn a_replica_gets_everything_of_its_forum() {
         let mut log = Log::new();
-        let mut held = Subscription::now(&log.state, peer(1));
+        let mut held = HeldForums::now(&log.state, peer(1));
         let invited = log.invite();
         assert_eq!(log.sent(&mut held, 0), ((1..=invited).collect(), invited, false));
     }
@@ -467,12 +467,12 @@ pub(super) mod tests {
         log.task();
         log.invite();
         log.task();
-        assert_eq!(Subscription::now(&log.state, peer(1)).forums.len(), 50);
-        let next = |id, after| Subscription::next(&log.state, &log.state, peer(id), after);
+        assert_eq!(HeldForums::now(&log.state, peer(1)).forums.len(), 50);
+        let next = |id, after| HeldForums::next(&log.state, &log.state, peer(id), after);
         assert_eq!(next(1, before).forums.len(), 1);
         for after in 0..log.state.newest() {
             for id in [1, 2] {
-                let all = log.sent(&mut Subscription::now(&log.state, peer(id)), after);
+                let all = log.sent(&mut HeldForums::now(&log.state, peer(id)), after);
                 assert_eq!(log.sent(&mut next(id, after), after), all, "p{id} after {after}");
             }
         }
@@ -486,7 +486,7 @@ pub(super) mod tests {
         let task = log.task();
         let closed = log.close(invited);
         let last = log.task();
-        let mut held = Subscription::next(&log.state, &began, peer(2), invited);
+        let mut held = HeldForums::next(&log.state, &began, peer(2), invited);
         assert_eq!(log.sent(&mut held, invited), (vec![task, closed], last, false));
     }
 
@@ -497,11 +497,11 @@ pub(super) mod tests {
     ) -> (Vec<bytes::Bytes>, Vec<v1::ForumState>, u64) {
         let (mut records, mut forums) = (Vec::new(), Vec::new());
         loop {
-            let portion = next(after).unwrap();
-            after = portion.through;
-            records.extend(portion.records);
-            forums.extend(portion.invited_to);
-            if !portion.more {
+            let feed_batch = next(after).unwrap();
+            after = feed_batch.through;
+            records.extend(feed_batch.records);
+            forums.extend(feed_batch.invited_to);
+            if !feed_batch.more {
                 return (records, forums, after);
             }
         }
@@ -516,7 +516,7 @@ pub(super) mod tests {
         ) {
             let mut log = Log::new();
             log.events.clear();
-            let mut held: Vec<Subscription> = (1..=2).map(|id| Subscription::now(&log.state, peer(id))).collect();
+            let mut held: Vec<HeldForums> = (1..=2).map(|id| HeldForums::now(&log.state, peer(id))).collect();
             let mut at = log.state.newest();
             for (step, is_last_of_batch) in steps {
                 log.step(step);
@@ -530,9 +530,9 @@ pub(super) mod tests {
                     let ids = batch.of_peer(held.peer);
                     let noted = sent_all(at, |after| {
                         let left: Vec<u64> = ids.iter().copied().filter(|id| *id > after).collect();
-                        portion_of_noted(&log.state, held, log.state.newest(), &left)
+                        feed_batch_of_noted(&log.state, held, log.state.newest(), &left)
                     });
-                    prop_assert_eq!(noted, sent_all(at, |after| portion_of(&log.state, &mut read, after)));
+                    prop_assert_eq!(noted, sent_all(at, |after| feed_batch_of(&log.state, &mut read, after)));
                 }
                 at = log.state.newest();
             }

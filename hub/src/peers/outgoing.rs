@@ -24,7 +24,7 @@ use tokio::{
 use super::{
     catch_up::CatchUp,
     context::PeersContext,
-    feed::{self, Subscription, Trimmed},
+    feed::{self, HeldForums, Trimmed},
 };
 use crate::{log::PROPOSE_WITHIN, mesh::connection::PeerConnection};
 
@@ -107,7 +107,7 @@ async fn send_all(
     let mut told_hubs = greeting.hubs.clone();
     connection.send(Kind::Welcome(greeting)).await?;
     let (mut held, mut catch_up) =
-        (Subscription::now(&holders.state, peer), CatchUp::of(&holders.state, peer, cursor));
+        (HeldForums::now(&holders.state, peer), CatchUp::of(&holders.state, peer, cursor));
     for forum in holders.forums(peer, cursor).await {
         describe(connection, forum, hello.in_parts).await?;
     }
@@ -125,20 +125,22 @@ async fn send_all(
             Some(far) => far.next(&cx.index, cx.log.state(), &mut held, at).await,
             None => feed::next(cx.log.state(), &cx.mesh.presence, connection, &mut held, at),
         };
-        let portion = match next {
-            Ok(portion) => portion,
+        let feed_batch = match next {
+            Ok(feed_batch) => feed_batch,
             Err(trimmed) => return Ok(trimmed),
         };
-        at = portion.through;
+        at = feed_batch.through;
         connection.sends(at);
-        if !portion.records.is_empty() {
+        if !feed_batch.records.is_empty() {
             told = Some(at);
-            connection.send(Kind::Records(v1::RecordBatch { records: portion.records, through: at })).await?;
+            connection
+                .send(Kind::Records(v1::RecordBatch { records: feed_batch.records, through: at }))
+                .await?;
         }
-        if let Some(forum) = portion.invited_to {
+        if let Some(forum) = feed_batch.invited_to {
             describe(connection, forum, hello.in_parts).await?;
         }
-        if portion.more {
+        if feed_batch.more {
             // There may be nothing for this peer in a long stretch, and then nothing else is waited for.
             yield_now().await;
             continue;
@@ -202,8 +204,8 @@ impl Holders {
     async fn forums(self, peer: PeerId, cursor: u64) -> Vec<v1::ForumState> {
         let ids: Vec<ForumId> = self.state.forums_of(peer).map(|forum| forum.id).collect();
         let mut forums = Vec::with_capacity(ids.len());
-        for portion in ids.chunks(DESCRIBED_AT_ONCE) {
-            forums.extend(portion.iter().filter_map(|id| self.forum(*id, peer, cursor)));
+        for feed_batch in ids.chunks(DESCRIBED_AT_ONCE) {
+            forums.extend(feed_batch.iter().filter_map(|id| self.forum(*id, peer, cursor)));
             yield_now().await;
         }
         forums

@@ -96,14 +96,14 @@ impl PeerService for PeerGrpc {
         let mut after = request.after;
         loop {
             let applied = self.cx.log.state().applied_index();
-            let portion = feed::polled(self.cx.log.state(), &began, peer, after)
+            let feed_batch = feed::polled(self.cx.log.state(), &began, peer, after)
                 .map_err(|trimmed| Status::out_of_range(trimmed.to_string()))?;
             // What was found to be for others is not looked at again with every record that is added.
-            after = portion.through;
-            if !portion.records.is_empty() || portion.more || Instant::now() >= until {
+            after = feed_batch.through;
+            if !feed_batch.records.is_empty() || feed_batch.more || Instant::now() >= until {
                 return Ok(Response::new(v1::RecordBatch {
-                    records: portion.records,
-                    through: portion.through,
+                    records: feed_batch.records,
+                    through: feed_batch.through,
                 }));
             }
             tokio::select! {

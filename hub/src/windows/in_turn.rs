@@ -97,13 +97,16 @@ async fn who_reads_many_forums_in_turn_is_shown_what_the_hub_has_and_no_peer_is_
     let (windows, _state) = windows_of(mesh, state);
 
     let (poll, deadline) = (poll(25), Instant::now() + Duration::from_secs(60));
-    for turn in 0..3 {
+    let mut turns = [const { Vec::new() }; 3];
+    for lists in &mut turns {
         for forum in (liars::FORUM..).take(FORUMS).map(ForumId::new) {
             let shown = windows.read(forum, deadline, |view| render(&poll, Session::default(), None, view));
-            assert_eq!(shown.await.unwrap().list.is_some(), turn > 0, "the list is made once");
+            lists.push(shown.await.unwrap().list.unwrap().1);
         }
         assert_eq!(asked.load(Ordering::Relaxed), FORUMS);
     }
+    let [_, second, third] = turns.each_ref().map(|lists| lists.iter().map(|list| list.as_ptr()));
+    assert!(second.eq(third), "each list is kept, and not made again");
 }
 
 /// A forum of a thousand messages, as its replica sends them. Each question is counted.

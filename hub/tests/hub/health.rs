@@ -11,7 +11,7 @@ use std::{
 };
 
 use clap::Parser;
-use loop_hub::{config::Options, environment::Environment as HubOutside};
+use loop_hub::{config::Options, environment::Environment as HubEnvironment};
 use loop_hubctl::{Args, Environment};
 use loop_net::io::Io;
 use loop_proto::{
@@ -170,7 +170,7 @@ async fn operators_see_all_in_a_browser_once_they_have_shown_the_token() {
     const SHOWN: &str = "0123456789-operators";
     let folder = tempfile::tempdir().unwrap();
     let options = Options { admin_token: Some(SHOWN.into()), ..Options::default() };
-    let hub = LoneHub::start_with(options, folder.path(), HubOutside::new(Io::system())).await;
+    let hub = LoneHub::start_with(options, folder.path(), HubEnvironment::new(Io::system())).await;
     let attic = Volunteer::join(&hub, "<b>attic").await;
     for path in ["/", "/script.js", "/api/summary", "/api/live", "/api/forums", "/nothing"] {
         let told = browse(&hub, &format!("GET {path}"), "", "").await;
@@ -244,7 +244,7 @@ async fn a_hub_short_of_disk_space_refuses_what_is_new_and_says_so_until_there_i
     let folder = tempfile::tempdir().unwrap();
     let free = Arc::new(AtomicU64::new(100 << 20));
     let left = free.clone();
-    let env = HubOutside::new(Io::system())
+    let env = HubEnvironment::new(Io::system())
         .with_free_bytes(Arc::new(move |_: &Path| Ok(left.load(Ordering::Relaxed))));
     let hub = LoneHub::start_in(folder.path(), env).await;
     let _attic = Volunteer::join(&hub, "attic").await;
@@ -362,7 +362,7 @@ async fn forums_with_too_few_live_copies_are_told_listed_and_counted() {
 async fn operators_see_what_is_busy_and_have_done_what_hubs_leave_to_them() {
     let folder = tempfile::tempdir().unwrap();
     let options = Options { balance: Some(false), ..Options::default() };
-    let hub = LoneHub::start_with(options, folder.path(), HubOutside::new(Io::system())).await;
+    let hub = LoneHub::start_with(options, folder.path(), HubEnvironment::new(Io::system())).await;
     let _attic = Volunteer::join(&hub, "attic").await;
     let forum = open(&hub, 1).await[0];
     let admin = hub.admin();

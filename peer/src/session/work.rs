@@ -256,7 +256,7 @@ impl<'a> Worker<'a> {
         }
     }
 
-    /// Gives the core an input and carries out what follows, sending each answer before the next execution.
+    /// Gives the core an input and carries out what follows, sending answers that follow one another together.
     async fn push(&mut self, input: Input) -> Step {
         self.peer.driver.push(input).map_err(|error| drive_error(error.into()))?;
         let mut answers = Vec::new();

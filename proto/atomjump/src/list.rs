@@ -15,9 +15,6 @@ const LASTS_S: u64 = 60;
 /// From this age on a message's time is told in minutes, or in what is longer, seconds.
 const MINUTE_S: u64 = 60;
 
-/// By so much the text of an age may become longer before its list needs more room, bytes.
-const AGE_GROWS_BY: usize = 4;
-
 /// Who formats the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dialect {
@@ -121,7 +118,8 @@ impl KeptList {
     pub(crate) fn new(form: ListForm, now_s: u64, json: Vec<u8>, ages: Vec<Age>) -> Self {
         let lasts = |most_s, age: &Age| form.lasts(now_s.saturating_sub(age.shouted_at_s), most_s);
         let through_s = now_s.saturating_add(ages.iter().fold(LASTS_S, lasts));
-        Self { form, json: json.into(), ages, from_s: now_s, through_s }
+        // Without spare room, which would be kept and not counted.
+        Self { form, json: json.into_boxed_slice().into(), ages, from_s: now_s, through_s }
     }
 
     /// The list as it would be made now, if it has this form.
@@ -139,7 +137,7 @@ impl KeptList {
     /// the rows again.
     fn write_ages(&mut self, now_s: u64) {
         let mut ages = std::mem::take(&mut self.ages);
-        let (mut json, mut copied) = (Vec::with_capacity(self.json.len() + ages.len() * AGE_GROWS_BY), 0);
+        let (mut json, mut copied) = (Vec::with_capacity(self.json.len()), 0);
         for age in &mut ages {
             json.extend_from_slice(&self.json[copied..age.text.start]);
             copied = age.text.end;
@@ -151,7 +149,7 @@ impl KeptList {
 
     /// What it costs in memory, bytes.
     pub fn bytes(&self) -> usize {
-        size_of::<Self>() + self.json.len() + self.ages.len() * (size_of::<Age>() + AGE_GROWS_BY)
+        size_of::<Self>() + self.json.len() + self.ages.capacity() * size_of::<Age>()
     }
 }
 

@@ -155,13 +155,13 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         Change::LossAccepted(forum) => accept_loss(state, forum, events),
         Change::PeerStateSet { peer, state: to } => set_peer_state(state, peer, to, events),
         Change::PresenceNoted { peer, connected } => {
-            state.peers.note_presence(peer, connected, state.elapsed());
+            state.peers.note_presence(peer, connected, state.elapsed_time());
         }
         Change::PeerBreached { peer, rule } => {
-            state.peers.breached(peer, rule, state.elapsed());
+            state.peers.breached(peer, rule, state.elapsed_time());
             events.push(Event::PeerStateChanged(peer));
         }
-        Change::PeerDoubted { peer } => state.peers.doubt(peer, state.elapsed()),
+        Change::PeerDoubted { peer } => state.peers.doubt(peer, state.elapsed_time()),
         Change::OutdatedKept { peer, is_so } => state.peers.keep_outdated(peer, is_so),
         Change::PeerTrusted { peer } => state.peers.trust(peer),
         Change::DurableWatermarkRaised(through) => state.durable_watermark = through,
@@ -186,7 +186,7 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         Change::ForumOwned { forum, owner } => set_owner(state, forum, owner),
         Change::AccessSet { forum, access } => set_access(state, forum, access),
         Change::MessageStepped { forum, step } => {
-            let now = state.elapsed();
+            let now = state.elapsed_time();
             if let Some(was_open) = state.open_messages.step(forum, &step) {
                 state.forums.change(forum, now, |forum| forum.occupancy.follow(&step, was_open));
             }
@@ -194,7 +194,9 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
                 state.uploads.delete_message(message, forum);
             }
         }
-        Change::ProposalMade { proposal, made } => state.receipts.remember(state.elapsed(), proposal, made),
+        Change::ProposalMade { proposal, made } => {
+            state.receipts.remember(state.elapsed_time(), proposal, made)
+        }
         Change::ContentPublished { path, file } => state.manifest.put(path, file),
         Change::ContentRemoved { path } => state.manifest.remove(&path),
         Change::UploadStepped(step) => state.uploads.step(step),
@@ -252,7 +254,7 @@ pub(super) fn upkeep(state: &mut HubState, upkeep: Upkeep, events: &mut Vec<Even
     state.receipts.forget_proposals(upkeep.proposals);
     state.uploads.forget(upkeep.uploads);
     for (message, record) in upkeep.messages {
-        let now = state.elapsed();
+        let now = state.elapsed_time();
         if let Some(forum) = state.open_messages.lapse(message, now, &state.bounds) {
             let removed = Step::Removed(message);
             state.forums.change(forum, now, |forum| forum.occupancy.follow(&removed, true));
@@ -263,16 +265,16 @@ pub(super) fn upkeep(state: &mut HubState, upkeep: Upkeep, events: &mut Vec<Even
 }
 
 fn set_access(state: &mut HubState, forum: ForumId, access: Access) {
-    let now = state.elapsed();
+    let now = state.elapsed_time();
     state.forums.set_access(forum, now, access);
 }
 
 fn raise_level(state: &mut HubState, to: u32, proposal: RequestId) {
-    if state.level < level::STEADY_SESSIONS && to >= level::STEADY_SESSIONS {
+    if state.level < level::SESSIONS_BY_ELAPSED_TIME && to >= level::SESSIONS_BY_ELAPSED_TIME {
         state.sessions.make_older(state.skew_ms);
     }
     if state.level < level::LOCKED_FORUMS_STAY && to >= level::LOCKED_FORUMS_STAY {
-        let now = state.elapsed();
+        let now = state.elapsed_time();
         state.forums.keep_locked(now);
     }
     if state.level < level::FINGERPRINTS && to >= level::FINGERPRINTS {
@@ -324,7 +326,7 @@ fn close(state: &mut HubState, record: Arc<Record>, id: ForumId, events: &mut Ve
         }
     }
     if forum.occupancy.unfinished > 0 {
-        let now = state.elapsed();
+        let now = state.elapsed_time();
         state.open_messages.lapse_all_of(id, now, &state.bounds);
     }
     state.uploads.close_forum(id);
@@ -356,7 +358,7 @@ fn append_with(
     }
     match record.forum {
         Some(forum) => {
-            let now = state.elapsed();
+            let now = state.elapsed_time();
             state.forums.change(forum, now, |forum| append_to(forum, &record));
         }
         None => state.directory_newest = record.id.get(),
@@ -430,7 +432,7 @@ fn facts_appended(state: &mut HubState, record: &Record, facts: &FactsBody, prop
             peer,
             record: record.id,
             proposal,
-            at: state.elapsed(),
+            at: state.elapsed_time(),
             receipt: facts.receipt.clone().unwrap_or_default(),
         };
         state.receipts.answer(task.request_id, answer);

@@ -25,13 +25,13 @@ const SMALL_BYTES: u64 = 4096;
 impl HubState {
     /// Checks every rule the state must obey. Walks all of it: for tests, simulations and snapshots just read.
     pub fn check_invariants(&self) -> Result<(), BrokenInvariant> {
-        self.peers.check(self.elapsed()).map_err(BrokenInvariant)?;
-        self.forums.check(self.elapsed()).map_err(BrokenInvariant)?;
+        self.peers.check(self.elapsed_time()).map_err(BrokenInvariant)?;
+        self.forums.check(self.elapsed_time()).map_err(BrokenInvariant)?;
         self.tasks.check().map_err(BrokenInvariant)?;
         self.receipts.check(self.tasks.open_tasks().len()).map_err(BrokenInvariant)?;
         self.sessions.check().map_err(BrokenInvariant)?;
         self.accounts.check(self.next_user).map_err(BrokenInvariant)?;
-        self.mail.check(self.elapsed(), self.newest()).map_err(BrokenInvariant)?;
+        self.mail.check(self.elapsed_time(), self.newest()).map_err(BrokenInvariant)?;
         self.join_codes.check(self.now, |peer| self.peer(peer).is_some()).map_err(BrokenInvariant)?;
         self.check_messages().map_err(BrokenInvariant)?;
         self.invitations.check().map_err(BrokenInvariant)?;
@@ -57,7 +57,7 @@ impl HubState {
     }
 
     fn check_uploads(&self) -> Result<(), &'static str> {
-        self.uploads.check(self.elapsed())?;
+        self.uploads.check(self.elapsed_time())?;
         let is_known = |(name, upload): (UploadName, &Upload)| {
             let mut holders = upload.small.holders.iter().chain(&upload.large.holders);
             u64::from(name.user) < self.next_user
@@ -84,7 +84,7 @@ impl HubState {
 
     fn check_messages(&self) -> Result<(), &'static str> {
         let awaited = self.open_tasks().filter_map(|record| record.task()?.open_message);
-        self.open_messages.check(self.elapsed(), awaited)?;
+        self.open_messages.check(self.elapsed_time(), awaited)?;
         if !self.open_messages.iter().all(|(_, message)| self.forum(message.forum).is_some()) {
             return Err("an unfinished message is of no forum");
         }

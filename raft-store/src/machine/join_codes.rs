@@ -79,7 +79,7 @@ pub struct JoinCodes {
 /// What becomes of them.
 pub(super) enum CodeStep {
     /// The next number is this one's.
-    ProposalOutcome(JoinCode),
+    Made(JoinCode),
     /// A peer came by this one.
     Used(u32, PeerId),
     /// An operator has taken this one back.
@@ -121,7 +121,7 @@ impl JoinCodes {
 
     pub(super) fn step(&mut self, step: CodeStep) {
         match step {
-            CodeStep::ProposalOutcome(code) => {
+            CodeStep::Made(code) => {
                 self.last += 1;
                 self.codes.insert(self.last, code);
             }

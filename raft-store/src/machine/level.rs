@@ -12,7 +12,7 @@ const BOUNDS: u32 = 2;
 /// From here on the membership says who has which data folder.
 pub const FOLDERS: u32 = 2;
 /// From here on sessions age by the log's elapsed time.
-pub(super) const STEADY_SESSIONS: u32 = 2;
+pub(super) const SESSIONS_BY_ELAPSED_TIME: u32 = 2;
 /// From here on a copy that starts again is replaced by one whose peer is there, if there is one.
 pub(super) const PRESENT_HEIRS: u32 = 2;
 /// From here on there are accounts, and forums have owners and passwords.

@@ -1,7 +1,7 @@
 //! A map whose copies share what has not changed since, and from which all hubs take the same samples.
 //!
 //! A snapshot starts with a copy of the state, and no command is applied meanwhile. So whatever may have very many entries is in trees of
-//! `imbl`: a copy takes their root, and a change then copies a few small nodes. Iteration order depends on the entries alone, so it is
+//! `imbl`: a copy takes a few pointers, and a change then copies a few small nodes. Iteration order depends on the entries alone, so it is
 //! the same on every hub.
 
 use std::sync::Arc;

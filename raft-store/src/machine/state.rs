@@ -191,19 +191,19 @@ impl HubState {
 
     /// The log's time without its jumps: how long memory is kept is counted in it, so that a leader whose clock is an
     /// hour ahead makes nobody forget what was answered a moment ago.
-    pub fn elapsed(&self) -> HubTime {
+    pub fn elapsed_time(&self) -> HubTime {
         HubTime(self.now.0.saturating_sub(self.skew_ms))
     }
 
     /// The time by which sessions age.
     pub(super) fn session_time(&self) -> HubTime {
-        if self.level >= level::STEADY_SESSIONS { self.elapsed() } else { self.now }
+        if self.level >= level::SESSIONS_BY_ELAPSED_TIME { self.elapsed_time() } else { self.now }
     }
 
     /// For how long an answered request is recognised when it is sent again, milliseconds, if more were answered lately than are
     /// remembered; `None`: for as long as the bounds say.
     pub fn recognised_for_ms(&self) -> Option<u64> {
-        self.receipts.cut_short(self.elapsed(), &self.bounds)
+        self.receipts.cut_short(self.elapsed_time(), &self.bounds)
     }
 
     /// The newest record's id; 0: none was ever made.
@@ -250,7 +250,10 @@ impl HubState {
     pub fn forums_to_close(&self) -> impl Iterator<Item = &Forum> {
         let least = self.bounds.empty_forum_age_ms;
         let long_enough = move |forum: &&Forum| {
-            forum.occupancy.empty_since.is_some_and(|since| since.0.saturating_add(least) <= self.elapsed().0)
+            forum
+                .occupancy
+                .empty_since
+                .is_some_and(|since| since.0.saturating_add(least) <= self.elapsed_time().0)
         };
         self.empty_forums().take_while(long_enough)
     }
@@ -372,7 +375,7 @@ impl HubState {
     /// For how long a peer is suspended still, milliseconds; 0: it is not.
     pub fn suspended_ms(&self, peer: PeerId) -> u64 {
         let breach = self.peer(peer).and_then(|peer| peer.breach);
-        breach.map_or(0, |breach| breach.suspended_ms(self.elapsed(), self.bounds.suspension_ms))
+        breach.map_or(0, |breach| breach.suspended_ms(self.elapsed_time(), self.bounds.suspension_ms))
     }
 
     /// Why hubs have nothing to do with a peer; `None`: it is welcome, or unknown.
@@ -387,7 +390,7 @@ impl HubState {
 
     /// Whether a peer was away for so long that its secret is good no more.
     pub(super) fn has_expired(&self, peer: &Peer) -> bool {
-        let away_ms = peer.attendance.away_ms(self.elapsed());
+        let away_ms = peer.attendance.away_ms(self.elapsed_time());
         self.level >= level::RENEWALS && away_ms.is_some_and(|away| away > AWAY_MS_MAX)
     }
 

@@ -261,7 +261,7 @@ pub fn is_counted(state: &HubState, replica: &Replica) -> bool {
 
 /// For how long a peer had been away when a new leader first saw that it is.
 pub fn away_before(state: &HubState, peer: PeerId) -> Ms {
-    state.peer(peer).and_then(|peer| peer.attendance.away_ms(state.elapsed())).unwrap_or(0)
+    state.peer(peer).and_then(|peer| peer.attendance.away_ms(state.elapsed_time())).unwrap_or(0)
 }
 
 /// Whether the log waits for a peer no more that has been away for so long.

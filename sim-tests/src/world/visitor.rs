@@ -3,7 +3,7 @@
 
 use std::{io, time::Duration};
 
-use futures::future::join_all;
+use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
 use loop_proto::time::millis;
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::Value;
@@ -262,19 +262,14 @@ impl Visitor {
     /// Sends a message until it is acknowledged.
     async fn commit(&mut self, at: usize, typed: Option<(u64, u64)>) {
         let draft = self.draft(at, typed);
-        let (began, answer) = (self.oracle.elapsed(), self.call("index.php", &draft.parameters).await);
-        self.finish(&draft, began, answer).await;
+        self.send_all(vec![draft]).await;
     }
 
     /// Sends two messages at the same moment, as from two tabs: through any two hubs, to this forum and to any.
     async fn commit_two(&mut self, at: usize) {
         let other = self.state.rng.random_range(0..self.forums.len());
-        let drafts = [self.draft(at, None), self.draft(other, None)];
-        let calls = drafts.each_ref().map(|draft| self.call("index.php", &draft.parameters));
-        let (began, answers) = (self.oracle.elapsed(), join_all(calls).await);
-        for (draft, answer) in drafts.iter().zip(answers) {
-            self.finish(draft, began, answer).await;
-        }
+        let drafts = vec![self.draft(at, None), self.draft(other, None)];
+        self.send_all(drafts).await;
     }
 
     fn draft(&mut self, at: usize, typed: Option<(u64, u64)>) -> Draft {
@@ -294,18 +289,29 @@ impl Visitor {
         }
     }
 
-    /// Takes the answer to the first sending of a message, and sends it again until it is acknowledged.
-    async fn finish(&mut self, draft: &Draft, mut began: Duration, mut answer: Result<Value, CallFailure>) {
+    /// Sends messages at once, and again those that were not acknowledged, until all are.
+    async fn send_all(&mut self, mut drafts: Vec<Draft>) {
         loop {
-            match &answer {
-                Ok(answer) => return self.acknowledged(draft, answer),
-                Err(failure) => self.failed(failure),
+            let began = self.oracle.elapsed();
+            let mut calls = FuturesUnordered::new();
+            for draft in drafts.drain(..) {
+                calls.push(self.call("index.php", &draft.parameters).map(|answer| (draft, answer)));
             }
-            self.oracle.unanswered(self.forums[draft.at].0, Call::Write, began);
+            while let Some((draft, answer)) = calls.next().await {
+                match answer {
+                    Ok(answer) => self.acknowledged(&draft, &answer),
+                    Err(failure) => {
+                        self.failed(&failure);
+                        self.oracle.unanswered(self.forums[draft.at].0, Call::Write, began);
+                        drafts.push(draft);
+                    }
+                }
+            }
+            if drafts.is_empty() {
+                return;
+            }
             self.pause().await;
-            self.oracle.sends_again(draft.commit);
-            began = self.oracle.elapsed();
-            answer = self.call("index.php", &draft.parameters).await;
+            drafts.iter().for_each(|draft| self.oracle.sends_again(draft.commit));
         }
     }
 

@@ -44,7 +44,7 @@ fn info(cx: &AdminContext, state: &HubState, invitation: &Invitation, now_ms: u6
         add_progress(cx, forum, invitation, stage, now_ms, &mut info);
     } else if let Some((old, cut_over)) = replaced(state, invitation) {
         let successor = state.forum(invitation.forum).and_then(|forum| forum.replica(invitation.target));
-        let age = |at: HubTime| Duration::from_millis(state.elapsed().0.saturating_sub(at.0));
+        let age = |at: HubTime| Duration::from_millis(state.elapsed_time().0.saturating_sub(at.0));
         let replaced = waits_for::Replaced {
             old,
             successor: invitation.target,

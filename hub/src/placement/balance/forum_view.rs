@@ -135,7 +135,7 @@ pub(super) fn forum_view(
                 let is_over = load.kept_enough.contains(&forum.id)
                     || confirmed.is_none_or(|successor| {
                         let at = successor.confirmed_at.map(|at| at.0.saturating_add(policy.copy_grace_ms));
-                        at.is_some_and(|over| over <= state.elapsed().0)
+                        at.is_some_and(|over| over <= state.elapsed_time().0)
                     });
                 // A donor whose peer is below the trim point is about to say that it is complete no more.
                 let follows = cursor(replica.peer).is_some_and(|cursor| cursor >= state.trimmed_through());

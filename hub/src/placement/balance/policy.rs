@@ -52,7 +52,7 @@ impl Default for Policy {
 impl Policy {
     /// What is to be proven at this point of the log, and how long an absence is borne.
     pub fn patience(&self, state: &HubState) -> Patience {
-        Patience { now: state.elapsed(), probation_ms: self.probation_ms, grace_ms: self.grace_ms }
+        Patience { now: state.elapsed_time(), probation_ms: self.probation_ms, grace_ms: self.grace_ms }
     }
 
     /// Whether this peer's owner is trusted with forums that have a password. Whose it is an operator must have said, not the peer.

@@ -123,7 +123,7 @@ impl Refusals {
 /// Whether this giver was suspended lately: what came from it is not held against those who took it.
 fn was_suspended(state: &HubState, giver: PeerId) -> bool {
     let breach = state.peer(giver).and_then(|giver| giver.breach);
-    breach.is_some_and(|breach| state.elapsed().0.saturating_sub(breach.at.0) < FALSE_WITHIN_MS)
+    breach.is_some_and(|breach| state.elapsed_time().0.saturating_sub(breach.at.0) < FALSE_WITHIN_MS)
 }
 
 /// Whose fault it is that a copy is not what the others are.

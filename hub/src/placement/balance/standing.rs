@@ -140,7 +140,7 @@ mod tests {
         }
 
         fn judged(&self) -> (Patience, Peer) {
-            let now = self.state.elapsed();
+            let now = self.state.elapsed_time();
             let patience = Patience { now, probation_ms: 12 * HOUR, grace_ms: 10 * MINUTE };
             (patience, self.peer().clone())
         }

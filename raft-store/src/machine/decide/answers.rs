@@ -134,7 +134,7 @@ fn changes(
         receipt: Some(Arc::new(command.receipt)),
     };
     let record = Record::new(id, state.now, Some(command.forum), RecordBody::Facts(body));
-    let steps = facts.facts.iter().filter_map(|fact| Step::of(fact, command.forum, state.elapsed()));
+    let steps = facts.facts.iter().filter_map(|fact| Step::of(fact, command.forum, state.elapsed_time()));
     // A message that was given its id and is not written, as in a forum for reading only, keeps no pictures.
     let unwritten = task.message_id.filter(|_| facts.facts.is_empty()).map(Step::Removed);
     let step = |step| Change::MessageStepped { forum: command.forum, step };

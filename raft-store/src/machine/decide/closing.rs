@@ -42,7 +42,7 @@ pub(super) fn make_room(state: &HubState) -> Result<Vec<Change>, v1::Rejection> 
 }
 
 fn check_empty_for(state: &HubState, forum: &Forum, least_ms: u64) -> Result<(), v1::Rejection> {
-    let empty_for = forum.occupancy.empty_since.map(|since| state.elapsed().0.saturating_sub(since.0));
+    let empty_for = forum.occupancy.empty_since.map(|since| state.elapsed_time().0.saturating_sub(since.0));
     let held = empty_for.unwrap_or(0);
     if empty_for.is_none() || held < least_ms {
         return Err(rejection(RejectionCode::ForumInUse, held, least_ms));

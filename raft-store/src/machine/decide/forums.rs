@@ -49,7 +49,7 @@ pub(super) fn open_forum(state: &HubState, command: &OpenForum) -> Decided {
         outdated: Vec::new(),
     };
     let answer = forum_opened(id, &assignment, false);
-    let occupancy = Occupancy::of_new_forum(state.elapsed());
+    let occupancy = Occupancy::of_new_forum(state.elapsed_time());
     let mut forum = Forum::new(id, command.key, &assignment, state.now, occupancy);
     forum.access.is_writable = state.level >= level::REFUSALS;
     let row = new_rows::new_forum(id, command.key, &command.title, command.decays_at_s, state.now);

@@ -32,7 +32,7 @@ pub(super) fn make(state: &HubState, command: MakeJoinCode) -> Decided {
     let expires_at = HubTime(state.now.0.saturating_add(valid_ms));
     let code =
         JoinCode { hash, owner, uses, made_at: state.now, expires_at, is_revoked: false, peers: Vec::new() };
-    changes.push(Change::JoinCodeStepped(CodeStep::ProposalOutcome(code)));
+    changes.push(Change::JoinCodeStepped(CodeStep::Made(code)));
     Ok(Decision { answer: made(number, expires_at), changes })
 }
 

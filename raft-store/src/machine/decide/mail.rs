@@ -26,7 +26,7 @@ pub(super) fn ask(state: &HubState, mail: AskMail) -> Decided {
     if state.mail.asked().len() >= ASKED_MAX {
         return Err(full(ASKED_MAX as u64));
     }
-    let asked = AskedMail { mail, asked_at: state.elapsed() };
+    let asked = AskedMail { mail, asked_at: state.elapsed_time() };
     Ok(Decision::done(vec![Change::MailStepped(MailStep::Asked(asked))]))
 }
 

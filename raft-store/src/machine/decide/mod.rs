@@ -111,7 +111,7 @@ pub(super) fn decide(state: &HubState, stamped: Stamped) -> Decided {
 
 /// What time and bounds make due after a command; `None` for nothing.
 pub(super) fn upkeep(state: &HubState) -> Option<Upkeep> {
-    let (bounds, elapsed) = (&state.bounds, state.elapsed());
+    let (bounds, elapsed_time) = (&state.bounds, state.elapsed_time());
     let through = state.tasks.trim_point_for(
         bounds.records_max,
         bounds.records_bytes_max,
@@ -121,9 +121,9 @@ pub(super) fn upkeep(state: &HubState) -> Option<Upkeep> {
     let upkeep = Upkeep {
         trim_through: (through > state.trimmed_through()).then_some(through),
         sessions: state.sessions.due(state.session_time(), bounds, LAPSED_PER_APPLY_MAX),
-        receipts: state.receipts.answered_due(elapsed, bounds, LAPSED_PER_APPLY_MAX),
-        proposals: state.receipts.proposals_due(elapsed, bounds, LAPSED_PER_APPLY_MAX),
-        uploads: state.uploads.due(elapsed, LAPSED_PER_APPLY_MAX),
+        receipts: state.receipts.answered_due(elapsed_time, bounds, LAPSED_PER_APPLY_MAX),
+        proposals: state.receipts.proposals_due(elapsed_time, bounds, LAPSED_PER_APPLY_MAX),
+        uploads: state.uploads.due(elapsed_time, LAPSED_PER_APPLY_MAX),
         messages: abandoned_messages(state),
     };
     let idle = upkeep.trim_through.is_none()
@@ -140,7 +140,7 @@ pub(super) fn upkeep(state: &HubState) -> Option<Upkeep> {
 fn abandoned_messages(state: &HubState) -> Vec<(MessageId, Arc<Record>)> {
     let has_room = check_room(state, LOG_BUDGETS_FOR_STEPS).is_ok();
     let lapsed_max = if has_room { LAPSED_PER_APPLY_MAX } else { 0 };
-    let due = state.open_messages.due(state.elapsed(), &state.bounds, lapsed_max);
+    let due = state.open_messages.due(state.elapsed_time(), &state.bounds, lapsed_max);
     // Numbered once it is certain that each is there: ids are dense.
     let due = due.into_iter().filter_map(|(message, forum)| Some((message, state.forum(forum)?)));
     let removed = due.zip(1..).map_while(|((message, forum), ahead)| {

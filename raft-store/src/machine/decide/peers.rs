@@ -35,7 +35,7 @@ pub(super) fn register_peer(state: &HubState, command: RegisterPeer) -> Decided 
         // An operator has said whose it is, and the token does not say otherwise.
         (None, Some(peer)) if is_noted && peer.by_token.is_none() => (peer.owner.clone(), None),
         (None, _) => {
-            let first = known.and_then(|peer| peer.by_token).unwrap_or_else(|| state.elapsed());
+            let first = known.and_then(|peer| peer.by_token).unwrap_or_else(|| state.elapsed_time());
             (owner, is_noted.then_some(first))
         }
     };
@@ -46,7 +46,7 @@ pub(super) fn register_peer(state: &HubState, command: RegisterPeer) -> Decided 
                 true => free_place(state).ok_or_else(|| full(state.bounds.peers_max))?,
                 false => state.peers.next_id().ok_or_else(exhausted)?,
             };
-            Peer::new(id, secret_hash, state.now, Attendance::joined(state.elapsed()))
+            Peer::new(id, secret_hash, state.now, Attendance::joined(state.elapsed_time()))
         }
     };
     let peer = Peer { name, owner, by_token, network, ..peer };
@@ -66,7 +66,7 @@ fn free_place(state: &HubState) -> Option<PeerId> {
     if state.level < level::TAKEN_PLACES {
         return None;
     }
-    let now = state.elapsed();
+    let now = state.elapsed_time();
     let invited: BTreeSet<PeerId> =
         state.join_codes.iter().flat_map(|(_, code)| &code.peers).copied().collect();
     let is_free = |peer: &&Peer| {

@@ -79,7 +79,7 @@ impl<'a> ReplicaSetChange<'a> {
 
     /// Takes note that a peer's copy was found equal to another's.
     pub fn confirm(&mut self, peer: PeerId) {
-        let now = self.state.elapsed();
+        let now = self.state.elapsed_time();
         if let Some(replica) = self.replicas.iter_mut().find(|replica| replica.peer == peer) {
             replica.confirmed_at = Some(now);
         }

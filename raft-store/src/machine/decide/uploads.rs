@@ -33,7 +33,7 @@ pub(super) fn store(state: &HubState, command: StoreUpload) -> Decided {
     if state.uploads.get(name, Variant::Small).is_some() {
         return Ok(Decision::unchanged(answer));
     }
-    let now = state.elapsed();
+    let now = state.elapsed_time();
     let going: BTreeSet<UploadName> = if state.level >= level::PICTURES_OF_MESSAGES {
         let is_visitor = session.record.email.is_empty();
         let bytes_max = if is_visitor { BYTES_OF_VISITOR_MAX } else { BYTES_OF_ACCOUNT_MAX };

@@ -130,6 +130,7 @@ pub fn about_rows(reply: &mut v1::RowsReply, rng: &mut StdRng) -> bool {
         (6, _) => reply.messages = vec![v1::MessageStored::default(); 2000],
         (7, _) => reply.forum.iter_mut().for_each(|forum| forum.id += 1),
         (8, _) => reply.forum.iter_mut().for_each(|forum| forum.title = "x".repeat(1 << 20)),
+        // Of another forum: one of this forum cannot be told from the truth.
         (9, _) => reply.subscriptions.push(v1::SubscriptionStored { user_id: 414, ..Default::default() }),
         (10, _) if reply.user.is_some() => reply.user.iter_mut().for_each(|user| user.id += 1),
         (_, _) => (reply.messages, reply.complete) = (Vec::new(), false),
