@@ -45,14 +45,22 @@ const AGAIN_AFTER: Duration = Duration::from_secs(10);
 
 /// What this leader has seen. Forgotten with the lead.
 pub(super) struct Confirming {
-    /// Since when a copy has been live and unconfirmed.
-    live_since: BTreeMap<(ForumId, PeerId), Instant>,
+    /// Copies that are live and unconfirmed.
+    waiting: BTreeMap<(ForumId, PeerId), Waiting>,
     /// At most one of each forum.
     comparisons: Arc<Mutex<BTreeMap<ForumId, Comparison>>>,
     /// How often in a row a peer that stayed did not tell its digest while another did.
     silences: Arc<Mutex<BTreeMap<PeerId, u32>>>,
     /// Invitations by which false copies came.
     refused: Arc<Mutex<BTreeSet<TaskId>>>,
+}
+
+/// A copy that waits to be confirmed.
+#[derive(Clone, Copy)]
+struct Waiting {
+    live_since: Instant,
+    /// When its last comparison began.
+    tried_at: Option<Instant>,
 }
 
 /// Where a comparison is.
@@ -71,7 +79,7 @@ enum Compared {
     Equal,
     /// It has another one.
     Differs,
-    /// There is nobody to compare it with.
+    /// Its peer has told its digest, and there is nobody to compare it with.
     Alone,
     /// Another one has told its digest, and this one's peer has not.
     Silent,
@@ -82,8 +90,8 @@ enum Compared {
 impl Confirming {
     /// `refused`: what is planned from, too.
     pub(super) fn new(refused: Arc<Mutex<BTreeSet<TaskId>>>) -> Self {
-        let (live_since, comparisons, silences) = Default::default();
-        Self { live_since, comparisons, silences, refused }
+        let (waiting, comparisons, silences) = Default::default();
+        Self { waiting, comparisons, silences, refused }
     }
 
     /// Takes note of the copies that wait and begins to compare those that have been live for long enough.
@@ -96,16 +104,13 @@ impl Confirming {
     ) {
         let now = present.at;
         let waiting: BTreeSet<(ForumId, PeerId)> = unconfirmed.iter().copied().collect();
-        self.live_since.retain(|copy, _| waiting.contains(copy));
         self.silences.lock().retain(|peer, _| waiting.iter().any(|(_, waits)| waits == peer));
         self.comparisons.lock().retain(|_, comparison| match comparison {
             Comparison::UnderWay(_) => true,
             Comparison::Ended(at) => now.duration_since(*at) < AGAIN_AFTER,
         });
-        for copy in waiting {
-            let since = *self.live_since.entry(copy).or_insert(now);
-            let (forum, peer) = copy;
-            if now.duration_since(since) < cx.config.copy_grace || !self.may_begin(forum, peer) {
+        for (forum, peer) in self.due(&waiting, now, cx.config.copy_grace) {
+            if !self.may_begin(forum, peer) {
                 continue;
             }
             let connected = |peer: PeerId| present.peers.contains_key(&peer);
@@ -113,9 +118,34 @@ impl Confirming {
                 witnesses(state, forum, peer, connected, |peer| watch.is_lost(state, peer, &cx.policy, now))
             });
             if let Some(others) = others {
+                self.tries((forum, peer), now);
                 self.begin(cx, forum, peer, others);
             }
         }
+    }
+
+    /// Those that have been live for `grace`, last the ones that were tried last: a copy whose peer never answers must not keep another one
+    /// of its forum from its turn.
+    fn due(
+        &mut self,
+        live: &BTreeSet<(ForumId, PeerId)>,
+        now: Instant,
+        grace: Duration,
+    ) -> Vec<(ForumId, PeerId)> {
+        self.waiting.retain(|copy, _| live.contains(copy));
+        let mut due = Vec::new();
+        for copy in live {
+            let waiting = self.waiting.entry(*copy).or_insert(Waiting { live_since: now, tried_at: None });
+            due.extend(
+                (now.duration_since(waiting.live_since) >= grace).then_some((waiting.tried_at, *copy)),
+            );
+        }
+        due.sort_unstable();
+        due.into_iter().map(|(_, copy)| copy).collect()
+    }
+
+    fn tries(&mut self, copy: (ForumId, PeerId), now: Instant) {
+        self.waiting.entry(copy).and_modify(|waiting| waiting.tried_at = Some(now));
     }
 
     fn may_begin(&self, forum: ForumId, peer: PeerId) -> bool {
@@ -259,9 +289,6 @@ async fn compare(
     others: &BTreeSet<PeerId>,
     within: Duration,
 ) -> Option<(u64, Compared)> {
-    if others.is_empty() {
-        return Some((0, Compared::Alone));
-    }
     let mut listener = cx.mesh.audits.listen(forum)?;
     let audit = v1::AuditForum { forum_id: forum.get() };
     let v1::ForumAudited { record_id } = cx.log.propose(audit, PROPOSE_WITHIN).await.ok()?;
@@ -309,6 +336,10 @@ fn witnesses(
 
 fn verdict<D: PartialEq>(peer: PeerId, others: &BTreeSet<PeerId>, digests: &BTreeMap<PeerId, D>) -> Compared {
     let Some(own) = digests.get(&peer) else { return Compared::Unknown };
+    // Only now: once it counts, others are removed in its favour, and its peer may only have said that it has a copy.
+    if others.is_empty() {
+        return Compared::Alone;
+    }
     let heard: Vec<&D> = others.iter().filter_map(|other| digests.get(other)).collect();
     if heard.contains(&own) {
         return Compared::Equal;
@@ -368,6 +399,26 @@ mod tests {
         assert!(world.state.forum(forum(1)).unwrap().replica(peer(3)).is_none());
         assert_eq!(world.state.peer(peer(3)).unwrap().doubted_at, None);
         assert_eq!(invite(&mut world), (peer(4), peer(1)));
+    }
+
+    /// The only confirmed copy was gone. Of two others, the one that did not exist was confirmed unseen, and the real one removed as surplus.
+    #[test]
+    fn where_no_other_copy_counts_one_is_confirmed_only_if_its_peer_can_tell_its_digest() {
+        let told = |by: u32| verdict(peer(1), &BTreeSet::new(), &BTreeMap::from([(peer(by), 7)]));
+        assert_eq!((told(1), told(2)), (Compared::Alone, Compared::Unknown));
+    }
+
+    #[test]
+    fn copies_of_one_forum_take_turns_once_they_have_been_live_for_long_enough() {
+        let (silent, real) = ((forum(1), peer(1)), (forum(1), peer(2)));
+        let (live, began, grace) = (BTreeSet::from([silent, real]), Instant::now(), Duration::from_secs(10));
+        let mut confirming = Confirming::new(Arc::default());
+        assert_eq!(confirming.due(&live, began, grace), []);
+        assert_eq!(confirming.due(&live, began + grace, grace), [silent, real]);
+        confirming.tries(silent, began + grace);
+        assert_eq!(confirming.due(&live, began + 2 * grace, grace), [real, silent]);
+        confirming.tries(real, began + 2 * grace);
+        assert_eq!(confirming.due(&live, began + 3 * grace, grace), [silent, real]);
     }
 
     #[test]
