@@ -94,12 +94,15 @@ impl Lead {
     /// What is agreed, if this hub leads and has a majority together with one that votes like this.
     async fn confirmed_by(&self, follower: v1::HubVote) -> Option<u64> {
         let (own, voted) = (self.group.own_id(), vote_from_proto(&follower.vote?));
-        let look = self.raft.with_raft_state(move |state| {
+        let (tx, look) = oneshot::channel();
+        // Not `with_raft_state`, which logs an error if its caller stops waiting, as this one does when the heartbeats are quicker.
+        let asked = self.raft.external_request(move |state| {
             let voters = state.membership_state.effective().membership().get_joint_config();
             let both = BTreeSet::from([own, follower.hub_id]);
             let agreed = agreed(own, *state.vote_ref(), voted, state.local_committed().copied());
-            agreed.filter(|_| is_majority(&both, voters))
+            let _ = tx.send(agreed.filter(|_| is_majority(&both, voters)));
         });
+        asked.await.ok()?;
         look.await.ok().flatten()
     }
 
