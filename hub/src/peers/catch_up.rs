@@ -81,7 +81,7 @@ impl CatchUp {
         // Behind its last record there is nothing for this peer.
         let is_last = self.found.through >= self.asked.through;
         let through = if is_last { self.through } else { self.found.through };
-        feed::portion_of_named(state, held, after, through, &self.found.ids)
+        feed::feed_batch_of_named(state, held, after, through, &self.found.ids)
     }
 }
 

@@ -162,7 +162,7 @@ fn check_is_kept(state: &HubState, after: u64) -> Result<(), Trimmed> {
 
 /// What follows `after` of the records that an index has named: up to `through` no others are for the peer. The log goes on behind
 /// that.
-pub fn portion_of_named(
+pub fn feed_batch_of_named(
     state: &HubState,
     held: &mut HeldForums,
     after: u64,

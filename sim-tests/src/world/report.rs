@@ -18,7 +18,7 @@ use super::{
         self,
         phases::{PHASES, during},
     },
-    liar::LIES,
+    liar::{LIES, OF_COPIES, told},
     scenario::{self, Scenario},
     volunteers,
 };
@@ -138,6 +138,7 @@ pub fn sometimes() -> Vec<String> {
         all.extend(PHASES.map(|phase| during(kind, phase)));
     }
     all.extend(LIES.iter().map(|lie| faults::lied(*lie)));
+    all.extend(OF_COPIES.map(told));
     all.extend(scenario::move_steps());
     all.extend(SEEN.iter().map(|what| (*what).to_owned()));
     all

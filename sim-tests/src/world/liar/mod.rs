@@ -90,6 +90,11 @@ pub const PLAUSIBLE: [Lie; 2] = [Lie::Omits, Lie::Rewords];
 /// Those that concern whole copies.
 pub const OF_COPIES: [Lie; 2] = [Lie::FalseDigest, Lie::FalseCopy];
 
+/// What a run has seen in which a peer had the chance to tell this lie, and did.
+pub fn told(lie: Lie) -> String {
+    format!("{lie:?} was told")
+}
+
 /// Makes a peer's words what they are when they leave its machine. Clones are the same.
 #[derive(Clone)]
 pub struct MessageTamper(Arc<Mutex<Inner>>);

@@ -7,15 +7,12 @@ use crate::world::{
     Failure, World,
     faults::Kind,
     hosts::Given,
-    liar::{Lie, OF_COPIES},
+    liar::{Lie, OF_COPIES, told},
     operator::Order,
 };
 
 /// What the disk of somebody holds who says it is endless: the database of the users and little more.
 const SMALL_DISK: u64 = 200 << 10;
-
-/// Peers to which forums are moved until a liar was asked for a copy, or for a digest.
-const NEWCOMERS_MAX: usize = 4;
 
 /// One peer says that it has all the disk one could want, and refuses what it is given; another one that it has every copy it
 /// was offered, and has none. Meanwhile forums are moved to them and others leave.
@@ -56,22 +53,18 @@ pub(in super::super) fn disk_liars(world: &mut World) -> Result<(), Failure> {
 /// lost, and people are served meanwhile.
 pub(in super::super) fn false_copies(world: &mut World) -> Result<(), Failure> {
     begin_with_writers(world, LEISURELY)?;
-    let liar = world.any_primary().expect("every forum is open");
     for lie in OF_COPIES {
+        let liar = world.any_primary().expect("every forum is open");
         let before = world.peers[liar].tamper.told();
-        let mut newcomers = 0;
-        while world.peers[liar].tamper.told() == before {
-            newcomers += 1;
-            if newcomers > NEWCOMERS_MAX {
-                return Err(Failure(format!("no chance for {lie:?} in the moves to {NEWCOMERS_MAX} peers")));
-            }
-            world.lie(liar, lie, secs(40));
-            let newcomer = world.newcomer();
-            for _ in 0..4 {
-                world.run_for(secs(3))?;
-                offer_all(world, newcomer);
-                world.run_for(secs(8))?;
-            }
+        world.lie(liar, lie, secs(40));
+        let newcomer = world.newcomer();
+        for _ in 0..4 {
+            world.run_for(secs(3))?;
+            offer_all(world, newcomer);
+            world.run_for(secs(8))?;
+        }
+        if world.peers[liar].tamper.told() > before {
+            world.saw(told(lie));
         }
     }
     world.settle()
