@@ -265,9 +265,9 @@ impl Visitor {
         self.send_all(vec![draft]).await;
     }
 
-    /// Sends two messages at the same moment, as from two tabs: through any two hubs, to this forum and to any.
+    /// Sends two messages at the same moment, as from two tabs: through any two hubs, to one forum or two.
     async fn commit_two(&mut self, at: usize) {
-        let other = self.state.rng.random_range(0..self.forums.len());
+        let other = self.somewhere();
         let drafts = vec![self.draft(at, None), self.draft(other, None)];
         self.send_all(drafts).await;
     }

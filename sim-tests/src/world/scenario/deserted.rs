@@ -65,7 +65,9 @@ pub(super) fn deserted_forum(world: &mut World) -> Result<(), Failure> {
     let back = *peers.choose(&mut world.rng).expect("a forum has a peer");
     world.returns(back);
     world.run_until("what was acknowledged is there", secs(60), |world| {
-        match has_message(world, back, forum, message)? {
+        // Its author may have asked meanwhile to delete it. Only a peer that has it says that it is gone.
+        let is_deleted = !world.ledger.messages_at(forum, u64::MAX).contains(&message);
+        match is_deleted || has_message(world, back, forum, message)? {
             true => Ok(()),
             false => Err(format!("{} lacks message {message}", world.peer_name(back))),
         }

@@ -65,7 +65,8 @@ pub(super) fn missed_by_one(world: &mut World) -> Result<(), Failure> {
         let one = *others.choose(&mut world.rng).expect("other hubs");
         let time = millis(world, 1500, 4000);
         world.part(one, leader, refused, time);
-        let until = world.elapsed() + time + secs(1);
+        // Until it has connected again: otherwise the next one is the second hub that misses the leader, and the two are a majority.
+        let until = world.elapsed() + time + secs(4);
         while world.elapsed() < until {
             world.run_for(Duration::from_millis(50))?;
             if world.leader() != Some(leader) {
@@ -103,10 +104,12 @@ pub(super) fn upgrade(world: &mut World) -> Result<(), Failure> {
 /// Stops a hub by the book, and starts it as one that knows this level.
 fn comes_back_as(world: &mut World, hub: usize, known_level: u32) -> Result<(), Failure> {
     world.tune(|tuning| tuning.known_level = known_level);
-    world.stop_hub(hub, secs(2));
+    // Longer than a hub waits for requests that are still open.
+    let (down, stopped_at) = (secs(4), world.elapsed());
+    world.stop_hub(hub, down);
     let machine = world.hubs[hub].machine.clone();
-    world.run_until("stopped", secs(5), move |_| machine.ended().map(drop).ok_or("it runs".into()))?;
-    world.run_for(secs(4))
+    world.run_until("stopped", down, move |_| machine.ended().map(drop).ok_or("it runs".into()))?;
+    world.run_for((stopped_at + down + secs(2)).saturating_sub(world.elapsed()))
 }
 
 pub(super) fn cut_off_leader(world: &mut World) -> Result<(), Failure> {
