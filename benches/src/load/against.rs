@@ -12,17 +12,17 @@ use std::{
 
 use anyhow::{Context, Error, Result, bail, ensure};
 use clap::Args;
-use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use tokio::{
     io::{AsyncBufReadExt, BufReader, Lines},
     process::{Child, ChildStdout, Command},
-    time::{Instant, timeout},
+    time::timeout,
 };
 
 use super::{
     http_write,
     report::{self, Row},
+    stop::stop,
     suite::{Bench, Plan, Told},
 };
 
@@ -126,14 +126,7 @@ impl Build {
 
 impl Drop for Build {
     fn drop(&mut self) {
-        // Killed, it would leave hubs and peers behind; asked to end, it takes them with it.
-        let pid = self.local.id().and_then(|pid| Pid::from_raw(pid.try_into().ok()?));
-        if pid.is_some_and(|pid| kill_process(pid, Signal::TERM).is_ok()) {
-            let until = Instant::now() + STOP_TIMEOUT;
-            while matches!(self.local.try_wait(), Ok(None)) && Instant::now() < until {
-                std::thread::sleep(Duration::from_millis(10));
-            }
-        }
+        stop(&mut self.local, STOP_TIMEOUT);
     }
 }
 
@@ -158,10 +151,7 @@ pub async fn run(plan: &Plan, options: &Options, told: Told<'_>) -> Result<()> {
 
 /// Rates, latencies and ratios over the rounds.
 pub fn summary(rows: &[Row]) -> String {
-    let of = |value: fn(&Row) -> f64| {
-        let spread = report::ratios(rows, WORKLOAD, (THIS, OTHER), value);
-        spread.map(|spread| spread.text()).unwrap_or_default()
-    };
+    let of = |value: fn(&Row) -> f64| report::ratio_text(rows, WORKLOAD, (THIS, OTHER), value);
     format!(
         "{}\nratios round by round, this build to the other\nprocessor time of a write {:>20}\nrate                      {:>20}\n\
          p50                       {:>20}",

@@ -38,6 +38,7 @@ pub mod report;
 mod schedule;
 mod small;
 pub mod snapshot;
+mod stop;
 pub mod suite;
 pub mod system;
 mod visibility;

@@ -30,6 +30,7 @@ use super::{
     mariadb::MariaDb,
     node::{self, Forum, Node},
     report::{self, Row},
+    stop::stop,
     suite::{Bench, Told},
     system::{Own, System},
     visitor::inside,
@@ -58,6 +59,9 @@ const START_WITHIN: Duration = Duration::from_secs(10);
 
 /// Longest answer, bytes.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
+
+/// Longest wait for php-fpm to end.
+const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What is called with the answer.
 const CALLBACK: &str = "jQuery1110123456789";
@@ -132,16 +136,7 @@ impl Php {
 
 impl Drop for Php {
     fn drop(&mut self) {
-        // Killed, it would leave its workers behind; asked to end, it takes them with it.
-        if let Some(pid) = self.server.id() {
-            let _ = std::process::Command::new("kill").arg(pid.to_string()).status();
-            for _ in 0..100 {
-                if !matches!(self.server.try_wait(), Ok(None)) {
-                    return;
-                }
-                std::thread::sleep(Duration::from_millis(10));
-            }
-        }
+        stop(&mut self.server, STOP_TIMEOUT);
     }
 }
 

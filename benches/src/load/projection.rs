@@ -231,10 +231,7 @@ async fn survive(
 
 /// Rates, latencies and ratios over the rounds, and what was found beside.
 pub fn summary(rows: &[Row], found: &Found) -> String {
-    let ratio = |value: &dyn Fn(&Row) -> f64| {
-        let spread = report::ratios(rows, WORKLOAD, (WITH, WITHOUT), value);
-        spread.map(|spread| spread.text()).unwrap_or_default()
-    };
+    let ratio = |value: &dyn Fn(&Row) -> f64| report::ratio_text(rows, WORKLOAD, (WITH, WITHOUT), value);
     let (rate, p99) = (ratio(&|row| row.summary.rate), ratio(&|row| row.summary.p99.as_secs_f64()));
     let Found { lag, rate: steady, records, rows: kept, bytes } = found;
     let [p50, p99_behind, max] = [lag.p50, lag.p99, lag.max].map(millis);

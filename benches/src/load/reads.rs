@@ -289,10 +289,7 @@ pub fn summary(rows: &[Row], found: Found) -> String {
     );
     for part in Part::ALL {
         for ours in [OURS_ONE, OURS_ALL] {
-            let of = |value: &dyn Fn(&Row) -> f64| {
-                let spread = report::ratios(rows, part.name(), (ours, NODE), value);
-                spread.map(|spread| spread.text()).unwrap_or_default()
-            };
+            let of = |value: &dyn Fn(&Row) -> f64| report::ratio_text(rows, part.name(), (ours, NODE), value);
             let rate = of(&|row| row.summary.rate);
             let p50 = of(&|row| row.summary.p50.as_secs_f64());
             let p99 = of(&|row| row.summary.p99.as_secs_f64());

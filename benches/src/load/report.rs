@@ -109,6 +109,16 @@ pub fn ratios(
     Spread::of(each.filter(|ratio| ratio.is_finite()).collect())
 }
 
+/// The same for a table; empty if there is none.
+pub fn ratio_text(
+    rows: &[Row],
+    workload: &str,
+    systems: (&str, &str),
+    value: impl Fn(&Row) -> f64,
+) -> String {
+    ratios(rows, workload, systems, value).map(|spread| spread.text()).unwrap_or_default()
+}
+
 /// Several rounds' values of one thing.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Spread {

@@ -7,7 +7,7 @@ use loop_proto::{
     v1,
 };
 
-use crate::{language::Language, text::Rules};
+use crate::{json, language::Language, text::Rules};
 
 /// Longest address of ourselves that is written into links, bytes.
 const BASE_URL_BYTES_MAX: usize = 256;
@@ -156,14 +156,13 @@ pub(crate) fn is_nobodys(address: &str) -> bool {
 /// `192.` and the codes of the session id's first three characters; 0 for those it lacks.
 pub fn fake_ip(session_id: &[u8]) -> String {
     // Without `format!`, which was a hundredth of a poll.
-    let mut address = String::with_capacity("192.255.255.255".len());
-    address.push_str("192");
-    for code in (0..3).map(|at| session_id.get(at).copied().unwrap_or(0)) {
-        address.push('.');
-        let places = [100, 10, 1].into_iter().filter(|place| code >= *place || *place == 1);
-        address.extend(places.map(|place| char::from(b'0' + code / place % 10)));
+    let mut address = Vec::with_capacity("192.255.255.255".len());
+    address.extend_from_slice(b"192");
+    for at in 0..3 {
+        address.push(b'.');
+        json::number(&mut address, session_id.get(at).copied().unwrap_or(0).into());
     }
-    address
+    String::from_utf8(address).expect("digits and dots")
 }
 
 fn header<'a>(request: &'a v1::ClientRequest, name: &str) -> Option<&'a Bytes> {
