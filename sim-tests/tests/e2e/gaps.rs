@@ -22,6 +22,10 @@ const NEW: Who = Who::Peer(1);
 /// Has no forum. It gives the users to whoever comes back.
 const BESIDES: Who = Who::Peer(2);
 
+/// Records in the log up to which the test writes. Hubs refuse messages at twice the bound of 100, and one writer can get there before the
+/// peers have told what is on their disks.
+const KEPT_MAX: u64 = 180;
+
 const SOON: Duration = Duration::from_secs(90);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -36,14 +40,14 @@ async fn two_copies_that_each_lack_messages_are_merged_unless_an_operator_has_gi
     eventually("a short log", SOON, || done(&system, 0, "bounds set records=100")).await;
     let merged = Visitor::arrive(&hub, &unique("ajps_merged_")).await?;
     let given_up = Visitor::arrive(&hub, &unique("ajps_given_up_")).await?;
-    let mut written = write(&merged, &hub, 0..3).await?;
-    write(&given_up, &hub, 0..1).await?;
+    let mut written = write(&system, &merged, 0..3).await?;
+    write(&system, &given_up, 0..1).await?;
     system.wait_for_disks().await?;
 
     system.cluster.kill(OLD).await?;
     merged.hide(&hub, written.remove(1), false).await?;
-    write(&given_up, &hub, 1..3).await?;
-    written.extend(write(&merged, &hub, 3..64).await?);
+    write(&system, &given_up, 1..3).await?;
+    written.extend(write(&system, &merged, 3..64).await?);
     let typed = sid(&merged.type_first_key(&hub, 1000).await?);
     the_log_moves_on(&system).await?;
     system.cluster.kill(NEW).await?;
@@ -55,7 +59,7 @@ async fn two_copies_that_each_lack_messages_are_merged_unless_an_operator_has_gi
     merged.commit(&hub, &Commit { shout_id: typed, ..Commit::new(1000, "typed before the gap") }).await?;
     merged.hide(&hub, written.pop().expect("the newest"), false).await?;
     written.extend(typed);
-    written.extend(write(&merged, &hub, 64..124).await?);
+    written.extend(write(&system, &merged, 64..124).await?);
     the_log_moves_on(&system).await?;
     a_loss_is_accepted(&system, &given_up).await?;
     set_peer_state(&system, NEW, PeerState::Active).await?;
@@ -78,10 +82,16 @@ async fn two_copies_that_each_lack_messages_are_merged_unless_an_operator_has_gi
 }
 
 /// Sends messages with these numbers; their ids.
-async fn write(visitor: &Visitor, hub: &str, numbers: Range<u64>) -> Result<Vec<u64>> {
-    let mut ids = Vec::new();
+async fn write(system: &System, visitor: &Visitor, numbers: Range<u64>) -> Result<Vec<u64>> {
+    let (hub, admin, mut ids) = (system.hub(0), system.admin()?, Vec::new());
     for number in numbers {
-        let answer = visitor.commit(hub, &Commit::new(number + 1, &format!("message {number}"))).await?;
+        eventually("room in the log", SOON, || async {
+            let status = admin.status().await?;
+            ensure!(status.newest_task - status.trimmed_through < KEPT_MAX, "it is not trimmed yet");
+            Ok(())
+        })
+        .await;
+        let answer = visitor.commit(&hub, &Commit::new(number + 1, &format!("message {number}"))).await?;
         ids.push(sid(&answer).expect("an id"));
     }
     Ok(ids)
@@ -101,7 +111,7 @@ async fn the_log_moves_on(system: &System) -> Result<()> {
     let filler = Visitor::arrive(&system.hub(0), &unique("ajps_filler_")).await?;
     let mut number = 0;
     while system.admin()?.status().await?.trimmed_through < newest {
-        write(&filler, &system.hub(0), number..number + 1).await?;
+        write(system, &filler, number..number + 1).await?;
         number += 1;
     }
     let forum = system.forum(filler.forum()).await?.forum_id;
