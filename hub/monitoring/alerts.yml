@@ -30,12 +30,23 @@ groups:
           description: "Load balancers leave it out. `hubctl --hub` with its address, `status`, says why."
 
       - alert: LoopNoSpareHub
-        expr: loop_hubs > 1 and loop_hubs_reachable <= floor(loop_hubs / 2) + 1 and loop_hubs_reachable < loop_hubs
+        # The second line is for groups of two, and for hubs of versions that do not report loop_hubs_may_fail.
+        expr: >-
+          (loop_hubs > 2 and loop_hubs_may_fail == 0)
+          or (loop_hubs > 1 and loop_hubs_reachable <= floor(loop_hubs / 2) + 1 and loop_hubs_reachable < loop_hubs)
         for: 5m
         labels: { severity: page }
         annotations:
           summary: "One more hub may not fail"
-          description: "{{ $labels.instance }} reaches as many hubs as are needed for a majority, or fewer. Start the others again."
+          description: "As {{ $labels.instance }} sees it, only as many hubs replicate as a majority needs, or fewer. `hubctl status` names the hub or the link."
+
+      - alert: LoopHubNotReplicating
+        expr: loop_hubs_replicating < loop_hubs_reachable and loop_committing == 1
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "A hub answers, but the log does not reach its disk"
+          description: "It does not count towards a majority. `hubctl status` names it, with its link and its lag."
 
       - alert: LoopForumsUnreadable
         expr: max(loop_forums{live="0"}) > 0

@@ -47,7 +47,7 @@ use crate::{
     leader, membership,
     mesh::tell_traffic,
     peers::{PeerGrpc, PeerGuard},
-    raft::{self, RaftGrpc},
+    raft::{self, RaftGrpc, RaftTiming},
     sizes, telemetry,
 };
 
@@ -159,6 +159,7 @@ impl Parts {
             tokio::spawn(keep_metrics_small(metrics)),
             tokio::spawn(membership.clone().follow()),
             tokio::spawn(membership.clone().watch_disk(self.env.clone())),
+            tokio::spawn(membership.clone().place_leader()),
             tokio::spawn(membership.settle()),
             tokio::spawn(membership::finish_joint_config(self.changes.clone(), self.raft.clone())),
             tokio::spawn(membership::register(
@@ -167,7 +168,9 @@ impl Parts {
                 self.mesh.clone(),
                 self.log.clone(),
             )),
-            tokio::spawn(raft::succeed(self.raft.clone(), self.mesh.group.clone())),
+            tokio::spawn(raft::send_heartbeats(self.raft.clone(), RaftTiming::of(&self.config))),
+            tokio::spawn(raft::elect_on_timeout(self.elections(), self.env.io.clone())),
+            tokio::spawn(raft::succeed(self.elections())),
             tokio::spawn(self.link_keeper().run()),
             tokio::spawn(tell_traffic(self.mesh.clone(), down.clone())),
             tokio::spawn(sizes::watch(self.env.clone(), self.log.clone(), self.held())),
@@ -271,7 +274,7 @@ impl Parts {
         };
         let raft = RaftGrpc {
             raft: self.raft.clone(),
-            group: self.mesh.group.clone(),
+            elections: self.elections(),
             snapshots: self.snapshots.clone(),
             shutdown: self.shutdown.clone(),
         };

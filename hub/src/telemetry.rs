@@ -22,11 +22,24 @@ const METRICS: &[(Kind, &str, &str)] = &[
     (
         Gauge,
         "loop_quorum",
-        "1 if a leader with a majority of hubs has answered this hub within two election times, else 0.",
+        "1 if a leader with a majority of hubs has answered this hub within two election times and eight round trips, else 0.",
     ),
     (Gauge, "loop_ready", "1 if this hub would serve a read and a write now, as /readyz says, else 0."),
     (Gauge, "loop_hubs", "Voting members of the group of hubs."),
     (Gauge, "loop_hubs_reachable", "Voting members this hub reaches, itself included."),
+    (Gauge, "loop_committing", "1 if the group commits entries now, and this hub hears of it, else 0."),
+    (Gauge, "loop_hubs_replicating", "Voting members whose disks the leader's entries reach now."),
+    (Gauge, "loop_hubs_may_fail", "Voting members that can fail without stopping the group."),
+    (
+        Gauge,
+        "loop_hub_rtt_seconds",
+        "The shortest recent round trip from this hub to each hub; NaN without a link.",
+    ),
+    (
+        Gauge,
+        "loop_hub_lag_entries",
+        "Entries of the log that each hub lacks, as the leader reports; NaN if unknown.",
+    ),
     (
         Gauge,
         "loop_clock_ahead_seconds",

@@ -11,6 +11,9 @@ tests:
       - { series: 'loop_ready{instance="h1"}', values: "1x180" }
       - { series: 'loop_hubs{instance="h1"}', values: "3x180" }
       - { series: 'loop_hubs_reachable{instance="h1"}', values: "3x180" }
+      - { series: 'loop_hubs_replicating{instance="h1"}', values: "3x180" }
+      - { series: 'loop_hubs_may_fail{instance="h1"}', values: "1x180" }
+      - { series: 'loop_committing{instance="h1"}', values: "1x180" }
       - { series: 'loop_forums{instance="h1", live="0"}', values: "0x180" }
       - { series: 'loop_forums_under_replicated_overdue{instance="h1"}', values: "0x180" }
       - { series: 'loop_forums_with_gap{instance="h1"}', values: "0x180" }
@@ -28,6 +31,22 @@ tests:
       - { series: 'loop_mails_total{instance="h1", outcome="refused"}', values: "2x180" }
     promql_expr_test:
       - { expr: "count(ALERTS) or vector(0)", eval_time: 3h, exp_samples: [{ labels: "{}", value: 0 }] }
+
+  - name: a hub answers but does not replicate
+    interval: 1m
+    input_series:
+      - { series: 'loop_ready{instance="h1"}', values: "1x10" }
+      - { series: 'loop_committing{instance="h1"}', values: "1x10" }
+      - { series: 'loop_hubs{instance="h1"}', values: "3x10" }
+      - { series: 'loop_hubs_reachable{instance="h1"}', values: "3x10" }
+      - { series: 'loop_hubs_replicating{instance="h1"}', values: "2x10" }
+      - { series: 'loop_hubs_may_fail{instance="h1"}', values: "0x10" }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="LoopHubNotReplicating"}', value: 1 }
+          - { labels: '{alertname="LoopNoSpareHub"}', value: 1 }
 
   - name: nothing is well
     interval: 1m

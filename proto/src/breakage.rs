@@ -122,6 +122,12 @@ breakages! {
     GapNotNoted = "gap-not-noted",
     /// A forum with messages is closed as one that is empty.
     FullForumClosed = "full-forum-closed",
+    /// Raft's streams and heartbeats must be answered within 37.5 ms, however far away a hub is.
+    RackDeadline = "rack-deadline",
+    /// A leader without a majority keeps sending heartbeats, so the hubs that it reaches vote for nobody else.
+    NoQuorumProbe = "no-quorum-probe",
+    /// Health asks whether hubs answer, not whether messages get through.
+    HealthByPing = "health-by-ping",
     /// A replaced copy is let go as soon as its successor serves, confirmed or not.
     ReplacedLetGoEarly = "replaced-let-go-early",
     /// A new peer's copies count from the first moment.

@@ -1,6 +1,6 @@
 //! Words that several programs must have alike: what states are called by hubctl and on the dashboard, and what is recognised in a sentence.
 
-use crate::v1::{HubInfo, JoinStage, PeerState, StatusReply};
+use crate::v1::{HubInfo, HubProgress, JoinStage, PeerState, Replication, StatusReply};
 
 /// With this a hub begins to say why a join code lets nobody in. Volunteers' machines show what follows.
 pub const OF_JOIN_CODE: &str = "this join code ";
@@ -26,6 +26,25 @@ impl StatusReply {
             (false, true) => "voter",
             (false, false) => "observer",
         }
+    }
+
+    /// How many entries a hub lacks that another one has on disk. `None` if no leader reports it.
+    pub fn lag(&self, hub: &HubInfo) -> Option<u64> {
+        let newest = self.hubs.iter().filter_map(|hub| hub.matched_index).max()?;
+        Some(newest.saturating_sub(hub.matched_index?))
+    }
+}
+
+impl Replication {
+    /// What the leader reports of one hub.
+    pub fn progress_of(&self, hub: u64) -> Option<&HubProgress> {
+        self.hubs.iter().find(|progress| progress.hub_id == hub)
+    }
+
+    /// As [`StatusReply::lag`].
+    pub fn lag_of(&self, hub: u64) -> Option<u64> {
+        let newest = self.hubs.iter().filter_map(|hub| hub.matched_index).max()?;
+        Some(newest.saturating_sub(self.progress_of(hub)?.matched_index?))
     }
 }
 

@@ -78,6 +78,9 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
         Breakage::AttendanceForgotten => ("leader-changes-while-away", &["an absence outlives its leaders"]),
         Breakage::LastCopyWaits => ("last-copy", &["not the last copy is copied within 90s"]),
         Breakage::NotReinstated => ("successor-leaves", &["not the replaced one serves again within 60s"]),
+        Breakage::RackDeadline => ("calm", &["not all well within 10s"]),
+        Breakage::NoQuorumProbe => ("minority-leader", &["not another hub leads within 9s"]),
+        Breakage::HealthByPing => ("silent-peer", &["health means progress"]),
         Breakage::FullForumClosed => ("empty-forums", &["only empty forums are closed"]),
     }
 }

@@ -22,7 +22,8 @@ pub const WINDOW_BYTES: u32 = 4 << 20;
 /// TLS takes at once: four full records.
 pub const FRAME_BYTES: u32 = (64 << 10) - 9;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// Covers TCP's and TLS's handshakes across the world, with a lost packet.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 const KEEP_ALIVE: Duration = Duration::from_secs(2);
 
 /// A channel to `authority` that connects when first used and again whenever it broke.

@@ -21,6 +21,7 @@ pub mod private_file;
 pub mod proxies;
 pub mod pulse;
 pub mod queue;
+pub mod rtt;
 pub mod secret;
 pub mod seldom;
 pub mod server;

@@ -43,6 +43,10 @@ pub const WINDOW_BYTES_MIN: usize = 16 << 20;
 /// Messages that may wait for a peer that reads slowly.
 const PEER_QUEUE: usize = 512;
 const SECOND: Duration = Duration::from_secs(1);
+/// The default bounds of the election timeout. Only these grow with the round trip: other values are the operator's decision.
+pub(crate) const ELECTION: (Duration, Duration) = (Duration::from_millis(200), Duration::from_millis(400));
+/// The default time after which a task goes to another peer. As with [`ELECTION`], only this value grows with the round trip.
+pub(crate) const TAKEOVER: Duration = SECOND;
 /// A month: whoever has taken a copy of a peer's folder is let in for no longer, and a volunteer's own backups are of use for as long.
 const SECRET_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
 /// Longest time that can be set: times are added to, and must not overflow.
@@ -255,8 +259,8 @@ fn names(listed: Option<&str>) -> Vec<String> {
 }
 
 fn election(options: &Options) -> (Duration, Duration) {
-    let bounds = [options.election_min_ms.unwrap_or(200), options.election_max_ms.unwrap_or(400)];
-    bounds.map(Duration::from_millis).into()
+    let min = options.election_min_ms.map_or(ELECTION.0, Duration::from_millis);
+    (min, options.election_max_ms.map_or(ELECTION.1, Duration::from_millis))
 }
 
 impl TryFrom<Options> for HubConfig {
@@ -312,7 +316,7 @@ impl TryFrom<Options> for HubConfig {
             private_forums: names(options.private_forums.as_deref()),
             invitation_timeout: Duration::from_secs(options.invitation_timeout_s.unwrap_or(30)),
             heartbeat: Duration::from_millis(options.heartbeat_ms.unwrap_or(50)),
-            takeover: Duration::from_millis(options.takeover_ms.unwrap_or(1000)),
+            takeover: options.takeover_ms.map_or(TAKEOVER, Duration::from_millis),
             peer_heartbeat: Duration::from_millis(options.peer_heartbeat_ms.unwrap_or(250)),
             peer_queue: PEER_QUEUE,
             known_level: level::KNOWN,

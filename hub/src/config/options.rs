@@ -197,13 +197,15 @@ pub struct Options {
     /// Milliseconds between heartbeats of the Raft leader [default: 50]
     #[arg(long, env = "LOOP_HUB_HEARTBEAT_MS", help_heading = RAFT)]
     pub heartbeat_ms: Option<u64>,
-    /// Minimum Raft election timeout, milliseconds [default: 200]
+    /// Minimum Raft election timeout, milliseconds. With the defaults of both bounds, the timeout grows with the
+    /// round trip between hubs; other values are used as they are [default: 200]
     #[arg(long, env = "LOOP_HUB_ELECTION_MIN_MS", help_heading = RAFT)]
     pub election_min_ms: Option<u64>,
     /// Maximum Raft election timeout, milliseconds [default: 400]
     #[arg(long, env = "LOOP_HUB_ELECTION_MAX_MS", help_heading = RAFT)]
     pub election_max_ms: Option<u64>,
-    /// Milliseconds after which an unanswered task goes to another peer [default: 1000]
+    /// Milliseconds after which an unanswered task goes to another peer. The default grows with the round trips to
+    /// that peer; another value is used as it is [default: 1000]
     #[arg(long, env = "LOOP_HUB_TAKEOVER_MS", help_heading = PEERS)]
     pub takeover_ms: Option<u64>,
     /// Milliseconds between heartbeats of hubs and peers [default: 250]

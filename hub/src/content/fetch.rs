@@ -86,7 +86,8 @@ impl Content {
             if body.len() == size {
                 break;
             }
-            length = piece_size::after(content.len(), asked_at.elapsed());
+            length =
+                piece_size::after(content.len(), asked_at.elapsed().saturating_sub(self.mesh.rtt_to(at)));
         }
         if hash_of(&body) == file.hash { Ok(body.freeze()) } else { Err(Failure::Lie) }
     }

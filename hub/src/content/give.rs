@@ -122,7 +122,12 @@ impl Content {
             let said_at = Instant::now();
             match self.say(upload.piece(from..through), peer, &at).await {
                 Some(true) => return true,
-                Some(false) => length = piece_size::after(through - from, said_at.elapsed()),
+                Some(false) => {
+                    length = piece_size::after(
+                        through - from,
+                        said_at.elapsed().saturating_sub(self.mesh.rtt_to(&at)),
+                    )
+                }
                 None => return false,
             }
         }

@@ -14,7 +14,7 @@ const LEAST: usize = 8 << 10;
 /// How long a piece may take.
 const MOMENT: Duration = Duration::from_millis(500);
 
-/// Bytes of the piece that follows one of `bytes`, which `took` so long. Pieces of other files on the same line have slowed that one down,
+/// Bytes of the piece that follows one of `bytes`, which `took` so long beyond a round trip. Pieces of other files on the same line have slowed that one down,
 /// so all of them together keep nobody waiting for much longer than a moment.
 pub(super) fn after(bytes: usize, took: Duration) -> usize {
     let fits = bytes as u128 * MOMENT.as_micros() / took.as_micros().max(1);

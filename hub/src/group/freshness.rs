@@ -3,19 +3,29 @@
 //! Noted by every read that waits for it, and by the probe when there are none. Never asks anybody itself.
 
 use std::{
-    sync::atomic::{AtomicU64, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
 use loop_proto::time::millis;
 use tokio::time::Instant;
 
+use super::topology::Topology;
+
+/// An answer takes up to three round trips, and must count until the next one is there, also if a packet is lost.
+const ROUND_TRIPS: u32 = 8;
+/// Bounds what distance adds, so that a lost majority is always reported within five seconds.
+const DISTANCE_MAX: Duration = Duration::from_secs(3);
+
 /// The newest questions that were answered, by when they were asked: an answer that comes late, because this process or
 /// the leader stood still meanwhile, proves nothing about now.
-#[derive(Debug)]
 pub struct Freshness {
     began_at: Instant,
     patience: Duration,
+    topology: Arc<Topology>,
     led: Newest,
     current: Newest,
 }
@@ -39,9 +49,15 @@ impl Newest {
 }
 
 impl Freshness {
-    /// Nothing is known yet. What is known counts for as long as `patience`.
-    pub fn new(patience: Duration) -> Self {
-        Self { began_at: Instant::now(), patience, led: Newest::default(), current: Newest::default() }
+    /// Nothing is known yet. What is known counts for as long as `patience`, and longer where hubs are far apart.
+    pub fn new(patience: Duration, topology: Arc<Topology>) -> Self {
+        let (led, current) = Default::default();
+        Self { began_at: Instant::now(), patience, topology, led, current }
+    }
+
+    /// For how long an answer counts, from when it was asked for.
+    pub fn patience(&self) -> Duration {
+        self.patience + DISTANCE_MAX.min(self.topology.voter_rtt() * ROUND_TRIPS)
     }
 
     /// A leader that reached a majority has answered a question asked at `asked_at`.
@@ -56,13 +72,13 @@ impl Freshness {
 
     /// Whether a majority of hubs stood behind a leader that answers this hub, a moment ago.
     pub fn has_quorum(&self) -> bool {
-        self.led_ago().is_some_and(|ago| ago <= self.patience)
+        self.led_ago().is_some_and(|ago| ago <= self.patience())
     }
 
     /// Whether this hub has what the group has agreed, but for the last moment: what it applies happens now. Before that
     /// it catches up with what happened earlier.
     pub fn is_current(&self) -> bool {
-        self.current_ago().is_some_and(|ago| ago <= self.patience)
+        self.current_ago().is_some_and(|ago| ago <= self.patience())
     }
 
     /// How long ago the newest answered question to the leader was asked; `None`: none was ever answered.
@@ -90,7 +106,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_quorum_is_believed_in_for_as_long_as_was_said_from_the_question_and_not_from_the_answer() {
-        let freshness = Freshness::new(PATIENCE);
+        let freshness = Freshness::new(PATIENCE, Arc::default());
         assert!(
             !freshness.has_quorum() && !freshness.is_current(),
             "nothing is known before the first answer"
@@ -108,8 +124,18 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn patience_grows_with_distance_up_to_a_bound() {
+        let topology = Arc::<Topology>::default();
+        let freshness = Freshness::new(PATIENCE, topology.clone());
+        for (rtt_ms, patience_ms) in [(100, 1600), (900, 3800)] {
+            super::super::topology::tests::measure(&topology, 2, true, rtt_ms).await;
+            assert_eq!(freshness.patience(), Duration::from_millis(patience_ms));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn an_answer_to_an_older_question_takes_nothing_back_and_one_that_was_held_up_proves_nothing() {
-        let freshness = Freshness::new(PATIENCE);
+        let freshness = Freshness::new(PATIENCE, Arc::default());
         let held_up = Instant::now();
         advance(Duration::from_secs(60)).await;
         freshness.led(held_up);

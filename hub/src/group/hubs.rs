@@ -21,6 +21,7 @@ use super::{
     disk::{self, Disk, Shortage},
     greeting::{Greet, Greetings},
     others::{Others, Standing},
+    topology::Topology,
 };
 
 /// A channel to another hub, on which every call greets it.
@@ -33,7 +34,7 @@ const ADDRS_MAX: usize = 4;
 /// moment, and what it has sent last is still to be read here.
 const LOOKS: usize = 5;
 const LOOK_AFTER: Duration = Duration::from_millis(10);
-/// How long a machine may take to say that nothing listens there.
+/// How long a machine may take to say that nothing listens there, beyond two round trips.
 const REFUSES_WITHIN: Duration = Duration::from_millis(200);
 
 /// The hubs this one knows of.
@@ -50,6 +51,8 @@ pub struct Group {
     pub others: Others,
     /// Whether all hold the same state.
     pub digests: Digests,
+    /// The links between the hubs.
+    pub topology: Arc<Topology>,
 }
 
 struct Member {
@@ -74,6 +77,7 @@ impl Group {
             disk: Mutex::default(),
             others,
             digests,
+            topology: Arc::default(),
         })
     }
 
@@ -157,7 +161,13 @@ impl Group {
         let nodes: Vec<_> = nodes.into_iter().collect();
         self.greetings.know(&nodes, as_of);
         self.members.lock().retain(|id, _| nodes.iter().any(|node| node.node_id == *id));
+        self.topology.retain(|id| nodes.iter().any(|node| node.node_id == id));
         nodes.into_iter().for_each(|node| self.learn(node));
+    }
+
+    /// The round trip that timeouts between hubs follow.
+    pub fn rtt(&self) -> Duration {
+        self.topology.voter_rtt()
     }
 
     /// The channel to a hub; `None` for this one and for a hub that is not known.
@@ -181,7 +191,7 @@ impl Group {
             }
             let addrs = self.members.lock().get(&hub).map(|member| member.addrs.clone());
             let dialled = join_all(addrs.into_iter().flatten().map(|addr| self.io.dial(addr)));
-            match timeout(REFUSES_WITHIN, dialled).await {
+            match timeout(REFUSES_WITHIN + self.rtt() * 2, dialled).await {
                 Ok(dialled) if !dialled.is_empty() && dialled.iter().all(is_refused) => return true,
                 // Something listens there: what is left of it, or the next process.
                 Ok(_) => {}

@@ -7,6 +7,7 @@ mod freshness;
 mod greeting;
 mod hubs;
 mod others;
+pub(crate) mod topology;
 
 pub use clock::{Stamps, is_off};
 pub use disk::{Disk, Shortage};
@@ -14,3 +15,4 @@ pub use freshness::Freshness;
 pub use greeting::{Greet, HubDoor};
 pub use hubs::{Group, HubChannel};
 pub use others::{Other, Standing};
+pub use topology::LinkMatrix;

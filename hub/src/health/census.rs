@@ -41,7 +41,7 @@ pub struct Sample {
 }
 
 impl Sample {
-    fn add(&mut self, forum: ForumId) {
+    pub(super) fn add(&mut self, forum: ForumId) {
         self.count += 1;
         if self.forums.len() < FORUMS_NAMED {
             self.forums.push(forum);
@@ -49,7 +49,7 @@ impl Sample {
     }
 }
 
-fn add_some(peers: &mut BTreeSet<PeerId>, peer: PeerId) {
+pub(super) fn add_some(peers: &mut BTreeSet<PeerId>, peer: PeerId) {
     if peers.len() < PEERS_NAMED {
         peers.insert(peer);
     }

@@ -3,6 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use loop_net::seldom::Seldom;
 use loop_proto::{
     ids::{ForumId, PeerId},
     v1::peer_service_server::PeerServiceServer,
@@ -21,6 +22,8 @@ use crate::placement::liveness::{self, wanted};
 
 /// How often gRPC's health service is told.
 const TELL_EVERY: Duration = Duration::from_millis(100);
+/// How often the group is checked for problems to log.
+const LOG_EVERY: Duration = Duration::from_millis(400);
 /// How often all forums are looked at.
 const WALK_EVERY: Duration = Duration::from_secs(1);
 /// The same when somebody has come or gone: many come and go at once when a hub falls.
@@ -33,7 +36,9 @@ pub const PORTION: usize = 1024;
 impl Health {
     /// Runs until shutdown.
     pub async fn run(&self, shutdown: CancellationToken) {
-        let all = async { tokio::join!(self.probe(), self.walk_often()) };
+        let all = async {
+            tokio::join!(self.probe(), self.measure_progress(), self.log_problems(), self.walk_often())
+        };
         tokio::select! {
             biased;
             () = shutdown.cancelled() => {}
@@ -44,7 +49,7 @@ impl Health {
     /// Makes sure that somebody asks the leader for a read index every so often. While clients read, nobody else need to;
     /// all that wait at a hub share one round trip.
     async fn probe(&self) {
-        let (every, within) = (self.config.election.0, self.config.election.1 * 2);
+        let every = self.config.election.0;
         loop {
             let due_in =
                 self.log.freshness().current_ago().map_or(Duration::ZERO, |ago| every.saturating_sub(ago));
@@ -52,7 +57,7 @@ impl Health {
                 sleep(due_in).await;
                 continue;
             }
-            let asked_at = Instant::now();
+            let (asked_at, within) = (Instant::now(), self.log.freshness().patience());
             // Without a leader it waits for one: the answer comes as soon as there is one again.
             let answer = match self.log.freshness().is_current() {
                 true => self.log.fresh_soon(asked_at + within).await,
@@ -61,6 +66,34 @@ impl Health {
             };
             if answer.is_err() {
                 sleep_until(asked_at + every).await;
+            }
+        }
+    }
+
+    /// Warns of what is wrong between the hubs, since nobody may be asking for a report.
+    async fn log_problems(&self) {
+        // Whether the group committed at the last look that found a problem, and what was logged of that.
+        let mut trouble: Option<(bool, Seldom)> = None;
+        let mut has_warned = false;
+        loop {
+            sleep(LOG_EVERY).await;
+            let facts = self.facts();
+            let Some(problem) = problems::of_group(&facts).filter(|_| !facts.voters.is_empty()) else {
+                if std::mem::take(&mut has_warned) {
+                    tracing::info!("the group commits, and all hubs replicate");
+                }
+                trouble = None;
+                continue;
+            };
+            match trouble.as_mut().filter(|(was_committing, _)| *was_committing == facts.is_committing()) {
+                Some((_, logged)) => {
+                    if logged.is_due(&problem) {
+                        tracing::warn!("{problem}");
+                        has_warned = true;
+                    }
+                }
+                // It is logged if the next look finds it too: a quick election or a restart is no news.
+                None => trouble = Some((facts.is_committing(), Seldom::default())),
             }
         }
     }

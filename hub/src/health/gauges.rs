@@ -1,5 +1,7 @@
 //! The report as gauges, for Prometheus.
 
+use std::collections::BTreeSet;
+
 use metrics::gauge;
 
 use super::{
@@ -20,6 +22,13 @@ pub(super) fn set(walked: Option<&Walked>, facts: &Facts) {
     gauge!("loop_ready").set(flag(problems::is_ready(facts)));
     gauge!("loop_hubs").set(facts.voters.len() as f64);
     gauge!("loop_hubs_reachable").set(facts.voters.iter().filter(|(_, reached)| *reached).count() as f64);
+    gauge!("loop_committing").set(flag(facts.is_committing()));
+    gauge!("loop_hubs_replicating").set(if facts.quorum {
+        facts.group().replicating().len() as f64
+    } else {
+        0.0
+    });
+    gauge!("loop_hubs_may_fail").set(facts.may_fail() as f64);
     gauge!("loop_peers").set(facts.peers as f64);
     gauge!("loop_peers_connected").set(facts.peers_connected as f64);
     if let Some(free) = facts.disks.own.free {
@@ -30,6 +39,26 @@ pub(super) fn set(walked: Option<&Walked>, facts: &Facts) {
     gauge!("loop_clock_ahead_seconds").set(own_clock.map_or(0.0, |(_, ahead_ms)| *ahead_ms as f64 / 1000.0));
     if let Some(walked) = walked {
         set_forums(walked);
+    }
+}
+
+/// Sets each hub's round trip and lag. A gauge cannot be removed, so those of a hub in `gauged` that has gone become NaN.
+pub(super) fn set_hubs(facts: &Facts, gauged: &mut BTreeSet<u64>) {
+    let own_links = facts.links.0.get(&facts.own);
+    gauged.extend(
+        facts
+            .voters
+            .iter()
+            .map(|(hub, _)| *hub)
+            .chain(own_links.into_iter().flat_map(|row| row.keys().copied())),
+    );
+    for &hub in gauged.iter() {
+        let rtt = own_links.and_then(|row| *row.get(&hub)?).map(|rtt| rtt.as_secs_f64());
+        let rtt = if hub == facts.own { Some(0.0) } else { rtt };
+        let lag = facts.replication.as_ref().and_then(|report| report.lag_of(hub));
+        gauge!("loop_hub_rtt_seconds", "hub" => format!("h{hub}")).set(rtt.unwrap_or(f64::NAN));
+        gauge!("loop_hub_lag_entries", "hub" => format!("h{hub}"))
+            .set(lag.map_or(f64::NAN, |lag| lag as f64));
     }
 }
 

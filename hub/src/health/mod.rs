@@ -9,6 +9,8 @@ mod census;
 mod duties;
 mod gauges;
 mod problems;
+mod progress;
+mod replication;
 mod report;
 mod seen;
 

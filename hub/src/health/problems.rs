@@ -11,7 +11,8 @@ use loop_proto::{
     v1,
 };
 
-use crate::group::{Disk, Shortage};
+use super::{progress::TASK_OVERDUE, replication::GroupState};
+use crate::group::{Disk, LinkMatrix, Shortage};
 
 /// What a report is made of.
 #[derive(Clone, Debug, Default)]
@@ -24,6 +25,10 @@ pub struct Facts {
     pub strangers: Vec<u64>,
     /// Who leads, or led last.
     pub leader: Option<u64>,
+    /// What that leader reports of the log's progress.
+    pub replication: Option<v1::Replication>,
+    /// Which hubs reach which.
+    pub links: LinkMatrix,
     /// A leader with a majority has answered a moment ago.
     pub quorum: bool,
     /// How long ago the newest answered question to a leader was asked; nothing: none was ever answered.
@@ -44,10 +49,30 @@ pub struct Facts {
     pub peers: u64,
     /// The forums' copies; nothing: not looked at yet.
     pub copies: Option<Copies>,
+    /// The forums in which a message has waited too long for a primary that is connected; the peers are these primaries.
+    pub stalled: Ailing,
     /// How long a forum may have fewer live copies than wanted before it is told.
     pub grace: Duration,
     /// The hubs whose clocks are far from those of most, and how far they are ahead, milliseconds.
     pub clocks_off: Vec<(u64, i64)>,
+}
+
+impl Facts {
+    /// The part that is about replication between the hubs.
+    pub fn group(&self) -> GroupState<'_> {
+        let replication = self.leader.zip(self.replication.as_ref());
+        GroupState { own: self.own, voters: &self.voters, replication, links: &self.links }
+    }
+
+    /// Whether the group commits, and this hub hears of it.
+    pub fn is_committing(&self) -> bool {
+        self.quorum && self.group().is_committing()
+    }
+
+    /// How many hubs can fail without stopping the group.
+    pub fn may_fail(&self) -> usize {
+        if self.is_committing() { self.group().may_fail() } else { 0 }
+    }
 }
 
 /// Disk space, here and on the other hubs.
@@ -121,6 +146,7 @@ pub fn report(facts: &Facts) -> v1::HealthReport {
         grace_ms: millis(facts.grace),
         problems,
         not_urgent: can_wait,
+        may_fail: u32::try_from(facts.may_fail()).ok(),
     }
 }
 
@@ -130,7 +156,7 @@ pub fn is_ready(facts: &Facts) -> bool {
         0 => facts.takes_forums,
         forums => copies.dead.count < forums,
     };
-    facts.quorum
+    facts.is_committing()
         && facts.current
         && facts.has_room
         && facts.disks.shortage.is_none()
@@ -150,8 +176,9 @@ fn problems(facts: &Facts) -> (Vec<String>, Vec<String>) {
     let (lost, never_more) = if facts.peers > 1 { (last, None) } else { (None, last) };
     let urgent = [
         (!facts.quorum).then(|| no_quorum(facts)),
+        facts.group().cannot_commit(),
         strangers(facts),
-        (facts.quorum && !facts.current).then(|| NOT_CURRENT.to_owned()),
+        (facts.is_committing() && !facts.current).then(|| NOT_CURRENT.to_owned()),
         (!facts.has_room).then(|| NO_ROOM.to_owned()),
         own_disk(facts.own, &facts.disks),
         other_disks(&facts.disks),
@@ -160,8 +187,11 @@ fn problems(facts: &Facts) -> (Vec<String>, Vec<String>) {
         copies.is_none().then(|| NOT_LOOKED.to_owned()),
         of(|copies| &copies.dead).map(|dead| without_live_copy(dead, total)),
         of(|copies| &copies.gaps).map(|gaps| with_gap(gaps, total)),
+        facts.is_committing().then(|| stalled(&facts.stalled, total)).flatten(),
         lost,
-        facts.quorum.then(|| hubs_away(facts)).flatten(),
+        facts.is_committing().then(|| hubs_away(facts)).flatten(),
+        facts.quorum.then(|| facts.group().lagging()).flatten(),
+        facts.group().broken_links(),
     ];
     let not_urgent = [
         never_more,
@@ -328,19 +358,29 @@ fn below_wanted(overdue: &Ailing, total: u64, grace: Duration) -> String {
     )
 }
 
+fn stalled(stalled: &Ailing, total: u64) -> Option<String> {
+    let peers = any_of(&stalled.peers)?;
+    Some(format!(
+        "messages in {} have waited for more than {}: {peers} is connected, but does not answer; check its log and its line, or \
+         give these forums more copies",
+        forums(stalled, total),
+        spelt(TASK_OVERDUE)
+    ))
+}
+
+/// What is wrong between the hubs, the most urgent only.
+pub fn of_group(facts: &Facts) -> Option<String> {
+    let group = facts.group();
+    let stopped = group.cannot_commit().or_else(|| (!facts.quorum).then(|| no_quorum(facts)));
+    stopped.or_else(|| hubs_away(facts)).or_else(|| group.lagging()).or_else(|| group.broken_links())
+}
+
 /// Hubs that are not reached although the group goes on.
 fn hubs_away(facts: &Facts) -> Option<String> {
     let away = away(facts);
     if away.is_empty() {
         return None;
     }
-    let hubs = facts.voters.len();
-    let left = hubs - away.len();
-    let spare = left.saturating_sub(hubs / 2 + 1);
-    let bears = match spare {
-        0 => "if one more goes, nothing can be read or written".to_owned(),
-        _ => format!("{spare} more may go"),
-    };
     let down = away.iter().find(|hub| !facts.strangers.contains(hub));
     let to_do = down.map(|hub| {
         format!(
@@ -348,9 +388,10 @@ fn hubs_away(facts: &Facts) -> Option<String> {
         )
     });
     Some(format!(
-        "h{} does not reach {}: the group goes on with {left} of {hubs} hubs, and {bears}{}",
+        "h{} does not reach {}: {}{}",
         facts.own,
         list(&away),
+        facts.group().tolerance(),
         to_do.unwrap_or_default()
     ))
 }

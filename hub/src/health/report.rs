@@ -2,14 +2,20 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use loop_proto::{ids::PeerId, v1};
+use loop_proto::{
+    breakage::{self, Breakage},
+    ids::PeerId,
+    v1,
+};
 use loop_raft_store::machine::{HubState, Peer, PeerState, bounds::LOG_BUDGETS_FOR_WORK};
 use openraft::async_runtime::watch::WatchReceiver;
+use tokio::time::Instant;
 
 use super::{
-    census::Sample,
+    census::{Sample, add_some},
     gauges,
     problems::{self, Ailing, Copies, Disks, Facts, NamedPeer},
+    progress::TASK_OVERDUE,
     seen::{Health, Walked},
 };
 use crate::{
@@ -17,11 +23,15 @@ use crate::{
     placement::{balance::PeerLoad, takes_forums},
 };
 
+/// Overdue tasks that one report looks at. Forums whose peers are all away may have many.
+const OVERDUE_TASKS_MAX: usize = 1024;
+
 impl Health {
     /// How well the group serves, as this hub sees it. The gauges say the same from then on.
     pub fn report(&self) -> v1::HealthReport {
         let facts = self.facts();
         gauges::set(self.walked().as_deref(), &facts);
+        gauges::set_hubs(&facts, &mut self.gauged.lock());
         let mut report = problems::report(&facts);
         // Before those that can wait.
         let urgent = report.problems.len() - report.not_urgent as usize;
@@ -61,11 +71,14 @@ impl Health {
         let mut clocks_off = self.mesh.group.clocks(log_ms);
         clocks_off.retain(|(_, ahead_ms)| is_off(*ahead_ms));
         clocks_off.sort_unstable();
-        Facts {
+        let topology = &self.mesh.group.topology;
+        let facts = Facts {
             own: self.mesh.group.own_id(),
             voters: voters.into_iter().map(|id| (id, self.mesh.reaches(id))).collect(),
             strangers: self.mesh.group.others.strangers(),
             leader,
+            replication: leader.and_then(|leader| topology.replication(leader)),
+            links: topology.matrix(self.mesh.group.own_id()),
             quorum: freshness.has_quorum(),
             led_ago: freshness.led_ago(),
             current: freshness.is_current(),
@@ -76,9 +89,34 @@ impl Health {
             takes_forums,
             peers,
             copies,
+            stalled: self.stalled(),
             grace: self.config.peer_grace,
             clocks_off,
+        };
+        match breakage::is_on(Breakage::HealthByPing) {
+            true => Facts { replication: None, stalled: Ailing::default(), ..facts },
+            false => facts,
         }
+    }
+
+    /// The forums with an overdue task, unless their primary is away: then they lack a live copy, or are about to be taken over.
+    fn stalled(&self) -> Ailing {
+        let due = self.records.lock().older_than(TASK_OVERDUE, Instant::now()).unwrap_or(0);
+        let waiting: BTreeSet<_> = self.log.read(|state| {
+            let overdue = state.open_tasks().take_while(|task| task.id.get() <= due).take(OVERDUE_TASKS_MAX);
+            overdue
+                .filter_map(|task| state.forum(task.forum?))
+                .map(|forum| (forum.id, forum.primary))
+                .collect()
+        });
+        let mut sample = Sample::default();
+        for (forum, primary) in
+            waiting.into_iter().filter(|(_, primary)| self.mesh.presence.find(*primary).is_some())
+        {
+            sample.add(forum);
+            add_some(&mut sample.peers, primary);
+        }
+        self.log.read(|state| ailing(&sample, state))
     }
 
     fn disks(&self) -> Disks {

@@ -1,13 +1,18 @@
 //! What one hub has seen of how well the group serves.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use loop_proto::{ids::ForumId, v1};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{below::Below, census::Census};
-use crate::{config::HubConfig, log::AgreedLog, mesh::Mesh, raft::HubRaftNode};
+use crate::{
+    config::HubConfig,
+    log::{AgreedLog, IndexHistory},
+    mesh::Mesh,
+    raft::HubRaftNode,
+};
 
 /// Forums named that have been short of copies for too long.
 const OVERDUE_NAMED: usize = 3;
@@ -28,6 +33,10 @@ pub struct Health {
     pub(super) beside: Beside,
     pub(super) below: Mutex<Below>,
     pub(super) last: LastReport,
+    /// Where the task log ended lately.
+    pub(super) records: Mutex<IndexHistory>,
+    /// The hubs that have gauges of their own.
+    pub(super) gauged: Mutex<BTreeSet<u64>>,
     walked: Mutex<Option<Arc<Walked>>>,
 }
 
@@ -50,8 +59,8 @@ impl Health {
         raft: HubRaftNode,
         beside: Beside,
     ) -> Arc<Self> {
-        let (below, last, walked) = Default::default();
-        Arc::new(Self { log, mesh, raft, config, beside, below, last, walked })
+        let (below, last, records, gauged, walked) = Default::default();
+        Arc::new(Self { log, mesh, raft, config, beside, below, last, records, gauged, walked })
     }
 
     /// For how long a forum that has too few live copies has had too few; zero if that was not seen yet.

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// How long one of a leader's proposals is tried. Not longer: the next look decides anew on what is there then.
-pub(super) const TRIED_FOR: Duration = Duration::from_secs(1);
+pub(super) const TRIED_FOR: Duration = Duration::from_secs(2);
 
 /// One hub's means to lead. Cheap to clone.
 #[derive(Clone)]

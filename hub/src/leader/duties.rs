@@ -5,16 +5,24 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::{
-    attendance::AttendanceDuty, balancing::Balancer, closing::Closing, confirming::Confirming,
-    context::LeaderContext, migrations::Migrations, repair::Repairs, spreading::Spreading,
-    takeover::Takeover, trim::Trimming, watch::Watch,
+    attendance::AttendanceDuty,
+    balancing::Balancer,
+    closing::Closing,
+    confirming::Confirming,
+    context::LeaderContext,
+    migrations::Migrations,
+    repair::Repairs,
+    spreading::Spreading,
+    takeover::{self, Takeover},
+    trim::Trimming,
+    watch::Watch,
 };
 
 /// How often the leader looks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// How often it is looked whether the log is to be trimmed.
 const TRIM_EVERY: Duration = Duration::from_millis(500);
-/// What a new leader gives links and peers to show up before it holds anybody's absence against them.
+/// What a new leader gives links and peers to show up before it holds anybody's absence against them, beyond four round trips.
 const SETTLE: Duration = Duration::from_millis(600);
 
 /// Runs until shutdown; does nothing while another hub leads.
@@ -39,6 +47,7 @@ pub(crate) async fn run(cx: LeaderContext) {
 /// What one term of leading knows and does.
 struct Duties {
     leading_since: Instant,
+    is_settled: bool,
     trimmed_at: Instant,
     watch: Watch,
     takeover: Takeover,
@@ -57,6 +66,7 @@ impl Duties {
         let (now, refused) = (Instant::now(), Arc::default());
         Self {
             leading_since: now,
+            is_settled: false,
             trimmed_at: now,
             watch: Watch::default(),
             takeover: Takeover::default(),
@@ -72,8 +82,11 @@ impl Duties {
     }
 
     async fn step(&mut self, cx: &LeaderContext) {
-        if self.leading_since.elapsed() < SETTLE {
-            return;
+        let leading_for = self.leading_since.elapsed();
+        self.is_settled |= leading_for >= SETTLE + cx.mesh.group.rtt() * 4;
+        if !self.is_settled {
+            let taken_over = takeover::after_election(cx, leading_for).await;
+            return self.balancer.cool_down(taken_over, Instant::now());
         }
         let Some(present) = self.watch.look(cx) else { return };
         let taken_over = self.takeover.step(cx, &self.watch, &present).await;

@@ -3,23 +3,28 @@
 //! Looks at forums whose primary is gone or that wait, by the log's indexes, and at a bounded number of them at once: where nobody
 //! can take over there may be many for long.
 
-use std::{collections::VecDeque, time::Duration};
+use std::time::Duration;
 
 use futures::future::join_all;
+use loop_net::rtt::RTT_MAX;
 use loop_proto::{
     ids::{ForumEpoch, ForumId, PeerId, TaskId},
     v1::{self, command},
 };
 use loop_raft_store::machine::{Forum, HubState, Replica};
+use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::Instant;
 
 use super::{
     context::{LeaderContext, TRIED_FOR},
     watch::{Present, Watch},
 };
-use crate::log::ProposeError;
+use crate::{
+    config::TAKEOVER,
+    log::{IndexHistory, ProposeError},
+};
 
-/// A peer that is nowhere for this long is gone. A reconnect takes a fraction of it.
+/// A peer that is nowhere for this long is gone. A reconnect takes a fraction of it, and four round trips.
 const ABSENT_AFTER: Duration = Duration::from_millis(400);
 /// Where somebody waits for an answer, its forums are not left to it for as long. The others are: when a hub falls, all its peers are away
 /// for a moment.
@@ -35,11 +40,28 @@ pub const LOOKED_AT_MAX: usize = 2048;
 #[derive(Default)]
 pub(super) struct Takeover {
     /// The newest record at each look, as far back as a task may be unanswered.
-    looks: VecDeque<(Instant, u64)>,
+    looks: IndexHistory,
     /// Where the last look at the forums of gone peers ended; `None`: it saw all.
     led_after: Option<(PeerId, ForumId)>,
     /// Where the last look at the forums that wait ended; `None`: it saw all.
     waiting_from: Option<TaskId>,
+}
+
+/// How long a primary has to answer a task.
+#[derive(Clone, Copy)]
+struct Patience {
+    configured: Duration,
+    hub_rtt: Duration,
+}
+
+impl Patience {
+    /// A task and its answer take two round trips between hubs and one to the peer. One more of each allows for a lost packet.
+    fn with_peer(self, peer_rtt: Duration) -> Duration {
+        match self.configured {
+            TAKEOVER => TAKEOVER + self.hub_rtt * 3 + peer_rtt * 2,
+            configured => configured,
+        }
+    }
 }
 
 struct Move {
@@ -56,33 +78,30 @@ impl Takeover {
         watch: &Watch,
         present: &Present,
     ) -> Vec<ForumId> {
-        let moves = cx.log.read(|state| self.due(state, watch, present, cx.config.takeover));
-        let moves = moves.into_iter().map(|due| propose(cx, due));
-        join_all(moves).await.into_iter().flatten().collect()
+        let patience = Patience { configured: cx.config.takeover, hub_rtt: cx.mesh.group.rtt() };
+        propose_all(cx, cx.log.read(|state| self.due(state, watch, present, patience))).await
     }
 
-    fn due(&mut self, state: &HubState, watch: &Watch, present: &Present, patience: Duration) -> Vec<Move> {
-        let stuck_since = self.note(state.newest(), present.at, patience);
+    fn due(&mut self, state: &HubState, watch: &Watch, present: &Present, patience: Patience) -> Vec<Move> {
+        self.looks.record(present.at, state.newest(), patience.with_peer(RTT_MAX));
+        let stuck_since = self.looks.older_than(patience.with_peer(Duration::ZERO), present.at).unwrap_or(0);
         let away = |peer: &PeerId| watch.absent_for(*peer, present.at).unwrap_or_default();
         let missed = state.primaries().filter(|peer| away(peer) >= MISSED_AFTER);
-        let (gone, missed): (Vec<PeerId>, Vec<PeerId>) = missed.partition(|peer| away(peer) >= ABSENT_AFTER);
+        let is_gone = |peer: &PeerId| away(peer) >= ABSENT_AFTER + watch.rtt(*peer) * 4 + patience.hub_rtt;
+        let (gone, missed): (Vec<PeerId>, Vec<PeerId>) = missed.partition(is_gone);
         let mut moves = Vec::new();
         self.of_gone_peers(state, &gone, |forum| moves.extend(succeed(forum, present)));
         of_missed_peers(state, &missed, stuck_since, |forum| moves.extend(succeed(forum, present)));
-        self.stuck(state, stuck_since, |forum| moves.extend(succeed(forum, present)));
-        moves.truncate(MOVES_MAX);
+        // A far primary has longer to answer.
+        let looks = std::mem::take(&mut self.looks);
+        self.stuck(state, stuck_since, |since, forum| {
+            let rtt = present.peers.get(&forum.primary).map_or(Duration::ZERO, |at| at.rtt());
+            if looks.older_than(patience.with_peer(rtt), present.at) >= Some(since.get()) {
+                moves.extend(succeed(forum, present));
+            }
+        });
+        self.looks = looks;
         moves
-    }
-
-    /// Takes note of how long the log is now; how long it was when this leader had to begin to wait for what is due now.
-    fn note(&mut self, newest: u64, now: Instant, patience: Duration) -> u64 {
-        self.looks.push_back((now, newest));
-        let is_due =
-            |look: Option<&(Instant, u64)>| look.is_some_and(|(at, _)| now.duration_since(*at) >= patience);
-        while is_due(self.looks.get(1)) {
-            self.looks.pop_front();
-        }
-        self.looks.front().filter(|look| is_due(Some(*look))).map_or(0, |(_, newest)| *newest)
     }
 
     /// Shows forums whose primary is one of these peers, which are in order.
@@ -104,7 +123,7 @@ impl Takeover {
     }
 
     /// Shows forums whose oldest task has been the next one since this record or an earlier one.
-    fn stuck(&mut self, state: &HubState, through: u64, mut show: impl FnMut(&Forum)) {
+    fn stuck(&mut self, state: &HubState, through: u64, mut show: impl FnMut(TaskId, &Forum)) {
         let Some(first) = self.waiting_from.take().or(TaskId::new(1)) else { return };
         let waiting = state.forums_waiting(first).take_while(|(since, _)| since.get() <= through);
         for (looked_at, (since, forum)) in waiting.enumerate() {
@@ -113,9 +132,30 @@ impl Takeover {
                 self.waiting_from = Some(since);
                 return;
             }
-            show(forum);
+            show(since, forum);
         }
     }
+}
+
+/// Moves the forums in which somebody waits for a primary that a new leader does not reach. Returns those that have moved.
+///
+/// The peers of a frozen hub are still listed as connected to it, so a peer counts only if its hub has answered this leader.
+pub(super) async fn after_election(cx: &LeaderContext, leading_for: Duration) -> Vec<ForumId> {
+    if leading_for < MISSED_AFTER + cx.mesh.group.rtt() {
+        return Vec::new();
+    }
+    let (own, acks) = (cx.mesh.group.own_id(), cx.raft.data_metrics().borrow_watched().heartbeat.clone());
+    let has_answered =
+        |hub| hub == own || acks.as_ref().and_then(|acks| acks.get(&hub)).is_some_and(Option::is_some);
+    let peers = cx.mesh.presence.everyone().into_iter().filter(|(_, at)| has_answered(at.hub(own)));
+    let present = Present { at: Instant::now(), peers: peers.collect() };
+    let mut moves = Vec::new();
+    cx.log.read(|state| {
+        let missed: Vec<PeerId> =
+            state.primaries().filter(|peer| !present.peers.contains_key(peer)).collect();
+        of_missed_peers(state, &missed, 0, |forum| moves.extend(succeed(forum, &present)));
+    });
+    propose_all(cx, moves).await
 }
 
 /// Shows forums whose primary is one of these peers and in which somebody has begun to wait after this record: it was newest not long ago.
@@ -153,6 +193,11 @@ fn pick(forum: ForumId, candidates: &[(PeerId, u64)]) -> Option<PeerId> {
         .map(|(peer, _)| *peer)
         .collect();
     near.get(forum.get() as usize % near.len().max(1)).copied()
+}
+
+async fn propose_all(cx: &LeaderContext, moves: Vec<Move>) -> Vec<ForumId> {
+    let moves = moves.into_iter().take(MOVES_MAX).map(|due| propose(cx, due));
+    join_all(moves).await.into_iter().flatten().collect()
 }
 
 async fn propose(cx: &LeaderContext, due: Move) -> Option<ForumId> {
@@ -219,14 +264,14 @@ mod tests {
         let (mut led, mut stuck) = (Vec::new(), Vec::new());
         for look in 1..=2 {
             takeover.of_gone_peers(&state, &[peer(1), peer(2)], |forum| led.push(forum.id.get()));
-            takeover.stuck(&state, state.newest(), |forum| stuck.push(forum.id.get()));
+            takeover.stuck(&state, state.newest(), |_, forum| stuck.push(forum.id.get()));
             assert!(led.len() <= look * LOOKED_AT_MAX && stuck.len() <= look * LOOKED_AT_MAX);
         }
         assert!(led.iter().copied().eq(1..=forums) && stuck.iter().copied().eq(1..=forums));
         takeover.of_gone_peers(&state, &[peer(1)], |forum| led.push(forum.id.get()));
         assert_eq!(led[forums as usize], 1, "and then again");
         let mut waits = 0;
-        Takeover::default().stuck(&state, state.newest() - 1, |_| waits += 1);
+        Takeover::default().stuck(&state, state.newest() - 1, |_, _| waits += 1);
         assert_eq!(waits, LOOKED_AT_MAX);
     }
 
@@ -243,14 +288,11 @@ mod tests {
     }
 
     #[test]
-    fn what_a_leader_waits_for_has_been_there_for_as_long_as_its_patience() {
-        let (mut takeover, start) = (Takeover::default(), Instant::now());
-        let patience = Duration::from_secs(1);
-        let mut through =
-            |ms: u64, newest| takeover.note(newest, start + Duration::from_millis(ms), patience);
-        assert_eq!((through(0, 5), through(500, 8), through(999, 9)), (0, 0, 0));
-        assert_eq!((through(1_000, 20), through(1_499, 21), through(1_500, 22)), (5, 5, 8));
-        assert_eq!(through(9_000, 30), 22);
+    fn default_patience_follows_the_round_trips_and_a_configured_one_does_not() {
+        let [hub_rtt, peer_rtt] = [300, 600].map(Duration::from_millis);
+        let patience_ms =
+            |ms| Patience { configured: Duration::from_millis(ms), hub_rtt }.with_peer(peer_rtt).as_millis();
+        assert_eq!([patience_ms(1000), patience_ms(1500)], [3100, 1500]);
     }
 
     #[test]

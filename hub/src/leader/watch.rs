@@ -26,8 +26,8 @@ pub(super) struct Watch {
     here: Vec<PeerId>,
     /// How many were known.
     known: usize,
-    /// The last cursor each peer was seen with.
-    cursors: BTreeMap<PeerId, u64>,
+    /// The last cursor and round trip each peer was seen with.
+    last_seen: BTreeMap<PeerId, (u64, Duration)>,
 }
 
 /// A peer that is away.
@@ -76,7 +76,7 @@ impl Watch {
         }
         for (peer, at) in &present.peers {
             self.absent.remove(peer);
-            self.cursors.insert(*peer, at.cursor());
+            self.last_seen.insert(*peer, (at.cursor(), at.rtt()));
         }
     }
 
@@ -92,7 +92,12 @@ impl Watch {
 
     /// The last cursor a peer was seen with; `None`: never seen by this leader.
     pub(super) fn cursor(&self, peer: PeerId) -> Option<u64> {
-        self.cursors.get(&peer).copied()
+        self.last_seen.get(&peer).map(|(cursor, _)| *cursor)
+    }
+
+    /// The last round trip a peer was seen with; zero if it was never seen by this leader.
+    pub(super) fn rtt(&self, peer: PeerId) -> Duration {
+        self.last_seen.get(&peer).map_or(Duration::ZERO, |(_, rtt)| *rtt)
     }
 
     /// Whether a peer is lost: removed by an operator, or away for longer than it may be, given its habits.

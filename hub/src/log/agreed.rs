@@ -84,6 +84,11 @@ impl AgreedLog {
         HubTime(at_ms.saturating_add(millis(now.duration_since(at)))).max(agreed)
     }
 
+    /// The deadline for catching up with the log: `patience` from now, plus the round trips that a read index takes.
+    pub fn deadline(&self, patience: Duration) -> Instant {
+        Instant::now() + patience + self.group.rtt() * 4
+    }
+
     /// Waits until everything acknowledged before this call is applied here.
     pub async fn fresh(&self, deadline: Instant) -> Result<(), Stale> {
         self.catch_up(deadline, false).await

@@ -25,7 +25,7 @@ use super::{
 };
 use crate::{
     group::{Group, Stamps},
-    raft::HubRaftNode,
+    raft::{HubRaftNode, VoterLogs},
 };
 
 /// Commands taken from a queue, or sent to the leader, in one go.
@@ -47,8 +47,15 @@ pub struct LeaderIntake {
 
 impl LeaderIntake {
     /// A door into `raft`, whose log leads to `state`, for a hub that knows feature levels up to `known`.
-    pub fn new(raft: HubRaftNode, state: StateReader, group: Arc<Group>, known: u32, traces: Traces) -> Self {
-        let lead = Lead::new(raft.clone(), group.clone());
+    pub fn new(
+        raft: HubRaftNode,
+        state: StateReader,
+        group: Arc<Group>,
+        voter_logs: Arc<VoterLogs>,
+        known: u32,
+        traces: Traces,
+    ) -> Self {
+        let lead = Lead::new(raft.clone(), group.clone(), voter_logs);
         let to_raft = group_commit::start(raft.clone());
         Self { raft, lead, to_raft, state, group, known, stamps: Arc::default(), traces }
     }

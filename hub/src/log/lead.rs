@@ -24,7 +24,7 @@ use tokio::{
 
 use crate::{
     group::Group,
-    raft::{HubRaftNode, is_majority},
+    raft::{HubRaftNode, VoterLogs, is_majority},
 };
 
 /// Where more hubs vote, two are no majority.
@@ -42,11 +42,12 @@ pub(super) struct Lead {
     raft: HubRaftNode,
     group: Arc<Group>,
     follower: Arc<Follower>,
+    voter_logs: Arc<VoterLogs>,
 }
 
 impl Lead {
-    pub fn new(raft: HubRaftNode, group: Arc<Group>) -> Self {
-        Self { raft, group, follower: Arc::default() }
+    pub fn new(raft: HubRaftNode, group: Arc<Group>, voter_logs: Arc<VoterLogs>) -> Self {
+        Self { raft, group, follower: Arc::default(), voter_logs }
     }
 
     /// Takes note of whom another hub votes for, and of where it can be asked. Returns that if its vote counts.
@@ -113,8 +114,13 @@ impl Lead {
             true => ReadPolicy::ReadIndex.into(),
             false => LinearizerOption::new(Some(Duration::ZERO), false),
         };
-        let linearizer = self.raft.get_read_linearizer(confirmed).await;
-        linearizer.ok().map(|linearizer| linearizer.read_log_id().index())
+        loop {
+            let probes_answered = self.voter_logs.probes_answered();
+            let linearizer = self.raft.get_read_linearizer(confirmed.clone()).await.ok()?;
+            if self.voter_logs.probes_answered() == probes_answered {
+                return Some(linearizer.read_log_id().index());
+            }
+        }
     }
 }
 

@@ -4,7 +4,7 @@
 //! that is safe because the machine answers a repetition like the first time. Never decides what to propose.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering},
@@ -110,6 +110,7 @@ impl Proposer {
             waiting: BTreeSet::new(),
             parked: BTreeSet::new(),
             round: None,
+            overtaken: VecDeque::new(),
             completions: mpsc::channel(PENDING_MAX),
             depths: depths.clone(),
         };
@@ -235,6 +236,9 @@ struct Driver {
     /// Pending commands to be sent at the next retry: at once would spin while nobody leads.
     parked: BTreeSet<u64>,
     round: Option<Round>,
+    /// Rounds that were sent a retry tick ago or more, oldest first. Later readers do not wait for these to return, because a far leader
+    /// would then cost them two round trips.
+    overtaken: VecDeque<Round>,
     completions: (mpsc::Sender<Completion>, mpsc::Receiver<Completion>),
     depths: Arc<Depths>,
 }
@@ -269,7 +273,8 @@ impl Driver {
                 Some(first) = readers.recv(), if self.round.as_ref().is_none_or(Round::has_time) => {
                     others_come(&readers).await;
                     let others = std::iter::from_fn(|| readers.try_recv().ok());
-                    self.start_round(std::iter::once(first).chain(others).take(PENDING_MAX).collect());
+                    let room = PENDING_MAX.saturating_sub(self.readers()).max(1);
+                    self.start_round(std::iter::once(first).chain(others).take(room).collect());
                 }
                 _ = commands.recv_many(&mut new, BATCH_MAX.min(room)), if room > 0 => {
                     for pending in new.drain(..) {
@@ -291,13 +296,27 @@ impl Driver {
 
     /// Nothing is under way, and there is a route for what comes: until then nothing can be due, and an idle hub sleeps.
     fn rests(&self) -> bool {
-        self.route.is_some() && self.pending.is_empty() && self.round.is_none()
+        self.route.is_some() && self.pending.is_empty() && self.round.is_none() && self.overtaken.is_empty()
+    }
+
+    fn readers(&self) -> usize {
+        self.overtaken.iter().chain(&self.round).map(|round| round.readers.len()).sum()
     }
 
     fn tell_depths(&self) {
-        let readers = self.round.as_ref().map_or(0, |round| round.readers.len());
         self.depths.commands.store(self.pending.len(), Ordering::Relaxed);
-        self.depths.readers.store(readers, Ordering::Relaxed);
+        self.depths.readers.store(self.readers(), Ordering::Relaxed);
+    }
+
+    /// Has one new question asked for all readers, because an answer that some wait for will not come.
+    fn ask_again(&mut self, when: Asked) {
+        let readers: Vec<Reader> = self.overtaken.drain(..).flat_map(|round| round.readers).collect();
+        if !readers.is_empty() {
+            self.start_round(readers);
+        }
+        if let Some(round) = &mut self.round {
+            round.asked = when;
+        }
     }
 
     /// Opens a route to the hub that leads now. Everything unanswered will be sent again on it.
@@ -309,9 +328,7 @@ impl Driver {
         self.parked.clear();
         self.pending.values_mut().for_each(|pending| pending.comes_back(false));
         self.waiting = self.pending.keys().copied().collect();
-        if let Some(round) = &mut self.round {
-            round.asked = Asked::NotYet;
-        }
+        self.ask_again(Asked::NotYet);
     }
 
     fn start_round(&mut self, readers: Vec<Reader>) {
@@ -369,10 +386,12 @@ impl Driver {
                 }
             }
             Some(from_leader::Kind::ReadIndex(index)) => {
-                if let Some(round) = self.round.take_if(|round| round.seq == seq) {
-                    for reader in round.readers {
-                        let _ = reader.index.send(index);
-                    }
+                // The answer to a later question is as good for those who asked earlier.
+                let earlier = self.overtaken.partition_point(|round| round.seq <= seq);
+                let answered =
+                    self.overtaken.drain(..earlier).chain(self.round.take_if(|round| round.seq == seq));
+                for reader in answered.flat_map(|round| round.readers) {
+                    let _ = reader.index.send(index);
                 }
             }
             Some(from_leader::Kind::Vote(asked)) => self.tell_vote(asked, generation),
@@ -399,8 +418,8 @@ impl Driver {
             pending.comes_back(refused);
             self.parked.insert(seq);
         }
-        if let Some(round) = self.round.as_mut().filter(|round| round.seq == seq) {
-            round.asked = Asked::Parked;
+        if self.overtaken.iter().chain(&self.round).any(|round| round.seq == seq) {
+            self.ask_again(Asked::Parked);
         }
     }
 
@@ -409,9 +428,7 @@ impl Driver {
         self.waiting.clear();
         self.pending.values_mut().for_each(|pending| pending.comes_back(false));
         self.parked = self.pending.keys().copied().collect();
-        if let Some(round) = &mut self.round {
-            round.asked = Asked::Parked;
-        }
+        self.ask_again(Asked::Parked);
     }
 
     /// Gives up what is overdue; lets parked commands be sent again.
@@ -432,10 +449,14 @@ impl Driver {
         if let Some(round) = self.round.as_mut().filter(|round| round.asked == Asked::Parked) {
             round.asked = Asked::NotYet;
         }
-        if let Some(round) = &mut self.round {
+        for round in self.overtaken.iter_mut().chain(&mut self.round) {
             round.readers.retain(|reader| !reader.index.is_closed());
         }
+        self.overtaken.retain(|round| !round.readers.is_empty());
         self.round.take_if(|round| round.readers.is_empty());
+        let has_room = self.readers() < PENDING_MAX / 2;
+        self.overtaken
+            .extend(self.round.take_if(|round| has_room && round.asked == Asked::Sent && !round.has_time()));
     }
 }
 

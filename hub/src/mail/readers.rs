@@ -22,7 +22,7 @@ use super::{
 use crate::{log::AgreedLog, windows::Windows};
 
 /// How long a forum's replicas may take to say who subscribes.
-const ROWS_WITHIN: Duration = Duration::from_secs(2);
+const ROWS_WITHIN: Duration = Duration::from_secs(5);
 /// Accounts looked up in one go while the state is locked for reading.
 const PORTION: usize = 1024;
 

@@ -25,10 +25,10 @@ use crate::{
 /// How long a hub that wants to enter waits before it asks again.
 const ASK_AGAIN: Duration = Duration::from_millis(500);
 /// How long a hub that is to form a group waits for the others, who may know that there is one.
-const MEET_WITHIN: Duration = Duration::from_secs(1);
+const MEET_WITHIN: Duration = Duration::from_secs(3);
 /// How often a hub asks whether the group goes on without it, and how long one answer may take.
 const ASK_WHETHER_OUT: Duration = Duration::from_secs(2);
-/// Longest wait for another hub to take over the lead when this one goes.
+/// Longest wait for another hub to take over the lead when this one goes, beyond four round trips.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(1);
 /// Entries that a hub may lack that is to lead, compared with the furthest of the others: nobody leads until it has them.
 const BEHIND_MAX: u64 = 1024;
@@ -254,16 +254,22 @@ pub async fn transfer_leadership(raft: &HubRaftNode, group: &Group, least: Stand
     let others =
         others.map(|(id, log)| (id, log.map_or(0, |log| log.index()), group.others.get(id).standing()));
     let Some(successor) = successor(&others.collect::<Vec<_>>(), least) else { return false };
+    transfer_leadership_to(raft, group, successor).await;
+    true
+}
+
+/// Gives the lead to `successor`, and waits until another hub leads.
+pub(super) async fn transfer_leadership_to(raft: &HubRaftNode, group: &Group, successor: u64) {
     tracing::info!(successor, "handing over the lead");
     if let Err(error) = raft.trigger().transfer_leader(successor).await {
         tracing::warn!(%error, "could not hand over the lead");
-        return true;
+        return;
     }
-    let until = Instant::now() + HAND_OVER_WITHIN;
-    while raft.is_leader() && Instant::now() < until {
+    let until = Instant::now() + HAND_OVER_WITHIN + group.rtt() * 4;
+    while raft.current_leader().await.is_none_or(|leader| leader == group.own_id()) && Instant::now() < until
+    {
         sleep(Duration::from_millis(5)).await;
     }
-    true
 }
 
 /// Who leads next, of hubs with how far each has the log, and how it does.

@@ -11,6 +11,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use loop_net::rtt::{self, RTT_MAX, RttEstimator};
 use loop_net::{
     queue::{Gone, Queue},
     signed::KEY_BYTES,
@@ -71,6 +72,7 @@ pub struct PeerConnection {
     /// The last record it can have: it came with it, or was sent it on this stream.
     sent: AtomicU64,
     latency_us: AtomicU32,
+    rtt: Mutex<RttEstimator>,
     pub(super) limits: v1::PeerLimits,
     /// Where it is connected from; `None`: that says nothing.
     pub(super) place: Option<IpAddr>,
@@ -113,6 +115,7 @@ impl PeerConnection {
             cursor: AtomicU64::new(cursor),
             sent: AtomicU64::new(cursor),
             latency_us: AtomicU32::new(0),
+            rtt: Mutex::default(),
             limits: hello.limits.unwrap_or_default(),
             place,
             status: Mutex::default(),
@@ -153,9 +156,20 @@ impl PeerConnection {
     /// Takes the peer's heartbeat. Of a list longer than an honest peer sends only the beginning is kept.
     pub fn on_status(&self, mut status: v1::PeerStatus) {
         self.advance_cursor(status.cursor);
+        self.rtt.lock().record_echo(std::mem::take(&mut status.echo_us));
         status.cursor = self.cursor();
         status.seeding.truncate(SEEDING_MAX);
         *self.status.lock() = Some(status);
+    }
+
+    /// The time stamp for a heartbeat, which the peer echoes in its next status.
+    pub fn stamp(&self) -> u64 {
+        self.rtt.lock().stamp()
+    }
+
+    /// The shortest recent round trip, up to [`RTT_MAX`]. `None` before the first echo; older peers send none.
+    pub fn rtt(&self) -> Option<Duration> {
+        self.rtt.lock().min().map(|rtt| rtt.min(RTT_MAX))
     }
 
     /// Requests for rows it has been sent and has not answered.
@@ -281,6 +295,7 @@ impl PeerConnection {
             run_id,
             connected_ms: millis(connected),
             silent_ms: millis(silent),
+            rtt_us: self.rtt().map_or(0, rtt::to_wire),
             place: self.place.map(|place| place.to_string()).unwrap_or_default(),
         }
     }

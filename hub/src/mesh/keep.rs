@@ -6,9 +6,13 @@ use futures::StreamExt;
 use loop_net::{channel::MESSAGE_BYTES_MAX, queue::Queue, tls::Insecure};
 use loop_proto::{
     ids::PeerId,
+    time::millis,
     v1::{self, hub_service_client::HubServiceClient, link_reply, link_request},
 };
-use tokio::task::JoinHandle;
+use tokio::{
+    task::JoinHandle,
+    time::{sleep, timeout},
+};
 use tokio_util::sync::CancellationToken;
 use tonic::Code;
 
@@ -104,19 +108,45 @@ impl LinkKeeper {
         let link = Link { outgoing: tx, unanswered: Arc::default(), next_request: Arc::default() };
         let _open = Open::new(&self.mesh, other, &link);
         let mut replies = replies.into_inner();
-        // The other hub speaks at least once every heartbeat; a silent link is a broken one.
-        let silence = self.heartbeat * 4;
-        while let Ok(Some(Ok(v1::LinkReply { kind }))) = tokio::time::timeout(silence, replies.next()).await {
-            if let Some(kind) = kind {
-                self.hear(other, &link, kind);
+        // The other hub speaks at least once every heartbeat; a silent link is a broken one. Lost packets take round trips to replace.
+        let silence = || self.heartbeat * 4 + group.rtt() * 3;
+        let listen = async {
+            while let Ok(Some(Ok(v1::LinkReply { kind }))) = timeout(silence(), replies.next()).await {
+                if let Some(kind) = kind {
+                    self.hear(other, &link, kind);
+                }
             }
+        };
+        let ping = async {
+            loop {
+                link.send(link_request::Kind::Ping(group.topology.ping(other)));
+                sleep(self.heartbeat).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = listen => {}
+            () = ping => {}
         }
     }
 
     fn hear(&self, other: u64, link: &Link, kind: link_reply::Kind) {
         match kind {
-            link_reply::Kind::Presence(presence) => {
+            link_reply::Kind::Pong(stamp) => {
+                self.mesh.group.topology.pong(other, self.mesh.group.votes(other), stamp)
+            }
+            link_reply::Kind::Presence(mut presence) => {
                 let group = &self.mesh.group;
+                if let Some(links) = presence.links.take() {
+                    group.topology.set_links(other, links);
+                }
+                group.topology.set_replication(other, presence.replication.take());
+                // A peer may have fallen silent while this report was on its way.
+                let transit_ms = millis(group.topology.rtt_to(other).unwrap_or_default() / 2);
+                for peer in &mut presence.peers {
+                    peer.silent_ms = peer.silent_ms.saturating_add(transit_ms);
+                    peer.connected_ms = peer.connected_ms.saturating_add(transit_ms);
+                }
                 group.others.clock(other, presence.now_ms);
                 group.others.disk(other, Disk { free: presence.free_bytes, is_short: presence.disk_short });
                 if let Some(log) = presence.log {
@@ -186,6 +216,7 @@ struct Open<'a> {
 impl<'a> Open<'a> {
     fn new(mesh: &'a Mesh, other: u64, link: &'a Link) -> Self {
         mesh.links.open.lock().insert(other, link.clone());
+        mesh.group.topology.opened(other);
         tracing::info!(hub = other, "another hub is reached");
         tracing::trace!(target: "classic", "Outbound connection to peer: server-{other}");
         Self { mesh, other, link }
@@ -198,6 +229,7 @@ impl Drop for Open<'_> {
         tracing::trace!(target: "classic", "Peer: server-{} disconnected. Will retry automatically.", self.other);
         self.mesh.links.open.lock().remove(&self.other);
         self.mesh.presence.lost(self.other);
+        self.mesh.group.topology.closed(self.other);
         self.mesh.group.others.lost(self.other);
         self.mesh.realtime.lost(self.other);
         self.mesh.company.lost(self.other);

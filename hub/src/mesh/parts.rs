@@ -1,6 +1,9 @@
 //! The parts of the mesh, for services that use several of them.
 
-use std::sync::{Arc, OnceLock, Weak};
+use std::{
+    sync::{Arc, OnceLock, Weak},
+    time::Duration,
+};
 
 use loop_assist::Hall;
 use loop_proto::{ids::PeerId, v1};
@@ -82,6 +85,11 @@ impl Mesh {
             PeerLocation::Local(connection) => connection.rows(request).await.ok(),
             PeerLocation::Remote { hub, .. } => self.links.ask_rows(*hub, peer.get(), request).await.ok(),
         }
+    }
+
+    /// The round trip from this hub to a peer, through the peer's hub.
+    pub fn rtt_to(&self, at: &PeerLocation) -> Duration {
+        at.rtt() + self.group.topology.rtt_to(at.hub(self.group.own_id())).unwrap_or_default()
     }
 
     /// Whether this hub reaches hub `other`, or is it.

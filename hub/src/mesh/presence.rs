@@ -68,6 +68,14 @@ impl PeerLocation {
         }
     }
 
+    /// The round trip between the peer and its hub; zero if it is not measured.
+    pub fn rtt(&self) -> Duration {
+        match self {
+            Self::Local(connection) => connection.rtt().unwrap_or_default(),
+            Self::Remote { peer, .. } => Duration::from_micros(peer.rtt_us.into()),
+        }
+    }
+
     /// What its volunteer gives; zeros: no limit.
     pub fn limits(&self) -> v1::PeerLimits {
         match self {

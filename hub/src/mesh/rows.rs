@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::{parts::Mesh, presence::PeerLocation};
 
-/// A peer that has not answered after this is overtaken by a second one, unless answers usually take longer.
+/// A peer that has not answered this long after a round trip is overtaken by a second one, unless answers usually take longer.
 const HEDGE_AFTER: Duration = Duration::from_millis(50);
 /// Longest wait before a second one is asked.
 const HEDGE_AFTER_MAX: Duration = Duration::from_millis(500);
@@ -49,6 +49,11 @@ impl PeerRows {
         Self { mesh, io, lines: Arc::new(Buckets::new(PEERS_MAX)) }
     }
 
+    /// The round trip that timeouts between hubs follow.
+    pub fn hub_rtt(&self) -> Duration {
+        self.mesh.group.rtt()
+    }
+
     /// Asks the better of two holders chosen by chance, and a further one whenever an answer is overdue, lost or not taken.
     /// `take` says why it does not take one. Returns who has answered, too.
     pub async fn ask<T>(
@@ -67,7 +72,7 @@ impl PeerRows {
         loop {
             if !candidates.is_empty() && (asked.is_empty() || Instant::now() >= overdue) {
                 let (peer, at) = self.take_better(&mut candidates);
-                overdue = Instant::now() + hedge_delay(&at);
+                overdue = Instant::now() + self.mesh.rtt_to(&at) + hedge_delay(&at);
                 asked.push(self.ask_one(peer, at, request.clone()));
             }
             if asked.is_empty() {

@@ -80,6 +80,10 @@ impl LinkService {
                             visitors.hear(said);
                         }
                     }
+                    Some(link_request::Kind::Ping(stamp)) => {
+                        // A full link drops the sample, and the next ping takes another.
+                        let _ = tx.try_send(Ok(v1::LinkReply { kind: Some(link_reply::Kind::Pong(stamp)) }));
+                    }
                     Some(link_request::Kind::Hello(_)) | None => {}
                 }
             }
@@ -102,12 +106,23 @@ async fn tell_presence(mesh: Mesh, heartbeat: Duration, version: v1::HubVersion,
     let mut changed = mesh.presence.follow();
     let mut news = mesh.links.follow_news();
     let mut digests = mesh.group.digests.follow();
+    let topology = &mesh.group.topology;
+    let mut links = topology.subscribe();
     let presence = || {
         let (now_ms, disk) = (mesh.group.own_clock_ms(), mesh.group.disk());
         let (free_bytes, disk_short) = (disk.free, disk.is_short);
         let log = mesh.group.greetings().own_log();
+        let (links, replication) = (Some(topology.own_links()), topology.replication(mesh.group.own_id()));
         let own = mesh.presence.own();
-        link_reply::Kind::Presence(v1::PeerPresence { now_ms, free_bytes, disk_short, log, ..own })
+        link_reply::Kind::Presence(v1::PeerPresence {
+            now_ms,
+            free_bytes,
+            disk_short,
+            log,
+            links,
+            replication,
+            ..own
+        })
     };
     let mut heartbeat = interval(heartbeat);
     heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -121,6 +136,7 @@ async fn tell_presence(mesh: Mesh, heartbeat: Duration, version: v1::HubVersion,
     loop {
         let kind = tokio::select! {
             _ = changed.changed() => presence(),
+            _ = links.changed() => presence(),
             _ = heartbeat.tick() => presence(),
             _ = digests.changed() => match *digests.borrow_and_update() {
                 Some(digest) => link_reply::Kind::Digest(digest),

@@ -14,7 +14,6 @@ use loop_raft_store::machine::{Forum, HubState, Peer, Record, TaskBody, judge, l
 use metrics::counter;
 use prost::Message;
 use sha2::{Digest, Sha256};
-use tokio::time::Instant;
 
 use super::{context::PeersContext, turn::out_of_turn};
 use crate::{
@@ -149,7 +148,7 @@ async fn open_task(cx: &PeersContext, task: TaskId) -> Result<Option<Arc<Record>
 
 /// Waits until this hub knows the record, if it is behind the one that the peer had it from. An error: nobody has it.
 pub(super) async fn is_in_the_log(cx: &PeersContext, record: u64) -> Result<(), NotTaken> {
-    match cx.log.has_record(record, Instant::now() + TASK_WITHIN).await {
+    match cx.log.has_record(record, cx.log.deadline(TASK_WITHIN)).await {
         Ok(false) => Err(NotTaken::Breaks(Rule::Position)),
         // Without a leader the record is not known in time, and the peer says it again.
         Ok(true) | Err(_) => Ok(()),

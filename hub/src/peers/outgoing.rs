@@ -2,12 +2,13 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Range,
     sync::Arc,
     time::Duration,
 };
 
 use bytes::Bytes;
-use loop_net::queue::Gone;
+use loop_net::{queue::Gone, rtt};
 use loop_proto::{
     breakage::{self, Breakage},
     content::ContentHash,
@@ -34,6 +35,11 @@ const KEPT_TOLD_EVERY: Duration = Duration::from_secs(3600);
 /// Most looks at whether a peer should have another secret, in the time for which it keeps one: each answer is an entry of the log.
 const RENEWALS_MAX: u32 = 100_000;
 
+/// When a hub sends its peers away, counted from the loss of its majority. Before, an election may end the trouble. A peer that is still
+/// here afterwards has found no better hub, and a backup without a majority needs it.
+const SENDS_AWAY: Range<Duration> = Duration::from_secs(2)..Duration::from_secs(10);
+const CUT_OFF_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Forums described in one go.
 const DESCRIBED_AT_ONCE: usize = 1024;
 
@@ -44,6 +50,7 @@ pub(super) async fn run(cx: PeersContext, connection: Arc<PeerConnection>, hello
         biased;
         () = cx.shutdown.cancelled() => "this hub is shutting down",
         _ = gone.wait_for(|gone| *gone) => "this connection has ended",
+        () = cut_off(&cx) => "this hub does not reach a majority of hubs: try another one",
         sent = send_all(&cx, &connection, &hello) => match sent {
             Ok(Trimmed { trimmed_through }) => {
                 tracing::warn!(
@@ -58,6 +65,19 @@ pub(super) async fn run(cx: PeersContext, connection: Arc<PeerConnection>, hello
     // If the stream is full or broken the peer notices by itself.
     let _ = connection.try_send(Kind::GoAway(v1::GoAway { reason: why.into() }));
     connection.gone.send_replace(true);
+}
+
+/// Resolves when the peer should look for another hub, because this one has lost the majority. The others may go on without it, and
+/// cannot serve a forum whose peers stay here.
+async fn cut_off(cx: &PeersContext) {
+    let freshness = cx.log.freshness();
+    loop {
+        sleep(CUT_OFF_CHECK_INTERVAL).await;
+        let lost_for = freshness.led_ago().and_then(|ago| ago.checked_sub(freshness.patience()));
+        if lost_for.is_some_and(|lost_for| SENDS_AWAY.contains(&lost_for)) {
+            return;
+        }
+    }
 }
 
 /// Keeps telling the peer which published files and uploaded pictures it is counted on for: the others go from its disk, as most
@@ -156,7 +176,8 @@ async fn send_all(
                 let newest = cx.log.read(HubState::newest);
                 let hubs = changed_hubs(cx, &mut told_hubs);
                 let next_secret = renewal(cx, connection, &mut renews_at);
-                let heartbeat = v1::HubHeartbeat { newest, at_ms: cx.io.now_ms(), hubs, next_secret };
+                let (sent_us, rtt_us) = (connection.stamp(), connection.rtt().map_or(0, rtt::to_wire));
+                let heartbeat = v1::HubHeartbeat { newest, at_ms: cx.io.now_ms(), hubs, next_secret, sent_us, rtt_us };
                 connection.send(Kind::Heartbeat(heartbeat)).await?;
             }
         }

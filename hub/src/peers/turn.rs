@@ -9,7 +9,6 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::{Forum, HubState};
-use tokio::time::Instant;
 
 use super::context::PeersContext;
 
@@ -28,7 +27,7 @@ pub(super) async fn out_of_turn(
     }
     let refusal = |forum: &Forum| forum.out_of_turn(peer, epoch);
     let known = |state: &HubState| state.forum(forum).filter(|forum| epoch <= forum.epoch).map(refusal);
-    match cx.log.find(Instant::now() + EPOCH_WITHIN, known).await.ok()? {
+    match cx.log.find(cx.log.deadline(EPOCH_WITHIN), known).await.ok()? {
         Some(refused) => refused,
         // No hub knows of this epoch.
         None => cx.log.read(|state| state.forum(forum).and_then(refusal)),

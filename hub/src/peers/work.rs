@@ -7,7 +7,7 @@ use futures::{
     stream::{self, BoxStream},
 };
 use loop_atomjump::Rule;
-use loop_net::queue::Queue;
+use loop_net::{queue::Queue, rtt::RTT_MAX};
 use loop_proto::{
     ids::{ForumId, PeerId},
     v1::{self, command, peer_to_hub},
@@ -33,7 +33,7 @@ use crate::{
     mesh::connection::{OUTGOING_KILOBYTES_MAX, PeerConnection},
 };
 
-/// A connection is broken after this many heartbeats of silence.
+/// A connection is broken after this many heartbeats of silence, and three round trips in which lost packets are replaced.
 pub(super) const SILENT_HEARTBEATS_MAX: u32 = 4;
 /// A peer that is ahead of its hub waits this many heartbeats before it has to try another.
 const CATCH_UP_HEARTBEATS_MAX: u32 = 2;
@@ -46,7 +46,7 @@ pub(super) async fn accept(
     mut incoming: Streaming<v1::PeerToHub>,
 ) -> Result<BoxStream<'static, Result<v1::HubToPeer, Status>>, Status> {
     let silence = cx.config.peer_heartbeat * SILENT_HEARTBEATS_MAX;
-    let first = tokio::time::timeout(silence, incoming.message())
+    let first = tokio::time::timeout(silence + RTT_MAX, incoming.message())
         .await
         .map_err(|_| Status::deadline_exceeded("no Hello in time"))??;
     let Some(v1::PeerToHub { kind: Some(peer_to_hub::Kind::Hello(hello)) }) = first else {
@@ -100,7 +100,7 @@ pub(super) async fn accept(
 
 /// Waits until this hub knows what a peer has, if it was only just started or is behind.
 async fn catch_up_with(cx: &PeersContext, cursor: u64) -> Result<(), Status> {
-    let deadline = Instant::now() + cx.config.peer_heartbeat * CATCH_UP_HEARTBEATS_MAX;
+    let deadline = cx.log.deadline(cx.config.peer_heartbeat * CATCH_UP_HEARTBEATS_MAX);
     match cx.log.has_record(cursor, deadline).await {
         Ok(true) => Ok(()),
         Ok(false) => {
@@ -146,13 +146,16 @@ async fn receive(
 ) -> &'static str {
     let silence = cx.config.peer_heartbeat * SILENT_HEARTBEATS_MAX;
     let mut gone = connection.gone.subscribe();
+    // The peer says nothing until the welcome has reached it, at a distance that is not known yet.
+    let mut rtt = RTT_MAX;
     loop {
         let message = tokio::select! {
             biased;
             () = cx.shutdown.cancelled() => return "this hub is shutting down",
             _ = gone.wait_for(|gone| *gone) => return "replaced by a newer one, or broken",
-            message = lines.wait_for(incoming.message(), silence) => message,
+            message = lines.wait_for(incoming.message(), silence + rtt * 3) => message,
         };
+        rtt = connection.rtt().unwrap_or_default();
         let kind = match message {
             Ok(Ok(Some(v1::PeerToHub { kind }))) => {
                 connection.speaks();

@@ -2,7 +2,7 @@
 
 use std::{future::Future, sync::Arc, time::Duration};
 
-use futures::StreamExt;
+use futures::{StreamExt, stream};
 use loop_net::channel::MESSAGE_BYTES_MAX;
 use loop_proto::v1::{self, append_reply, raft_service_client::RaftServiceClient};
 use loop_raft_store::{
@@ -20,13 +20,15 @@ use openraft::{
 };
 use tonic::Status;
 
-use super::snapshots;
+use super::{snapshots, voter_logs::VoterLogs};
 use crate::group::{Group, HubChannel};
 
 /// The other hubs, over gRPC.
 pub struct HubTransport {
     /// Where they are.
     pub group: Arc<Group>,
+    /// Where the logs of those end that have voted for this hub.
+    pub voter_logs: Arc<VoterLogs>,
 }
 
 type Client = RaftServiceClient<HubChannel>;
@@ -64,10 +66,14 @@ impl Transport for HubTransport {
         self.group.learn(codec::hub_node_to_proto(hub, node));
     }
 
-    fn append(&self, hub: u64, requests: Appends, ttl: Duration) -> Call<Replies> {
-        let client = self.client(hub);
-        let requests = requests.map(|request| append_to_proto(&request));
+    fn append(&self, hub: u64, mut requests: Appends, ttl: Duration) -> Call<Replies> {
+        let (client, voter_logs) = (self.client(hub), self.voter_logs.clone());
         Box::pin(async move {
+            let first = requests.next().await;
+            if let Some(answer) = first.as_ref().and_then(|probe| voter_logs.answer(hub, probe)) {
+                return Ok(stream::iter([Ok(answer)]).boxed());
+            }
+            let requests = stream::iter(first).chain(requests).map(|request| append_to_proto(&request));
             let replies = within(ttl, client?.append(requests)).await?;
             let replies = replies.map(|reply| match reply {
                 Ok(reply) => append_result(reply),
@@ -78,7 +84,7 @@ impl Transport for HubTransport {
     }
 
     fn vote(&self, hub: u64, rpc: VoteRequest, pre_vote: bool, ttl: Duration) -> Call<VoteResponse> {
-        let client = self.client(hub);
+        let (client, voter_logs) = (self.client(hub), self.voter_logs.clone());
         Box::pin(async move {
             let request = v1::VoteRequest {
                 vote: Some(codec::vote_to_proto(&rpc.vote)),
@@ -90,7 +96,11 @@ impl Transport for HubTransport {
             let reply = within(ttl, client?.vote(request)).await?;
             let vote = reply.vote.ok_or_else(|| says_nothing("a vote reply without a vote"))?;
             let last = reply.last_log_id.as_ref().map(codec::log_id_from_proto);
-            Ok(VoteResponse::new(codec::vote_from_proto(&vote), last, reply.granted))
+            let response = VoteResponse::new(codec::vote_from_proto(&vote), last, reply.granted);
+            if !pre_vote {
+                voter_logs.record_vote(hub, &rpc, &response);
+            }
+            Ok(response)
         })
     }
 

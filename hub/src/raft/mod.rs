@@ -5,10 +5,16 @@ mod node;
 mod service;
 mod snapshots;
 mod succession;
+mod timers;
+mod timing;
+mod voter_logs;
 
 pub use loop_raft_store::raft_node::HubRaftNode;
 pub use node::open_log_dir;
 pub(crate) use node::start;
 pub use service::RaftGrpc;
 pub(crate) use succession::is_majority;
-pub use succession::succeed;
+pub use succession::{Elections, succeed};
+pub use timers::{elect_on_timeout, send_heartbeats};
+pub use timing::RaftTiming;
+pub use voter_logs::VoterLogs;

@@ -9,7 +9,6 @@ use std::{
 use loop_proto::{
     breakage::{self, Breakage},
     hub_folder::LOG_FOLDER,
-    time::millis,
     v1::StateDigest,
 };
 use loop_raft_store::{
@@ -21,7 +20,7 @@ use loop_raft_store::{
 use openraft::{Config, SnapshotPolicy};
 use tokio::sync::Notify;
 
-use super::client::HubTransport;
+use super::{client::HubTransport, timing::RaftTiming, voter_logs::VoterLogs};
 use crate::{
     config::{HubConfig, LogEngineKind},
     environment::Environment,
@@ -45,6 +44,7 @@ pub(crate) async fn start(
     log_dir: Arc<dyn Dir>,
     group: Arc<Group>,
     sink: Arc<dyn ApplySink>,
+    voter_logs: Arc<VoterLogs>,
 ) -> io::Result<(HubRaftNode, StateReader, SnapshotInbox, LogEnd)> {
     let sink = Arc::new(Told { witness: env.witness(), sink, group: group.clone() });
     let dir = open_dir(env, &config.data_dir.join("snapshots"), "the snapshots")?;
@@ -62,10 +62,6 @@ pub(crate) async fn start(
     group.greetings().opened_log(env.io.now_ms(), began, through);
     let raft_config = Config {
         cluster_name: "loop-hubs".into(),
-        heartbeat_interval: millis(config.heartbeat),
-        election_timeout_min: millis(config.election.0),
-        election_timeout_max: millis(config.election.1),
-        enable_pre_vote: Some(true),
         // A leader replicates entries before they are on its own disk, and two others make a majority. If it then loses
         // power it must not lead on in its old term: it would give the places of committed entries to others.
         enable_leader_restore: Some(breakage::is_on(Breakage::LeadRestored)),
@@ -73,9 +69,9 @@ pub(crate) async fn start(
         // Entries kept behind a snapshot let a follower that was away for a moment catch up without one.
         max_in_snapshot_log_to_keep: config.snapshot_entries / 5,
         replication_lag_threshold: config.snapshot_entries * 2,
-        ..Config::default()
+        ..RaftTiming::of(config).raft_config()
     };
-    let transport = Arc::new(HubTransport { group });
+    let transport = Arc::new(HubTransport { group, voter_logs });
     let (inbox, due) = (machine.inbox(), machine.snapshot_due());
     let raft = raft_node::start(config.hub_id.get(), raft_config, transport, log, machine).await?;
     tokio::spawn(snapshot_when(due, raft.clone()));

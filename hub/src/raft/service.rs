@@ -1,6 +1,6 @@
 //! The other side of Raft's calls: hands what other hubs send to this hub's Raft node.
 
-use std::{io, sync::Arc};
+use std::io;
 
 use futures::{StreamExt, stream::BoxStream};
 use loop_proto::v1::{self, append_reply, raft_service_server::RaftService};
@@ -13,15 +13,14 @@ use openraft::raft::{
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::succession;
-use crate::group::Group;
+use super::succession::Elections;
 
 /// Serves Raft to the other hubs.
 pub struct RaftGrpc {
     /// This hub's node.
     pub raft: HubRaftNode,
-    /// Who the others are.
-    pub group: Arc<Group>,
+    /// Whom it votes for.
+    pub elections: Elections,
     /// Where snapshots come in.
     pub snapshots: SnapshotInbox,
     /// Ends all streams.
@@ -62,8 +61,8 @@ impl RaftService for RaftGrpc {
         let mut rpc = VoteRequest::<HubRaft>::new(codec::vote_from_proto(&vote), last);
         rpc.leadership_transfer = request.leadership_transfer;
         let answer = match request.pre_vote {
-            true => succession::pre_vote(&self.raft, &self.group, rpc, request.ended).await,
-            false => self.raft.vote(rpc).await,
+            true => self.elections.pre_vote(rpc, request.ended).await,
+            false => self.elections.vote(rpc).await,
         };
         let answer = answer.map_err(|error| Status::internal(error.to_string()))?;
         Ok(Response::new(v1::VoteReply {

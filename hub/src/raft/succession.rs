@@ -1,12 +1,19 @@
-//! Elects a new leader as soon as the leader's process has ended, without waiting for the election timeout.
+//! Pre-votes and elections, before openraft's lease on the old leader has ended.
 //!
-//! If a hub loses its connection to the leader, and the leader's address refuses new ones, it asks the other
-//! hubs whether they see the same and would vote for it. Only with a majority does it start an election,
-//! without waiting for the leader's lease to end. So a hub that alone cannot reach the leader changes
+//! A hub misses its leader if that is silent for an election timeout (`timers.rs`), or, much sooner, if the connection
+//! breaks and the leader's address refuses new ones. It then asks the other hubs whether they miss the leader too and
+//! would vote for it. Only with a majority does it start an election. So a hub that alone cannot reach the leader changes
 //! nothing. If all of them are wrong, the leader is replaced as in any other election. No read depends on the
 //! lease: a majority confirms each read index.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 
 use futures::{StreamExt, stream::FuturesUnordered};
 use loop_proto::v1::{self, raft_service_client::RaftServiceClient};
@@ -15,108 +22,193 @@ use loop_raft_store::{
     raft_node::{HubRaftNode, VoteRequest, VoteResponse},
     raft_types::{HubRaft, Vote},
 };
-use openraft::{async_runtime::watch::WatchReceiver, errors::RaftError, raft::TransferLeaderRequest};
-use tokio::time::{sleep, timeout};
+use openraft::{
+    Instant, async_runtime::watch::WatchReceiver, errors::RaftError, raft::TransferLeaderRequest,
+};
+use tokio::{
+    sync::oneshot,
+    time::{sleep, timeout},
+};
 
+use super::timing::RaftTiming;
 use crate::group::Group;
 
-/// How long the others may take to see for themselves.
+/// How long the others may take to see for themselves, beyond four round trips.
 const SEEN_WITHIN: Duration = Duration::from_millis(300);
-/// How often a hub tries, and how long after that somebody has to lead. Whoever stands first may have less of the log than another hub,
-/// which then has its turn.
+/// How often a hub tries, and how long after that somebody has to lead, beyond two round trips. Whoever stands first may have less of the
+/// log than another hub, which then has its turn.
 const ATTEMPTS: usize = 2;
 const DECIDED_WITHIN: Duration = Duration::from_millis(150);
+/// Time to read the last entries of a leader that has ended, before logs are compared.
+const DRAINED_WITHIN: Duration = Duration::from_millis(5);
 
-/// Runs for as long as the hub does.
-pub async fn succeed(raft: HubRaftNode, group: Arc<Group>) {
+/// This hub as a candidate and as a voter. Cheap to clone.
+#[derive(Clone)]
+pub struct Elections {
+    pub(super) raft: HubRaftNode,
+    pub(super) group: Arc<Group>,
+    pub(super) timing: RaftTiming,
+    /// The highest term in any answer to a pre-vote. A hub whose own term is lower would be refused for ever.
+    highest_term: Arc<AtomicU64>,
+}
+
+/// The vote in force on this hub.
+pub(super) struct Contact {
+    pub vote: Vote,
+    /// The time since it was given, or since its leader was last heard.
+    pub age: Duration,
+}
+
+/// Elects a new leader as soon as the leader's process has ended. Runs for as long as the hub does.
+pub async fn succeed(elections: Elections) {
+    let Elections { raft, group, .. } = &elections;
     loop {
         group.others.one_is_lost().await;
         let Some(leader) = raft.current_leader().await.filter(|leader| *leader != group.own_id()) else {
             continue;
         };
-        if group.votes(group.own_id()) && group.has_ended(leader).await {
-            tracing::info!(
-                hub = leader,
-                "the hub that leads refuses connections; asking the others whether its process has ended"
-            );
-            stand(&raft, &group, leader).await;
+        if group.votes(group.own_id())
+            && !group.topology.matrix(group.own_id()).is_connected(group.own_id(), leader)
+        {
+            elections.replace(leader).await;
         }
     }
 }
 
-/// Stands for election in the place of `ended`, if a majority would have that. If nothing comes of it, an election takes its usual time.
-async fn stand(raft: &HubRaftNode, group: &Group, ended: u64) {
-    for attempt in 0..ATTEMPTS {
-        let vote = raft.server_metrics().borrow_watched().vote;
-        if vote.committed && vote.leader_id.node_id != ended {
-            return;
-        }
-        // Where another hub stands already, that one has its turn first.
-        let has_turn = vote.committed || attempt > 0;
-        if has_turn && has_majority(raft, group, vote, ended).await {
-            // As if the leader had handed over: nobody waits for the end of its lease. Void if another vote is in force by now.
-            let to_itself = TransferLeaderRequest::new(vote, group.own_id(), None);
-            if raft.handle_transfer_leader(to_itself).await.is_err() {
+impl Elections {
+    /// The elections of the node `raft`.
+    pub fn new(raft: HubRaftNode, group: Arc<Group>, timing: RaftTiming) -> Self {
+        Self { raft, group, timing, highest_term: Arc::default() }
+    }
+
+    /// Stands in the place of `lost`, if its process has ended and a majority would have that. Otherwise an election takes its usual time.
+    async fn replace(&self, lost: u64) {
+        sleep(DRAINED_WITHIN).await;
+        for attempt in 0..ATTEMPTS {
+            let vote = self.raft.server_metrics().borrow_watched().vote;
+            if vote.committed && vote.leader_id.node_id != lost {
                 return;
             }
-        }
-        sleep(DECIDED_WITHIN).await;
-    }
-}
-
-/// Whether most voters see that the process of `ended` has ended, and would vote for this hub.
-async fn has_majority(raft: &HubRaftNode, group: &Group, vote: Vote, ended: u64) -> bool {
-    let own = group.own_id();
-    let members = raft.server_metrics().borrow_watched().membership_config.clone();
-    let last_log_id = raft.data_metrics().borrow_watched().last_log.as_ref().map(codec::log_id_to_proto);
-    // Not the next term but the one after it: another hub may have stood in that one, in vain.
-    let wanted = Vote::new(vote.leader_id.term + 2, own);
-    let request = v1::VoteRequest {
-        vote: Some(codec::vote_to_proto(&wanted)),
-        last_log_id,
-        pre_vote: true,
-        leadership_transfer: false,
-        ended,
-    };
-    let voters = members.membership().get_joint_config();
-    let others: BTreeSet<u64> =
-        voters.iter().flatten().copied().filter(|hub| ![own, ended].contains(hub)).collect();
-    let mut answers: FuturesUnordered<_> =
-        others.into_iter().map(|hub| would_vote(group, hub, request)).collect();
-    let mut agreed = BTreeSet::from([own]);
-    while !is_majority(&agreed, voters) {
-        match answers.next().await {
-            Some(hub) => agreed.extend(hub),
-            None => return false,
+            // Where another hub stands already, that one has its turn first.
+            if vote.committed || attempt > 0 {
+                // Both at once, because each takes a round trip or two.
+                let (has_ended, has_majority) =
+                    tokio::join!(self.group.has_ended(lost), self.has_majority(vote, lost));
+                if !has_ended {
+                    return;
+                }
+                tracing::info!(hub = lost, has_majority, "the hub that leads refuses connections");
+                if has_majority {
+                    self.stand(vote).await;
+                }
+            }
+            sleep(DECIDED_WITHIN + self.group.rtt() * 2).await;
         }
     }
-    true
-}
 
-/// The hub, if it would.
-async fn would_vote(group: &Group, hub: u64, request: v1::VoteRequest) -> Option<u64> {
-    let mut client = RaftServiceClient::new(group.channel(hub)?);
-    let reply = timeout(SEEN_WITHIN, client.vote(request)).await.ok()?.ok()?;
-    reply.get_ref().granted.then_some(hub)
+    /// Starts an election, unless another vote than `vote` is in force by now.
+    pub(super) async fn stand(&self, vote: Vote) {
+        // As if the leader had handed over: nobody waits for the end of its lease.
+        let to_itself = TransferLeaderRequest::new(vote, self.group.own_id(), None);
+        // An error means that Raft has stopped, which ends the hub.
+        let _ = self.raft.handle_transfer_leader(to_itself).await;
+    }
+
+    /// Whether this hub is a voter that does not lead. One whose removal is not committed yet may hold the only complete log.
+    pub(super) fn may_stand(&self) -> bool {
+        let metrics = self.raft.server_metrics().borrow_watched().clone();
+        let memberships = [&metrics.membership_config, &metrics.committed_membership_config];
+        let mut voters = memberships.into_iter().flat_map(|members| members.membership().voter_ids());
+        !self.raft.is_leader() && voters.any(|voter| voter == self.group.own_id())
+    }
+
+    /// `None` if Raft has stopped.
+    pub(super) async fn last_contact(&self) -> Option<Contact> {
+        let (tx, contact) = oneshot::channel();
+        let asked = self.raft.external_request(move |state| {
+            let age = state.vote_last_modified().map_or(Duration::MAX, |at| at.elapsed());
+            let _ = tx.send(Contact { vote: *state.vote_ref(), age });
+        });
+        asked.await.ok()?;
+        contact.await.ok()
+    }
+
+    /// Whether most voters would vote for this hub. `ended` is the leader whose process this hub takes for ended, or 0.
+    pub(super) async fn has_majority(&self, vote: Vote, ended: u64) -> bool {
+        let own = self.group.own_id();
+        let members = self.raft.server_metrics().borrow_watched().membership_config.clone();
+        let last_log_id =
+            self.raft.data_metrics().borrow_watched().last_log.as_ref().map(codec::log_id_to_proto);
+        // Not the next term but the one after it: another hub may have stood in that one, in vain.
+        let term = vote.leader_id.term.max(self.highest_term.load(Ordering::Relaxed)) + 2;
+        let request = v1::VoteRequest {
+            vote: Some(codec::vote_to_proto(&Vote::new(term, own))),
+            last_log_id,
+            pre_vote: true,
+            leadership_transfer: false,
+            ended,
+        };
+        let voters = members.membership().get_joint_config();
+        let others: BTreeSet<u64> =
+            voters.iter().flatten().copied().filter(|hub| ![own, ended].contains(hub)).collect();
+        let mut answers: FuturesUnordered<_> =
+            others.into_iter().map(|hub| self.would_vote(hub, request)).collect();
+        let mut agreed = BTreeSet::from([own]);
+        while !is_majority(&agreed, voters) {
+            match answers.next().await {
+                Some(hub) => agreed.extend(hub),
+                None => return false,
+            }
+        }
+        true
+    }
+
+    /// The hub, if it would.
+    async fn would_vote(&self, hub: u64, request: v1::VoteRequest) -> Option<u64> {
+        let mut client = RaftServiceClient::new(self.group.channel(hub)?);
+        let within = SEEN_WITHIN + self.group.rtt() * 4;
+        let reply = timeout(within, client.vote(request)).await.ok()?.ok()?.into_inner();
+        self.highest_term.fetch_max(codec::vote_from_proto(&reply.vote?).leader_id.term, Ordering::Relaxed);
+        reply.granted.then_some(hub)
+    }
+
+    /// Whether this hub would vote for another one. While openraft's lease lasts it would only if it misses the leader too: that is
+    /// silent, or it is `ended` and this hub sees the same.
+    pub(super) async fn pre_vote(
+        &self,
+        request: VoteRequest,
+        ended: u64,
+    ) -> Result<VoteResponse, RaftError<HubRaft>> {
+        let answer = self.raft.pre_vote(request.clone()).await?;
+        let leader = answer.vote.leader_id.node_id;
+        let granted = answer.vote_granted
+            || is_refused_for_lease(&request, &answer, leader)
+                && (self.is_lease_over().await || leader == ended && self.group.has_ended(ended).await);
+        Ok(VoteResponse { vote_granted: granted, ..answer })
+    }
+
+    /// Answers a request for a vote.
+    pub(super) async fn vote(&self, mut request: VoteRequest) -> Result<VoteResponse, RaftError<HubRaft>> {
+        // Hubs of older versions, and those that form a group, stand without setting this.
+        request.leadership_transfer = request.leadership_transfer || self.is_lease_over().await;
+        self.raft.vote(request).await
+    }
+
+    /// Whether this hub has not heard from its leader for a lease, or, if it leads, from a majority.
+    async fn is_lease_over(&self) -> bool {
+        let quorum_acked = self.raft.data_metrics().borrow_watched().last_quorum_acked;
+        let silence = match quorum_acked.filter(|_| self.raft.is_leader()) {
+            // Counted from when the leader sent what was acknowledged.
+            Some(at) => Some(at.elapsed().saturating_sub(self.group.rtt())),
+            None => self.last_contact().await.map(|contact| contact.age),
+        };
+        silence.is_some_and(|silence| silence >= self.timing.lease(self.group.rtt()))
+    }
 }
 
 /// Whether these hubs are one: while the set of voters changes, of the old ones and of the new ones.
 pub(crate) fn is_majority(hubs: &BTreeSet<u64>, voters: &[BTreeSet<u64>]) -> bool {
     !voters.is_empty() && voters.iter().all(|voters| voters.intersection(hubs).count() * 2 > voters.len())
-}
-
-/// Whether this hub would vote for another one. While the leader's lease lasts it would only if that is `ended`, which the other one takes
-/// for gone, and this hub sees the same.
-pub(super) async fn pre_vote(
-    raft: &HubRaftNode,
-    group: &Group,
-    request: VoteRequest,
-    ended: u64,
-) -> Result<VoteResponse, RaftError<HubRaft>> {
-    let answer = raft.pre_vote(request.clone()).await?;
-    let granted =
-        answer.vote_granted || is_refused_for_lease(&request, &answer, ended) && group.has_ended(ended).await;
-    Ok(VoteResponse { vote_granted: granted, ..answer })
 }
 
 /// Whether nothing but the lease of the hub `leader` stands against a vote.

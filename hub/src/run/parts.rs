@@ -35,7 +35,7 @@ use crate::{
     peers::{Allowance, PeersContext},
     placement::{Placement, policy},
     projection::{BestIndex, Projection},
-    raft::{self, HubRaftNode},
+    raft::{self, Elections, HubRaftNode, RaftTiming, VoterLogs},
     sizes::Held,
     transfer::{Relays, Transfer},
     uploads::Uploads,
@@ -88,7 +88,7 @@ pub(super) async fn open(
     let (waiters, watchers) = (Arc::new(Waiters::default()), Arc::new(Watchers::default()));
     let windows = Windows::new(PeerRows::new(mesh.clone(), io.clone()), config.window_bytes_max);
     // A leader's word counts for two election times.
-    let freshness = Arc::new(Freshness::new(config.election.1 * 2));
+    let freshness = Arc::new(Freshness::new(config.election.1 * 2, mesh.group.topology.clone()));
     let counted = Counted { traffic: mesh.traffic.clone(), freshness: freshness.clone() };
     let browsers = Browsers { waiters: waiters.clone(), watchers: watchers.clone() };
     let on_applied = OnApplied::new(mesh.presence.clone(), browsers, windows.clone(), counted);
@@ -97,14 +97,17 @@ pub(super) async fn open(
         Some(projection) => projection.follow(on_applied.clone()),
         None => on_applied.clone(),
     };
+    let voter_logs = Arc::<VoterLogs>::default();
     let (raft, state, snapshots, own_log) =
-        raft::start(&config, &env, log_dir.clone(), mesh.group.clone(), sink).await.map_err(unusable)?;
+        raft::start(&config, &env, log_dir.clone(), mesh.group.clone(), sink, voter_logs.clone())
+            .await
+            .map_err(unusable)?;
     on_applied.attach(state.clone());
     windows.attach(state.clone());
     projection.iter().for_each(|projection| projection.attach(state.clone()));
     let traces = Traces::start(config.traces.as_ref(), "loop-hub", config.hub_id, env.plain());
     let (group, known) = (mesh.group.clone(), config.known_level);
-    let door = LeaderIntake::new(raft.clone(), state.clone(), group, known, traces.clone());
+    let door = LeaderIntake::new(raft.clone(), state.clone(), group, voter_logs, known, traces.clone());
     let routes = Routes { group: mesh.group.clone(), door: door.clone(), own_log };
     let proposer = Proposer::start(routes, follow_leader(&raft), shutdown.clone());
     let log = AgreedLog::new(state, proposer, freshness, mesh.group.clone(), io.clone());
@@ -230,6 +233,10 @@ impl Parts {
             work: self.env.sink(),
             shutdown: self.shutdown.clone(),
         }
+    }
+
+    pub(super) fn elections(&self) -> Elections {
+        Elections::new(self.raft.clone(), self.mesh.group.clone(), RaftTiming::of(&self.config))
     }
 
     pub(super) fn link_keeper(&self) -> LinkKeeper {

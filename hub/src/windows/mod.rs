@@ -73,7 +73,7 @@ const PAGES_MAX: usize = 4;
 /// while it is made.
 const LONG_ANSWERS_MAX: usize = 16;
 const OF_ONE_ADDRESS_MAX: usize = 8;
-/// Longest wait for this hub to have applied what rows hold already.
+/// Longest wait for this hub to have applied what rows hold already, beyond two round trips between hubs.
 const CATCH_UP_WITHIN: Duration = Duration::from_millis(200);
 /// Most windows, however small.
 const WINDOWS_MAX: usize = 65_536;
@@ -334,7 +334,7 @@ impl Windows {
     /// since could be in none of both. What a replica says of its position may be anything, so that is waited for a moment only.
     async fn catch_up_with(&self, as_of: u64) {
         let Some(state) = self.state() else { return };
-        let until = Instant::now() + CATCH_UP_WITHIN;
+        let until = Instant::now() + CATCH_UP_WITHIN + self.rows.hub_rtt() * 2;
         while state.read(|state| state.newest()) < as_of {
             let applied = state.wait_applied(state.applied_index() + 1);
             if !matches!(timeout_at(until, applied).await, Ok(Ok(()))) {

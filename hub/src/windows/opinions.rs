@@ -92,7 +92,7 @@ impl Opinions {
         if breakage::is_on(Breakage::OneOpinion) {
             return sent;
         }
-        let until = deadline.min(Instant::now() + SETTLED_WITHIN);
+        let until = deadline.min(self.deadline(question.forum, SETTLED_WITHIN));
         match self.by_log(question, sent, until).await {
             (sent, Word::Right) => sent,
             (sent, Word::RightInPart | Word::Nothing) => self.compare(question, sent, deadline).await,
@@ -173,6 +173,14 @@ impl Opinions {
             }
             None => self.show_all_the_same(question, wrong, agreed, are_all),
         }
+    }
+
+    /// `patience` from now, plus two round trips to the farthest of the forum's replicas.
+    fn deadline(&self, forum: ForumId, patience: Duration) -> Instant {
+        let holders: Vec<PeerId> =
+            self.log.read(|state| state.forum(forum).into_iter().flat_map(|forum| forum.serving()).collect());
+        let farthest = self.mesh.presence.find_all(holders).iter().map(|(_, at)| self.mesh.rtt_to(at)).max();
+        Instant::now() + patience + farthest.unwrap_or_default() * 2
     }
 
     /// The first of these pages that another peer has sent as well which has neither owner nor place in common with its sender.
@@ -274,7 +282,7 @@ impl Opinions {
         if !is_due {
             return sent;
         }
-        let until = deadline.min(Instant::now() + OPINION_TIMEOUT);
+        let until = deadline.min(self.deadline(question.forum, OPINION_TIMEOUT));
         let others = self.others(question.forum, &[sent.0], true, until).await;
         if others.is_empty() {
             return sent;
@@ -284,7 +292,7 @@ impl Opinions {
             return sent;
         };
         counter!("loop_rows_compared_total").increment(1);
-        let until = deadline.min(Instant::now() + SETTLED_WITHIN);
+        let until = deadline.min(self.deadline(question.forum, SETTLED_WITHIN));
         match self.differ(question, &sent.1, &second.1, until).await {
             Some(found) if found.is_none() => {
                 let mut trust = self.trust.lock();
@@ -440,7 +448,7 @@ impl Opinions {
 
     /// Another peer by whose rows this user may write in the forum, although `peer` says that only some may.
     pub(super) async fn lets_write(&self, forum: ForumId, user: Option<u32>, peer: PeerId) -> Option<PeerId> {
-        let until = Instant::now() + OPINION_TIMEOUT;
+        let until = self.deadline(forum, OPINION_TIMEOUT);
         let question = self.log.read(|state| Question::new(state, forum, Which::Newest(None), 1))?;
         let others = self.others(forum, &[peer], false, until).await;
         let (other, page) = question.ask(&self.rows, others, until).await.ok()?;
@@ -449,7 +457,7 @@ impl Opinions {
 
     /// The forum's row as another owner's peer than `peer` has it. `None`: none says so in time.
     pub(super) async fn second_row(&self, forum: ForumId, peer: PeerId) -> Option<v1::ForumStored> {
-        let until = Instant::now() + OPINION_TIMEOUT;
+        let until = self.deadline(forum, OPINION_TIMEOUT);
         let question = self.log.read(|state| Question::new(state, forum, Which::Newest(None), 1))?;
         let others = self.others(forum, &[peer], true, until).await;
         let (_, page) = question.ask(&self.rows, others, until).await.ok()?;

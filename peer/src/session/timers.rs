@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use loop_net::rtt::{self, RTT_MAX};
 use loop_proto::{ids::ForumId, limits::MESSAGE_WITHIN};
 use tokio::time::Instant;
 
@@ -10,6 +11,9 @@ const STATUS_EVERY: Duration = Duration::from_millis(20);
 const TICK_EVERY: Duration = Duration::from_millis(500);
 /// Silent heartbeats after which a connection is broken.
 const SILENT_HEARTBEATS: u32 = 4;
+/// Where the round trip is known, three of them replace one of these heartbeats: lost packets take round trips to resend, and a hub
+/// next door is left sooner.
+const SILENT_ROUND_TRIPS: u32 = 3;
 const RETRY_MIN: Duration = Duration::from_millis(20);
 const RETRY_MAX: Duration = Duration::from_secs(2);
 const RESEND_MIN: Duration = Duration::from_millis(5);
@@ -42,6 +46,10 @@ pub enum Due {
 /// The clocks of one connection.
 pub struct Timers {
     heartbeat: Duration,
+    /// To the hub, as that has measured it.
+    rtt: Option<Duration>,
+    /// The time stamp of the hub's last heartbeat and when it arrived, until it is echoed.
+    stamp: Option<(u64, Instant)>,
     heartbeat_at: Instant,
     status_at: Option<Instant>,
     status_sent: Instant,
@@ -57,6 +65,8 @@ impl Timers {
     pub fn new(heartbeat: Duration, now: Instant) -> Self {
         let mut timers = Self {
             heartbeat,
+            rtt: None,
+            stamp: None,
             heartbeat_at: now,
             status_at: None,
             status_sent: now,
@@ -69,20 +79,44 @@ impl Timers {
         timers
     }
 
-    /// How long the other side may be silent, and how long a message may wait to leave.
+    /// How long a message may wait to leave.
     pub fn patience(&self) -> Duration {
-        self.heartbeat * SILENT_HEARTBEATS
+        self.heartbeat * SILENT_HEARTBEATS + self.rtt() * SILENT_ROUND_TRIPS
+    }
+
+    /// How long the hub may be silent.
+    fn silence(&self) -> Duration {
+        self.patience() - self.rtt.map_or(Duration::ZERO, |_| self.heartbeat)
+    }
+
+    /// The round trip to the hub; zero if it is not known.
+    pub fn rtt(&self) -> Duration {
+        self.rtt.unwrap_or_default()
     }
 
     /// The hub said something.
     pub fn heard(&mut self, now: Instant) {
-        self.silence_at = now + self.patience();
-        self.whole_by = now + self.patience().max(MESSAGE_WITHIN);
+        self.silence_at = now + self.silence();
+        self.whole_by = now + self.silence().max(MESSAGE_WITHIN);
     }
 
     /// Something of what the hub says came at this time. On a slow line a long message takes longer than anybody may be silent.
     pub fn heard_part(&mut self, at: Instant) {
-        self.silence_at = self.silence_at.max((at + self.patience()).min(self.whole_by));
+        self.silence_at = self.silence_at.max((at + self.silence()).min(self.whole_by));
+    }
+
+    /// A heartbeat of the hub has arrived, with its time stamp and the round trip that it has measured.
+    pub fn heard_heartbeat(&mut self, sent_us: u64, rtt_us: u32, now: Instant) {
+        self.stamp = (sent_us != 0).then_some((sent_us, now));
+        self.rtt = rtt::from_wire(rtt_us).map(|rtt| rtt.min(RTT_MAX));
+        self.heard(now);
+    }
+
+    /// The echo for the next status: the hub's time stamp, plus the time that it has waited here. 0 if there is no new one.
+    pub fn take_echo(&mut self, now: Instant) -> u64 {
+        let held_us =
+            |arrived_at| u64::try_from(now.duration_since(arrived_at).as_micros()).unwrap_or(u64::MAX);
+        self.stamp.take().map_or(0, |(sent_us, arrived_at)| sent_us.saturating_add(held_us(arrived_at)))
     }
 
     /// The durable cursor moved.
@@ -149,6 +183,25 @@ mod tests {
 
     fn forum(id: u32) -> ForumId {
         ForumId::new(id).unwrap()
+    }
+
+    #[test]
+    fn silence_timeout_follows_the_measured_round_trip() {
+        let now = Instant::now();
+        let mut timers = Timers::new(Duration::from_millis(250), now);
+        for (rtt_us, silence_ms) in [(0, 1000), (1000, 753), (600_000, 2550), (u32::MAX, 3750)] {
+            timers.heard_heartbeat(1, rtt_us, now);
+            assert_eq!(timers.silence_at, now + Duration::from_millis(silence_ms));
+        }
+    }
+
+    #[test]
+    fn echo_excludes_the_time_held_and_is_sent_once() {
+        let now = Instant::now();
+        let mut timers = Timers::new(Duration::from_millis(250), now);
+        timers.heard_heartbeat(7, 0, now);
+        let later = now + Duration::from_millis(200);
+        assert_eq!([timers.take_echo(later), timers.take_echo(later)], [200_007, 0]);
     }
 
     #[test]

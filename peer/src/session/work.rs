@@ -205,6 +205,7 @@ impl<'a> Worker<'a> {
             Some(hub_to_peer::Kind::GoAway(away)) => Err(Ended::GoAway(Quoted(&away.reason).to_string())),
             Some(hub_to_peer::Kind::Welcome(_)) => Err(broken(decode::Malformed("a second welcome"))),
             Some(hub_to_peer::Kind::Heartbeat(heartbeat)) => {
+                self.timers.heard_heartbeat(heartbeat.sent_us, heartbeat.rtt_us, Instant::now());
                 if !heartbeat.hubs.is_empty() {
                     self.newer_hubs = Some(heartbeat.hubs);
                 }
@@ -428,6 +429,7 @@ impl<'a> Worker<'a> {
             free_bytes: self.free_bytes,
             disk_short: self.peer.transfer.space.is_short(),
             plugins: self.peer.backend.has_plugins(),
+            echo_us: self.timers.take_echo(Instant::now()),
         };
         self.send(peer_to_hub::Kind::Status(status)).await
     }
@@ -455,7 +457,7 @@ impl<'a> Worker<'a> {
         self.reads = Reads::new(self.peer.reader.clone(), closed.clone());
         self.outbox = closed;
         let drained = async { while let Ok(Some(_)) = inbound.message().await {} };
-        let _ = timeout(FAREWELL, drained).await;
+        let _ = timeout(FAREWELL + self.timers.rtt(), drained).await;
         Ended::Shutdown
     }
 }

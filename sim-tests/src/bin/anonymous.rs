@@ -41,7 +41,7 @@ async fn run(gets: usize) -> Result<bool> {
     );
     let entries = after.entries.saturating_sub(before.entries);
     println!(
-        "the hubs' log has {entries} entries more, {:.2} a second: those of the time itself",
+        "the hubs' log has {entries} entries more, {:.2} a second: those of the clock and of the leader's health probe",
         entries as f64 / took.as_secs_f64()
     );
     let same = after.agreed == before.agreed;

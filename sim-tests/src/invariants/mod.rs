@@ -7,6 +7,7 @@ mod answers_follow_from_tasks;
 mod copies_follow_the_log;
 mod dense_and_increasing_ids;
 mod evenness_comes_last;
+mod health_means_progress;
 mod last_copies_come_first;
 mod linearizable;
 mod live_forums_are_served;
@@ -217,6 +218,15 @@ pub struct Unanswered {
     pub now: Duration,
 }
 
+/// A write is still unacknowledged, although its hub has said that all is well ever since it was sent.
+#[derive(Clone, Copy, Debug)]
+pub struct HealthyWait<'a> {
+    /// The hub's host name.
+    pub hub: &'a str,
+    /// The time since the write was first sent.
+    pub waited: Duration,
+}
+
 /// How much was moved between peers, in a run in which nothing happened but that peers came and went.
 #[derive(Clone, Copy, Debug)]
 pub struct Moved {
@@ -365,6 +375,11 @@ pub trait Invariant: Send {
         Ok(())
     }
 
+    /// A write waits at a hub that says that all is well.
+    fn on_healthy_wait(&mut self, _wait: &HealthyWait<'_>) -> Result<(), String> {
+        Ok(())
+    }
+
     /// All disks were looked at.
     fn on_disks(&mut self, _disks: &Disks) -> Result<(), String> {
         Ok(())
@@ -426,6 +441,7 @@ impl Invariants {
             Box::<evenness_comes_last::EvennessComesLast>::default(),
             Box::<last_copies_come_first::LastCopiesComeFirst>::default(),
             Box::<linearizable::Linearizable>::default(),
+            Box::<health_means_progress::HealthMeansProgress>::default(),
             Box::<live_forums_are_served::LiveForumsAreServed>::default(),
             Box::<memory_is_bounded::MemoryIsBounded>::default(),
             Box::<moves_are_bounded::MovesAreBounded>::default(),

@@ -97,7 +97,7 @@ impl World {
 
     /// How long hubs may take until they count a copy as gone whose peer has left.
     fn gone_within(&self) -> Duration {
-        self.shape.pace.known_within() + MOMENT.min(Duration::from_secs(self.tuning.lock().peer_grace_s))
+        self.known_within() + MOMENT.min(Duration::from_secs(self.tuning.lock().peer_grace_s))
     }
 
     fn count(&mut self) {
@@ -213,7 +213,7 @@ impl World {
     fn judge_levelled(&self, forum: u32) {
         let (live, wanted) = (self.copies_where(forum, Self::may_be_connected).len(), self.wanted());
         let since = self.copies.lacks.get(&forum).and_then(|lack| lack.short);
-        let known = since.is_some_and(|since| since + self.shape.pace.known_within() <= self.sim.elapsed());
+        let known = since.is_some_and(|since| since + self.known_within() <= self.sim.elapsed());
         self.invariants.each(|invariant| invariant.on_levelled(&Levelled { forum, live, wanted, known }));
     }
 

@@ -7,11 +7,13 @@ mod copies;
 pub mod disk;
 pub mod faults;
 mod frames;
+pub mod geography;
 mod hosts;
 mod ledger;
 pub mod liar;
 mod log;
 mod meter;
+mod monitor;
 mod net;
 mod operator;
 mod oracle;
@@ -43,11 +45,13 @@ pub use self::shape::{Pace, Shape};
 use self::{
     copies::Copies,
     disk::SimDisk,
+    geography::Geography,
     hosts::{HubHost, Machine, PeerHost, Roster, Tuning},
     ledger::Ledger,
     liar::MessageTamper,
     log::Logged,
     meter::Meter,
+    monitor::Monitor,
     net::{GRPC_PORT, HTTP_PORT, LATENCY_MAX, LATENCY_MIN, Net},
     operator::{Desk, Operator},
     oracle::Oracle,
@@ -93,6 +97,8 @@ pub struct World {
     pub seed: u64,
     /// How large it was at first.
     pub shape: Shape,
+    /// How far apart its machines are.
+    pub geography: Geography,
     /// What decides for the world itself; machines have their own.
     pub rng: StdRng,
     /// What happened.
@@ -120,6 +126,8 @@ pub struct World {
     logged: Arc<Mutex<Logged>>,
     faults: faults::Active,
     desk: Desk,
+    /// What the hubs say of their health, once somebody watches it.
+    monitor: Option<Monitor>,
     /// How often each thing happened that a set of runs must have seen.
     pub coverage: BTreeMap<String, u64>,
     /// When to look at the peers' databases next.
@@ -141,12 +149,14 @@ impl World {
         let logged = Arc::new(Mutex::new(Logged::default()));
         loop_raft_store::raft_types::seed_thread(Some(derive(seed, "raft", 0)));
         let mut rng = StdRng::seed_from_u64(derive(seed, "world", 0));
+        let geography = Geography::draw(seed);
+        trace.tell("network", &format!("{:?}", geography.area));
         let tuning = Tuning {
             // Small enough that snapshots and purges happen in most runs, large enough that not in all.
             snapshot_entries: rng.random_range(100..2000),
             replicas: rng.random_range(1..=3),
             peer_grace_s: rng.random_range(2..20),
-            invitation_timeout_s: rng.random_range(2..10),
+            invitation_timeout_s: rng.random_range(2..10) + (geography.area.longest_path() * 5).as_secs(),
             peer_probation_s: rng.random_range(0..20),
             copy_grace_s: rng.random_range(0..20),
             retained_records: 1_000_000,
@@ -161,6 +171,7 @@ impl World {
             sim: simulation(seed, shape.pace),
             seed,
             shape,
+            geography,
             rng,
             ledger: Ledger::new(invariants.clone(), trace.clone(), seed),
             oracle: Oracle::new(invariants.clone(), trace.clone(), logged.clone()),
@@ -181,6 +192,7 @@ impl World {
             logged,
             faults: faults::Active::default(),
             desk: Desk::new(),
+            monitor: None,
             coverage: BTreeMap::new(),
             look_at: Duration::ZERO,
             expects_gaps: false,
@@ -241,7 +253,8 @@ impl World {
         };
         self.hubs.push(host.clone());
         self.roster.add(name.clone());
-        self.sim.host(name, move || host.clone().start());
+        self.sim.host(name.clone(), move || host.clone().start());
+        self.connect(&name);
         self.hubs.len() - 1
     }
 
@@ -265,7 +278,8 @@ impl World {
                 sizes: self.sizes.clone(),
             };
             self.peers.push(host.clone());
-            self.sim.host(name, move || host.clone().live());
+            self.sim.host(name.clone(), move || host.clone().live());
+            self.connect(&name);
         }
     }
 

@@ -25,7 +25,7 @@ use tokio::{
 };
 use turmoil::net::{TcpListener, TcpStream};
 
-use super::{frames::Frames, trace::Trace};
+use super::{derive, frames::Frames, trace::Trace};
 
 /// Where every hub serves browsers.
 pub const HTTP_PORT: u16 = 8080;
@@ -33,7 +33,7 @@ pub const HTTP_PORT: u16 = 8080;
 pub const GRPC_PORT: u16 = 9080;
 /// Where every hub serves operators' programs; hubctl asks where hubs and peers do.
 pub const OPS_PORT: u16 = 9180;
-/// How long anything takes from one machine to another while nothing is wrong: at least, and at most.
+/// How long anything takes from one machine to the next while nothing is wrong: at least, and at most.
 pub const LATENCY_MIN: Duration = Duration::from_millis(1);
 /// See [`LATENCY_MIN`].
 pub const LATENCY_MAX: Duration = Duration::from_millis(20);
@@ -47,6 +47,20 @@ const SIP_EVERY: Duration = Duration::from_millis(10);
 const SIP_MAX: usize = 1024;
 /// Most that leaves a machine at once that sends slowly, bytes.
 const PACKET_MAX: usize = 1400;
+
+/// What a line with a bandwidth sends without making the sender wait, as a socket's buffer does.
+const BUFFERED: Duration = Duration::from_millis(20);
+
+/// The quality of a machine's line while nothing is wrong. The default is perfect.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Line {
+    /// What all its connections together send; 0: no limit.
+    pub bytes_per_s: u32,
+    /// How many of a thousand writes are lost. turmoil never resends, so a loss is the pause that TCP would make.
+    pub loss_per_mille: u64,
+    /// That pause.
+    pub resend_after: Duration,
+}
 
 /// One host's way to the network. Clones are the same way.
 #[derive(Clone)]
@@ -67,6 +81,7 @@ struct State {
     sip: AtomicUsize,
     /// Bytes that all its connections together send in a second; 0: as many as there are.
     uplink: AtomicU32,
+    line: Mutex<Line>,
     /// When all that they have sent has left, in simulated time.
     left_at: Mutex<Duration>,
     /// The host that refuses this one.
@@ -77,13 +92,15 @@ impl State {
     /// How long it takes until so many bytes more have left the machine; `None`: no time.
     fn sends(&self, bytes: usize) -> Option<Duration> {
         let uplink = self.uplink.load(Ordering::Relaxed);
-        if uplink == 0 {
+        let (rate, buffered) =
+            if uplink > 0 { (uplink, Duration::ZERO) } else { (self.line.lock().bytes_per_s, BUFFERED) };
+        if rate == 0 {
             return None;
         }
         let now = turmoil::sim_elapsed().unwrap_or_default();
         let mut left_at = self.left_at.lock();
-        *left_at = now.max(*left_at) + Duration::from_secs_f64(bytes as f64 / f64::from(uplink));
-        Some(*left_at - now)
+        *left_at = now.max(*left_at) + Duration::from_secs_f64(bytes as f64 / f64::from(rate));
+        (*left_at - now).checked_sub(buffered)
     }
 }
 
@@ -97,7 +114,7 @@ impl Net {
         let serial = self.state.connections.fetch_add(1, Ordering::Relaxed);
         let frames = (port == GRPC_PORT).then(|| Frames::new(is_client));
         let (trace, state, label) = (self.trace.clone(), self.state.clone(), self.host << 32 | serial);
-        Socket { stream, trace, state, serial, label, frames, pause: None, sending: None }
+        Socket { stream, trace, state, serial, label, frames, pause: None, sending: None, writes: 0 }
     }
 
     /// Each of its connections reads this many bytes in 10 ms from now on; 0: as many as there are.
@@ -108,6 +125,11 @@ impl Net {
     /// All its connections together send this many bytes in a second from now on; 0: as many as there are.
     pub fn send_slowly(&self, bytes: u32) {
         self.state.uplink.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Its line is like this from now on.
+    pub fn set_line(&self, line: Line) {
+        *self.state.line.lock() = line;
     }
 
     /// Breaks the connections it has; noticed at the next thing sent.
@@ -179,6 +201,7 @@ pub struct Socket {
     pause: Option<Pin<Box<Sleep>>>,
     /// On a slow line, until what was written has left.
     sending: Option<Pin<Box<Sleep>>>,
+    writes: u64,
 }
 
 impl Socket {
@@ -225,7 +248,12 @@ impl AsyncWrite for Socket {
         let bytes = if is_slow { &bytes[..bytes.len().min(PACKET_MAX)] } else { bytes };
         let written = Pin::new(&mut self.stream).poll_write(cx, bytes);
         if let Poll::Ready(Ok(count)) = written {
-            self.sending = self.state.sends(count).map(|time| Box::pin(sleep(time)));
+            self.writes += 1;
+            let line = *self.state.line.lock();
+            let is_next_lost = line.loss_per_mille > 0
+                && derive(self.label, "loss", self.writes) % 1000 < line.loss_per_mille;
+            let pause = self.state.sends(count).max(is_next_lost.then_some(line.resend_after));
+            self.sending = pause.map(|time| Box::pin(sleep(time)));
             let Self { trace, label, frames, .. } = &mut *self;
             match frames {
                 Some(frames) => trace.bytes(*label, &frames.digest(&bytes[..count]).to_le_bytes()),

@@ -382,14 +382,14 @@ impl Operator {
 }
 
 /// The request with what shows that an operator sends it.
-fn signed<T>(request: T) -> Request<T> {
+pub(super) fn signed<T>(request: T) -> Request<T> {
     let mut request = Request::new(request);
     let token = format!("Bearer {ADMIN_TOKEN}").parse().expect("a token of letters");
     request.metadata_mut().insert("authorization", token);
     request
 }
 
-fn channel(net: &Net, hub: &str) -> Result<Channel, tonic::transport::Error> {
+pub(super) fn channel(net: &Net, hub: &str) -> Result<Channel, tonic::transport::Error> {
     let net = net.clone();
     let endpoint = Endpoint::from_shared(format!("http://{hub}:{GRPC_PORT}"))?
         .connect_timeout(Duration::from_secs(1))

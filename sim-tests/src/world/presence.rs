@@ -103,7 +103,7 @@ impl World {
     pub(super) fn was_connected(&self, id: u32) -> bool {
         let Some(peer) = self.peer_of(id) else { return false };
         let Seen { last, doubtful, .. } = self.presence.peers[peer];
-        let slack = self.shape.pace.known_within();
+        let slack = self.known_within();
         let lately = |at: Option<Duration>| at.is_some_and(|at| at + slack >= self.sim.elapsed());
         lately(last) || lately(doubtful)
     }
@@ -112,7 +112,7 @@ impl World {
     pub(super) fn is_surely_connected(&self, id: u32) -> bool {
         let Some(peer) = self.peer_of(id) else { return false };
         let Seen { since, doubtful, .. } = self.presence.peers[peer];
-        let slack = self.shape.pace.known_within();
+        let slack = self.known_within();
         let now = self.sim.elapsed();
         since.is_some_and(|since| since + slack <= now) && doubtful.is_none_or(|at| at + slack < now)
     }
@@ -134,7 +134,7 @@ impl World {
 
     /// Whether nothing is wrong, nor was a moment ago, but that peers come and go.
     pub(super) fn is_calm(&self) -> bool {
-        let slack = self.shape.pace.known_within();
+        let slack = self.known_within();
         let lately = |at: Duration| at + slack >= self.sim.elapsed();
         self.leader().is_some() && !self.presence.troubled.is_some_and(lately)
     }

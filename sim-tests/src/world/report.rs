@@ -18,6 +18,7 @@ use super::{
         self,
         phases::{PHASES, during},
     },
+    geography::Area,
     liar::{LIES, OF_COPIES, told},
     scenario::{self, Scenario},
     volunteers,
@@ -140,6 +141,8 @@ pub fn sometimes() -> Vec<String> {
     all.extend(LIES.iter().map(|lie| faults::lied(*lie)));
     all.extend(OF_COPIES.map(told));
     all.extend(scenario::move_steps());
+    all.extend(Area::ALL.map(Area::coverage));
+    all.extend(scenario::link_patterns());
     all.extend(SEEN.iter().map(|what| (*what).to_owned()));
     all
 }
@@ -201,6 +204,7 @@ impl World {
             add(TORN, counts.torn);
             add(LOST, counts.lost);
         }
+        add(&self.geography.area.coverage(), 1);
         let counts = self.oracle.counts();
         add(RESENT, counts.acked_after_resend);
         add(TYPED, counts.typed);

@@ -1,6 +1,8 @@
 //! AtomJump's browser on the simulated network: types, writes, hides, reads, and sends a commit without an answer again,
 //! the same, until it is acknowledged. Any request of its one session may go through any hub, and to any forum.
 
+mod canary;
+
 use std::{io, time::Duration};
 
 use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
@@ -29,6 +31,8 @@ pub(super) const RECORDS: usize = 25;
 const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// How often a hide is asked for before it is left alone.
 const HIDES_MAX: u32 = 3;
+/// How long AtomJump's browser waits for an answer.
+const BROWSER_PATIENCE: Duration = Duration::from_secs(20);
 /// Own messages that may still be hidden later.
 const OWN_MAX: usize = 20;
 
@@ -93,6 +97,8 @@ struct State {
     own: Vec<(usize, u64)>,
     /// One of another's.
     other: Option<(usize, u64)>,
+    /// The hub through which it sends everything, waiting as long as a real browser; `None`: any.
+    pinned_to: Option<String>,
 }
 
 /// A message on its way.
@@ -111,7 +117,7 @@ impl Visitor {
     fn state(seed: u64) -> State {
         let mut rng = StdRng::seed_from_u64(seed);
         let page = format!("jQuery1110{}", rng.random_range(1_000_000_u64..10_000_000));
-        State { rng, session: String::new(), page, sent: 0, own: Vec::new(), other: None }
+        State { rng, session: String::new(), page, sent: 0, own: Vec::new(), other: None, pinned_to: None }
     }
 
     /// A visitor whose every choice follows from `seed`.
@@ -394,6 +400,8 @@ impl Visitor {
         let path = format!("/{script}?callback={callback}&{}&_=1", query(parameters));
         // AtomJump's browser waits 20 s; a shorter time makes more re-sends, which is the harder case.
         let patience = Duration::from_millis(rng.random_range(500..8000));
+        let (hub, patience) =
+            self.state.pinned_to.clone().map_or((hub, patience), |hub| (hub, BROWSER_PATIENCE));
         let net = self.net.clone();
         async move {
             let answer = match timeout(patience, get(&net, &hub, &path)).await {

@@ -7,7 +7,7 @@ use loop_sim_tests::{
     runs,
     world::{
         report::{Outcome, sometimes},
-        scenario::{PARTS, SCENARIOS},
+        scenario::{PARTS, PATTERN_PARTS, SCENARIOS},
     },
 };
 
@@ -23,6 +23,7 @@ fn seeds_of(story: &str) -> std::ops::RangeInclusive<u64> {
     match story {
         "chaos" => CHAOS_SEEDS,
         "phases" => 1..=PARTS,
+        "link-patterns" => 1..=PATTERN_PARTS,
         "migration-steps" => 1..=2,
         _ => 1..=1,
     }

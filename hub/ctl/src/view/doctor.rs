@@ -12,7 +12,7 @@ use serde::{Serialize, Serializer};
 use super::{
     super::table::{Width, clean},
     View,
-    group::leads,
+    group::{leads, round_trip},
     long, size,
 };
 
@@ -96,6 +96,7 @@ fn of_group(status: &v1::StatusReply) -> Vec<Line> {
         let reached = hubs.iter().filter(|hub| hub.reachable).count();
         lines.push(Line::fine("hubs", format!("h{} reaches {reached} of {}", status.hub_id, hubs.len())));
     }
+    lines.extend(replication(status));
     lines.extend(clocks(hubs));
     let free = hubs.iter().filter_map(|hub| hub.free_bytes).min();
     if let Some(free) = free.filter(|_| hubs.iter().all(|hub| !hub.disk_short)) {
@@ -110,6 +111,23 @@ fn of_group(status: &v1::StatusReply) -> Vec<Line> {
         lines.push(Line::fine("forums", said));
     }
     lines
+}
+
+/// Each voter's round trip and lag. `None` unless all replicate: the hubs report the contrary themselves.
+fn replication(status: &v1::StatusReply) -> Option<Line> {
+    let may_fail = status.health.as_ref().filter(|health| health.quorum)?.may_fail?;
+    let describe = |hub: &v1::HubInfo| {
+        let (id, lag) =
+            (hub.node.as_ref()?.node_id, status.lag(hub).filter(|_| hub.replicating == Some(true))?);
+        let away = hub.rtt_us.map(|rtt_us| format!("{} from h{}, ", round_trip(rtt_us), status.hub_id));
+        Some(format!("h{id} ({}lag {lag})", away.unwrap_or_default()))
+    };
+    let voters: Vec<String> =
+        status.hubs.iter().filter(|hub| hub.voter).map(describe).collect::<Option<_>>()?;
+    Some(Line::fine(
+        "replication",
+        format!("entries reach the disks of {}; {may_fail} may fail", voters.join(", ")),
+    ))
 }
 
 fn versions(hubs: &[v1::HubInfo]) -> Line {
@@ -163,6 +181,9 @@ mod tests {
             reachable: true,
             version: env!("CARGO_PKG_VERSION").into(),
             ahead_ms: Some(20),
+            matched_index: Some(10 - node_id),
+            replicating: Some(true),
+            rtt_us: (node_id > 1).then_some(80_000),
             free_bytes: Some(node_id << 30),
             ..Default::default()
         };
@@ -171,6 +192,7 @@ mod tests {
             quorum: true,
             forums: 13,
             grace_ms: 600_000,
+            may_fail: Some(1),
             ..Default::default()
         };
         let hubs = (1..=3).map(hub).collect();
@@ -197,6 +219,7 @@ mod tests {
             "hub hub2:9180, answer: h2 answers",
             "majority: h2 leads",
             "hubs: h1 reaches 3 of 3",
+            "h1 (lag 0), h2 (80 ms from h1, lag 1), h3 (80 ms from h1, lag 2); 1 may fail",
             "clocks: those of the hubs agree",
             "disks: 1.0 GiB or more",
             "forums: none of 13",

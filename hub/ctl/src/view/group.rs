@@ -44,6 +44,12 @@ struct HubView {
     grpc: String,
     http: String,
     matched_index: Option<u64>,
+    /// Entries that it lacks.
+    lag: Option<u64>,
+    /// Whether the leader's entries reach its disk now.
+    replicating: Option<bool>,
+    /// From the hub that answers.
+    rtt_us: Option<u32>,
     /// Nothing of a hub that is not reached, as of the next two.
     version: Option<String>,
     knows_feature_level: Option<u32>,
@@ -56,11 +62,10 @@ struct HubView {
 }
 
 impl From<v1::StatusReply> for StatusView {
-    fn from(mut reply: v1::StatusReply) -> Self {
+    fn from(reply: v1::StatusReply) -> Self {
         let leads = leads(&reply);
-        let hubs = std::mem::take(&mut reply.hubs);
         let hub = |info: v1::HubInfo| {
-            let role = reply.role(&info);
+            let (role, lag) = (reply.role(&info), reply.lag(&info));
             let node = info.node.unwrap_or_default();
             HubView {
                 hub: node.node_id,
@@ -69,6 +74,9 @@ impl From<v1::StatusReply> for StatusView {
                 grpc: node.grpc_addr,
                 http: node.http_addr,
                 matched_index: info.matched_index,
+                lag,
+                replicating: info.replicating,
+                rtt_us: info.rtt_us,
                 version: Some(info.version).filter(|version| !version.is_empty()),
                 knows_feature_level: Some(info.level).filter(|level| *level > 0),
                 clock_ahead_ms: info.ahead_ms,
@@ -76,7 +84,7 @@ impl From<v1::StatusReply> for StatusView {
                 is_short_of_disk: info.disk_short,
             }
         };
-        let hubs = hubs.into_iter().map(hub).collect();
+        let hubs = reply.hubs.iter().cloned().map(hub).collect();
         Self {
             answered_by: reply.hub_id,
             version: reply.version,
@@ -98,6 +106,18 @@ impl From<v1::StatusReply> for StatusView {
     }
 }
 
+impl HubView {
+    fn lag_cell(&self) -> String {
+        let lag = self.lag.map_or_else(|| "-".to_owned(), |lag| lag.to_string());
+        if self.replicating == Some(false) { format!("{lag} STALLED") } else { lag }
+    }
+}
+
+/// A round trip in milliseconds, with a decimal where hubs are next to each other.
+pub fn round_trip(rtt_us: u32) -> String {
+    format!("{:.*} ms", usize::from(rtt_us < 10_000), f64::from(rtt_us) / 1000.0)
+}
+
 impl StatusView {
     /// Why this does not serve as it should, in short; `None`: it does.
     pub fn unwell(&self) -> Option<AdminError> {
@@ -107,7 +127,12 @@ impl StatusView {
     /// What the group can bear. Whoever has one or two hubs on purpose is told so, and not that something is wrong.
     fn bears(&self) -> String {
         let voters = self.hubs.iter().filter(|hub| hub.role != "observer").count();
-        match voters.saturating_sub(1) / 2 {
+        let at_best = voters.saturating_sub(1) / 2;
+        // A hub of an older version does not tell.
+        let may_fail =
+            self.health.as_ref().and_then(|health| health.may_fail).map_or(at_best, |hubs| hubs as usize);
+        match may_fail {
+            0 if at_best > 0 => format!("{voters} with a vote: none may fail now"),
             0 => format!(
                 "{voters} with a vote: if one fails, nothing can be read or written; of three, one may fail"
             ),
@@ -148,13 +173,16 @@ pub fn leads(status: &v1::StatusReply) -> String {
 impl View for StatusView {
     fn text_within(&self, _now_ms: u64, width: Width) -> String {
         let health = self.health.as_ref().map(HealthView::text).unwrap_or_default();
-        let mut hubs = Table::new(&["HUB", "ROLE", "REACHED", "GRPC", "HTTP", "MATCHED", "FREE"]);
+        let mut hubs =
+            Table::new(&["HUB", "ROLE", "REACHED", "RTT", "LAG", "GRPC", "HTTP", "MATCHED", "FREE"]);
         for hub in &self.hubs {
             let matched = hub.matched_index.map_or_else(|| "-".to_owned(), |index| index.to_string());
             hubs.row(vec![
                 format!("h{}", hub.hub),
                 hub.role.to_owned(),
                 if hub.reachable { "yes" } else { "NO" }.to_owned(),
+                hub.rtt_us.map_or_else(|| "-".to_owned(), round_trip),
+                hub.lag_cell(),
                 hub.grpc.clone(),
                 hub.http.clone(),
                 matched,
@@ -170,7 +198,7 @@ impl View for StatusView {
             self.version,
             self.applied_index,
             self.leads,
-            hubs.names(&["GRPC", "HTTP"]).extras(&["FREE"]).render_within(width),
+            hubs.names(&["GRPC", "HTTP"]).extras(&["FREE", "MATCHED"]).render_within(width),
             width.wrap(&format!("hubs      {}", self.bears()), 10),
             self.connected_peers,
             self.peers,
@@ -301,6 +329,29 @@ mod tests {
             "features level 2; level 3 when all hubs know it: h2 runs version 0.2.0, h3 is not reached";
         assert!(words.join(" ").ends_with(told), "{mixed}");
         assert!(text(vec![hub(1, "0.3.0", 3), hub(3, "", 0)], 3).contains("features  level 3\n"));
+    }
+
+    #[test]
+    fn status_shows_round_trip_and_lag_and_counts_only_replicating_hubs() {
+        let hub = |node_id, rtt_us, matched_index, replicating| v1::HubInfo {
+            node: Some(v1::HubNode { node_id, ..Default::default() }),
+            voter: true,
+            reachable: true,
+            rtt_us,
+            matched_index: Some(matched_index),
+            replicating: Some(replicating),
+            ..Default::default()
+        };
+        let hubs = vec![hub(1, None, 90, true), hub(2, Some(420), 90, true), hub(3, Some(80_300), 50, false)];
+        let health = Some(v1::HealthReport { quorum: true, may_fail: Some(0), ..Default::default() });
+        let text =
+            StatusView::from(v1::StatusReply { leader: Some(1), hubs, health, ..Default::default() }).text(0);
+        let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        for part in
+            ["h2 voter yes 0.4 ms 0 ", "h3 voter yes 80 ms 40 STALLED", "3 with a vote: none may fail now"]
+        {
+            assert!(words.contains(part), "{text}");
+        }
     }
 
     #[test]

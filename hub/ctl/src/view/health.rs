@@ -17,6 +17,7 @@ pub struct HealthView {
     grace_ms: u64,
     problems: Vec<String>,
     not_urgent: u64,
+    pub(super) may_fail: Option<u32>,
 }
 
 impl From<v1::HealthReport> for HealthView {
@@ -32,6 +33,7 @@ impl From<v1::HealthReport> for HealthView {
             grace_ms: report.grace_ms,
             problems: report.problems,
             not_urgent: report.not_urgent,
+            may_fail: report.may_fail,
         }
     }
 }

@@ -104,11 +104,23 @@ function showHubs({ hubs, answered_by: own }) {
     `h${hub.hub} ${hub.http}`,
     hub.role,
     hub.hub === own ? 'this hub' : { text: hub.reachable ? 'yes' : 'NO', like: hub.reachable ? '' : 'bad' },
-    hub.lag === null ? 'not known' : hub.lag === 0 ? 'up to date' : `${count(hub.lag, 'entry', 'entries')} behind`,
+    hub.rtt_us === null ? (hub.hub === own ? '' : 'not known') : `${Math.round(hub.rtt_us / 1000)} ms`,
+    progress(hub),
     clock(hub),
     { text: hub.free_bytes === null ? 'not known' : size(hub.free_bytes), like: hub.is_short_of_disk ? 'bad' : '' },
     hub.version || 'not known',
   ]));
+}
+
+/**
+ * The cell that says how far the leader's log has reached a hub's disk.
+ * @param {{lag: number | null, replicating: boolean | null}} hub
+ * @returns {string | {text: string, like: string}}
+ */
+function progress({ lag, replicating }) {
+  const behind = lag ? `${count(lag, 'entry', 'entries')} behind` : '';
+  if (replicating === false) return { text: ['NOT replicating', behind].filter(Boolean).join(', '), like: 'bad' };
+  return lag === null ? 'not known' : behind || 'up to date';
 }
 
 function clock({ clock_ahead_ms: ahead }) {

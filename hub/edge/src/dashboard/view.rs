@@ -56,6 +56,10 @@ struct Hub<'a> {
     version: &'a str,
     /// Entries of the log that others have and it has not; nothing: nobody who knows has answered.
     lag: Option<u64>,
+    /// Whether the leader's entries reach its disk now.
+    replicating: Option<bool>,
+    /// From the hub that answers.
+    rtt_us: Option<u32>,
     clock_ahead_ms: Option<i64>,
     free_bytes: Option<u64>,
     is_short_of_disk: bool,
@@ -178,7 +182,6 @@ pub fn summary(
     evidence: &[v1::EvidenceInfo],
 ) -> Vec<u8> {
     peers.sort_by_key(|peer| (place(peer), peer.peer_id));
-    let newest = status.hubs.iter().filter_map(|hub| hub.matched_index).max();
     json(&Summary {
         answered_by: status.hub_id,
         leader: status.leader,
@@ -187,7 +190,7 @@ pub fn summary(
         connected_peers: status.connected_peers,
         sessions: status.sessions,
         health: status.health.as_ref().map(Health::from),
-        hubs: status.hubs.iter().map(|hub| hub_of(hub, status, newest)).collect(),
+        hubs: status.hubs.iter().map(|hub| hub_of(hub, status)).collect(),
         peers_left_out: peers.len().saturating_sub(PEERS_MAX),
         peers: peers.iter().take(PEERS_MAX).map(peer_of).collect(),
         migrations: moves.iter().take(MOVES_MAX).map(migration).collect(),
@@ -235,16 +238,17 @@ fn place(peer: &v1::PeerInfo) -> u8 {
     }
 }
 
-fn hub_of<'a>(info: &'a v1::HubInfo, status: &v1::StatusReply, newest: Option<u64>) -> Hub<'a> {
+fn hub_of<'a>(info: &'a v1::HubInfo, status: &v1::StatusReply) -> Hub<'a> {
     let (hub, http) = info.node.as_ref().map_or((0, ""), |node| (node.node_id, node.http_addr.as_str()));
-    let behind = || Some(newest?.saturating_sub(info.matched_index?));
     Hub {
         hub,
         role: status.role(info),
         reachable: info.reachable,
         http,
         version: &info.version,
-        lag: if status.leads() == Some(hub) { Some(0) } else { behind() },
+        lag: status.lag(info).or((status.leads() == Some(hub)).then_some(0)),
+        replicating: info.replicating,
+        rtt_us: info.rtt_us,
         clock_ahead_ms: info.ahead_ms,
         free_bytes: info.free_bytes,
         is_short_of_disk: info.disk_short,

@@ -30,7 +30,7 @@ impl Desk for OperatorsDesk {
     }
 
     fn status(&self) -> BoxFuture<'_, v1::StatusReply> {
-        Box::pin(members::status_of_all(&self.cx))
+        Box::pin(async { members::status(&self.cx) })
     }
 
     fn peers(&self) -> BoxFuture<'_, Vec<v1::PeerInfo>> {

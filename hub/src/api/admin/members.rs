@@ -2,11 +2,10 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt::Display,
     time::Duration,
 };
 
-use loop_net::group_secret::RequireSecret;
+use loop_net::{group_secret::RequireSecret, rtt};
 use loop_proto::v1;
 use loop_raft_store::{
     machine::HubState,
@@ -23,19 +22,20 @@ use super::{
 use crate::{
     config::has_addrs,
     group::{Other, Standing},
-    membership::{transfer_leadership, votes},
+    membership::{ChangeError, transfer_leadership, votes},
 };
 
 /// How long a new hub may take to copy the log before it becomes a voter.
 const CATCH_UP_WITHIN: Duration = Duration::from_secs(120);
 /// A hub that has not answered the leader for longer does not count when another one is to go.
 const ALIVE_WITHIN: Duration = Duration::from_secs(2);
-/// How long the leader may take to say how far the others are.
-const KNOWN_WITHIN: Duration = Duration::from_secs(1);
 
 pub(super) fn status(cx: &AdminContext) -> v1::StatusReply {
     let metrics = cx.raft.metrics().borrow_watched().clone();
     let matched = metrics.replication.as_ref();
+    let topology = &cx.mesh.group.topology;
+    let replication = metrics.current_leader.and_then(|leader| topology.replication(leader));
+    let progress = |hub| replication.as_ref()?.progress_of(hub);
     let membership = metrics.membership_config.membership();
     let agreed = cx.log.state().membership();
     let decides = deciding(&metrics.membership_config, &agreed);
@@ -53,7 +53,10 @@ pub(super) fn status(cx: &AdminContext) -> v1::StatusReply {
             matched_index: matched
                 .and_then(|m| m.get(id))
                 .and_then(|log_id| log_id.as_ref())
-                .map(|l| l.index()),
+                .map(|l| l.index())
+                .or_else(|| progress(*id)?.matched_index),
+            replicating: progress(*id).map(|progress| progress.replicating),
+            rtt_us: topology.rtt_to(*id).map(rtt::to_wire),
             reachable: cx.mesh.reaches(*id),
             ahead_ms: if *id == cx.mesh.group.own_id() { Some(0) } else { said.ahead_ms(own_ms) },
             version: said.version,
@@ -99,24 +102,19 @@ fn moved(cx: &AdminContext) -> Option<v1::MovedBytes> {
     Some(v1::MovedBytes { hub, readers, kept, refused })
 }
 
-/// The same with how far each hub has copied the log, which the hub that leads knows. If it does not answer soon, nobody does.
-pub(super) async fn status_of_all(cx: &AdminContext) -> v1::StatusReply {
-    let mut status = status(cx);
-    if cx.raft.is_leader() {
-        return status;
+/// Gives a hub that was just elected the time to commit its first entry and to hear from the voters. Until then openraft refuses
+/// changes, and hubs look absent that are only far away.
+async fn wait_until_established(cx: &AdminContext) {
+    let is_established = || {
+        let metrics = cx.raft.metrics().borrow_watched().clone();
+        let has_committed =
+            metrics.last_applied.is_some_and(|id| *id.committed_leader_id() == metrics.vote.leader_id);
+        has_committed && voters(cx).into_iter().all(|(voter, answers)| answers || !cx.mesh.reaches(voter))
+    };
+    let until = tokio::time::Instant::now() + ALIVE_WITHIN;
+    while cx.raft.is_leader() && !is_established() && tokio::time::Instant::now() < until {
+        tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    let ask = |mut leader: Leader, request| async move { leader.status(request).await };
-    let asked = Request::new(());
-    let known = pass_on::to_leader(cx, &asked, v1::StatusRequest {}, ask);
-    if let Ok(Ok(known)) = tokio::time::timeout(KNOWN_WITHIN, known).await {
-        let id = |hub: &v1::HubInfo| hub.node.as_ref().map(|node| node.node_id);
-        for hub in &mut status.hubs {
-            let node = id(hub);
-            let same = known.hubs.iter().find(|other| id(other) == node);
-            hub.matched_index = same.and_then(|same| same.matched_index);
-        }
-    }
-    status
 }
 
 pub(super) async fn add_hub(
@@ -130,6 +128,7 @@ pub(super) async fn add_hub(
     if node.node_id == 0 || !has_addrs(&node) {
         return Err(Status::invalid_argument("a hub has an id above 0 and three addresses host:port"));
     }
+    wait_until_established(cx).await;
     if !cx.raft.is_leader() {
         let leader = cx.raft.current_leader().await;
         let at = cx.mesh.group.all().into_iter().find(|node| Some(node.node_id) == leader);
@@ -216,9 +215,13 @@ fn check_all_vote(voters: &BTreeMap<u64, bool>, newcomer: u64) -> Result<(), Sta
     )))
 }
 
-/// Why the group is as it was: openraft names the hub to ask instead, also where none leads.
-fn unchanged(cx: &AdminContext, error: &impl Display) -> Status {
-    pass_on::nobody_leads(cx, &format!("the group could not be changed, ask again: {error}"))
+/// Why the group is as it was. openraft's own words for a change of leader name hubs that it does not know as "None".
+fn unchanged(cx: &AdminContext, error: &ChangeError) -> Status {
+    let why = match error.forward_to_leader() {
+        Some(_) => "the leader changed, or lost its majority".to_owned(),
+        None => error.to_string(),
+    };
+    pass_on::nobody_leads(cx, &format!("the group could not be changed, ask again: {why}"))
 }
 
 /// Whether a learner has the log up to `target`. An error where nobody would ever learn of it: only the hub that leads
@@ -264,6 +267,7 @@ pub(super) async fn remove_hub(
     request: &Request<v1::RemoveHubRequest>,
 ) -> Result<v1::RemoveHubReply, Status> {
     let id = request.get_ref().node_id;
+    wait_until_established(cx).await;
     if cx.raft.is_leader() {
         may_go(cx, id)?;
         if id != cx.mesh.group.own_id() {

@@ -16,7 +16,7 @@ pub(super) type Leader = AdminServiceClient<HubChannel>;
 /// Marks a question one hub passes on to another, which does not pass it on again.
 const FORWARDED_ONCE: &str = "loop-passed-on";
 /// How long the leader may take. Less than hubctl waits for one hub.
-const ASK_WITHIN: Duration = Duration::from_secs(4);
+const ASK_WITHIN: Duration = Duration::from_secs(8);
 
 /// Asks the leader `message`, unless another hub has already passed it on to this one.
 pub(super) async fn to_leader<M, N, T, F>(

@@ -8,6 +8,9 @@ fn well() -> Facts {
         voters: vec![(1, true), (2, true), (3, true)],
         strangers: Vec::new(),
         leader: Some(2),
+        replication: None,
+        links: LinkMatrix::default(),
+        stalled: Ailing::default(),
         quorum: true,
         led_ago: Some(Duration::from_millis(90)),
         current: true,
@@ -72,6 +75,7 @@ fn messages_that_may_come_twice_are_told_when_browsers_send_them_for_longer() {
 fn a_hub_is_ready_only_if_it_would_serve_a_read_and_a_write_now() {
     let lacks = [
         Facts { quorum: false, ..well() },
+        Facts { replication: Some(v1::Replication::default()), ..well() },
         Facts { current: false, ..well() },
         Facts { has_room: false, ..well() },
         Facts { peers_connected: 0, ..well() },
@@ -146,6 +150,20 @@ fn a_hub_that_is_away_is_told_with_what_the_group_can_still_bear() {
     let five = vec![(1, true), (2, true), (3, true), (4, false), (5, true)];
     let five = only(&Facts { voters: five, ..well() });
     assert!(five.contains("4 of 5 hubs, and 1 more may go"), "{five}");
+}
+
+#[test]
+fn a_leader_that_answers_but_cannot_commit_is_not_said_to_go_on() {
+    let voters = vec![(1, true), (2, true), (3, false)];
+    let facts = Facts { voters, replication: Some(v1::Replication::default()), ..well() };
+    assert!(only(&facts).starts_with("the group cannot commit"), "{}", only(&facts));
+    assert_eq!((report(&facts).may_fail, report(&well()).may_fail), (Some(0), Some(1)));
+}
+
+#[test]
+fn a_connected_primary_that_does_not_answer_is_named() {
+    let text = only(&Facts { stalled: ailing(1, &[7], &[(3, "attic")]), ..well() });
+    assert!(text.contains("(f7) have waited") && text.contains("p3 \"attic\" is connected"), "{text}");
 }
 
 #[test]

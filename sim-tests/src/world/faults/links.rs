@@ -7,7 +7,34 @@ use rand::{RngExt, seq::IndexedRandom};
 use super::{FaultKind, Place, link};
 use crate::world::World;
 
+/// What passes between two hubs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LinkState {
+    /// Everything.
+    Up,
+    /// Nothing.
+    Cut,
+    /// Only what the first one sends.
+    OnlyThere,
+    /// Only what the second one sends.
+    OnlyBack,
+    /// Everything and nothing, in turns of less than a second.
+    Flapping,
+}
+
 impl World {
+    /// Puts the link between two hubs into this state, for `time`.
+    pub fn set_link(&mut self, hub: usize, other: usize, state: LinkState, time: Duration) {
+        let (one, other) = (self.hub_name(hub), self.hub_name(other));
+        match state {
+            LinkState::Up => false,
+            LinkState::Cut => self.ail_link(&one, &other, FaultKind::Cut, time),
+            LinkState::OnlyThere => self.silence(&other, &one, true, time),
+            LinkState::OnlyBack => self.silence(&one, &other, true, time),
+            LinkState::Flapping => self.ail_link(&one, &other, FaultKind::Flapping, time),
+        };
+    }
+
     fn everybody(&self) -> Vec<String> {
         let hubs = self.hubs_left().into_iter().map(|hub| self.hub_name(hub));
         let peers = self.peers.iter().map(|peer| peer.machine.name.clone());

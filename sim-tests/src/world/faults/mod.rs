@@ -19,17 +19,13 @@ use std::{
 use loop_proto::v1::PeerState;
 use rand::{RngExt, seq::IndexedRandom};
 
-use super::{
-    World,
-    disk::Knobs,
-    net::{LATENCY_MAX, LATENCY_MIN},
-    operator::Order,
-};
+use super::{World, disk::Knobs, operator::Order};
 
 /// After a machine has stopped by itself, its supervisor starts it again.
 const RESTART_AFTER: Duration = Duration::from_millis(700);
 
 pub use self::{
+    links::LinkState,
     replaced::{FOUND, REPLACED},
     words::lied,
 };
@@ -360,11 +356,7 @@ impl World {
                 ends.for_each(|hub| hub.machine.net().refuse(None));
             }
             (Place::Link((one, other)), FaultKind::Held) => self.sim.release(one.as_str(), other.as_str()),
-            (Place::Link((one, other)), _) => {
-                // First both bounds, then the upper one: the lower must never be above it.
-                self.sim.set_link_latency(one.as_str(), other.as_str(), LATENCY_MIN);
-                self.sim.set_link_max_message_latency(one.as_str(), other.as_str(), LATENCY_MAX);
-            }
+            (Place::Link((one, other)), _) => self.restore_distance(one, other),
             (Place::Standing(id), _) => self.desk.order(Order::State(*id, PeerState::Active)),
             (Place::Clock(name), _) => {
                 self.hubs

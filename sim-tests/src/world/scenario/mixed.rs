@@ -7,7 +7,7 @@ use rand::{
     seq::{IndexedRandom, SliceRandom},
 };
 
-use super::{begin, millis, secs, strike};
+use super::{begin, begin_monitored, millis, secs, strike};
 use crate::world::{
     Failure, Pace, Shape, World,
     faults::{self, Kind},
@@ -50,7 +50,7 @@ pub(super) fn chaos(world: &mut World) -> Result<(), Failure> {
     let rounds = world.rng.random_range(5..25);
     let day_ms = world.rng.random_range(4_000..20_000);
     world.tune(|tuning| tuning.empty_forum_age_ms = day_ms);
-    begin(world)?;
+    begin_monitored(world)?;
     for habit in [Habit::TypesAndDeletes, Habit::SaysOneThing, Habit::TypesAndDeletes, Habit::TypesAndLeaves]
     {
         world.add_leaver(habit);
@@ -78,7 +78,7 @@ pub(super) fn watched(world: &mut World) -> Result<(), Failure> {
 }
 
 fn mixed(world: &mut World, kinds: &[Kind], rounds: u32) -> Result<(), Failure> {
-    begin(world)?;
+    begin_monitored(world)?;
     strikes(world, kinds, rounds)
 }
 

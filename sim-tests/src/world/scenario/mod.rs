@@ -3,9 +3,11 @@
 mod caught;
 mod churn;
 mod deserted;
+mod distance;
 mod empty;
 mod famous;
 mod hubs;
+mod links;
 mod mixed;
 mod moves;
 mod outdated;
@@ -25,6 +27,7 @@ pub use self::{
     empty::{CLOSED, OPENED_ANEW},
     famous::FULL,
     hubs::ALL_REPLACED,
+    links::{PATTERN_PARTS, link_patterns},
     moves::{GREW, LATE, move_steps},
     outdated::KEPT,
     phased::PARTS,
@@ -77,6 +80,46 @@ pub const SCENARIOS: &[Scenario] = &[
         "one hub alone does not reach the leader, which leads on",
         hubs::missed_by_one,
     ),
+    Scenario::new(
+        "distances",
+        "distances change while everybody writes, and nothing fails",
+        distance::distances,
+    ),
+    Scenario::new(
+        "far-hub",
+        "one hub is far away: it catches up, counts, and does not keep the lead",
+        distance::far_hub,
+    )
+    .in_a(three_hubs),
+    Scenario::new(
+        "stalled-disks",
+        "most hubs answer but write nothing, and health says so",
+        distance::stalled_disks,
+    )
+    .in_a(three_hubs),
+    Scenario::new(
+        "silent-peer",
+        "peers stay connected but read next to nothing, and health says so",
+        distance::silent_peer,
+    ),
+    Scenario::new(
+        "link-patterns",
+        "every way to cut the links of three hubs, a part with each seed",
+        links::of_three,
+    )
+    .in_a(three_hubs),
+    Scenario::new(
+        "link-samples",
+        "three of five hubs stay linked, whatever the other links do",
+        links::of_five,
+    )
+    .in_a(five_hubs),
+    Scenario::new(
+        "minority-leader",
+        "the leader of five hubs reaches one follower only",
+        links::minority_leader,
+    )
+    .in_a(five_hubs),
     Scenario::new("primary-lost", "the peer that executes is lost", peers::primary_lost),
     Scenario::new(
         "all-peers-away",
@@ -257,8 +300,32 @@ fn begin(world: &mut World) -> Result<(), Failure> {
     world.run_for(secs(1))
 }
 
-fn calm(world: &mut World) -> Result<(), Failure> {
+/// As [`begin`], with health watched: all is well within ten seconds of the start, and from then on it must be true.
+fn begin_monitored(world: &mut World) -> Result<(), Failure> {
+    all_is_well(world, FORMED_WITHIN)?;
     begin(world)?;
+    world.add_canary();
+    Ok(())
+}
+
+/// Lets time pass until every hub says that all is well.
+fn all_is_well(world: &mut World, within: Duration) -> Result<(), Failure> {
+    let monitor = world.monitor();
+    world.run_until("all well", within, |world| {
+        world.roster.names().iter().try_for_each(|hub| monitor.is_well(hub))
+    })
+}
+
+fn three_hubs(seed: u64) -> Shape {
+    Shape { hubs: 3, ..Shape::any(seed) }
+}
+
+fn five_hubs(seed: u64) -> Shape {
+    Shape { hubs: 5, ..Shape::any(seed) }
+}
+
+fn calm(world: &mut World) -> Result<(), Failure> {
+    begin_monitored(world)?;
     world.run_for(secs(5))?;
     world.settle()
 }

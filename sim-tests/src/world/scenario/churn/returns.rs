@@ -83,7 +83,7 @@ pub(in super::super) fn late_removals(world: &mut World) -> Result<(), Failure> 
         if let Some(peer) = world.peer_of(leaver) {
             world.leaves(peer, Exit::Power);
         }
-        let known = world.shape.pace.known_within();
+        let known = world.known_within();
         world.run_for(known)?;
         for _ in 0..4 {
             for peer in held.replicas.iter().copied() {

@@ -1,0 +1,116 @@
+//! Spares a new leader the search for the end of each follower's log.
+//!
+//! openraft finds that end by binary search, one round trip a step, and commits nothing until it has: about eight round trips in a
+//! log of 100,000 entries. But each vote names the voter's last entry, which is on its disk. So the probes of that search are
+//! answered here, from the vote, and the first append that is sent already starts at the right entry.
+
+use std::{
+    collections::BTreeMap,
+    sync::atomic::{AtomicU64, Ordering},
+};
+
+use loop_raft_store::{
+    raft_node::{Append, Appended, VoteRequest, VoteResponse},
+    raft_types::{LeaderId, LogId},
+};
+use openraft::raft::StreamAppendError;
+use parking_lot::Mutex;
+
+/// Where the logs of the hubs that voted for this one end.
+#[derive(Default)]
+pub struct VoterLogs {
+    /// By voter: the term and candidate of its vote, and its last entry.
+    ends: Mutex<BTreeMap<u64, (LeaderId, LogId)>>,
+    probes_answered: AtomicU64,
+}
+
+impl VoterLogs {
+    /// Remembers the last entry of a hub that has granted its vote, if this hub's log contains that entry.
+    pub(super) fn record_vote(&self, voter: u64, request: &VoteRequest, response: &VoteResponse) {
+        let (Some(own), Some(last)) = (request.last_log_id, response.last_log_id) else { return };
+        // Of two entries of the same leader, a log with the later one has the earlier one too.
+        let is_shared =
+            last.committed_leader_id() == own.committed_leader_id() && last.index() <= own.index();
+        if response.vote_granted && response.vote == request.vote && is_shared {
+            self.ends.lock().insert(voter, (request.vote.leader_id, last));
+        }
+    }
+
+    /// The answer that `voter` would give to `probe`. `None` if the probe must be sent.
+    pub(super) fn answer(&self, voter: u64, probe: &Append) -> Option<Appended> {
+        // A heartbeat has no entries, and is there to be delivered.
+        let probe_end = probe.entries.last()?.log_id;
+        let mut ends = self.ends.lock();
+        let (_, last) = ends.get(&voter).copied().filter(|(leader, _)| *leader == probe.vote.leader_id)?;
+        let answer = match probe.prev_log_id {
+            Some(prev) if prev == last => {
+                // From here on the voter's log grows.
+                ends.remove(&voter);
+                return None;
+            }
+            Some(prev) if prev > last => Err(StreamAppendError::Conflict(prev)),
+            _ => Ok(Some(probe_end.min(last))),
+        };
+        self.probes_answered.fetch_add(1, Ordering::SeqCst);
+        Some(answer)
+    }
+
+    /// Counts the probes that were answered here.
+    ///
+    /// openraft takes every answer as proof that the follower still accepts this leader, which these are not. So a confirmation of
+    /// the leadership holds only if this number has not changed while it was made.
+    pub fn probes_answered(&self) -> u64 {
+        self.probes_answered.load(Ordering::SeqCst)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use loop_raft_store::raft_types::{Entry, Vote};
+    use openraft::entry::RaftEntry;
+
+    use super::*;
+
+    fn log_id(term: u64, index: u64) -> LogId {
+        LogId::new(LeaderId { term, node_id: 3 }, index)
+    }
+
+    /// Hub 1 stands in term 8 with 1,000 entries, and hub 2 answers.
+    fn after_vote(granted: bool, voter_last: LogId) -> VoterLogs {
+        let (logs, vote) = (VoterLogs::default(), Vote::new(8, 1));
+        let request = VoteRequest::new(vote, Some(log_id(7, 1000)));
+        logs.record_vote(2, &request, &VoteResponse::new(vote, Some(voter_last), granted));
+        logs
+    }
+
+    fn probe(term: u64, prev: u64, entries: u64) -> Append {
+        let entries = (1..=entries).map(|offset| Entry::new_blank(log_id(7, prev + offset))).collect();
+        Append {
+            vote: Vote::new_committed(term, 1),
+            prev_log_id: Some(log_id(7, prev)),
+            entries,
+            leader_commit: None,
+        }
+    }
+
+    #[test]
+    fn probes_are_answered_until_one_starts_at_the_voters_last_entry() {
+        let logs = after_vote(true, log_id(7, 990));
+        assert_eq!(logs.answer(2, &probe(8, 500, 300)), Some(Ok(Some(log_id(7, 800)))));
+        assert_eq!(logs.answer(2, &probe(8, 900, 100)), Some(Ok(Some(log_id(7, 990)))));
+        assert_eq!(logs.answer(2, &probe(8, 995, 5)), Some(Err(StreamAppendError::Conflict(log_id(7, 995)))));
+        assert_eq!(logs.probes_answered(), 3);
+        assert_eq!(logs.answer(2, &probe(8, 990, 5)), None);
+        assert_eq!(logs.answer(2, &probe(8, 995, 5)), None, "the voter may have entry 995 by now");
+    }
+
+    #[test]
+    fn heartbeats_other_terms_refusals_and_diverged_logs_are_not_answered() {
+        let logs = after_vote(true, log_id(7, 990));
+        assert_eq!(logs.answer(2, &probe(8, 500, 0)), None);
+        assert_eq!(logs.answer(2, &probe(9, 500, 300)), None);
+        assert_eq!(logs.answer(4, &probe(8, 500, 300)), None);
+        assert_eq!(after_vote(false, log_id(7, 990)).answer(2, &probe(8, 500, 300)), None);
+        assert_eq!(after_vote(true, log_id(6, 990)).answer(2, &probe(8, 500, 300)), None);
+    }
+}
