@@ -175,6 +175,15 @@ impl Topology {
         self.state.lock().replication.get(&leader).cloned()
     }
 
+    /// The hubs that replicate from another hub that commits, and with which this one, `own`, lacks a link in either direction.
+    pub fn unlinked_followers(&self, own: u64) -> Vec<u64> {
+        let (links, state) = (self.matrix(own), self.state.lock());
+        let reports =
+            state.replication.iter().filter(|(leader, report)| **leader != own && report.committing);
+        let replicating = reports.flat_map(|(_, report)| &report.hubs).filter(|hub| hub.replicating);
+        replicating.map(|hub| hub.hub_id).filter(|hub| !links.is_connected(own, *hub)).collect()
+    }
+
     /// Wakes when a link opens or breaks, and when this hub's verdict as the leader changes.
     pub fn subscribe(&self) -> watch::Receiver<()> {
         self.changed.subscribe()

@@ -13,6 +13,7 @@ mod guard;
 mod joining;
 mod lines;
 mod outgoing;
+mod partition;
 mod reports;
 mod service;
 mod turn;

@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    ops::Range,
     sync::Arc,
     time::Duration,
 };
@@ -26,6 +25,7 @@ use super::{
     catch_up::CatchUp,
     context::PeersContext,
     feed::{self, HeldForums, Trimmed},
+    partition,
 };
 use crate::{log::PROPOSE_WITHIN, mesh::connection::PeerConnection};
 
@@ -34,11 +34,6 @@ const KEPT_TOLD_EVERY: Duration = Duration::from_secs(3600);
 
 /// Most looks at whether a peer should have another secret, in the time for which it keeps one: each answer is an entry of the log.
 const RENEWALS_MAX: u32 = 100_000;
-
-/// When a hub sends its peers away, counted from the loss of its majority. Before, an election may end the trouble. A peer that is still
-/// here afterwards has found no better hub, and a backup without a majority needs it.
-const SENDS_AWAY: Range<Duration> = Duration::from_secs(2)..Duration::from_secs(10);
-const CUT_OFF_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Forums described in one go.
 const DESCRIBED_AT_ONCE: usize = 1024;
@@ -50,7 +45,7 @@ pub(super) async fn run(cx: PeersContext, connection: Arc<PeerConnection>, hello
         biased;
         () = cx.shutdown.cancelled() => "this hub is shutting down",
         _ = gone.wait_for(|gone| *gone) => "this connection has ended",
-        () = cut_off(&cx) => "this hub does not reach a majority of hubs: try another one",
+        why = partition::wait_until_cut_off(&cx) => why,
         sent = send_all(&cx, &connection, &hello) => match sent {
             Ok(Trimmed { trimmed_through }) => {
                 tracing::warn!(
@@ -65,19 +60,6 @@ pub(super) async fn run(cx: PeersContext, connection: Arc<PeerConnection>, hello
     // If the stream is full or broken the peer notices by itself.
     let _ = connection.try_send(Kind::GoAway(v1::GoAway { reason: why.into() }));
     connection.gone.send_replace(true);
-}
-
-/// Resolves when the peer should look for another hub, because this one has lost the majority. The others may go on without it, and
-/// cannot serve a forum whose peers stay here.
-async fn cut_off(cx: &PeersContext) {
-    let freshness = cx.log.freshness();
-    loop {
-        sleep(CUT_OFF_CHECK_INTERVAL).await;
-        let lost_for = freshness.led_ago().and_then(|ago| ago.checked_sub(freshness.patience()));
-        if lost_for.is_some_and(|lost_for| SENDS_AWAY.contains(&lost_for)) {
-            return;
-        }
-    }
 }
 
 /// Keeps telling the peer which published files and uploaded pictures it is counted on for: the others go from its disk, as most

@@ -69,15 +69,19 @@ impl Transport for HubTransport {
     fn append(&self, hub: u64, mut requests: Appends, ttl: Duration) -> Call<Replies> {
         let (client, voter_logs) = (self.client(hub), self.voter_logs.clone());
         Box::pin(async move {
-            let first = requests.next().await;
-            if let Some(answer) = first.as_ref().and_then(|probe| voter_logs.answer(hub, probe)) {
+            let Some(first) = requests.next().await else { return Ok(stream::empty().boxed()) };
+            if let Some(answer) = voter_logs.answer(hub, &first) {
                 return Ok(stream::iter([Ok(answer)]).boxed());
             }
-            let requests = stream::iter(first).chain(requests).map(|request| append_to_proto(&request));
+            let leader = first.vote.leader_id;
+            let requests = stream::iter([first]).chain(requests).map(|request| append_to_proto(&request));
             let replies = within(ttl, client?.append(requests)).await?;
-            let replies = replies.map(|reply| match reply {
-                Ok(reply) => append_result(reply),
-                Err(status) => Err(unreachable(&status).into()),
+            let replies = replies.map(move |reply| {
+                let appended = append_result(reply.map_err(|status| unreachable(&status))?)?;
+                if let Ok(acked) = appended {
+                    voter_logs.record_ack(hub, leader, acked);
+                }
+                Ok(appended)
             });
             Ok(replies.boxed())
         })
@@ -106,6 +110,7 @@ impl Transport for HubTransport {
 
     fn install_snapshot(&self, hub: u64, vote: Vote, snapshot: Snapshot) -> Call<Installed> {
         let group = self.group.clone();
+        self.voter_logs.record_ack(hub, vote.leader_id, snapshot.meta.last_log_id);
         Box::pin(async move {
             let client = || group.line(hub).map(over);
             let reply =

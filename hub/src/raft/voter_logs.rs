@@ -19,9 +19,18 @@ use parking_lot::Mutex;
 /// Where the logs of the hubs that voted for this one end.
 #[derive(Default)]
 pub struct VoterLogs {
-    /// By voter: the term and candidate of its vote, and its last entry.
-    ends: Mutex<BTreeMap<u64, (LeaderId, LogId)>>,
+    voters: Mutex<BTreeMap<u64, VoterLog>>,
     probes_answered: AtomicU64,
+}
+
+/// What is known of one hub's log in one term of this hub.
+#[derive(Clone, Copy)]
+struct VoterLog {
+    leader: LeaderId,
+    /// Its last entry when it voted. The vote of a far hub arrives after replication has begun.
+    voted_with: Option<LogId>,
+    /// The last entry that it has acknowledged since.
+    acked: Option<LogId>,
 }
 
 impl VoterLogs {
@@ -32,7 +41,24 @@ impl VoterLogs {
         let is_shared =
             last.committed_leader_id() == own.committed_leader_id() && last.index() <= own.index();
         if response.vote_granted && response.vote == request.vote && is_shared {
-            self.ends.lock().insert(voter, (request.vote.leader_id, last));
+            self.update(voter, request.vote.leader_id, |log| log.voted_with = Some(last));
+        }
+    }
+
+    /// Remembers that `voter` has the log up to `acked`. Must be called before openraft hears of that.
+    pub(super) fn record_ack(&self, voter: u64, leader: LeaderId, acked: Option<LogId>) {
+        self.update(voter, leader, |log| log.acked = log.acked.max(acked));
+    }
+
+    fn update(&self, voter: u64, leader: LeaderId, update: impl FnOnce(&mut VoterLog)) {
+        let unknown = VoterLog { leader, voted_with: None, acked: None };
+        let mut voters = self.voters.lock();
+        let log = voters.entry(voter).or_insert(unknown);
+        if log.leader < leader {
+            *log = unknown;
+        }
+        if log.leader == leader {
+            update(log);
         }
     }
 
@@ -40,14 +66,11 @@ impl VoterLogs {
     pub(super) fn answer(&self, voter: u64, probe: &Append) -> Option<Appended> {
         // A heartbeat has no entries, and is there to be delivered.
         let probe_end = probe.entries.last()?.log_id;
-        let mut ends = self.ends.lock();
-        let (_, last) = ends.get(&voter).copied().filter(|(leader, _)| *leader == probe.vote.leader_id)?;
+        let log = self.voters.lock().get(&voter).copied().filter(|log| log.leader == probe.vote.leader_id)?;
+        // Once the voter's log has grown, its vote is out of date.
+        let last = log.voted_with.filter(|last| log.acked <= Some(*last))?;
         let answer = match probe.prev_log_id {
-            Some(prev) if prev == last => {
-                // From here on the voter's log grows.
-                ends.remove(&voter);
-                return None;
-            }
+            Some(prev) if prev == last => return None,
             Some(prev) if prev > last => Err(StreamAppendError::Conflict(prev)),
             _ => Ok(Some(probe_end.min(last))),
         };
@@ -101,7 +124,15 @@ mod tests {
         assert_eq!(logs.answer(2, &probe(8, 995, 5)), Some(Err(StreamAppendError::Conflict(log_id(7, 995)))));
         assert_eq!(logs.probes_answered(), 3);
         assert_eq!(logs.answer(2, &probe(8, 990, 5)), None);
-        assert_eq!(logs.answer(2, &probe(8, 995, 5)), None, "the voter may have entry 995 by now");
+    }
+
+    #[test]
+    fn a_vote_that_arrives_after_an_ack_cannot_contradict_it() {
+        let (logs, vote) = (VoterLogs::default(), Vote::new(8, 1));
+        logs.record_ack(2, vote.leader_id, Some(log_id(7, 995)));
+        let request = VoteRequest::new(vote, Some(log_id(7, 1000)));
+        logs.record_vote(2, &request, &VoteResponse::new(vote, Some(log_id(7, 990)), true));
+        assert_eq!(logs.answer(2, &probe(8, 995, 5)), None);
     }
 
     #[test]

@@ -44,6 +44,7 @@ pub(super) fn far_hub(world: &mut World) -> Result<(), Failure> {
         Some(leader) if leader != far => Ok(()),
         leader => Err(format!("{leader:?} does")),
     })?;
+    world.run_for(secs(1))?;
     all_is_well(world, secs(5))?;
     let (leader, term) = (world.leader().expect("a hub leads"), term_of(world, far));
     world.kill_hub(far, secs(4));
