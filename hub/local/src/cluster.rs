@@ -14,7 +14,8 @@ use loop_net::tls::Authority;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    LocalConfig, LocalError, Signal, Stopped,
+    DelayProxy, LocalConfig, LocalError, Signal, Stopped,
+    distance::{self, listen_address},
     files::{self, failed},
     guard::Guard,
     layout::Layout,
@@ -75,6 +76,8 @@ pub struct LocalCluster {
     join_token: String,
     admin_token: String,
     group_secret: String,
+    /// They simulate distance for as long as they are held.
+    _proxies: Vec<DelayProxy>,
     /// Held, not used: keeps a second launcher out of the folder.
     _lock: File,
 }
@@ -112,6 +115,7 @@ impl LocalCluster {
         let logs = config.data_dir.join("logs");
         fs::create_dir_all(&logs).map_err(failed("make", &logs))?;
         let mut cluster = Self {
+            _proxies: distance::start_proxies(&config, &layout)?,
             config,
             layout,
             hubs: Vec::new(),
@@ -166,9 +170,9 @@ impl LocalCluster {
         args.pair("--node-id", self.layout.id(at))
             .pair("--data-dir", self.data_dir(Who::Hub(at)).display())
             .pair("--http-listen", self.hub_http(at))
-            .pair("--grpc-listen", self.hub_grpc(at))
+            .pair("--grpc-listen", listen_address(self.hub_grpc(at), self.config.peer_rtt))
             .pair("--ops-listen", self.hub_ops(at))
-            .pair("--hub-listen", self.hub_link(at))
+            .pair("--hub-listen", listen_address(self.hub_link(at), self.config.hub_rtt))
             .pair("--cluster", self.layout.cluster_argument())
             .flag("--storm")
             .option("--log-engine", self.config.log_engine.as_ref().or(self.layout.engine.as_ref()))
@@ -356,7 +360,7 @@ impl LocalCluster {
 
     /// Waits until every running hub is ready and every running peer connected. Fails as soon as one ends.
     pub async fn wait_ready(&mut self) -> Result<(), LocalError> {
-        let deadline = Instant::now() + self.config.ready_within;
+        let deadline = Instant::now() + self.config.scaled(self.config.ready_within);
         for at in 0..self.hubs.len() {
             if self.hubs[at].pid().is_some() {
                 self.wait_hub(at, deadline).await?;
@@ -392,8 +396,9 @@ impl LocalCluster {
     async fn connected_everywhere(&self) -> Result<Vec<String>, String> {
         let mut everywhere: Option<Vec<String>> = None;
         for at in (0..self.hubs.len()).filter(|at| self.hubs[*at].pid().is_some()) {
-            let admin = Admin::new(&[self.hub_ops(at).to_string()], Duration::from_secs(1))
-                .and_then(|admin| admin.with_token(self.admin_token.clone().into()));
+            let admin =
+                Admin::new(&[self.hub_ops(at).to_string()], self.config.scaled(Duration::from_secs(1)))
+                    .and_then(|admin| admin.with_token(self.admin_token.clone().into()));
             let here = connected_names(&admin.map_err(|error| error.to_string())?).await?;
             everywhere = Some(match everywhere {
                 None => here,
@@ -441,7 +446,7 @@ impl LocalCluster {
         let process = self.get(who);
         LocalError::NotReady {
             name: process.name().to_owned(),
-            within: self.config.ready_within,
+            within: self.config.scaled(self.config.ready_within),
             last,
             log: process.log().to_path_buf(),
             tail: process.log_tail(),

@@ -10,6 +10,12 @@ use super::LocalError;
 /// Most peers one machine is asked to run.
 const PEERS_MAX: u16 = 64;
 
+/// Longest simulated round trip: several times that of a satellite link.
+const RTT_MAX: Duration = Duration::from_secs(2);
+
+/// For each such amount of simulated round trips, the launcher's waits grow by their length on loopback.
+const RTT_PER_EXTRA_WAIT: Duration = Duration::from_millis(500);
+
 /// First HTTP port when neither the caller nor the data folder says otherwise.
 pub(super) const HTTP_PORT: u16 = 8080;
 
@@ -65,8 +71,12 @@ pub struct LocalConfig {
     pub peer_args: Vec<String>,
     /// Environment variables for every process, added to this one's.
     pub env: Vec<(String, String)>,
-    /// How long the system may take until every hub is ready and every peer is connected.
+    /// How long the system may take until every hub is ready and every peer is connected. Simulated distance adds to it.
     pub ready_within: Duration,
+    /// Simulated round-trip time between any two hubs, up to 2 s. Zero: they connect directly.
+    pub hub_rtt: Duration,
+    /// Simulated round-trip time between a peer and any hub, up to 2 s. Zero: they connect directly.
+    pub peer_rtt: Duration,
 }
 
 impl LocalConfig {
@@ -90,6 +100,8 @@ impl LocalConfig {
             env: Vec::new(),
             // An election takes a second or two; the rest is room for a machine that is also compiling.
             ready_within: Duration::from_secs(60),
+            hub_rtt: Duration::ZERO,
+            peer_rtt: Duration::ZERO,
         }
     }
 
@@ -105,7 +117,21 @@ impl LocalConfig {
         if self.peers > PEERS_MAX {
             return Err(LocalError::Peers { asked: self.peers, max: PEERS_MAX });
         }
+        for (rtt, flag) in [(self.hub_rtt, "--hub-rtt-ms"), (self.peer_rtt, "--peer-rtt-ms")] {
+            if rtt > RTT_MAX {
+                return Err(LocalError::RoundTrip {
+                    asked_ms: rtt.as_millis(),
+                    max_ms: RTT_MAX.as_millis(),
+                    flag,
+                });
+            }
+        }
         Ok(())
+    }
+
+    /// Extends a wait that is long enough on loopback to allow for the simulated distance.
+    pub(super) fn scaled(&self, wait: Duration) -> Duration {
+        wait + wait.mul_f64((self.hub_rtt + self.peer_rtt).div_duration_f64(RTT_PER_EXTRA_WAIT))
     }
 
     /// The path of binary `name`: in `bin_dir`, else in the folder named by `LOOP_BIN_DIR`, else beside this
@@ -140,6 +166,23 @@ mod tests {
             let config = LocalConfig { hubs, ..LocalConfig::new("x") };
             assert_eq!(config.validate().is_ok(), ok, "{hubs} hubs");
         }
+    }
+
+    #[test]
+    fn round_trip_above_the_limit_is_rejected_with_its_flag() {
+        let longest = LocalConfig { hub_rtt: RTT_MAX, peer_rtt: RTT_MAX, ..LocalConfig::new("x") };
+        longest.validate().unwrap();
+        let error = |config: LocalConfig| config.validate().unwrap_err().to_string();
+        assert!(error(LocalConfig { hub_rtt: RTT_MAX * 2, ..longest.clone() }).contains("--hub-rtt-ms"));
+        assert!(error(LocalConfig { peer_rtt: Duration::MAX, ..longest }).contains("--peer-rtt-ms"));
+    }
+
+    #[test]
+    fn waits_grow_with_distance_only() {
+        let (near, wait) = (LocalConfig::new("x"), Duration::from_secs(10));
+        assert_eq!(near.scaled(wait), wait);
+        let far = LocalConfig { hub_rtt: RTT_PER_EXTRA_WAIT, peer_rtt: RTT_PER_EXTRA_WAIT, ..near };
+        assert_eq!(far.scaled(wait), wait * 3);
     }
 
     #[test]

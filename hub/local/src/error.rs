@@ -16,6 +16,19 @@ pub enum LocalError {
         /// The limit.
         max: u16,
     },
+    /// A simulated round trip above the limit.
+    #[error("a round trip of {asked_ms} ms was asked for; at most {max_ms} ms can be simulated ({flag})")]
+    RoundTrip {
+        /// What was asked for.
+        asked_ms: u128,
+        /// The limit.
+        max_ms: u128,
+        /// The flag that sets it.
+        flag: &'static str,
+    },
+    /// The system gave no thread or file descriptor to a delaying proxy.
+    #[error("cannot start the proxy that simulates distance: {0}")]
+    Proxy(#[source] io::Error),
     /// A port range that leaves 1 to 65535.
     #[error("{count} ports from {first} on do not fit below 65536 ({flag})")]
     PortRange {

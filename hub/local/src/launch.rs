@@ -60,7 +60,7 @@ impl LocalCluster {
         for at in known.iter().chain(new.first()) {
             cluster.try_and_tell(Who::Peer(*at), &mut launch);
         }
-        let deadline = Instant::now() + cluster.config.ready_within;
+        let deadline = Instant::now() + cluster.config.scaled(cluster.config.ready_within);
         cluster.await_hubs(&mut launch, deadline).await;
         if let Some(at) = replaced {
             cluster.replace_now(at, &mut launch, deadline).await?;
@@ -167,7 +167,7 @@ impl LocalCluster {
             // Without a peer a hub may never call itself ready.
             let no_peer = self.peers.iter().all(|peer| peer.pid().is_none());
             if no_peer || launch.ready.len() >= majority(self.in_group().len()) {
-                until = until.min(Instant::now() + LATE_HUBS);
+                until = until.min(Instant::now() + self.config.scaled(LATE_HUBS));
             } else if self.unserved().is_some() {
                 until = until.min(Instant::now() + HOPELESS_HUBS);
             }
@@ -193,14 +193,14 @@ impl LocalCluster {
 
     /// Waits until the hubs know this peer. Whether they do.
     async fn joins(&mut self, at: usize, launch: &mut Launch) -> bool {
-        let until = Instant::now() + LATE_PEERS;
-        let Ok(admin) = self.admin(Duration::from_secs(1)) else { return false };
+        let until = Instant::now() + self.config.scaled(LATE_PEERS);
+        let Ok(admin) = self.admin(self.config.scaled(Duration::from_secs(1))) else { return false };
         loop {
             launch.troubles.extend(self.take_ended());
             if self.peers[at].pid().is_none() {
                 return false;
             }
-            if seen_peers(&admin).await.contains_key(self.peers[at].name()) {
+            if seen_peers(&admin, self.config.scaled(SEEN_WITHIN)).await.contains_key(self.peers[at].name()) {
                 return true;
             }
             if Instant::now() >= until {
@@ -212,11 +212,11 @@ impl LocalCluster {
 
     /// Until every peer that runs is connected, or is known not to be let in, or the time is up.
     async fn await_peers(&mut self, launch: &mut Launch) {
-        let until = Instant::now() + LATE_PEERS;
-        let Ok(admin) = self.admin(Duration::from_secs(1)) else { return };
+        let until = Instant::now() + self.config.scaled(LATE_PEERS);
+        let Ok(admin) = self.admin(self.config.scaled(Duration::from_secs(1))) else { return };
         loop {
             launch.troubles.extend(self.take_ended());
-            let seen = seen_peers(&admin).await;
+            let seen = seen_peers(&admin, self.config.scaled(SEEN_WITHIN)).await;
             let running = (0..self.peers.len()).filter(|at| self.peers[*at].pid().is_some());
             let waiting: Vec<(usize, Seen)> = running
                 .map(|at| (at, seen.get(self.peers[at].name()).copied().unwrap_or(Seen::Away)))
@@ -246,8 +246,8 @@ impl LocalCluster {
 
     /// That the disk is too full for the hubs, if one says so: they all have their data on it.
     async fn short_of_disk(&self) -> Option<String> {
-        let admin = self.admin(Duration::from_secs(1)).ok()?;
-        let status = timeout(SEEN_WITHIN, admin.status()).await.ok()?.ok()?;
+        let admin = self.admin(self.config.scaled(Duration::from_secs(1))).ok()?;
+        let status = timeout(self.config.scaled(SEEN_WITHIN), admin.status()).await.ok()?.ok()?;
         let short = status.hubs.into_iter().find(|hub| hub.disk_short)?;
         Some(trouble::short_of_disk(&self.config.data_dir, short.free_bytes.unwrap_or(0)))
     }
@@ -274,8 +274,8 @@ enum Seen {
 }
 
 /// Every peer by its name; of several with one name the newest.
-async fn seen_peers(admin: &Admin) -> BTreeMap<String, Seen> {
-    let Ok(Ok(mut peers)) = timeout(SEEN_WITHIN, admin.peers()).await else { return BTreeMap::new() };
+async fn seen_peers(admin: &Admin, within: Duration) -> BTreeMap<String, Seen> {
+    let Ok(Ok(mut peers)) = timeout(within, admin.peers()).await else { return BTreeMap::new() };
     peers.sort_by_key(|peer| peer.peer_id);
     let seen = |peer: v1::PeerInfo| {
         let seen = match (peer.state(), peer.connected_to) {

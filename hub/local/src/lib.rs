@@ -6,6 +6,7 @@
 
 mod cluster;
 mod config;
+mod distance;
 mod error;
 mod files;
 mod guard;
@@ -13,6 +14,7 @@ mod launch;
 mod layout;
 mod ports;
 mod process;
+mod proxy;
 mod ready;
 mod replace;
 mod trouble;
@@ -23,4 +25,5 @@ pub use error::LocalError;
 pub use launch::Launch;
 pub use ports::free as free_ports;
 pub use process::{Signal, Stopped};
+pub use proxy::{DelayProxy, LinkProfile};
 pub use trouble::{NotRunning, Trouble, WayBack};

@@ -56,6 +56,13 @@ struct Args {
     /// Number of peers
     #[arg(long, default_value_t = 3)]
     peers: u16,
+    /// Simulate distance between hubs: their round-trip time in milliseconds, 0 to 2000. A proxy delays their
+    /// traffic; it loses nothing, and refuses connections to a dead hub sooner than a real network would
+    #[arg(long, value_name = "MS", default_value_t = 0, allow_negative_numbers = true, value_parser = milliseconds)]
+    hub_rtt_ms: u64,
+    /// Simulate distance between peers and hubs: their round-trip time in milliseconds, 0 to 2000
+    #[arg(long, value_name = "MS", default_value_t = 0, allow_negative_numbers = true, value_parser = milliseconds)]
+    peer_rtt_ms: u64,
     /// Storage engine of the hubs' Raft log: sled or segment
     #[arg(long, value_name = "ENGINE")]
     log_engine: Option<String>,
@@ -81,9 +88,15 @@ impl Args {
             log_engine: self.log_engine.clone(),
             static_dir: self.static_dir.clone(),
             bin_dir: self.bin_dir.clone(),
+            hub_rtt: Duration::from_millis(self.hub_rtt_ms),
+            peer_rtt: Duration::from_millis(self.peer_rtt_ms),
             ..LocalConfig::new(&self.data_dir)
         }
     }
+}
+
+fn milliseconds(text: &str) -> Result<u64, &'static str> {
+    text.parse().map_err(|_| "expected a whole number of milliseconds, such as 150")
 }
 
 fn port(flag: Option<u16>) -> Port {
@@ -114,6 +127,13 @@ async fn run(args: &Args) -> Result<(), LocalError> {
         started = LocalCluster::launch(args.config(), args.replace_hub) => started,
     };
     let (mut cluster, launch) = started?;
+    if args.hub_rtt_ms > 0 || args.peer_rtt_ms > 0 {
+        say(format_args!(
+            "Simulated distance: a round trip takes {} ms between hubs, and {} ms between a peer and a hub. \
+             Browsers and hubctl are not delayed.\n",
+            args.hub_rtt_ms, args.peer_rtt_ms
+        ));
+    }
     announce(&cluster, &launch);
     tokio::select! {
         name = &mut stop => say(format_args!("{name}: stopping")),

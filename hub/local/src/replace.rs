@@ -64,7 +64,7 @@ impl LocalCluster {
             "hub-{id} is out of the group for ever, and hub-{new} takes its place; {} is of no more use",
             old_folder.display()
         ));
-        self.await_one(at, launch, deadline.max(Instant::now() + IN_WITHIN)).await;
+        self.await_one(at, launch, deadline.max(Instant::now() + self.config.scaled(IN_WITHIN))).await;
         Ok(())
     }
 
@@ -75,8 +75,8 @@ impl LocalCluster {
         if running < majority(others.len()) {
             return Err(format!("only {running} of the other hubs can run, which are no majority"));
         }
-        let admin = self.admin(ASK_WITHIN).map_err(|error| error.to_string())?;
-        let until = Instant::now() + OUT_WITHIN;
+        let admin = self.admin(self.config.scaled(ASK_WITHIN)).map_err(|error| error.to_string())?;
+        let until = Instant::now() + self.config.scaled(OUT_WITHIN);
         let mut known = Vec::new();
         loop {
             let no = match out(&admin, id, &mut known).await {
@@ -113,7 +113,7 @@ impl LocalCluster {
 
     async fn serves_and_votes(&self, at: usize) -> Result<(), String> {
         ready::ask(self.hub_ops(at)).await?;
-        let admin = self.admin(ASK_WITHIN).map_err(|error| error.to_string())?;
+        let admin = self.admin(self.config.scaled(ASK_WITHIN)).map_err(|error| error.to_string())?;
         let status = admin.status().await.map_err(|error| error.to_string())?;
         let id = self.layout.id(at);
         let votes = status
