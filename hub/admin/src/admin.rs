@@ -32,8 +32,8 @@ use super::{
 /// Largest answer that is read, bytes: a page of forums or tasks is far below.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 
-/// How long it is looked who listens where no hub answered.
-const LOOK_WITHIN: Duration = Duration::from_secs(2);
+/// How long each step may take that finds out who listens where no hub answered: a round trip and a lost packet.
+const LOOK_WITHIN: Duration = Duration::from_secs(3);
 
 const NO_KEY: &str = "by TLS hubs are known by their group's key: put the end of a hub's file `join-string`, from `.tls.` on, behind \
                       the admin token; or give host:port without https://, on the hub's own machine";
@@ -144,7 +144,7 @@ impl Admin {
         A: Fn(Channel, Request<M>) -> F,
         F: Future<Output = Result<Response<T>, Status>>,
     {
-        let mut tried = Vec::new();
+        let (mut tried, mut silent) = (Vec::new(), Vec::new());
         let first = self.answered.load(Ordering::Relaxed);
         let all = self.hubs.iter().enumerate();
         for (at, known) in all.clone().skip(first).chain(all.take(first)) {
@@ -166,6 +166,13 @@ impl Admin {
                 Ok(Err(status)) => status,
                 Err(_) => Status::deadline_exceeded(format!("no answer within {:?}", self.within)),
             };
+            // Probing a silent hub takes seconds, and only matters if no other one answers.
+            if status.code() == Code::DeadlineExceeded {
+                let why = reason(&status);
+                silent.push((tried.len(), status));
+                tried.push(Tried { hub, why });
+                continue;
+            }
             match self.no_hub_there(addr, &status).await {
                 Some(why) => tried.push(Tried { hub, why }),
                 None => match refusal(addr, &status) {
@@ -175,6 +182,11 @@ impl Admin {
                     }
                     None => tried.push(Tried { hub, why: reason(&status) }),
                 },
+            }
+        }
+        for (at, status) in silent {
+            if let Some(why) = self.no_hub_there(&tried[at].hub, &status).await {
+                tried[at].why = why;
             }
         }
         Err(AdminError::Unreachable { tried })

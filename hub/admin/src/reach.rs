@@ -11,8 +11,6 @@ use tokio::{
     time::timeout,
 };
 
-/// How long whoever listens may take to show what it is. Tried twice at most.
-const SHOWN_WITHIN: Duration = Duration::from_secs(1);
 /// First bytes of an answer that are looked at.
 const LOOKED_AT: u64 = 512;
 
@@ -83,7 +81,7 @@ fn usual_neighbour(port: &str) -> String {
     }
 }
 
-/// Looks who listens at `host:port`. `within` bounds the time for a connection.
+/// Looks who listens at `host:port`. `within` bounds each step: the name, a connection, an answer.
 pub(super) async fn look(addr: &str, within: Duration) -> Found {
     let resolved = match timeout(within, lookup_host(addr)).await {
         Ok(Ok(found)) => found.collect::<Vec<_>>(),
@@ -95,7 +93,7 @@ pub(super) async fn look(addr: &str, within: Duration) -> Found {
     let first = match timeout(within, TcpStream::connect(resolved.as_slice())).await {
         Err(_) => return Found::Silent,
         Ok(Err(error)) => return unreachable(&error),
-        Ok(Ok(stream)) => first_words(stream, ASK_HTTP).await,
+        Ok(Ok(stream)) => first_words(stream, ASK_HTTP, within).await,
     };
     if is_http2(&first) {
         return Found::Grpc;
@@ -116,7 +114,7 @@ pub(super) async fn look(addr: &str, within: Duration) -> Found {
     }
     let again = timeout(within, TcpStream::connect(resolved.as_slice())).await;
     let Ok(Ok(stream)) = again else { return Found::Unknown };
-    if is_tls(&first_words(stream, &client_hello()).await) { Found::Tls } else { Found::Unknown }
+    if is_tls(&first_words(stream, &client_hello(), within).await) { Found::Tls } else { Found::Unknown }
 }
 
 fn unreachable(error: &std::io::Error) -> Found {
@@ -128,7 +126,7 @@ fn unreachable(error: &std::io::Error) -> Found {
 }
 
 /// What comes back first; nothing if nothing does, or the connection breaks.
-async fn first_words(mut stream: TcpStream, ask: &[u8]) -> Vec<u8> {
+async fn first_words(mut stream: TcpStream, ask: &[u8], within: Duration) -> Vec<u8> {
     let mut first = Vec::new();
     let talk = async {
         stream.write_all(ask).await?;
@@ -137,7 +135,7 @@ async fn first_words(mut stream: TcpStream, ask: &[u8]) -> Vec<u8> {
         std::io::Result::Ok(())
     };
     // What has come until it broke is all there is to see.
-    let _ = timeout(SHOWN_WITHIN, talk).await;
+    let _ = timeout(within, talk).await;
     first
 }
 
@@ -205,6 +203,20 @@ mod tests {
         assert_eq!(look(&server(tls).await, SOON).await, Found::Tls);
         let other = |_: &[u8]| b"220 mail.example.org ESMTP\r\n".to_vec();
         assert_eq!(look(&server(other).await, SOON).await, Found::Unknown);
+    }
+
+    #[tokio::test]
+    async fn a_distant_server_is_recognised_despite_a_lost_packet() {
+        #[expect(clippy::disallowed_methods, reason = "the server of this story")]
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let addr = listener.local_addr().unwrap().to_string();
+        tokio::spawn(async move {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            let _read = stream.read(&mut [0; 512]).await.unwrap();
+            tokio::time::sleep(Duration::from_millis(1600)).await;
+            stream.write_all(b"HTTP/1.1 404 Not Found\r\n\r\nno").await.unwrap();
+        });
+        assert_eq!(look(&addr, SOON).await, Found::Http { hub: false });
     }
 
     #[tokio::test]

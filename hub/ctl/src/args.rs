@@ -62,7 +62,8 @@ pub struct Args {
     #[arg(long, global = true)]
     pub wide: bool,
     /// Seconds to wait for each hub
-    #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = seconds, global = true)]
+    // A hub answers or gives up within 11 s. A distant operator needs 3 s more for TCP, TLS, the request and a lost packet.
+    #[arg(long, value_name = "SECONDS", default_value = "15", value_parser = seconds, global = true)]
     pub timeout: Duration,
     /// What to do
     #[command(subcommand)]

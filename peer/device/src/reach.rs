@@ -23,11 +23,11 @@ use crate::{
 /// Where devices answer one another, on their own ports.
 pub const PATH: &str = "/loop-device";
 
-/// How long a direct answer may take.
-const DIRECT_WITHIN: Duration = Duration::from_secs(5);
+/// How long a direct answer may take. On a new connection, TCP's slow start needs about six round trips for a piece.
+const DIRECT_WITHIN: Duration = Duration::from_secs(10);
 
-/// How long a connection may take. Most that fail do so at once.
-const CONNECT_WITHIN: Duration = Duration::from_secs(1);
+/// How long a connection may take: a round trip, and a second for a lost SYN. Most that fail do so at once.
+const CONNECT_WITHIN: Duration = Duration::from_secs(3);
 
 /// A connection that was not used for so long is not used again: the other side is about to end it.
 const IDLE_MAX: Duration = Duration::from_secs(20);

@@ -1,5 +1,8 @@
 //! What an operator decides about people: a forgotten password, the end of an account, whose a forum is, and who writes in it.
 
+use std::time::Duration;
+
+use futures::future::try_join_all;
 use loop_proto::{
     ids::EmailKey,
     v1::{self, command},
@@ -9,10 +12,15 @@ use tokio::{task::yield_now, time::Instant};
 use tonic::Status;
 
 use super::{
-    changes::{TRIED_FOR, forum_id, fresh, known, propose},
+    changes::{forum_id, fresh, known, propose},
     context::AdminContext,
     refusal::{Asked, refusal},
 };
+
+/// How long a change may take that a peer executes: a query for rows, two commits, a round trip to the peer and a lost packet.
+const EXECUTED_WITHIN: Duration = Duration::from_secs(8);
+/// Logouts that are proposed together. One by one, each would cost two round trips between hubs.
+const LOGOUTS_AT_ONCE: usize = 64;
 
 pub(super) async fn forum_owner(
     cx: &AdminContext,
@@ -35,7 +43,7 @@ pub(super) async fn forum_writers(
     let (forum, read_only) = (forum_id(request.forum_id)?, request.read_only);
     fresh(cx).await?;
     known(cx, forum)?;
-    let set = cx.accounts.set_read_only(forum, read_only, Instant::now() + TRIED_FOR).await;
+    let set = cx.accounts.set_read_only(forum, read_only, Instant::now() + EXECUTED_WITHIN).await;
     set.map_err(|error| Status::unavailable(error.to_string()))?;
     tracing::info!(%forum, read_only, "an operator has said who writes in a forum");
     Ok(v1::ChangeForumWritersReply {})
@@ -68,15 +76,18 @@ pub(super) async fn remove_account(
     let removal = command::Body::RemoveAccount(v1::RemoveAccount { account });
     check_level(&removal, cx.log.read(HubState::level))?;
     let change = |body: command::Body| propose(cx, cx.log.new_request(), body, Asked::Account, None);
+    let mut session_ids = Vec::new();
     for portion in 0..PORTIONS {
         let logged_in = |state: &HubState| {
             let sessions = state.logged_in(portion).filter(|session| session.email == email);
             sessions.map(|session| session.id.clone()).collect::<Vec<_>>()
         };
-        for session_id in cx.log.read(logged_in) {
-            change(command::Body::LogOut(v1::LogOut { session_id })).await?;
-        }
+        session_ids.extend(cx.log.read(logged_in));
         yield_now().await;
+    }
+    for batch in session_ids.chunks(LOGOUTS_AT_ONCE) {
+        let log_out = |session_id| change(command::Body::LogOut(v1::LogOut { session_id }));
+        try_join_all(batch.iter().cloned().map(log_out)).await?;
     }
     change(removal).await?;
     tracing::info!(user, "an operator has deleted an account");

@@ -22,10 +22,12 @@ use super::{
 };
 use crate::log::{Change, ProposeError};
 
-/// How long a hub that is behind may take to catch up before it looks at the forum.
-const FRESH_WITHIN: Duration = Duration::from_millis(1500);
-/// How long a change is tried. Both together are less than hubctl waits for one hub.
-pub(super) const TRIED_FOR: Duration = Duration::from_millis(2500);
+/// How long a hub may take to catch up. A read index takes up to three round trips between hubs, 0.9 s across the world,
+/// and a lost packet adds a second.
+const FRESH_WITHIN: Duration = Duration::from_secs(3);
+/// How long a change is tried: two round trips through a follower, a lost packet and an election. With a catch-up before
+/// and after it, that is less than hubctl waits for one hub.
+pub(super) const TRIED_FOR: Duration = Duration::from_secs(4);
 
 pub(super) async fn move_forum(
     cx: &AdminContext,

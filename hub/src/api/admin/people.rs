@@ -12,8 +12,9 @@ use super::{accounts::address, context::AdminContext, lists::each_forum, page::p
 
 /// Most forums that are told of one owner.
 const FORUMS_MAX: usize = 100;
-/// How long a replica may take to say who subscribes to a forum.
-const ROWS_WITHIN: Duration = Duration::from_secs(2);
+/// How long a replica may take to say who subscribes to a forum: a read index, a round trip to a peer through another
+/// hub, and a lost packet.
+const ROWS_WITHIN: Duration = Duration::from_secs(4);
 
 /// Accounts by user.
 type Found = BTreeMap<u32, v1::AccountInfo>;

@@ -19,10 +19,11 @@ use crate::{
     placement::balance::{Action, BlockedForum, Step},
 };
 
-/// How long a new leader may take to plan.
-const PLANNED_WITHIN: Duration = Duration::from_millis(3500);
-/// How long the leader may take to say what a forum lacks.
-const BLOCKED_WITHIN: Duration = Duration::from_secs(1);
+/// How long a new leader may take to plan: it waits 2.6 s for peers, and commits what its other duties decide. Less than a
+/// hub waits that has passed the question on.
+const PLANNED_WITHIN: Duration = Duration::from_secs(6);
+/// How long the leader may take to say what a forum lacks: three round trips on a new connection, and a lost packet.
+const BLOCKED_WITHIN: Duration = Duration::from_secs(3);
 /// How often its plan is looked for.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 

@@ -19,8 +19,9 @@ use crate::mesh::audits::{LISTENED_FOR, Listener};
 
 /// How long replicas may take if the caller does not say.
 const AUDIT_TIMEOUT: Duration = Duration::from_secs(10);
-/// A replica that is not connected is waited for as long as this: it may be changing hubs.
-const AWAY_FOR: Duration = Duration::from_secs(3);
+/// A replica that is not connected is waited for as long as this: it may be changing hubs, which takes four of its round
+/// trips, and the commit of the mark counts towards this time.
+const AWAY_FOR: Duration = Duration::from_secs(6);
 /// How often it is looked who is connected.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
