@@ -139,8 +139,16 @@ impl Admin {
 
     /// Says how many replicas a forum shall have; 0: as many as the hubs' default.
     pub async fn set_forum_replicas(&self, forum_id: u32, replicas: u32) -> Result<(), AdminError> {
-        let request = v1::ChangeForumReplicasRequest { forum_id, replicas };
-        ask!(self, change_forum_replicas, request).map(drop)
+        self.change_forum_replicas(forum_id, replicas).await.map(drop)
+    }
+
+    /// The same, and returns what keeps the forum from getting that many.
+    pub async fn change_forum_replicas(
+        &self,
+        forum_id: u32,
+        replicas: u32,
+    ) -> Result<v1::ChangeForumReplicasReply, AdminError> {
+        ask!(self, change_forum_replicas, v1::ChangeForumReplicasRequest { forum_id, replicas })
     }
 
     /// Deletes a forum everywhere.
@@ -257,8 +265,16 @@ impl Admin {
 
     /// Says what shall become of a peer.
     pub async fn set_peer_state(&self, peer_id: u32, state: v1::PeerState) -> Result<(), AdminError> {
-        let request = v1::ChangePeerStateRequest { peer_id, state: state.into() };
-        ask!(self, change_peer_state, request).map(drop)
+        self.change_peer_state(peer_id, state).await.map(drop)
+    }
+
+    /// The same, and returns the forums that cannot leave a draining or removed peer.
+    pub async fn change_peer_state(
+        &self,
+        peer_id: u32,
+        state: v1::PeerState,
+    ) -> Result<v1::ChangePeerStateReply, AdminError> {
+        ask!(self, change_peer_state, v1::ChangePeerStateRequest { peer_id, state: state.into() })
     }
 
     /// Ends a peer's suspension, and forgets what is held against it. Says whose it is, unless `owner` is empty.

@@ -8,9 +8,9 @@ use std::{
 use loop_admin::AdminError;
 use loop_proto::{
     ids::ForumKey,
-    v1::{ForumInfo, PlannedStep, show_forum_request::Which},
+    v1::{ForumInfo, InvitationStatus, show_forum_request::Which},
 };
-use tokio::time::{Instant, sleep};
+use tokio::time::{sleep, timeout};
 
 use super::{
     environment::Run,
@@ -20,16 +20,18 @@ use super::{
     talk::{Posted, Tail},
     view::{
         BlockedView, ForumClosed, ForumView, ForumsView, GapView, Invited, Lacking, LossAccepted, Named,
-        OwnerChanged, ReplicasChanged, WritersChanged,
+        OwnerChanged, ReplicasChanged, WritersChanged, declined,
     },
 };
 
 /// Longest forum name read from standard input, bytes.
 const NAME_BYTES_MAX: u64 = 64 << 10;
 
-/// How long the hubs may take to plan anew after a change, and how often that is looked at.
-const PLANNED_WITHIN: Duration = Duration::from_secs(3);
-const PLAN_LOOK: Duration = Duration::from_millis(300);
+/// How long a peer's answer to an invitation is awaited: a round trip to the peer, a commit, a poll and a lost packet.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Invitations among which a new one is looked for.
+const NEWEST_INVITATIONS: u32 = 100;
 
 impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     /// `hubctl forums`.
@@ -103,6 +105,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             }
             ForumCommand::Reverse { forum } => (forum, self.admin.reverse_forum(forum.0.get()).await?),
         };
+        self.check_accepted(invitation).await?;
         self.print(&Invited { forum: forum.0.get(), invitation })
     }
 
@@ -135,32 +138,28 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     }
 
     async fn replicas(&mut self, forum: u32, replicas: u32) -> Result<(), AdminError> {
-        self.admin.set_forum_replicas(forum, replicas).await?;
-        let blocked = self.cannot_be_met(forum).await;
-        self.print(&ReplicasChanged { forum, replicas, blocked })
+        let names = self.names().await?;
+        let reply = self.admin.change_forum_replicas(forum, replicas).await?;
+        let blocked = reply.blocked.map(|blocked| BlockedView::new(&blocked, &names));
+        let view = ReplicasChanged { forum, replicas, blocked, by_hand: reply.by_hand };
+        self.print(&view)?;
+        view.problem().map_or(Ok(()), |why| Err(AdminError::Impossible(why)))
     }
 
-    /// Why a forum cannot have what it shall have now, once the hubs have planned for it. What cannot be found out is
-    /// no reason to call the change, which is made, a failure.
-    async fn cannot_be_met(&self, forum: u32) -> Option<BlockedView> {
-        let until = Instant::now() + PLANNED_WITHIN;
-        loop {
-            let now = self.admin.forum(Which::ForumId(forum)).await.ok()?;
-            let assignment = now.assignment.unwrap_or_default();
-            if assignment.replicas.len() + assignment.joining.len() >= now.replicas_wanted as usize {
-                return None;
+    /// Waits for the target's answer, because only the peer knows its limits. If no answer is seen in time, the invitation
+    /// is still under way, which is what the command then reports.
+    async fn check_accepted(&self, invitation: u64) -> Result<(), AdminError> {
+        let answered = async {
+            loop {
+                let newest = self.admin.invitations(false, NEWEST_INVITATIONS).await.ok()?;
+                match newest.into_iter().find(|info| info.invitation_id == invitation) {
+                    Some(info) if info.status() != InvitationStatus::Waiting => return Some(info),
+                    _ => sleep(POLL_INTERVAL).await,
+                }
             }
-            let plan = self.admin.plan().await.ok()?;
-            if let Some(blocked) = plan.blocked.iter().find(|blocked| blocked.forum_id == forum) {
-                return Some(BlockedView::new(blocked, &self.names().await.unwrap_or_default()));
-            }
-            // Whatever else is planned for it, a new primary say, gives it no copy.
-            let is_met = |step: &PlannedStep| step.forum_id == forum && step.what == "invite";
-            if plan.steps.iter().any(is_met) || Instant::now() >= until {
-                return None;
-            }
-            sleep(PLAN_LOOK).await;
-        }
+        };
+        let answer = timeout(ANSWERED_WITHIN, answered).await.ok().flatten();
+        answer.as_ref().and_then(declined).map_or(Ok(()), |why| Err(AdminError::Impossible(why)))
     }
 }
 

@@ -335,14 +335,18 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             let sole = names.get(peer).map_or(0, |info| info.sole_copies);
             self.confirm(&removal(&shown, &typed, sole), &typed)?;
         }
-        self.admin.set_peer_state(peer, state).await?;
+        let reply = self.admin.change_peer_state(peer, state).await?;
         match command {
             PeerCommand::Drain { watch: true, wait, interval_ms, .. } => {
                 let drain =
                     Drain { peer, every: *interval_ms, wait: *wait, shown: self.shown(), width: self.width };
                 drain.watch(&self.admin, &names, &mut self.env.out).await
             }
-            _ => self.print(&PeerChanged::new(peer, state, &names)),
+            _ => {
+                let view = PeerChanged::new(peer, state, &reply, &names);
+                self.print(&view)?;
+                view.problem().map_or(Ok(()), |why| Err(AdminError::Impossible(why)))
+            }
         }
     }
 

@@ -184,6 +184,9 @@ pub enum ForumCommand {
         name: Option<String>,
     },
     /// Move a forum from one peer to another
+    ///
+    /// The hubs do not move it back to even out the load. Exit codes: 1 refused, for example because the target is on
+    /// probation and the hubs would have to undo the move; 7 the target declined.
     Move {
         /// The forum, such as `12` or `f12`
         #[arg(value_name = "FORUM")]
@@ -210,7 +213,7 @@ pub enum ForumCommand {
         #[arg(value_name = "FORUM")]
         forum: ForumRef,
     },
-    /// Set a forum's number of replicas. Reports if there are not enough peers now
+    /// Set a forum's number of replicas. Exit code 7: the number is stored, but there are not enough peers now
     Replicas {
         /// The forum, such as `12` or `f12`
         #[arg(value_name = "FORUM")]
@@ -300,7 +303,7 @@ pub enum ForumCommand {
 pub enum PeerCommand {
     /// Move all forums off a peer, and give it no new ones
     ///
-    /// Exit codes with --watch: 0 it is empty, 6 --wait is over or Ctrl-C, 7 no other peer can take what is left.
+    /// Exit code 7: no other peer can take some of its forums. With --watch also: 0 it is empty, 6 --wait is over or Ctrl-C.
     /// Draining continues in any case, until `hubctl peer resume`.
     Drain {
         /// The peer, by its id or name

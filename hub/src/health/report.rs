@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     group::is_off,
-    placement::{balance::PeerLoad, takes_forums},
+    placement::{balance::PeerLoad, stuck_drains, takes_forums},
 };
 
 /// Overdue tasks that one report looks at. Forums whose peers are all away may have many.
@@ -36,6 +36,12 @@ impl Health {
         // Before those that can wait.
         let urgent = report.problems.len() - report.not_urgent as usize;
         drop(report.problems.splice(urgent..urgent, (self.beside)()));
+        if let Some(stuck) =
+            report.quorum.then(|| stuck_drains(&self.config, &self.log, &self.mesh)).flatten()
+        {
+            report.problems.push(stuck);
+            report.not_urgent += 1;
+        }
         report
     }
 

@@ -32,7 +32,7 @@ use crate::{
     log::ProposeError,
     mesh::presence::PeerLocation,
     placement::{
-        balance::{self, Heat, Load, PeerLoad, Plan, Step, Why},
+        balance::{self, Heat, Load, PeerLoad, Plan, Step},
         liveness::{LAG_MAX, wanted},
     },
 };
@@ -134,7 +134,7 @@ impl Balancer {
     ) -> Vec<(ForumId, PeerId)> {
         let Plan { steps, blocked, unconfirmed, exposed } = plan;
         // What an operator has moved is seen through, whoever decides what is to be moved.
-        let wanted = |step: &&Step| cx.config.balance || matches!(step.why, Why::TakenBack | Why::Replaced);
+        let wanted = |step: &&Step| cx.config.balance || step.why.is_always_taken();
         let due: Vec<Step> = steps.iter().filter(|step| !step.held_back).filter(wanted).copied().collect();
         cx.plan.show(Planned { steps, blocked, exposed, took });
         let taken = join_all(due.into_iter().map(|step| propose(cx, step))).await;

@@ -2,8 +2,10 @@
 
 pub mod balance;
 mod choose;
+mod drains;
 pub mod liveness;
 mod policy;
 
 pub use choose::{Placement, takes_forums};
+pub use drains::stuck_drains;
 pub use policy::policy;

@@ -25,6 +25,8 @@ const DONE_WITHIN: Duration = Duration::from_secs(90);
 const UNFINISHED: i32 = 6;
 /// It cannot be done now.
 const IMPOSSIBLE: i32 = 7;
+/// There are problems, and none is urgent.
+const NOT_URGENT: i32 = 8;
 
 async fn open_forum(system: &System) -> Result<(String, u32)> {
     let name = unique("ajps_nowhere_");
@@ -60,6 +62,15 @@ fn named(all: &[(&str, &str)]) -> Vec<(String, String)> {
     all.iter().map(|(name, why)| ((*name).to_owned(), (*why).to_owned())).collect()
 }
 
+/// Runs a command that is stored but cannot have its effect, and returns its answer.
+async fn impossible(system: &System, at: usize, line: &str, words: &str) -> Result<Value> {
+    let said = ask(system, at, &format!("--json {line}")).await?;
+    assert_eq!(said.code, Some(IMPOSSIBLE), "{said:?}");
+    let error: Value = serde_json::from_str(&said.err)?;
+    assert!(error["error"]["code"] == "impossible" && said.err.contains(words), "{said:?}");
+    said.json()
+}
+
 const HOLDS: &str = "holds it already";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -73,13 +84,35 @@ async fn what_nobody_can_give_is_said_with_the_reason_and_done_when_somebody_com
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_move_that_would_not_last_fails_when_it_is_ordered() -> Result<()> {
+    let mut system = System::start_as_shipped(|config| {
+        config.hub_args = ["--peer-grace-s", "10"].map(str::to_owned).into()
+    })
+    .await?;
+    let (_, forum) = open_forum(&system).await?;
+    // In a young group, a peer is proven once it has been there for half of the group's age.
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    let _attic = Guest::arrive(&system, "attic", &[])?;
+    let line = format!("forum move f{forum} --from peer-1 --to attic");
+    eventually("refused for the probation", DONE_WITHIN, || async {
+        let said = ask(&system, 1, &line).await.map_err(|error| format!("{error:#}"))?;
+        assert_ne!(said.code, Some(0), "{said:?}");
+        ensure(said.code == Some(1) && said.err.contains("is on probation"), || format!("{said:?}"))
+    })
+    .await;
+    assert_eq!(done(&system, 1, "invitations").await?["invitations"], serde_json::json!([]));
+    system.assert_nobody_fell();
+    Ok(())
+}
+
 /// Leaves three peers, a fourth that is away, and no forum.
 async fn fourth_copy(system: &System) -> Result<()> {
     let (_, forum) = open_forum(system).await?;
     let (_, other) = open_forum(system).await?;
     are_true("at the start", system, 1, &machines(system, [], [])).await;
 
-    let changed = done(system, 0, &format!("forum replicas f{forum} 4")).await?;
+    let changed = impossible(system, 0, &format!("forum replicas f{forum} 4"), "not enough peers").await?;
     let three = named(&[("peer-1", HOLDS), ("peer-2", HOLDS), ("peer-3", HOLDS)]);
     assert_eq!(obstacles(&changed["blocked"]), three, "{changed}");
     let entry = blocked(system, forum).await;
@@ -121,6 +154,14 @@ async fn drain(system: &System) -> Result<()> {
     let drained = system.replicas(&name).await?[1];
     let drained_name = system.cluster.member(drained).name;
 
+    // At least two of the hubs are followers, which have no plan of their own.
+    for hub in 0..3 {
+        let changed = impossible(system, hub, &format!("peer drain {drained_name}"), "is stuck").await?;
+        assert!(changed["state"] == "draining" && changed["blocked"][0]["forum"] == forum, "{changed}");
+        let status = ask(system, hub, "--json status").await?;
+        assert!(status.code == Some(NOT_URGENT) && status.out.contains("is stuck"), "{status:?}");
+    }
+
     let said = ask(system, 0, &format!("peer drain {drained_name} --watch --wait 3")).await?;
     assert_eq!(said.code, Some(UNFINISHED), "{said:?}");
     let entry = blocked(system, forum).await;
@@ -141,6 +182,8 @@ async fn drain(system: &System) -> Result<()> {
     let barn = Guest::arrive(system, "barn", &[])?;
     let said = ask(system, 0, &format!("peer drain {drained_name} --watch --wait 120")).await?;
     assert!(said.code == Some(0) && said.out.contains("is empty"), "{said:?}");
+    let status = ask(system, 0, "--json status").await?;
+    assert!(!status.out.contains("is stuck"), "{status:?}");
     operator::rows_are_gone(system, drained, &name).await;
     let shown = done(system, 0, &format!("forum show f{forum}")).await?;
     let held = Copies::look(&barn.data_dir)?;

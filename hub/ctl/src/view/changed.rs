@@ -73,7 +73,26 @@ pub struct ReplicasChanged {
     pub replicas: u32,
     /// Why that cannot be met now.
     pub blocked: Option<BlockedView>,
+    /// The hubs run with `--balance false`.
+    pub by_hand: bool,
 }
+
+impl ReplicasChanged {
+    /// Why the command has failed to have its effect.
+    pub fn problem(&self) -> Option<String> {
+        self.blocked.as_ref().map(|blocked| {
+            format!(
+                "not enough peers for the replicas of f{0}. The number is stored, and is reached when a peer can take a copy: \
+                 add or start a peer, or lower it with `hubctl forum replicas f{0} N`",
+                blocked.forum
+            )
+        })
+    }
+}
+
+const BY_HAND: &str = "the hubs run with --balance false, so no copy moves until `hubctl plan --carry-out`";
+/// Blocked forums that the answer to a command explains in text.
+const BLOCKED_SHOWN: usize = 3;
 
 impl View for ReplicasChanged {
     fn text_within(&self, _now_ms: u64, width: Width) -> String {
@@ -84,6 +103,7 @@ impl View for ReplicasChanged {
         };
         let forum = self.forum;
         match &self.blocked {
+            None if self.by_hand => width.wrap(&format!("f{forum} shall have {wanted}; {BY_HAND}"), 0),
             None => format!("f{forum} shall have {wanted}; `hubctl plan` shows what will be done for it\n"),
             Some(blocked) => {
                 format!(
@@ -194,6 +214,12 @@ pub struct PeerChanged {
     state: &'static str,
     /// What it held when this was asked, copies on their way to it included.
     forums: Option<u32>,
+    /// Forums that no other peer can take from it.
+    blocked: Vec<BlockedView>,
+    /// The hubs run with `--balance false`.
+    by_hand: bool,
+    #[serde(skip)]
+    problem: Option<String>,
     #[serde(skip)]
     means: String,
     #[serde(skip)]
@@ -201,18 +227,30 @@ pub struct PeerChanged {
 }
 
 impl PeerChanged {
-    pub fn new(peer: u32, to: v1::PeerState, names: &Names) -> Self {
+    pub fn new(peer: u32, to: v1::PeerState, reply: &v1::ChangePeerStateReply, names: &Names) -> Self {
+        let blocked: Vec<_> = reply.blocked.iter().map(|blocked| BlockedView::new(blocked, names)).collect();
         let forums = names.get(peer).map(|info| info.forums + info.joining);
         let (order, held) = (names.typed(peer), forums.map_or_else(|| "its forums".to_owned(), held));
         let means = match to {
-            v1::PeerState::Active => "it takes forums".to_owned(),
+            v1::PeerState::Active => names.get(peer).map_or("it takes forums", resumed).to_owned(),
             v1::PeerState::Paused => format!("it keeps {held} and gets nothing new"),
             v1::PeerState::Draining if forums == Some(0) => {
                 "it holds nothing and gets nothing new".to_owned()
             }
+            v1::PeerState::Draining if !blocked.is_empty() => {
+                "it gets nothing new, but cannot be emptied".to_owned()
+            }
+            v1::PeerState::Draining if reply.by_hand => format!("it gets nothing new; {BY_HAND}"),
             v1::PeerState::Draining => format!(
                 "others take over {held}, one after another; `hubctl peer drain {order} --watch` stays until that is done"
             ),
+            v1::PeerState::Removed if !blocked.is_empty() => format!(
+                "its connections are refused, and forums lack a copy until a peer is added or started; `hubctl peer resume \
+                 {order}` takes it back"
+            ),
+            v1::PeerState::Removed if reply.by_hand => {
+                format!("its connections are refused; {BY_HAND}; `hubctl peer resume {order}` takes it back")
+            }
             v1::PeerState::Removed => format!(
                 "its connections are refused, and others get copies of {held} from those who have some (`hubctl plan`); \
                  `hubctl peer resume {order}` takes it back"
@@ -226,7 +264,35 @@ impl PeerChanged {
             None => means,
         };
         let name = names.name(peer).map(ToOwned::to_owned);
-        Self { peer, name, state: to.word(), forums, means, shown: names.with_id(peer) }
+        let shown = names.with_id(peer);
+        // A removal has its effect without a successor. A drain does not.
+        let problem = blocked.first().filter(|_| to == v1::PeerState::Draining).map(|first| {
+            let more = if blocked.len() > 1 { " and other forums" } else { "" };
+            format!(
+                "the drain of {shown} is stuck: no other peer can take f{}{more}. It continues when one can: add or start a \
+                 peer, or cancel it with `hubctl peer resume {order}`",
+                first.forum
+            )
+        });
+        Self { peer, name, state: to.word(), forums, blocked, by_hand: reply.by_hand, problem, means, shown }
+    }
+
+    /// Why the command has failed to have its effect.
+    pub fn problem(&self) -> Option<String> {
+        self.problem.clone()
+    }
+}
+
+/// What `peer resume` means for this peer. Its state is only one of the conditions for getting forums.
+fn resumed(info: &v1::PeerInfo) -> &'static str {
+    if info.suspended_ms > 0 {
+        "it is still suspended, and takes forums when that is over or `hubctl peer trust` ends it"
+    } else if info.connected_to.is_none() {
+        "it is not connected, and takes forums when it is"
+    } else if info.disk_short {
+        "its disk is nearly full, and it takes forums when there is room"
+    } else {
+        "it takes forums"
     }
 }
 
@@ -252,7 +318,14 @@ fn held(forums: u32) -> String {
 
 impl View for PeerChanged {
     fn text_within(&self, _now_ms: u64, width: Width) -> String {
-        width.wrap(&format!("{} is {} now: {}", self.shown, self.state, self.means), 0)
+        let mut text = width.wrap(&format!("{} is {} now: {}", self.shown, self.state, self.means), 0);
+        text.extend(
+            self.blocked.iter().take(BLOCKED_SHOWN).map(|blocked| width.wrap(&blocked.sentence(), 2)),
+        );
+        if self.blocked.len() > BLOCKED_SHOWN {
+            text += "`hubctl plan` shows more such forums\n";
+        }
+        text
     }
 }
 
@@ -278,7 +351,9 @@ impl View for PeerTrusted {
         let shown = &self.shown;
         let text = match &self.owner {
             None => {
-                format!("{shown} is trusted again: hubs let it in when it comes next, and its copies count")
+                format!(
+                    "{shown} is trusted again: hubs let it in when it comes next, and its copies count unless it is on probation"
+                )
             }
             Some(owner) => format!(
                 "{shown} is trusted, and {owner}'s: its copies count as soon as if it had come by a join code"
@@ -299,23 +374,45 @@ mod tests {
     #[test]
     fn every_change_says_where_to_look_next() {
         assert!(Invited { forum: 12, invitation: 77 }.text(0).contains("t77"));
-        let changed = |replicas| ReplicasChanged { forum: 12, replicas, blocked: None }.text(0);
+        let changed =
+            |replicas| ReplicasChanged { forum: 12, replicas, blocked: None, by_hand: false }.text(0);
         assert!(changed(0).contains("default") && changed(1).contains("1 replica;"));
-        let removed = PeerChanged::new(3, v1::PeerState::Removed, &names(2));
+        let removed = PeerChanged::new(3, v1::PeerState::Removed, &Default::default(), &names(2));
         let text = removed.text_within(0, Width::WIDE);
         assert!(text.contains("p3 attic is removed now") && text.contains("its 2 forums"), "{text}");
         assert!(text.contains("hubctl peer resume attic"), "{text}");
         assert_eq!(
             serde_json::to_string(&removed).unwrap(),
-            r#"{"peer":3,"name":"attic","state":"removed","forums":2}"#
+            r#"{"peer":3,"name":"attic","state":"removed","forums":2,"blocked":[],"by_hand":false}"#
         );
         let trusted = |owner: Option<&str>| PeerTrusted::new(3, owner.map(ToOwned::to_owned), &names(2));
         assert!(trusted(None).text(0).starts_with("p3 attic is trusted again"));
         assert!(trusted(Some("ann")).text(0).starts_with("p3 attic is trusted, and ann's"));
-        let empty = PeerChanged::new(3, v1::PeerState::Draining, &names(0)).text(0);
+        let empty = PeerChanged::new(3, v1::PeerState::Draining, &Default::default(), &names(0)).text(0);
         assert!(empty.contains("holds nothing"), "{empty}");
-        let unknown = PeerChanged::new(9, v1::PeerState::Draining, &names(0)).text(0);
+        let unknown = PeerChanged::new(9, v1::PeerState::Draining, &Default::default(), &names(0)).text(0);
         assert!(unknown.starts_with("p9 is draining now: others take over its forums"), "{unknown}");
+    }
+
+    #[test]
+    fn a_blocked_forum_fails_a_drain_and_is_only_reported_by_a_removal() {
+        let forum = v1::BlockedForum { forum_id: 12, needs: "one more copy".into(), ..Default::default() };
+        let reply = v1::ChangePeerStateReply { blocked: vec![forum], by_hand: false };
+        let [drained, removed] = [v1::PeerState::Draining, v1::PeerState::Removed]
+            .map(|to| PeerChanged::new(3, to, &reply, &names(1)));
+        assert!(drained.problem().unwrap().contains("hubctl peer resume attic"));
+        assert_eq!(removed.problem(), None);
+        for text in [drained, removed].map(|view| view.text_within(0, Width::WIDE)) {
+            assert!(text.contains("f12 needs one more copy") && !text.contains("others"), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_change_that_waits_for_something_else_names_it() {
+        let by_hand = v1::ChangePeerStateReply { blocked: Vec::new(), by_hand: true };
+        let text = |to| PeerChanged::new(3, to, &by_hand, &names(1)).text_within(0, Width::WIDE);
+        assert!(text(v1::PeerState::Draining).contains("hubctl plan --carry-out"));
+        assert!(text(v1::PeerState::Active).contains("not connected"));
     }
 
     #[test]
@@ -355,7 +452,7 @@ mod tests {
     fn more_replicas_than_there_are_peers_is_said_at_once() {
         let needs = v1::BlockedForum { forum_id: 12, needs: "one more copy".into(), ..Default::default() };
         let blocked = Some(BlockedView::new(&needs, &names(0)));
-        let text = ReplicasChanged { forum: 12, replicas: 4, blocked }.text(0);
+        let text = ReplicasChanged { forum: 12, replicas: 4, blocked, by_hand: false }.text(0);
         assert!(
             text.contains("4 replicas, which cannot be met now") && text.contains("one more copy"),
             "{text}"

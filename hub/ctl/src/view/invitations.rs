@@ -74,6 +74,18 @@ pub(super) const fn reason(reason: v1::RejectReason) -> Option<&'static str> {
     }
 }
 
+/// The error for an operator whose move the target has declined; `None`: it has not.
+pub fn declined(info: &v1::InvitationInfo) -> Option<String> {
+    (info.status() == v1::InvitationStatus::Rejected).then(|| {
+        format!(
+            "p{} declined f{}: {}. The forum stays where it is; choose another peer, or ask this one's owner and try again",
+            info.target,
+            info.forum_id,
+            reason(info.reason()).unwrap_or("it gave no reason")
+        )
+    })
+}
+
 impl From<Vec<v1::InvitationInfo>> for InvitationsView {
     fn from(invitations: Vec<v1::InvitationInfo>) -> Self {
         let view = |info: v1::InvitationInfo| InvitationView {

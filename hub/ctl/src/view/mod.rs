@@ -52,7 +52,7 @@ pub use forums::{ForumView, ForumsView};
 pub use gap::{GapView, LossAccepted};
 pub use group::{IdsView, StatusView};
 pub use imported::ImportedView;
-pub use invitations::InvitationsView;
+pub use invitations::{InvitationsView, declined};
 pub use join_codes::{CodeRevoked, InviteView, JoinCodesView};
 pub use limits::LimitsView;
 pub use migrations::{MigrationsView, ended, is_under_way};
@@ -217,8 +217,8 @@ mod tests {
         };
         fits(&PlanView::new(plan, &names));
         let blocked = Some(BlockedView::new(&blocked, &names));
-        fits(&ReplicasChanged { forum: 4_000_000_000, replicas: 4, blocked });
-        fits(&PeerChanged::new(1_000_000_002, v1::PeerState::Removed, &names));
+        fits(&ReplicasChanged { forum: 4_000_000_000, replicas: 4, blocked, by_hand: false });
+        fits(&PeerChanged::new(1_000_000_002, v1::PeerState::Removed, &Default::default(), &names));
     }
 
     #[test]

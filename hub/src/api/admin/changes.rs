@@ -18,9 +18,13 @@ use tonic::Status;
 
 use super::{
     context::AdminContext,
+    preflight,
     refusal::{Asked, refusal},
 };
-use crate::log::{Change, ProposeError};
+use crate::{
+    log::{Change, ProposeError},
+    placement::balance::Move,
+};
 
 /// How long a hub may take to catch up. A read index takes up to three round trips between hubs, 0.9 s across the world,
 /// and a lost packet adds a second.
@@ -77,7 +81,8 @@ pub(super) async fn forum_replicas(
     let body = command::Body::SetForumReplicas(v1::SetForumReplicas { forum_id: request.forum_id, replicas });
     propose(cx, cx.log.new_request(), body, Asked::Replicas, Some(forum)).await?;
     tracing::info!(%forum, replicas, "an operator has set how many replicas a forum shall have");
-    Ok(v1::ChangeForumReplicasReply {})
+    applied(cx).await?;
+    Ok(v1::ChangeForumReplicasReply { blocked: preflight::shortage(cx, forum), by_hand: !cx.config.balance })
 }
 
 /// Whatever is in it.
@@ -117,7 +122,14 @@ pub(super) async fn peer_state(
     });
     propose(cx, cx.log.new_request(), body, Asked::PeerState, None).await?;
     tracing::info!(%peer, ?state, "an operator has set the state of a peer");
-    Ok(v1::ChangePeerStateReply {})
+    let blocked = match state {
+        PeerState::Draining | PeerState::Removed => {
+            applied(cx).await?;
+            preflight::stuck_on(cx, peer)
+        }
+        PeerState::Active | PeerState::Paused => Vec::new(),
+    };
+    Ok(v1::ChangePeerStateReply { blocked, by_hand: !cx.config.balance })
 }
 
 pub(super) async fn trust_peer(
@@ -158,6 +170,7 @@ async fn invite(cx: &AdminContext, id: RequestId, wanted: Wanted) -> Result<v1::
     let Wanted { forum, target, replaces, cause } = wanted;
     let source = source(cx, forum, replaces)?;
     check_connected(cx, forum, target)?;
+    preflight::check_move(cx, Move { forum, from: replaces, to: target })?;
     let invite = v1::InvitePeer {
         forum_id: forum.get(),
         target: target.get(),
@@ -277,6 +290,15 @@ pub(super) async fn fresh(cx: &AdminContext) -> Result<(), Status> {
         Status::unavailable("no hub leads at the moment, or this one is far behind: ask again or another")
     };
     cx.log.fresh(Instant::now() + FRESH_WITHIN).await.map_err(behind)
+}
+
+/// Waits until this hub has applied a change that it has proposed: a forecast from before would report no problem.
+async fn applied(cx: &AdminContext) -> Result<(), Status> {
+    fresh(cx).await.map_err(|_| {
+        Status::unavailable(
+            "the change is stored, but this hub is too far behind to check its effect: ask again",
+        )
+    })
 }
 
 pub(super) fn forum_id(raw: u32) -> Result<ForumId, Status> {

@@ -73,6 +73,16 @@ impl Desk for OperatorsDesk {
 
     fn set_peer_state(&self, peer_id: u32, state: v1::PeerState) -> BoxFuture<'_, Result<(), Status>> {
         let request = v1::ChangePeerStateRequest { peer_id, state: state.into() };
-        Box::pin(async move { changes::peer_state(&self.cx, request).await.map(drop) })
+        Box::pin(async move {
+            let reply = changes::peer_state(&self.cx, request).await?;
+            match reply.blocked.first().filter(|_| state == v1::PeerState::Draining) {
+                None => Ok(()),
+                Some(blocked) => Err(Status::failed_precondition(format!(
+                    "p{peer_id} is draining, but the drain is stuck: no other peer can take f{}. It continues when one can; \
+                     add or start a peer, or resume this one",
+                    blocked.forum_id
+                ))),
+            }
+        })
     }
 }

@@ -23,6 +23,7 @@ mod page;
 mod pass_on;
 mod people;
 mod plan;
+mod preflight;
 mod projection;
 mod realtime;
 mod refusal;

@@ -11,12 +11,13 @@ use super::{
     changes::{TRIED_FOR, not_made},
     context::AdminContext,
     pass_on::{self, Leader},
+    preflight::blocked_forum,
     refusal::Asked,
 };
 use crate::{
     leader::Planned,
     log::ProposeError,
-    placement::balance::{Action, BlockedForum, Step},
+    placement::balance::{Action, Step},
 };
 
 /// How long a new leader may take to plan: it waits 2.6 s for peers, and commits what its other duties decide. Less than a
@@ -129,19 +130,6 @@ fn step(step: &Step) -> v1::PlannedStep {
         replaces: replaces.map_or(0, PeerId::get),
         why: step.why.to_string(),
         held_back: step.held_back,
-    }
-}
-
-/// A forum that lacks something nobody can give, as an operator reads it.
-pub(super) fn blocked_forum(blocked: &BlockedForum) -> v1::BlockedForum {
-    let obstacles = blocked.obstacles.iter();
-    v1::BlockedForum {
-        forum_id: blocked.forum.get(),
-        needs: blocked.to_string(),
-        obstacles: obstacles
-            .map(|(peer, why)| v1::Obstacle { peer_id: peer.get(), why: why.to_string() })
-            .collect(),
-        others: u32::try_from(blocked.others).unwrap_or(u32::MAX),
     }
 }
 

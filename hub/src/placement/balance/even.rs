@@ -75,7 +75,8 @@ impl Planner<'_> {
             let forum = &view.forums[*at];
             let idle = !forum.planned && !forum.resting && !forum.hot && forum.joining.is_empty();
             let may_go = view.may_take(to, *at) && !view.is_exposed(forum, to);
-            idle && self.is_safe(forum) && forum.serving.contains(&from) && may_go
+            let is_chosen = view.is_pinned(forum, from) || view.is_vacated(forum, to);
+            idle && self.is_safe(forum) && forum.serving.contains(&from) && may_go && !is_chosen
         });
         candidates
             .filter_map(|at| {

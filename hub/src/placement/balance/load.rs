@@ -31,6 +31,14 @@ pub struct Load {
     pub refused: BTreeSet<TaskId>,
 }
 
+impl Load {
+    /// The part that every hub knows, not only the leader: the connected peers and what they report.
+    pub fn of_connected(connected: &[(PeerId, PeerLocation)], now_ms: u64) -> Self {
+        let peers = connected.iter().map(|(peer, at)| (*peer, PeerLoad::told(at))).collect();
+        Self { now_ms, peers, ..Self::default() }
+    }
+}
+
 /// One peer.
 #[derive(Clone, Debug, Default)]
 pub struct PeerLoad {

@@ -15,7 +15,7 @@
 //!    additional copies; primaries go to peers that are counted on, then from the fullest to the emptiest.
 //!
 //! A live complete copy is never taken away while fewer than the wanted number of others are live, confirmed, and on peers
-//! that are counted on.
+//! that are counted on. Rules 4 and 6 and the removal of surplus copies leave alone what an operator has moved.
 
 mod blocked;
 mod busy;
@@ -23,6 +23,7 @@ mod concerned;
 mod copies;
 mod even;
 mod exposed;
+mod forecast;
 mod forum_view;
 mod heat;
 mod home;
@@ -30,6 +31,9 @@ mod load;
 mod moves;
 mod needs;
 mod obstacles;
+#[cfg(test)]
+mod operator_tests;
+mod pins;
 mod plan;
 mod planner;
 mod policy;
@@ -43,6 +47,7 @@ pub(crate) mod tests;
 mod view;
 
 pub use blocked::{Blocked, BlockedForum, Obstacle};
+pub use forecast::{Forecast, Move, UndoReason};
 pub use heat::Heat;
 pub use home::Home;
 pub use load::{Load, PeerLoad};

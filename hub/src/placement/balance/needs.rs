@@ -142,7 +142,11 @@ impl Planner<'_> {
             let is_new = view.peers[*peer].is_new && !view.counts(*peer);
             is_new && forum.serving.len() <= forum.wanted + 1 && !view.is_exposed(forum, *peer)
         };
-        let candidates = forum.serving.iter().copied().filter(|peer| can_go(peer) && !is_tried(peer));
+        // An operator's copies stay, unless these alone are too many.
+        let is_pinned = |peer: &usize| view.is_pinned(forum, *peer) && !view.is_exposed(forum, *peer);
+        let keeps_pinned = forum.serving.iter().copied().filter(is_pinned).count() <= forum.wanted;
+        let stays = |peer: &usize| is_tried(peer) || keeps_pinned && is_pinned(peer);
+        let candidates = forum.serving.iter().copied().filter(|peer| can_go(peer) && !stays(peer));
         candidates.max_by_key(|peer| {
             let (on, clashes) = (&view.peers[*peer], view.clashes(forum, *peer, None));
             let safe = forum.live.contains(peer) && forum.confirmed.contains(peer);

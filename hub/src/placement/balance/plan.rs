@@ -26,6 +26,8 @@ pub fn plan(state: &HubState, load: &Load, policy: &Policy) -> Plan {
 }
 
 /// The same of the forums that `view` looks at, and of those that peers can be relieved of.
+///
+/// A rule that moves or removes copies must respect pins, or also run in a forecast.
 pub(super) fn plan_of(view: View<'_>, policy: &Policy) -> Plan {
     let (unconfirmed, exposed) = (view.unconfirmed(), view.exposed_copies());
     let mut planner =

@@ -15,7 +15,7 @@ use crate::placement::liveness::LAG_MAX;
 const MINUTE: u64 = 60;
 
 /// A group of `peers` founders with the rules as they ship, some hours old, nothing to do.
-fn grown_up(peers: u32, forums: u32) -> World {
+pub(super) fn grown_up(peers: u32, forums: u32) -> World {
     let mut world = World::new(peers);
     world.policy = Policy::default();
     world.open_evenly(forums, peers);
@@ -25,7 +25,7 @@ fn grown_up(peers: u32, forums: u32) -> World {
 }
 
 /// Time goes by without a plan being made.
-fn pass(world: &mut World, seconds: u64) {
+pub(super) fn pass(world: &mut World, seconds: u64) {
     for _ in 0..seconds / MINUTE {
         world.load.now_ms += 60_000;
         world.tell_presence();
@@ -33,7 +33,7 @@ fn pass(world: &mut World, seconds: u64) {
 }
 
 /// Peers whose copies of this forum serve.
-fn holders(world: &World, id: u32) -> Vec<u32> {
+pub(super) fn holders(world: &World, id: u32) -> Vec<u32> {
     let mut holders: Vec<u32> = world.state.forum(forum(id)).unwrap().serving().map(PeerId::get).collect();
     holders.sort_unstable();
     holders
@@ -96,7 +96,7 @@ fn a_guest_that_stays_is_tried_with_a_few_additional_copies_and_shares_evenly_on
 }
 
 /// An operator says by a join code whose this peer is.
-fn vouch_for(world: &mut World, id: u8) {
+pub(super) fn vouch_for(world: &mut World, id: u8) {
     let (code, owner) = (vec![id; 32], format!("owner {id}"));
     let make = v1::MakeJoinCode { code: code.clone().into(), owner, valid_ms: 60_000, uses: 1 };
     world.apply(command::Body::MakeJoinCode(make));
@@ -106,7 +106,7 @@ fn vouch_for(world: &mut World, id: u8) {
 }
 
 /// The forum has a password from now on.
-fn lock(world: &mut World, forum_id: u32) {
+pub(super) fn lock(world: &mut World, forum_id: u32) {
     let password = Some("what it is compared with".to_owned());
     world.apply(command::Body::ChangeForum(v1::ChangeForum { forum_id, password, ..Default::default() }));
 }

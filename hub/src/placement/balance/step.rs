@@ -122,6 +122,11 @@ pub enum Why {
 }
 
 impl Why {
+    /// Whether the leader takes such a step even with `--balance false`: it ends a move that has begun, one way or the other.
+    pub const fn is_always_taken(self) -> bool {
+        matches!(self, Self::TakenBack | Self::Replaced)
+    }
+
     /// The cause an invitation for this reason carries.
     pub const fn cause(self) -> InvitationCause {
         match self {

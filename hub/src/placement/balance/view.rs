@@ -22,6 +22,7 @@ use super::{
     home::Home,
     load::{Load, PeerLoad},
     moves::Moves,
+    pins::{Pin, pins},
     policy::Policy,
     refusals::Refusals,
     step::Why,
@@ -101,6 +102,8 @@ pub(super) struct View<'a> {
     failed: BTreeSet<(ForumId, PeerId)>,
     /// Who has given copies that were refused.
     suspects: BTreeSet<PeerId>,
+    /// What operators have chosen.
+    pub pins: BTreeMap<(ForumId, PeerId), Pin>,
 }
 
 impl<'a> View<'a> {
@@ -127,6 +130,7 @@ impl<'a> View<'a> {
             any_trusted,
             failed: refusals.pairs,
             suspects: refusals.givers,
+            pins: pins(state),
         };
         view.count_invitations();
         view.count_load();
@@ -241,6 +245,16 @@ impl<'a> View<'a> {
         forum.is_private && self.is_barred(peer)
     }
 
+    /// Whether an operator has put the forum on this peer.
+    pub fn is_pinned(&self, forum: &ForumView, peer: usize) -> bool {
+        self.pins.get(&(forum.id, self.peers[peer].id)) == Some(&Pin::Placed)
+    }
+
+    /// Whether an operator has moved the forum off this peer.
+    pub fn is_vacated(&self, forum: &ForumView, peer: usize) -> bool {
+        self.pins.get(&(forum.id, self.peers[peer].id)) == Some(&Pin::Vacated)
+    }
+
     /// Whether evenness concerns this peer.
     pub fn is_even(&self, peer: usize) -> bool {
         self.peers[peer].works && self.counts(peer)
@@ -300,6 +314,7 @@ impl<'a> View<'a> {
             self.may_take(*peer, at)
                 && (urgent || self.peers[*peer].has_stayed)
                 && (is_needed || !self.is_exposed(forum, *peer))
+                && (why != Why::Busy || !self.is_vacated(forum, *peer))
         };
         (0..self.peers.len()).filter(may).min_by_key(|position| {
             let peer = &self.peers[*position];
@@ -313,6 +328,7 @@ impl<'a> View<'a> {
             (
                 Reverse(standing),
                 if urgent { (false, 0) } else { unwanted },
+                !urgent && self.is_vacated(forum, *position),
                 waits,
                 load,
                 unwanted,
