@@ -164,7 +164,8 @@ bench: ## Compare the speed with etcd, NATS, Node, and PHP with MariaDB: ROUNDS=
 	$(TARGET)/release/load hot; \
 	$(TARGET)/release/load watch; \
 	$(TARGET)/release/load watch --forums 1000; \
-	$(TARGET)/release/load overload
+	$(TARGET)/release/load overload; \
+	$(TARGET)/release/load wan
 
 storm: ## Let SOCKETS=5000 Socket.IO clients send at once, on this machine
 	@cargo build --locked --release --package loop-storm

@@ -112,6 +112,26 @@ fn assert_gap(lines: &[Value]) {
     }
 }
 
+const WAN: &str =
+    "wan --hub-rtt-ms 20 --samples 2 --rounds 1 --seconds 0.5 --warmup 0.1 --in-flight 8 --forums 2";
+
+fn assert_wan(lines: &[Value]) {
+    let [line] = lines else { panic!("one line, not {lines:#?}") };
+    for role in ["leader", "follower"] {
+        for request in ["post", "read", "push"] {
+            assert_worked(request, &line[request][role]);
+        }
+        assert!(line["post"][role]["round_trips"].as_f64() >= Some(1.0), "the hubs are not apart: {line}");
+    }
+    // On a busy machine, no post may start within the short measured time, so the rate may be zero.
+    assert_eq!(line["rate"]["failures"], 0, "{line}");
+    for (at, fault) in ["killed", "frozen"].into_iter().enumerate() {
+        let failover = &line["failovers"][at];
+        assert!(failover["leader"] == fault && failover["round_trips"].as_f64() >= Some(1.0), "{line}");
+    }
+    assert!(line["acknowledged"].as_u64() > Some(0) && line["lost"] == 0 && line["doubled"] == 0, "{line}");
+}
+
 const PHP: &str = "php --rounds 1 --seconds 0.5 --warmup 0.1";
 
 fn assert_php(rows: &[Value]) {
@@ -233,7 +253,7 @@ type Workload = (String, fn(&[Value]));
 #[tokio::test]
 async fn every_workload_has_successes_and_no_failure() {
     let suite = |engine: &str| format!("run --engine {engine} {SUITE}");
-    let all: [Workload; 16] = [
+    let all: [Workload; 17] = [
         (suite("sled"), |rows| assert_suite("sled", rows)),
         (suite("segment"), |rows| assert_suite("segment", rows)),
         (HOT.to_owned(), assert_hot),
@@ -246,6 +266,7 @@ async fn every_workload_has_successes_and_no_failure() {
         (OVERLOAD.to_owned(), assert_overload),
         (MIGRATE.to_owned(), assert_migrate),
         (GAP.to_owned(), assert_gap),
+        (WAN.to_owned(), assert_wan),
         (PHP.to_owned(), assert_php),
         (SNAPSHOT.to_owned(), assert_snapshot),
         (FEED.to_owned(), assert_feed),

@@ -12,7 +12,7 @@ use loop_benches::{
         seconds, snapshot,
         suite::{self, Plan, Workload},
         system::{Own, Secrets, System},
-        watch,
+        wan, watch,
     },
     projection_cap,
 };
@@ -125,6 +125,8 @@ enum Alone {
         #[arg(long, default_value = "sled")]
         engine: String,
     },
+    /// Hubs at a simulated distance: latency of posts, reads and pushes, rate of 512 writers, and failover time
+    Wan(wan::Options),
     /// A new hub is sent a large snapshot over a link that breaks again and again: time, and both hubs' memory
     Snapshot(snapshot::Options),
     /// What a thousand connected peers cost a hub, and what sending them the log does, at --rate records a second
@@ -424,6 +426,7 @@ async fn alone(args: &Args, what: &Alone, span: Span) -> Result<()> {
         Alone::Watch(options) => watch(args, *options).await,
         Alone::Meet { browsers } => meet(args, *browsers).await,
         Alone::Gap { rounds, engine } => gap(args, *rounds, engine).await,
+        Alone::Wan(options) => wan(args, options, span).await,
         Alone::Snapshot(options) => {
             let sent = snapshot::run(&args.own, *options).await?;
             println!("{}", if args.json { sent.json().to_string() } else { sent.line() });
@@ -460,6 +463,20 @@ async fn gap(args: &Args, rounds: usize, engine: &str) -> Result<()> {
         println!("{}", gap::summary(&gaps));
     }
     Ok(())
+}
+
+/// Prints each distance when it is measured; an error if a post failed, or was lost or doubled.
+async fn wan(args: &Args, options: &wan::Options, span: Span) -> Result<()> {
+    ensure!(args.rate.is_none(), "wan measures the highest rate, and takes no --rate");
+    if !args.json {
+        println!("load average {:.1} at the start", cpu::load_average());
+        println!("times are medians; *: the forum's primary peer was connected to the leader that failed");
+    }
+    let load = wan::WriteLoad { writers: args.in_flight.unwrap_or(512), forums: args.forums, span };
+    wan::run(&args.own, options, load, |measurement| {
+        println!("{}", if args.json { measurement.json().to_string() } else { measurement.text() });
+    })
+    .await
 }
 
 /// Resolves with the name of the first signal that asks this process to end.

@@ -90,7 +90,7 @@ impl Gap {
 }
 
 /// A message that was answered: when it was sent first, and when the answer was there.
-type Answered = (Instant, Instant);
+pub(super) type Answered = (Instant, Instant);
 
 /// Kills each in turn, so many times, and starts it again.
 pub async fn run(system: &mut System, rounds: usize, mut told: impl FnMut(&Gap)) -> Result<Vec<Gap>> {
@@ -162,7 +162,7 @@ async fn write(
 }
 
 /// Sends one message until it is answered, each time to the next hub.
-async fn say(visitor: &mut Visitor, hubs: &[String], hub: &mut usize) -> Result<Answered> {
+pub(super) async fn say(visitor: &mut Visitor, hubs: &[String], hub: &mut usize) -> Result<Answered> {
     let sent = Instant::now();
     let mut outcome = visitor.post().await;
     while let Err(error) = outcome {

@@ -43,6 +43,7 @@ pub mod suite;
 pub mod system;
 mod visibility;
 mod visitor;
+pub mod wan;
 pub mod watch;
 mod watchers;
 

@@ -181,10 +181,10 @@ struct NewHub {
 impl NewHub {
     async fn start(system: &System, own: &Own, options: Options, folder: &Path) -> Result<Self> {
         let at = |port: &u16| format!("127.0.0.1:{port}");
-        let free: Vec<String> = free_ports(4, &[])?.iter().map(at).collect();
-        let [http, grpc, hubs, ops] = &free[..] else { bail!("four ports were asked for") };
+        let free: Vec<String> = free_ports(5, &[])?.iter().map(at).collect();
+        let [http, grpc, hubs, ops, near] = &free[..] else { bail!("five ports were asked for") };
         let every = Duration::try_from_secs_f64(options.break_every)?;
-        let link = Link::lay(hubs.clone(), options.link_mib * MIB as f64, every).await?;
+        let link = Link::lay(near.parse()?, hubs.parse()?, options.link_mib * MIB as f64, every)?;
         let first = system.hubs.first().context("no hub")?;
         let of_first = format!("{}={}/{}/{}", first.id, first.grpc, first.http, first.hubs);
         let id = first.id + 1;
@@ -204,7 +204,7 @@ impl NewHub {
                 "--log-engine",
                 "segment",
             ])
-            .args(["--cluster", &format!("{of_first},{id}={grpc}/{http}/{}", link.address)])
+            .args(["--cluster", &format!("{of_first},{id}={grpc}/{http}/{near}")])
             .arg("--data-dir")
             .arg(&data)
             .args(&own.hub_arg)

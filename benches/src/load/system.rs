@@ -7,7 +7,7 @@ use bytes::Bytes;
 use clap::Args;
 use data_encoding::HEXLOWER;
 use loop_admin::Admin;
-use loop_local::{LocalCluster, LocalConfig, Who};
+use loop_local::{LocalCluster, LocalConfig, Signal, Who};
 use loop_proto::{
     ids::ForumKey,
     v1::{self, show_forum_request::Which},
@@ -223,6 +223,11 @@ impl System {
     /// `kill -9` for a process of our own; it is gone when this returns.
     pub async fn kill(&mut self, who: Who) -> Result<()> {
         Ok(self.own()?.kill(who).await?)
+    }
+
+    /// Sends a signal to a process of our own.
+    pub fn signal(&mut self, who: Who, signal: Signal) -> Result<()> {
+        Ok(self.own()?.signal(who, signal)?)
     }
 
     /// Starts our own processes that do not run, and waits until all are ready.

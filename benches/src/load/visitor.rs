@@ -88,6 +88,23 @@ impl Visitor {
         sid.filter(|sid| *sid > 0).context("a commit's answer has no sid")
     }
 
+    /// The part of the last message's text that no other message has.
+    pub fn last_label(&self) -> String {
+        format!("{} of {}", self.posted, self.mark)
+    }
+
+    /// The ids and labels of up to `records` messages: the newest ones, or those before this id.
+    pub async fn labels_before(&mut self, before: Option<u64>, records: u32) -> Result<Vec<(u64, String)>> {
+        let before = before.map(|id| format!("&before={id}")).unwrap_or_default();
+        let answer = self.ask(&(self.poll_path(records) + &before), 0).await?;
+        let parse = |row: &Value| {
+            let (_, text) = row["text"].as_str()?.split_once("Message ")?;
+            Some((row["id"].as_str()?.parse().ok()?, text.split_once(',')?.0.to_owned()))
+        };
+        let rows = answer["res"].as_array().context("a poll's answer has no list")?;
+        rows.iter().map(|row| parse(row).context("a message that no visitor has written")).collect()
+    }
+
     /// The path of a poll for `records` messages.
     pub fn poll_path(&self, records: u32) -> String {
         let Self { forum, session, page, .. } = self;
