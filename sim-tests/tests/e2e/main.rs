@@ -10,6 +10,7 @@ mod anonymous;
 mod balance;
 mod browser;
 mod closing;
+mod distance;
 mod downloads;
 mod gaps;
 mod group_secret;
@@ -28,6 +29,7 @@ mod migration;
 mod nowhere;
 mod operator;
 mod own_server;
+mod packet_loss;
 #[path = "../simulations/support/part.rs"]
 mod part;
 mod programs;
