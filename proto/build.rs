@@ -32,6 +32,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "peer",
         "hub",
         "projection",
+        "status",
         "admin",
         "forum",
     ]

@@ -130,31 +130,33 @@ impl LinkKeeper {
         }
     }
 
+    fn hear_presence(&self, other: u64, mut presence: v1::PeerPresence) {
+        let group = &self.mesh.group;
+        if let Some(links) = presence.links.take() {
+            group.topology.set_links(other, links);
+        }
+        group.topology.set_replication(other, presence.replication.take());
+        // A peer may have fallen silent while this report was on its way.
+        let transit_ms = millis(group.topology.rtt_to(other).unwrap_or_default() / 2);
+        for peer in &mut presence.peers {
+            peer.silent_ms = peer.silent_ms.saturating_add(transit_ms);
+            peer.connected_ms = peer.connected_ms.saturating_add(transit_ms);
+        }
+        group.others.clock(other, presence.now_ms);
+        group.others.disk(other, Disk { free: presence.free_bytes, is_short: presence.disk_short });
+        if let Some(log) = presence.log {
+            group.greetings().has_log(other, log);
+        }
+        self.mesh.presence.merge_remote(other, presence);
+        self.mesh.presence.part_from_copies(other, self.heartbeat);
+    }
+
     fn hear(&self, other: u64, link: &Link, kind: link_reply::Kind) {
         match kind {
             link_reply::Kind::Pong(stamp) => {
                 self.mesh.group.topology.pong(other, self.mesh.group.votes(other), stamp)
             }
-            link_reply::Kind::Presence(mut presence) => {
-                let group = &self.mesh.group;
-                if let Some(links) = presence.links.take() {
-                    group.topology.set_links(other, links);
-                }
-                group.topology.set_replication(other, presence.replication.take());
-                // A peer may have fallen silent while this report was on its way.
-                let transit_ms = millis(group.topology.rtt_to(other).unwrap_or_default() / 2);
-                for peer in &mut presence.peers {
-                    peer.silent_ms = peer.silent_ms.saturating_add(transit_ms);
-                    peer.connected_ms = peer.connected_ms.saturating_add(transit_ms);
-                }
-                group.others.clock(other, presence.now_ms);
-                group.others.disk(other, Disk { free: presence.free_bytes, is_short: presence.disk_short });
-                if let Some(log) = presence.log {
-                    group.greetings().has_log(other, log);
-                }
-                self.mesh.presence.merge_remote(other, presence);
-                self.mesh.presence.part_from_copies(other, self.heartbeat);
-            }
+            link_reply::Kind::Presence(presence) => self.hear_presence(other, presence),
             link_reply::Kind::Version(version) => {
                 self.mesh.group.others.runs(other, &version);
                 if let Some(hall) = self.mesh.hall().filter(|_| version.introduces) {

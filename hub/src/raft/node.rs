@@ -36,16 +36,15 @@ fn log_path(config: &HubConfig) -> PathBuf {
     config.data_dir.join(LOG_FOLDER)
 }
 
-/// Opens the log and the newest snapshot and starts Raft on them. Also says where snapshots from a leader come in, and what this hub has
-/// on its disk.
+/// Opens the log and the newest snapshot and starts Raft on them. Also says where snapshots from a leader come in, what this hub has
+/// on its disk, and what its voters have on theirs.
 pub(crate) async fn start(
     config: &HubConfig,
     env: &Environment,
     log_dir: Arc<dyn Dir>,
     group: Arc<Group>,
     sink: Arc<dyn ApplySink>,
-    voter_logs: Arc<VoterLogs>,
-) -> io::Result<(HubRaftNode, StateReader, SnapshotInbox, LogEnd)> {
+) -> io::Result<(HubRaftNode, StateReader, SnapshotInbox, LogEnd, Arc<VoterLogs>)> {
     let sink = Arc::new(Told { witness: env.witness(), sink, group: group.clone() });
     let dir = open_dir(env, &config.data_dir.join("snapshots"), "the snapshots")?;
     let initial = HubState::new(Bounds::STANDARD);
@@ -71,11 +70,12 @@ pub(crate) async fn start(
         replication_lag_threshold: config.snapshot_entries * 2,
         ..RaftTiming::of(config).raft_config()
     };
-    let transport = Arc::new(HubTransport { group, voter_logs });
+    let voter_logs = Arc::<VoterLogs>::default();
+    let transport = Arc::new(HubTransport { group, voter_logs: voter_logs.clone() });
     let (inbox, due) = (machine.inbox(), machine.snapshot_due());
     let raft = raft_node::start(config.hub_id.get(), raft_config, transport, log, machine).await?;
     tokio::spawn(snapshot_when(due, raft.clone()));
-    Ok((raft, reader, inbox, own_log))
+    Ok((raft, reader, inbox, own_log, voter_logs))
 }
 
 /// Has a snapshot made whenever one is due by the log's length, until the node ends.

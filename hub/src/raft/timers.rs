@@ -4,7 +4,11 @@ use loop_net::io::Io;
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
-use super::{HubRaftNode, succession::Elections, timing::RaftTiming};
+use super::{
+    HubRaftNode,
+    succession::{Contact, Elections},
+    timing::RaftTiming,
+};
 
 /// Sends heartbeats while this hub leads, until Raft stops.
 pub async fn send_heartbeats(raft: HubRaftNode, timing: RaftTiming) {
@@ -21,42 +25,29 @@ pub async fn send_heartbeats(raft: HubRaftNode, timing: RaftTiming) {
 /// Stands for election whenever no leader has been heard for an election timeout, until Raft stops.
 pub async fn elect_on_timeout(elections: Elections, io: Io) {
     let Elections { raft, group, timing, .. } = &elections;
-    // A hub that has just started has not had the time to hear its leader.
+    let timeout =
+        |has_leader| timing.election_timeout(group.rtt(), has_leader, |bound| io.random_below(bound));
     let started_at = Instant::now();
-    loop {
-        let timeout = timing.election_timeout(group.rtt(), |bound| io.random_below(bound));
-        let waiting_since = Instant::now();
-        let Some(contact) = elections.last_contact().await else { return };
+    while let Some(contact) = elections.last_contact().await {
         if !elections.may_stand() {
             sleep(timing.heartbeat).await;
             continue;
         }
-        let lease = if contact.vote.committed { timing.lease(group.rtt()) } else { Default::default() };
-        let remaining = (lease + timeout).saturating_sub(contact.age.min(waiting_since - started_at));
-        let is_alone = raft
-            .server_metrics()
-            .borrow_watched()
-            .membership_config
-            .membership()
-            .voter_ids()
-            .eq([group.own_id()]);
-        // The only voter has nobody to wait for, unless it has just stood and its vote is still being written.
-        let is_first_try = contact.age >= waiting_since - started_at;
-        if !(remaining.is_zero() || is_alone && is_first_try) {
-            sleep(remaining).await;
-            // The timeout is not drawn again while it runs: the longest draw would win.
-            let slept = waiting_since.elapsed();
-            match elections.last_contact().await {
-                Some(now) if now.vote == contact.vote && now.age >= slept && elections.may_stand() => {}
-                Some(_) => continue,
-                None => return,
-            }
+        // A hub that has just started has not had the time to hear its leader. The only voter has nobody to wait for.
+        let (waiting_since, uptime) = (Instant::now(), started_at.elapsed());
+        let members = raft.server_metrics().borrow_watched().membership_config.clone();
+        let starts_alone = contact.age >= uptime && members.membership().voter_ids().eq([group.own_id()]);
+        if !starts_alone {
+            sleep(timeout(contact.vote.committed).saturating_sub(contact.age.min(uptime))).await;
         }
-        if elections.has_majority(contact.vote, 0).await {
-            elections.stand(contact.vote).await;
-            sleep(timing.heartbeat).await;
-        } else {
-            sleep(timeout).await;
+        let waited = waiting_since.elapsed();
+        let is_unchanged = |now: Contact| now.vote == contact.vote && now.age >= waited;
+        if !elections.last_contact().await.is_some_and(is_unchanged) || !elections.may_stand() {
+            continue;
+        }
+        match elections.has_majority(contact.vote, 0).await {
+            true => elections.stand(contact.vote).await,
+            false => sleep(timeout(false)).await,
         }
     }
 }

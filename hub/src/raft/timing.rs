@@ -42,13 +42,19 @@ impl RaftTiming {
         self.election.1 + self.allowance(rtt) * 2
     }
 
-    /// How long a hub waits before it stands for election, once no lease holds. `random` returns a number below its argument.
+    /// How long a hub waits before it stands for election. `random` returns a number below its argument.
     ///
-    /// A hub that has given its vote hears from the winner one RTT later.
-    pub fn election_timeout(&self, rtt: Duration, random: impl FnOnce(usize) -> usize) -> Duration {
+    /// One that `has_leader` lets the lease end first. One that has only given its vote hears from the winner one RTT later.
+    pub fn election_timeout(
+        &self,
+        rtt: Duration,
+        has_leader: bool,
+        random: impl FnOnce(usize) -> usize,
+    ) -> Duration {
         let (min, max) = self.election;
         let spread_ms = usize::try_from(millis(max - min)).unwrap_or(usize::MAX);
-        min + Duration::from_millis(random(spread_ms) as u64) + self.allowance(rtt) * 3 / 2
+        let first = if has_leader { self.lease(rtt) } else { self.allowance(rtt) * 2 };
+        first + min + Duration::from_millis(random(spread_ms) as u64)
     }
 
     fn allowance(&self, rtt: Duration) -> Duration {
@@ -89,9 +95,9 @@ mod tests {
     fn default_timeouts_follow_the_rtt_and_configured_ones_do_not() {
         let longest_silence_ms = |timing: RaftTiming, rtt_ms| {
             let rtt = Duration::from_millis(rtt_ms);
-            millis(timing.lease(rtt) + timing.election_timeout(rtt, |bound| bound - 1))
+            millis(timing.election_timeout(rtt, true, |bound| bound - 1))
         };
-        assert_eq!([0, 300].map(|rtt| longest_silence_ms(timing(50, 200, 400), rtt)), [799, 1849]);
+        assert_eq!([0, 300].map(|rtt| longest_silence_ms(timing(50, 200, 400), rtt)), [799, 1399]);
         assert_eq!([0, 300].map(|rtt| longest_silence_ms(timing(50, 500, 1000), rtt)), [1999, 1999]);
     }
 

@@ -35,7 +35,7 @@ use crate::{
     peers::{Allowance, PeersContext},
     placement::{Placement, policy},
     projection::{BestIndex, Projection},
-    raft::{self, Elections, HubRaftNode, RaftTiming, VoterLogs},
+    raft::{self, Elections, HubRaftNode, RaftTiming},
     sizes::Held,
     transfer::{Relays, Transfer},
     uploads::Uploads,
@@ -97,11 +97,8 @@ pub(super) async fn open(
         Some(projection) => projection.follow(on_applied.clone()),
         None => on_applied.clone(),
     };
-    let voter_logs = Arc::<VoterLogs>::default();
-    let (raft, state, snapshots, own_log) =
-        raft::start(&config, &env, log_dir.clone(), mesh.group.clone(), sink, voter_logs.clone())
-            .await
-            .map_err(unusable)?;
+    let (raft, state, snapshots, own_log, voter_logs) =
+        raft::start(&config, &env, log_dir.clone(), mesh.group.clone(), sink).await.map_err(unusable)?;
     on_applied.attach(state.clone());
     windows.attach(state.clone());
     projection.iter().for_each(|projection| projection.attach(state.clone()));

@@ -247,7 +247,40 @@ pub(super) async fn propose<C: Change>(
     asked: Asked,
     forum: Option<ForumId>,
 ) -> Result<C::Outcome, Status> {
+    wait_until_founded(cx).await;
     cx.log.propose_as(id, change, TRIED_FOR).await.map_err(|error| not_made(cx, &error, asked, forum))
+}
+
+/// A new group takes a few round trips to reach its feature level, and refuses most changes until then.
+async fn wait_until_founded(cx: &AdminContext) {
+    let until = Instant::now() + FRESH_WITHIN;
+    let is_starting = || cx.log.read(|state| !state.is_founded() && state.level() < cx.config.known_level);
+    while is_starting() && !runs_older_hub(cx, cx.config.known_level.into()) && Instant::now() < until {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+/// Whether a hub is known to lack this feature level.
+fn runs_older_hub(cx: &AdminContext, level: u64) -> bool {
+    let group = &cx.mesh.group;
+    let others = group.others().into_iter().map(|node| group.others.get(node.node_id).level);
+    others.chain([cx.config.known_level]).any(|known| known != 0 && u64::from(known) < level)
+}
+
+/// Why the group is below a feature level that no hub is known to lack. An upgrade would not help.
+fn level_not_reached(cx: &AdminContext, level: u64) -> Status {
+    let away =
+        cx.mesh.group.others().into_iter().map(|node| node.node_id).filter(|hub| !cx.mesh.reaches(*hub));
+    let away: Vec<String> = away.map(|hub| format!("h{hub}")).collect();
+    Status::failed_precondition(match away.is_empty() {
+        true => format!(
+            "the group has not reached feature level {level} yet, which all its hubs know: ask again, or see `hubctl status`"
+        ),
+        false => format!(
+            "this needs feature level {level}, which the group uses once it has heard from all its hubs: start {}, or mend the link",
+            away.join(", ")
+        ),
+    })
 }
 
 /// Why a change was not made, in words.
@@ -258,6 +291,11 @@ pub(super) fn not_made(
     forum: Option<ForumId>,
 ) -> Status {
     match error {
+        ProposeError::Rejected(no)
+            if no.code() == v1::RejectionCode::Level && !runs_older_hub(cx, no.held) =>
+        {
+            level_not_reached(cx, no.held)
+        }
         ProposeError::Rejected(no) => {
             let forum: Option<Forum> = forum.and_then(|id| cx.log.read(|state| state.forum(id).cloned()));
             refusal(asked, no, forum.as_ref())
