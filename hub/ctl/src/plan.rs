@@ -27,11 +27,6 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             self.confirm("What is due now will be done, as it is shown.", "yes")?;
         }
         let taken = if due_now > 0 { self.admin.carry_out(due).await? } else { 0 };
-        self.print(&PlanCarriedOut { due: due_now, taken })?;
-        if due_now > 0 && taken == 0 {
-            let why = "no step was taken, because the plan has changed since it was shown: see `hubctl plan`";
-            return Err(AdminError::Impossible(why.to_owned()));
-        }
-        Ok(())
+        self.print(&PlanCarriedOut { due: due_now, taken })
     }
 }

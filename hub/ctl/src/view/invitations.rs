@@ -77,8 +77,12 @@ pub(super) const fn reason(reason: v1::RejectReason) -> Option<&'static str> {
 /// The error for an operator whose move the target has declined; `None`: it has not.
 pub fn declined(info: &v1::InvitationInfo) -> Option<String> {
     (info.status() == v1::InvitationStatus::Rejected).then(|| {
+        let outcome = match info.replaces {
+            0 => "The forum's higher number of replicas is stored (`hubctl forum replicas` changes it)",
+            _ => "The forum stays where it is",
+        };
         format!(
-            "p{} declined f{}: {}. The forum stays where it is; choose another peer, or ask this one's owner and try again",
+            "p{} declined f{}: {}. {outcome}; choose another peer, or ask this one's owner and try again",
             info.target,
             info.forum_id,
             reason(info.reason()).unwrap_or("it gave no reason")
