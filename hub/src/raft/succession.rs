@@ -108,10 +108,17 @@ impl Elections {
 
     /// Starts an election, unless another vote than `vote` is in force by now.
     pub(super) async fn stand(&self, vote: Vote) {
-        // As if the leader had handed over: nobody waits for the end of its lease.
-        let to_itself = TransferLeaderRequest::new(vote, self.group.own_id(), None);
         // An error means that Raft has stopped, which ends the hub.
-        let _ = self.raft.handle_transfer_leader(to_itself).await;
+        if vote.committed {
+            // As if the leader had handed over: nobody waits for the end of its lease.
+            let _ = self
+                .raft
+                .handle_transfer_leader(TransferLeaderRequest::new(vote, self.group.own_id(), None))
+                .await;
+        } else if self.last_contact().await.is_some_and(|contact| contact.vote == vote) {
+            // There is no lease to end. And a restarted leader cannot hand over, because the vote on its disk is still the committed one.
+            let _ = self.raft.trigger().elect(false).await;
+        }
     }
 
     /// Whether this hub is a voter that does not lead. One whose removal is not committed yet may hold the only complete log.
@@ -189,7 +196,7 @@ impl Elections {
 
     /// Answers a request for a vote.
     pub(super) async fn vote(&self, mut request: VoteRequest) -> Result<VoteResponse, RaftError<HubRaft>> {
-        // Hubs of older versions, and those that form a group, stand without setting this.
+        // A hub that has no leader, or an older version, stands without setting this.
         request.leadership_transfer = request.leadership_transfer || self.is_lease_over().await;
         self.raft.vote(request).await
     }

@@ -45,9 +45,9 @@ pub async fn elect_on_timeout(elections: Elections, io: Io) {
         if !elections.last_contact().await.is_some_and(is_unchanged) || !elections.may_stand() {
             continue;
         }
-        match elections.has_majority(contact.vote, 0).await {
-            true => elections.stand(contact.vote).await,
-            false => sleep(timeout(false)).await,
+        if elections.has_majority(contact.vote, 0).await {
+            elections.stand(contact.vote).await;
         }
+        sleep(timeout(false)).await;
     }
 }

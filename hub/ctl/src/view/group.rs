@@ -174,19 +174,19 @@ impl View for StatusView {
     fn text_within(&self, _now_ms: u64, width: Width) -> String {
         let health = self.health.as_ref().map(HealthView::text).unwrap_or_default();
         let mut hubs =
-            Table::new(&["HUB", "ROLE", "REACHED", "RTT", "LAG", "GRPC", "HTTP", "MATCHED", "FREE"]);
+            Table::new(&["HUB", "ROLE", "REACHED", "GRPC", "HTTP", "RTT", "LAG", "FREE", "MATCHED"]);
         for hub in &self.hubs {
             let matched = hub.matched_index.map_or_else(|| "-".to_owned(), |index| index.to_string());
             hubs.row(vec![
                 format!("h{}", hub.hub),
                 hub.role.to_owned(),
                 if hub.reachable { "yes" } else { "NO" }.to_owned(),
-                hub.rtt_us.map_or_else(|| "-".to_owned(), round_trip),
-                hub.lag_cell(),
                 hub.grpc.clone(),
                 hub.http.clone(),
-                matched,
+                hub.rtt_us.map_or_else(|| "-".to_owned(), round_trip),
+                hub.lag_cell(),
                 hub.free_bytes.map_or_else(|| "-".to_owned(), size),
+                matched,
             ]);
         }
         format!(

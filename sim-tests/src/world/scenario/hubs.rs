@@ -8,7 +8,7 @@ use loop_raft_store::machine::level;
 use rand::{RngExt, seq::IndexedRandom};
 
 use super::{begin, log_goes_on, millis, secs, strike};
-use crate::world::{Failure, World, faults::Kind};
+use crate::world::{Failure, World, faults::Kind, geography::Area};
 
 /// Before that nobody stands for election for the leader's silence alone: its lease lasts for 400 ms, and then each waits for 200 at least.
 const BEFORE_SILENCE_TELLS: Duration = Duration::from_millis(500);
@@ -37,6 +37,8 @@ pub(super) fn leader_restart(world: &mut World) -> Result<(), Failure> {
 /// The leading hub's process ends, and its machine says so to whoever connects: nobody waits until its silence has lasted. At most one of
 /// the elections may, where the first to stand had less of the log than another one.
 pub(super) fn killed_leader(world: &mut World) -> Result<(), Failure> {
+    // Across the world, an election takes as long as the silence that this story tells it from.
+    world.spread_over(Area::Rack);
     begin(world)?;
     let mut late = 0;
     for _ in 0..4 {

@@ -255,6 +255,8 @@ fn cut_off(world: &mut World, peer: u32, time: Duration) {
 /// One forum is written and read much more than the others: it gets a further replica, and what was given is not taken
 /// away or moved about.
 pub(super) fn hot_forum(world: &mut World) -> Result<(), Failure> {
+    // Visitors wait for each answer, so far ones make no forum busy.
+    world.spread_over(crate::world::geography::Area::Rack);
     world.tune(|tuning| (tuning.replicas, tuning.peer_grace_s) = (2, 60));
     begin(world)?;
     (0..14).for_each(|_| world.add_visitor(0));
