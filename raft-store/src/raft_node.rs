@@ -26,7 +26,10 @@ use openraft::{
     },
 };
 use parking_lot::Mutex;
-use tokio::sync::mpsc;
+use tokio::{
+    sync::mpsc,
+    time::{Instant, timeout_at},
+};
 
 use crate::{
     adapter::{Snapshot, SnapshotData, StateMachine},
@@ -63,6 +66,9 @@ pub type Transferred = openraft::raft::TransferLeaderResponse<HubRaft>;
 
 /// How long a hub that cannot be reached is left alone.
 const BACKOFF: Duration = Duration::from_millis(100);
+
+/// How often a heartbeat is repeated until it is answered.
+const HEARTBEAT_REPEAT: Duration = Duration::from_millis(100);
 
 /// Raft's calls to other hubs. Each but a snapshot ends within its time, with [`RpcError::Unreachable`] for every failure to reach one: openraft
 /// backs off for nothing less, and a hub that is down must not cost the leader its processor.
@@ -130,11 +136,39 @@ struct Client {
     heartbeats: Option<Heartbeats>,
 }
 
-/// The stream on which a follower is sent heartbeats, one at a time, while all goes well. Every round of reads is confirmed by a
+/// The stream on which a follower is sent heartbeats while all goes well. Every round of reads is confirmed by a
 /// heartbeat, and openraft asks for a stream for each: opening one costs many times what the heartbeat does. The mutex is never
 /// locked: openraft wants clients that can be shared.
 #[derive(Default)]
-struct Heartbeats(Mutex<Option<(mpsc::Sender<Append>, Replies)>>);
+struct Heartbeats(Mutex<Option<HeartbeatStream>>);
+
+struct HeartbeatStream {
+    requests: mpsc::Sender<Append>,
+    replies: Replies,
+    /// Repetitions of earlier heartbeats whose replies are still to come. These confirm nothing about a later one.
+    unanswered: usize,
+}
+
+impl HeartbeatStream {
+    /// Waits for the reply to `heartbeat`, which has been sent, and repeats it meanwhile.
+    ///
+    /// openraft sends the next one only after this reply, which takes a round trip and waits for the follower's disk. The follower must
+    /// not take that time for its leader's silence.
+    async fn reply_to(&mut self, heartbeat: &Append) -> Option<Result<Appended, RpcError>> {
+        let mut earlier = std::mem::take(&mut self.unanswered);
+        let mut repeat_at = Instant::now() + HEARTBEAT_REPEAT;
+        loop {
+            match timeout_at(repeat_at, self.replies.next()).await {
+                Ok(Some(Ok(Ok(_)))) if earlier > 0 => earlier -= 1,
+                Ok(reply) => return reply,
+                Err(_) => {
+                    self.unanswered += usize::from(self.requests.try_send(heartbeat.clone()).is_ok());
+                    repeat_at = Instant::now() + HEARTBEAT_REPEAT;
+                }
+            }
+        }
+    }
+}
 
 impl Heartbeats {
     async fn send(
@@ -145,24 +179,27 @@ impl Heartbeats {
         within: Duration,
     ) -> Result<Option<Result<Appended, RpcError>>, RpcError> {
         // Whoever gives up waiting drops the stream with it: the next answer on it would be to this heartbeat.
-        let (requests, mut replies) =
-            match self.0.get_mut().take().filter(|(requests, _)| !requests.is_closed()) {
-                Some((requests, replies)) => {
-                    // A stream that has ended in this moment gives no answer, which is told as such.
-                    let _ = requests.send(heartbeat).await;
-                    (requests, replies)
+        let mut open = match self.0.get_mut().take().filter(|open| !open.requests.is_closed()) {
+            Some(open) => {
+                // A stream that has ended in this moment gives no answer, which is told as such.
+                let _ = open.requests.send(heartbeat.clone()).await;
+                open
+            }
+            None => {
+                let (requests, rx) = mpsc::channel(1);
+                let rest = stream::unfold(rx, |mut rx| async { Some((rx.recv().await?, rx)) });
+                let all = Appends(stream::iter([heartbeat.clone()]).chain(rest).boxed());
+                HeartbeatStream {
+                    requests,
+                    replies: transport.append(target, all, within).await?,
+                    unanswered: 0,
                 }
-                None => {
-                    let (requests, rx) = mpsc::channel(1);
-                    let rest = stream::unfold(rx, |mut rx| async { Some((rx.recv().await?, rx)) });
-                    let all = Appends(stream::iter([heartbeat]).chain(rest).boxed());
-                    (requests, transport.append(target, all, within).await?)
-                }
-            };
-        let reply = replies.next().await;
+            }
+        };
+        let reply = open.reply_to(&heartbeat).await;
         // A refusal ends the stream on the other side.
         if matches!(reply, Some(Ok(Ok(_)))) {
-            *self.0.get_mut() = Some((requests, replies));
+            *self.0.get_mut() = Some(open);
         }
         Ok(reply)
     }

@@ -141,9 +141,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         let names = self.names().await?;
         let reply = self.admin.change_forum_replicas(forum, replicas).await?;
         let blocked = reply.blocked.map(|blocked| BlockedView::new(&blocked, &names));
-        let view = ReplicasChanged { forum, replicas, blocked, by_hand: reply.by_hand };
-        self.print(&view)?;
-        view.problem().map_or(Ok(()), |why| Err(AdminError::Impossible(why)))
+        self.print(&ReplicasChanged { forum, replicas, blocked, by_hand: reply.by_hand })
     }
 
     /// Waits for the target's answer, because only the peer knows its limits. If no answer is seen in time, the invitation

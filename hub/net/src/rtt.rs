@@ -45,9 +45,9 @@ impl RttEstimator {
         self.samples.iter().min().copied()
     }
 
-    /// The longest recent RTT, up to [`RTT_MAX`]. It rises with the first slow sample, as a timeout must.
-    pub fn max(&self) -> Option<Duration> {
-        self.samples.iter().max().map(|rtt| RTT_MAX.min(*rtt))
+    /// The RTT now, queues included, up to [`RTT_MAX`]. It takes two slow samples to raise it, because one may measure a stall.
+    pub fn current(&self) -> Option<Duration> {
+        self.samples.iter().rev().take(2).min().map(|rtt| RTT_MAX.min(*rtt))
     }
 
     /// Keeps only the distance. The last samples of a connection that broke measure the fault.
@@ -76,14 +76,15 @@ mod tests {
         let stamp = estimator.stamp();
         advance(Duration::from_millis(rtt_ms)).await;
         estimator.record_echo(stamp);
-        [estimator.min(), estimator.max()].map(|rtt| rtt.map(|rtt| rtt.as_millis()))
+        [estimator.min(), estimator.current()].map(|rtt| rtt.map(|rtt| rtt.as_millis()))
     }
 
     #[tokio::test(start_paused = true)]
-    async fn max_rises_at_once_and_min_after_a_window() {
+    async fn current_rises_with_the_second_sample_and_min_after_a_window() {
         let mut estimator = RttEstimator::default();
         assert_eq!(measure(&mut estimator, 2).await, [Some(2), Some(2)]);
-        for _ in 1..WINDOW {
+        assert_eq!(measure(&mut estimator, 300).await, [Some(2), Some(2)]);
+        for _ in 2..WINDOW {
             assert_eq!(measure(&mut estimator, 300).await, [Some(2), Some(300)]);
         }
         assert_eq!(measure(&mut estimator, 300).await, [Some(300), Some(300)]);
@@ -93,9 +94,10 @@ mod tests {
     async fn a_stall_is_capped_and_can_be_forgotten() {
         let mut estimator = RttEstimator::default();
         measure(&mut estimator, 80).await;
+        measure(&mut estimator, 60_000).await;
         assert_eq!(measure(&mut estimator, 60_000).await, [Some(80), Some(RTT_MAX.as_millis())]);
         estimator.forget_delays();
-        assert_eq!(estimator.max(), Some(Duration::from_millis(80)));
+        assert_eq!(estimator.current(), Some(Duration::from_millis(80)));
     }
 
     #[tokio::test(start_paused = true)]

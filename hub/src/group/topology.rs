@@ -65,7 +65,7 @@ struct OwnLink {
 }
 
 impl Topology {
-    /// The longest recent RTT to any voter, which timeouts between hubs follow. Zero until one is measured.
+    /// The longest current RTT to any voter, which timeouts between hubs follow. Zero until one is measured.
     pub fn voter_rtt(&self) -> Duration {
         Duration::from_micros(self.voter_rtt_us.load(Ordering::Relaxed).into())
     }
@@ -97,7 +97,9 @@ impl Topology {
     /// Forgets the distance to hubs that have left the group.
     pub fn retain(&self, is_member: impl Fn(u64) -> bool) {
         let mut state = self.state.lock();
-        state.own.retain(|hub, _| is_member(*hub));
+        state.own.iter_mut().for_each(|(hub, link)| link.is_to_voter &= is_member(*hub));
+        // A hub that replays old memberships misses some members for a moment, while its links to them stay open.
+        state.own.retain(|hub, link| link.is_open || is_member(*hub));
         self.refresh_voter_rtt(&state);
     }
 
@@ -122,7 +124,7 @@ impl Topology {
 
     fn refresh_voter_rtt(&self, state: &TopologyState) {
         let longest =
-            state.own.values().filter(|link| link.is_to_voter).filter_map(|link| link.rtt.max()).max();
+            state.own.values().filter(|link| link.is_to_voter).filter_map(|link| link.rtt.current()).max();
         self.voter_rtt_us.store(longest.map_or(0, rtt::to_wire), Ordering::Relaxed);
     }
 
@@ -213,12 +215,14 @@ pub(crate) mod tests {
         LinkMatrix(rows)
     }
 
-    /// Opens a link to `hub`, and lets one ping take `rtt_ms`. The clock must be paused.
+    /// Opens a link to `hub`, and lets two pings take `rtt_ms`. The clock must be paused.
     pub async fn measure(topology: &Topology, hub: u64, is_voter: bool, rtt_ms: u64) {
         topology.opened(hub);
-        let stamp = topology.ping(hub);
-        advance(Duration::from_millis(rtt_ms)).await;
-        topology.pong(hub, is_voter, stamp);
+        for _ in 0..2 {
+            let stamp = topology.ping(hub);
+            advance(Duration::from_millis(rtt_ms)).await;
+            topology.pong(hub, is_voter, stamp);
+        }
     }
 
     #[tokio::test(start_paused = true)]
@@ -231,6 +235,8 @@ pub(crate) mod tests {
         assert_eq!((topology.voter_rtt(), topology.rtt_to(3)), (Duration::from_millis(80), None));
         topology.retain(|hub| hub != 3);
         assert_eq!(topology.voter_rtt(), Duration::from_millis(10));
+        topology.retain(|_| false);
+        assert!(!topology.matrix(1).is_down(1, 2), "an open link stays until it closes");
     }
 
     #[tokio::test(start_paused = true)]

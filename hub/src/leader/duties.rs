@@ -30,6 +30,7 @@ pub(crate) async fn run(cx: LeaderContext) {
     let mut look = interval(CHECK_INTERVAL);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut duties: Option<Duties> = None;
+    let mut predecessor = None;
     loop {
         tokio::select! {
             biased;
@@ -37,8 +38,11 @@ pub(crate) async fn run(cx: LeaderContext) {
             _ = look.tick() => {}
         }
         if cx.raft.is_leader() {
-            duties.get_or_insert_with(Duties::new).step(&cx).await;
-        } else if duties.take().is_some() {
+            duties.get_or_insert_with(|| Duties::new(predecessor)).step(&cx).await;
+            continue;
+        }
+        predecessor = cx.raft.current_leader().await.or(predecessor);
+        if duties.take().is_some() {
             cx.plan.clear();
         }
     }
@@ -47,6 +51,8 @@ pub(crate) async fn run(cx: LeaderContext) {
 /// What one term of leading knows and does.
 struct Duties {
     leading_since: Instant,
+    /// The hub that led before.
+    predecessor: Option<u64>,
     is_settled: bool,
     trimmed_at: Instant,
     watch: Watch,
@@ -62,10 +68,11 @@ struct Duties {
 }
 
 impl Duties {
-    fn new() -> Self {
+    fn new(predecessor: Option<u64>) -> Self {
         let (now, refused) = (Instant::now(), Arc::default());
         Self {
             leading_since: now,
+            predecessor,
             is_settled: false,
             trimmed_at: now,
             watch: Watch::default(),
@@ -85,7 +92,7 @@ impl Duties {
         let leading_for = self.leading_since.elapsed();
         self.is_settled |= leading_for >= SETTLE + cx.mesh.group.rtt() * 4;
         if !self.is_settled {
-            let taken_over = takeover::after_election(cx, leading_for).await;
+            let taken_over = takeover::after_election(cx, self.predecessor, leading_for).await;
             return self.balancer.cool_down(taken_over, Instant::now());
         }
         let Some(present) = self.watch.look(cx) else { return };

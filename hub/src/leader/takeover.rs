@@ -139,15 +139,24 @@ impl Takeover {
 
 /// Moves the forums in which somebody waits for a primary that a new leader does not reach. Returns those that have moved.
 ///
-/// The peers of a frozen hub are still listed as connected to it, so a peer counts only if its hub has answered this leader.
-pub(super) async fn after_election(cx: &LeaderContext, leading_for: Duration) -> Vec<ForumId> {
+/// The peers of a frozen `predecessor` are still listed as connected to it, so they count only if it has answered this leader.
+pub(super) async fn after_election(
+    cx: &LeaderContext,
+    predecessor: Option<u64>,
+    leading_for: Duration,
+) -> Vec<ForumId> {
     if leading_for < MISSED_AFTER + cx.mesh.group.rtt() {
         return Vec::new();
     }
     let (own, acks) = (cx.mesh.group.own_id(), cx.raft.data_metrics().borrow_watched().heartbeat.clone());
     let has_answered =
         |hub| hub == own || acks.as_ref().and_then(|acks| acks.get(&hub)).is_some_and(Option::is_some);
-    let peers = cx.mesh.presence.everyone().into_iter().filter(|(_, at)| has_answered(at.hub(own)));
+    let peers = cx
+        .mesh
+        .presence
+        .everyone()
+        .into_iter()
+        .filter(|(_, at)| Some(at.hub(own)) != predecessor || has_answered(at.hub(own)));
     let present = Present { at: Instant::now(), peers: peers.collect() };
     let mut moves = Vec::new();
     cx.log.read(|state| {

@@ -236,7 +236,7 @@ struct Driver {
     /// Pending commands to be sent at the next retry: at once would spin while nobody leads.
     parked: BTreeSet<u64>,
     round: Option<Round>,
-    /// Rounds that were sent a retry tick ago or more, oldest first. Later readers do not wait for these to return, because a far leader
+    /// Rounds that were still under way at a retry tick, oldest first. Later readers do not wait for these to return, because a far leader
     /// would then cost them two round trips.
     overtaken: VecDeque<Round>,
     completions: (mpsc::Sender<Completion>, mpsc::Receiver<Completion>),

@@ -109,7 +109,8 @@ impl LinkKeeper {
         let _open = Open::new(&self.mesh, other, &link);
         let mut replies = replies.into_inner();
         // The other hub speaks at least once every heartbeat; a silent link is a broken one. Lost packets take round trips to replace.
-        let silence = || self.heartbeat * 4 + group.rtt() * 3;
+        let silence =
+            || self.heartbeat * 4 + group.rtt().max(group.topology.rtt_to(other).unwrap_or_default()) * 3;
         let listen = async {
             while let Ok(Some(Ok(v1::LinkReply { kind }))) = timeout(silence(), replies.next()).await {
                 if let Some(kind) = kind {

@@ -25,11 +25,15 @@ const REPORTS: Pace = Pace { burst: 4096, every: Duration::from_millis(10) };
 /// How often it may repeat an answer while that is on its way into the log.
 const ANSWERED_MAX: u32 = 4;
 
+/// How often a peer is sent to another hub. One that keeps coming back has found no better one.
+const REDIRECTS: Pace = Pace { burst: 2, every: Duration::from_secs(30) };
+
 /// What is left to everybody.
 pub struct Allowance {
     joins: Buckets<IpAddr>,
     connections: Buckets<PeerId>,
     reports: Buckets<PeerId>,
+    redirects: Buckets<PeerId>,
     answers: Mutex<BTreeMap<(PeerId, TaskId), u32>>,
 }
 
@@ -45,6 +49,7 @@ impl Default for Allowance {
             joins: Buckets::new(COUNTED_MAX),
             connections: Buckets::new(COUNTED_MAX),
             reports: Buckets::new(COUNTED_MAX),
+            redirects: Buckets::new(COUNTED_MAX),
             answers: Mutex::default(),
         }
     }
@@ -67,6 +72,11 @@ impl Allowance {
         self.connections.take(1, &[(peer, CONNECTIONS)]).map_err(|wait| {
             Status::resource_exhausted(format!("{peer} connects too often: try again in {} s", seconds(wait)))
         })
+    }
+
+    /// Whether it may be sent to another hub once more.
+    pub fn redirects(&self, peer: PeerId) -> bool {
+        self.redirects.take(1, &[(peer, REDIRECTS)]).is_ok()
     }
 
     /// Whether it may say one more thing of copies.

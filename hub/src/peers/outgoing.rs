@@ -45,7 +45,7 @@ pub(super) async fn run(cx: PeersContext, connection: Arc<PeerConnection>, hello
         biased;
         () = cx.shutdown.cancelled() => "this hub is shutting down",
         _ = gone.wait_for(|gone| *gone) => "this connection has ended",
-        why = partition::wait_until_cut_off(&cx) => why,
+        why = partition::wait_until_cut_off(&cx, connection.peer) => why,
         sent = send_all(&cx, &connection, &hello) => match sent {
             Ok(Trimmed { trimmed_through }) => {
                 tracing::warn!(

@@ -99,12 +99,10 @@ impl PeerService for PeerGrpc {
             let feed_batch = feed::polled(self.cx.log.state(), &began, peer, after)
                 .map_err(|trimmed| Status::out_of_range(trimmed.to_string()))?;
             // What was found to be for others is not looked at again with every record that is added.
-            after = feed_batch.through;
+            // A hub that is behind the peer must not lead it back.
+            after = after.max(feed_batch.through);
             if !feed_batch.records.is_empty() || feed_batch.more || Instant::now() >= until {
-                return Ok(Response::new(v1::RecordBatch {
-                    records: feed_batch.records,
-                    through: feed_batch.through,
-                }));
+                return Ok(Response::new(v1::RecordBatch { records: feed_batch.records, through: after }));
             }
             tokio::select! {
                 _ = self.cx.log.state().wait_applied(applied + 1) => {}

@@ -37,7 +37,7 @@ impl RaftTiming {
 
     /// For how long a hub that has heard from its leader votes for nobody else.
     ///
-    /// Only one heartbeat is in flight at a time, so they arrive one RTT apart. A lost packet costs another one.
+    /// A lost packet holds up the heartbeats behind it for an RTT, and so does its replacement if that is lost too.
     pub fn lease(&self, rtt: Duration) -> Duration {
         self.election.1 + self.allowance(rtt) * 2
     }

@@ -85,7 +85,7 @@ impl Timers {
     }
 
     /// How long the hub may be silent.
-    fn silence(&self) -> Duration {
+    pub fn silence(&self) -> Duration {
         self.patience() - self.rtt.map_or(Duration::ZERO, |_| self.heartbeat)
     }
 

@@ -250,7 +250,7 @@ impl<'a> Worker<'a> {
     }
 
     fn why_silent(&self, now: Instant) -> String {
-        let patience = self.timers.patience();
+        let patience = self.timers.silence();
         match now < self.pulse.heard_at() + patience {
             true => "the hub has taken too long for one message".to_owned(),
             false => format!("the hub was silent for {} ms", patience.as_millis()),

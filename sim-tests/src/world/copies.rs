@@ -213,7 +213,9 @@ impl World {
     fn judge_levelled(&self, forum: u32) {
         let (live, wanted) = (self.copies_where(forum, Self::may_be_connected).len(), self.wanted());
         let since = self.copies.lacks.get(&forum).and_then(|lack| lack.short);
-        let known = since.is_some_and(|since| since + self.known_within() <= self.sim.elapsed());
+        let holders = self.copies.holders.get(&forum).into_iter().flat_map(|held| &held.replicas);
+        let known = since.is_some_and(|since| since + self.known_within() <= self.sim.elapsed())
+            && !holders.copied().any(|id| self.awaits_welcome(id));
         self.invariants.each(|invariant| invariant.on_levelled(&Levelled { forum, live, wanted, known }));
     }
 

@@ -336,7 +336,9 @@ impl Operator {
     async fn propose(&self, hub: &str, command: Vec<u8>) -> Result<Option<from_leader::Kind>, Status> {
         let kind = Some(to_leader::Kind::Command(command.into()));
         let ask = v1::ToLeader { seq: 1, kind, vote: None };
-        let said = futures::stream::iter([ask]).chain(futures::stream::pending());
+        // The stream ends with this function, and so does the connection: a hub takes only so many from one address.
+        let (_open, ended) = tokio::sync::oneshot::channel::<()>();
+        let said = futures::stream::iter([ask]).chain(futures::stream::pending().take_until(ended));
         let mut request = Request::new(said);
         let secret = GROUP_SECRET.parse().expect("a secret of letters");
         request.metadata_mut().insert("loop-group-secret", secret);

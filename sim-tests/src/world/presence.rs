@@ -108,6 +108,15 @@ impl World {
         lately(last) || lately(doubtful)
     }
 
+    /// Whether a hub has just admitted a peer, or lost it, while the peer says that it is not connected. A hub counts on it from the
+    /// admission on, and the welcome may be several round trips behind that.
+    pub(super) fn awaits_welcome(&self, id: u32) -> bool {
+        let Some(Seen { since, last, .. }) = self.peer_of(id).map(|peer| self.presence.peers[peer]) else {
+            return false;
+        };
+        since.is_none() && last.is_some_and(|at| at + self.known_within() >= self.sim.elapsed())
+    }
+
     /// Whether every hub must know that a peer is connected.
     pub(super) fn is_surely_connected(&self, id: u32) -> bool {
         let Some(peer) = self.peer_of(id) else { return false };

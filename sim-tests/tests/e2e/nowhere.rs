@@ -112,7 +112,7 @@ async fn fourth_copy(system: &System) -> Result<()> {
     let (_, other) = open_forum(system).await?;
     are_true("at the start", system, 1, &machines(system, [], [])).await;
 
-    let changed = impossible(system, 0, &format!("forum replicas f{forum} 4"), "not enough peers").await?;
+    let changed = done(system, 0, &format!("forum replicas f{forum} 4")).await?;
     let three = named(&[("peer-1", HOLDS), ("peer-2", HOLDS), ("peer-3", HOLDS)]);
     assert_eq!(obstacles(&changed["blocked"]), three, "{changed}");
     let entry = blocked(system, forum).await;

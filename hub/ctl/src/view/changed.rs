@@ -77,19 +77,6 @@ pub struct ReplicasChanged {
     pub by_hand: bool,
 }
 
-impl ReplicasChanged {
-    /// Why the command has failed to have its effect.
-    pub fn problem(&self) -> Option<String> {
-        self.blocked.as_ref().map(|blocked| {
-            format!(
-                "not enough peers for the replicas of f{0}. The number is stored, and is reached when a peer can take a copy: \
-                 add or start a peer, or lower it with `hubctl forum replicas f{0} N`",
-                blocked.forum
-            )
-        })
-    }
-}
-
 const BY_HAND: &str = "the hubs run with --balance false, so no copy moves until `hubctl plan --carry-out`";
 /// Blocked forums that the answer to a command explains in text.
 const BLOCKED_SHOWN: usize = 3;

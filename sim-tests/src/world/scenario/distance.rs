@@ -66,7 +66,7 @@ pub(super) fn far_hub(world: &mut World) -> Result<(), Failure> {
     world.settle()
 }
 
-/// The disks of two of three hubs stop syncing while the hubs go on answering. Whether or not anybody writes, every hub says so in time.
+/// The disks of two of three hubs slow down, and then stop syncing while the hubs go on answering. Whether or not anybody writes, every hub says so in time.
 pub(super) fn stalled_disks(world: &mut World) -> Result<(), Failure> {
     begin_monitored(world)?;
     for is_idle in [false, true] {
@@ -74,7 +74,15 @@ pub(super) fn stalled_disks(world: &mut World) -> Result<(), Failure> {
         world.run_for(secs(5))?;
         all_is_well(world, secs(30))?;
         let leader = world.leader().expect("a hub leads");
+        let term = term_of(world, leader);
         let followers = || (0..3).filter(move |hub| *hub != leader);
+        followers().for_each(|hub| {
+            world.hubs[hub].disk.set(Knobs { slow: Duration::from_millis(900), ..Knobs::default() })
+        });
+        world.run_for(secs(5))?;
+        if term_of(world, leader) != term {
+            return Err(Failure("slow disks of followers cost no election".into()));
+        }
         followers().for_each(|hub| world.hubs[hub].disk.set(Knobs { slow: secs(12), ..Knobs::default() }));
         world.run_for(REPORTED_WITHIN)?;
         followers().for_each(|hub| world.hubs[hub].disk.set(Knobs::default()));
