@@ -213,7 +213,7 @@ pub enum ForumCommand {
         #[arg(value_name = "FORUM")]
         forum: ForumRef,
     },
-    /// Set a forum's number of replicas. Exit code 7: the number is stored, but there are not enough peers now
+    /// Set a forum's number of replicas. Reports if there are not enough peers now
     Replicas {
         /// The forum, such as `12` or `f12`
         #[arg(value_name = "FORUM")]

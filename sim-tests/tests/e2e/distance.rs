@@ -192,7 +192,8 @@ async fn hubs_150_ms_apart_survive_restart_failover_and_removal() -> Result<()> 
         conversation.assert_shown_by(&hubs).await;
     }
 
-    let removed = leader(&admin).await % 3 + 1;
+    // The hardest case: a follower passes the question on to the leader, which must hand over first.
+    let removed = leader(&admin).await;
     let remaining: Vec<u64> = ALL.into_iter().filter(|hub| *hub != removed).collect();
     let command = format!("--hub {} hub remove h{removed} --yes", launcher.field(remaining[0], "ops"));
     let said = hubctl_showing(Some(&launcher.token()?), &command.split(' ').collect::<Vec<_>>()).await?;

@@ -267,17 +267,18 @@ pub(super) async fn remove_hub(
     request: &Request<v1::RemoveHubRequest>,
 ) -> Result<v1::RemoveHubReply, Status> {
     let id = request.get_ref().node_id;
-    wait_until_established(cx).await;
-    if cx.raft.is_leader() {
-        may_go(cx, id)?;
-        if id != cx.mesh.group.own_id() {
-            return dismiss(cx, id).await;
-        }
-        // It could not see its own end through: whoever leads next does.
-        transfer_leadership(&cx.raft, &cx.mesh.group, Standing::Away).await;
-    }
     let ask = |mut leader: Leader, request| async move { leader.remove_hub(request).await };
-    pass_on::to_leader(cx, request, v1::RemoveHubRequest { node_id: id }, ask).await
+    wait_until_established(cx).await;
+    if !cx.raft.is_leader() {
+        return pass_on::to_leader(cx, request, v1::RemoveHubRequest { node_id: id }, ask).await;
+    }
+    may_go(cx, id)?;
+    if id != cx.mesh.group.own_id() {
+        return dismiss(cx, id).await;
+    }
+    // It could not see its own end through: whoever leads next does. That is a new question, also if a follower has passed this one on.
+    transfer_leadership(&cx.raft, &cx.mesh.group, Standing::Away).await;
+    pass_on::to_leader(cx, &Request::new(()), v1::RemoveHubRequest { node_id: id }, ask).await
 }
 
 /// Whether the group can go on without it: with it gone, most of the others must be there now.
