@@ -44,7 +44,8 @@ pub(super) fn deserted_forum(world: &mut World) -> Result<(), Failure> {
     for forum in [0, 0, 0, 0, 1, 1, 1, 1] {
         world.add_visitor_who(forum, WRITER);
     }
-    world.run_until("two forums have peers of their own", secs(120), |world| match two_apart(world) {
+    // Far peers connect late, so both forums may start on the same ones. Parting them then takes two rounds of moves, with a rest between.
+    world.run_until("two forums have peers of their own", secs(300), |world| match two_apart(world) {
         Some(_) => Ok(()),
         None => Err(format!("{:?}", world.ledger.assignments())),
     })?;
