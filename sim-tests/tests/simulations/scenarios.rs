@@ -1,7 +1,7 @@
 //! Every story from fixed seeds, and seeds that every commit brings anew. `make stories` runs all fixed ones, which together must have
 //! seen everything they are there to see; that takes long, so `make test` runs a part of them, another one for each commit.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 
 use loop_sim_tests::{
     runs,
@@ -34,21 +34,39 @@ fn run_all(next: impl FnMut() -> Option<(&'static str, u64)> + Send) -> Vec<Outc
     runs::side_by_side(JOBS, next, |(scenario, seed)| must_be_fine(scenario, seed))
 }
 
+/// The faults and events that the fixed seeds must cover together, and that none of these runs has seen.
+fn uncovered(outcomes: &[Outcome]) -> Vec<String> {
+    let counts = outcomes.iter().flat_map(|outcome| &outcome.coverage);
+    let seen: BTreeSet<&String> = counts.filter(|(_, count)| **count > 0).map(|(what, _)| what).collect();
+    sometimes().into_iter().filter(|what| !seen.contains(what)).collect()
+}
+
 #[test]
-fn stories_end_well_and_all_together_have_seen_everything() {
+fn fixed_seeds_end_well() {
     let stories = SCENARIOS.iter().map(|scenario| scenario.name);
     let all = stories.flat_map(|name| seeds_of(name).map(move |seed| (name, seed))).collect();
     let mut runs = VecDeque::from(part_of(all));
-    let mut coverage: BTreeMap<String, u64> = BTreeMap::new();
-    for outcome in run_all(|| runs.pop_front()) {
-        for (what, count) in outcome.coverage {
-            *coverage.entry(what).or_default() += count;
-        }
+    let outcomes = run_all(|| runs.pop_front());
+    assert!(!outcomes.is_empty(), "nothing was run");
+    // Coverage is a property of all fixed seeds together, so it is a check of `make stories` only.
+    if is_all() {
+        let never = uncovered(&outcomes);
+        assert!(never.is_empty(), "`make stories`: no fixed seed covers {never:#?}");
     }
-    assert!(!coverage.is_empty(), "nothing was run");
-    let seen = |what: &String| coverage.get(what).is_some_and(|count| *count > 0);
-    let never: Vec<_> = sometimes().into_iter().filter(|what| !seen(what)).collect();
-    assert!(!is_all() || never.is_empty(), "never seen: {never:#?}; seen: {coverage:#?}");
+}
+
+#[test]
+fn coverage_check_reports_what_no_run_has_seen() {
+    let run = |what: &String, count: u64| Outcome {
+        coverage: [(what.clone(), count)].into(),
+        ..Outcome::default()
+    };
+    let required = sometimes();
+    let mut outcomes: Vec<Outcome> =
+        required.iter().map(|what| run(what, u64::from(*what != required[0]))).collect();
+    assert_eq!(uncovered(&outcomes), [required[0].clone()]);
+    outcomes.push(run(&required[0], 1));
+    assert!(uncovered(&outcomes).is_empty());
 }
 
 #[test]
@@ -56,6 +74,7 @@ fn fresh_seeds_end_well() {
     let runs = std::env::var("SIM_FRESH_RUNS").map_or(FRESH_RUNS, |text| {
         text.parse().unwrap_or_else(|_| panic!("SIM_FRESH_RUNS is {text:?}, which is no number of runs"))
     });
+    assert!(runs > 0, "SIM_FRESH_RUNS is 0, so this test would check nothing");
     // Six digits: somebody may have to type it.
     let first = of_commit() % 1_000_000;
     // Chaos every other time, each story in its turn in between.
