@@ -6,7 +6,7 @@ use loop_sim_tests::{drill::restore_elsewhere, stories::tell, system::System};
 
 use crate::{accounts, all_peers_away, anonymous, browser, closing, membership, operator, uploads, watching};
 
-// Shows fugitive 01, 13, 14, 17, 18, 23, 24, 27, 28, 32, 33, 35, 45, 53, 56, 61, 67.
+// Shows fugitive 01, 14, 17, 18, 23, 24, 27, 28, 32, 33, 35, 45, 53, 56, 61, 67.
 #[tokio::test(flavor = "multi_thread")]
 async fn visitors_and_operators_are_served_whoever_is_lost_meanwhile() -> Result<()> {
     let mut system = System::start().await?;

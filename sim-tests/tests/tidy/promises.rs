@@ -7,10 +7,7 @@ use std::{
 };
 
 use expect_test::expect_file;
-use loop_sim_tests::{
-    markdown::Document,
-    source::{Source, repository},
-};
+use loop_sim_tests::source::{Source, repository};
 
 use super::{report, rust_sources, short};
 
@@ -19,6 +16,9 @@ const PROJECTS: [(&str, &str); 2] = [("p2p-academics", "peer/device"), ("fugitiv
 
 /// What a test says that it shows begins so.
 const MARK: &str = "// Shows ";
+
+/// A promise without a test says why behind ` | `, beginning with one of these. The table shows that in place of tests.
+const UNTESTED: [&str; 2] = ["Left out: ", "Document: "];
 
 /// The numbers of promises, each with the tests that show it.
 type Shown = BTreeMap<String, BTreeSet<String>>;
@@ -57,7 +57,7 @@ fn shown(project: &str, sources: &[Source], wrong: &mut Vec<String>) -> Shown {
     shown
 }
 
-/// A page's table, of a list of promises: `NN Text`, and `# Text` above each group.
+/// A page's table, of a list of promises: `NN Text` or `NN Text | Why it has no test`, and `# Text` above each group.
 fn table(project: &str, list: &str, mut shown: Shown, wrong: &mut Vec<String>) -> String {
     let mut table = "| no. | described there | shown by |\n|---|---|---|\n".to_owned();
     let mut promises = 0;
@@ -73,10 +73,26 @@ fn table(project: &str, list: &str, mut shown: Shown, wrong: &mut Vec<String>) -
         }
         let tests: Vec<String> =
             shown.remove(number).into_iter().flatten().map(|test| format!("`{test}`")).collect();
-        if tests.is_empty() {
-            wrong.push(format!("{project}: no test shows {line}"));
-        }
-        table += &format!("| {number} | {text} | {} |\n", tests.join(", "));
+        let tests = tests.join(", ");
+        let (text, evidence) = match text.split_once(" | ") {
+            Some((text, why)) => {
+                if !UNTESTED.iter().any(|kind| why.starts_with(*kind)) {
+                    wrong
+                        .push(format!("{project}: the note of {number} must begin with one of {UNTESTED:?}"));
+                }
+                if !tests.is_empty() {
+                    wrong.push(format!("{project}: {number} is listed as untested, but is named by {tests}"));
+                }
+                (text, why)
+            }
+            None => {
+                if tests.is_empty() {
+                    wrong.push(format!("{project}: no test shows {line}"));
+                }
+                (text, tests.as_str())
+            }
+        };
+        table += &format!("| {number} | {text} | {evidence} |\n");
     }
     for (number, tests) in shown {
         wrong.push(format!("{project}: there is no {number}, which {tests:?} should show"));
@@ -125,14 +141,17 @@ fn what_a_test_shows_is_said_above_it_and_nowhere_else() {
     assert_eq!(wrong.len(), 3, "another number, a promise without a test, and a test without a promise");
 }
 
-// Shows p2p-academics 50.
 #[test]
-fn a_picture_has_devices_a_hub_and_what_goes_between_them() {
-    let map = read_to_string(repository().join("ARCHITECTURE.md")).expect("a map");
-    let (_, section) = map.split_once("\n## Academics' devices\n").expect("a part about devices");
-    let picture = &Document::read(section).blocks[0].text;
-    for part in ["loop-device ═══ encrypted HTTP", "═══ loop-device", "WebSocket ──▶ hub /devices"]
-    {
-        assert!(picture.contains(part), "{part}");
-    }
+fn untested_promises_show_their_reason_and_reject_tests() {
+    let (list, mut wrong) = ("01 One. | Left out: unsafe.\n02 Two. | Document: the guide.", Vec::new());
+    let made = table("a", list, Shown::new(), &mut wrong);
+    assert!(
+        made.ends_with("| 01 | One. | Left out: unsafe. |\n| 02 | Two. | Document: the guide. |\n"),
+        "{made}"
+    );
+    assert!(wrong.is_empty(), "{wrong:?}");
+
+    let shown = Shown::from([("01".to_owned(), BTreeSet::from(["one".to_owned()]))]);
+    table("a", "01 One. | Left out: unsafe.\n02 Two. | Later.", shown, &mut wrong);
+    assert_eq!(wrong.len(), 2, "a test of what is left out, and a note of an unknown kind: {wrong:?}");
 }
