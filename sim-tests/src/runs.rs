@@ -103,8 +103,11 @@ pub fn side_by_side<T, R: Send>(
     done.into_inner()
 }
 
-/// Lets whatever else runs on this machine go first. Simulated time does not mind; tests of real processes beside it do.
+/// Lowers this process's priority by one step, so that tests of real processes are slightly preferred.
+///
+/// At nice 1, Linux gives a simulation 44% of a core that it shares with a busy process of normal priority. Each further
+/// step takes a fifth off its weight, and a simulation that starves runs into the test runner's time limit.
 pub fn step_back() {
     // Where that is not allowed it is only less polite.
-    let _ = rustix::process::setpriority_process(None, 10);
+    let _ = rustix::process::setpriority_process(None, 1);
 }

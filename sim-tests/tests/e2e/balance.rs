@@ -135,8 +135,7 @@ async fn relieved(system: &System, busy: &str) -> Result<()> {
     let load = Load { writers: 16, messages: 100_000, ..Load::new(busy, "busy") };
     let writing = Writing::start(&load, &system.hubs()).await?;
     let forum_id = system.forum(busy).await?.forum_id;
-    // Ten seconds are the aim; the rest is room for a machine that builds meanwhile.
-    eventually("on four peers", Duration::from_secs(30), || async {
+    eventually("on four peers", REST_WITHIN, || async {
         let assignment = system.forum(busy).await.map_err(|error| error.to_string())?.assignment;
         let held = assignment.map_or(0, |assignment| assignment.replicas.len());
         ensure(held == 4, || format!("{held} replicas"))
