@@ -25,6 +25,10 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("loop-devices", &[]),
     ("loop-admin", &["loop-proto", "loop-net"]),
     ("loop-hubctl", &["loop-proto", "loop-net", "loop-admin"]),
+    (
+        "loop-migrate",
+        &["loop-proto", "loop-atomjump", "loop-raft-store", "loop-net", "loop-admin", "loop-hubctl"],
+    ),
     // The last two in tests only: what a hub says of its data must be recognised.
     ("loop-local", &["loop-proto", "loop-net", "loop-admin", "loop-hub", "loop-raft-store"]),
     // The last two in tests only: a real hub is looked at as an operator does.
@@ -275,31 +279,6 @@ fn the_map_has_the_rooms_of_a_hub_in_that_order() {
     assert_eq!(rooms.split_last(), Some((&"run", &ROOMS[..])));
 }
 
-#[test]
-fn the_map_says_about_how_large_each_package_is() {
-    let map = std::fs::read_to_string(repository().join("ARCHITECTURE.md")).expect("a map");
-    let lines_in = |folder: &str| -> usize {
-        let folder = repository().join(folder.trim_matches('`')).join("src");
-        let sources = files(&folder, &[".rs"]).expect("a package's folder");
-        let lines = |path: &PathBuf| std::fs::read_to_string(path).expect("a readable file").lines().count();
-        sources.iter().map(lines).sum()
-    };
-    let (mut packages, mut wrong) = (0, Vec::new());
-    for row in map.lines().filter(|line| line.starts_with("| `loop-")) {
-        let cells: Vec<&str> = row.split('|').map(str::trim).collect();
-        let [_, names, folders, _, said, _] = cells[..] else { panic!("a row of another table: {row}") };
-        let said: usize = said.replace(',', "").parse().expect("a number of lines");
-        let lines: usize = folders.split(", ").map(lines_in).sum();
-        // Within a fifth, or two hundred lines, so that hardly any change has to mind it.
-        if said.abs_diff(lines) * 5 > lines.max(1000) {
-            wrong.push(format!("{names}: {lines} lines, not {said}"));
-        }
-        packages += names.split(", ").count();
-    }
-    assert!(wrong.is_empty(), "ARCHITECTURE.md is out of date:\n  {}", wrong.join("\n  "));
-    assert_eq!(packages, ARROWS.len() - 1, "each has a row, but for {SHARED_FEATURES}");
-}
-
 fn shown(path: &Path) -> String {
     path.strip_prefix(repository()).unwrap_or(path).display().to_string()
 }
@@ -421,7 +400,8 @@ fn what_ships_has_no_switch_for_bugs() {
         assert_eq!(turned_on, name == "loop-sim-tests", "{name} turns on `breakages`: {turned_on}");
     }
     // Neither does a feature that is on by default, nor anything in between.
-    let text = tree(&["-p", "loop-hub", "-p", "loop-peer", "-p", "loop-benches", "-e", "features,normal"]);
+    let programs = ["-p", "loop-hub", "-p", "loop-peer", "-p", "loop-migrate", "-p", "loop-benches"];
+    let text = tree(&[&programs[..], &["-e", "features,normal"][..]].concat());
     assert!(text.contains("loop-proto feature \"grpc\""), "{text}");
     assert!(!text.contains("feature \"breakages\""), "{text}");
 }

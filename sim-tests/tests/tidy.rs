@@ -62,7 +62,7 @@ fn files_stay_small_enough_to_read() {
             long.push(format!("{}: {lines} lines", short(&source.path).display()));
         }
     }
-    for path in files(&repository(), &[".js", ".mjs", ".css", ".proto", ".html", ".sh"]).unwrap() {
+    for path in files(&repository(), &[".js", ".mjs", ".css", ".proto", ".html", ".sh", ".py"]).unwrap() {
         let lines = std::fs::read_to_string(&path).unwrap().lines().count();
         if lines > FILE_LINES_MAX {
             long.push(format!("{}: {lines} lines", short(&path).display()));
@@ -147,12 +147,14 @@ fn no_file_permits_unsafe_code() {
 #[test]
 fn scripts_are_executable_and_stop_at_the_first_error() {
     use std::os::unix::fs::PermissionsExt;
-    let mut scripts = files(&repository().join("scripts"), &[".sh"]).expect("scripts/");
+    let mut scripts = files(&repository().join("scripts"), &[".sh", "lint"]).expect("scripts/");
+    scripts.extend(files(&repository().join("sim-tests"), &["release.py"]).expect("sim-tests/"));
     scripts.push(repository().join(".ci/run"));
     let mut wrong = Vec::new();
     for path in scripts {
         let text = std::fs::read_to_string(&path).expect("a readable script");
-        if !text.contains("set -euo pipefail") {
+        let is_python = text.lines().next().is_some_and(|first| first.contains("python"));
+        if !is_python && !text.contains("set -euo pipefail") {
             wrong.push(format!("{} goes on after an error", short(&path).display()));
         }
         if std::fs::metadata(&path).unwrap().permissions().mode() & 0o111 == 0 {
@@ -207,9 +209,15 @@ fn paths_and_options_in_documents_exist() {
     let sources = PARTS.iter().flat_map(|part| files(&repository().join(part), &[".rs"]).expect(part));
     let texts = sources.map(|path| std::fs::read_to_string(path).expect("a readable file"));
     let options: String = texts.filter(|text| text.contains("#[arg(")).collect();
-    // An option has the name of its field.
-    let is_option =
-        |name: &str| name == "help" || options.contains(&format!(" {}: ", name.replace('-', "_")));
+    let scripts = files(&repository().join("sim-tests"), &[".py"]).expect("sim-tests/");
+    let python: String =
+        scripts.iter().map(|path| std::fs::read_to_string(path).expect("a readable file")).collect();
+    // An option has the name of its field in Rust, and is spelled out in Python.
+    let is_option = |name: &str| {
+        name == "help"
+            || options.contains(&format!(" {}: ", name.replace('-', "_")))
+            || python.contains(&format!("add_argument(\"--{name}\""))
+    };
     let mut wrong = Vec::new();
     for (path, document) in documents() {
         for (line, code) in document.code {
@@ -275,9 +283,10 @@ fn commands_in_documents_are_understood() {
             let command = &command[as_somebody..];
             let no = match command.first().and_then(|program| program.rsplit('/').next()) {
                 Some("hubctl") => loop_hubctl::Args::try_parse_from(command).err().map(|no| no.to_string()),
-                Some(program @ ("loop-device" | "loop-hub" | "loop-local" | "loop-peer" | "loop-storm")) => {
-                    misread(program, &command[1..])
-                }
+                Some(
+                    program @ ("loop-device" | "loop-hub" | "loop-local" | "loop-migrate" | "loop-peer"
+                    | "loop-storm"),
+                ) => misread(program, &command[1..]),
                 Some("make") => {
                     let mut targets = command[1..].iter().filter(|word| !word.contains('='));
                     let unknown = targets.find(|target| !makefile.contains(&format!("\n{target}:")));
