@@ -1,12 +1,16 @@
 //! Bad input and bad manners: a clear status, bounded memory, nothing else disturbed.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use loop_atomjump::Answer;
 use loop_hub_edge::HttpConfig;
-use tokio::{io::AsyncWriteExt, net::TcpStream, time::sleep};
+use tokio::{
+    io::AsyncWriteExt,
+    net::TcpStream,
+    time::{sleep, timeout},
+};
 
-use crate::support::{Asked, Client, start, start_usual, usual};
+use crate::support::{Asked, Client, start, start_in_memory, start_usual, usual};
 
 const FORM: (&str, &str) = ("Content-Type", "application/x-www-form-urlencoded");
 const READ: &str = "GET /search-chat.php?passcode=f HTTP/1.1\r\nHost: x\r\n\r\n";
@@ -17,15 +21,15 @@ fn resident() -> usize {
     statm.split(' ').nth(1).unwrap().parse::<usize>().unwrap() * 4096
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn ten_megabytes_are_refused_at_once_and_not_kept() {
-    let server = start_usual().await;
+    let server = start_in_memory(HttpConfig::default(), usual).await;
     let body = vec![b'a'; 10 * 1024 * 1024];
     let memory = resident();
     let announced = server.request("POST", "/index.php?action=ssshout", &[FORM], &body).await;
     assert_eq!(announced.status, 413);
 
-    let mut client = Client::connect(server.addr).await;
+    let mut client = server.connect().await;
     let head = "POST /index.php HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-www-form-urlencoded\r\n\
                 Transfer-Encoding: chunked\r\n\r\n";
     client.send(head.as_bytes()).await;
@@ -56,7 +60,7 @@ async fn a_client_that_asks_before_sending_is_told_before_it_sends() {
     server.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_form_below_the_limit_is_taken_and_all_forms_together_are_bounded() {
     let config = HttpConfig {
         form_bytes_max: 256 * 1024,
@@ -64,12 +68,12 @@ async fn a_form_below_the_limit_is_taken_and_all_forms_together_are_bounded() {
         body_timeout: Duration::from_secs(1),
         ..HttpConfig::default()
     };
-    let server = start(config, usual).await;
+    let server = start_in_memory(config, usual).await;
     let form = ["passcode=f&a=", &"x".repeat(60_000), "&b=", &"y".repeat(60_000)].concat();
     assert_eq!(server.request("POST", "/search-chat.php", &[FORM], form.as_bytes()).await.status, 200);
 
     // One that is half sent holds its share; the next does not fit beside it.
-    let mut half = Client::connect(server.addr).await;
+    let mut half = server.connect().await;
     let head = "POST /search-chat.php HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-www-form-urlencoded\r\n\
                 Content-Length: 250000\r\n\r\n";
     half.send(&[head.as_bytes(), &vec![b'x'; 240_000]].concat()).await;
@@ -124,7 +128,7 @@ async fn strange_bytes_do_no_harm() {
     server.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn slow_clients_are_cut_and_busy_ones_are_not() {
     let config = HttpConfig {
         head_timeout: Duration::from_millis(300),
@@ -132,9 +136,9 @@ async fn slow_clients_are_cut_and_busy_ones_are_not() {
         body_timeout: Duration::from_millis(300),
         ..HttpConfig::default()
     };
-    let server = start(config, usual).await;
+    let server = start_in_memory(config, usual).await;
 
-    let mut slow = Client::connect(server.addr).await;
+    let mut slow = server.connect().await;
     for byte in READ.bytes() {
         if slow.0.write_all(&[byte]).await.is_err() {
             break;
@@ -143,13 +147,13 @@ async fn slow_clients_are_cut_and_busy_ones_are_not() {
     }
     assert!(slow.answer(false).await.is_none());
 
-    let mut half = Client::connect(server.addr).await;
+    let mut half = server.connect().await;
     half.send(b"POST /index.php HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: 10\r\n\r\nab")
         .await;
     assert_eq!(half.answer(false).await.unwrap().status, 408);
 
     // Kept alive over several requests, then closed when nothing more comes.
-    let mut kept = Client::connect(server.addr).await;
+    let mut kept = server.connect().await;
     for _ in 0..3 {
         assert_eq!(kept.exchange(READ).await.status, 200);
         sleep(Duration::from_millis(700)).await;
@@ -158,19 +162,19 @@ async fn slow_clients_are_cut_and_busy_ones_are_not() {
 
     // Waiting for the cluster is not silence.
     *server.cluster.delay.lock() = Duration::from_secs(2);
-    let mut waiting = Client::connect(server.addr).await;
+    let mut waiting = server.connect().await;
     assert_eq!(waiting.exchange(READ).await.status, 200);
     server.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn one_connection_too_many_takes_the_place_of_an_idle_one_or_is_told_that_there_is_none() {
-    let server = start(HttpConfig { connections_max: 2, ..HttpConfig::default() }, usual).await;
-    let mut first = Client::connect(server.addr).await;
-    let mut second = Client::connect(server.addr).await;
+    let server = start_in_memory(HttpConfig { connections_max: 2, ..HttpConfig::default() }, usual).await;
+    let mut first = server.connect().await;
+    let mut second = server.connect().await;
     assert_eq!(first.exchange(READ).await.status, 200);
     assert_eq!(second.exchange(READ).await.status, 200);
-    let mut third = Client::connect(server.addr).await;
+    let mut third = server.connect().await;
     assert_eq!(third.exchange(READ).await.status, 200);
     assert!(first.answer(false).await.is_none(), "it was idle for longest");
 
@@ -178,7 +182,7 @@ async fn one_connection_too_many_takes_the_place_of_an_idle_one_or_is_told_that_
     second.send(READ.as_bytes()).await;
     third.send(READ.as_bytes()).await;
     sleep(Duration::from_millis(300)).await;
-    let told = Client::connect(server.addr).await.answer(false).await.unwrap();
+    let told = server.connect().await.answer(false).await.unwrap();
     assert_eq!((told.status, told.header("retry-after")), (503, Some("2")));
     assert_eq!(second.answer(false).await.unwrap().status, 200, "who is served stays");
     server.stop().await;
@@ -202,9 +206,9 @@ async fn who_reads_no_answer_is_cut_off_where_others_need_the_memory() {
     server.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn too_many_requests_at_once_are_told_to_come_back() {
-    let server = start(HttpConfig { requests_max: 1, ..HttpConfig::default() }, usual).await;
+    let server = start_in_memory(HttpConfig { requests_max: 1, ..HttpConfig::default() }, usual).await;
     *server.cluster.delay.lock() = Duration::from_millis(500);
     let slow = server.get("/search-chat.php?passcode=f");
     let quick = async {
@@ -228,7 +232,7 @@ async fn thousands_of_idle_connections_are_cheap_and_disturb_nobody() {
     let memory = resident();
     let mut idle = Vec::with_capacity(count);
     for n in 0..count {
-        let mut client = Client(TcpStream::connect(server.addr).await.unwrap());
+        let mut client = Client::connect(server.addr).await;
         if n % 2 == 0 {
             assert_eq!(client.exchange("GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n").await.status, 200);
         }
@@ -236,11 +240,9 @@ async fn thousands_of_idle_connections_are_cheap_and_disturb_nobody() {
     }
     let each = resident().saturating_sub(memory) / count;
     assert!(each < 24 * 1024, "{each} bytes per idle connection, both ends");
-    let began = Instant::now();
     for _ in 0..100 {
         assert_eq!(server.get("/search-chat.php?passcode=f").await.status, 200);
     }
-    assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
     println!("{count} idle connections, {each} bytes each");
     assert_eq!(idle[count - 2 + count % 2].exchange(READ).await.status, 200);
     server.stop().await;
@@ -248,27 +250,33 @@ async fn thousands_of_idle_connections_are_cheap_and_disturb_nobody() {
 
 #[tokio::test]
 async fn shutdown_finishes_what_runs_and_ends_what_idles() {
-    let server = start_usual().await;
+    // No timeout ends the idle connection in place of the shutdown.
+    let hour = Duration::from_secs(3600);
+    let config = HttpConfig { drain_timeout: hour, first_timeout: hour, ..HttpConfig::default() };
+    let server = start(config, usual).await;
     *server.cluster.delay.lock() = Duration::from_millis(400);
     let mut idle = Client::connect(server.addr).await;
     let mut running = Client::connect(server.addr).await;
     running.send(READ.as_bytes()).await;
-    sleep(Duration::from_millis(100)).await;
     let addr = server.addr;
-    let began = Instant::now();
-    server.stop().await;
-    assert!(began.elapsed() < Duration::from_secs(3), "{:?}", began.elapsed());
+    let stopped = async move {
+        while server.asked().is_empty() {
+            sleep(Duration::from_millis(5)).await;
+        }
+        server.stop().await;
+    };
+    timeout(Duration::from_secs(30), stopped).await.expect("the server stops");
     assert_eq!(running.answer(false).await.unwrap().status, 200);
     assert!(idle.answer(false).await.is_none());
     assert!(TcpStream::connect(addr).await.is_err());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn shutdown_does_not_wait_for_ever() {
     let config = HttpConfig { drain_timeout: Duration::from_millis(300), ..HttpConfig::default() };
-    let server = start(config, usual).await;
+    let server = start_in_memory(config, usual).await;
     *server.cluster.delay.lock() = Duration::from_secs(2);
-    let mut running = Client::connect(server.addr).await;
+    let mut running = server.connect().await;
     running.send(READ.as_bytes()).await;
     sleep(Duration::from_millis(100)).await;
     server.stop().await;

@@ -4,6 +4,7 @@
 
 use std::{
     collections::BTreeMap,
+    io,
     net::SocketAddr,
     sync::{
         Arc,
@@ -23,7 +24,7 @@ use loop_hub_edge::{
     gateway::{CallError, Change, ClientCall, Gateway, Identified, Published, UploadError},
     serve,
 };
-use loop_net::io::TcpAcceptor;
+use loop_net::io::{Acceptor, BoxedConnection, TcpAcceptor};
 use loop_proto::{
     content::{ContentHash, type_of},
     v1::{self, Endpoint},
@@ -31,8 +32,9 @@ use loop_proto::{
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
+    io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex},
     net::{TcpListener, TcpStream},
+    sync::mpsc,
     task::JoinHandle,
     time::timeout,
 };
@@ -243,11 +245,32 @@ impl Environment for Fixed {
     }
 }
 
+/// Holds every request that is sent before the server reads, but no body of megabytes.
+const PIPE_BYTES: usize = 256 * 1024;
+
+/// Accepts connections in memory, which all come from this machine.
+struct PipeAcceptor(mpsc::UnboundedReceiver<DuplexStream>);
+
+impl Acceptor for PipeAcceptor {
+    fn accept(&mut self) -> BoxFuture<'_, io::Result<(BoxedConnection, SocketAddr)>> {
+        Box::pin(async move {
+            let Some(pipe) = self.0.recv().await else { return std::future::pending().await };
+            Ok((Box::new(pipe) as BoxedConnection, self.local_addr()?))
+        })
+    }
+
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        Ok(SocketAddr::from(([127, 0, 0, 1], 0)))
+    }
+}
+
 pub struct Server {
     pub addr: SocketAddr,
     pub cluster: Arc<Scripted>,
     pub shutdown: CancellationToken,
-    pub served: JoinHandle<std::io::Result<()>>,
+    pub served: JoinHandle<io::Result<()>>,
+    /// Takes new connections, if the server has no socket.
+    pipes: Option<mpsc::UnboundedSender<DuplexStream>>,
 }
 
 impl Server {
@@ -281,7 +304,26 @@ pub async fn start_with(
     script: impl Fn(&Asked) -> Result<Told, CallError> + Send + Sync + 'static,
 ) -> Server {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let addr = listener.local_addr().unwrap();
+    start_on(Box::new(TcpAcceptor(listener)), mounts, config, script)
+}
+
+/// A server without a socket, for tests under the paused clock: that clock does not wait for bytes in a socket.
+pub async fn start_in_memory(
+    config: HttpConfig,
+    script: impl Fn(&Asked) -> Result<Told, CallError> + Send + Sync + 'static,
+) -> Server {
+    let (pipes, accepted) = mpsc::unbounded_channel();
+    let server = start_on(Box::new(PipeAcceptor(accepted)), Mounts::default(), config, script);
+    Server { pipes: Some(pipes), ..server }
+}
+
+fn start_on(
+    acceptor: Box<dyn Acceptor>,
+    mounts: Mounts,
+    config: HttpConfig,
+    script: impl Fn(&Asked) -> Result<Told, CallError> + Send + Sync + 'static,
+) -> Server {
+    let addr = acceptor.local_addr().unwrap();
     let cluster = Arc::new(Scripted {
         script: Box::new(script),
         delay: Mutex::new(Duration::ZERO),
@@ -296,15 +338,8 @@ pub async fn start_with(
     });
     let shutdown = CancellationToken::new();
     let env = Arc::new(Fixed(AtomicU64::new(1)));
-    let served = tokio::spawn(serve(
-        vec![Box::new(TcpAcceptor(listener))],
-        config,
-        cluster.clone(),
-        mounts,
-        env,
-        shutdown.clone(),
-    ));
-    Server { addr, cluster, shutdown, served }
+    let served = tokio::spawn(serve(vec![acceptor], config, cluster.clone(), mounts, env, shutdown.clone()));
+    Server { addr, cluster, shutdown, served, pipes: None }
 }
 
 pub async fn start_usual() -> Server {
@@ -334,11 +369,11 @@ impl Response {
 }
 
 /// A connection of a client.
-pub struct Client(pub TcpStream);
+pub struct Client(pub BoxedConnection);
 
 impl Client {
     pub async fn connect(addr: SocketAddr) -> Self {
-        Self(TcpStream::connect(addr).await.unwrap())
+        Self(Box::new(TcpStream::connect(addr).await.unwrap()))
     }
 
     pub async fn send(&mut self, bytes: &[u8]) {
@@ -385,6 +420,13 @@ impl Client {
 }
 
 impl Server {
+    pub async fn connect(&self) -> Client {
+        let Some(pipes) = &self.pipes else { return Client::connect(self.addr).await };
+        let (near, far) = duplex(PIPE_BYTES);
+        pipes.send(far).unwrap();
+        Client(Box::new(near))
+    }
+
     pub async fn request(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Response {
         let mut head = format!("{method} {path} HTTP/1.1\r\n");
         if !headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("host")) {
@@ -397,7 +439,7 @@ impl Server {
             head.push_str(&format!("Content-Length: {}\r\n", body.len()));
         }
         head.push_str("\r\n");
-        let mut client = Client::connect(self.addr).await;
+        let mut client = self.connect().await;
         client.send(head.as_bytes()).await;
         client.send(body).await;
         client.answer(method == "HEAD").await.expect("an answer")

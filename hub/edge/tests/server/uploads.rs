@@ -6,7 +6,7 @@ use bytes::Bytes;
 use loop_hub_edge::{HttpConfig, gateway::CallError};
 use tokio::time::sleep;
 
-use crate::support::{Client, Server, start, start_usual, usual};
+use crate::support::{Server, start_in_memory, start_usual, usual};
 
 const PARTS: (&str, &str) = ("Content-Type", "multipart/form-data; boundary=b");
 const COOKIE: (&str, &str) = ("Cookie", "PHPSESSID=abc");
@@ -52,7 +52,7 @@ async fn a_picture_is_answered_with_its_address_and_anything_else_with_what_is_w
     server.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn so_many_pictures_are_on_their_way_at_once_and_none_is_too_long_or_comes_too_slowly() {
     let config = HttpConfig {
         uploads_max: 1,
@@ -60,7 +60,7 @@ async fn so_many_pictures_are_on_their_way_at_once_and_none_is_too_long_or_comes
         body_timeout: Duration::from_millis(500),
         ..HttpConfig::default()
     };
-    let server = start(config, usual).await;
+    let server = start_in_memory(config, usual).await;
     let post =
         async |content: &str| server.request("POST", "/upload-photo.php", &[PARTS], &form(content)).await;
     assert_eq!(post(&"JPEG".repeat(45_000)).await.status, 200);
@@ -77,25 +77,25 @@ async fn so_many_pictures_are_on_their_way_at_once_and_none_is_too_long_or_comes
     // What has come of it gives it a second more.
     let head = "POST /upload-photo.php HTTP/1.1\r\nHost: x\r\nContent-Type: image/jpeg\r\n\
                 Content-Length: 100000\r\n\r\n";
-    let mut slow = Client::connect(server.addr).await;
+    let mut slow = server.connect().await;
     slow.send(&[head.as_bytes(), &[b'x'; 70_000]].concat()).await;
     sleep(Duration::from_millis(900)).await;
     slow.send(&[b'x'; 30_000]).await;
     assert_eq!(slow.answer(false).await.unwrap().status, 200);
-    let mut silent = Client::connect(server.addr).await;
+    let mut silent = server.connect().await;
     silent.send(&[head.as_bytes(), b"x"].concat()).await;
     assert_eq!(silent.answer(false).await.unwrap().status, 408);
     server.stop().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn whoever_sends_slowly_keeps_no_place_from_others_and_what_is_worked_on_counts_as_memory() {
     let config = HttpConfig { uploads_max: 1, upload_bytes_max: 200_000, ..HttpConfig::default() };
-    let server = start(config, usual).await;
+    let server = start_in_memory(config, usual).await;
     let begin = async |bytes: usize| {
         let head = "POST /upload-photo.php HTTP/1.1\r\nHost: x\r\nContent-Type: image/jpeg\r\n\
                     Content-Length: 200000\r\n\r\n";
-        let mut slow = Client::connect(server.addr).await;
+        let mut slow = server.connect().await;
         slow.send(&[head.as_bytes(), &vec![b'x'; bytes]].concat()).await;
         sleep(Duration::from_millis(200)).await;
         slow
