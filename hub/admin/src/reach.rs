@@ -216,7 +216,7 @@ mod tests {
             tokio::time::sleep(Duration::from_millis(1600)).await;
             stream.write_all(b"HTTP/1.1 404 Not Found\r\n\r\nno").await.unwrap();
         });
-        assert_eq!(look(&addr, SOON).await, Found::Http { hub: false });
+        assert_eq!(look(&addr, SOON * 6).await, Found::Http { hub: false });
     }
 
     #[tokio::test]

@@ -13,7 +13,11 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures::{StreamExt, future::join_all, stream};
+use futures::{
+    StreamExt,
+    future::join_all,
+    stream::{self, FuturesUnordered},
+};
 use http::{Request, Version};
 use http_body_util::StreamBody;
 use hyper::body::Frame;
@@ -106,7 +110,7 @@ async fn who_shows_a_token_or_a_secret_is_who_it_says_and_has_so_many_calls() {
     let (version, time) = (told.metadata().get(VERSION), told.metadata().get("date"));
     assert!(told.code() == Code::InvalidArgument && version.is_some() && time.is_some(), "{told:?}");
 
-    let poll = || v1::FetchTasksRequest { after: 1 << 40, wait_ms: 1_500 };
+    let poll = || v1::FetchTasksRequest { after: 1 << 40, wait_ms: 30_000 };
     for (id, secret) in [(attic.id + 1, [5; 32]), (attic.id, [6; 32])] {
         let refused = client.fetch_tasks(with_peer(poll(), id, &secret)).await.unwrap_err();
         assert_eq!(refused.code(), Code::Unauthenticated, "{refused}");
@@ -116,10 +120,15 @@ async fn who_shows_a_token_or_a_secret_is_who_it_says_and_has_so_many_calls() {
         let mut client = client.clone();
         async move { client.fetch_tasks(with_peer(poll(), attic.id, &[5; 32])).await }
     });
-    let answers = join_all(polls).await;
-    let full =
-        answers.iter().filter(|answer| matches!(answer, Err(no) if no.code() == Code::ResourceExhausted));
-    assert_eq!(full.count(), 5);
+    // Polls that are taken keep their places until they are dropped, so only refusals come back.
+    let mut polls: FuturesUnordered<_> = polls.collect();
+    for _ in 0..5 {
+        let refused = polls.next().await.unwrap().unwrap_err();
+        assert_eq!(refused.code(), Code::ResourceExhausted, "{refused}");
+    }
+    let sixth = timeout(Duration::from_millis(300), polls.next()).await;
+    assert!(sixth.is_err(), "{sixth:?}");
+    drop(polls);
     hub.stop().await;
 }
 

@@ -108,6 +108,8 @@ impl LoneHub {
             join_token: Some(TOKEN.into()),
             // What is to be told after that time is to be told in a test.
             peer_grace_s: Some(1),
+            // A volunteer does not connect again, so a stall of the machine must not look like its silence.
+            peer_heartbeat_ms: Some(2_000),
             ..Options::default()
         });
         let shutdown = CancellationToken::new();
