@@ -135,8 +135,9 @@ impl Group {
         let (machine, reader) = adapter::open(&dir.join("snapshots"), heard.clone(), state).unwrap();
         let config = Config {
             heartbeat_interval: 50,
-            election_timeout_min: 200,
-            election_timeout_max: 400,
+            // Node 1 leads from `initialize` on, also after a restart. A stall must not end its lease or start an election.
+            election_timeout_min: 60_000,
+            election_timeout_max: 61_000,
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: 10,
             ..Config::default()
@@ -159,7 +160,7 @@ impl Group {
         let lock = self.dir.join(id.to_string());
         for name in ["log", "snapshots"] {
             let file = std::fs::File::open(lock.join(name).join("lock")).unwrap();
-            for _ in 0..100 {
+            for _ in 0..1000 {
                 if file.try_lock().is_ok() {
                     break;
                 }
