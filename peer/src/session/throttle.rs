@@ -48,6 +48,8 @@ impl Throttle {
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt;
+
     use super::*;
 
     fn throttle(bytes_per_second: u64) -> Throttle {
@@ -65,14 +67,18 @@ mod tests {
         };
         tokio::join!(travel(), travel());
         let took = since.elapsed();
-        assert!(took > Duration::from_millis(200) && took < Duration::from_secs(3), "{took:?}");
+        assert!(took > Duration::from_millis(200), "{took:?}");
+
+        // On a line that stays busy, the time booked for a piece does not depend on the clock.
+        let busy_until = Instant::now() + Duration::from_secs(3600);
+        *throttle.passed_at.lock() = Some(busy_until);
+        assert!(throttle.pass(2 << 20).now_or_never().is_none());
+        assert_eq!(*throttle.passed_at.lock(), Some(busy_until + Duration::from_millis(500)));
     }
 
     #[tokio::test]
     async fn without_a_limit_nothing_waits() {
         let throttle = throttle(0);
-        let since = Instant::now();
-        throttle.pass(usize::MAX).await;
-        assert!(since.elapsed() < Duration::from_millis(100));
+        assert!(throttle.pass(usize::MAX).now_or_never().is_some());
     }
 }

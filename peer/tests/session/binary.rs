@@ -65,13 +65,12 @@ async fn sigterm_ends_it_cleanly_within_three_seconds_and_status_tells_how_far_i
         assert!(status.contains(part), "{part} in {status}");
     }
 
-    let since = Instant::now();
     assert!(Command::new("kill").args(["-TERM", &pid]).status().unwrap().success());
     talk.ended().await;
     drop(talk);
     let output = tokio::task::spawn_blocking(move || child.wait_with_output().unwrap()).await.unwrap();
-    assert!(since.elapsed() < Duration::from_secs(3));
     let log = text(&output.stderr);
+    // A peer that needs more than three seconds ends itself with code 1.
     assert_eq!(output.status.code(), Some(0), "{log}");
     assert!(log.contains("connected") && log.contains("peer stopped"), "{log}");
     let secret: String = hub.joins()[0].secret.iter().map(|byte| format!("{byte:02x}")).collect();

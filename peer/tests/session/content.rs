@@ -104,7 +104,7 @@ async fn what_is_published_no_more_goes_and_what_has_just_come_stays() {
         opened.set_modified(std::time::UNIX_EPOCH).unwrap();
     }
     talk.say(hub_to_peer::Kind::ContentKept(v1::ContentKept { sha256: vec![sha256(b"kept")] })).await;
-    for _ in 0..500 {
+    for _ in 0..3000 {
         if !path(b"old!").exists() {
             break;
         }

@@ -8,7 +8,7 @@ use loop_proto::v1::{self, hub_to_peer, peer_to_hub};
 use super::{
     Peer,
     backend::{Copy, MemoryBackend},
-    hub::{Conversation, Hub, asked, assigned, line_of_another},
+    hub::{Conversation, Hub, SOON, asked, assigned, line_of_another},
 };
 
 const FORUM: u32 = 7;
@@ -122,14 +122,17 @@ async fn giving_keeps_to_the_bandwidth_and_a_hub_that_takes_nothing_holds_up_nob
     let took = since.elapsed();
     assert!(took > Duration::from_millis(500) && took < Duration::from_secs(30), "{took:?}");
 
-    // The one before may still be on its way out.
-    tokio::time::sleep(Duration::from_millis(200)).await;
-    for relay_id in 2..6 {
-        talk.say(export(relay_id, FORUM, 2, 0, &[])).await;
-    }
     let mut stuck = Vec::new();
-    for _ in 2..6 {
-        stuck.push(hub.given().await);
+    while stuck.len() < 4 {
+        talk.say(export(2 + stuck.len() as u64, FORUM, 2, 0, &[])).await;
+        tokio::select! {
+            given = hub.given() => stuck.push(given),
+            // The first copy may still be on its way out, and hold the last turn.
+            refused = refusal(&mut talk) => {
+                assert!(stuck.len() == 3 && since.elapsed() < SOON, "{refused:?}");
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        }
     }
     talk.say(export(6, FORUM, 2, 0, &[])).await;
     assert!(refusal(&mut talk).await.reason.contains("as many"));

@@ -128,9 +128,15 @@ async fn a_forum_that_a_full_disk_keeps_from_being_read_is_tried_less_and_less_o
     let (mut talk, _) = hub.greet().await;
     peer.backend.is_unreadable.store(true, Ordering::SeqCst);
     talk.feed(vec![assigned(1, 7, 1, 1), asked(2, 7, "not now")]).await;
+    let since = tokio::time::Instant::now();
     talk.nothing_for(Duration::from_millis(500)).await;
-    let tries = peer.backend.warmed_up_at.lock().unwrap().len();
-    assert!((1..=8).contains(&tries), "{tries} times");
+    while peer.backend.warmed_up_at.lock().unwrap().is_empty() {
+        assert!(since.elapsed() < super::hub::SOON, "it does not try");
+        talk.nothing_for(Duration::from_millis(10)).await;
+    }
+    let tries = peer.backend.warmed_up_at.lock().unwrap().len() as u64;
+    // If the test is held up, the pauses have grown to a second and more by then.
+    assert!(tries <= 8 + since.elapsed().as_secs(), "{tries} times");
     peer.backend.can_execute.store(true, Ordering::SeqCst);
     assert_eq!(talk.answer().await.task_id, 2);
 }
@@ -213,7 +219,9 @@ async fn a_task_is_answered_while_a_read_waits_for_a_slow_disk() {
 async fn what_it_cannot_answer_is_refused() {
     let mut hub = Hub::start(1).await;
     let _peer = Peer::start(&[&hub]);
-    let (mut talk, _) = hub.greet().await;
+    let (mut talk, _) = hub.accept().await;
+    // The hub says nothing for seconds below, and the peer must stay.
+    talk.say(hub_to_peer::Kind::Welcome(v1::Welcome { heartbeat_ms: 60_000, ..hub.welcome() })).await;
     talk.feed(vec![assigned(1, 7, 1, 1)]).await;
     talk.say(newest(1, 8, 0)).await;
     let not_held = talk.rows().await;

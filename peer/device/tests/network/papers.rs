@@ -69,9 +69,22 @@ async fn a_paper_is_greyed_while_who_has_it_is_away_and_gone_when_they_delete_it
     assert_eq!(told["missing"], json!({ "status": "fail", "fileBuffer": null }));
     let profile = json!({ "name": "Ann", "email": "Ann@example.org", "knowledgeDomains": ["rivers"] });
     assert_eq!(told["told"], json!({ "status": "ok", "profile": profile }));
-    // Long enough for Bob to have written down what he saw.
-    tokio::time::sleep(std::time::Duration::from_millis(1500)).await;
-    ann.kill();
+    // Bob writes down what he sees once a second, and that shows only when Ann is gone. If he was held up, she comes again.
+    for attempt in 1.. {
+        tokio::time::sleep(std::time::Duration::from_millis(1500) * attempt).await;
+        ann.kill();
+        let is_remembered = until("her absence", async || {
+            let listed = bob.looks_for("").await;
+            let paper = listed.iter().find(|listed| listed["paper"]["hash"] == hash.as_str());
+            paper.is_none_or(|paper| paper["available"] == false).then_some(paper.is_some())
+        });
+        if is_remembered.await {
+            break;
+        }
+        assert!(attempt < 5, "Bob does not remember her paper");
+        ann.begin().await;
+        bob.finds(&hash, true, 1).await;
+    }
     let away = bob.finds(&hash, false, 0).await;
     let described = ["title", "author", "keywords"].map(|what| &away["paper"][what]);
     assert_eq!(described, ["Flow", "Ann Lee", "water"]);
