@@ -123,8 +123,7 @@ fn assert_wan(lines: &[Value]) {
         }
         assert!(line["post"][role]["round_trips"].as_f64() >= Some(1.0), "the hubs are not apart: {line}");
     }
-    // On a busy machine, no post may start within the short measured time, so the rate may be zero.
-    assert_eq!(line["rate"]["failures"], 0, "{line}");
+    assert_worked("rate", &line["rate"]);
     for (at, fault) in ["killed", "frozen"].into_iter().enumerate() {
         let failover = &line["failovers"][at];
         assert!(failover["leader"] == fault && failover["round_trips"].as_f64() >= Some(1.0), "{line}");

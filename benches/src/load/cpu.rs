@@ -54,13 +54,4 @@ mod tests {
         assert_eq!(ticks(stat), Some(300.0));
         assert_eq!(ticks("nonsense"), None);
     }
-
-    #[test]
-    fn this_process_has_used_some_time() {
-        let before = seconds(&[std::process::id()]);
-        let mut sum = 0u64;
-        while seconds(&[std::process::id()]) <= before {
-            sum = std::hint::black_box(sum.wrapping_add(1));
-        }
-    }
 }

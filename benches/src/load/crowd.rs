@@ -15,7 +15,7 @@ use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use tokio::{
     task::JoinSet,
-    time::{Instant, sleep_until},
+    time::{Instant, sleep, sleep_until},
 };
 
 use super::{Figures, Summary, at_once, figures::millis, system::System, visitor::Visitor};
@@ -28,6 +28,9 @@ const ARRIVE_AT_ONCE: usize = 16;
 
 /// By then each of them waits for their first request to be due.
 const BEGIN_AFTER: Duration = Duration::from_secs(1);
+
+/// How often a phase is checked for its first outcomes.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// One stretch of time.
 pub struct Phase {
@@ -95,6 +98,7 @@ pub struct Pace {
 
 /// The people, spread over forums and hubs.
 pub struct Crowd {
+    pace: Pace,
     seen: Arc<Mutex<Seen>>,
     stop: Arc<AtomicBool>,
     people: JoinSet<()>,
@@ -127,7 +131,7 @@ impl Crowd {
         }
         let begin = Instant::now() + BEGIN_AFTER;
         let seen = Arc::new(Mutex::new(Seen::nothing(begin)));
-        let mut crowd = Self { seen, stop: Arc::default(), people: JoinSet::new() };
+        let mut crowd = Self { pace, seen, stop: Arc::default(), people: JoinSet::new() };
         for (visitor, writes, first, every) in arrived {
             let (seen, stop) = (crowd.seen.clone(), crowd.stop.clone());
             crowd.people.spawn(live(visitor, writes, begin + first, every, seen, stop));
@@ -140,6 +144,21 @@ impl Crowd {
     pub fn phase(&self, name: &'static str) -> Phase {
         let (seen, took) = self.take();
         Phase { name, took, writes: seen.writes.summary(took), reads: seen.reads.summary(took) }
+    }
+
+    /// Like [`Self::phase`], but goes on until each kind of request that these people make has an outcome.
+    ///
+    /// The wait ends because every request is answered or times out.
+    pub async fn nonempty_phase(&self, name: &'static str) -> Phase {
+        while self.lacks_outcomes() {
+            sleep(POLL_INTERVAL).await;
+        }
+        self.phase(name)
+    }
+
+    fn lacks_outcomes(&self) -> bool {
+        let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        (self.pace.writes > 0.0 && seen.writes.is_empty()) || (self.pace.reads > 0.0 && seen.reads.is_empty())
     }
 
     /// What was seen until now belongs to no phase.

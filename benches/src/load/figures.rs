@@ -48,6 +48,16 @@ impl Figures {
         }
     }
 
+    /// Whether no request has been answered and none has failed.
+    pub fn is_empty(&self) -> bool {
+        self.latencies.is_empty() && self.failures == 0
+    }
+
+    /// How many requests failed.
+    pub fn failures(&self) -> u64 {
+        self.failures
+    }
+
     /// Adds what somebody else collected.
     pub fn add(&mut self, other: &Self) {
         self.latencies.add(&other.latencies).expect("all histograms have the same bounds");

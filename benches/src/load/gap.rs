@@ -9,8 +9,9 @@ use anyhow::{Context, Result, ensure};
 use loop_local::Who;
 use serde_json::{Value, json};
 use tokio::{
+    sync::watch,
     task::JoinSet,
-    time::{Instant, sleep, sleep_until},
+    time::{Instant, sleep},
 };
 
 use super::{
@@ -111,17 +112,17 @@ async fn watch(system: &mut System, victim: Victim) -> Result<Gap> {
     let hubs: Vec<String> = system.hubs.iter().map(|hub| hub.http.clone()).collect();
     let mut visitors = arrive(system, std::slice::from_ref(&forum), WRITERS).await?;
     // The first message opens the forum, which then has a primary.
-    say(&mut visitors[0], &hubs, &mut 0).await?;
-    let killed_at = Instant::now() + BEFORE;
+    let mut answered = vec![say(&mut visitors[0], &hubs, &mut 0).await?];
+    let (end, until) = watch::channel(None);
     let mut writing = JoinSet::new();
     for (at, visitor) in visitors.into_iter().enumerate() {
-        writing.spawn(write(visitor, hubs.clone(), at, killed_at + AFTER));
+        writing.spawn(write(visitor, hubs.clone(), at, until.clone()));
     }
-    sleep_until(killed_at).await;
+    sleep(BEFORE).await;
     let who = choose(system, &forum, victim).await?;
     let killed_at = Instant::now();
     system.kill(who).await?;
-    let mut answered: Vec<Answered> = Vec::new();
+    end.send_replace(Some(killed_at + AFTER));
     while let Some(written) = writing.join_next().await {
         answered.extend(written??);
     }
@@ -146,19 +147,23 @@ async fn choose(system: &System, forum: &str, victim: Victim) -> Result<Who> {
     Ok(if victim == Victim::LeadingHub { Who::Hub(at) } else { Who::Peer(at) })
 }
 
-/// Writes until then.
+/// Writes until a message is answered after `until`, which is set once the victim is dead.
 async fn write(
     mut visitor: Visitor,
     hubs: Vec<String>,
     mut hub: usize,
-    until: Instant,
+    until: watch::Receiver<Option<Instant>>,
 ) -> Result<Vec<Answered>> {
     let mut answered = Vec::new();
-    while Instant::now() < until {
-        answered.push(say(&mut visitor, &hubs, &mut hub).await?);
+    loop {
+        let (sent, at) = say(&mut visitor, &hubs, &mut hub).await?;
+        answered.push((sent, at));
+        let end = *until.borrow();
+        if end.is_some_and(|end| at >= end) {
+            return Ok(answered);
+        }
         sleep(PAUSE).await;
     }
-    Ok(answered)
 }
 
 /// Sends one message until it is answered, each time to the next hub.

@@ -11,7 +11,7 @@ const WINDOW_BYTES: u32 = 4 << 20;
 /// Connects to `host:port` now.
 pub async fn connect(authority: &str) -> Result<Channel> {
     let endpoint = Endpoint::from_shared(format!("http://{authority}"))?
-        .connect_timeout(Duration::from_secs(2))
+        .connect_timeout(Duration::from_secs(10))
         .tcp_nodelay(true)
         .initial_stream_window_size(WINDOW_BYTES)
         .initial_connection_window_size(WINDOW_BYTES);

@@ -130,20 +130,20 @@ pub async fn run(system: &System, options: Options, mut told: impl FnMut(News)) 
     let begin = Instant::now();
     let replicas = grown(system, &ledger).await?;
     let after = begin.elapsed();
-    told(News::Seen("busy", Box::new(hot.phase("on three peers"))));
-    told(News::Seen("quiet", Box::new(quiet.phase("on three peers"))));
+    told(News::Seen("busy", Box::new(hot.nonempty_phase("on three peers").await)));
+    told(News::Seen("quiet", Box::new(quiet.nonempty_phase("on three peers").await)));
     told(News::Grew { after, replicas });
     sleep(part).await;
     hot.forget();
     quiet.forget();
     sleep(part).await;
-    told(News::Seen("busy", Box::new(hot.phase("on four peers"))));
-    told(News::Seen("quiet", Box::new(quiet.phase("on four peers"))));
+    told(News::Seen("busy", Box::new(hot.nonempty_phase("on four peers").await)));
+    told(News::Seen("quiet", Box::new(quiet.nonempty_phase("on four peers").await)));
     told(ledger.moved(system, "while it was busy").await?);
     hot.send_home().await;
     quiet.forget();
     sleep(options.cooling).await;
-    told(News::Seen("quiet", Box::new(quiet.phase("after it was busy"))));
+    told(News::Seen("quiet", Box::new(quiet.nonempty_phase("after it was busy").await)));
     told(ledger.moved(system, "when it was quiet again").await?);
     quiet.send_home().await;
     Ok(())
@@ -159,7 +159,7 @@ async fn measure(
     sleep(part).await;
     crowd.forget();
     sleep(part).await;
-    told(News::Seen(who, Box::new(crowd.phase(what))));
+    told(News::Seen(who, Box::new(crowd.nonempty_phase(what).await)));
 }
 
 /// Has something said in each: whoever only reads opens none.

@@ -53,7 +53,7 @@ pub async fn run(system: &System, options: Options, mut told: impl FnMut(Phase))
     let pace = Pace { people: PEOPLE, writes: options.writes, reads: options.reads };
     let crowd = Crowd::gather(system, std::slice::from_ref(&forum), pace).await?;
     sleep(options.quiet).await;
-    told(crowd.phase("before"));
+    told(crowd.nonempty_phase("before").await);
     for (phase, after) in [("move", "between"), ("reverse", "after")] {
         let id = match phase {
             "move" => admin.move_forum(info.forum_id, from, to).await?,
@@ -63,7 +63,7 @@ pub async fn run(system: &System, options: Options, mut told: impl FnMut(Phase))
         told(crowd.phase(phase));
         sleep(options.quiet).await;
         let answer = admin.verify_forum(info.forum_id).await?;
-        told(crowd.phase(after));
+        told(crowd.nonempty_phase(after).await);
         ensure!(answer.equal, "the replicas differ after the {phase}: {answer:?}");
     }
     crowd.send_home().await;

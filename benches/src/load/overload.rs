@@ -224,7 +224,7 @@ impl Parts<'_> {
             sleep(ASK_EVERY).await;
         }
         let took = began.elapsed();
-        let people = self.crowd.phase(beside);
+        let people = self.crowd.nonempty_phase(beside).await;
         let others = others.map(|others| others.phase(beside));
         let each_second = (people.writes.rate + people.reads.rate) as u64;
         let alone = *self.alone.get_or_insert(each_second);

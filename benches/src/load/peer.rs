@@ -16,7 +16,7 @@ use loop_proto::{
 };
 use prost::Message;
 use tokio::{
-    sync::mpsc,
+    sync::{mpsc, watch},
     task::JoinHandle,
     time::{Instant, interval},
 };
@@ -72,9 +72,10 @@ pub struct Heard {
     pub at: Instant,
 }
 
-/// A connected played peer. Hears until it is asked for what it has heard.
+/// A connected played peer. Hears until it hangs up.
 pub struct Listener {
-    heard: JoinHandle<Result<Vec<Heard>>>,
+    heard: watch::Receiver<Vec<Heard>>,
+    task: JoinHandle<Result<()>>,
     stop: mpsc::Sender<v1::PeerToHub>,
 }
 
@@ -83,16 +84,13 @@ impl Listener {
     pub async fn connect(hub: &str, peer_id: u32, identity: &Identity, cursor: u64) -> Result<Self> {
         let (inbound, stop) = greet(hub, peer_id, identity, cursor).await?;
         let outbound = stop.downgrade();
-        let heard = tokio::spawn(async move {
-            let mut heard = Vec::new();
-            let listening = listen(inbound, outbound, cursor, |bytes| {
-                heard.push(hear(bytes)?);
-                Ok(())
-            });
-            listening.await?;
-            Ok(heard)
-        });
-        Ok(Self { heard, stop })
+        let (records, heard) = watch::channel(Vec::<Heard>::new());
+        let task = tokio::spawn(listen(inbound, outbound, cursor, move |bytes| {
+            let record = hear(bytes)?;
+            records.send_modify(|records| records.push(record));
+            Ok(())
+        }));
+        Ok(Self { heard, task, stop })
     }
 
     /// The same, but does not read what comes: counts it, and has heard nothing in the end.
@@ -105,21 +103,22 @@ impl Listener {
     ) -> Result<Self> {
         let (inbound, stop) = greet(hub, peer_id, identity, cursor).await?;
         let outbound = stop.downgrade();
-        let heard = tokio::spawn(async move {
-            let listening = listen(inbound, outbound, cursor, |_| {
-                count.fetch_add(1, Ordering::Relaxed);
-                Ok(())
-            });
-            listening.await?;
-            Ok(Vec::new())
-        });
-        Ok(Self { heard, stop })
+        let task = tokio::spawn(listen(inbound, outbound, cursor, move |_| {
+            count.fetch_add(1, Ordering::Relaxed);
+            Ok(())
+        }));
+        Ok(Self { heard: watch::channel(Vec::new()).1, task, stop })
     }
 
-    /// Hangs up; everything heard.
-    pub async fn finish(self) -> Result<Vec<Heard>> {
+    /// Everything heard so far.
+    pub fn heard(&self) -> Vec<Heard> {
+        self.heard.borrow().to_vec()
+    }
+
+    /// Hangs up; an error if the stream had failed.
+    pub async fn finish(self) -> Result<()> {
         drop(self.stop);
-        self.heard.await?
+        self.task.await?
     }
 }
 

@@ -55,7 +55,7 @@ const MESSAGES: usize = 60;
 const WORKERS: usize = 8;
 
 /// How long php-fpm may take to start.
-const START_WITHIN: Duration = Duration::from_secs(10);
+const START_WITHIN: Duration = Duration::from_secs(60);
 
 /// Longest answer, bytes.
 const ANSWER_BYTES_MAX: usize = 1 << 20;

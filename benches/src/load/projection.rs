@@ -123,7 +123,8 @@ async fn compare(
         let most = write(with, (WITH, round), options, &mut *told).await?;
         let rate = match options.pace {
             Pace::Open(rate) => rate,
-            Pace::Closed => STEADY_SHARE * most as f64 / seconds,
+            // With two writes for each measured time, at least one is due inside it.
+            Pace::Closed => (STEADY_SHARE * most as f64).max(2.0) / seconds,
         };
         written += follow(with, (round, rate), options, &mut lag, &mut *told).await?;
     }
@@ -146,7 +147,12 @@ async fn follow(
         look(with, lag).await
     };
     let mut bench = Bench::of(WITH, round, span, with.pids(), told);
-    beside(looking, bench.run(STEADY.to_owned(), work)).await
+    let written = beside(looking, bench.run(STEADY.to_owned(), work)).await?;
+    // A short run can end before the first look is answered.
+    if lag.is_empty() {
+        lag.took(Duration::from_millis(shown(with).await?.lag_ms));
+    }
+    Ok(written)
 }
 
 /// How many messages were written.

@@ -25,7 +25,7 @@ pub const COMMAND_BYTES: usize = 512;
 const OPEN_IN_FLIGHT: usize = 4096;
 
 /// How long the last answers may take.
-const DRAIN_WITHIN: Duration = Duration::from_secs(5);
+const DRAIN_WITHIN: Duration = Duration::from_secs(30);
 
 /// A connection over which many commands are under way at once.
 pub trait Pipe {

@@ -17,7 +17,7 @@ use anyhow::Result;
 use tokio::{sync::Semaphore, time::Instant};
 
 /// How long after its end an open run still works on what has become due.
-const OVERTIME: Duration = Duration::from_secs(5);
+const OVERTIME: Duration = Duration::from_secs(30);
 
 /// More permits than there can be clients: lets every client that waits at the end see that it is the end.
 const RELEASE_ALL: usize = 1 << 20;
@@ -92,10 +92,15 @@ impl Schedule {
     }
 
     /// Waits until the next request is due and says since when it is; `None` when the run is over.
+    ///
+    /// A closed run measures at least one request, even if its warm-up requests outlast the measured time.
     pub async fn due(&self) -> Option<Instant> {
         let now = Instant::now();
         match self.pace {
-            Pace::Closed => (now < self.end()).then_some(now),
+            Pace::Closed => {
+                let is_first = now >= self.measured_from() && self.taken.fetch_add(1, Ordering::Relaxed) == 0;
+                (is_first || now < self.end()).then_some(now)
+            }
             Pace::Open(per_second) => {
                 self.permits.acquire().await.ok()?.forget();
                 if Instant::now() >= self.end() + OVERTIME {
@@ -119,7 +124,7 @@ impl Schedule {
 
     /// Whether a request due then is counted.
     pub fn counts(&self, due: Instant) -> bool {
-        (self.measured_from()..self.end()).contains(&due)
+        due >= self.measured_from() && (self.pace == Pace::Closed || due < self.end())
     }
 
     /// Requests that became due and that nobody had time to make.
@@ -158,10 +163,18 @@ mod tests {
                 tokio::task::yield_now().await;
             }
             assert_eq!(schedule.unserved(), 0);
-            assert!(counted > 0 && counted < all, "{counted} of {all}");
+            assert!(counted > 0 && !schedule.counts(schedule.begin), "{counted} of {all}");
             if pace != Pace::Closed {
-                assert_eq!(all, 40);
+                assert!(all == 40 && counted < all, "{counted} of {all}");
             }
         }
+    }
+
+    #[tokio::test]
+    async fn closed_run_measures_one_request_after_a_stall() {
+        let schedule = Schedule::start(Pace::Closed, SPAN);
+        tokio::time::sleep_until(schedule.end()).await;
+        assert!(schedule.due().await.is_some_and(|due| schedule.counts(due)));
+        assert_eq!(schedule.due().await, None);
     }
 }

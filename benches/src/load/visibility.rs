@@ -30,8 +30,10 @@ const PROPOSALS_PER_SECOND: f64 = 500.0;
 const WRITERS: usize = 8;
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// After the last acknowledgement, how long records may still come.
-const SETTLE: Duration = Duration::from_secs(2);
+/// Longest wait for a connection, an outcome or the last records.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// How often the listeners are checked for the last records.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A forum with a real primary and a listener on every hub.
 struct Audience {
@@ -63,19 +65,31 @@ impl Audience {
         Ok(Self { forum, forum_id, listeners })
     }
 
-    async fn heard(self) -> Result<Vec<Vec<Heard>>> {
-        sleep(SETTLE).await;
-        let mut all = Vec::new();
+    /// Waits until every listener has heard all that was acknowledged, and hangs up.
+    async fn finish(
+        self,
+        acknowledged: &HashMap<u64, Instant>,
+        key: impl Fn(&Heard, &HashMap<u64, u64>) -> Option<u64>,
+    ) -> Result<Figures> {
+        let until = Instant::now() + TIMEOUT;
+        let figures = loop {
+            sleep(POLL_INTERVAL).await;
+            let heard: Vec<Vec<Heard>> = self.listeners.iter().map(Listener::heard).collect();
+            let figures = compare(acknowledged, &heard, &key);
+            if figures.failures() == 0 || Instant::now() >= until {
+                break figures;
+            }
+        };
         for listener in self.listeners {
-            all.push(listener.finish().await?);
+            listener.finish().await?;
         }
-        Ok(all)
+        Ok(figures)
     }
 }
 
 /// A hub that does not lead may know of the new peer a moment later.
 async fn connect(hub: &str, peer_id: u32, identity: &Identity, cursor: u64) -> Result<Listener> {
-    let until = Instant::now() + Duration::from_secs(2);
+    let until = Instant::now() + TIMEOUT;
     loop {
         match Listener::connect(hub, peer_id, identity, cursor).await {
             Err(_) if Instant::now() < until => sleep(Duration::from_millis(20)).await,
@@ -101,7 +115,7 @@ pub async fn record(system: &System, span: Span) -> Result<Figures> {
                     seq += 1;
                 }
             },
-            answer = timeout(Duration::from_secs(5), door.answer()), if !waiting.is_empty() => {
+            answer = timeout(TIMEOUT, door.answer()), if !waiting.is_empty() => {
                 let at = Instant::now();
                 let (answered, came_to) = answer??;
                 let Some(due) = waiting.remove(&answered) else { continue };
@@ -115,7 +129,7 @@ pub async fn record(system: &System, span: Span) -> Result<Figures> {
             }
         }
     }
-    let mut figures = compare(&acknowledged, &audience.heard().await?, |heard, _| Some(heard.record));
+    let mut figures = audience.finish(&acknowledged, |heard, _| Some(heard.record)).await?;
     failures.into_iter().for_each(|reason| figures.failed(reason));
     Ok(figures)
 }
@@ -139,7 +153,8 @@ pub async fn write(system: &System, span: Span) -> Result<Figures> {
         visitor.enter(&audience.forum);
         writers.spawn(async move {
             let (mut acknowledged, mut failures) = (Vec::new(), Vec::new());
-            while Instant::now() < end {
+            // A post of the warm-up can outlast the measured time.
+            while Instant::now() < end || (acknowledged.is_empty() && failures.is_empty()) {
                 let counts = Instant::now() >= measured_from;
                 match visitor.post().await {
                     Ok(id) if counts => acknowledged.push((id, Instant::now())),
@@ -158,9 +173,8 @@ pub async fn write(system: &System, span: Span) -> Result<Figures> {
         failures.extend(failed);
     }
     ensure!(!acknowledged.is_empty(), "nothing was written: {:?}", failures.first());
-    let mut figures = compare(&acknowledged, &audience.heard().await?, |heard, messages| {
-        heard.closes.and_then(|task| messages.get(&task).copied())
-    });
+    let mut figures =
+        audience.finish(&acknowledged, |heard, messages| messages.get(&heard.closes?).copied()).await?;
     failures.into_iter().for_each(|reason| figures.failed(reason));
     Ok(figures)
 }

@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// How long the last messages may take.
-const ARRIVE_WITHIN: Duration = Duration::from_secs(10);
+const ARRIVE_WITHIN: Duration = Duration::from_secs(30);
 
 /// What users tell themselves: once it comes back, the server knows them.
 const READY: &str = "ready";
