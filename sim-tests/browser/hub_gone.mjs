@@ -4,9 +4,6 @@
 import assert from 'node:assert/strict';
 import { hubs, PATIENCE, please } from './people.mjs';
 
-// Milliseconds until the operators' page shows what happens. It is made to do so within one second, and machines that run tests may be slow.
-const SHOWN_WITHIN = 10_000;
-
 const moves = ({ page }) => page.waitForURL((url) => hubs.slice(1).includes(url.origin), { timeout: 2 * PATIENCE });
 
 async function sharesPicture(cleo) {
@@ -24,7 +21,7 @@ async function writes(ann) {
 
 async function isShown(what, place) {
   const since = performance.now();
-  await place.waitFor({ timeout: SHOWN_WITHIN });
+  await place.waitFor({ timeout: PATIENCE });
   console.log(`the operators' page shows after ${Math.round(performance.now() - since)} ms ${what}`);
 }
 

@@ -1,29 +1,26 @@
-// What Ann posts through hub 1, Ben reads through hub 3 within a second.
+// What Ann posts through hub 1, Ben is pushed through hub 3. `load watch` measures how soon.
 import assert from 'node:assert/strict';
 
 const ROUNDS = 5;
 
-// Milliseconds from Enter at Ann's to the words at Ben's: usually within the second, and never much later.
-const USUALLY = 1000;
-const AT_MOST = 2500;
-
 export default async (person) => {
   const [ann, ben] = [await person('Ann'), await person('Ben')];
   await Promise.all([ann.open(1), ben.open(3)]);
+  // The number of pages is pushed too, so Ben's watch is live from here on.
+  await ben.place.locator('#company', { hasText: '2 here now' }).waitFor();
+  const polls = ben.asksFor(/\/search-chat\.php\?/);
   const times = [];
   for (let round = 1; round <= ROUNDS; round += 1) {
     const words = `message number ${round} of Ann`;
     const sent = await ann.say(words);
     times.push(Math.round((await ben.sees(words)) - sent));
     await ann.sees(words);
-    // Ben's polls must not fall into step with Ann's messages.
-    await ann.page.waitForTimeout(137 * round);
   }
   const sorted = [...times].sort((a, b) => a - b);
   const median = sorted[Math.floor(ROUNDS / 2)];
   console.log(`from Enter on hub 1 to the screen on hub 3: ${times.join(', ')} ms; median ${median} ms`);
-  assert.ok(median <= USUALLY, `usually seen after ${median} ms`);
-  assert.ok(sorted.at(-1) <= AT_MOST, `once seen only after ${sorted.at(-1)} ms`);
+  // Each message is sent after Ben has seen the one before, so without pushes he would need a poll for each.
+  assert.ok(polls.length < ROUNDS, `Ben polled ${polls.length} times for ${ROUNDS} messages`);
 
   // The other way round, and with everything that could go wrong in a text.
   await ben.say('Zoë <b onmouseover="alert(1)">says</b> "hi" & \'ho\' 😀 <script>alert(2)</script>');

@@ -51,23 +51,21 @@ impl Bystander {
         Ok(self.work.await?)
     }
 
-    /// Stops; panics unless everything went well, no call took longer than `slowest`, and there were some.
-    pub async fn assert_undisturbed(self, slowest: Duration) -> Result<()> {
+    /// Stops; panics unless every message was taken and found at the first attempt. `load overload` measures the latency.
+    pub async fn assert_undisturbed(self) -> Result<()> {
         let met = self.finish().await?;
         println!(
             "an honest visitor wrote {} messages, the slowest call took {:?}",
             met.messages, met.slowest
         );
         assert!(met.troubles.is_empty(), "an honest visitor met with: {:#?}", met.troubles);
-        assert!(met.messages > 0, "the honest visitor got nothing done");
-        assert!(met.slowest <= slowest, "an honest visitor waited {:?}", met.slowest);
         Ok(())
     }
 }
 
 async fn go_on(visitor: Visitor, hubs: Vec<String>, stopped: watch::Receiver<bool>) -> Met {
     let mut met = Met::default();
-    while !*stopped.borrow() {
+    while met.messages == 0 || !*stopped.borrow() {
         let number = met.messages as usize;
         let (writes, reads) = (&hubs[number % hubs.len()], &hubs[(number + 1) % hubs.len()]);
         if let Err(trouble) = once(&visitor, writes, reads, &mut met).await {

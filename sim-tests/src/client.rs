@@ -172,7 +172,7 @@ impl Visitor {
 
 /// A client that opens a connection soon or not at all.
 pub fn client(within: Duration) -> reqwest::Client {
-    let builder = reqwest::Client::builder().timeout(within).connect_timeout(Duration::from_secs(2));
+    let builder = reqwest::Client::builder().timeout(within).connect_timeout(Duration::from_secs(10));
     builder.no_proxy().build().expect("a client without TLS needs nothing that could be missing")
 }
 

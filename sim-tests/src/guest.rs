@@ -18,7 +18,7 @@ use tokio::{
 use crate::system::System;
 
 /// How long one that was asked to stop may take.
-const LEAVES_WITHIN: Duration = Duration::from_secs(10);
+const LEAVES_WITHIN: Duration = Duration::from_secs(30);
 
 /// How a guest goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

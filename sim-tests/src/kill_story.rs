@@ -1,7 +1,5 @@
 //! One story, told with one kind of victims after the other: eight people write, processes are killed, nothing acknowledged is lost.
 
-use std::time::Duration;
-
 use anyhow::Result;
 use loop_local::Who;
 
@@ -11,10 +9,6 @@ use crate::{
     system::System,
     writers::{Load, Promises, Writing},
 };
-
-/// Longest time in which nobody's message is taken. A takeover itself is under a second; the rest is room for
-/// machines that run everything, the writers included, on two cores.
-const GAP_MAX: Duration = Duration::from_secs(10);
 
 /// Whom to kill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +56,7 @@ async fn write_while_killing(system: &mut System, load: &Load, victims: Victims)
     for who in &killed {
         system.cluster.kill(*who).await?;
     }
+    // The victims stay dead, so the writers finish only if others take over. `load gap` measures how soon.
     let promises = writing.finish().await?;
     let gap = promises.longest_gap();
     println!(
@@ -71,7 +66,6 @@ async fn write_while_killing(system: &mut System, load: &Load, victims: Victims)
         promises.resent(),
         promises.failure_kinds(),
     );
-    assert!(gap <= GAP_MAX, "nobody's message was taken for {gap:?}");
     Ok(promises)
 }
 

@@ -1,7 +1,7 @@
 //! Many forums, backed up while people write, and restored in another system of real processes: how long it takes, and whether all of
 //! them are as they were.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::Result;
 use clap::Parser;
@@ -12,8 +12,6 @@ use loop_sim_tests::{
 
 /// Who writes meanwhile.
 const PEOPLE: usize = 8;
-/// The longest that one of them may wait: two systems share this machine.
-const SLOWEST: Duration = Duration::from_secs(15);
 
 /// Opens forums on three hubs with three peers, backs them up, restores that in a new group, and compares every message.
 #[derive(Parser)]
@@ -41,7 +39,7 @@ async fn main() -> Result<()> {
     }
     println!("{:#}", restore_elsewhere(&system).await?);
     for person in people {
-        person.assert_undisturbed(SLOWEST).await?;
+        person.assert_undisturbed().await?;
     }
     system.assert_nobody_fell();
     Ok(())

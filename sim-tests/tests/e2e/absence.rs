@@ -42,8 +42,9 @@ async fn two_leaders_fall_while_a_peer_is_away_and_its_grace_ends_when_it_would_
     let forum_id = system.forum(&forum).await?.forum_id;
     let away = system.replicas(&forum).await?[0];
     let away_id = operator::peer_id(&system, away).await?;
-    system.cluster.kill(away).await?;
+    // Read before the kill, so that a stall of this test cannot make the grace look shorter.
     let (began_at, began_at_ms) = (Instant::now(), now_ms());
+    system.cluster.kill(away).await?;
     let promises = writing.finish().await?;
     let mut fell_after = Duration::ZERO;
     for at in KILLED_AT {

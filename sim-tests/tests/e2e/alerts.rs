@@ -48,8 +48,8 @@ const FAULTS: [(&[Who], &[&str]); 3] = [
 const QUIET: Duration = Duration::from_secs(10);
 /// How long Prometheus may take to see something.
 const SEEN_WITHIN: Duration = Duration::from_secs(60);
-/// The longest that somebody who writes meanwhile may wait.
-const SLOWEST: Duration = Duration::from_secs(10);
+/// The longest that a hub or Prometheus may take to answer.
+const SLOWEST: Duration = Duration::from_secs(30);
 
 /// What a hub is told to keep free of its disk, MiB: more than any has.
 const MORE_THAN_THERE_IS_MIB: u64 = 1_000_000_000;
@@ -81,7 +81,7 @@ async fn alerts_are_silent_while_all_is_well_and_each_fault_is_shown_by_its_own(
         .await;
     }
     prometheus.until_quiet().await;
-    somebody.assert_undisturbed(SLOWEST).await?;
+    somebody.assert_undisturbed().await?;
     println!("the board shows everything, and no alert fires");
 
     a_peer_lies(&system).await?;

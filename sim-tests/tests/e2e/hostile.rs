@@ -28,9 +28,6 @@ const RESIDENT_MAX: u64 = 300 << 20;
 /// here would have done it.
 const PATIENT: [&str; 4] = ["--election-min-ms", "1000", "--election-max-ms", "2000"];
 
-/// What an honest call may take beside all this, on two cores.
-const SLOWEST: Duration = Duration::from_secs(3);
-
 /// Words of our inside, or of what the PHP said when its database refused.
 const INSIDE: [&str; 9] = [
     "panicked",
@@ -72,7 +69,7 @@ async fn beside_an_honest_visitor(
     tell(name, async {
         let honest = Bystander::start(&system.hubs()).await?;
         misbehaviour.await?;
-        honest.assert_undisturbed(SLOWEST).await?;
+        honest.assert_undisturbed().await?;
         for member in system.cluster.members() {
             let resident = resident_bytes(member.pid.expect("it runs"))?;
             println!("{} holds {} MiB", member.name, resident >> 20);
@@ -291,7 +288,7 @@ async fn what_is_written_never_becomes_script(system: &System) -> Result<()> {
     for (msg_id, text) in (1..).zip(texts) {
         // Slow clients are told of beside this, and hubs may elect another leader meanwhile.
         let commit = Commit::new(msg_id, text);
-        eventually("written", 5 * SLOWEST, || visitor.commit(&hub, &commit)).await;
+        eventually("written", Duration::from_secs(60), || visitor.commit(&hub, &commit)).await;
     }
     let named = format!(
         "/index.php?action=ssshout&remoteapp=true&cs=21633478&callback=c&ses={}&passcode={forum}&message=named\

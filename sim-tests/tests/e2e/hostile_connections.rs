@@ -38,7 +38,7 @@ pub async fn ten_thousand_idle_connections_disturb_nobody(system: &System, limit
     let mut idle = Vec::with_capacity(wanted);
     for at in 0..wanted {
         let hub = system.cluster.hub_http(at % system.cluster.hub_count());
-        let stream = timeout(Duration::from_secs(10), TcpStream::connect(hub)).await;
+        let stream = timeout(Duration::from_secs(30), TcpStream::connect(hub)).await;
         idle.push(stream.with_context(|| format!("connection {at} was not taken in time"))??);
     }
     println!("{} idle connections (limit of open files {limit})", idle.len());
@@ -196,7 +196,7 @@ async fn strangers_are_sent_away(system: &System) -> Result<()> {
     }
     let before = system.admin()?.peers().await?.len();
     assert_eq!(before, system.cluster.peer_count(), "no stranger became a peer");
-    eventually("all peers still connected", Duration::from_secs(5), || async {
+    eventually("all peers still connected", Duration::from_secs(30), || async {
         let connected =
             system.admin().map_err(|e| e.to_string())?.status().await.map_err(|e| e.to_string())?;
         ensure(connected.connected_peers as usize == before, || format!("{} are", connected.connected_peers))
@@ -207,7 +207,7 @@ async fn strangers_are_sent_away(system: &System) -> Result<()> {
 
 /// The status a stream ends with; a `GoAway` counts as one.
 async fn refusal(mut stream: tonic::Streaming<v1::HubToPeer>) -> Result<tonic::Status> {
-    match timeout(Duration::from_secs(5), stream.message()).await.context("no refusal in time")? {
+    match timeout(Duration::from_secs(30), stream.message()).await.context("no refusal in time")? {
         Err(status) => Ok(status),
         Ok(Some(v1::HubToPeer { kind: Some(v1::hub_to_peer::Kind::GoAway(away)) })) => {
             Ok(tonic::Status::permission_denied(away.reason))

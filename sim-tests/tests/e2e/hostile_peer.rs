@@ -1,8 +1,6 @@
 //! A peer with valid credentials that says what cannot be, each time as a new volunteer: whatever it tries is refused and
 //! counted, operators are shown whose it is, what honest people wrote stays as it was, and they go on.
 
-use std::time::Duration;
-
 use anyhow::{Context, Result, ensure};
 use loop_atomjump::Rule;
 use loop_sim_tests::{
@@ -14,9 +12,6 @@ use loop_sim_tests::{
     resources::resident_bytes,
     stories::tell,
 };
-
-/// What an honest call may take beside all this, on two cores.
-const SLOWEST: Duration = Duration::from_secs(4);
 
 /// Resident memory of a hub or honest peer after all of this, bytes.
 const RESIDENT_MAX: u64 = 300 << 20;
@@ -81,7 +76,7 @@ async fn whatever_a_peer_says_that_cannot_be_is_refused_and_harms_nobody() -> Re
     let script = rows_with_script_are_shown_to_nobody_and_the_log_proves_them_a_lie(&mut stage, &mut all);
     tell("rows with script are a lie", script).await;
     stage.assert_unharmed(&all).await?;
-    honest.assert_undisturbed(SLOWEST).await?;
+    honest.assert_undisturbed().await?;
     for member in stage.system.cluster.members() {
         let resident = resident_bytes(member.pid.context("it runs")?)?;
         ensure!(resident <= RESIDENT_MAX, "{} holds {} MiB", member.name, resident >> 20);

@@ -3,20 +3,18 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use loop_admin::Admin;
 use loop_local::Who;
 use loop_sim_tests::{
     client::{Commit, Visitor},
     expect::{eventually, unique},
     hubctl::done,
-    system::System,
+    system::{ADMIN_TOKEN, System},
 };
-use tokio::time::sleep;
 
 use crate::accounts::becomes;
 
 const SOON: Duration = Duration::from_secs(30);
-/// Longer than a heartbeat: what was committed is known to be so everywhere.
-const CALM: Duration = Duration::from_secs(2);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_the_last_hub_has_becomes_a_new_group() -> Result<()> {
@@ -31,7 +29,16 @@ async fn what_the_last_hub_has_becomes_a_new_group() -> Result<()> {
     let (_, ann) = eventually("an account", SOON, || becomes(&hub, &stranger, &log_in)).await;
     ann.commit(&hub, &Commit::new(1, "written before the fire")).await?;
     let Who::Peer(primary) = system.replicas(&forum).await?[0] else { panic!("peers hold forums") };
-    sleep(CALM).await;
+    // Without a majority, the last hub never learns that more was committed.
+    let last = Admin::new(&[system.cluster.hub_ops(left).to_string()], SOON)?;
+    let last = last.with_token(ADMIN_TOKEN.to_owned().into())?;
+    eventually("applied by the last hub", SOON, || async {
+        let open = last.status().await?.open_tasks;
+        ensure!(open == 0, "{open} tasks are open");
+        anyhow::Ok(())
+    })
+    .await;
+    system.wait_for_disks().await?;
 
     for lost in (0..3).filter(|at| *at != left) {
         system.cluster.kill(Who::Hub(lost)).await?;

@@ -56,7 +56,8 @@ async fn forums_move_among_four_peers_and_are_whole_whoever_is_killed_at_whichev
 
 async fn while_people_write(system: &System) -> Result<()> {
     let forum = unique("ajps_move_");
-    let first = load(&forum, "first");
+    // A writer that gives up on a slow answer would count as refused.
+    let first = Load { answer_within: MOVE_WITHIN, ..load(&forum, "first") };
     let mut writing = Writing::start(&first, &system.hubs()).await?;
     writing.acked(first.total() / 4).await?;
     let primary = system.replicas(&forum).await?[0];

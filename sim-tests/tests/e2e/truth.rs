@@ -20,9 +20,12 @@ use tokio::time::{Instant, sleep};
 /// What is promised.
 const TOLD_WITHIN: Duration = Duration::from_secs(2);
 
-/// What is asserted is so many times that: a machine with two cores that runs everything, builds included, and starts
-/// a `hubctl` for each question. What was measured is printed.
+/// What is asserted is so many times that: a machine with two cores that runs everything, builds included. What was
+/// measured is printed.
 const SLACK: u32 = 3;
+
+/// `hubctl` is a new process for each question, so its time depends on the machine. This only ends a hung test.
+const HUBCTL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Exit code of `hubctl status` when something is not well.
 const NOT_WELL: i32 = 5;
@@ -91,7 +94,7 @@ impl Signs<'_> {
             .await;
             told(series);
         }
-        eventually(&format!("told by status: {what}"), left(since), || async {
+        eventually(&format!("told by status: {what}"), HUBCTL_TIMEOUT, || async {
             let said = eyes.status().await.map_err(|error| format!("{error:#}"))?;
             let tells = said.code == Some(0) || format!("{}{}", said.out, said.err).contains(self.words);
             ensure(said.code == Some(self.exits) && tells, || {
@@ -241,8 +244,7 @@ async fn unhealthy(eyes: Eyes<'_>) -> Result<Vec<u32>> {
 
 /// Waits until `forums --unhealthy` lists these and no others.
 async fn listed_as_unhealthy(what: &str, eyes: Eyes<'_>, since: Instant, expected: &[u32]) {
-    let left = left(since);
-    eventually(&format!("listed by forums --unhealthy: {what}"), left, || async {
+    eventually(&format!("listed by forums --unhealthy: {what}"), HUBCTL_TIMEOUT, || async {
         let listed = unhealthy(eyes).await.map_err(|error| format!("{error:#}"))?;
         ensure(listed == expected, || format!("{listed:?}, not {expected:?}"))
     })

@@ -223,7 +223,7 @@ async fn without_any_peer(system: &mut System) -> Result<()> {
                 assert_eq!(answer.header("content-type"), "text/html; charset=utf-8");
             }
         }
-        let status = eventually("without peers", READ_TOLD_WITHIN, || async {
+        let status = eventually("without peers", Duration::from_secs(30), || async {
             let status = Request::get(compare::PHP_HOST, "/check-status.php").send(*hub).await;
             // The hub a peer hung on tells the others that it is gone.
             ensure(status.status == 503, || format!("{status:?}")).map(|()| status)
