@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help run build test verify fix bench corpus sim churn anonymous alerts drill upgrade months seeds breakages stories storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help run build test lint verify fix bench corpus sim churn anonymous alerts drill upgrade release months seeds breakages stories storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -26,8 +26,11 @@ GUESTS ?= 5
 # For `make anonymous`.
 GETS ?= 100000
 
-# For `make upgrade`: the last published version. Each release moves it on.
-FROM ?= 35d4c25c3f7768a01b38898a9082dd156a087ad5
+# For `make upgrade`: the newest release.
+FROM ?= $(lastword $(file < sim-tests/releases/releases.txt))
+
+# For `make release`.
+COMMIT ?= $(shell git rev-parse --short=8 HEAD)
 
 # For `make storm`.
 SOCKETS ?= 5000
@@ -66,6 +69,10 @@ test: ## Install missing test tools, then run the tests
 	wait $$checks; \
 	cargo nextest run --locked --workspace --test-threads $$((2 * $$(nproc)))
 
+lint: ## Run linters and type checkers on the files that release 6f0cca18 did not have
+	@scripts/install-tools.sh test
+	@scripts/lint
+
 verify: ## Run all checks for a change: formatting, clippy, licences, documentation, tests. Changes no files
 	@scripts/install-tools.sh verify
 	cargo fmt --all --check
@@ -84,7 +91,7 @@ fix: ## Format, apply clippy's fixes, and regenerate the pages of options and pr
 
 clean: ## Delete everything that was built or downloaded, but not ./data
 	cargo clean
-	rm -rf sim-tests/browser/node_modules sim-tests/realtime/node_modules benches/node/node_modules
+	rm -rf sim-tests/browser/node_modules sim-tests/realtime/node_modules benches/node/node_modules scripts/linters/node_modules
 
 ### More tests
 
@@ -138,8 +145,13 @@ drill: ## Back up FORUMS=1000 forums while people write, restore them elsewhere,
 	@cargo build --locked --bins
 	@$(TARGET)/debug/drill --forums $(FORUMS) $(ARGS)
 
-upgrade: ## Upgrade the last published version, or FROM=commit, one process at a time, while people write
+upgrade: ## Upgrade the newest release, or FROM=commit, one process at a time, while people write
 	@scripts/try-upgrade.sh $(FROM)
+
+release: ## Add HEAD, or COMMIT=commit, to the releases that `make test` checks: records its data and interfaces
+	@scripts/install-tools.sh test
+	@programs=$$(scripts/build-commit.sh $(COMMIT)); \
+	$(TARGET)/python/bin/python3 sim-tests/releases/release.py --programs "$$programs" add $(COMMIT)
 
 ### Measurements
 

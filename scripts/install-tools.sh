@@ -72,6 +72,8 @@ elif [ "$wanted" != build ] && [ "$wanted" != dist ]; then
     need xmllint libxml2-utils
     need systemd-analyze systemd
     need openssl openssl
+    need xz xz-utils
+    need pgrep procps
     # There are other programs called pebble.
     need pebble-challtestsrv pebble
     need_venv
@@ -143,16 +145,17 @@ fi
 cargo_tool cargo-nextest '^0.9'
 if [ "$wanted" = verify ]; then cargo_tool cargo-deny '^0.20'; fi
 
+npm_packages scripts/linters "ESLint and TypeScript"
 npm_packages sim-tests/browser "the browser driver"
 npm_packages sim-tests/realtime "Socket.IO clients of all generations"
 
-# The example bot's gRPC, a Socket.IO client, and buf, which looks at proto/: in an environment of their own. It is there exactly when it
-# was finished after the lists were written.
+# The example bot's gRPC, a Socket.IO client, buf, which looks at proto/, and linters: in an environment of their own. It is there
+# exactly when it was finished after the lists were written.
 python=${CARGO_TARGET_DIR:-target}/python
-packages=(proto/examples/python/requirements.txt sim-tests/realtime/requirements.txt proto/requirements.txt)
+packages=(proto/examples/python/requirements.txt sim-tests/realtime/requirements.txt proto/requirements.txt scripts/linters/requirements.txt)
 is_ready() { for list in "${packages[@]}"; do [ "$python/ready" -nt "$list" ] || return; done; }
 if ! is_ready; then
-    say "fetching gRPC and Socket.IO for Python, and buf"
+    say "fetching gRPC and Socket.IO for Python, buf, ruff and mypy"
     python3 -m venv --clear "$python"
     "$python/bin/pip" install --quiet --disable-pip-version-check --no-compile --only-binary :all: "${packages[@]/#/-r}"
     touch "$python/ready"

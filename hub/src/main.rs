@@ -137,6 +137,7 @@ fn try_main() -> anyhow::Result<ExitCode> {
         println!("the configuration is fine");
         return Ok(ExitCode::SUCCESS);
     }
+    run::claim_format(&config.data_dir).map_err(|error| run::HubError::data(&config.data_dir, error))?;
     match classic.filter(|_| log_format.is_some()) {
         Some((file, id)) => log_as_original(&config, file, id),
         None => log(&config)?,
@@ -207,6 +208,15 @@ fn read(
         options = options.or(Options::from_classic(path, id, join_token)?);
     }
     let connections = Connections::within(raise_open_files(), options.connections_max)?;
+    // Not an error, because release e4db57e accepts any number, and prints its default into configuration files.
+    if let Some(asked) = options.connections_max.filter(|asked| *asked > connections.browsers) {
+        let _ = writeln!(
+            io::stderr(),
+            "loop-hub: --connections-max {asked} is more than the limit of open files allows, so it is {}: raise that limit \
+             (`ulimit -n`, or LimitNOFILE= in a unit of systemd)",
+            connections.browsers
+        );
+    }
     Ok(HubConfig { connections, ..HubConfig::try_from(options)? })
 }
 

@@ -14,7 +14,7 @@ pub mod tls;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
-use loop_hub_edge::HttpConfig;
+use loop_hub_edge::{HttpConfig, Mounts, Probes};
 use loop_net::{channel::MESSAGE_BYTES_MAX, group_secret::RequireSecret, io::Acceptor, tls::Https};
 use loop_proto::v1::{
     hub_service_server::HubServiceServer, peer_service_server::PeerServiceServer,
@@ -30,7 +30,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::service::{Routes as Services, interceptor::InterceptedService};
 use tonic_health::ServingStatus;
 
-pub use crate::error::HubError;
+pub use crate::{error::HubError, membership::claim_format};
 
 use self::{
     following::watch_raft,
@@ -40,7 +40,10 @@ use self::{
 
 use crate::{
     acme::Renewal,
-    api::{HubGateway, admin},
+    api::{
+        HubGateway, MetricsEndpoint,
+        admin::{self, AdminContext, Guard},
+    },
     config::{HttpsConfig, HubConfig},
     environment::Environment,
     group::{HubDoor, Standing},
@@ -210,28 +213,46 @@ impl Parts {
 
     /// Serves every port. Each server ends when the hub goes down.
     fn serve(&self, ports: Ports, metrics: PrometheusHandle) -> FuturesUnordered<Serving> {
-        let (of, down) = (self.config.connections, self.shutdown.clone());
+        let (of, io, down) = (self.config.connections, self.env.io.clone(), self.shutdown.clone());
         let gateway = Arc::new(self.gateway());
-        let for_peers = self.for_peers();
+        let guard = self.public_guard();
+        let mut for_peers = self.for_peers();
+        // Release e4db57e serves operators on this port. Without --hub-listen, their service comes with those for hubs.
+        if let Some(guard) = guard.clone() {
+            for_peers = for_peers.add_service(InterceptedService::new(ports::reflection(), guard.clone()));
+            if ports.hubs.is_some() {
+                for_peers = for_peers.add_service(admin::guarded(AdminContext { guard, ..self.admin() }));
+            }
+        }
         let mut servers = Vec::with_capacity(4);
         let (for_peers, streams, places) = match ports.hubs {
             Some(acceptor) => {
                 let routes = self.for_hubs(Services::default());
-                let hubs = ports::serve_hubs(acceptor, of.hubs, DRAIN_WITHIN, routes, down.clone());
+                let hubs =
+                    ports::serve_hubs(acceptor, of.hubs, DRAIN_WITHIN, routes, io.clone(), down.clone());
                 servers.push(serving(hubs));
                 (for_peers, PEER_STREAMS_MAX, of.peers)
             }
             // Peers take no more places than they may have: some are left for hubs.
             None => (self.for_hubs(for_peers), HUB_STREAMS_MAX, of.peers + of.hubs),
         };
-        let peers = ports::serve_peers(ports.peers, places, streams, DRAIN_WITHIN, for_peers, down);
+        let peers = ports::serve_peers(ports.peers, places, streams, DRAIN_WITHIN, for_peers, io, down);
         servers.push(serving(peers));
         let operators =
-            operators::serve(ports.operators, self.admin(), gateway.clone(), metrics, DRAIN_WITHIN);
+            operators::serve(ports.operators, self.admin(), gateway.clone(), metrics.clone(), DRAIN_WITHIN);
         servers.push(serving(operators));
-        servers.push(self.serve_browsers(ports.browsers, gateway));
+        let probes = Probes { gateway: gateway.clone(), prometheus: metrics };
+        let metrics = MetricsEndpoint { probes, is_public: self.config.public_metrics, guard };
+        servers.push(self.serve_browsers(ports.browsers, gateway, metrics));
         servers.extend(ports.classic.map(|acceptor| self.serve_classic(acceptor)));
         servers.into_iter().collect()
+    }
+
+    /// Checks the admin token on ports that strangers reach; `None`: the hub has none. It counts wrong tokens by itself, so that
+    /// strangers behind a local proxy cannot lock operators out of their own port.
+    fn public_guard(&self) -> Option<Guard> {
+        let token = self.config.admin_token.as_ref()?;
+        Some(Guard::new(Some(token), self.config.trusted_proxies.clone()))
     }
 
     /// Serves servers of node-multi-server-chat that belong to the mesh. Each has a few connections.
@@ -284,7 +305,12 @@ impl Parts {
             .add_service(admin::guarded(self.admin()))
     }
 
-    fn serve_browsers(&self, acceptors: Vec<Box<dyn Acceptor>>, gateway: Arc<HubGateway>) -> Serving {
+    fn serve_browsers(
+        &self,
+        acceptors: Vec<Box<dyn Acceptor>>,
+        gateway: Arc<HubGateway>,
+        metrics: MetricsEndpoint,
+    ) -> Serving {
         let connections_max = self.config.connections.browsers;
         let config = HttpConfig {
             connections_max,
@@ -306,6 +332,7 @@ impl Parts {
             gateway.clone(),
             &self.shutdown,
         );
+        let mounts = Mounts { metrics: Some(Arc::new(metrics)), ..mounts };
         let (env, down) = (Arc::new(self.env.io.clone()), self.shutdown.clone());
         tokio::spawn(async move {
             loop_hub_edge::serve(acceptors, config, gateway, mounts, env, down)

@@ -40,6 +40,9 @@ pub struct Cli {
     /// Print the effective configuration, with secrets masked, and exit.
     #[arg(long)]
     pub print_config: bool,
+    /// The same as `doctor`.
+    #[arg(long, hide = true)]
+    pub check: bool,
     /// What to do instead of running.
     #[command(subcommand)]
     pub command: Option<Command>,

@@ -19,7 +19,7 @@ use loop_net::{doctor::Report, log_filter::log_filter, systemd};
 use loop_peer::{
     backend::{
         BackendError, ROOM_EVERY,
-        embedded::{EmbeddedBackend, EmbeddedConfig, set_aside},
+        embedded::{EmbeddedBackend, EmbeddedConfig, is_format_1, set_aside},
         php::{PATIENCE, PhpBackend, outdated},
     },
     config::Config,
@@ -55,7 +55,10 @@ fn main() -> ExitCode {
     }
 }
 
-fn start(cli: Cli) -> anyhow::Result<ExitCode> {
+fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
+    if cli.check && !cli.print_config {
+        cli.command.get_or_insert(Command::Doctor { json: false });
+    }
     if let Some(Command::ManPages { dir }) = &cli.command {
         clap_mangen::generate_to(Cli::command(), dir).with_context(|| dir.display().to_string())?;
         return Ok(ExitCode::SUCCESS);
@@ -127,6 +130,14 @@ async fn serve(config: Config) -> anyhow::Result<ExitCode> {
     stop_on_signal(shutdown.clone())?;
     tokio::spawn(systemd::tell());
     tracing::info!(version = env!("CARGO_PKG_VERSION"), data = %config.data_dir.display(), "peer starting");
+    if is_format_1(&config.data_dir) {
+        let aside = set_aside(&config.data_dir, "format-1")?.unwrap_or_default();
+        tracing::warn!(
+            aside = %aside.display(),
+            "the database is of release e4db57e and was renamed: keep it until the hubs' operator has migrated the group. This \
+             peer then gets its forums from the hubs again"
+        );
+    }
     while let Some(damage) = live(&config, &shutdown).await? {
         let aside = set_aside(&config.data_dir, "damaged")?.unwrap_or_default();
         tracing::error!(

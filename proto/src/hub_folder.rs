@@ -1,5 +1,7 @@
 //! What lies where in a hub's data folder: the hub writes it, and whoever starts hubs looks at it before.
 
+use std::{fs, path::Path};
+
 /// The folder of the Raft log.
 pub const LOG_FOLDER: &str = "log";
 
@@ -11,3 +13,23 @@ pub const TAKEN_OUT: &str = "taken-out";
 
 /// The file in the log's folder of a hub whose state was another than that of the others.
 pub const OUTVOTED: &str = "outvoted";
+
+/// The folder of the snapshot.
+pub const SNAPSHOT_FOLDER: &str = "snapshots";
+
+/// The file in the data folder that holds the number of its format.
+pub const FORMAT_FILE: &str = "format";
+
+/// The format that this release reads and writes.
+pub const FORMAT: u32 = 2;
+
+/// The format of a hub's data folder, found without changing it. An empty or missing folder has the current one.
+pub fn format_of(data_dir: &Path) -> u32 {
+    // Format 1 has no format file, and neither has the first release of format 2. The magic of the log's mark tells them apart.
+    let mark = fs::read(data_dir.join(LOG_FOLDER).join("acknowledged")).unwrap_or_default();
+    if mark.starts_with(b"ACK1") {
+        return 1;
+    }
+    let written = fs::read_to_string(data_dir.join(FORMAT_FILE)).unwrap_or_default();
+    written.trim().parse().unwrap_or(FORMAT)
+}

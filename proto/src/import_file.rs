@@ -58,6 +58,9 @@ impl<R: Read> ImportReader<R> {
     pub fn new(mut input: R) -> io::Result<Self> {
         let mut begin = Vec::new();
         input.by_ref().take(BEGIN.len() as u64).read_to_end(&mut begin)?;
+        if begin != BEGIN && begin.starts_with(b"loop-import ") && begin.len() == BEGIN.len() {
+            return Err(invalid("it was written by a newer release: read it with that release"));
+        }
         if begin != BEGIN {
             return Err(invalid("it is no file that `loop-peer export --for-hubs` has written"));
         }

@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, path::PathBuf, time::Duration};
 
-use clap::{Parser, Subcommand};
+use clap::{Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use loop_net::secret::Secret;
 
@@ -65,9 +65,23 @@ pub struct Args {
     // A hub answers or gives up within 11 s. A distant operator needs 3 s more for TCP, TLS, the request and a lost packet.
     #[arg(long, value_name = "SECONDS", default_value = "15", value_parser = seconds, global = true)]
     pub timeout: Duration,
+    /// Behave as this release does where later ones differ, for scripts that were written for it
+    #[arg(long, value_name = "RELEASE", env = "LOOP_HUBCTL_COMPAT", global = true, hide = true)]
+    pub compat: Option<Release>,
     /// What to do
     #[command(subcommand)]
     pub command: Command,
+}
+
+/// A release whose behaviour a script can ask for, where it contradicts that of later ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Release {
+    /// As the next one; also, `hub remove` needs no --yes, and there are no exit codes above 4.
+    #[value(name = "e4db57e")]
+    Format1,
+    /// A drain that was accepted exits with 0, also if no peer can take the forums.
+    #[value(name = "6f0cca18")]
+    Format2,
 }
 
 /// What can be asked.

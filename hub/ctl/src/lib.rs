@@ -6,6 +6,7 @@
 mod amount;
 mod args;
 mod backup;
+mod compat;
 mod confirm;
 mod drain;
 mod environment;
@@ -28,10 +29,12 @@ mod top;
 mod view;
 mod watch;
 
-pub use args::{Args, Command};
+pub use args::{Args, Command, Release};
 pub use environment::Environment;
 pub use ids::ForumRef;
+pub use import::import;
 pub use names::PeerRef;
 pub use run::run;
 pub use subcommands::{ForumCommand, HubCommand, PeerCommand, StaticCommand};
 pub use table::Width;
+pub use view::ImportedView;

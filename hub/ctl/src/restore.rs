@@ -136,7 +136,7 @@ impl Seen {
         let (mut seen, mut last) = (Self::default(), Bytes::new());
         while let Some(part) = parts.next_kind()? {
             match part {
-                Part::Head(_) => {}
+                Part::Head(_) | Part::Peer(_) | Part::MigrationHead(_) | Part::Sessions(_) => {}
                 Part::Account(account) => add(&mut seen.accounts, &account),
                 Part::Forum(v1::ImportForum { key, row }) => {
                     let v1::ForumStored { id, access, title, password_hash, .. } = row.unwrap_or_default();

@@ -16,8 +16,9 @@ use serde_json::Value;
 
 use super::{
     amount::Setting,
-    args::{Args, Command},
+    args::{Args, Command, Release},
     backup::Backup,
+    compat,
     drain::Drain,
     environment::{Environment, Run},
     folder,
@@ -49,7 +50,14 @@ pub async fn run<I: Read, O: Write, E: Write>(
 ) -> Result<(), AdminError> {
     let admin = if args.command.asks_hubs() { admin(args)? } else { Admin::new(&[], args.timeout)? };
     let width = if args.wide { Width::WIDE } else { env.terminal.unwrap_or(Width::USUAL) };
-    Run { admin, json: args.json, width, env }.run(&args.command).await
+    let mut command = args.command.clone();
+    if let Command::Hub(HubCommand::Remove { yes, .. }) = &mut command {
+        *yes |= args.compat == Some(Release::Format1);
+    }
+    match (Run { admin, json: args.json, width, env }.run(&command).await, args.compat) {
+        (Err(error), Some(release)) => compat::result_in(release, &command, error),
+        (result, _) => result,
+    }
 }
 
 fn admin(args: &Args) -> Result<Admin, AdminError> {

@@ -57,6 +57,8 @@ pub struct Mounts {
     pub fugitive: Option<Arc<dyn Mount>>,
     /// Academics' devices, at `/devices`.
     pub devices: Option<Arc<dyn Mount>>,
+    /// Metrics for Prometheus, at `/metrics`.
+    pub metrics: Option<Arc<dyn Mount>>,
     /// Forums for programs that speak gRPC.
     pub forums: Option<Arc<dyn Forums>>,
 }
@@ -66,6 +68,7 @@ impl Mounts {
     pub fn at(&self, path: &str, upgrades: bool) -> Option<(&dyn Mount, &'static str)> {
         let (mount, label) = match path {
             "/" if upgrades => (&self.fugitive, "fugitive"),
+            "/metrics" => (&self.metrics, "metrics"),
             DEVICES => (&self.devices, "devices"),
             _ if route::is_realtime(path) => (&self.realtime, route::label(route::Route::Realtime)),
             _ => return None,

@@ -29,13 +29,16 @@ impl Probes {
         match request.uri().path() {
             "/healthz" => Some(answer::sentence(StatusCode::OK, "alive; this is the port for operators")),
             "/readyz" => Some(readiness::report(&self.gateway.health(), request.headers())),
-            "/metrics" => {
-                // Its gauges are as old as the last report.
-                let _ = self.gateway.health();
-                Some(answer::sentence(StatusCode::OK, self.prometheus.render()))
-            }
+            "/metrics" => Some(answer::sentence(StatusCode::OK, self.metrics())),
             _ => None,
         }
+    }
+
+    /// All metrics, in Prometheus's text format.
+    pub fn metrics(&self) -> String {
+        // Its gauges are as old as the last report.
+        let _ = self.gateway.health();
+        self.prometheus.render()
     }
 }
 

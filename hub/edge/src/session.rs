@@ -136,7 +136,7 @@ fn in_phps_characters(bytes: &[u8]) -> String {
 }
 
 /// What is no secret of an id, and a hash of all of it. An id itself, for whoever takes it for one, but another session's.
-fn key_of(id: &str) -> String {
+pub fn key_of(id: &str) -> String {
     if id.is_empty() {
         return String::new();
     }

@@ -11,12 +11,16 @@ use std::{
 
 use loop_admin::{Admin, AdminError};
 use loop_net::tls::Authority;
-use tokio::time::{Instant, sleep};
+use tokio::{
+    net::TcpStream,
+    time::{Instant, sleep},
+};
 
 use super::{
     DelayProxy, LocalConfig, LocalError, Signal, Stopped,
     distance::{self, listen_address},
     files::{self, failed},
+    format::check_format,
     guard::Guard,
     layout::Layout,
     ports::loopback,
@@ -101,6 +105,7 @@ impl LocalCluster {
     pub(super) fn prepare_some(mut config: LocalConfig) -> Result<Self, LocalError> {
         config.validate()?;
         let programs = (config.binary("loop-hub")?, config.binary("loop-peer")?);
+        check_format(&config.data_dir)?;
         let lock = files::lock(&config.data_dir)?;
         // Absolute, so that log lines and error messages can be followed from anywhere.
         config.data_dir = fs::canonicalize(&config.data_dir).map_err(failed("find", &config.data_dir))?;
@@ -370,6 +375,32 @@ impl LocalCluster {
             &(0..self.hubs.len()).filter(|at| self.hubs[*at].pid().is_some()).collect::<Vec<_>>(),
         )?;
         self.wait_peers(deadline).await
+    }
+
+    /// Waits until every hub listens for operators, whether or not it serves.
+    pub(super) async fn wait_listening(&mut self) -> Result<(), LocalError> {
+        for at in 0..self.hubs.len() {
+            while TcpStream::connect(self.hub_ops(at)).await.is_err() {
+                self.fail_if_exited()?;
+                sleep(ASK_EVERY).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Resolves when a process has ended by itself, with what it has said.
+    pub(super) async fn first_exit(&mut self) -> LocalError {
+        loop {
+            if let Err(error) = self.fail_if_exited() {
+                return error;
+            }
+            sleep(ASK_EVERY).await;
+        }
+    }
+
+    /// The process group that is killed when this process ends.
+    pub(super) fn process_group(&self) -> i32 {
+        self.guard.group()
     }
 
     /// These hubs were ready: they have data from now on.

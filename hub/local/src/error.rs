@@ -8,6 +8,22 @@ pub enum LocalError {
     /// Not a size Raft is for.
     #[error("{0} hubs were asked for; a group has 1, 3 or 5 (--hubs)")]
     Hubs(u16),
+    /// The folder was written by another release.
+    #[error(
+        "{} has format {found}, and this release reads format {}. {}",
+        folder.display(),
+        loop_proto::hub_folder::FORMAT,
+        if *found == 1 { "`make run` migrates it" } else { "It was written by a newer release: use that one" }
+    )]
+    OtherFormat {
+        /// The data folder.
+        folder: PathBuf,
+        /// Its format.
+        found: u32,
+    },
+    /// A folder of format 1 could not be migrated.
+    #[error("the data was not migrated, and is unchanged: {0}")]
+    Migration(String),
     /// More than one machine should run.
     #[error("{asked} peers were asked for; at most {max} run on one machine (--peers)")]
     Peers {

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{
     LocalCluster, LocalConfig, LocalError, NotRunning, Trouble, WayBack, Who,
     cluster::ASK_EVERY,
-    ready,
+    migration, ready,
     trouble::{self, majority, unserved},
 };
 
@@ -44,9 +44,10 @@ impl LocalCluster {
     /// Starts what can be started and waits until it is ready, or has ended. `replace`: the number of a hub in whose
     /// place a new one is to come. An error only where nothing was started at all.
     pub async fn launch(config: LocalConfig, replace: Option<u64>) -> Result<(Self, Launch), LocalError> {
+        let migrated = migration::migrate(&config).await?;
         let mut cluster = Self::prepare_some(config)?;
         let replaced = replace.map(|id| cluster.replaceable(id)).transpose()?;
-        let mut launch = Launch::default();
+        let mut launch = Launch { done: migrated.into_iter().collect(), ..Launch::default() };
         for at in 0..cluster.hubs.len() {
             if Some(at) != replaced {
                 cluster.try_and_tell(Who::Hub(at), &mut launch);

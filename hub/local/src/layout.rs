@@ -66,6 +66,36 @@ impl Layout {
         Ok(layout)
     }
 
+    /// The layout for the data of a folder of format 1: the same ports, and new ones for operators and hubs.
+    pub fn of_format_1(config: &LocalConfig) -> Result<Self, LocalError> {
+        #[derive(Deserialize)]
+        struct Former {
+            http: Vec<u16>,
+            grpc: Vec<u16>,
+        }
+        let text = fs::read(config.data_dir.join(FILE)).unwrap_or_default();
+        let former = serde_json::from_slice(&text).ok();
+        let mut layout = Self { begun: Some(Vec::new()), ..Self::choose(config)? };
+        // The new hubs remember no ports, so a layout that is lost or damaged does no harm.
+        let Some(Former { http, grpc }) =
+            former.filter(|former: &Former| former.http.len() == former.grpc.len())
+        else {
+            return Ok(layout);
+        };
+        (layout.http, layout.grpc) = (http, grpc);
+        layout.check_fits(config)?;
+        let mut taken = [&layout.http[..], &layout.grpc].concat();
+        for (ports, above) in [(&mut layout.ops, OPS_ABOVE), (&mut layout.hub, HUB_ABOVE)] {
+            for (port, grpc) in ports.iter_mut().zip(&layout.grpc) {
+                let usual =
+                    grpc.checked_add(above).filter(|port| !taken.contains(port) && ports::is_free(*port));
+                *port = usual.map_or_else(|| ports::free(1, &taken).map(|free| free[0]), Ok)?;
+                taken.push(*port);
+            }
+        }
+        Ok(layout)
+    }
+
     /// Writes it to its folder.
     pub fn save(&self, folder: &Path) -> Result<(), LocalError> {
         let path = folder.join(FILE);

@@ -10,7 +10,9 @@ use std::{
 };
 
 use clap::Parser;
-use loop_local::{Launch, LocalCluster, LocalConfig, LocalError, NotRunning, Port, Stopped, Trouble, Who};
+use loop_local::{
+    Launch, LocalCluster, LocalConfig, LocalError, NotRunning, Port, Stopped, Trouble, Who, needs_migration,
+};
 use tokio::{
     signal::unix::{SignalKind, signal},
     time::{Instant, interval},
@@ -90,6 +92,8 @@ impl Args {
             bin_dir: self.bin_dir.clone(),
             hub_rtt: Duration::from_millis(self.hub_rtt_ms),
             peer_rtt: Duration::from_millis(self.peer_rtt_ms),
+            // These hubs listen on loopback only. A flag would be refused by the hubs of an earlier release (--bin-dir).
+            env: vec![("LOOP_HUB_PUBLIC_METRICS".to_owned(), "true".to_owned())],
             ..LocalConfig::new(&self.data_dir)
         }
     }
@@ -122,6 +126,9 @@ async fn main() -> ExitCode {
 
 async fn run(args: &Args) -> Result<(), LocalError> {
     let mut stop = std::pin::pin!(stop_signal());
+    if needs_migration(&args.data_dir) {
+        say(format_args!("{} is of release e4db57e: migrating it. Ctrl-C is safe", args.data_dir.display()));
+    }
     let started = tokio::select! {
         _ = &mut stop => return Ok(()), // what was started is killed as it is dropped
         started = LocalCluster::launch(args.config(), args.replace_hub) => started,

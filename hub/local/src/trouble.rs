@@ -13,6 +13,8 @@ use super::files;
 const DATA_UNUSABLE: &str = "cannot open the data in";
 const DAMAGED: &str = "aside if you want to know why";
 const OTHER_ENGINE: &str = "configure that engine";
+/// What a hub or a peer says of data that only a later release can read.
+const NEWER_RELEASE: &str = "a newer release";
 
 /// A process that is not running, or not as it should.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,6 +65,11 @@ impl Trouble {
     pub fn may_pass(&self) -> bool {
         match self {
             Self::TakenOut | Self::DataGone(_) | Self::Replaced(_) | Self::PeerRemoved => false,
+            Self::DataUnusable(said) | Self::Ended { said: Some(said), .. }
+                if said.contains(NEWER_RELEASE) =>
+            {
+                false
+            }
             Self::DataUnusable(said) => !self.is_lost() && !said.contains(OTHER_ENGINE),
             Self::CannotStart(_) | Self::Ended { .. } | Self::NotReady { .. } => true,
         }

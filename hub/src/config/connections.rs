@@ -37,7 +37,7 @@ impl Connections {
         Self { browsers: browsers.unwrap_or(Self::USUAL.browsers), ..Self::USUAL }
     }
 
-    /// As many as `open_files` allow. `browsers`: as an operator wants it.
+    /// As many as `open_files` allow. `browsers`: as an operator wants it, if that fits.
     pub fn within(open_files: u64, browsers: Option<usize>) -> Result<Self, ConfigError> {
         let free = usize::try_from(open_files.saturating_sub(OWN_FILES)).unwrap_or(usize::MAX);
         let (peers, few) = ((free / 4).min(PEERS_MAX), free / 16);
@@ -49,13 +49,7 @@ impl Connections {
                  LimitNOFILE= in a unit of systemd)"
             ));
         }
-        if let Some(asked) = browsers.filter(|asked| *asked > left) {
-            return invalid(format!(
-                "--connections-max {asked} is more than this process may have, which is {left} with {open_files} open files: raise \
-                 that limit (`ulimit -n`, or LimitNOFILE= in a unit of systemd), or leave the option out"
-            ));
-        }
-        Ok(Self { browsers: browsers.unwrap_or(BROWSERS_MAX.min(left)), peers, hubs, operators })
+        Ok(Self { browsers: browsers.unwrap_or(BROWSERS_MAX).min(left), peers, hubs, operators })
     }
 }
 
@@ -77,8 +71,7 @@ mod tests {
     #[test]
     fn what_cannot_be_says_how_it_could() {
         assert!(Connections::within(100, None).unwrap_err().to_string().contains("ulimit -n"));
-        let many = Connections::within(1024, Some(16_000)).unwrap_err().to_string();
-        assert!(many.contains("--connections-max 16000") && many.contains("ulimit -n"), "{many}");
+        assert_eq!(Connections::within(1024, Some(16_000)).unwrap(), Connections::within(1024, None).unwrap());
         assert_eq!(Connections::within(1024, Some(100)).unwrap().browsers, 100);
     }
 }

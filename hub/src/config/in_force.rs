@@ -17,6 +17,7 @@ impl HubConfig {
             grpc_listen: Some(self.grpc_listen),
             hub_listen: self.hub_listen,
             ops_listen: Some(self.ops_listen),
+            public_metrics: Some(self.public_metrics),
             cluster: Some(self.cluster.iter().map(member).collect::<Vec<_>>().join(",")),
             bootstrap: Some(self.bootstrap),
             join: self.join.clone(),

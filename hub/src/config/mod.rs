@@ -91,6 +91,10 @@ pub struct HubConfig {
     pub hub_listen: Option<SocketAddr>,
     /// Where operators connect.
     pub ops_listen: SocketAddr,
+    /// Nobody has chosen that address, so the hub also starts if it is in use.
+    pub ops_listen_is_default: bool,
+    /// Anybody may read `/metrics` on the port for browsers.
+    pub public_metrics: bool,
     /// The first members of the group; this hub alone when none were given.
     pub cluster: BTreeMap<u64, HubAddrs>,
     /// Form the group if there is no data yet.
@@ -296,6 +300,8 @@ impl TryFrom<Options> for HubConfig {
             grpc_listen: grpc,
             hub_listen: hubs,
             ops_listen: operators,
+            ops_listen_is_default: options.ops_listen.is_none(),
+            public_metrics: options.public_metrics.unwrap_or(false),
             cluster,
             bootstrap: options.bootstrap.unwrap_or(false),
             join: options.join,

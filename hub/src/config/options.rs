@@ -247,6 +247,9 @@ pub struct Options {
     /// most 16000]
     #[arg(long, env = "LOOP_HUB_CONNECTIONS_MAX", help_heading = BROWSERS)]
     pub connections_max: Option<usize>,
+    /// Let anybody read /metrics on --http-listen. Otherwise it needs the admin token there [default: false]
+    #[arg(long, env = "LOOP_HUB_PUBLIC_METRICS", num_args = 0..=1, default_missing_value = "true", help_heading = BROWSERS)]
+    pub public_metrics: Option<bool>,
     /// Serve Socket.IO clients at /socket.io/ on --http-listen: presence and direct messages [default: true]
     #[arg(long, env = "LOOP_HUB_REALTIME", num_args = 0..=1, default_missing_value = "true", help_heading = SOCKET_IO)]
     pub realtime: Option<bool>,
@@ -381,7 +384,7 @@ impl Options {
             window_mib threads min_free_mib projection_url projection_engine projection_records
             connections_max realtime realtime_ports mesh_peer mesh_listen storm assist assist_ice_servers
             assist_addresses geo_database assist_fugitive devices devices_fail_ratio devices_ping_s
-            otlp_endpoint otlp_one_in insecure_plaintext log log_json
+            otlp_endpoint otlp_one_in insecure_plaintext log log_json public_metrics
         )
     }
 }

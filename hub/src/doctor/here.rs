@@ -19,7 +19,7 @@ use rustix::process::geteuid;
 use crate::{
     config::{HttpsConfig, HubConfig},
     environment::Environment,
-    membership::{Identity, check_marks, whose},
+    membership::{Identity, check_format, check_marks, whose},
     projection::try_out,
 };
 
@@ -85,7 +85,9 @@ fn open_to_all(file: &Path) -> Option<Line> {
 fn identity(config: &HubConfig, log: &Path) -> (Line, Option<Identity>) {
     const WHAT: &str = "identity";
     let hub = config.hub_id;
-    let found = check_marks(log, |mark| log.join(mark).exists()).and_then(|()| whose(log, hub.get()));
+    let found = check_format(&config.data_dir)
+        .and_then(|()| check_marks(log, |mark| log.join(mark).exists()))
+        .and_then(|()| whose(log, hub.get()));
     let line = match (&found, &config.join) {
         (Err(error), _) => Line::wrong(WHAT, error.to_string(), ""),
         (Ok(Some(_)), _) => Line::fine(WHAT, format!("the data folder is that of {hub}")),

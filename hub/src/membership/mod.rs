@@ -3,6 +3,7 @@
 mod disk;
 mod entry;
 mod folder;
+mod format;
 mod leader_placement;
 mod out;
 mod reconfigure;
@@ -11,6 +12,7 @@ mod settings;
 
 pub use entry::{Membership, transfer_leadership};
 pub use folder::{Folder, Identity, whose};
+pub use format::{check_format, claim_format};
 pub use out::{check_is_not_out, check_marks, note_outvoted, note_removed_from_group};
 pub use reconfigure::{ChangeError, Changes, finish_joint_config, votes};
 pub use register::register;

@@ -36,6 +36,10 @@ pub const ASKS_WITHIN: Duration = Duration::from_secs(5);
 /// the hub may know of the old ones for some seconds.
 const CALLS_MAX: usize = 16;
 
+/// The answer to a call without credentials in its metadata, which is how peers of format 1 call. They log it and keep their data.
+const UPGRADE: &str = "this hub serves no peers of release e4db57e: upgrade loop-peer, and start it with the same data folder; \
+                       its data is kept";
+
 /// The service behind its guard.
 #[derive(Clone)]
 pub struct PeerGuard<S> {
@@ -89,7 +93,7 @@ impl<S> PeerGuard<S> {
 
 impl Gate {
     async fn check_newcomer(&self, shown: &MetadataMap) -> Result<Shown, Status> {
-        let shown = credentials::join_token(shown).unwrap_or_default();
+        let shown = credentials::join_token(shown).ok_or_else(|| Status::permission_denied(UPGRADE))?;
         if self.join_token.as_ref().is_some_and(|token| token.matches(&shown)) {
             return Ok(Shown::Token);
         }
@@ -103,8 +107,7 @@ impl Gate {
     }
 
     async fn check_peer(self: &Arc<Self>, shown: &MetadataMap, on: Pulse) -> Result<Call, Status> {
-        let (id, secret) = credentials::peer(shown)
-            .ok_or_else(|| Status::unauthenticated("this call does not say which peer makes it"))?;
+        let (id, secret) = credentials::peer(shown).ok_or_else(|| Status::unauthenticated(UPGRADE))?;
         let peer = identify(&self.log, id, &secret).await?;
         let mut calls = self.calls.lock();
         if calls.all >= self.calls_max {

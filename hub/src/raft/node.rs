@@ -8,7 +8,7 @@ use std::{
 
 use loop_proto::{
     breakage::{self, Breakage},
-    hub_folder::LOG_FOLDER,
+    hub_folder::{LOG_FOLDER, SNAPSHOT_FOLDER},
     v1::StateDigest,
 };
 use loop_raft_store::{
@@ -46,7 +46,7 @@ pub(crate) async fn start(
     sink: Arc<dyn ApplySink>,
 ) -> io::Result<(HubRaftNode, StateReader, SnapshotInbox, LogEnd, Arc<VoterLogs>)> {
     let sink = Arc::new(Told { witness: env.witness(), sink, group: group.clone() });
-    let dir = open_dir(env, &config.data_dir.join("snapshots"), "the snapshots")?;
+    let dir = open_dir(env, &config.data_dir.join(SNAPSHOT_FOLDER), "the snapshots")?;
     let initial = HubState::new(Bounds::STANDARD);
     let (machine, reader) = adapter::open_on(dir, env.sink(), sink, initial, config.known_level)?;
     let engine = match config.log_engine {

@@ -71,7 +71,8 @@ pub fn mounts(
     let group: Group = Arc::new(move || all.hub_http_addrs());
     let devices =
         || Arc::new(DevicesDoor(directory(config, io.clone(), group, shutdown), limits)) as Arc<dyn Mount>;
-    Mounts { realtime, assist, fugitive, devices: config.devices.is_on.then(devices), forums: Some(gateway) }
+    let devices = config.devices.is_on.then(devices);
+    Mounts { realtime, assist, fugitive, devices, metrics: None, forums: Some(gateway) }
 }
 
 /// The directory of academics' devices.

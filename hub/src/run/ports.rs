@@ -12,10 +12,13 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use http::{Request, Response, StatusCode, header::ORIGIN};
+use http::{
+    Request, Response, StatusCode,
+    header::{DATE, ORIGIN},
+};
 use http_body_util::Full;
 use hyper::body::Incoming;
-use loop_hub_edge::{HttpConfig, Operators};
+use loop_hub_edge::{HttpConfig, Operators, date_header};
 use loop_net::{
     callers::CameFrom,
     channel::WINDOW_BYTES,
@@ -95,7 +98,7 @@ impl Ports {
             None => None,
         };
         let peers = bind(io, "--grpc-listen", config.grpc_listen).await?;
-        let operators = bind(io, "--ops-listen", config.ops_listen).await?;
+        let operators = bind_operators(io, config).await?;
         let https = open_https(&config.https)
             .map_err(|error| HubError::Serve(format!("the certificate for browsers: {error}")))?;
         if let Some(https) = &https {
@@ -135,6 +138,19 @@ async fn bind(io: &Io, flag: &'static str, addr: SocketAddr) -> Result<Box<dyn A
     io.bind(addr).await.map_err(|error| HubError::Listen { flag, addr, error })
 }
 
+/// Command lines for release e4db57e name no port for operators, so several hubs on one machine ask for the same one.
+async fn bind_operators(io: &Io, config: &HubConfig) -> Result<Box<dyn Acceptor>, HubError> {
+    match bind(io, "--ops-listen", config.ops_listen).await {
+        Err(HubError::Listen { flag, addr, error })
+            if config.ops_listen_is_default && error.kind() == io::ErrorKind::AddrInUse =>
+        {
+            tracing::warn!(%addr, "the default address for operators is in use: give this hub its own with --ops-listen");
+            bind(io, flag, SocketAddr::new(addr.ip(), 0)).await
+        }
+        bound => bound,
+    }
+}
+
 /// Serves peers, and whoever else `routes` are for; `streams_max` calls at once on one connection.
 pub(super) async fn serve_peers(
     acceptor: Box<dyn Acceptor>,
@@ -142,6 +158,7 @@ pub(super) async fn serve_peers(
     streams_max: u32,
     drain: Duration,
     routes: Routes,
+    io: Io,
     down: CancellationToken,
 ) {
     let limits = Limits {
@@ -155,7 +172,7 @@ pub(super) async fn serve_peers(
         refusal: b"",
     };
     let http = server::grpc(streams_max, PEER_WINDOW_BYTES);
-    server::serve(vec![acceptor], http, limits, answering(routes), down).await;
+    server::serve(vec![acceptor], http, limits, dated(answering(routes), io), down).await;
 }
 
 /// Serves other hubs.
@@ -164,6 +181,7 @@ pub(super) async fn serve_hubs(
     connections_max: usize,
     drain: Duration,
     routes: Routes,
+    io: Io,
     down: CancellationToken,
 ) {
     let limits = Limits {
@@ -177,7 +195,7 @@ pub(super) async fn serve_hubs(
         refusal: b"",
     };
     let http = server::grpc(HUB_STREAMS_MAX, WINDOW_BYTES);
-    server::serve(vec![acceptor], http, limits, answering(routes), down).await;
+    server::serve(vec![acceptor], http, limits, dated(answering(routes), io), down).await;
 }
 
 /// Serves servers of node-multi-server-chat, which come from `addresses`. Nobody else is answered, nor a browser on one of their machines,
@@ -214,6 +232,21 @@ fn answering(routes: Routes) -> impl Fn(Request<Incoming>) -> BoxFuture<'static,
         let answered = routes.clone().call(request);
         Box::pin(async move {
             let Ok(answer) = answered.await;
+            answer
+        })
+    }
+}
+
+/// Dates answers by the hub's clock. hyper would use the machine's, and a simulation would then send other bytes in each run.
+fn dated(
+    service: impl Fn(Request<Incoming>) -> BoxFuture<'static, Response<Body>>,
+    io: Io,
+) -> impl Fn(Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
+    move |request| {
+        let (answered, io) = (service(request), io.clone());
+        Box::pin(async move {
+            let mut answer = answered.await;
+            answer.headers_mut().insert(DATE, date_header(io.now_ms() / 1000));
             answer
         })
     }

@@ -24,18 +24,25 @@ const BEFORE_AUTHOR: &str = "<a href='#' onclick='whisper(\"";
 
 /// Why a message is of no use to anybody any more, if so.
 pub fn why_useless(row: &v1::MessageStored) -> Option<&'static str> {
-    if !row.active || row.status() != MessageStatus::Final {
+    if !is_shown(row) {
         return Some("they were deleted or never finished");
     }
     (!row.whisper_to_address.is_empty() && row.whisper_to_id.unwrap_or(0) == 0)
         .then_some("they are private, and it is not known any more to whom they were written")
 }
 
+/// Whether a message is finished and not deleted.
+pub fn is_shown(row: &v1::MessageStored) -> bool {
+    row.active && row.status() == MessageStatus::Final
+}
+
 /// The message as it is taken, or why it is not.
 pub fn message(row: v1::MessageStored) -> Result<v1::MessageStored, &'static str> {
-    if let Some(reason) = why_useless(&row) {
-        return Err(reason);
-    }
+    why_useless(&row).map_or_else(|| sanitized(row), Err)
+}
+
+/// The message with harmless markup, or why hubs could not show it.
+fn sanitized(row: v1::MessageStored) -> Result<v1::MessageStored, &'static str> {
     // Old rows may hold anything, and browsers take it as it is.
     let html = if is_harmless(&row.html) { row.html } else { written_anew(&row) };
     let row = v1::MessageStored { html, ..row };
@@ -108,6 +115,8 @@ pub struct Raised {
     pub had: v1::ImportHead,
     /// Users who were somebody here before, by the numbers that they had.
     pub joined: BTreeMap<u32, u32>,
+    /// Sessions come along, so a private message that names only an address still reaches its recipient.
+    pub keeps_sessions: bool,
 }
 
 impl Raised {
@@ -115,7 +124,8 @@ impl Raised {
     pub fn row(&self, row: Kind, of: Option<ForumId>, now_s: u64) -> Option<Kind> {
         Some(match (row, of) {
             (Kind::MessageStored(row), Some(forum)) => {
-                let row = message(row).ok()?;
+                let is_kept = self.keeps_sessions && is_shown(&row);
+                let row = if is_kept { sanitized(row) } else { message(row) }.ok()?;
                 Kind::MessageStored(v1::MessageStored {
                     id: raise(row.id, self.had.message_first..=self.had.message_last, self.messages)?,
                     forum_id: forum.get(),
@@ -186,8 +196,14 @@ mod tests {
 
     const HAD: v1::ImportHead =
         v1::ImportHead { message_first: 2867, message_last: u32::MAX, user_first: 414, user_last: 500 };
-    const RAISED: Raised =
-        Raised { messages: 1000, users: 50, users_below: 0, had: HAD, joined: BTreeMap::new() };
+    const RAISED: Raised = Raised {
+        messages: 1000,
+        users: 50,
+        users_below: 0,
+        had: HAD,
+        joined: BTreeMap::new(),
+        keeps_sessions: false,
+    };
 
     fn written() -> v1::MessageStored {
         v1::MessageStored {
@@ -271,6 +287,15 @@ mod tests {
         assert_eq!(message(hostile.clone()).unwrap().html, written().html);
         let without_name = v1::MessageStored { text: "<i>x".into(), ..hostile };
         assert_eq!(message(without_name).unwrap().html, "&lt;i&gt;x");
+    }
+
+    #[test]
+    fn private_message_to_an_address_is_kept_with_sessions() {
+        let migration = Raised { messages: 0, users: 0, keeps_sessions: true, ..RAISED };
+        let taken = |row| migration.row(Kind::MessageStored(row), ForumId::new(178), 100);
+        let to_address = v1::MessageStored { whisper_to_address: "192.1.1.1".into(), ..written() };
+        assert_eq!(taken(to_address.clone()), Some(Kind::MessageStored(to_address)));
+        assert_eq!(taken(v1::MessageStored { active: false, ..written() }), None);
     }
 
     #[test]

@@ -25,7 +25,7 @@ pub use accounts::{
 };
 pub use aside::{ForumAside, KeepAside};
 pub use gaps::{NoteRepair, REPAIRED_MAX, RepairMessages};
-pub use import::{SetIdsApart, StoreRows};
+pub use import::{SetIdsApart, StoreRows, StoreSessions};
 
 use super::{
     content::{ContentFile, HoldContent},
@@ -106,6 +106,7 @@ pub enum Command {
     ConfirmAddress(EmailKey),
     SetIdsApart(SetIdsApart),
     StoreRows(StoreRows),
+    StoreSessions(StoreSessions),
     OpenAccount(OpenAccount),
     RemoveAccount(EmailKey),
     MakeJoinCode(MakeJoinCode),
@@ -331,6 +332,7 @@ impl TryFrom<v1::command::Body> for Command {
             Body::AskMail(wire) => Self::AskMail(wire.try_into()?),
             Body::ClaimMail(wire) => Self::ClaimMail(wire.try_into()?),
             Body::ConfirmAddress(wire) => Self::ConfirmAddress(mail::account(&wire.account)?),
+            Body::StoreSessions(wire) => Self::StoreSessions(wire.try_into()?),
             Body::SetIdsApart(wire) => Self::SetIdsApart(wire.try_into()?),
             Body::StoreRows(wire) => Self::StoreRows(wire.try_into()?),
             Body::OpenAccount(wire) => Self::OpenAccount(wire.try_into()?),

@@ -73,8 +73,10 @@ pub const COMPARED_ROWS: u32 = 12;
 const REMOVED_ACCOUNTS: u32 = 12;
 /// From here on it is known when a forum's serving copies lack records, and other copies are kept until these are repaired.
 pub const GAPS: u32 = 13;
+/// From here on a group can take over the sessions of a group of format 1.
+pub const MIGRATED_SESSIONS: u32 = 14;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 13;
+pub const KNOWN: u32 = 14;
 
 /// The level that a command needs. Every command is named, so that whoever adds one decides.
 pub const fn needed(body: &Body) -> u32 {
@@ -113,6 +115,7 @@ pub const fn needed(body: &Body) -> u32 {
         Body::RenewPeer(_) => RENEWALS,
         Body::RemoveAccount(_) => REMOVED_ACCOUNTS,
         Body::RepairMessages(_) | Body::NoteRepair(_) | Body::AcceptLoss(_) => GAPS,
+        Body::StoreSessions(_) => MIGRATED_SESSIONS,
         // Proposed when all hubs know the level it names.
         Body::RaiseLevel(_)
         | Body::OpenForum(_)

@@ -112,8 +112,8 @@ pub fn apply_command(state: &mut HubState, command: v1::Command) -> Applied {
 /// there. Passed over it would make this hub's state another than that hub's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the log holds a command that this version does not know: install the version that the other hubs run and start this \
-     hub again; nothing is lost"
+    "the log holds a command of a newer release: install the version that the other hubs run and start this hub again; \
+     nothing is lost"
 )]
 pub struct UnknownCommand;
 

@@ -66,6 +66,23 @@ fn message(id: u32, author: u32) -> v1::MessageStored {
 }
 
 #[test]
+fn stored_sessions_keep_their_users_and_evict_none() {
+    let mut hubs = Hubs::new(Bounds { sessions_max: 2, ..Bounds::STANDARD });
+    hubs.set_apart((0, 0), (414, 420)).unwrap();
+    let mut store = |id: &str, user_id| {
+        let (id, name, email) = (id.to_owned(), "Ann".to_owned(), "ann@example.org".to_owned());
+        let sessions = vec![v1::SessionRecord { id, user_id, name, email, ..Default::default() }];
+        hubs.run(Body::StoreSessions(v1::StoreSessions { sessions })).map(drop)
+    };
+    assert_eq!(store("a", 421), Err(RejectionCode::Malformed), "the next visitor would be this user");
+    assert_eq!([store("a", 414), store("a", 415), store("b", 420)], [Ok(()); 3]);
+    assert_eq!(store("c", 416), Err(RejectionCode::Full));
+    let first = hubs.state.session("a").unwrap();
+    assert_eq!((first.user_id, first.name.as_str(), first.email.as_str()), (414, "Ann", ""));
+    hubs.state.check_invariants().unwrap();
+}
+
+#[test]
 fn numbers_that_come_with_rows_are_given_to_nobody_else_and_none_that_was_given_out_comes_again() {
     let mut hubs = Hubs::new(Bounds::STANDARD);
     assert_eq!(hubs.set_apart((2867, 9000), (414, 500)), Ok((9001, 501)));

@@ -6,7 +6,6 @@
 mod copies;
 pub mod disk;
 pub mod faults;
-mod frames;
 pub mod geography;
 mod hosts;
 mod ledger;

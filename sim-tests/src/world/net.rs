@@ -25,7 +25,7 @@ use tokio::{
 };
 use turmoil::net::{TcpListener, TcpStream};
 
-use super::{derive, frames::Frames, trace::Trace};
+use super::{derive, trace::Trace};
 
 /// Where every hub serves browsers.
 pub const HTTP_PORT: u16 = 8080;
@@ -110,11 +110,10 @@ impl Net {
         Self { host, trace, state: Arc::default() }
     }
 
-    fn wrap(&self, stream: TcpStream, port: u16, is_client: bool) -> Socket {
+    fn wrap(&self, stream: TcpStream) -> Socket {
         let serial = self.state.connections.fetch_add(1, Ordering::Relaxed);
-        let frames = (port == GRPC_PORT).then(|| Frames::new(is_client));
         let (trace, state, label) = (self.trace.clone(), self.state.clone(), self.host << 32 | serial);
-        Socket { stream, trace, state, serial, label, frames, pause: None, sending: None, writes: 0 }
+        Socket { stream, trace, state, serial, label, pause: None, sending: None, writes: 0 }
     }
 
     /// Each of its connections reads this many bytes in 10 ms from now on; 0: as many as there are.
@@ -144,7 +143,7 @@ impl Net {
 
     /// Connects to `host:port`. Takes for ever where nothing arrives.
     pub async fn dial(&self, authority: &str) -> io::Result<Socket> {
-        let (host, port) = authority.rsplit_once(':').unwrap_or((authority, ""));
+        let (host, _) = authority.rsplit_once(':').unwrap_or((authority, ""));
         if self.state.refused_by.lock().as_deref() == Some(host) {
             return Err(io::ErrorKind::ConnectionRefused.into());
         }
@@ -160,7 +159,7 @@ impl Net {
             }
             sleep(SENT_AGAIN_AFTER).await;
         };
-        Ok(self.wrap(stream, port.parse().unwrap_or(0), true))
+        Ok(self.wrap(stream))
     }
 
     /// Binds a port of this host.
@@ -179,8 +178,7 @@ impl Acceptor for Listening {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<(BoxedConnection, SocketAddr)>> {
         Box::pin(async move {
             let (stream, from) = self.listener.accept().await?;
-            let port = self.listener.local_addr()?.port();
-            Ok((Box::new(self.net.wrap(stream, port, false)) as BoxedConnection, from))
+            Ok((Box::new(self.net.wrap(stream)) as BoxedConnection, from))
         })
     }
 
@@ -196,7 +194,6 @@ pub struct Socket {
     state: Arc<State>,
     serial: u64,
     label: u64,
-    frames: Option<Frames>,
     /// Of a slow reader, until it reads on.
     pause: Option<Pin<Box<Sleep>>>,
     /// On a slow line, until what was written has left.
@@ -254,11 +251,7 @@ impl AsyncWrite for Socket {
                 && derive(self.label, "loss", self.writes) % 1000 < line.loss_per_mille;
             let pause = self.state.sends(count).max(is_next_lost.then_some(line.resend_after));
             self.sending = pause.map(|time| Box::pin(sleep(time)));
-            let Self { trace, label, frames, .. } = &mut *self;
-            match frames {
-                Some(frames) => trace.bytes(*label, &frames.digest(&bytes[..count]).to_le_bytes()),
-                None => trace.bytes(*label, &bytes[..count]),
-            }
+            self.trace.bytes(self.label, &bytes[..count]);
         }
         written
     }

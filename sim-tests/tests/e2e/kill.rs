@@ -1,5 +1,5 @@
 //! `kill -9` while eight people write: every acknowledged message is there exactly once afterwards, on every replica, under the id it
-//! was given, and nobody waits longer than a takeover. Then everything is restarted and it must all still be so; then the next are
+//! was given. Then everything is restarted and it must all still be so; then the next are
 //! killed, on the grown system.
 
 use anyhow::Result;

@@ -35,6 +35,7 @@ mod part;
 mod programs;
 mod projection;
 mod realtime;
+mod releases;
 mod secrets;
 mod static_files;
 mod traces;

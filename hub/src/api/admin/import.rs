@@ -4,6 +4,7 @@
 //! piece whose answer was lost may come again.
 
 use loop_atomjump::{clean_name, email, import::Raised, new_rows};
+use loop_hub_edge::session_key;
 use loop_proto::{
     ids::{ForumId, ForumKey},
     v1::{self, RejectionCode, command::Body, fact::Kind as Row, import_part::Kind as Part},
@@ -33,6 +34,9 @@ const FULL: &str = "the hubs hold as much as they may, see `hubctl bounds`; the 
 const TOO_HIGH: &str = "messages or users in it have numbers so high that few would be left for what people write from now on: look \
                         for a row with a wrong number in the old database";
 
+const NOT_NEW: &str = "this group is in use, so the old ids cannot be kept. Start new hubs with empty data folders, and let no \
+                       visitor write and no new peer join before `loop-migrate` asks for a peer";
+
 /// Takes a piece.
 pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Result<v1::ImportReply, Status> {
     if cx.log.is_short_of_disk() {
@@ -52,6 +56,9 @@ pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Resul
         Part::Account(account) => import.account(account).await?,
         Part::Forum(forum) => import.forum(forum).await?,
         Part::Owner(user) => import.owner(user).await?,
+        Part::Peer(peer) => import.peer(peer).await?,
+        Part::MigrationHead(head) => import.keep_ids(head).await?,
+        Part::Sessions(sessions) => import.sessions(sessions).await?,
     };
     let Import { state, opened, .. } = import;
     Ok(v1::ImportReply {
@@ -122,6 +129,62 @@ impl Import<'_> {
         Err(Status::unavailable(
             "people write faster than numbers can be set apart: try again when less is written",
         ))
+    }
+
+    /// Registers a peer of the replaced group under the id that it has on its disk.
+    async fn peer(&self, peer: v1::ImportPeer) -> Result<LeftOut, Status> {
+        let v1::ImportPeer { peer_id, name, secret_hash, owner, network } = peer;
+        let hash: [u8; 32] = secret_hash.as_ref().try_into().map_err(|_| damaged())?;
+        fresh(self.cx).await?;
+        let (known, peers) = self
+            .cx
+            .log
+            .read(|state| (state.peer_by_secret_hash(&hash).map(|peer| peer.id.get()), state.peers().len()));
+        let registered = match known {
+            None if peers + 1 == peer_id as usize => {
+                let register = v1::RegisterPeer { name, secret_hash, owner, network, ..Default::default() };
+                Some(self.propose(register, None).await?.peer_id)
+            }
+            known => known,
+        };
+        if registered == Some(peer_id) { Ok(None) } else { Err(Status::failed_precondition(NOT_NEW)) }
+    }
+
+    /// Sets apart all ids up to the highest ones of the replaced group.
+    async fn keep_ids(&mut self, head: v1::ImportHead) -> Result<LeftOut, Status> {
+        fresh(self.cx).await?;
+        let (next, is_new) = self.cx.log.read(|state| {
+            let has_no_forum = state.ids().forum == u64::from(state.bounds().forum_id_first);
+            (state.ids(), has_no_forum && state.counts().sessions == 0 && state.accounts().is_empty())
+        });
+        if !is_new {
+            return Err(Status::failed_precondition(NOT_NEW));
+        }
+        // Nothing is left to set apart if this piece comes again.
+        let rest = |next: u64, last: u32| match u32::try_from(next) {
+            Ok(next) if next <= last => (next, last),
+            _ => (0, 0),
+        };
+        let (message_first, message_last) = rest(next.message, head.message_last);
+        let (user_first, user_last) = rest(next.user, head.user_last);
+        let apart = v1::SetIdsApart { message_first, message_last, user_first, user_last };
+        self.propose(Body::SetIdsApart(apart), None).await?;
+        (self.state.had, self.state.is_migration) = (Some(head), true);
+        Ok(None)
+    }
+
+    async fn sessions(&self, part: v1::ImportSessions) -> Result<LeftOut, Status> {
+        // In any other import, these users may be somebody else here.
+        if !self.state.is_migration {
+            return Err(damaged());
+        }
+        let record = |v1::ImportSession { id, user_id, name, latitude, longitude }| {
+            let (id, name) = (session_key(&id), clean_name(&name));
+            v1::SessionRecord { id, user_id, name, latitude, longitude, ..Default::default() }
+        };
+        let sessions = part.sessions.into_iter().map(record).collect();
+        self.propose(Body::StoreSessions(v1::StoreSessions { sessions }), None).await?;
+        Ok(None)
     }
 
     async fn account(&mut self, account: v1::ImportAccount) -> Result<LeftOut, Status> {
@@ -196,7 +259,8 @@ impl Import<'_> {
             let forum = state.forum(state.forum_by_key(key)?)?;
             Some((forum.id, forum.occupancy.has_finished(), forum.open_tasks.is_empty()))
         });
-        match known {
+        // In a migration, the forum is from an interrupted attempt. It is opened again below, and keeps its id.
+        match known.filter(|_| !self.state.is_migration) {
             Some((forum, true, _)) => {
                 self.totals().forums_left_out += 1;
                 return Ok(Some(format!(
@@ -323,6 +387,7 @@ impl Import<'_> {
             users_below: self.state.users_raised_below,
             had: self.state.had.unwrap_or_default(),
             joined: self.state.joined.iter().map(|who| (who.user_id, who.joins_user_id)).collect(),
+            keeps_sessions: self.state.is_migration,
         }
     }
 

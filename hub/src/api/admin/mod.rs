@@ -33,5 +33,5 @@ mod waits_for;
 
 pub use context::AdminContext;
 pub use desk::desk;
-pub use guard::Guard;
+pub use guard::{Guard, Refused};
 pub use service::guarded;

@@ -34,7 +34,7 @@ pub(super) use record::Decoded;
 use record::Disposition;
 pub(super) use store::access_word;
 use store::{Change, Store};
-pub use store::{Wholeness, WriteMode, is_in_use, look_over, set_aside};
+pub use store::{Wholeness, WriteMode, is_format_1, is_in_use, look_over, set_aside};
 
 /// How an [`EmbeddedBackend`] works.
 #[derive(Clone, Debug)]

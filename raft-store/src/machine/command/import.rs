@@ -1,13 +1,23 @@
 //! Commands by which an AtomJump server's rows become part of the group.
 
-use std::ops::RangeInclusive;
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
+use loop_atomjump::NAME_CHARS_MAX;
 use loop_proto::{
     ids::ForumId,
     v1::{self, MessageStatus, fact::Kind},
 };
 
-use super::super::unreadable::Unreadable;
+use super::{
+    super::{
+        sessions::SessionId,
+        unreadable::{Unreadable, at_most},
+    },
+    accounts::session,
+};
+
+/// Longest latitude or longitude of a session, bytes.
+const DEGREES_BYTES_MAX: usize = 32;
 
 /// Takes numbers out of what is given out. `None`: none of that kind.
 #[derive(Clone)]
@@ -27,6 +37,24 @@ pub struct StoreRows {
     pub rows: Vec<Kind>,
     /// The forum's newest record when they were read; 0: they are taken whatever there is by now.
     pub newest_record: u64,
+}
+
+/// Stores sessions that began in another group.
+#[derive(Clone)]
+pub struct StoreSessions(pub BTreeMap<SessionId, v1::SessionRecord>);
+
+impl TryFrom<v1::StoreSessions> for StoreSessions {
+    type Error = Unreadable;
+
+    fn try_from(wire: v1::StoreSessions) -> Result<Self, Unreadable> {
+        let read = |record: v1::SessionRecord| {
+            at_most("name", record.name.chars().count(), NAME_CHARS_MAX)?;
+            at_most("latitude", record.latitude.len(), DEGREES_BYTES_MAX)?;
+            at_most("longitude", record.longitude.len(), DEGREES_BYTES_MAX)?;
+            Ok((session(&record.id)?, record))
+        };
+        wire.sessions.into_iter().map(read).collect::<Result<_, _>>().map(Self)
+    }
 }
 
 impl TryFrom<v1::SetIdsApart> for SetIdsApart {

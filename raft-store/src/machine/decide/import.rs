@@ -1,6 +1,6 @@
 //! What was on an AtomJump server and becomes part of the group: numbers for its rows, and the rows.
 
-use std::ops::RangeInclusive;
+use std::{ops::RangeInclusive, sync::Arc};
 
 use loop_proto::{
     ids::MessageId,
@@ -11,11 +11,12 @@ use loop_proto::{
 use super::{
     super::{
         bounds::Bounds,
-        command::{SetIdsApart, StoreRows},
+        command::{SetIdsApart, StoreRows, StoreSessions},
         evolve::Change,
         forum::{Access, Forum},
         open_messages::Step,
         record::{FactsBody, Record, RecordBody},
+        sessions::{self, Session},
         state::HubState,
     },
     aside::check_room_aside,
@@ -88,6 +89,25 @@ pub(super) fn store_rows(state: &HubState, command: StoreRows) -> Decided {
     let steps = stored.into_iter().filter_map(step);
     let appended = Change::FactsAppended { record, facts: facts.facts, proposal: None };
     Ok(Decision::done(std::iter::once(appended).chain(steps).chain(changed).collect()))
+}
+
+/// A session that exists stays as it is, so a repeated command changes nothing.
+pub(super) fn store_sessions(state: &HubState, StoreSessions(mut new): StoreSessions) -> Decided {
+    new.retain(|id, _| state.sessions.get(id).is_none());
+    if !new.values().all(|given| (1..state.next_user).contains(&u64::from(given.user_id))) {
+        return Err(rejection(RejectionCode::Malformed, 0, 0));
+    }
+    // Above the bound, each new session would evict an older one.
+    if (state.sessions.len() + new.len()) as u64 > state.bounds.sessions_max {
+        return Err(full(state.bounds.sessions_max));
+    }
+    let stored = new.into_iter().map(|(id, given)| {
+        let v1::SessionRecord { user_id, name, latitude, longitude, .. } = given;
+        let begun = Arc::unwrap_or_clone(sessions::new(&id, user_id, state.newest(), state.now));
+        let record = Arc::new(v1::SessionRecord { name, latitude, longitude, ..begun });
+        Change::SessionStored(id, Session { record, stored_at: state.session_time() })
+    });
+    Ok(Decision::done(stored.collect()))
 }
 
 /// Whether the hubs have changed rows of a forum after this record, or the log does not show that any more. Answers do not count: peers

@@ -98,6 +98,7 @@ pub(super) fn decide(state: &HubState, stamped: Stamped) -> Decided {
         Command::ConfirmAddress(account) => mail::confirm_address(state, &account),
         Command::SetIdsApart(ids) => import::set_ids_apart(state, ids),
         Command::StoreRows(command) => import::store_rows(state, command),
+        Command::StoreSessions(command) => import::store_sessions(state, command),
         Command::OpenAccount(command) => accounts::open_account(state, command),
         Command::RemoveAccount(account) => Ok(accounts::remove_account(state, account)),
         Command::MakeJoinCode(command) => join_codes::make(state, command),

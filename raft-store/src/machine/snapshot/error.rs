@@ -15,7 +15,8 @@ pub enum BadSnapshot {
     /// Written by another version.
     #[error(
         "snapshot version {found}, this hub reads versions {OLDEST_VERSION} to {VERSION}: install the version that the other \
-         hubs run and start this hub again"
+         hubs run and start this hub again; it was written by {} release",
+        if *found > VERSION { "a newer" } else { "an older" }
     )]
     Version {
         /// The version found.
@@ -23,8 +24,8 @@ pub enum BadSnapshot {
     },
     /// The group uses what this version does not know.
     #[error(
-        "the group uses feature level {found}, this version knows levels up to {known}: install the version that the other \
-         hubs run and start this hub again; nothing is lost"
+        "the group uses feature level {found} of a newer release, this version knows levels up to {known}: install the version \
+         that the other hubs run and start this hub again; nothing is lost"
     )]
     Level {
         /// The group's.

@@ -46,7 +46,11 @@ impl People {
                         forum.owner = owner;
                     }
                 }
-                Part::Head(_) | Part::Rows(_) => {}
+                Part::Head(_)
+                | Part::Rows(_)
+                | Part::Peer(_)
+                | Part::MigrationHead(_)
+                | Part::Sessions(_) => {}
             }
         }
         Ok(people)

@@ -40,7 +40,7 @@ pub use facts::{changes_of, read_facts};
 pub use joining::StagedFacts;
 pub use rows::access_word;
 pub use snapshot::{Scratch, Snapshot};
-pub use wholeness::{Wholeness, is_in_use, look_over};
+pub use wholeness::{Wholeness, is_format_1, is_in_use, look_over};
 pub use writer::WriteMode;
 
 /// Reader connections kept open; more are opened when needed and closed after.

@@ -113,6 +113,11 @@ PRAGMA secure_delete = OFF;
 /// tables, and a peer can go back.
 const BY_ID: &str = "CREATE INDEX IF NOT EXISTS ssshout_by_id ON tbl_ssshout (int_layer_id)";
 
+/// The version of the tables in release e4db57e.
+const FORMAT_1_VERSION: i32 = 2;
+
+const NOTE_FORMAT_1: &str = "INSERT OR IGNORE INTO meta VALUES ('format', 1)";
+
 /// How long the log may be between two transactions, bytes. It keeps the length of the longest one otherwise.
 const LOG_BYTES_MAX: i64 = 16 << 20;
 
@@ -124,6 +129,10 @@ pub fn prepare(connection: &mut Connection) -> Result<(), BackendError> {
     connection.pragma_update(None, "journal_size_limit", LOG_BYTES_MAX).map_err(failed)?;
     connection.set_prepared_statement_cache_capacity(32);
     let version = version(connection)?;
+    if version == FORMAT_1_VERSION && is_format_1(connection).map_err(failed)? {
+        // `export` brings the tables up to date, but not the cursor.
+        connection.execute_batch(NOTE_FORMAT_1).map_err(failed)?;
+    }
     // The version and its tables come together: each step is one transaction.
     for (from, step) in (0..).zip(STEPS).skip(usize::try_from(version).unwrap_or(usize::MAX)) {
         let transaction = connection.transaction().map_err(failed)?;
@@ -134,6 +143,14 @@ pub fn prepare(connection: &mut Connection) -> Result<(), BackendError> {
     connection.execute_batch(BY_ID).map_err(failed)
 }
 
+/// Whether release e4db57e wrote the database.
+pub fn is_format_1(connection: &Connection) -> rusqlite::Result<bool> {
+    // A first start of today's program passes through that version too, with a cursor of 0.
+    let sql = "SELECT (user_version = ?1 OR EXISTS (SELECT 1 FROM meta WHERE name = 'format' AND value = 1)) \
+               AND (SELECT value FROM meta WHERE name = 'cursor') > 0 FROM pragma_user_version";
+    connection.query_row(sql, [FORMAT_1_VERSION], |row| row.get(0))
+}
+
 /// The version of a database's tables. Refuses one that a newer program has made.
 pub fn version(connection: &Connection) -> Result<i32, BackendError> {
     let version: i32 =
@@ -142,7 +159,7 @@ pub fn version(connection: &Connection) -> Result<i32, BackendError> {
         return Ok(version);
     }
     Err(BackendError::Fatal(format!(
-        "the database has version {version}, this program knows {VERSION}: start the newer program again"
+        "the database has version {version} of a newer release, this program knows {VERSION}: start the newer program again"
     )))
 }
 

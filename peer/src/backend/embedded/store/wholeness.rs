@@ -62,6 +62,13 @@ fn first_damage(connection: &Connection, within: Duration) -> rusqlite::Result<S
     })
 }
 
+/// Whether the database follows a log of format 1. Its cursor means nothing to today's hubs.
+pub fn is_format_1(dir: &Path) -> bool {
+    let connection = Connection::open_with_flags(dir.join(DATABASE), OpenFlags::SQLITE_OPEN_READ_ONLY);
+    // Opening the database for use reports one that is missing or damaged.
+    connection.and_then(|connection| schema::is_format_1(&connection)).unwrap_or(false)
+}
+
 /// Whether a process uses the folder.
 pub fn is_in_use(dir: &Path) -> Result<bool, BackendError> {
     is_locked(&dir.join(LOCK)).map_err(|error| refused(dir, &error))

@@ -1,0 +1,98 @@
+//! `/metrics` on the port for browsers, where release `e4db57e` has it.
+//!
+//! Metrics tell strangers how a hub is doing, so they need the admin token or `--public-metrics`. The caller's address
+//! grants nothing: behind a local proxy, every request comes from loopback.
+
+use std::net::IpAddr;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use http::{
+    HeaderValue, Request, Response, StatusCode,
+    header::{AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE},
+};
+use http_body_util::Full;
+use hyper::body::Incoming;
+use loop_hub_edge::{Mount, Probes};
+
+use super::admin::{Guard, Refused};
+
+/// Beginnings of samples, each with the beginning that it has in release `e4db57e`.
+const ALIASES: [(&str, &str); 6] = [
+    ("loop_connections{port=\"http\"}", "loop_http_connections"),
+    ("loop_connections_turned_away_total{port=\"http\"}", "loop_http_connections_turned_away_total"),
+    ("loop_rows_hedged_total", "loop_reads_hedged_total"),
+    ("loop_rows_unanswered_total", "loop_reads_unanswered_total"),
+    ("loop_rows_seconds_sum", "loop_read_seconds_sum"),
+    ("loop_rows_seconds_count", "loop_read_seconds_count"),
+];
+
+const ELSEWHERE: &str = "metrics are on the port for operators (--ops-listen). On this port they need the admin token \
+                         (Authorization: Bearer TOKEN), or a hub with --public-metrics\n";
+
+/// Serves metrics to those who may read them on the port for browsers.
+pub struct MetricsEndpoint {
+    /// Renders the metrics.
+    pub probes: Probes,
+    /// Anybody may read them.
+    pub is_public: bool,
+    /// Checks the admin token; `None`: the hub has none.
+    pub guard: Option<Guard>,
+}
+
+impl MetricsEndpoint {
+    fn respond(&self, request: Request<()>) -> (StatusCode, String) {
+        if !self.is_public {
+            let guard = self.guard.as_ref().filter(|_| request.headers().contains_key(AUTHORIZATION));
+            match guard.map(|guard| guard.check(&tonic::Request::from_http(request))) {
+                None => return (StatusCode::NOT_FOUND, ELSEWHERE.to_owned()),
+                Some(Err(Refused::Stranger(_))) => {
+                    return (StatusCode::FORBIDDEN, "wrong admin token\n".to_owned());
+                }
+                Some(Err(Refused::TooManyTries(seconds))) => {
+                    let text = format!("too many wrong admin tokens: wait {seconds} seconds\n");
+                    return (StatusCode::TOO_MANY_REQUESTS, text);
+                }
+                Some(Ok(())) => {}
+            }
+        }
+        (StatusCode::OK, with_aliases(&self.probes.metrics()))
+    }
+}
+
+impl Mount for MetricsEndpoint {
+    fn answer(&self, request: Request<Incoming>, _: IpAddr) -> BoxFuture<'_, Response<Full<Bytes>>> {
+        let (status, text) = self.respond(request.map(drop));
+        let mut response = Response::new(Full::from(text));
+        *response.status_mut() = status;
+        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
+        response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+        Box::pin(std::future::ready(response))
+    }
+}
+
+/// Appends a copy of each renamed sample under its former name.
+fn with_aliases(metrics: &str) -> String {
+    let mut text = metrics.to_owned();
+    for (current, former) in ALIASES {
+        for rest in metrics.lines().filter_map(|line| line.strip_prefix(current)) {
+            text.extend([former, rest, "\n"]);
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn aliases_copy_only_renamed_samples() {
+        let metrics = "# TYPE loop_connections gauge\n\
+                       loop_connections{port=\"http\"} 7\n\
+                       loop_connections{port=\"peers\"} 3\n\
+                       loop_rows_hedged_total 2\n";
+        let added = "loop_http_connections 7\nloop_reads_hedged_total 2\n";
+        assert_eq!(with_aliases(metrics), format!("{metrics}{added}"));
+    }
+}

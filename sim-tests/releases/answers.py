@@ -1,0 +1,177 @@
+"""The exit codes, HTTP statuses, JSON fields and metrics of a release, as one script of requests observes them."""
+
+import json
+import re
+import subprocess
+from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from system import System, eventually, free_ports, require, run, succeed
+from visitor import CALLBACK, Response, Visitor, fetch
+
+# The outcome of one request: `code` for its exit code or status, `type` for its media type, and the type of each JSON field.
+Answer = dict[str, str]
+Probe = tuple[str, Callable[[], Answer]]
+
+FORUM, SESSION = "ajps_probe", "prb0000000000000000000000a"
+QUERY = f"passcode={FORUM}&uniqueFeedbackId={FORUM}&ses={SESSION}&callback={CALLBACK}"
+
+BROWSERS_PATHS = [
+    *["/", "/healthz", "/readyz", "/favicon.ico", "/embed", "/embed.js", "/hubs.json", "/realtime.html", "/multi.html"],
+    *["/index.php", "/api/", "/init-sessions.php", "/check-status.php", "/feedback.php", "/typing-cron.php"],
+    *["/search-chat.php?{}&records=9", "/api/search-chat.php?{}&records=9", "/search-secure.php?{}"],
+    *["/logged-status.php?{}", "/single-msg-buttons.php?{}", "/de.php?{}&mid=1", "/missing-image.php"],
+    "/index.php?{}&action=ssshout&remoteapp=true&cs=21633478&typing=off&msg_id=7&message=again",
+    *["/api/session?{}", "/api/search?{}&q=hello", "/download.php?{}", "/download.php?{}&format=csv"],
+    *["/socket.io/?EIO=4&transport=polling", "/socket.io/?EIO=3&transport=polling", "/assist/client.js", "/devices"],
+]
+OPERATORS_PATHS = ["/", "/healthz", "/readyz", "/api/summary", "/api/forums", "/api/plan"]
+
+# In this order: later commands use what earlier ones have changed.
+HUBCTL = [
+    *["status", "peers", "forums", "forums --peer p1 --limit 1", "forum show f178", f"forum show --name {FORUM}"],
+    *["tasks", "ids", "plan", "verify f178", "doctor", "top", "limits", "evidence", "bounds show", "static list"],
+    *["forum show f999", "peer pause p99", "peer remove p3", "forums --limit 0", "peer pause p3", "peer resume p3"],
+    *["forum replicas f178 2", "forum replicas f178 0", "invitations", "migrations", "events"],
+    *[f"forum post {FORUM} hi", f"forum tail {FORUM} --limit 1", "forum read-only f178", "forum read-only f178 --off"],
+    *["invite --owner ann", "invite list", "accounts list", "realtime users", "realtime connections", "realtime storm"],
+    *["forum close f178", "peer trust p1", "bounds set records=2000000"],
+]
+# Releases contradict one another here, so scripts name theirs with --compat.
+HUBCTL_WITH_COMPAT = ["peer drain p3", "peer remove p3 --yes", "hub remove h3"]
+
+# Counters appear with their first event. These count accidents, which a run may or may not have.
+ACCIDENTS = re.compile("hedged|unanswered|repeated|refused|turned_away|not_taken|compared|against_log")
+
+
+def fields(value: Any, path: str = "$") -> Answer:
+    """The type of every field of a JSON value, by its path."""
+    if isinstance(value, dict):
+        found = {path: "object"}
+        for key, member in value.items():
+            found |= fields(member, f"{path}.{key}")
+        return found
+    if isinstance(value, list):
+        found = {path: "array"}
+        for item in value:
+            found |= {key: kind for key, kind in fields(item, f"{path}[]").items() if kind != "null" or key not in found}
+        return found
+    return {path: {type(None): "null", bool: "boolean", str: "string"}.get(type(value), "number")}
+
+
+def differences(recorded: Answer, found: Answer) -> Iterator[str]:
+    """What a program that relies on `recorded` would miss. New fields, and items of lists that are empty now, are no loss."""
+    for key, was in recorded.items():
+        if key in found:
+            if found[key] != was and "null" not in (was, found[key]):
+                yield f"{key} was {was}, and is {found[key]}"
+            continue
+        parent = key.removesuffix("[]") if key.endswith("[]") else key.rpartition(".")[0]
+        if not key.startswith("$") or key == "$" or found.get(parent) == "object":
+            yield f"{key} is gone"
+
+
+def of_command(done: subprocess.CompletedProcess[str]) -> Answer:
+    answer = {"code": str(done.returncode)}
+    if "unrecognized subcommand" in done.stderr or "unexpected argument" in done.stderr:
+        return {"code": "unknown"}
+    try:
+        return answer | fields(json.loads(done.stdout or done.stderr))
+    except ValueError:
+        return answer
+
+
+def of_response(response: Response) -> Answer:
+    if response.status in (404, 501):
+        return {"code": "unknown"}
+    answer = {"code": str(response.status), "type": response.headers.get_content_type()}
+    try:
+        return answer | fields(response.json())
+    except ValueError:
+        return answer
+
+
+def metrics(system: System, port: str) -> Answer:
+    """The names of all samples of all hubs."""
+    responses = [fetch(f"http://{hub}/metrics") for hub in system.addresses(port)]
+    if not responses or responses[0].status != 200:
+        return {"code": "unknown"}
+    samples = [line for response in responses for line in response.body.decode().splitlines()]
+    # Quantiles of one hub have become buckets, which can be added up.
+    names = {re.split("[{ ]", line)[0] for line in samples if line.startswith("loop_") and "quantile=" not in line}
+    return {"code": "200"} | {name: "metric" for name in sorted(names) if not ACCIDENTS.search(name)}
+
+
+def spare_peer(system: System) -> str:
+    """The one of four peers that does not have the forum."""
+    replicas = json.loads(succeed(system.hubctl("--json", "forum", "show", "f178")))["replicas"]
+    return str(min({1, 2, 3, 4} - set(replicas), default=4))
+
+
+def probes(programs: Path, work: Path, hubctl_port: str, compat: list[str]) -> Iterator[Probe]:
+    def get(url: str, headers: dict[str, str] | None = None) -> Answer:
+        return of_response(fetch(url, headers=headers))
+
+    def hubctl(*words: str) -> Answer:
+        return of_command(system.hubctl("--json", *words, port=hubctl_port))
+
+    def command(program: str, *words: str | Path) -> Answer:
+        return of_command(run([programs / program, *words]))
+
+    with System(programs, work / "probed", "--peers", "4", env={"LOOP_HUB_DEVICES": "true"}) as system:
+        Visitor(system.hub(), SESSION).post(FORUM, "hello")
+        for path in BROWSERS_PATHS:
+            yield f"browsers' port: {path.replace('{}', '…')}", partial(get, system.hub() + path.format(QUERY))
+        operator = {"authorization": f"Bearer {system.admin_token()}", "accept": "application/json"}
+        for hub in system.addresses("ops")[:1]:
+            for path in OPERATORS_PATHS:
+                yield f"operators' port: {path}", partial(get, f"http://{hub}{path}", operator)
+        yield "browsers' port: /metrics", partial(metrics, system, "http")
+        yield "operators' port: /metrics", partial(metrics, system, "ops")
+        peer = ["--data-dir", str(system.data / "peer-1"), "--hub", system.addresses("grpc")[0]]
+        for words in ["--check", "status --json"]:
+            yield f"loop-peer {words}", partial(command, "loop-peer", *peer, *words.split())
+        yield "hubctl forum add f178 --to …", lambda: hubctl("forum", "add", "f178", "--to", spare_peer(system))
+        for words in HUBCTL:
+            yield f"hubctl {words}", partial(hubctl, *words.split())
+        for words in HUBCTL_WITH_COMPAT:
+            yield f"hubctl {words}", partial(hubctl, *compat, *words.split())
+
+    nobody = f"127.0.0.1:{free_ports(1)[0]}"
+    yield "hubctl status, without a hub", partial(command, "hubctl", "--hub", nobody, "--json", "status")
+    yield "loop-peer --check, without a hub", partial(command, "loop-peer", *peer[:2], "--hub", nobody, "--check")
+    yield "loop-hub --check", partial(command, "loop-hub", "--node-id", "1", "--join-token", "volunteers", "--check")
+    yield "loop-hub --check, without an id", partial(command, "loop-hub", "--check")
+    file = work / "forum.sql"
+    yield "loop-peer export", partial(command, "loop-peer", *peer[:2], "export", "178", "--out", file, "--json")
+    yield "loop-peer import", partial(command, "loop-peer", "--data-dir", work / "imported", "import", file, "--json")
+
+
+def record(programs: Path, work: Path, out: Path) -> None:
+    answers = {name: ask() for name, ask in probes(programs, work, "", [])}
+    lines = [
+        f" {json.dumps(name, ensure_ascii=False)}: {json.dumps(answer)}"
+        for name, answer in answers.items()
+        if answer["code"] != "unknown"
+    ]
+    (out / "answers.json").write_text("{\n" + ",\n".join(lines) + "\n}\n")
+
+
+def check(programs: Path, release: Path, work: Path) -> None:
+    recorded: dict[str, Answer] = json.loads((release / "answers.json").read_text())
+    # hubctl is run at the address that the release's `make run` gave it.
+    port = "ops" if "operators' port: /readyz" in recorded else "grpc"
+
+    def compare(name: str, ask: Callable[[], Answer]) -> None:
+        missed = list(differences(recorded[name], ask()))
+        require(not missed, f"{name}: {'; '.join(missed)}")
+
+    asked = set()
+    for name, ask in probes(programs, work, port, ["--compat", release.name]):
+        if name in recorded:
+            # A young group needs a moment until all is well.
+            eventually(partial(compare, name, ask))
+            asked.add(name)
+    require(asked == recorded.keys(), f"recorded, but no longer asked: {recorded.keys() - asked}")

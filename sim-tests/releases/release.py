@@ -1,0 +1,103 @@
+#!/usr/bin/env python3
+"""Records what a release offers and stores, and checks today's programs against all recorded releases."""
+
+import argparse
+import lzma
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+
+import answers
+import clients
+import device
+import options
+import stored
+from system import Mismatch, run, succeed
+
+HERE = Path(__file__).resolve().parent
+REPOSITORY = HERE.parents[1]
+LIST = HERE / "releases.txt"
+
+# Each check, with the file that a release has if it had the feature. Every release has the others.
+CHECKS: dict[str, tuple[Callable[[Path, Path, Path], None], str | None]] = {
+    "data": (stored.check_data, None),
+    "backup": (stored.check_backup, None),
+    "device": (device.check, "device.tar.xz"),
+    "options": (lambda programs, release, _: options.check(programs, release), None),
+    "answers": (answers.check, None),
+    "clients": (clients.check, "clients.tar.xz"),
+}
+
+
+def releases() -> list[str]:
+    """The names of all releases, oldest first."""
+    return [line.split()[0] for line in LIST.read_text().splitlines() if line and not line.startswith("#")]
+
+
+def git(*words: str) -> bytes:
+    return subprocess.run(["git", "-C", REPOSITORY, *words], capture_output=True, check=True).stdout
+
+
+def add(name: str, programs: Path, buf: Path) -> None:
+    """Runs the release's own programs, and keeps what they show in a folder of its name."""
+    commit = git("rev-parse", "--verify", f"{name}^{{commit}}").decode().strip()
+    if not commit.startswith(name):
+        sys.exit(f"release.py: name the release by its commit, such as {commit[:8]}")
+    if name in releases():
+        sys.exit(f"release.py: {name} is already in {LIST}")
+    with tempfile.TemporaryDirectory() as temporary:
+        work, out = Path(temporary), Path(temporary, "out")
+        out.mkdir()
+        options.record(programs, out)
+        answers.record(programs, work, out)
+        stored.record(programs, work, out)
+        if (programs / "loop-device").exists():
+            device.record(programs, work, out)
+        if git("ls-tree", commit, "proto/examples"):
+            archive = git("archive", commit, "proto/examples", "proto/loop/p2p/v1/forum.proto")
+            (out / "clients.tar.xz").write_bytes(lzma.compress(archive))
+        subprocess.run(["tar", "--extract", "--directory", work], input=git("archive", commit, "proto"), check=True)
+        # Hubs and peers of format 1 are migrated, not spoken to, so only the operators' service must stay.
+        is_format_1 = not (work / "proto/loop/p2p/v1/forum.proto").exists()
+        only = ["--type", "loop.p2p.v1.AdminService"] if is_format_1 else []
+        succeed(run([buf, "build", work / "proto", *only, "--exclude-source-info", "--output", out / "proto.binpb.gz"]))
+        shutil.copytree(out, HERE / name, dirs_exist_ok=True)
+    with LIST.open("a") as listed:
+        listed.write(f"{name} {commit}\n")
+    print(f"{name} is recorded in {HERE / name}")
+
+
+def check(names: list[str], programs: Path) -> None:
+    for name in names:
+        verify, needs = CHECKS[name]
+        concerned = [release for release in releases() if needs is None or (HERE / release / needs).exists()]
+        if not concerned:
+            sys.exit(f"release.py: no release has {needs}")
+        for release in concerned:
+            work = Path(tempfile.mkdtemp(prefix=f"release-{release}-"))
+            try:
+                verify(programs, HERE / release, work)
+            except Mismatch as mismatch:
+                sys.exit(f"{name} of release {release}: {mismatch}\nData and logs are in {work}")
+            shutil.rmtree(work)
+            print(f"{name} of release {release}: ok")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--programs", type=Path, required=True, help="folder with loop-hub and the other programs")
+    commands = parser.add_subparsers(dest="command", required=True)
+    commands.add_parser("add", help="record the programs as a release").add_argument("commit")
+    commands.add_parser("check", help="check the programs").add_argument("checks", nargs="+", choices=CHECKS)
+    args = parser.parse_args()
+    if args.command == "add":
+        add(args.commit, args.programs.resolve(), Path(sys.executable).with_name("buf"))
+    else:
+        check(args.checks, args.programs.resolve())
+
+
+if __name__ == "__main__":
+    main()

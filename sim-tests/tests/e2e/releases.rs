@@ -1,0 +1,34 @@
+//! What earlier releases offered and stored, against today's programs. The checks are in `sim-tests/releases`.
+
+use std::process::Command;
+
+use loop_sim_tests::{source::repository, system::binary};
+
+use crate::programs::python;
+
+fn run(script: &str, arguments: &[&str]) {
+    let programs = binary("loop-hub").with_file_name("");
+    let status = Command::new(python().unwrap())
+        .current_dir(repository().join("sim-tests/releases"))
+        .args([script, "--programs"])
+        .arg(programs)
+        .args(arguments)
+        .status()
+        .unwrap();
+    assert!(status.success(), "{script} {arguments:?}: {status}");
+}
+
+#[test]
+fn stored_data_of_every_release_opens_whole() {
+    run("release.py", &["check", "data", "backup", "device"]);
+}
+
+#[test]
+fn interfaces_of_every_release_still_work() {
+    run("release.py", &["check", "options", "answers", "clients"]);
+}
+
+#[test]
+fn other_formats_are_migrated_or_refused_without_loss() {
+    run("test_formats.py", &[]);
+}
