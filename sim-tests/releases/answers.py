@@ -128,6 +128,8 @@ def probes(programs: Path, work: Path, hubctl_port: str, compat: list[str]) -> I
         for hub in system.addresses("ops")[:1]:
             for path in OPERATORS_PATHS:
                 yield f"operators' port: {path}", partial(get, f"http://{hub}{path}", operator)
+        # Metrics of reads from peers appear with the first one, and hubs answer the requests above from their caches.
+        fetch(f"{system.hub()}/download.php?{QUERY}")
         yield "browsers' port: /metrics", partial(metrics, system, "http")
         yield "operators' port: /metrics", partial(metrics, system, "ops")
         peer = ["--data-dir", str(system.data / "peer-1"), "--hub", system.addresses("grpc")[0]]

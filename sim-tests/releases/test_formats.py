@@ -7,7 +7,7 @@ import sqlite3
 import subprocess
 import tempfile
 import unittest
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
 import answers
@@ -82,7 +82,7 @@ class Formats(unittest.TestCase):
     def test_real_group_is_migrated_by_one_command(self):
         data, recorded = stored.open_stored(FORMAT_1, "segment", self.work)
         hubs, peer = [data / "hub-1", data / "hub-3"], data / "peer-2"
-        old_hub = run([programs / "loop-hub", "--node-id", "1", "--data-dir", hubs[0]])
+        old_hub = run([programs / "loop-hub", "--node-id", "1", "--join-token", TOKEN, "--data-dir", hubs[0]])
         self.assertIn("loop-migrate", old_hub.stderr)
 
         with LoneHub(self.work / "new").running() as hub:
@@ -91,9 +91,14 @@ class Formats(unittest.TestCase):
             self.assertIn("named twice", run([*migrate, hubs[0], hubs[0], peer]).stderr)
             self.assertIn("Add the folders of more peers", run([*migrate, *hubs]).stderr)
 
-            # The volunteer has upgraded first, and needs no token.
+            # This volunteer has upgraded before the operator.
             with running("loop-peer", "--data-dir", peer, "--hub", hub.grpc):
                 eventually(lambda: require(list(peer.glob("format-1-*.sqlite3")), "its database is not kept"))
+            # A peer that is refused waits a minute before it tries again, so they start when they are known.
+            self.assertEqual(run([*migrate, *hubs, peer, "--register-only"]).returncode, 0)
+            with ExitStack() as peers:
+                for folder in data.glob("peer-*"):
+                    peers.enter_context(running("loop-peer", "--data-dir", folder, "--hub", hub.grpc))
                 done = run([*migrate, *hubs, peer])
                 self.assertEqual(done.returncode, 0, done.stderr)
                 for session, forums in recorded["messages"].items():
@@ -109,7 +114,7 @@ class Formats(unittest.TestCase):
         before = fingerprint(data / "hub-1")
         for command in [
             ["loop-local", "--data-dir", data],
-            ["loop-hub", "--node-id", "1", "--data-dir", data / "hub-1"],
+            ["loop-hub", "--node-id", "1", "--join-token", TOKEN, "--data-dir", data / "hub-1"],
             ["loop-peer", "--data-dir", data / "peer-1"],
         ]:
             refused = run([programs / command[0], *command[1:]])

@@ -71,7 +71,10 @@ mod tests {
     #[test]
     fn what_cannot_be_says_how_it_could() {
         assert!(Connections::within(100, None).unwrap_err().to_string().contains("ulimit -n"));
-        assert_eq!(Connections::within(1024, Some(16_000)).unwrap(), Connections::within(1024, None).unwrap());
+        assert_eq!(
+            Connections::within(1024, Some(16_000)).unwrap(),
+            Connections::within(1024, None).unwrap()
+        );
         assert_eq!(Connections::within(1024, Some(100)).unwrap().browsers, 100);
     }
 }
