@@ -143,6 +143,7 @@ if [ "$wanted" = bench ]; then
 fi
 
 cargo_tool cargo-nextest '^0.9'
+if ! cargo clippy --version >/dev/null 2>&1 || ! cargo fmt --version >/dev/null 2>&1; then rustup component add clippy rustfmt; fi
 if [ "$wanted" = verify ]; then cargo_tool cargo-deny '^0.20'; fi
 
 npm_packages scripts/linters "ESLint and TypeScript"

@@ -12,6 +12,9 @@ use tokio::process::Command;
 /// A machine that does much else at the same time must not lose its leader: a new one fails requests, as it should.
 const PATIENT: [&str; 4] = ["--election-min-ms", "2000", "--election-max-ms", "3000"];
 
+/// Nor a peer: the driver plays some that never answer, and a forum must not move to one of them.
+const PATIENT_WITH_PEERS: &str = "--hub-arg=--takeover-ms=30000 --hub-arg=--peer-heartbeat-ms=2000";
+
 /// Peers are counted on, and copies let go, as soon as they could be: what is moved for a moment is moved whole.
 const HURRIED: [&str; 4] = ["--peer-probation-s", "1", "--copy-grace-s", "0"];
 
@@ -251,18 +254,18 @@ type Workload = (String, fn(&[Value]));
 
 #[tokio::test]
 async fn every_workload_has_successes_and_no_failure() {
-    let suite = |engine: &str| format!("run --engine {engine} {SUITE}");
+    let suite = |engine: &str| format!("run --engine {engine} {SUITE} {PATIENT_WITH_PEERS}");
     let all: [Workload; 17] = [
         (suite("sled"), |rows| assert_suite("sled", rows)),
         (suite("segment"), |rows| assert_suite("segment", rows)),
         (HOT.to_owned(), assert_hot),
-        (PROJECTION.to_owned(), assert_projection),
-        (OBSERVERS.to_owned(), assert_observers),
-        (READS.to_owned(), assert_reads),
+        (format!("{PROJECTION} {PATIENT_WITH_PEERS}"), assert_projection),
+        (format!("{OBSERVERS} {PATIENT_WITH_PEERS}"), assert_observers),
+        (format!("{READS} {PATIENT_WITH_PEERS}"), assert_reads),
         (PROJECTION_CAP.to_owned(), assert_projection_cap),
-        (WATCH.to_owned(), assert_watch),
+        (format!("{WATCH} {PATIENT_WITH_PEERS}"), assert_watch),
         (MEET.to_owned(), assert_meet),
-        (OVERLOAD.to_owned(), assert_overload),
+        (format!("{OVERLOAD} {PATIENT_WITH_PEERS}"), assert_overload),
         (MIGRATE.to_owned(), assert_migrate),
         (GAP.to_owned(), assert_gap),
         (WAN.to_owned(), assert_wan),

@@ -217,17 +217,18 @@ impl Parts {
         let gateway = Arc::new(self.gateway());
         let guard = self.public_guard();
         let mut for_peers = self.for_peers();
-        // Release e4db57e serves operators on this port. Without --hub-listen, their service comes with those for hubs.
+        // Release e4db57e serves operators on this port. Without --hub-listen, it is also where hubs pass on their questions.
+        let operators_guard = guard.clone().or_else(|| ports.hubs.is_none().then(|| self.guard.clone()));
+        if let Some(guard) = operators_guard {
+            for_peers = for_peers.add_service(admin::guarded(AdminContext { guard, ..self.admin() }));
+        }
         if let Some(guard) = guard.clone() {
-            for_peers = for_peers.add_service(InterceptedService::new(ports::reflection(), guard.clone()));
-            if ports.hubs.is_some() {
-                for_peers = for_peers.add_service(admin::guarded(AdminContext { guard, ..self.admin() }));
-            }
+            for_peers = for_peers.add_service(InterceptedService::new(ports::reflection(), guard));
         }
         let mut servers = Vec::with_capacity(4);
         let (for_peers, streams, places) = match ports.hubs {
             Some(acceptor) => {
-                let routes = self.for_hubs(Services::default());
+                let routes = self.for_hubs(Services::new(admin::guarded(self.admin())));
                 let hubs =
                     ports::serve_hubs(acceptor, of.hubs, DRAIN_WITHIN, routes, io.clone(), down.clone());
                 servers.push(serving(hubs));
@@ -287,7 +288,7 @@ impl Parts {
         )
     }
 
-    /// `routes`, and what other hubs may call. They pass on operators' questions too.
+    /// `routes`, and what other hubs may call.
     fn for_hubs(&self, routes: Services) -> Services {
         let door = HubDoor {
             guard: RequireSecret::new(self.config.group_secret.as_ref()),
@@ -302,7 +303,6 @@ impl Parts {
         routes
             .add_service(InterceptedService::new(sized!(RaftServiceServer::new(raft)), door.clone()))
             .add_service(InterceptedService::new(sized!(HubServiceServer::new(self.hub_grpc())), door))
-            .add_service(admin::guarded(self.admin()))
     }
 
     fn serve_browsers(

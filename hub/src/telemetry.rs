@@ -206,6 +206,27 @@ pub fn describe() {
     }
 }
 
+/// Beginnings of samples, each with the beginning that it has in release `e4db57e`.
+const ALIASES: [(&str, &str); 6] = [
+    ("loop_connections{port=\"http\"}", "loop_http_connections"),
+    ("loop_connections_turned_away_total{port=\"http\"}", "loop_http_connections_turned_away_total"),
+    ("loop_rows_hedged_total", "loop_reads_hedged_total"),
+    ("loop_rows_unanswered_total", "loop_reads_unanswered_total"),
+    ("loop_rows_seconds_sum", "loop_read_seconds_sum"),
+    ("loop_rows_seconds_count", "loop_read_seconds_count"),
+];
+
+/// Appends a copy of each renamed sample under its former name.
+pub fn with_aliases(metrics: &str) -> String {
+    let mut text = metrics.to_owned();
+    for (current, former) in ALIASES {
+        for rest in metrics.lines().filter_map(|line| line.strip_prefix(current)) {
+            text.extend([former, rest, "\n"]);
+        }
+    }
+    text
+}
+
 #[cfg(test)]
 mod tests {
     use std::{collections::BTreeSet, fs, path::Path};
@@ -247,6 +268,16 @@ mod tests {
         for (_, name, help) in METRICS {
             assert!(help.ends_with('.') && help.len() < 120, "{name}: {help}");
         }
+    }
+
+    #[test]
+    fn aliases_copy_only_renamed_samples() {
+        let metrics = "# TYPE loop_connections gauge\n\
+                       loop_connections{port=\"http\"} 7\n\
+                       loop_connections{port=\"peers\"} 3\n\
+                       loop_rows_hedged_total 2\n";
+        let added = "loop_http_connections 7\nloop_reads_hedged_total 2\n";
+        assert_eq!(with_aliases(metrics), format!("{metrics}{added}"));
     }
 
     #[test]

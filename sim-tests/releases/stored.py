@@ -35,7 +35,8 @@ def record_stopped(programs: Path, work: Path, out: Path) -> dict[str, Any]:
     with System(programs, work / "sled", "--log-engine", "sled") as system:
         converse(system, range(16))
         whisper_and_delete(system)
-        contents = describe(system) | record_accounts_and_files(system, work)
+        succeed(system.hubctl("peer", "pause", "p2"))
+        contents = begin_draft(system) | describe(system) | record_accounts_and_files(system, work)
         has_backup = system.hubctl("backup", "--help").returncode == 0
         if has_backup:
             succeed(system.hubctl("backup", backup))
@@ -61,7 +62,7 @@ def record_crashed(programs: Path, work: Path) -> dict[str, Any]:
     with System(programs, data, *flags, env=SMALL_LOG) as system:
         converse(system, range(90, 92))
         whisper_and_delete(system)
-        contents = describe(system)
+        contents = begin_draft(system) | describe(system)
         system.crash()
     for peer in (work / "behind").iterdir():
         shutil.rmtree(data / peer.name)
@@ -92,6 +93,14 @@ def whisper_and_delete(system: System) -> None:
         ann.delete(forum, int(rows[-1]["id"]))
 
 
+def begin_draft(system: System) -> dict[str, Any]:
+    """Zoë begins a message, and pauses."""
+    zoe = Visitor(system.hub(), SESSIONS["Zoë"])
+    draft = zoe.post(FORUMS[1], "", typing="on", msg_id=999)
+    zoe.call("de.php", FORUMS[1], mid=draft, just_typing="on")
+    return {"draft": draft}
+
+
 def record_accounts_and_files(system: System, work: Path) -> dict[str, Any]:
     if system.hubctl("accounts", "--help").returncode != 0:
         return {}
@@ -110,7 +119,7 @@ def describe(system: System) -> dict[str, Any]:
     show = ["--json", "forum", "show", "--name"]
     forums = {forum: json.loads(succeed(system.hubctl(*show, forum)))["forum"] for forum in FORUMS}
     peers = json.loads(succeed(system.hubctl("--json", "peers")))["peers"]
-    return {"messages": messages, "forums": forums, "peers": {peer["name"]: peer["peer"] for peer in peers}}
+    return {"messages": messages, "forums": forums, "peers": {peer["name"]: [peer["peer"], peer["state"]] for peer in peers}}
 
 
 def open_stored(release: Path, engine: str, work: Path) -> tuple[Path, dict[str, Any]]:
@@ -133,10 +142,14 @@ def check_whole(system: System, recorded: dict[str, Any]) -> None:
     for session in recorded["messages"]:
         compare_messages(recorded["messages"][session], found["messages"][session])
     for kind in ("forums", "peers"):
-        require(found[kind] == recorded[kind], f"the ids of {kind} were {recorded[kind]}, and are {found[kind]}")
+        require(found[kind] == recorded[kind], f"the {kind} were {recorded[kind]}, and are {found[kind]}")
     check_account(system, recorded)
     if "published" in recorded:
         eventually(lambda: require(fetch(system.hub() + recorded["published"]).body == PUBLISHED.encode(), "no file"))
+
+    zoe = Visitor(system.hub(), SESSIONS["Zoë"])
+    zoe.shout(FORUMS[1], "begun before", shout_id=recorded["draft"], msg_id=999)
+    require(zoe.read(FORUMS[1])[0]["text"].endswith("begun before"), "a message that was being typed is lost")
 
     before = recorded["messages"][SESSIONS["Bob"]]
     bob, forum = Visitor(system.hub(), SESSIONS["Bob"]), FORUMS[0]

@@ -3,6 +3,7 @@
 import argparse
 import hashlib
 import json
+import shutil
 import sqlite3
 import subprocess
 import tempfile
@@ -81,7 +82,7 @@ class Formats(unittest.TestCase):
 
     def test_real_group_is_migrated_by_one_command(self):
         data, recorded = stored.open_stored(FORMAT_1, "segment", self.work)
-        hubs, peer = [data / "hub-1", data / "hub-3"], data / "peer-2"
+        hubs, peer = sorted(data.glob("hub-*")), data / "peer-2"
         old_hub = run([programs / "loop-hub", "--node-id", "1", "--join-token", TOKEN, "--data-dir", hubs[0]])
         self.assertIn("loop-migrate", old_hub.stderr)
 
@@ -89,6 +90,8 @@ class Formats(unittest.TestCase):
             migrate = [programs / "loop-migrate", "--hub", hub.ops, "--work-dir", self.work / "copies"]
             self.assertIn("Name those of a majority", run([*migrate, hubs[0], peer]).stderr)
             self.assertIn("named twice", run([*migrate, hubs[0], hubs[0], peer]).stderr)
+            copy = shutil.copytree(hubs[0], self.work / "copy-of-hub-1")
+            self.assertIn("Name those of a majority", run([*migrate, hubs[0], copy, peer]).stderr)
             self.assertIn("Add the folders of more peers", run([*migrate, *hubs]).stderr)
 
             # This volunteer has upgraded before the operator.
@@ -105,6 +108,18 @@ class Formats(unittest.TestCase):
                     stored.compare_messages(forums, {forum: Visitor(hub.url, session).read(forum) for forum in forums})
                 # A second migration could bring back what people have deleted since the first.
                 self.assertIn("this group is in use", run([*migrate, *hubs, peer]).stderr)
+
+    def test_loss_of_all_peers_must_be_accepted(self):
+        data, recorded = stored.open_stored(FORMAT_1, "segment", self.work)
+        for peer in data.glob("peer-*"):
+            shutil.rmtree(peer)
+        refused = run([programs / "loop-local", "--data-dir", data])
+        self.assertIn("LOOP_MIGRATE_ACCEPT_LOSS", refused.stderr)
+        with System(programs, data, env={"LOOP_MIGRATE_ACCEPT_LOSS": "true"}) as system:
+            self.assertIn("Older messages are lost in f178", system.output())
+            forum = stored.FORUMS[0]
+            kept = Visitor(system.hub(), stored.STRANGER).read(forum)
+            stored.compare_messages({forum: recorded["messages"][stored.STRANGER][forum][:3]}, {forum: kept[:3]})
 
     def test_newer_data_is_refused_unchanged(self):
         data, _ = stored.open_stored(FORMAT_1.with_name("6f0cca18"), "sled", self.work)
@@ -157,6 +172,13 @@ class Formats(unittest.TestCase):
             self.assertEqual([metrics(hub), metrics(hub, TOKEN[::-1]), metrics(hub, TOKEN)], [404, 403, 200])
             eventually(lambda: require(hubctl(hub, "--admin-token", TOKEN) == 0, "no answer"))
             self.assertEqual([hubctl(hub), hubctl(hub, "--admin-token", TOKEN[::-1])], [1, 1])
+
+    def test_strangers_on_the_port_for_peers_lock_no_operator_out(self):
+        with LoneHub(self.work / "new", "--admin-token", TOKEN).running() as hub:
+            ask = [programs / "hubctl", "ids", "--hub"]
+            guesses = (run([*ask, hub.grpc, "--admin-token", f"{guess:016}"]).stderr for guess in range(100))
+            self.assertTrue(any("too many wrong" in said for said in guesses))
+            self.assertNotIn("too many wrong", run([*ask, hub.ops, "--admin-token", TOKEN]).stderr)
 
     def test_hubs_without_a_port_for_operators_share_a_machine(self):
         hubs = [LoneHub(self.work / name) for name in ["one", "other"]]

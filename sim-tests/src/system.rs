@@ -24,7 +24,7 @@ pub const ADMIN_TOKEN: &str = "0123456789-operators-of-tests";
 const HURRIED: [(&str, &str); 2] = [("--peer-probation-s", "1"), ("--copy-grace-s", "0")];
 
 /// How long an operator's question may take: longer than an election.
-const ASK_WITHIN: Duration = Duration::from_secs(5);
+const ASK_WITHIN: Duration = Duration::from_secs(15);
 
 /// How long a hub may take to name a leader.
 const LEADER_WITHIN: Duration = Duration::from_secs(20);

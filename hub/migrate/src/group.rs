@@ -6,7 +6,9 @@ use anyhow::{Context, Result, bail, ensure};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use loop_admin::Admin;
-use loop_proto::v1::{self, PeerState, import_part::Kind as Part, show_forum_request::Which};
+use loop_proto::v1::{
+    self, PeerState, fact::Kind as Row, import_part::Kind as Part, show_forum_request::Which,
+};
 use loop_raft_store::machine::level;
 use prost::Message;
 use tokio::time::{Instant, sleep};
@@ -22,14 +24,17 @@ const FORMED_WITHIN: Duration = Duration::from_secs(60);
 /// Forums are placed on the peers that are connected. After the first peer, the import waits so long for this many.
 const MORE_PEERS_WITHIN: Duration = Duration::from_secs(20);
 const PEERS_WANTED: usize = 3;
+/// A shorter wait is not worth a message.
+const TOLD_AFTER: Duration = Duration::from_secs(2);
 /// How long peers may take to store a forum and report its digest.
 const DIGEST_WITHIN: Duration = Duration::from_secs(600);
 const VERIFIED_AT_ONCE: usize = 16;
+const DRAFTS_PER_PART: usize = 8;
 
-/// Registers the old peers with their ids and secrets. Those that were paused, draining or removed remain so.
+/// Registers the old peers with their ids and secrets. Those that were removed remain so.
 pub async fn register_peers(admin: &Admin, history: &History) -> Result<()> {
     let deadline = Instant::now() + FORMED_WITHIN;
-    while admin.status().await?.level < level::MIGRATED_SESSIONS {
+    while admin.status().await?.level < level::MIGRATION {
         ensure!(
             Instant::now() < deadline,
             "the new hubs have not formed a group, or not all of them run this version: see `hubctl status`"
@@ -41,24 +46,18 @@ pub async fn register_peers(admin: &Admin, history: &History) -> Result<()> {
         let part = v1::ImportPeer { peer_id, name, secret_hash: peer.secret_hash.clone(), owner, network };
         let part = v1::ImportPart { kind: Some(Part::Peer(part)) };
         admin.import(part.encode_to_vec().into(), Bytes::new()).await?;
-        if let Some(state) = restriction(peer.state) {
-            admin.set_peer_state(peer_id, state).await?;
+        if peer.state == i32::from(PeerState::Removed) {
+            admin.set_peer_state(peer_id, PeerState::Removed).await?;
         }
     }
     Ok(())
 }
 
-/// The state of a peer that takes no forums.
-fn restriction(state: i32) -> Option<PeerState> {
-    PeerState::try_from(state)
-        .ok()
-        .filter(|state| !matches!(state, PeerState::Unspecified | PeerState::Active))
-}
-
 /// Waits until a peer is connected that can store the forums.
 pub async fn wait_for_peers(admin: &Admin, history: &History) -> Result<()> {
-    let active = history.peers.iter().filter(|peer| restriction(peer.state).is_none()).count();
-    let (begun, mut first_at, mut is_told) = (Instant::now(), None, false);
+    let active = history.peers.iter().filter(|peer| peer.state != i32::from(PeerState::Removed)).count();
+    let (begun, mut first_at) = (Instant::now(), None);
+    let (mut told_of_first, mut told_of_more) = (false, false);
     loop {
         let is_usable =
             |peer: &&v1::PeerInfo| peer.connected_to.is_some() && peer.state() == PeerState::Active;
@@ -68,11 +67,13 @@ pub async fn wait_for_peers(admin: &Admin, history: &History) -> Result<()> {
             if connected >= active.min(PEERS_WANTED) || waited >= MORE_PEERS_WITHIN {
                 return Ok(());
             }
-        } else if !is_told && begun.elapsed() >= Duration::from_secs(2) {
+            if waited >= TOLD_AFTER && !std::mem::replace(&mut told_of_more, true) {
+                eprintln!("loop-migrate: waiting up to {MORE_PEERS_WITHIN:?} for more peers");
+            }
+        } else if begun.elapsed() >= TOLD_AFTER && !std::mem::replace(&mut told_of_first, true) {
             eprintln!(
                 "loop-migrate: waiting for a peer. Start an upgraded one with its old folder, or a new one"
             );
-            is_told = true;
         }
         sleep(POLL_INTERVAL).await;
     }
@@ -104,11 +105,38 @@ async fn verify_forum(admin: &Admin, forum: &Forum) -> Result<()> {
     Ok(())
 }
 
-/// Sets the numbers of replicas that operators had chosen.
-pub async fn restore_replica_counts(admin: &Admin, history: &History, contents: &Contents) -> Result<()> {
+/// Stores the unfinished messages. A browser that sends one names its id, and an unknown id would be ignored.
+pub async fn restore_drafts(admin: &Admin, contents: &Contents) -> Result<()> {
+    for forum in &contents.forums {
+        let state = v1::ImportState {
+            forum_id: forum.id,
+            had: Some(contents.head),
+            is_migration: true,
+            ..Default::default()
+        };
+        for drafts in forum.drafts.chunks(DRAFTS_PER_PART) {
+            let rows = drafts
+                .iter()
+                .map(|draft| v1::Fact { kind: Some(Row::MessageStored(draft.clone())) })
+                .collect();
+            let rows = v1::ImportRows { forum_key: Bytes::copy_from_slice(&forum.key.0), rows };
+            let part = v1::ImportPart { kind: Some(Part::Rows(rows)) };
+            admin.import(part.encode_to_vec().into(), state.encode_to_vec().into()).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Restores what operators had set. Peers are paused last, because the import may have no others.
+pub async fn restore_settings(admin: &Admin, history: &History, contents: &Contents) -> Result<()> {
     for forum in &contents.forums {
         if let Some(replicas) = history.replicas.get(&forum.id) {
             admin.set_forum_replicas(forum.id, *replicas).await?;
+        }
+    }
+    for (peer_id, peer) in (1..).zip(&history.peers) {
+        if let Ok(state @ (PeerState::Paused | PeerState::Draining)) = PeerState::try_from(peer.state) {
+            admin.set_peer_state(peer_id, state).await?;
         }
     }
     Ok(())

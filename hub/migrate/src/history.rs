@@ -44,6 +44,15 @@ impl ForumRows {
     }
 }
 
+/// A forum whose beginning the hubs have forgotten.
+pub struct TrimmedForum {
+    pub key: Bytes,
+    /// The cursor from which a peer's copy has all that the hubs lack.
+    pub cursor_needed: u64,
+    /// Whether anybody had written in it when the snapshot was taken. In format 1, a read also opens a forum.
+    was_written: bool,
+}
+
 /// Everything that a migration takes from the hubs.
 #[derive(Default)]
 pub struct History {
@@ -51,8 +60,8 @@ pub struct History {
     pub peers: Vec<wire::PeerFrame>,
     /// The changes that the hubs still have, by forum.
     pub forums: BTreeMap<u32, ForumRows>,
-    /// Forums whose earlier changes only peers have, each with the cursor that a peer's copy needs.
-    pub trimmed: BTreeMap<u32, u64>,
+    /// Forums whose earlier changes only peers have.
+    pub trimmed: BTreeMap<u32, TrimmedForum>,
     pub users: BTreeMap<u32, v1::UserStored>,
     pub sessions: BTreeMap<String, v1::ImportSession>,
     /// The numbers of replicas that operators have set, by forum.
@@ -81,6 +90,11 @@ impl History {
             command.answer_task.take_if(|answer| answer.epoch < epochs[&answer.task_id]);
             history.apply(command)?;
         }
+        // A forum's row is its first change. If the hubs still have that, they have all the others.
+        history.trimmed.retain(|id, forum| match history.forums.get(id) {
+            Some(rows) => rows.row.is_none(),
+            None => forum.was_written,
+        });
         Ok(history)
     }
 
@@ -95,7 +109,9 @@ impl History {
             let forum = wire::ForumFrame::decode(next_frame(frames)?)?;
             self.replicas.extend(forum.replicas_wanted.map(|replicas| (id, replicas)));
             if head.trimmed_through > 0 {
-                self.trimmed.insert(id, forum.newest_record.min(head.trimmed_through));
+                let cursor_needed = forum.newest_record.min(head.trimmed_through);
+                let was_written = forum.tasks_appended > 0;
+                self.trimmed.insert(id, TrimmedForum { key: forum.key, cursor_needed, was_written });
             }
         }
         skip_frames(frames, [head.invitations_open, head.invitations_ended, head.trimmed_tasks])?;
@@ -105,8 +121,6 @@ impl History {
             epochs.extend(record.task_id.map(|task| (task, u64::MAX)));
             self.merge_facts(record.facts)?;
         }
-        // A forum's row is its first change. If the hubs still have that, they have all the others.
-        self.trimmed.retain(|id, _| self.forums.get(id).is_none_or(|forum| forum.row.is_none()));
         skip_frames(frames, [head.open_records, head.answered, head.proposals])?;
         for _ in 0..head.sessions {
             self.store_session(wire::SessionFrame::decode(next_frame(frames)?)?.record);
@@ -249,6 +263,22 @@ mod tests {
         let user = |commands| History::read(None, commands).unwrap().sessions["a"].user_id;
         assert_eq!(user(vec![read(0, 414), read(0, 1414)]), 414);
         assert_eq!(user(vec![read(0, 414), read(3, 1414)]), 1414);
+    }
+
+    #[test]
+    fn only_trimmed_forums_with_messages_need_a_peer() {
+        let head = wire::SnapshotHead { forums: 2, trimmed_through: 50, ..Default::default() };
+        let mut frames = head.encode_length_delimited_to_vec();
+        for tasks_appended in [0, 3] {
+            let forum = wire::ForumFrame { newest_record: 40, tasks_appended, ..Default::default() };
+            forum.encode_length_delimited(&mut frames).unwrap();
+        }
+        let needed = |commands| {
+            let trimmed = History::read(Some(frames.clone().into()), commands).unwrap().trimmed;
+            trimmed.into_iter().map(|(id, forum)| (id, forum.cursor_needed)).collect::<Vec<_>>()
+        };
+        assert_eq!(needed(Vec::new()), [(179, 40)]);
+        assert_eq!(needed(vec![answer(60, 1, message(MessageStatus::Final, 414))]), [(178, 40), (179, 40)]);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Reads the data folders of hubs of format 1, and chooses the one that has every acknowledged write.
 
-use std::{fs, io, path::Path};
+use std::{collections::BTreeSet, fs, io, path::Path};
 
 use anyhow::{Context, Result, bail, ensure};
 use bytes::{Buf, Bytes};
@@ -15,6 +15,7 @@ use loop_raft_store::{
 };
 use openraft::{EntryPayload, RaftLogReader};
 use prost::Message;
+use sha2::{Digest, Sha256};
 
 use crate::history::History;
 
@@ -30,15 +31,17 @@ struct HubData {
     membership: Membership,
     snapshot: Option<Bytes>,
     commands: Vec<Bytes>,
+    /// The hash of the log's files.
+    files_sha256: [u8; 32],
 }
 
 /// Reads the hub with the most recent log. Among a majority of hubs, that one has every committed entry.
-pub async fn read_newest(hubs: &[&Path], copies: &Path) -> Result<History> {
+pub async fn read_newest(hubs: &[&Path], copies: &Path, accepts_loss: bool) -> Result<History> {
     ensure!(
         !hubs.is_empty(),
         "no folder of a hub is named: only hubs have the newest messages and the sessions"
     );
-    let (mut newest, mut readable) = (HubData::default(), 0);
+    let (mut newest, mut readable, mut distinct) = (HubData::default(), 0, BTreeSet::new());
     for dir in hubs {
         match read(dir, &copies.join("hub")).await {
             // A hub that has lost its data says nothing about what was committed.
@@ -47,6 +50,7 @@ pub async fn read_newest(hubs: &[&Path], copies: &Path) -> Result<History> {
             }
             Ok(hub) => {
                 readable += 1;
+                distinct.insert(hub.files_sha256);
                 if hub.last > newest.last {
                     newest = hub;
                 }
@@ -56,10 +60,12 @@ pub async fn read_newest(hubs: &[&Path], copies: &Path) -> Result<History> {
     }
     ensure!(readable > 0, "none of the hubs' folders can be read");
     let voters = newest.membership.voter_ids().count();
+    // A folder does not say which hub it is of. Equal ones may be copies of the same, so they count only in a complete set.
     ensure!(
-        readable > voters / 2,
-        "the group had {voters} hubs, and the folders of only {readable} can be read. Name those of a majority: fewer may \
-         lack acknowledged messages"
+        readable >= voters || distinct.len() > voters / 2 || accepts_loss,
+        "the group had {voters} hubs, and only {} different folders can be read. Name those of a majority: fewer may lack \
+         acknowledged messages. If the others are gone for good, set LOOP_MIGRATE_ACCEPT_LOSS=true",
+        distinct.len()
     );
     History::read(newest.snapshot, newest.commands)
 }
@@ -79,7 +85,9 @@ async fn read(dir: &Path, copy: &Path) -> Result<HubData> {
     if copy.exists() {
         fs::remove_dir_all(copy)?;
     }
-    copy_tree(&dir.join(LOG_FOLDER), copy).context("cannot copy its log into the work folder")?;
+    let mut sha = Sha256::new();
+    copy_tree(&dir.join(LOG_FOLDER), copy, &mut sha).context("cannot copy its log into the work folder")?;
+    hub.files_sha256 = sha.finalize().into();
     let mut log = match log_store::open(LogStoreConfig::new(copy, Engine::Sled)) {
         Err(LogError::OtherEngine { .. }) => log_store::open(LogStoreConfig::new(copy, Engine::Segment)),
         opened => opened,
@@ -122,15 +130,19 @@ fn split_snapshot(mut file: Bytes) -> Result<(SnapshotMeta, Bytes)> {
     Ok((snapshot_meta_from_proto(&meta)?, file.slice(STATE_MAGIC.len()..file.len() - 4)))
 }
 
-fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
+/// Copies a folder, and adds the contents of its files to `sha`.
+fn copy_tree(from: &Path, to: &Path, sha: &mut Sha256) -> io::Result<()> {
     fs::create_dir(to)?;
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        if entry.file_type()?.is_dir() {
-            copy_tree(&entry.path(), &to.join(entry.file_name()))?;
+    let mut names: Vec<_> =
+        fs::read_dir(from)?.map(|entry| Ok(entry?.file_name())).collect::<io::Result<_>>()?;
+    names.sort();
+    for name in names {
+        if from.join(&name).is_dir() {
+            copy_tree(&from.join(&name), &to.join(&name), sha)?;
         } else {
-            // `fs::copy` would keep the permissions of a read-only backup.
-            io::copy(&mut fs::File::open(entry.path())?, &mut fs::File::create(to.join(entry.file_name()))?)?;
+            let content = fs::read(from.join(&name))?;
+            sha.update(&content);
+            fs::write(to.join(&name), content)?;
         }
     }
     Ok(())

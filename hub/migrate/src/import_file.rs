@@ -29,6 +29,9 @@ use crate::{
 /// So many sessions fit into one piece of the file, also with the longest names.
 const SESSIONS_PER_PART: usize = 100;
 
+/// Hubs remember an unfinished message for a day, too.
+const DRAFT_AGE_S: u64 = 24 * 60 * 60;
+
 /// The address of private messages that reach nobody.
 const NOBODY: &str = "0.0.0.0";
 
@@ -39,40 +42,69 @@ pub struct Forum {
     pub key: ForumKey,
     /// The digest of its rows, as peers compute it.
     pub digest: [u8; 32],
+    /// Its unfinished messages, hidden. They are not in the file, because hubs remove them after a while.
+    pub drafts: Vec<v1::MessageStored>,
 }
 
 /// What the file contains.
 #[derive(Default)]
 pub struct Contents {
+    pub head: v1::ImportHead,
     pub forums: Vec<Forum>,
     messages: usize,
     sessions: usize,
     peers: usize,
-    unfinished: usize,
+    /// Messages that were dated in the future.
+    redated: usize,
+    /// Forums whose older messages were given up.
+    lost: Vec<u32>,
 }
 
 impl fmt::Display for Contents {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { forums, messages, sessions, peers, unfinished } = self;
-        write!(f, "Migrated and verified: {} forums, {messages} messages, ", forums.len())?;
-        write!(f, "{sessions} sessions, {peers} peers.")?;
-        if *unfinished > 0 {
-            write!(f, " Left out: {unfinished} \"typing\" notices of messages that were never sent.")?;
+        let Self { forums, messages, sessions, peers, redated, lost, .. } = self;
+        write!(f, "Migrated and verified. Forums: {}, messages: {messages}, ", forums.len())?;
+        write!(f, "sessions: {sessions}, peers: {peers}.")?;
+        if *redated > 0 {
+            write!(
+                f,
+                " {redated} messages were dated in the future, and now have the time of the migration."
+            )?;
+        }
+        if !lost.is_empty() {
+            write!(f, " Older messages are lost in {}.", listed(lost))?;
         }
         Ok(())
     }
 }
 
-/// Writes the file. The same folders always give the same bytes, so that an interrupted import continues.
-pub fn write(path: &Path, history: &History, peers: &[PeerData]) -> Result<Contents> {
+fn listed(forums: &[u32]) -> String {
+    forums.iter().map(|id| format!("f{id}")).collect::<Vec<_>>().join(", ")
+}
+
+/// Writes the file. The same arguments always give the same bytes, so that an interrupted import continues.
+pub fn write(
+    path: &Path,
+    history: &History,
+    peers: &[PeerData],
+    now_s: u64,
+    accepts_loss: bool,
+) -> Result<Contents> {
     let sources = Sources::choose(history, peers)?;
+    let lost = sources.incomplete();
+    ensure!(
+        lost.is_empty() || accepts_loss,
+        "the hubs have forgotten the older messages of these forums, and none of the peers' folders has all of them: {}. Add \
+         the folders of more peers. If these are gone for good, set LOOP_MIGRATE_ACCEPT_LOSS=true",
+        listed(&lost)
+    );
     let mut users = history.users.clone();
     for peer in peers {
         users.extend(peer.users()?.into_iter().map(|user| (user.id, user)));
     }
     let head = sources.head(&users)?;
     let file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
-    let mut out = Writer { parts: ImportWriter::new(BufWriter::new(file))? };
+    let mut out = Writer { parts: ImportWriter::new(BufWriter::new(file))?, now_s };
     out.part(Part::MigrationHead(head))?;
     out.rows(&Bytes::new(), users.into_values().map(|user| Row::UserStored(import::user(user))))?;
     let sessions: Vec<v1::ImportSession> = history.sessions.values().cloned().collect();
@@ -80,7 +112,7 @@ pub fn write(path: &Path, history: &History, peers: &[PeerData]) -> Result<Conte
         out.part(Part::Sessions(v1::ImportSessions { sessions: sessions.to_vec() }))?;
     }
     let mut contents =
-        Contents { sessions: sessions.len(), peers: history.peers.len(), ..Contents::default() };
+        Contents { head, lost, sessions: sessions.len(), peers: history.peers.len(), ..Contents::default() };
     let mut next = FIRST_FORUM;
     for id in sources.forums() {
         let rows = sources.rows(id)?;
@@ -95,7 +127,7 @@ pub fn write(path: &Path, history: &History, peers: &[PeerData]) -> Result<Conte
             out.part(Part::Forum(v1::ImportForum { key: Bytes::copy_from_slice(&key.0), row }))?;
         }
         next = next.max(id + 1);
-        out.forum(rows, head, &mut contents).with_context(|| format!("forum f{id}"))?;
+        out.forum(rows, &mut contents).with_context(|| format!("forum f{id}"))?;
     }
     out.parts.end()?;
     Ok(contents)
@@ -109,7 +141,6 @@ struct Sources<'a> {
 }
 
 impl<'a> Sources<'a> {
-    /// Fails if a forum would lack messages.
     fn choose(history: &'a History, peers: &'a [PeerData]) -> Result<Self> {
         let mut by_cursor: Vec<&PeerData> = peers.iter().collect();
         by_cursor.sort_by_key(|peer| peer.cursor);
@@ -117,20 +148,15 @@ impl<'a> Sources<'a> {
         for peer in by_cursor {
             copies.extend(peer.forums()?.into_iter().map(|forum| (forum, peer)));
         }
-        let lacking = history
-            .trimmed
-            .iter()
-            .filter(|(forum, needed)| copies.get(*forum).is_none_or(|peer| peer.cursor < **needed));
-        let lacking: Vec<String> = lacking.map(|(forum, _)| format!("f{forum}")).collect();
-        ensure!(
-            lacking.is_empty(),
-            "the hubs have forgotten the older messages of {} forums, and none of the peers' folders has all of these: {}{}. \
-             Add the folders of more peers",
-            lacking.len(),
-            lacking[..lacking.len().min(20)].join(", "),
-            if lacking.len() > 20 { ", …" } else { "" }
-        );
         Ok(Self { history, copies })
+    }
+
+    /// The forums that would lack messages.
+    fn incomplete(&self) -> Vec<u32> {
+        let trimmed = self.history.trimmed.iter();
+        let lacking = trimmed
+            .filter(|(id, forum)| self.copies.get(*id).is_none_or(|peer| peer.cursor < forum.cursor_needed));
+        lacking.map(|(id, _)| *id).collect()
     }
 
     fn forums(&self) -> BTreeSet<u32> {
@@ -140,6 +166,12 @@ impl<'a> Sources<'a> {
     fn rows(&self, forum: u32) -> Result<ForumRows> {
         let mut rows = self.copies.get(&forum).map(|peer| peer.rows(forum)).transpose()?.unwrap_or_default();
         rows.merge(self.history.forums.get(&forum).cloned().unwrap_or_default());
+        // Without any copy, the forum's title is lost too. Its name still finds the newer messages.
+        if let Some(trimmed) = self.history.trimmed.get(&forum) {
+            let (access, passcode) =
+                (v1::ForumAccess::Public.into(), HEXLOWER_PERMISSIVE.encode(&trimmed.key));
+            rows.row.get_or_insert(v1::ForumStored { id: forum, access, passcode, ..Default::default() });
+        }
         Ok(rows)
     }
 
@@ -162,6 +194,8 @@ impl<'a> Sources<'a> {
 
 struct Writer<W> {
     parts: ImportWriter<W>,
+    /// Hubs take no message that is dated later than this.
+    now_s: u64,
 }
 
 impl<W: Write> Writer<W> {
@@ -187,28 +221,39 @@ impl<W: Write> Writer<W> {
         if part.rows.is_empty() { Ok(()) } else { self.part(Part::Rows(part)) }
     }
 
-    fn forum(&mut self, rows: ForumRows, head: v1::ImportHead, contents: &mut Contents) -> Result<()> {
+    fn forum(&mut self, rows: ForumRows, contents: &mut Contents) -> Result<()> {
+        let head = contents.head;
         let row = rows.row.context("it has messages, but no row with its name")?;
         let key = HEXLOWER_PERMISSIVE.decode(row.passcode.as_bytes()).ok();
         let key = key.and_then(|key| ForumKey::from_bytes(&key)).context("its name is damaged")?;
         let (id, key_bytes) = (row.id, Bytes::copy_from_slice(&key.0));
         self.part(Part::Forum(v1::ImportForum { key: key_bytes.clone(), row: Some(row.clone()) }))?;
 
-        let (shown, others): (Vec<_>, Vec<_>) = rows.messages.into_values().partition(import::is_shown);
+        let messages =
+            rows.messages.into_values().map(|message| with_known_recipient(message, head.user_last));
+        let (shown, others): (Vec<_>, Vec<_>) = messages.partition(import::is_shown);
         contents.messages += shown.len();
-        contents.unfinished += others.iter().filter(|message| message.active).count();
-        let messages = shown
-            .into_iter()
-            .map(|message| Row::MessageStored(with_known_recipient(message, head.user_last)));
+        contents.redated += shown.iter().filter(|message| message.shouted_at_s > self.now_s).count();
+        let drafts = recent_drafts(others, &shown);
+        let messages = shown.into_iter().map(Row::MessageStored);
         let subscriptions = rows.subscriptions.into_values().map(Row::SubscriptionStored);
         // Hubs make markup harmless, so the digest is that of the rows as they will store them.
         let as_stored = Raised { had: head, keeps_sessions: true, ..Raised::default() };
         let all = [Row::ForumStored(row)].into_iter().chain(subscriptions).chain(messages);
-        let all: Option<Vec<Row>> = all.map(|row| as_stored.row(row, ForumId::new(id), u64::MAX)).collect();
+        let all: Option<Vec<Row>> = all.map(|row| as_stored.row(row, ForumId::new(id), self.now_s)).collect();
         let all = all.context("one of its rows is damaged")?;
-        contents.forums.push(Forum { id, key, digest: digest(&all) });
+        contents.forums.push(Forum { id, key, digest: digest(&all), drafts });
         self.rows(&key_bytes, all.into_iter().skip(1))
     }
+}
+
+/// The unfinished messages that their authors may still send. Format 1 keeps all of them for ever.
+fn recent_drafts(mut others: Vec<v1::MessageStored>, shown: &[v1::MessageStored]) -> Vec<v1::MessageStored> {
+    let newest_s = shown.iter().chain(&others).map(|message| message.shouted_at_s).max().unwrap_or(0);
+    others.retain(|message| {
+        message.status() == v1::MessageStatus::Typing && newest_s - message.shouted_at_s <= DRAFT_AGE_S
+    });
+    others.into_iter().map(|draft| v1::MessageStored { active: false, ..draft }).collect()
 }
 
 /// A browser can name any number as the recipient. One that nobody has yet would be given to a stranger.

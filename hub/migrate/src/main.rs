@@ -16,13 +16,13 @@ use std::{
     os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
     process::ExitCode,
-    time::Duration,
+    time::{Duration, UNIX_EPOCH},
 };
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Parser;
 use loop_admin::Admin;
-use loop_net::doctor::is_locked;
+use loop_net::{doctor::is_locked, private_file};
 use loop_proto::hub_folder::LOG_FOLDER;
 use loop_raft_store::log_store::disk;
 
@@ -31,12 +31,12 @@ use crate::peer_data::PeerData;
 /// How long a hub may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Marks a work folder as this program's own, because it is deleted in the end.
+/// Marks a work folder as this program's own, because it is deleted in the end. Its date is that of the first attempt.
 const WORK_MARK: &str = "made-by-loop-migrate";
 
 /// Copies the data of release e4db57e (format 1) into a new group of hubs, and verifies it.
 ///
-/// Stop the old hubs and peers, and start new hubs with empty data folders. Messages, users, forums and peers
+/// Stop the old hubs, and start new hubs with empty data folders. Messages, users, forums and peers
 /// keep their ids, and visitors keep their sessions. The old folders are only read. If this is interrupted,
 /// run it again: it continues.
 #[derive(Parser)]
@@ -65,6 +65,9 @@ struct Args {
     /// Only check the old folders and register the old peers, so that these can connect
     #[arg(long)]
     register_only: bool,
+    /// Go on although folders of hubs or peers are missing. Messages that only these had are lost
+    #[arg(long, env = "LOOP_MIGRATE_ACCEPT_LOSS")]
+    accept_loss: bool,
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -84,16 +87,16 @@ async fn migrate(args: Args) -> Result<()> {
         admin = admin.with_token(token.into())?;
     }
     let (hubs, peers) = classify(&args.folders)?;
-    let copies = prepare_work_dir(&args.work_dir)
+    let (copies, begun_s) = prepare_work_dir(&args.work_dir)
         .with_context(|| format!("cannot use the work folder {}", args.work_dir.display()))?;
-    let history = hub_data::read_newest(&hubs, &copies).await?;
+    let history = hub_data::read_newest(&hubs, &copies, args.accept_loss).await?;
     let open = |(at, dir): (usize, &&Path)| {
         PeerData::open(dir, &copies.join(format!("peer-{at}")), &history)
             .with_context(|| format!("cannot read the peer's folder {}", dir.display()))
     };
     let peers: Vec<PeerData> = peers.iter().enumerate().map(open).collect::<Result<_>>()?;
     let file = args.work_dir.join("format-1.loop");
-    let contents = import_file::write(&file, &history, &peers)?;
+    let contents = import_file::write(&file, &history, &peers, begun_s, args.accept_loss)?;
 
     group::register_peers(&admin, &history).await?;
     if args.register_only {
@@ -101,8 +104,15 @@ async fn migrate(args: Args) -> Result<()> {
     }
     group::wait_for_peers(&admin, &history).await?;
     loop_hubctl::import(&admin, &file, true).await?;
-    group::verify(&admin, &contents).await?;
-    group::restore_replica_counts(&admin, &history, &contents).await?;
+    // Drafts change the digests, so a later attempt with the same group must not compare them again.
+    let group_id = admin.status().await?.group().unwrap_or_default();
+    let verified = args.work_dir.join(format!("verified-{group_id:016x}"));
+    if !verified.exists() {
+        group::verify(&admin, &contents).await?;
+        private_file::replace(&verified, b"")?;
+    }
+    group::restore_drafts(&admin, &contents).await?;
+    group::restore_settings(&admin, &history, &contents).await?;
     fs::remove_dir_all(&args.work_dir)
         .with_context(|| format!("cannot delete {}", args.work_dir.display()))?;
     println!("{contents}");
@@ -130,22 +140,26 @@ fn classify(folders: &[PathBuf]) -> Result<(Vec<&Path>, Vec<&Path>)> {
         } else {
             bail!("{} is the data folder of neither a hub nor a peer", dir.display());
         };
-        ensure!(!is_locked(&lock)?, "{} is in use: stop the old hubs and peers first", dir.display());
+        ensure!(!is_locked(&lock)?, "{} is in use: stop the program that runs on it", dir.display());
     }
     Ok((hubs, peers))
 }
 
-/// Creates the work folder if it is missing, and returns an empty folder for copies in it.
-fn prepare_work_dir(dir: &Path) -> Result<PathBuf> {
+/// Creates the work folder if it is missing. Returns an empty folder for copies in it, and when the migration has begun.
+fn prepare_work_dir(dir: &Path) -> Result<(PathBuf, u64)> {
     // The copies contain private messages and sessions.
     DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
     let is_ours = dir.join(WORK_MARK).exists() || fs::read_dir(dir)?.next().is_none();
     ensure!(is_ours, "it contains other files; name a new folder with --work-dir");
-    fs::write(dir.join(WORK_MARK), "")?;
+    let mark = dir.join(WORK_MARK);
+    if !mark.exists() {
+        fs::write(&mark, "")?;
+    }
+    let begun_s = fs::metadata(&mark)?.modified()?.duration_since(UNIX_EPOCH)?.as_secs();
     let copies = dir.join("copies");
     if copies.exists() {
         fs::remove_dir_all(&copies)?;
     }
     DirBuilder::new().mode(0o700).create(&copies)?;
-    Ok(copies)
+    Ok((copies, begun_s))
 }

@@ -155,8 +155,12 @@ pub struct PeerFrame {
 /// A forum. Its id follows from its position among the forums.
 #[derive(Message)]
 pub struct ForumFrame {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub key: Bytes,
     #[prost(uint64, tag = "5")]
     pub newest_record: u64,
+    #[prost(uint64, tag = "6")]
+    pub tasks_appended: u64,
     #[prost(uint32, optional, tag = "8")]
     pub replicas_wanted: Option<u32>,
 }

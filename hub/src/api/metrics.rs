@@ -16,16 +16,7 @@ use hyper::body::Incoming;
 use loop_hub_edge::{Mount, Probes};
 
 use super::admin::{Guard, Refused};
-
-/// Beginnings of samples, each with the beginning that it has in release `e4db57e`.
-const ALIASES: [(&str, &str); 6] = [
-    ("loop_connections{port=\"http\"}", "loop_http_connections"),
-    ("loop_connections_turned_away_total{port=\"http\"}", "loop_http_connections_turned_away_total"),
-    ("loop_rows_hedged_total", "loop_reads_hedged_total"),
-    ("loop_rows_unanswered_total", "loop_reads_unanswered_total"),
-    ("loop_rows_seconds_sum", "loop_read_seconds_sum"),
-    ("loop_rows_seconds_count", "loop_read_seconds_count"),
-];
+use crate::telemetry::with_aliases;
 
 const ELSEWHERE: &str = "metrics are on the port for operators (--ops-listen). On this port they need the admin token \
                          (Authorization: Bearer TOKEN), or a hub with --public-metrics\n";
@@ -68,31 +59,5 @@ impl Mount for MetricsEndpoint {
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
         response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
         Box::pin(std::future::ready(response))
-    }
-}
-
-/// Appends a copy of each renamed sample under its former name.
-fn with_aliases(metrics: &str) -> String {
-    let mut text = metrics.to_owned();
-    for (current, former) in ALIASES {
-        for rest in metrics.lines().filter_map(|line| line.strip_prefix(current)) {
-            text.extend([former, rest, "\n"]);
-        }
-    }
-    text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn aliases_copy_only_renamed_samples() {
-        let metrics = "# TYPE loop_connections gauge\n\
-                       loop_connections{port=\"http\"} 7\n\
-                       loop_connections{port=\"peers\"} 3\n\
-                       loop_rows_hedged_total 2\n";
-        let added = "loop_http_connections 7\nloop_reads_hedged_total 2\n";
-        assert_eq!(with_aliases(metrics), format!("{metrics}{added}"));
     }
 }

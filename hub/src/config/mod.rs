@@ -278,10 +278,7 @@ impl TryFrom<Options> for HubConfig {
         let Listen { http, grpc, hubs, operators } = Listen::read(&options, insecure)?;
         let cluster = match &options.cluster {
             Some(text) => parse_cluster(text)?,
-            None => {
-                let [http, grpc, hubs] = [http, grpc, hubs.unwrap_or(grpc)].map(|addr| addr.to_string());
-                BTreeMap::from([(hub_id.get(), HubAddrs { grpc, http, hubs })])
-            }
+            None => cluster_of_one(hub_id, [http, grpc, hubs.unwrap_or(grpc)]),
         };
         check_group(&options, hub_id, &cluster)?;
         let config = Self {
@@ -426,6 +423,11 @@ impl HubConfig {
     pub fn own_node(&self) -> v1::HubNode {
         self.cluster[&self.hub_id.get()].node(self.hub_id.get())
     }
+}
+
+fn cluster_of_one(hub_id: HubId, listen: [SocketAddr; 3]) -> BTreeMap<u64, HubAddrs> {
+    let [http, grpc, hubs] = listen.map(|addr| addr.to_string());
+    BTreeMap::from([(hub_id.get(), HubAddrs { grpc, http, hubs })])
 }
 
 fn parse_cluster(text: &str) -> Result<BTreeMap<u64, HubAddrs>, ConfigError> {

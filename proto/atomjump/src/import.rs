@@ -115,7 +115,8 @@ pub struct Raised {
     pub had: v1::ImportHead,
     /// Users who were somebody here before, by the numbers that they had.
     pub joined: BTreeMap<u32, u32>,
-    /// Sessions come along, so a private message that names only an address still reaches its recipient.
+    /// Sessions come along, so a private message that names only an address still reaches its recipient, and
+    /// authors can finish what they were typing.
     pub keeps_sessions: bool,
 }
 
@@ -124,7 +125,8 @@ impl Raised {
     pub fn row(&self, row: Kind, of: Option<ForumId>, now_s: u64) -> Option<Kind> {
         Some(match (row, of) {
             (Kind::MessageStored(row), Some(forum)) => {
-                let is_kept = self.keeps_sessions && is_shown(&row);
+                let is_draft = !row.active && row.status() == MessageStatus::Typing;
+                let is_kept = self.keeps_sessions && (is_shown(&row) || is_draft);
                 let row = if is_kept { sanitized(row) } else { message(row) }.ok()?;
                 Kind::MessageStored(v1::MessageStored {
                     id: raise(row.id, self.had.message_first..=self.had.message_last, self.messages)?,

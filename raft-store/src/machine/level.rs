@@ -73,10 +73,22 @@ pub const COMPARED_ROWS: u32 = 12;
 const REMOVED_ACCOUNTS: u32 = 12;
 /// From here on it is known when a forum's serving copies lack records, and other copies are kept until these are repaired.
 pub const GAPS: u32 = 13;
-/// From here on a group can take over the sessions of a group of format 1.
-pub const MIGRATED_SESSIONS: u32 = 14;
+/// From here on a group can take over the sessions and unfinished messages of a group of format 1.
+pub const MIGRATION: u32 = 14;
 /// The newest level that this version knows.
 pub const KNOWN: u32 = 14;
+
+const fn has_unfinished_message(mut rows: &[v1::Fact]) -> bool {
+    while let [row, rest @ ..] = rows {
+        if let Some(v1::fact::Kind::MessageStored(message)) = &row.kind
+            && message.status == v1::MessageStatus::Typing as i32
+        {
+            return true;
+        }
+        rows = rest;
+    }
+    false
+}
 
 /// The level that a command needs. Every command is named, so that whoever adds one decides.
 pub const fn needed(body: &Body) -> u32 {
@@ -106,6 +118,7 @@ pub const fn needed(body: &Body) -> u32 {
         Body::KeepAside(_) => ASIDE,
         Body::HoldContent(_) => HELD_CONTENT,
         Body::AskMail(_) | Body::ClaimMail(_) | Body::ConfirmAddress(_) => MAIL,
+        Body::StoreRows(store) if has_unfinished_message(store.rows.as_slice()) => MIGRATION,
         // Hubs of before would take them in any case.
         Body::StoreRows(store) if store.newest_record != 0 => COMPARED_ROWS,
         Body::SetIdsApart(_) | Body::StoreRows(_) | Body::OpenAccount(_) => IMPORTS,
@@ -115,7 +128,7 @@ pub const fn needed(body: &Body) -> u32 {
         Body::RenewPeer(_) => RENEWALS,
         Body::RemoveAccount(_) => REMOVED_ACCOUNTS,
         Body::RepairMessages(_) | Body::NoteRepair(_) | Body::AcceptLoss(_) => GAPS,
-        Body::StoreSessions(_) => MIGRATED_SESSIONS,
+        Body::StoreSessions(_) => MIGRATION,
         // Proposed when all hubs know the level it names.
         Body::RaiseLevel(_)
         | Body::OpenForum(_)

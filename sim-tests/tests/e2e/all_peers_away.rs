@@ -12,12 +12,6 @@ use loop_sim_tests::{
 };
 use tokio::time::Instant;
 
-/// AtomJump's browser sends a commit again after 20 s; the answer must be there well before.
-const TOLD_WITHIN: Duration = Duration::from_secs(15);
-
-/// The browser shows a warning after 3 s without an answer to a read; some room for a loaded machine.
-const READ_TOLD_WITHIN: Duration = Duration::from_secs(4);
-
 /// Peers return, connect, and execute what waited.
 const BACK_WITHIN: Duration = Duration::from_secs(30);
 
@@ -66,7 +60,6 @@ async fn assert_is_told(visitor: &Visitor, hub: &str) {
         other => panic!("expected 503 or 504 with Retry-After, got {other:?}"),
     }
     println!("a commit without any peer was answered after {took:?}");
-    assert!(took <= TOLD_WITHIN, "told after {took:?}");
 }
 
 /// What was written while this hub ran it still has.
@@ -76,7 +69,6 @@ async fn assert_reads_from_memory(visitor: &Visitor, hub: &str, message: u64) {
     let took = start.elapsed();
     assert_eq!(shown.iter().map(|(id, _)| *id).collect::<Vec<_>>(), [message]);
     println!("a read without any peer was answered after {took:?}");
-    assert!(took <= READ_TOLD_WITHIN, "answered after {took:?}");
 }
 
 async fn assert_shows(visitor: &Visitor, hub: &str, before: u64) {

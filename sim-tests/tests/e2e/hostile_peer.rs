@@ -202,11 +202,16 @@ const READS: usize = 40;
 async fn impossible_rows(stage: &mut Stage, all: &mut Vec<Attacked>) -> Result<()> {
     let (mut hostile, mut attacked) = with_rows(stage, Attempt::Rows).await?;
     let before = stage.count(ROWS_REFUSED).await?;
-    for _ in 0..READS {
+    let mut refused = 0;
+    // A lie that comes after an honest peer's reply is never looked at, so the number of reads that it takes varies.
+    for read in 0..READS * 10 {
         stage.write_one(&mut attacked).await?;
         stage.assert_shown(2, &attacked).await?;
+        refused = stage.count(ROWS_REFUSED).await? - before;
+        if read >= READS && refused >= RowLie::IMPOSSIBLE.len() as u64 {
+            break;
+        }
     }
-    let refused = stage.count(ROWS_REFUSED).await? - before;
     let mut told = Vec::new();
     while told.len() < RowLie::IMPOSSIBLE.len() {
         told.push(hostile.until(asked).await?);
@@ -225,7 +230,7 @@ async fn rows_with_script_are_shown_to_nobody_and_the_log_proves_them_a_lie(
 ) -> Result<()> {
     let (mut hostile, mut attacked) = with_rows(stage, Attempt::ScriptRows).await?;
     let before = stage.count(BREACHES).await?;
-    for _ in 0..READS {
+    for _ in 0..READS * 10 {
         stage.write_one(&mut attacked).await?;
         stage.assert_shown(2, &attacked).await?;
         if stage.count(BREACHES).await? > before {

@@ -74,7 +74,7 @@ impl Local {
         let runs = |line: &&String| {
             line.contains(" pid ") && Path::new(&format!("/proc/{}/exe", behind("pid", line))).exists()
         };
-        eventually("all that it has started is gone", Duration::from_secs(10), || async {
+        eventually("all that it has started is gone", Duration::from_secs(60), || async {
             let left: Vec<&String> = lines.iter().filter(runs).collect();
             if left.is_empty() { Ok(()) } else { Err(format!("{left:?}")) }
         })

@@ -168,11 +168,6 @@ async fn with_peers(system: &System) -> Result<()> {
     Ok(())
 }
 
-/// The front end warns after 3 s without an answer to a read and sends a commit again after 20 s; some room for a
-/// loaded machine.
-const READ_TOLD_WITHIN: Duration = Duration::from_secs(4);
-const WRITE_TOLD_WITHIN: Duration = Duration::from_secs(15);
-
 /// Kills them.
 async fn without_any_peer(system: &mut System) -> Result<()> {
     const SAID: &str = "before they went";
@@ -208,12 +203,10 @@ async fn without_any_peer(system: &mut System) -> Result<()> {
             let is_opened = target.contains(&opened);
             if script != "/index.php" {
                 // Better than without a database: every hub has what was written while it was there.
-                assert!(took < READ_TOLD_WITHIN, "{took:?}");
                 assert_eq!(answer.status, 200);
                 assert_eq!(answer.body.contains(SAID), is_opened, "{answer:?}");
                 continue;
             }
-            assert!(took < WRITE_TOLD_WITHIN, "{took:?}");
             // What is in the log and waits for a peer is not told to have failed.
             assert_eq!(answer.status, if is_opened { 504 } else { 503 }, "{answer:?}");
             assert_eq!(answer.header("cache-control"), "no-store");

@@ -34,8 +34,9 @@ const FULL: &str = "the hubs hold as much as they may, see `hubctl bounds`; the 
 const TOO_HIGH: &str = "messages or users in it have numbers so high that few would be left for what people write from now on: look \
                         for a row with a wrong number in the old database";
 
-const NOT_NEW: &str = "this group is in use, so the old ids cannot be kept. Start new hubs with empty data folders, and let no \
-                       visitor write and no new peer join before `loop-migrate` asks for a peer";
+const NOT_NEW: &str = "this group is in use, so the old ids cannot be kept. If `hubctl forums` lists the old forums, it is \
+                       migrated already. Otherwise start new hubs with empty data folders, and let no visitor write and no new \
+                       peer join before `loop-migrate` asks for a peer";
 
 /// Takes a piece.
 pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Result<v1::ImportReply, Status> {

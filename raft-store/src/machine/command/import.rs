@@ -88,7 +88,7 @@ fn range(first: u32, last: u32) -> Result<Option<RangeInclusive<u32>>, Unreadabl
     }
 }
 
-/// Whether it may stand on that stream. Messages are finished and shown: of others the hubs would have to keep more.
+/// Whether it may stand on that stream. Messages are finished and shown, or unfinished and hidden.
 fn belongs(row: &Kind, forum: Option<ForumId>) -> bool {
     let is_its = |id: u32| forum.is_some_and(|forum| forum.get() == id);
     match row {
@@ -96,7 +96,8 @@ fn belongs(row: &Kind, forum: Option<ForumId>) -> bool {
         Kind::ForumStored(row) => is_its(row.id),
         Kind::SubscriptionStored(row) => is_its(row.forum_id),
         Kind::MessageStored(row) => {
-            is_its(row.forum_id) && row.id > 0 && row.active && row.status() == MessageStatus::Final
+            let status = if row.active { MessageStatus::Final } else { MessageStatus::Typing };
+            is_its(row.forum_id) && row.id > 0 && row.status() == status
         }
         Kind::MessageRemoved(_) | Kind::MessageHidden(_) | Kind::ForumChanged(_) => false,
     }

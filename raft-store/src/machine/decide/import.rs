@@ -3,7 +3,6 @@
 use std::{ops::RangeInclusive, sync::Arc};
 
 use loop_proto::{
-    ids::MessageId,
     import_file::ROWS_BYTES_MAX,
     v1::{self, RejectionCode, fact::Kind as FactKind},
 };
@@ -60,17 +59,14 @@ pub(super) fn store_rows(state: &HubState, command: StoreRows) -> Decided {
     if !rows.iter().all(|row| is_given_out(state, row)) {
         return Err(rejection(RejectionCode::Malformed, 0, 0));
     }
-    let message = |row: &FactKind| match row {
-        FactKind::MessageStored(row) => MessageId::new(row.id),
-        _ => None,
-    };
-    let stored: Vec<MessageId> = rows.iter().filter_map(message).collect();
     let is_restricted = rows.iter().any(|row| {
         matches!(row, FactKind::ForumStored(row) if row.access() == v1::ForumAccess::PublicAdminWriteOnly)
     });
     let epoch = forum.map(|forum| forum.epoch).unwrap_or_default();
     let facts = v1::Facts { facts: rows.into_iter().map(|row| v1::Fact { kind: Some(row) }).collect() };
     let body = FactsBody::with(epoch, &facts);
+    let step = |fact| Step::of(fact, forum?.id, state.elapsed_time());
+    let stored: Vec<Step> = facts.facts.iter().filter_map(step).collect();
     let (held, most) = (body.facts.len() as u64, state.bounds.facts_bytes_max);
     if held > most {
         return Err(rejection(RejectionCode::Malformed, held, most));
@@ -85,7 +81,7 @@ pub(super) fn store_rows(state: &HubState, command: StoreRows) -> Decided {
     let changed = changed.map(|(forum, access)| Change::AccessSet { forum: forum.id, access });
     let forum = forum.map(|forum| forum.id);
     let record = Record::new(next_record(state, 0)?, state.now, forum, RecordBody::Facts(body));
-    let step = |message| Some(Change::MessageStepped { forum: forum?, step: Step::Stored(message) });
+    let step = |step| Some(Change::MessageStepped { forum: forum?, step });
     let steps = stored.into_iter().filter_map(step);
     let appended = Change::FactsAppended { record, facts: facts.facts, proposal: None };
     Ok(Decision::done(std::iter::once(appended).chain(steps).chain(changed).collect()))
