@@ -42,6 +42,9 @@ HUBCTL = [
 # Releases contradict one another here, so scripts name theirs with --compat.
 HUBCTL_WITH_COMPAT = ["peer drain p3", "peer remove p3 --yes", "hub remove h3"]
 
+# Exit codes and statuses that a busy or young group may give for a moment. They must not be recorded as its interface.
+TRANSIENT = {"1", "3", "5", "6", "7", "8", "503", "504"}
+
 # Counters appear with their first event. These count accidents, which a run may or may not have.
 ACCIDENTS = re.compile("hedged|unanswered|repeated|refused|turned_away|not_taken|compared|against_log")
 
@@ -152,7 +155,12 @@ def probes(programs: Path, work: Path, hubctl_port: str, compat: list[str]) -> I
 
 
 def record(programs: Path, work: Path, out: Path) -> None:
-    answers = {name: ask() for name, ask in probes(programs, work, "", [])}
+    def settled(name: str, ask: Callable[[], Answer]) -> Answer:
+        answer = ask()
+        require(answer["code"] not in TRANSIENT or ", without " in name, f"{name} fails with {answer['code']}")
+        return answer
+
+    answers = {name: eventually(partial(settled, name, ask)) for name, ask in probes(programs, work, "", [])}
     lines = [
         f" {json.dumps(name, ensure_ascii=False)}: {json.dumps(answer)}"
         for name, answer in answers.items()

@@ -157,7 +157,7 @@ def check_whole(system: System, recorded: dict[str, Any]) -> None:
     require(all(written > int(row["id"]) for rows in before.values() for row in rows), f"id {written} is an old one")
     author, former = (row["text"].split("&nbsp;")[0] for row in (bob.read(forum)[0], before[forum][0]))
     require(author == former, f"Bob wrote as {former}, and now writes as {author}")
-    Visitor(system.hub(), STRANGER).post(forum, "new here")
+    Visitor(system.hub(), "new0000000000000000000000g").post(forum, "new here")
     users = set(re.findall(r'whisper\(\\"[^:]+:(\d+)', json.dumps(before)))
     newcomer = re.findall(r'whisper\("[^:]+:(\d+)', bob.read(forum)[0]["text"])[0]
     require(users and int(newcomer) > max(map(int, users)), f"the new user has id {newcomer}, the old ones {users}")
