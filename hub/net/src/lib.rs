@@ -16,6 +16,7 @@ pub mod join_code;
 pub mod log_filter;
 pub mod mysql;
 pub mod passes;
+mod pipelining;
 pub mod places;
 pub mod private_file;
 pub mod proxies;

@@ -39,6 +39,7 @@ use crate::{
     callers::{ByHub, CameFrom, OverTls},
     channel::FRAME_BYTES,
     io::{Acceptor, BoxedConnection, Greeted, Handshake},
+    pipelining::Pipelining,
     places::{Place, Places},
     proxies::TrustedProxies,
     pulse::Pulse,
@@ -252,6 +253,7 @@ where
         let kept = (place, Open::one_more(self.limits.port));
         let Some(Greeted { io, is_secure, is_hub }) = self.greet(caller, &activity).await else { return };
         let io = TokioIo::new(TimedIo::new(io, activity.clone(), self.limits.patience, kept));
+        let pipelining = Pipelining::default();
         let service = service_fn(|mut request: Request<Incoming>| {
             request.extensions_mut().insert(CameFrom(from));
             request.extensions_mut().insert(pulse.clone());
@@ -262,8 +264,11 @@ where
                 request.extensions_mut().insert(ByHub);
             }
             let (activity, request_in_flight) = (activity.clone(), activity.begin());
-            let server = self.clone();
+            let (server, must_yield) = (self.clone(), pipelining.must_yield(request.version()));
             async move {
+                if must_yield {
+                    tokio::task::yield_now().await;
+                }
                 let mut answer = (server.service)(request).await;
                 if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
                     activity.upgrade(answer.extensions_mut().remove());
@@ -274,7 +279,7 @@ where
         let mut connection = pin!(self.http.serve_connection_with_upgrades(io, service));
         // How a connection ended is the client's affair: garbage, resets and time-outs are everyday.
         let within = tokio::select! {
-            _ = connection.as_mut() => return,
+            _ = pipelining.drive(connection.as_mut()) => return,
             () = self.shutdown.cancelled() => self.limits.drain,
             () = activity.is_to_leave() => match activity.is_cut() {
                 true => return,

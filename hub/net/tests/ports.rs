@@ -1,12 +1,22 @@
 //! What a port puts up with: clients that never finish their greeting, that keep their place with nothing but frames, and more of
 //! them than there are places.
 
-use std::{future::pending, io, net::SocketAddr, time::Duration};
+use std::{
+    future::pending,
+    io,
+    net::SocketAddr,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::{Request, Response};
 use hyper::body::{Body, Frame, Incoming};
+use hyper_util::rt::TokioExecutor;
 use loop_net::{
     io::{Acceptor, BoxedConnection},
     server::{self, Limits},
@@ -61,6 +71,24 @@ impl Body for Nothing {
     }
 }
 
+fn limits(connections_max: usize) -> Limits {
+    Limits {
+        port: "test",
+        connections_max,
+        of_one_address_max: 2,
+        proxies: "198.51.100.0/24".parse().unwrap(),
+        untaken_bytes_max: usize::MAX,
+        patience: Patience {
+            first: Duration::from_secs(10),
+            idle: Duration::from_secs(75),
+            head: Duration::from_secs(10),
+            write: Duration::from_secs(20),
+        },
+        drain: Duration::from_secs(1),
+        refusal: b"full",
+    }
+}
+
 struct Port(mpsc::UnboundedSender<(DuplexStream, SocketAddr)>, CancellationToken);
 
 impl Port {
@@ -70,27 +98,12 @@ impl Port {
     }
 
     fn open_on(connections_max: usize, socket: impl FnOnce(Door) -> Box<dyn Acceptor>) -> Self {
-        let limits = Limits {
-            port: "test",
-            connections_max,
-            of_one_address_max: 2,
-            proxies: "198.51.100.0/24".parse().unwrap(),
-            untaken_bytes_max: usize::MAX,
-            patience: Patience {
-                first: Duration::from_secs(10),
-                idle: Duration::from_secs(75),
-                head: Duration::from_secs(10),
-                write: Duration::from_secs(20),
-            },
-            drain: Duration::from_secs(1),
-            refusal: b"full",
-        };
         let ((tx, rx), down) = (mpsc::unbounded_channel(), CancellationToken::new());
         let answer = |_: Request<Incoming>| async { Response::new(Nothing) };
         tokio::spawn(server::serve(
             vec![socket(Door(rx))],
             server::grpc(8, 65_535),
-            limits,
+            limits(connections_max),
             answer,
             down.clone(),
         ));
@@ -226,6 +239,39 @@ async fn a_hub_that_stood_still_goes_on_with_whoever_has_given_up_on_it_meanwhil
             _ => {}
         }
     }
+}
+
+#[tokio::test]
+async fn pipelined_requests_leave_other_tasks_their_turn() {
+    const REQUESTS: usize = 200;
+    let served = Arc::new(AtomicUsize::new(0));
+    let counter = served.clone();
+    let answer = move |_: Request<Incoming>| {
+        counter.fetch_add(1, Ordering::Relaxed);
+        async { Response::new(Nothing) }
+    };
+    let (tx, rx) = mpsc::unbounded_channel();
+    let port = Port(tx, CancellationToken::new());
+    let protocol = server::Protocol::new(TokioExecutor::new());
+    tokio::spawn(server::serve(vec![Box::new(Door(rx))], protocol, limits(1), answer, port.1.clone()));
+    let (mut client, server) = duplex(1 << 20);
+    client.write_all(&b"GET / HTTP/1.1\r\nHost: x\r\n\r\n".repeat(REQUESTS)).await.unwrap();
+    port.take(server, "192.0.2.1");
+
+    let observer = tokio::spawn(async move {
+        let (mut seen, mut longest_run) = (0, 0);
+        while seen < REQUESTS {
+            tokio::task::yield_now().await;
+            let now = served.load(Ordering::Relaxed);
+            longest_run = longest_run.max(now - seen);
+            seen = now;
+        }
+        longest_run
+    });
+
+    // The scheduler may run the connection last in one round and first in the next, with two requests each time.
+    let longest_run = observer.await.unwrap();
+    assert!(longest_run <= 4, "{longest_run} requests were served while another task waited");
 }
 
 fn ping(flags: u8, body: &[u8]) -> Vec<u8> {
