@@ -54,7 +54,8 @@ def fields(value: Any, path: str = "$") -> Answer:
     if isinstance(value, dict):
         found = {path: "object"}
         for key, member in value.items():
-            found |= fields(member, f"{path}.{key}")
+            # A number is the key of a map, such as a peer's id. Which ids appear differs from run to run.
+            found |= fields(member, f"{path}[]" if key.isdigit() else f"{path}.{key}")
         return found
     if isinstance(value, list):
         found = {path: "array"}
