@@ -24,7 +24,7 @@ pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>)
         browsers_max: config.connections.browsers,
         certificate: config.https.files.clone(),
         has_acme: config.https.acme.is_some(),
-        mail_server: config.scripts.mail.as_ref().map(|mail| mail.server.clone()),
+        mail_server: config.scripts.mail.as_ref().map(|mail| (mail.server.host.clone(), mail.server.port)),
         projection: config.projection.clone(),
     };
     doctor::examine(&checked, env, file).await

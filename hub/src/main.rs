@@ -16,13 +16,12 @@ use loop_hub::{
     environment::Environment,
     helper, run,
 };
-use loop_net::{doctor::Report, io::Io, log_filter::log_filter, systemd};
+use loop_net::{doctor::Report, io::Io, log_filter, systemd};
 use metrics_exporter_prometheus::PrometheusBuilder;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
-use tracing_subscriber::EnvFilter;
 
 /// Many small messages make many small allocations: measured, a tenth less time for a write through the system.
 #[global_allocator]
@@ -134,7 +133,7 @@ fn try_main() -> anyhow::Result<ExitCode> {
     }
     let config = config?;
     if print_config {
-        print!("{}", toml::to_string_pretty(&config.to_options()).context("cannot print the configuration")?);
+        print!("{}", config.to_options().to_toml().context("cannot print the configuration")?);
         return Ok(ExitCode::SUCCESS);
     }
     if check {
@@ -142,10 +141,15 @@ fn try_main() -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     run::claim_format(&config.data_dir).map_err(|error| run::HubError::data(&config.data_dir, error))?;
-    match classic.filter(|_| log_format.is_some()) {
-        Some((file, id)) => log_as_original(&config, file, id),
-        None => log(&config)?,
+    let mut filter = loop_hub::wing_log_filter(&config.log);
+    let mut format = if config.log_json { log_filter::LogFormat::Json } else { log_filter::LogFormat::Text };
+    if let Some((file, id)) = classic.filter(|_| log_format.is_some()) {
+        greet_as_original(&config, file, id);
+        // Hubs in the place of such servers are in no group, and need none.
+        filter = "warn,loop_hub_consensus::membership::entry=error,classic=trace".into();
+        format = log_filter::LogFormat::Bare;
     }
+    log_filter::start_log(&filter, format).with_context(|| format!("--log {:?}", config.log))?;
     let metrics =
         PrometheusBuilder::new().set_buckets(&SECONDS).and_then(PrometheusBuilder::install_recorder);
     let metrics = metrics.context("cannot set up metrics")?;
@@ -170,32 +174,14 @@ fn runtime(threads: Option<usize>) -> std::io::Result<Runtime> {
     }
 }
 
-/// Logs for people, or for programs that gather logs.
-fn log(config: &HubConfig) -> anyhow::Result<()> {
-    let filter = EnvFilter::try_new(log_filter(&loop_hub::wing_log_filter(&config.log)))
-        .with_context(|| format!("--log {:?}", config.log))?;
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr).with_ansi(false);
-    // Of a line that cannot be written it would say so in the same place, and panic: a full disk is no reason to stop.
-    let log = log.log_internal_errors(false);
-    match config.log_json {
-        true => log.json().flatten_event(true).init(),
-        false => log.init(),
-    }
-    Ok(())
-}
-
-/// Prints what the original server does as it starts, and from then on.
-fn log_as_original(config: &HubConfig, file: &Path, id: &str) {
+/// Prints what the original server does as it starts.
+fn greet_as_original(config: &HubConfig, file: &Path, id: &str) {
     println!("Loading config from: {}\nConfig loaded.\nMy id: {id}", file.display());
     println!("Listening for connections on port: {}", config.http_listen.port());
     println!("Attempting to connect to peers...");
     for (number, at) in config.cluster.iter().filter(|(number, _)| **number != config.hub_id.get()) {
         println!("Attempt connection to peer: server-{number} at: http://{}", at.http);
     }
-    // Hubs in the place of such servers are in no group, and need none.
-    let filter = log_filter("warn,loop_hub_consensus::membership::entry=error,classic=trace");
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_ansi(false).log_internal_errors(false);
-    log.without_time().with_level(false).with_target(false).init();
 }
 
 /// The configuration of `options` and, where they say nothing, of the file, and then of a server of the original's configuration.

@@ -5,7 +5,6 @@
 mod beside;
 mod following;
 mod mounts;
-mod operators;
 mod parts;
 mod people;
 mod ports;
@@ -19,7 +18,10 @@ use loop_hub_consensus::{
     membership,
     raft::{self, RaftGrpc, RaftTiming},
 };
-use loop_hub_edge::{HttpConfig, Mounts, Probes};
+use loop_hub_edge::{
+    Dashboard, ForumRpc, HttpConfig, Mounts, Operators, Probes,
+    ports::{HUB_STREAMS_MAX, PEER_STREAMS_MAX, Port, mount_for_operators},
+};
 use loop_hub_fleet::{leader, mesh::tell_traffic, peers};
 use loop_hub_ops::{
     acme::Renewal,
@@ -34,8 +36,7 @@ use tokio::{
     time::timeout,
 };
 use tokio_util::sync::CancellationToken;
-use tonic::service::{Routes as Services, interceptor::InterceptedService};
-use tonic_health::ServingStatus;
+use tonic::service::Routes as Services;
 
 pub use crate::error::HubError;
 pub use loop_hub_consensus::membership::claim_format;
@@ -43,11 +44,11 @@ pub use loop_hub_consensus::membership::claim_format;
 use self::{
     following::watch_raft,
     parts::Parts,
-    ports::{HUB_STREAMS_MAX, PEER_STREAMS_MAX, Ports, Prompt, lasting_max},
+    ports::{Ports, lasting_max},
 };
 
 use crate::{
-    api::{HubGateway, MetricsEndpoint},
+    api::{HubGateway, MetricsEndpoint, RealtimeDoor},
     config::{HttpsConfig, HubConfig},
     environment::Environment,
     telemetry,
@@ -55,9 +56,6 @@ use crate::{
 
 /// Longest wait for open requests and streams when this hub goes down.
 const DRAIN_WITHIN: Duration = Duration::from_secs(3);
-
-/// Longest question to a service that is open to all, bytes.
-const QUESTION_BYTES_MAX: usize = 1024;
 
 /// Runs a hub until `shutdown`, then takes it down gracefully. Boxed: as a public `async fn` it would have a whole hub compiled for this
 /// crate's unit tests, which start none.
@@ -205,7 +203,7 @@ impl Parts {
 
     /// Serves every port. Each server ends when the hub goes down.
     fn serve(&self, ports: Ports, metrics: PrometheusHandle) -> FuturesUnordered<Serving> {
-        let (of, io, down) = (self.config.connections, self.env.io.clone(), self.shutdown.clone());
+        let (of, io) = (self.config.connections, self.env.io.clone());
         let gateway = Arc::new(self.gateway());
         let guard = self.public_guard();
         let mut for_peers = self.for_peers();
@@ -215,31 +213,20 @@ impl Parts {
             for_peers = admin::mount(for_peers, AdminContext { guard, ..self.admin() });
         }
         if let Some(guard) = guard.clone() {
-            for_peers = for_peers.add_service(InterceptedService::new(ports::reflection(), guard));
+            for_peers = mount_for_operators(for_peers, None, Arc::new(move |call| Ok(guard.check(call)?)));
         }
         let mut servers = Vec::with_capacity(4);
         let (for_peers, streams, places) = match ports.hubs {
             Some(acceptor) => {
                 let routes = self.for_hubs(admin::mount(Services::default(), self.admin()));
-                let hubs =
-                    ports::serve_hubs(acceptor, of.hubs, DRAIN_WITHIN, routes, io.clone(), down.clone());
-                servers.push(serving(hubs));
+                servers.push(serving(self.port(acceptor, of.hubs).serve_hubs(routes, io.clone())));
                 (for_peers, PEER_STREAMS_MAX, of.peers)
             }
             // Peers take no more places than they may have: some are left for hubs.
             None => (self.for_hubs(for_peers), HUB_STREAMS_MAX, of.peers + of.hubs),
         };
-        let peers = ports::serve_peers(ports.peers, places, streams, DRAIN_WITHIN, for_peers, io, down);
-        servers.push(serving(peers));
-        let operators = operators::serve(
-            ports.operators,
-            self.config.clone(),
-            self.admin(),
-            gateway.clone(),
-            metrics.clone(),
-            DRAIN_WITHIN,
-        );
-        servers.push(serving(operators));
+        servers.push(serving(self.port(ports.peers, places).serve_peers(streams, for_peers, io)));
+        servers.push(self.serve_operators(ports.operators, gateway.clone(), metrics.clone()));
         let probes = Probes { gateway: gateway.clone(), prometheus: metrics };
         let metrics = MetricsEndpoint { probes, is_public: self.config.public_metrics, guard };
         servers.push(self.serve_browsers(ports.browsers, gateway, metrics));
@@ -254,28 +241,42 @@ impl Parts {
         Some(Guard::new(Some(token), self.config.trusted_proxies.clone()))
     }
 
+    fn port(&self, acceptor: Box<dyn Acceptor>, connections_max: usize) -> Port {
+        let config = HttpConfig { connections_max, drain_timeout: DRAIN_WITHIN, ..HttpConfig::default() };
+        Port { acceptor, config, down: self.shutdown.clone() }
+    }
+
+    fn serve_operators(
+        &self,
+        acceptor: Box<dyn Acceptor>,
+        gateway: Arc<HubGateway>,
+        prometheus: PrometheusHandle,
+    ) -> Serving {
+        let mut port = self.port(acceptor, self.config.connections.operators);
+        port.config.lasting_max = lasting_max(port.config.connections_max);
+        port.config.trusted_proxies = self.config.trusted_proxies.clone();
+        let (env, token) = (Arc::new(self.env.io.clone()), self.config.admin_token.clone());
+        let forums = ForumRpc::new(gateway.clone(), env.clone(), &port.config, port.down.clone());
+        let (desk, proxies) = (admin::desk(self.admin()), self.config.trusted_proxies.clone());
+        let dashboard = Dashboard::new(desk, env.clone(), proxies, token, port.down.clone());
+        let operators = Operators { probes: Probes { gateway, prometheus }, dashboard, env };
+        let routes = admin::mount(Services::default(), self.admin());
+        let guard = self.guard.clone();
+        let routes = mount_for_operators(routes, Some(forums), Arc::new(move |call| Ok(guard.check(call)?)));
+        serving(port.serve_operators(operators, routes))
+    }
+
     /// Serves servers of node-multi-server-chat that belong to the mesh. Each has a few connections.
     fn serve_classic(&self, acceptor: Box<dyn Acceptor>) -> Serving {
-        let config = HttpConfig {
-            connections_max: self.config.connections.hubs,
-            drain_timeout: DRAIN_WITHIN,
-            ..HttpConfig::default()
-        };
-        let door = Door::for_servers(self.mesh.realtime.clone());
+        let door =
+            Arc::new(RealtimeDoor { door: Door::for_servers(self.mesh.realtime.clone()), counts: false });
         let addresses = self.config.realtime.servers.iter().map(|server| server.at.ip()).collect();
-        serving(ports::serve_classic(acceptor, config, door, addresses, self.shutdown.clone()))
+        serving(self.port(acceptor, self.config.connections.hubs).serve_classic(door, addresses))
     }
 
     /// What peers may call, and whoever wants to know whether this hub serves.
     fn for_peers(&self) -> Services {
-        let (reporter, health) = tonic_health::server::health_reporter();
-        let (told, down) = (self.health.clone(), self.shutdown.clone());
-        tokio::spawn(async move {
-            // Until something else is known; the health service itself begins with the contrary.
-            reporter.set_service_status("", ServingStatus::NotServing).await;
-            told.tell(reporter, down).await;
-        });
-        let routes = Services::new(Prompt(health.max_decoding_message_size(QUESTION_BYTES_MAX)));
+        let routes = self.health.clone().routes(self.shutdown.clone());
         peers::mount(routes, self.peers(), self.config.join_token.as_ref(), self.config.connections.peers)
     }
 
@@ -323,11 +324,8 @@ impl Parts {
         );
         let mounts = Mounts { metrics: Some(Arc::new(metrics)), ..mounts };
         let (env, down) = (Arc::new(self.env.io.clone()), self.shutdown.clone());
-        tokio::spawn(async move {
-            loop_hub_edge::serve(acceptors, config, gateway, mounts, env, down)
-                .await
-                .map_err(|error| error.to_string())
-        })
+        let served = loop_hub_edge::serve(acceptors, config, gateway, mounts, env, down);
+        tokio::spawn(served.map(|ended| ended.map_err(|error| error.to_string())).boxed())
     }
 }
 
@@ -346,11 +344,8 @@ async fn keep_metrics_small(metrics: PrometheusHandle) {
 
 type Serving = JoinHandle<Result<(), String>>;
 
-fn serving(server: impl Future<Output = ()> + Send + 'static) -> Serving {
-    tokio::spawn(async move {
-        server.await;
-        Ok(())
-    })
+fn serving(server: BoxFuture<'static, ()>) -> Serving {
+    tokio::spawn(server.map(Ok).boxed())
 }
 
 /// What a server that has ended before it was told to has to say.

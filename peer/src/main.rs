@@ -15,7 +15,11 @@ use std::{
 
 use anyhow::Context;
 use clap::{CommandFactory, Parser};
-use loop_net::{doctor::Report, log_filter::log_filter, systemd};
+use loop_net::{
+    doctor::Report,
+    log_filter::{LogFormat, start_log},
+    systemd,
+};
 use loop_peer::{
     backend::{
         BackendError, ROOM_EVERY,
@@ -30,7 +34,6 @@ use loop_peer::{
 };
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
-use tracing_subscriber::EnvFilter;
 
 use cli::{Cli, Command};
 
@@ -103,11 +106,8 @@ fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
         print!("{}", config.print());
         return Ok(ExitCode::SUCCESS);
     }
-    let filter = EnvFilter::try_new(log_filter(&config.log))
+    start_log(&config.log, LogFormat::Text)
         .with_context(|| format!("--log `{}` is no filter", config.log))?;
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr).with_ansi(false);
-    // Of a line that cannot be written it would say so in the same place, and panic: a full disk is no reason to stop.
-    log.log_internal_errors(false).init();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let ended = runtime.block_on(serve(config));
     // A read that is still on its way to the disk must not hold up the end.

@@ -49,6 +49,11 @@ impl<'a> SessionSecret<'a> {
     }
 }
 
+/// The key of a session id, as wire messages carry it; empty if there is no session.
+pub fn key_of(id: &str) -> String {
+    SessionSecret::new(id).key().map_or_else(String::new, |key| key.as_str().to_owned())
+}
+
 /// The name of a session in the log and on peers, where its fields are called `session_id`: 1 to 32 of `[A-Za-z0-9,-]`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SessionKey {

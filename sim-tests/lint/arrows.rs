@@ -6,14 +6,13 @@ use std::{
     process::Command,
 };
 
-use loop_sim_tests::source::repository;
+use loop_sim_tests::{
+    imports::Imports,
+    source::{CFG_TEST, Source, files, find, repository, tokens},
+};
 use serde_json::Value;
 
-use crate::{
-    imports::Imports,
-    source::{CFG_TEST, Source, files, find},
-    tidy::{report, short},
-};
+use crate::tidy::{report, short};
 
 /// Folders of synchronous functions over values: the same input gives the same output on every machine.
 const PURE: [&str; 9] = [
@@ -93,8 +92,8 @@ fn what_is_compiled_without_its_tests_has_none() {
     });
     let mut seen = 0;
     for target in without {
-        for file in Imports::read(Path::new(text(&target["src_path"]))).files() {
-            let tokens = Source::read(file).tokens;
+        for file in Imports::read(Path::new(text(&target["src_path"]))).unwrap().files() {
+            let tokens = tokens(&Source::read(file).unwrap().text);
             let tests = find(&tokens, &["#", "[", "test", "]"]).chain(find(&tokens, &CFG_TEST)).count();
             assert_eq!(tests, 0, "{} has tests, and its Cargo.toml says `test = false`", file.display());
             seen += 1;
@@ -109,11 +108,9 @@ fn no_two_files_use_one_another_in_a_circle() {
     packages.retain(|package| !["loop-sim-tests", "loop-benches"].contains(&text(&package["name"])));
     let targets = packages.iter().flat_map(|package| list(&package["targets"]));
     for library in targets.filter(|target| target["kind"][0] == "lib") {
-        let imports = Imports::read(Path::new(text(&library["src_path"])));
-        seen += imports.files().count();
-        for (file, used, path) in imports.cyclic_uses() {
-            wrong.push(format!("{} uses {} ({path})", short(file).display(), short(used).display()));
-        }
+        let imports = Imports::read(Path::new(text(&library["src_path"]))).unwrap();
+        seen += imports.len();
+        wrong.extend(imports.circles().iter().map(|circle| format!("{circle:#?}")));
     }
     assert!(seen > packages.len(), "no modules were found");
     report("circles; move what both need into a file below both, or to where it belongs", wrong);
@@ -125,7 +122,7 @@ fn the_pure_cores_know_no_clock_no_chance_and_no_outside() {
     for folder in PURE {
         let paths = files(&repository().join(folder), &[".rs"]).unwrap_or_default();
         assert!(!paths.is_empty(), "no source under {folder}: where did the pure core go?");
-        let sources: Vec<Source> = paths.iter().map(|path| Source::read(path)).collect();
+        let sources: Vec<Source> = paths.iter().map(|path| Source::read(path).unwrap()).collect();
         let tests: BTreeSet<PathBuf> = sources.iter().flat_map(Source::test_modules).collect();
         for source in sources.iter().filter(|source| !tests.contains(&source.path)) {
             impurities(source, &mut wrong);

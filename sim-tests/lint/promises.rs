@@ -7,12 +7,9 @@ use std::{
 };
 
 use expect_test::expect_file;
-use loop_sim_tests::source::repository;
+use loop_sim_tests::source::{Source, repository};
 
-use crate::{
-    source::Source,
-    tidy::{report, rust_sources, short},
-};
+use crate::tidy::{report, rust_sources, short};
 
 /// What tests call a project, and the folder of its list.
 const PROJECTS: [(&str, &str); 2] = [("p2p-academics", "peer/device"), ("fugitive", "hub/assist")];

@@ -8,12 +8,11 @@ use std::{
 
 use clap::{Args, Parser};
 use expect_test::expect_file;
-use loop_sim_tests::{source::repository, system::binary};
-
-use crate::{
+use loop_sim_tests::{
     markdown::{Block, Document},
     reference::page,
-    source::{Source, files, find, functions},
+    source::{Function, Source, files, find, functions, repository, tokens, words},
+    system::binary,
 };
 
 /// Longest file, lines; tests apart.
@@ -31,7 +30,7 @@ pub fn rust_sources() -> Vec<Source> {
     for part in PARTS {
         let paths = files(&repository().join(part), &[".rs"]).expect(part);
         assert!(!paths.is_empty(), "no source under {part}: is the list of parts still right?");
-        sources.extend(paths.iter().map(|path| Source::read(path)));
+        sources.extend(paths.iter().map(|path| Source::read(path).unwrap()));
     }
     sources
 }
@@ -54,7 +53,7 @@ pub fn report(what: &str, found: Vec<String>) {
 #[test]
 fn files_stay_small_enough_to_read() {
     let mut long = Vec::new();
-    for source in shipped_sources() {
+    for source in shipped_sources().iter().filter(|source| source.text.lines().count() > FILE_LINES_MAX) {
         let lines = source.shipped_lines();
         if lines > FILE_LINES_MAX {
             long.push(format!("{}: {lines} lines", short(&source.path).display()));
@@ -73,14 +72,9 @@ fn files_stay_small_enough_to_read() {
 fn functions_stay_small_enough_to_read() {
     let mut long = Vec::new();
     for source in &shipped_sources() {
-        for (name, lines) in functions(&source.split_tests().0) {
+        for Function { name, line, lines } in functions(&source.shipped_code()) {
             if lines > FUNCTION_LINES_MAX {
-                long.push(format!(
-                    "{}:{}: {} has {lines} lines",
-                    short(&source.path).display(),
-                    name.line,
-                    name.text
-                ));
+                long.push(format!("{}:{line}: {name} has {lines} lines", short(&source.path).display()));
             }
         }
     }
@@ -91,7 +85,7 @@ fn functions_stay_small_enough_to_read() {
 fn every_file_says_what_it_owns() {
     let (shipped, all) = (shipped_sources(), rust_sources());
     let sources = shipped.iter().chain(all.iter().filter(|source| source.is_story()));
-    let without = sources.filter(|source| !source.text.trim_start().starts_with("//!"));
+    let without = sources.filter(|source| !source.has_header());
     report("files without a //! header", without.map(|s| short(&s.path).display().to_string()).collect());
 }
 
@@ -99,11 +93,11 @@ fn every_file_says_what_it_owns() {
 fn nothing_is_left_for_later() {
     let mut found = Vec::new();
     for source in rust_sources() {
-        let path = short(&source.path);
+        let (path, tokens) = (short(&source.path), tokens(&source.text));
         for banned in
             [&["#", "[", "ignore"], &["todo", "!", "("], &["unimplemented", "!", "("], &["dbg", "!", "("]]
         {
-            let lines = find(&source.tokens, banned).map(|at| source.tokens[at].line);
+            let lines = find(&tokens, banned).map(|at| tokens[at].line);
             found.extend(lines.map(|line| format!("{}:{line}: {}", path.display(), banned.concat())));
         }
         // `make test` has no pass of rustdoc over every package to look for them.
@@ -123,9 +117,9 @@ fn nothing_is_left_for_later() {
 #[test]
 fn no_file_permits_unsafe_code() {
     let mut unsafe_code = Vec::new();
-    for Source { path, tokens, .. } in rust_sources() {
-        let place = |at: usize| format!("{}:{}", short(&path).display(), tokens[at].line);
-        unsafe_code.extend(find(&tokens, &["unsafe"]).map(place));
+    for Source { path, code, .. } in rust_sources() {
+        let found = words(&code).filter(|(_, word)| *word == "unsafe");
+        unsafe_code.extend(found.map(|(line, _)| format!("{}:{line}", short(&path).display())));
     }
     report("unsafe code", unsafe_code);
 }
@@ -222,8 +216,8 @@ fn paths_and_options_in_documents_exist() {
 #[test]
 fn tests_that_are_said_to_show_something_exist() {
     let sources = rust_sources();
-    let functions = sources.iter().flat_map(|source| functions(&source.tokens));
-    let all: BTreeSet<&String> = functions.map(|(name, _)| &name.text).collect();
+    let functions = sources.iter().flat_map(|source| functions(&source.code));
+    let all: BTreeSet<String> = functions.map(|function| function.name).collect();
     let documents = documents();
     let is_test = |code: &str| code.contains('_') && code.chars().all(|c| c.is_alphanumeric() || c == '_');
     let found = documents.iter().find(|(path, _)| path.ends_with("SECURITY.md"));

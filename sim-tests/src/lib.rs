@@ -1,7 +1,7 @@
 //! Tests of whole systems, and what they are written with.
 //!
 //! `sim/` has the deterministic simulation, `e2e/` the tests of real processes, and `src/` what both use.
-//! The rules about the repository in `lint/` export nothing. No other package depends on this one.
+//! `lint/` has the rules about the repository. No other package depends on this one.
 
 // An exported RUSTFLAGS replaces .cargo/config.toml without a word, and seeded runs would no longer repeat.
 const _: () =
@@ -12,13 +12,15 @@ pub mod ended;
 pub mod expect;
 pub mod part;
 pub mod replica;
-pub mod source;
 pub mod watched;
 
 #[path = "../e2e/harness/mod.rs"]
 mod harness;
+#[path = "../lint/parse/mod.rs"]
+mod parse;
 #[path = "../sim/mod.rs"]
 mod sim;
 
 pub use harness::*;
+pub use parse::*;
 pub use sim::*;

@@ -44,22 +44,32 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     ) -> Result<(), AdminError> {
         let names = self.names().await?;
         let peer = peer.map(|peer| names.known(peer).and_then(|_| self.resolve(peer, &names))).transpose()?;
-        let (forums, more) = self.admin.forums_that(peer, unhealthy, limit).await?;
-        let peers: Vec<u32> = forums.iter().flat_map(holders).collect();
-        let mut view = ForumsView::new(forums, more, unhealthy);
-        view.add_titles(titles_in(&self.admin, &view).await);
+        let (view, peers) = self.list_forums(peer, unhealthy, limit).await?;
         self.print(&Named::new(view, peers, &names))
     }
 
     /// `hubctl peer show`.
     pub async fn show_peer(&mut self, peer: &PeerRef, limit: u32, names: &Names) -> Result<(), AdminError> {
-        let info = names.get(names.known(peer)?).cloned().unwrap_or_default();
-        let peer = self.resolve(peer, names)?;
-        let (forums, more) = self.admin.forums(Some(peer), limit).await?;
-        let peers: Vec<u32> = forums.iter().flat_map(holders).collect();
-        let mut stored = ForumsView::new(forums, more, false);
-        stored.add_titles(titles_in(&self.admin, &stored).await);
-        self.print(&Named::new(PeerDetailsView { peer: info.into(), stored }, peers, names))
+        let (info, peer) = (names.get(names.known(peer)?).cloned(), self.resolve(peer, names)?);
+        let (stored, peers) = self.list_forums(Some(peer), false, limit).await?;
+        self.print(&Named::new(
+            PeerDetailsView { peer: info.unwrap_or_default().into(), stored },
+            peers,
+            names,
+        ))
+    }
+
+    async fn list_forums(
+        &self,
+        peer: Option<u32>,
+        unhealthy: bool,
+        limit: u32,
+    ) -> Result<(ForumsView, Vec<u32>), AdminError> {
+        let (forums, more) = self.admin.forums_that(peer, unhealthy, limit).await?;
+        let peers = forums.iter().flat_map(holders).collect();
+        let mut view = ForumsView::new(forums, more, unhealthy);
+        view.add_titles(titles_in(&self.admin, &view).await);
+        Ok((view, peers))
     }
 
     /// `hubctl forum`.
@@ -124,31 +134,31 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     /// The client and the name with which to reach a forum. Names may look like ids, and scripts rely on them: so the name of an
     /// existing forum stays a name, and so does a plain number for a command that `opens` forums.
     async fn by_id_or_name(&mut self, typed: &str, opens: bool) -> Result<(Admin, String), AdminError> {
-        if let (Ok(ForumRef(id)), false) = (typed.parse(), self.compat) {
-            let by_name = self.which(None, Some(typed))?;
-            let is_name = match self.admin.forum(by_name).await {
-                Err(AdminError::NotFound(_)) => opens && !typed.starts_with('f'),
-                found => found.map(|_| true)?,
-            };
-            if !is_name {
-                let forum = self.admin.forum(Which::ForumId(id.get())).await?;
-                return Ok((self.admin.in_forum(&forum.key), String::new()));
-            }
-            if !self.json {
-                let digits = typed.replace('f', "0");
-                writeln!(
-                    self.env.err,
-                    "hubctl: this is read as a forum's name; if you meant an id, type f{digits}"
-                )?;
-            }
+        let id = typed.parse().ok().map(|ForumRef(id)| id);
+        if self.compat || typed == "-" || self.json && id.is_none() {
+            return Ok((self.admin.clone(), told(typed, &mut self.env.input)?));
+        }
+        let by_name = self.which(None, Some(typed))?;
+        let exists = match self.admin.forum(by_name).await {
+            Err(AdminError::NotFound(_)) => false,
+            // For a plain name the look-up only serves a hint, and the command itself reports what is wrong.
+            found => id.is_none() || found.map(|_| true)?,
+        };
+        if let Some(id) = id.filter(|_| !exists && (!opens || typed.starts_with('f'))) {
+            let forum = self.admin.forum(Which::ForumId(id.get())).await?;
+            return Ok((self.admin.in_forum(&forum.key), String::new()));
+        }
+        if id.is_some() && !self.json {
+            let digits = typed.replace('f', "0");
+            writeln!(
+                self.env.err,
+                "hubctl: this is read as a forum's name; if you meant an id, type f{digits}"
+            )?;
         }
         // A mistyped name, or a title, would otherwise look like an empty forum.
-        if !self.json && !self.compat && typed != "-" {
-            let by_name = self.which(None, Some(typed))?;
-            if let Err(AdminError::NotFound(_)) = self.admin.forum(by_name).await {
-                let next = if opens { "this message opens it" } else { "`hubctl forum list` shows the ids" };
-                writeln!(self.env.err, "hubctl: no forum has this name yet; {next}")?;
-            }
+        if !exists && !self.json {
+            let next = if opens { "this message opens it" } else { "`hubctl forum list` shows the ids" };
+            writeln!(self.env.err, "hubctl: no forum has this name yet; {next}")?;
         }
         Ok((self.admin.clone(), told(typed, &mut self.env.input)?))
     }

@@ -2,6 +2,7 @@
 
 use std::{io, sync::Arc};
 
+use futures::future::BoxFuture;
 use hyper_util::{
     rt::{TokioExecutor, TokioTimer},
     server::conn::auto,
@@ -31,22 +32,24 @@ const WINDOW_BYTES: u32 = 64 * 1024;
 
 /// Serves HTTP on all of `acceptors` alike until `shutdown`, then stops accepting, lets running requests finish within
 /// [`HttpConfig::drain_timeout`] and returns. Fails only at the start, if the folder of static files cannot be opened.
-pub async fn serve(
+pub fn serve(
     acceptors: Vec<Box<dyn Acceptor>>,
     config: HttpConfig,
     gateway: Arc<dyn Gateway>,
     mounts: Mounts,
     env: Arc<dyn Environment>,
     shutdown: CancellationToken,
-) -> io::Result<()> {
-    let limits = limits("http", &config);
-    let edge = Arc::new(Edge::new(config, gateway, mounts, env, shutdown.clone())?);
-    let service = move |request| {
-        let edge = edge.clone();
-        async move { edge.answer(request).await }
-    };
-    server::serve(acceptors, protocol(), limits, service, shutdown).await;
-    Ok(())
+) -> BoxFuture<'static, io::Result<()>> {
+    Box::pin(async move {
+        let limits = limits("http", &config);
+        let edge = Arc::new(Edge::new(config, gateway, mounts, env, shutdown.clone())?);
+        let service = move |request| {
+            let edge = edge.clone();
+            async move { edge.answer(request).await }
+        };
+        server::serve(acceptors, protocol(), limits, service, shutdown).await;
+        Ok(())
+    })
 }
 
 /// What a port on which HTTP is spoken allows.

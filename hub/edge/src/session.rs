@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use loop_proto::{
     ids::is_session_id,
     php_params::{self, Params},
-    session::{SHOWN_LEN, SessionSecret, php_character},
+    session::{SHOWN_LEN, SessionSecret, key_of, php_character},
     v1::Endpoint,
 };
 
@@ -136,11 +136,6 @@ fn mint(env: &dyn Environment) -> String {
     let mut chance = [0u8; MINTED_LEN];
     env.fill_random(&mut chance);
     chance.into_iter().map(php_character).map(char::from).collect()
-}
-
-/// The key of a session id, as wire messages carry it; empty if there is no session.
-pub fn key_of(id: &str) -> String {
-    SessionSecret::new(id).key().map_or_else(String::new, |key| key.as_str().to_owned())
 }
 
 /// What a `Set-Cookie` says more. By HTTPS: never to send it in plain text; and those that name a session are sent from a chat inside another

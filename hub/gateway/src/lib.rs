@@ -1,6 +1,7 @@
 //! The doors between the edge and the cluster, for browsers and for programs. Owns what a client call is, once it has been validated.
 //! Never knows HTTP syntax, nor how a call is served.
 
+pub mod chat_admin;
 pub mod desk;
 
 use std::{net::IpAddr, time::Duration};

@@ -109,7 +109,7 @@ impl Gateway for HubGateway {
     }
 
     fn follow(&self, link: FollowedLink, within: Duration) -> BoxFuture<'_, Result<LinkOutcome, CallError>> {
-        Box::pin(self.accounts.follow(link, Instant::now() + within))
+        self.accounts.follow(link, Instant::now() + within)
     }
 
     fn watch(

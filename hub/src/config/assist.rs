@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use loop_assist::{Addresses, GeoDatabase, IceServer, ice_servers};
+use loop_assist::{GeoDatabase, IceServer, ice_servers};
 use loop_hub_chat::config::AssistedForums;
 
 use super::{
@@ -85,16 +85,6 @@ fn geo(options: &Options) -> Result<Option<Arc<GeoDatabase>>, ConfigError> {
     match GeoDatabase::open(path) {
         Ok(database) => Ok(Some(Arc::new(database))),
         Err(error) => invalid(format!("--geo-database {}: {error}", path.display())),
-    }
-}
-
-impl From<AssistAddresses> for Addresses {
-    fn from(addresses: AssistAddresses) -> Self {
-        match addresses {
-            AssistAddresses::All => Self::All,
-            AssistAddresses::Public => Self::Public,
-            AssistAddresses::Relay => Self::Relay,
-        }
     }
 }
 

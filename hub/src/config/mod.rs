@@ -3,15 +3,12 @@
 //! Flag beats environment beats file beats default. Never read again after start.
 
 mod assist;
-mod classic;
 mod connections;
 mod devices;
-mod error;
 mod https;
 mod in_force;
 mod limits;
 mod mail;
-mod options;
 mod projection;
 mod realtime;
 mod scripts;
@@ -25,6 +22,7 @@ use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf, time::Duration}
 
 use loop_hub_consensus::config::{ELECTION, is_authority};
 use loop_hub_fleet::config::TAKEOVER;
+use loop_hub_options::{error, options};
 use loop_proto::{ids::HubId, limits::PEER_HEARTBEAT_MS, v1};
 use loop_raft_store::machine::{Bounds, level};
 
@@ -399,7 +397,7 @@ impl HubConfig {
 
     /// Where this hub is reached.
     pub fn own_node(&self) -> v1::HubNode {
-        self.cluster[&self.hub_id.get()].node(self.hub_id.get())
+        self.consensus().own_node()
     }
 }
 

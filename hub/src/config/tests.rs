@@ -134,3 +134,38 @@ fn the_token_does_not_print() {
     assert!(toml::from_str::<Options>(&printed).is_ok(), "what is printed can be read again");
     assert_eq!(config.join_token.as_ref().map(Secret::expose), Some("volunteers"));
 }
+
+fn read_classic(servers: &[(&str, &str, u16)], id: &str) -> Result<Options, String> {
+    let server =
+        |(id, ip, port): &(&str, &str, u16)| format!("{{\"id\": {id:?}, \"ip\": {ip:?}, \"port\": {port}}}");
+    let servers: Vec<String> = servers.iter().map(server).collect();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, format!("{{\"servers\": [{}]}}", servers.join(",\n"))).unwrap();
+    Options::from_classic(file.path(), id, "nobody knows it".into()).map_err(|error| error.to_string())
+}
+
+#[test]
+fn the_four_servers_of_the_original_are_four_hubs_that_know_one_another() {
+    let servers = [1, 2, 3, 4]
+        .map(|n| (["", "server-1", "server-2", "server-3", "server-4"][n], "127.0.0.1", 3000 + n as u16));
+    for (at, (id, _, port)) in servers.into_iter().enumerate() {
+        let config = HubConfig::try_from(read_classic(&servers, id).unwrap()).unwrap();
+        assert_eq!((config.hub_id.get(), config.http_listen.port()), (at as u64 + 1, port));
+        assert_eq!((config.cluster.len(), config.bootstrap), (4, false));
+        assert_eq!(config.cluster[&4].http, "127.0.0.1:3004");
+        assert!(config.realtime.is_on);
+    }
+}
+
+#[test]
+fn what_is_wrong_with_the_file_is_said() {
+    let one = ("server-1", "127.0.0.1", 3001);
+    assert!(read_classic(&[one], "server-9").unwrap_err().contains("server-1"));
+    assert!(
+        read_classic(&[("server-1", "chat.example", 3001)], "server-1").unwrap_err().contains("chat.example")
+    );
+    assert!(read_classic(&[("server-1", "127.0.0.1", 65_000)], "server-1").unwrap_err().contains("64535"));
+    let none =
+        Options::from_classic(std::path::Path::new("Cargo.toml"), "server-1", String::new()).unwrap_err();
+    assert!(none.to_string().contains("\"servers\""), "{none}");
+}

@@ -58,7 +58,10 @@ pub fn mounts(
     gateway: Arc<HubGateway>,
     shutdown: &CancellationToken,
 ) -> Mounts {
-    let realtime = config.realtime.is_on.then(|| Arc::new(RealtimeDoor(realtime.clone())) as Arc<dyn Mount>);
+    let realtime = config
+        .realtime
+        .is_on
+        .then(|| Arc::new(RealtimeDoor { door: realtime.clone(), counts: true }) as Arc<dyn Mount>);
     let door = hall.map(|hall| loop_assist::Door::new(hall.clone(), shutdown.clone()));
     let has_strangers = config.assist.as_ref().is_some_and(|assist| assist.fugitive);
     let fugitive =

@@ -41,7 +41,12 @@ use loop_raft_store::{
 use tokio_util::sync::CancellationToken;
 
 use super::{beside::beside, following::follow_leader, mounts, people::People};
-use crate::{api::HubGateway, config::HubConfig, environment::Environment, error::HubError};
+use crate::{
+    api::{HubChatAdmin, HubGateway},
+    config::HubConfig,
+    environment::Environment,
+    error::HubError,
+};
 
 /// What the services are made of. Each of them uses some.
 pub(super) struct Parts {
@@ -300,9 +305,11 @@ impl Parts {
             log: self.log.clone(),
             mesh: self.mesh.clone(),
             health: self.health.clone(),
-            accounts: self.people.accounts.clone(),
-            windows: self.windows.clone(),
-            limits: self.limits.clone(),
+            chat: Arc::new(HubChatAdmin(
+                self.people.accounts.clone(),
+                self.windows.clone(),
+                self.limits.clone(),
+            )),
             allowance: self.allowance.clone(),
             content: self.content.clone(),
             is_reserved_path: loop_hub_edge::is_hubs_own,

@@ -2,6 +2,7 @@
 //!
 //! Whether an address has an account is told to nobody but whoever reads its mail.
 
+use futures::future::BoxFuture;
 use loop_atomjump::{Answer, email, language_of, options};
 use loop_hub_gateway::{CallError, ClientCall, FollowedLink, LinkKind, LinkOutcome};
 use loop_proto::{
@@ -49,29 +50,35 @@ impl Accounts {
     }
 
     /// Somebody follows a link out of a mail.
-    pub async fn follow(&self, link: FollowedLink, deadline: Instant) -> Result<LinkOutcome, CallError> {
-        let (Some(links), Some(shown)) = (&self.links, Shown::read(&link.token)) else {
-            return Ok(LinkOutcome::Void);
-        };
-        self.log.fresh(deadline).await?;
-        let now = self.log.now();
-        let account = self.log.read(|state| state.accounts().by_key(&shown.account).cloned());
-        let account = account.filter(|account| links.is_ours(&shown, &account.password, now));
-        let Some(account) = account else { return Ok(LinkOutcome::Void) };
-        let kind = match shown.allows {
-            Allows::NewPassword => LinkKind::Password,
-            Allows::ConfirmAddress => LinkKind::Address,
-            Allows::Unsubscribe(_) => LinkKind::Unsubscribe,
-        };
-        let Some(typed) = link.pressed else { return Ok(LinkOutcome::Asks(kind)) };
-        let target = Target::Account(shown.account);
-        self.tries.spend(target, link.from).map_err(CallError::TooManyTries)?;
-        match shown.allows {
-            Allows::NewPassword => return self.choose_password(&account, &typed, deadline).await,
-            Allows::ConfirmAddress => self.confirm(&account, deadline).await?,
-            Allows::Unsubscribe(forum) => self.end_subscription(&account, forum, deadline).await?,
-        }
-        Ok(LinkOutcome::Done(kind))
+    pub fn follow(
+        &self,
+        link: FollowedLink,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<LinkOutcome, CallError>> {
+        Box::pin(async move {
+            let (Some(links), Some(shown)) = (&self.links, Shown::read(&link.token)) else {
+                return Ok(LinkOutcome::Void);
+            };
+            self.log.fresh(deadline).await?;
+            let now = self.log.now();
+            let account = self.log.read(|state| state.accounts().by_key(&shown.account).cloned());
+            let account = account.filter(|account| links.is_ours(&shown, &account.password, now));
+            let Some(account) = account else { return Ok(LinkOutcome::Void) };
+            let kind = match shown.allows {
+                Allows::NewPassword => LinkKind::Password,
+                Allows::ConfirmAddress => LinkKind::Address,
+                Allows::Unsubscribe(_) => LinkKind::Unsubscribe,
+            };
+            let Some(typed) = link.pressed else { return Ok(LinkOutcome::Asks(kind)) };
+            let target = Target::Account(shown.account);
+            self.tries.spend(target, link.from).map_err(CallError::TooManyTries)?;
+            match shown.allows {
+                Allows::NewPassword => return self.choose_password(&account, &typed, deadline).await,
+                Allows::ConfirmAddress => self.confirm(&account, deadline).await?,
+                Allows::Unsubscribe(forum) => self.end_subscription(&account, forum, deadline).await?,
+            }
+            Ok(LinkOutcome::Done(kind))
+        })
     }
 
     /// All sessions of the account end.

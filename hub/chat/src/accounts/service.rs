@@ -2,12 +2,13 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use futures::future::BoxFuture;
 use loop_atomjump::{
     Answer, Role, email, fake_ip, new_rows,
     options::{self, Asked, ForumPassword, Options, Outcome, Standing},
 };
 use loop_hub_consensus::log::{AgreedLog, Change, ProposeError};
-use loop_hub_gateway::{CallError, ClientCall, Identified};
+use loop_hub_gateway::{CallError, ClientCall, Identified, chat_admin::Audience};
 use loop_net::io::Io;
 use loop_proto::{
     ids::{EmailKey, ForumId},
@@ -42,17 +43,6 @@ pub struct Accounts {
     assisted_forums: AssistedForums,
 }
 
-/// Who reads a forum and writes in it, as far as only its peers know.
-#[derive(Clone, Copy, Debug)]
-pub struct Audience {
-    /// How many subscribe to it.
-    pub subscribers: u32,
-    /// Whether it came with a password that the hubs do not keep.
-    pub has_password: bool,
-    /// Whether only its owner and subscribers write.
-    pub is_read_only: bool,
-}
-
 impl Accounts {
     /// Changes what is agreed by `log`; forums' rows are in `windows`; `work` says whether there are threads; `links` are those in
     /// mails, where mail is sent; `assisted_forums` says whether owners decide where browsers are introduced to one another.
@@ -69,17 +59,26 @@ impl Accounts {
     }
 
     /// Serves a call, at the latest at `deadline`. `next` is the key under which its session goes on when it gains rights.
-    pub async fn answer(&self, call: ClientCall, next: String, deadline: Instant) -> Identified {
-        let mut visit = Visit::of(&call, next, deadline);
-        let answer = self.answer_visit(&call, &mut visit).await;
-        Identified { answer, goes_on_as_next: visit.has_gone_on }
+    pub fn answer(&self, call: ClientCall, next: String, deadline: Instant) -> BoxFuture<'_, Identified> {
+        Box::pin(async move {
+            let mut visit = Visit::of(&call, next, deadline);
+            let answer = self.answer_visit(&call, &mut visit).await;
+            Identified { answer, goes_on_as_next: visit.has_gone_on }
+        })
     }
 
     /// The same for a program that logs in or gives a forum's password, which needs none of AtomJump's words.
-    pub async fn identify(&self, call: ClientCall, next: String, deadline: Instant) -> Identified<Outcome> {
-        let mut visit = Visit::of(&call, next, deadline);
-        let answer = self.identify_visit(&call, &mut visit).await;
-        Identified { answer, goes_on_as_next: visit.has_gone_on }
+    pub fn identify(
+        &self,
+        call: ClientCall,
+        next: String,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Identified<Outcome>> {
+        Box::pin(async move {
+            let mut visit = Visit::of(&call, next, deadline);
+            let answer = self.identify_visit(&call, &mut visit).await;
+            Identified { answer, goes_on_as_next: visit.has_gone_on }
+        })
     }
 
     async fn identify_visit(&self, call: &ClientCall, visit: &mut Visit) -> Result<Outcome, CallError> {

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use futures::future::BoxFuture;
 use loop_atomjump::{
     Answer, Call, ReadView, Session,
     download::{self, Download, Format},
@@ -23,24 +24,30 @@ const NO_SPREADSHEET: &str = "no spreadsheet can be made of these messages: ask 
 
 impl Calls {
     /// Serves a download, at the latest at `deadline`.
-    pub async fn download(&self, mut call: ClientCall, deadline: Instant) -> Result<Answer, CallError> {
-        let _turn = self.downloads.begin(call.from).ok_or(CallError::NotNow(CROWDED))?;
-        let mut asked = decoded(&mut call);
-        let format = match Format::of(&asked) {
-            Ok(format) => format,
-            Err(refusal) => return Ok(refusal),
-        };
-        self.log.fresh(deadline).await?;
-        let forum = self.forum_of(&call);
-        let was_closed = |forum| self.log.read(|state| state.was_closed(forum));
-        let collected = self.collect(&call, &mut asked, format, forum, deadline).await;
-        match collected {
-            // In this moment: there is nothing in it any more.
-            Err(_) if forum.is_some_and(was_closed) => {
-                self.collect(&call, &mut asked, format, None, deadline).await
+    pub fn download(
+        &self,
+        mut call: ClientCall,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Answer, CallError>> {
+        Box::pin(async move {
+            let _turn = self.downloads.begin(call.from).ok_or(CallError::NotNow(CROWDED))?;
+            let mut asked = decoded(&mut call);
+            let format = match Format::of(&asked) {
+                Ok(format) => format,
+                Err(refusal) => return Ok(refusal),
+            };
+            self.log.fresh(deadline).await?;
+            let forum = self.forum_of(&call);
+            let was_closed = |forum| self.log.read(|state| state.was_closed(forum));
+            let collected = self.collect(&call, &mut asked, format, forum, deadline).await;
+            match collected {
+                // In this moment: there is nothing in it any more.
+                Err(_) if forum.is_some_and(was_closed) => {
+                    self.collect(&call, &mut asked, format, None, deadline).await
+                }
+                collected => collected,
             }
-            collected => collected,
-        }
+        })
     }
 
     async fn collect(

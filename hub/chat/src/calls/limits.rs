@@ -5,7 +5,10 @@
 use std::{cmp::Reverse, net::IpAddr, time::Duration};
 
 use loop_atomjump::records;
-use loop_hub_gateway::{CallError, ClientCall};
+use loop_hub_gateway::{
+    CallError, ClientCall,
+    chat_admin::{HeldBack, Who},
+};
 use loop_net::{
     buckets::{Buckets, Held, Pace, seconds},
     callers::counted,
@@ -26,27 +29,6 @@ const MESSAGE: u32 = 4;
 /// What a call costs, in reads, for which volunteers' machines are asked: older messages take some hundred kilobytes of somebody's line, and
 /// a search in all of a forum more than a megabyte.
 const OF_PEERS: u32 = 10;
-
-/// Who pays.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Who {
-    /// A session, by its key.
-    Session(String),
-    /// An address, or the first one of a network of IPv6.
-    Address(IpAddr),
-    /// A forum, whoever asks.
-    Forum(ForumKey),
-}
-
-/// Somebody who is held back at the moment.
-pub struct HeldBack {
-    /// Who, how often and for how long.
-    pub held: Held<Who>,
-    /// By which limit, as its option is called.
-    pub limit: &'static str,
-    /// What that is set to.
-    pub per_minute: u32,
-}
 
 /// Everybody's buckets.
 pub struct Limits {

@@ -1,5 +1,6 @@
 //! What programs ask of a forum: they want to know what became of it, or values, where browsers are shown the forum.
 
+use futures::future::BoxFuture;
 use loop_atomjump::{Call, Page, ReadView, Session};
 use loop_hub_gateway::{CallError, ClientCall, ForumError};
 use loop_proto::{
@@ -16,24 +17,28 @@ use crate::windows::{HubView, Missing};
 
 impl Calls {
     /// Has a message written, and says which one it is.
-    pub async fn post(&self, call: ClientCall, deadline: Instant) -> Result<MessageId, ForumError> {
-        match self.execute(call, deadline).await? {
-            // Nothing is said of a message in a forum in which this session may only read.
-            Committed::Answered(_, v1::Receipt { sid_json: None, .. }) => Err(ForumError::ReadOnly),
-            Committed::Answered(_, v1::Receipt { sid_json: Some(id), .. }) => {
-                let id = id.parse().ok().and_then(MessageId::new);
-                Ok(id.ok_or(CallError::Indeterminate)?)
+    pub fn post(&self, call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<MessageId, ForumError>> {
+        Box::pin(async move {
+            match self.execute(call, deadline).await? {
+                // Nothing is said of a message in a forum in which this session may only read.
+                Committed::Answered(_, v1::Receipt { sid_json: None, .. }) => Err(ForumError::ReadOnly),
+                Committed::Answered(_, v1::Receipt { sid_json: Some(id), .. }) => {
+                    let id = id.parse().ok().and_then(MessageId::new);
+                    Ok(id.ok_or(CallError::Indeterminate)?)
+                }
+                Committed::Nothing(_) => Err(ForumError::ShutOut),
             }
-            Committed::Nothing(_) => Err(ForumError::ShutOut),
-        }
+        })
     }
 
     /// Has a message deleted, if it is its author who asks, or the forum's owner.
-    pub async fn hide(&self, call: ClientCall, deadline: Instant) -> Result<(), ForumError> {
-        match self.execute(call, deadline).await? {
-            Committed::Nothing(Some(_)) => Err(ForumError::ShutOut),
-            Committed::Answered(..) | Committed::Nothing(None) => Ok(()),
-        }
+    pub fn hide(&self, call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<(), ForumError>> {
+        Box::pin(async move {
+            match self.execute(call, deadline).await? {
+                Committed::Nothing(Some(_)) => Err(ForumError::ShutOut),
+                Committed::Answered(..) | Committed::Nothing(None) => Ok(()),
+            }
+        })
     }
 
     async fn execute(&self, mut call: ClientCall, deadline: Instant) -> Result<Committed, CallError> {
@@ -45,22 +50,24 @@ impl Calls {
     }
 
     /// At most `limit` messages, newest first; only what stands before the one that is named.
-    pub async fn messages(
+    pub fn messages(
         &self,
         mut call: ClientCall,
         before: Option<MessageId>,
         limit: usize,
         deadline: Instant,
-    ) -> Result<Vec<v1::ForumMessage>, ForumError> {
-        let mut asked = decoded(&mut call);
-        self.log.fresh(deadline).await.map_err(CallError::from)?;
-        let Some(forum) = self.forum_of(&call) else { return Ok(Vec::new()) };
-        self.reads_in(&mut asked, Some(forum));
-        match self.page(&call, &asked, forum, before, limit, deadline).await {
-            // In this moment: there is nothing in it any more.
-            Err(_) if self.log.read(|state| state.was_closed(forum)) => Ok(Vec::new()),
-            page => Ok(page?.ok_or(ForumError::ShutOut)?.values()),
-        }
+    ) -> BoxFuture<'_, Result<Vec<v1::ForumMessage>, ForumError>> {
+        Box::pin(async move {
+            let mut asked = decoded(&mut call);
+            self.log.fresh(deadline).await.map_err(CallError::from)?;
+            let Some(forum) = self.forum_of(&call) else { return Ok(Vec::new()) };
+            self.reads_in(&mut asked, Some(forum));
+            match self.page(&call, &asked, forum, before, limit, deadline).await {
+                // In this moment: there is nothing in it any more.
+                Err(_) if self.log.read(|state| state.was_closed(forum)) => Ok(Vec::new()),
+                page => Ok(page?.ok_or(ForumError::ShutOut)?.values()),
+            }
+        })
     }
 
     /// From the forum's window as far as that goes, and then from a replica; `None` for whoever may not read it.

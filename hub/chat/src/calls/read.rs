@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use futures::future::BoxFuture;
 use loop_atomjump::{Answer, Call, Page, Session, older, render, render_plain};
 use loop_hub_gateway::{CallError, ClientCall};
 use loop_proto::{
@@ -16,30 +17,32 @@ use crate::windows::{HubView, Missing};
 
 impl Calls {
     /// Serves a read, at the latest at `deadline`.
-    pub async fn read(&self, mut call: ClientCall, deadline: Instant) -> Result<Answer, CallError> {
-        let mut asked = decoded(&mut call);
-        if let Some(answer) = render_plain(&asked) {
-            return Ok(answer);
-        }
-        if !breakage::is_on(Breakage::UnfencedRead) {
-            self.log.fresh(deadline).await?;
-        }
-        let forum = self.forum_of(&call);
-        let shown = match (forum, older(&asked)) {
-            // Boxed: hardly one reader needs the room that it takes.
-            (Some(forum), Some(part)) => {
-                Box::pin(self.show_older(&call, &mut asked, forum, part, deadline)).await
+    pub fn read(&self, mut call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<Answer, CallError>> {
+        Box::pin(async move {
+            let mut asked = decoded(&mut call);
+            if let Some(answer) = render_plain(&asked) {
+                return Ok(answer);
             }
-            _ => self.show(&call, &mut asked, forum, None, deadline).await,
-        };
-        let was_closed = |forum| self.log.read(|state| state.was_closed(forum));
-        match shown {
-            // In this moment: there is nothing in it any more, and nobody who could be asked for it.
-            Err(_) if forum.is_some_and(was_closed) => {
-                self.show(&call, &mut asked, None, None, deadline).await
+            if !breakage::is_on(Breakage::UnfencedRead) {
+                self.log.fresh(deadline).await?;
             }
-            shown => shown,
-        }
+            let forum = self.forum_of(&call);
+            let shown = match (forum, older(&asked)) {
+                // Boxed: hardly one reader needs the room that it takes.
+                (Some(forum), Some(part)) => {
+                    Box::pin(self.show_older(&call, &mut asked, forum, part, deadline)).await
+                }
+                _ => self.show(&call, &mut asked, forum, None, deadline).await,
+            };
+            let was_closed = |forum| self.log.read(|state| state.was_closed(forum));
+            match shown {
+                // In this moment: there is nothing in it any more, and nobody who could be asked for it.
+                Err(_) if forum.is_some_and(was_closed) => {
+                    self.show(&call, &mut asked, None, None, deadline).await
+                }
+                shown => shown,
+            }
+        })
     }
 
     /// Makes the list of what stands before a message, of so many at most.

@@ -5,6 +5,7 @@
 use std::{net::IpAddr, time::Duration};
 
 use data_encoding::HEXLOWER;
+use futures::future::BoxFuture;
 use loop_atomjump::{
     Answer, Call, Session,
     find::{Search, Wanted},
@@ -70,24 +71,30 @@ impl LookedThrough {
 
 impl Calls {
     /// Serves a search, at the latest at `deadline`.
-    pub async fn search(&self, mut call: ClientCall, deadline: Instant) -> Result<Answer, CallError> {
-        let mut asked = decoded(&mut call);
-        let wanted = match Wanted::of(&asked) {
-            Ok(wanted) => wanted,
-            Err(refusal) => return Ok(refusal),
-        };
-        self.log.fresh(deadline).await?;
-        let forum = self.forum_of(&call);
-        self.reads_in(&mut asked, forum);
-        let was_closed = |forum| self.log.read(|state| state.was_closed(forum));
-        let found = self.find(&call, (&asked, &wanted), forum, deadline).await;
-        match found {
-            // In this moment: there is nothing in it any more.
-            Err(_) if forum.is_some_and(was_closed) => {
-                self.find(&call, (&asked, &wanted), None, deadline).await
+    pub fn search(
+        &self,
+        mut call: ClientCall,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Answer, CallError>> {
+        Box::pin(async move {
+            let mut asked = decoded(&mut call);
+            let wanted = match Wanted::of(&asked) {
+                Ok(wanted) => wanted,
+                Err(refusal) => return Ok(refusal),
+            };
+            self.log.fresh(deadline).await?;
+            let forum = self.forum_of(&call);
+            self.reads_in(&mut asked, forum);
+            let was_closed = |forum| self.log.read(|state| state.was_closed(forum));
+            let found = self.find(&call, (&asked, &wanted), forum, deadline).await;
+            match found {
+                // In this moment: there is nothing in it any more.
+                Err(_) if forum.is_some_and(was_closed) => {
+                    self.find(&call, (&asked, &wanted), None, deadline).await
+                }
+                found => found,
             }
-            found => found,
-        }
+        })
     }
 
     async fn find(

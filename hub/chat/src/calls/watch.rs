@@ -3,7 +3,10 @@
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures::stream::{self, BoxStream, StreamExt};
+use futures::{
+    future::BoxFuture,
+    stream::{self, BoxStream, StreamExt},
+};
 use loop_atomjump::{Call, Followed, ReadView, Session, Shown, follow, render_change};
 use loop_hub_consensus::log::Stale;
 use loop_hub_fleet::mesh::company::Seat;
@@ -120,32 +123,36 @@ impl Calls {
     /// The list as it is now, at the latest at `deadline`, and from then on its changes. The stream ends when this hub cannot
     /// know what is agreed, or nobody has the rows: what goes on being shown would not be true. A browser that has been told all
     /// `through` the newest record is told nothing at first.
-    pub async fn watch(
+    pub fn watch(
         self: Arc<Self>,
         call: ClientCall,
         through: Option<u64>,
         deadline: Instant,
-    ) -> Result<BoxStream<'static, Change>, CallError> {
-        let Some(forum) = call.forum else { return Ok(stream::empty().boxed()) };
-        let page = call.params.text("seat").and_then(|page| page.parse().ok());
-        let (seat, company) = self.company.seat(forum, page);
-        let (first, following) = self.news(call, Browser(None), Some(seat), deadline).await?;
-        let first = first.filter(|(now, _)| through != Some(*now));
-        let list = |(through, json): News<Browser>| Change::List { through, json };
-        Ok(with_company(stream::iter(first).chain(following).map(list).boxed(), company))
+    ) -> BoxFuture<'static, Result<BoxStream<'static, Change>, CallError>> {
+        Box::pin(async move {
+            let Some(forum) = call.forum else { return Ok(stream::empty().boxed()) };
+            let page = call.params.text("seat").and_then(|page| page.parse().ok());
+            let (seat, company) = self.company.seat(forum, page);
+            let (first, following) = self.news(call, Browser(None), Some(seat), deadline).await?;
+            let first = first.filter(|(now, _)| through != Some(*now));
+            let list = |(through, json): News<Browser>| Change::List { through, json };
+            Ok(with_company(stream::iter(first).chain(following).map(list).boxed(), company))
+        })
     }
 
     /// The same for a program, which is told what has been said since `after`, or is said from now on.
-    pub async fn follow(
+    pub fn follow(
         self: Arc<Self>,
         call: ClientCall,
         after: Option<v1::Bookmark>,
         deadline: Instant,
-    ) -> Result<gateway::Followed, ForumError> {
-        let (first, following) = self.news(call, Program(Followed::after(after)), None, deadline).await?;
-        let first = first.map(|(_, event)| event).transpose()?;
-        let following = following.map(|(_, event)| event);
-        Ok(stream::iter(first).map(Ok).chain(following).boxed())
+    ) -> BoxFuture<'static, Result<gateway::Followed, ForumError>> {
+        Box::pin(async move {
+            let (first, following) = self.news(call, Program(Followed::after(after)), None, deadline).await?;
+            let first = first.map(|(_, event)| event).transpose()?;
+            let following = following.map(|(_, event)| event);
+            Ok(stream::iter(first).map(Ok).chain(following).boxed())
+        })
     }
 
     /// What there is to tell to somebody who has been told so much.

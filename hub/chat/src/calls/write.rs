@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc, time::Duration};
 
-use futures::join;
+use futures::{future::BoxFuture, join};
 use loop_atomjump::{Answer, Call, Role, TextRules, new_rows, render_plain};
 use loop_hub_consensus::log::ProposeError;
 use loop_hub_gateway::{CallError, ClientCall, Opening};
@@ -39,12 +39,14 @@ pub(super) enum Committed {
 
 impl Calls {
     /// Serves a write.
-    pub async fn write(&self, call: ClientCall, deadline: Instant) -> Result<Answer, CallError> {
-        self.check_room(&call)?;
-        let span = self.traced(&call);
-        let answer = self.commit_and_show(call, deadline).await;
-        span.end(&answer);
-        answer
+    pub fn write(&self, call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<Answer, CallError>> {
+        Box::pin(async move {
+            self.check_room(&call)?;
+            let span = self.traced(&call);
+            let answer = self.commit_and_show(call, deadline).await;
+            span.end(&answer);
+            answer
+        })
     }
 
     /// From here on there is a write of which others do parts.

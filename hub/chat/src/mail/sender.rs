@@ -2,6 +2,7 @@
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
+use futures::future::BoxFuture;
 use lettre::Message;
 use loop_atomjump::Language;
 use loop_hub_consensus::{
@@ -135,21 +136,23 @@ impl Mailer {
     }
 
     /// Runs until shutdown.
-    pub async fn run(self: Arc<Self>) {
-        let mut look = interval(CHECK_INTERVAL);
-        look.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut desk = Desk::new(Instant::now());
-        loop {
-            tokio::select! {
-                biased;
-                () = self.shutdown.cancelled() => return,
-                _ = look.tick() => {}
+    pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut look = interval(CHECK_INTERVAL);
+            look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+            let mut desk = Desk::new(Instant::now());
+            loop {
+                tokio::select! {
+                    biased;
+                    () = self.shutdown.cancelled() => return,
+                    _ = look.tick() => {}
+                }
+                self.look(&mut desk).await;
+                if Instant::now() >= desk.next_try {
+                    self.work(&mut desk).await;
+                }
             }
-            self.look(&mut desk).await;
-            if Instant::now() >= desk.next_try {
-                self.work(&mut desk).await;
-            }
-        }
+        })
     }
 
     /// After the shutdown, waits for a mail that is being handed over.

@@ -74,9 +74,4 @@ impl Mesh {
     pub fn rtt_to(&self, at: &PeerLocation) -> Duration {
         at.rtt() + self.group.topology.rtt_to(at.hub(self.group.own_id())).unwrap_or_default()
     }
-
-    /// Whether this hub reaches hub `other`, or is it.
-    pub fn reaches(&self, other: u64) -> bool {
-        self.group.reaches(other)
-    }
 }

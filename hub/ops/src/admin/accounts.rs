@@ -43,7 +43,7 @@ pub(super) async fn forum_writers(
     let (forum, read_only) = (forum_id(request.forum_id)?, request.read_only);
     fresh(cx).await?;
     known(cx, forum)?;
-    let set = cx.accounts.set_read_only(forum, read_only, Instant::now() + EXECUTED_WITHIN).await;
+    let set = cx.chat.set_read_only(forum, read_only, Instant::now() + EXECUTED_WITHIN).await;
     set.map_err(|error| Status::unavailable(error.to_string()))?;
     tracing::info!(%forum, read_only, "an operator has said who writes in a forum");
     Ok(v1::ChangeForumWritersReply {})
@@ -56,7 +56,7 @@ pub(super) async fn reset_password(
     fresh(cx).await?;
     let user = user(cx, &request.email)?;
     let (password, hash) =
-        cx.accounts.new_password().await.map_err(|error| Status::unavailable(error.to_string()))?;
+        cx.chat.new_password().await.map_err(|error| Status::unavailable(error.to_string()))?;
     let email = loop_atomjump::email(&request.email).unwrap_or_default();
     // Nothing was compared: an operator needs no old password.
     let change = v1::SetPassword { email, password: hash, compared: String::new() };

@@ -267,8 +267,13 @@ fn runs_older_hub(cx: &AdminContext, level: u64) -> bool {
 
 /// Why the group is below a feature level that no hub is known to lack. An upgrade would not help.
 fn level_not_reached(cx: &AdminContext, level: u64) -> Status {
-    let away =
-        cx.mesh.group.others().into_iter().map(|node| node.node_id).filter(|hub| !cx.mesh.reaches(*hub));
+    let away = cx
+        .mesh
+        .group
+        .others()
+        .into_iter()
+        .map(|node| node.node_id)
+        .filter(|hub| !cx.mesh.group.reaches(*hub));
     let away: Vec<String> = away.map(|hub| format!("h{hub}")).collect();
     Status::failed_precondition(match away.is_empty() {
         true => format!(

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use loop_assist::Hall;
-use loop_hub_chat::{accounts::Accounts, calls::limits::Limits, windows::Windows};
 use loop_hub_consensus::{config::ConsensusConfig, log::AgreedLog, membership::Changes, raft::HubRaftNode};
 use loop_hub_fleet::{
     config::FleetConfig, content::Content, leader::PlanBoard, mesh::Mesh, peers::Allowance,
     placement::Placement, transfer::Transfer,
 };
+use loop_hub_gateway::chat_admin::ChatAdmin;
 use loop_hub_projection::Projection;
 use loop_net::{io::Io, tls::GroupKey};
 use tokio_util::sync::CancellationToken;
@@ -39,13 +39,9 @@ pub struct AdminContext {
     pub mesh: Mesh,
     /// How well this hub serves.
     pub health: Arc<Health>,
-    /// Where passwords are made.
-    pub accounts: Arc<Accounts>,
-    /// The source of forums' titles.
-    pub windows: Arc<Windows>,
-    /// Whom this hub holds back.
-    pub limits: Arc<Limits>,
-    /// Which of its peers.
+    /// Passwords, titles, and the clients that this hub holds back.
+    pub chat: Arc<dyn ChatAdmin>,
+    /// The peers that it holds back.
     pub allowance: Arc<Allowance>,
     /// Published files on their way.
     pub content: Arc<Content>,

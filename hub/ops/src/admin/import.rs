@@ -7,7 +7,7 @@ use loop_atomjump::{clean_name, email, import::Raised, new_rows};
 use loop_hub_consensus::log::{Change, ProposeError};
 use loop_proto::{
     ids::{ForumId, ForumKey},
-    session::SessionSecret,
+    session::key_of,
     v1::{self, RejectionCode, command::Body, fact::Kind as Row, import_part::Kind as Part},
 };
 use loop_raft_store::machine::{HubState, level};
@@ -180,8 +180,7 @@ impl Import<'_> {
             return Err(damaged());
         }
         let record = |v1::ImportSession { id, user_id, name, latitude, longitude }| {
-            let key = SessionSecret::new(&id).key();
-            let (id, name) = (key.map_or_else(String::new, |key| key.as_str().to_owned()), clean_name(&name));
+            let (id, name) = (key_of(&id), clean_name(&name));
             v1::SessionRecord { id, user_id, name, latitude, longitude, ..Default::default() }
         };
         let sessions = part.sessions.into_iter().map(record).collect();
@@ -364,7 +363,7 @@ impl Import<'_> {
     }
 
     async fn seal(&self, atomjumps_hash: &str) -> Result<String, Status> {
-        let sealed = self.cx.accounts.seal(atomjumps_hash).await;
+        let sealed = self.cx.chat.seal(atomjumps_hash).await;
         sealed.map_err(|error| Status::unavailable(error.to_string()))
     }
 

@@ -3,11 +3,11 @@
 
 use std::{cmp::Reverse, net::IpAddr};
 
-use loop_hub_chat::calls::limits::{HeldBack, Who};
 use loop_hub_fleet::{
     mesh::{connection::Backlog, presence::Presence},
     peers::Allowance,
 };
+use loop_hub_gateway::chat_admin::{HeldBack, Who};
 use loop_net::{buckets::Held, callers::NETWORK_BITS};
 use loop_proto::{
     ids::ForumId,
@@ -22,7 +22,7 @@ use super::{context::AdminContext, page::page};
 const KEY_SHOWN: usize = 8;
 
 pub(super) fn list(cx: &AdminContext, request: &v1::ListHeldBackRequest) -> v1::ListHeldBackReply {
-    let (limit, mut all) = (page(request.limit, 100), cx.limits.held_back());
+    let (limit, mut all) = (page(request.limit, 100), cx.chat.held_back());
     let mut peers = peers(&cx.mesh.presence, &cx.allowance, cx.log.read(HubState::newest));
     let more = all.len().max(peers.len()) > limit;
     all.truncate(limit);

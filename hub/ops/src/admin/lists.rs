@@ -186,7 +186,7 @@ pub(super) fn forum(cx: &AdminContext, request: v1::ShowForumRequest) -> Result<
 pub(super) async fn titles(cx: &AdminContext, forum_ids: Vec<u32>) -> Vec<v1::ForumTitle> {
     let deadline = Instant::now() + TITLES_WITHIN;
     let look_up = |forum_id| async move {
-        let title = cx.windows.title(ForumId::new(forum_id)?, deadline).await?;
+        let title = cx.chat.title(ForumId::new(forum_id)?, deadline).await?;
         (!title.is_empty()).then_some(v1::ForumTitle { forum_id, title })
     };
     let lookups = stream::iter(forum_ids).take(TITLES_MAX).map(look_up);

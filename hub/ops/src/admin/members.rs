@@ -57,7 +57,7 @@ pub(super) fn status(cx: &AdminContext) -> v1::StatusReply {
                 .or_else(|| progress(*id)?.matched_index),
             replicating: progress(*id).map(|progress| progress.replicating),
             rtt_us: topology.rtt_to(*id).map(rtt::to_wire),
-            reachable: cx.mesh.reaches(*id),
+            reachable: cx.mesh.group.reaches(*id),
             ahead_ms: if *id == cx.mesh.group.own_id() { Some(0) } else { said.ahead_ms(own_ms) },
             version: said.version,
             level: said.level,
@@ -109,7 +109,8 @@ async fn wait_until_established(cx: &AdminContext) {
         let metrics = cx.raft.metrics().borrow_watched().clone();
         let has_committed =
             metrics.last_applied.is_some_and(|id| *id.committed_leader_id() == metrics.vote.leader_id);
-        has_committed && voters(cx).into_iter().all(|(voter, answers)| answers || !cx.mesh.reaches(voter))
+        has_committed
+            && voters(cx).into_iter().all(|(voter, answers)| answers || !cx.mesh.group.reaches(voter))
     };
     let until = tokio::time::Instant::now() + ALIVE_WITHIN;
     while cx.raft.is_leader() && !is_established() && tokio::time::Instant::now() < until {

@@ -64,7 +64,7 @@ fn access(cx: &AdminContext, forum: ForumId) -> Option<(Access, Option<Account>)
 pub(super) async fn of_forum(cx: &AdminContext, id: u32) -> Option<v1::ForumPeople> {
     let forum = ForumId::new(id)?;
     let (access, owner) = access(cx, forum)?;
-    let audience = cx.accounts.audience_of(forum, Instant::now() + ROWS_WITHIN).await.ok();
+    let audience = cx.chat.audience(forum, Instant::now() + ROWS_WITHIN).await.ok();
     Some(v1::ForumPeople {
         owner: owner.as_ref().map_or(0, |owner| owner.user),
         owner_email: owner.map(|owner| masked(&owner.email)).unwrap_or_default(),

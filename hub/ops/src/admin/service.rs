@@ -6,13 +6,11 @@ use loop_proto::v1::{
     self,
     admin_service_server::{AdminService, AdminServiceServer},
 };
-use tonic::{
-    Request, Response, Status, Streaming, service::Routes, service::interceptor::InterceptedService,
-};
+use tonic::{Request, Response, Status, Streaming, service::Routes};
 
 use super::{
-    accounts, bounds, changes, content, context::AdminContext, copies, evidence, guard::Guard, import,
-    invitations, join_codes, limits, lists, members, people, plan, projection, realtime, verify,
+    accounts, bounds, changes, content, context::AdminContext, copies, evidence, import, invitations,
+    join_codes, limits, lists, members, people, plan, projection, realtime, verify,
 };
 
 /// Serves operators.
@@ -20,26 +18,81 @@ pub struct AdminGrpc {
     cx: AdminContext,
 }
 
-/// The service behind its guard.
-pub type Guarded = InterceptedService<AdminServiceServer<AdminGrpc>, Guard>;
-
-/// The service, for those who may call it.
-fn guarded(cx: AdminContext) -> Guarded {
-    let guard = cx.guard.clone();
-    AdminServiceServer::with_interceptor(AdminGrpc { cx }, guard)
-}
-
 type Answer<T> = Result<Response<T>, Status>;
 
-#[tonic::async_trait]
-impl AdminService for AdminGrpc {
-    async fn status(&self, _: Request<v1::StatusRequest>) -> Answer<v1::StatusReply> {
-        Ok(Response::new(members::status(&self.cx)))
-    }
+/// Implements the service: a method for each row of the table, and the methods in braces as they are.
+macro_rules! dispatch {
+    (|$cx:ident, $call:ident| $($method:ident($asked:ident) -> $reply:ident = $answer:expr;)* { $($others:tt)* }) => {
+        #[tonic::async_trait]
+        impl AdminService for AdminGrpc {
+            $(async fn $method(&self, request: Request<v1::$asked>) -> Answer<v1::$reply> {
+                #[allow(unused_variables, reason = "some requests are empty")]
+                let ($cx, $call) = (&self.cx, request);
+                Ok(Response::new($answer))
+            })*
+            $($others)*
+        }
+    };
+}
 
-    async fn list_peers(&self, _: Request<v1::ListPeersRequest>) -> Answer<v1::ListPeersReply> {
-        Ok(Response::new(v1::ListPeersReply { peers: lists::peers(&self.cx).await }))
-    }
+dispatch! { |cx, call|
+    status(StatusRequest) -> StatusReply = members::status(cx);
+    list_peers(ListPeersRequest) -> ListPeersReply = v1::ListPeersReply { peers: lists::peers(cx).await };
+    list_tasks(ListTasksRequest) -> ListTasksReply =
+        v1::ListTasksReply { tasks: lists::tasks(cx, call.into_inner()) };
+    ids(IdsRequest) -> IdsReply = lists::ids(cx);
+    add_hub(AddHubRequest) -> AddHubReply = members::add_hub(cx, call).await?;
+    remove_hub(RemoveHubRequest) -> RemoveHubReply = members::remove_hub(cx, &call).await?;
+    move_forum(MoveForumRequest) -> MoveForumReply = changes::move_forum(cx, call.into_inner()).await?;
+    reverse_forum(ReverseForumRequest) -> MoveForumReply =
+        changes::reverse_forum(cx, call.into_inner()).await?;
+    change_forum_replicas(ChangeForumReplicasRequest) -> ChangeForumReplicasReply =
+        changes::forum_replicas(cx, call.into_inner()).await?;
+    close_forum(CloseForumRequest) -> CloseForumReply = changes::close_forum(cx, call.into_inner()).await?;
+    accept_forum_loss(AcceptForumLossRequest) -> AcceptForumLossReply =
+        changes::accept_loss(cx, call.into_inner()).await?;
+    change_forum_owner(ChangeForumOwnerRequest) -> ChangeForumOwnerReply =
+        accounts::forum_owner(cx, call.into_inner()).await?;
+    change_forum_writers(ChangeForumWritersRequest) -> ChangeForumWritersReply =
+        accounts::forum_writers(cx, call.into_inner()).await?;
+    reset_password(ResetPasswordRequest) -> ResetPasswordReply =
+        accounts::reset_password(cx, call.into_inner()).await?;
+    remove_account(RemoveAccountRequest) -> RemoveAccountReply =
+        accounts::remove_account(cx, call.into_inner()).await?;
+    import(ImportRequest) -> ImportReply = import::import(cx, call.into_inner()).await?;
+    list_accounts(ListAccountsRequest) -> ListAccountsReply = people::list(cx, call.into_inner()).await?;
+    list_held_back(ListHeldBackRequest) -> ListHeldBackReply = limits::list(cx, call.get_ref());
+    list_evidence(ListEvidenceRequest) -> ListEvidenceReply = evidence::list(cx);
+    change_peer_state(ChangePeerStateRequest) -> ChangePeerStateReply =
+        changes::peer_state(cx, call.into_inner()).await?;
+    trust_peer(TrustPeerRequest) -> TrustPeerReply = changes::trust_peer(cx, call.into_inner()).await?;
+    make_join_code(MakeJoinCodeRequest) -> MakeJoinCodeReply =
+        join_codes::make(cx, call.into_inner()).await?;
+    list_join_codes(ListJoinCodesRequest) -> ListJoinCodesReply = join_codes::list(cx).await;
+    revoke_join_code(RevokeJoinCodeRequest) -> RevokeJoinCodeReply =
+        join_codes::revoke(cx, call.into_inner()).await?;
+    list_invitations(ListInvitationsRequest) -> ListInvitationsReply =
+        invitations::list(cx, call.into_inner());
+    show_plan(ShowPlanRequest) -> ShowPlanReply = plan::show(cx, &call).await?;
+    carry_out_plan(CarryOutPlanRequest) -> CarryOutPlanReply = plan::carry_out(cx, &call).await?;
+    verify_forum(VerifyForumRequest) -> VerifyForumReply = verify::verify(cx, call.into_inner()).await?;
+    list_bounds(ListBoundsRequest) -> ListBoundsReply = bounds::list(cx);
+    change_bounds(ChangeBoundsRequest) -> ListBoundsReply = bounds::change(cx, call.into_inner()).await?;
+    list_content(ListContentRequest) -> ListContentReply = content::list(cx, call.into_inner()).await?;
+    publish_content(PublishContentRequest) -> PublishContentReply =
+        content::publish(cx, call.into_inner()).await?;
+    remove_content(RemoveContentRequest) -> RemoveContentReply =
+        content::remove(cx, call.into_inner()).await?;
+    list_realtime_users(ListRealtimeUsersRequest) -> ListRealtimeUsersReply =
+        realtime::users(cx, call.get_ref());
+    list_realtime_connections(ListRealtimeConnectionsRequest) -> ListRealtimeConnectionsReply =
+        realtime::connections(cx, call.get_ref());
+    show_storm(ShowStormRequest) -> ShowStormReply = realtime::storm(cx)?;
+    show_projection(ShowProjectionRequest) -> ShowProjectionReply = projection::show(cx);
+    rebuild_projection(RebuildProjectionRequest) -> RebuildProjectionReply = projection::rebuild(cx).await?;
+    verify_projection(VerifyProjectionRequest) -> VerifyProjectionReply = projection::verify(cx).await?;
+{
+    type CopyForumStream = CopyStream;
 
     async fn list_forums(&self, request: Request<v1::ListForumsRequest>) -> Answer<v1::ListForumsReply> {
         let mut reply = lists::forums(&self.cx, *request.get_ref()).await;
@@ -64,165 +117,8 @@ impl AdminService for AdminGrpc {
         Ok(Response::new(v1::ListTitlesReply { titles }))
     }
 
-    async fn list_tasks(&self, request: Request<v1::ListTasksRequest>) -> Answer<v1::ListTasksReply> {
-        Ok(Response::new(v1::ListTasksReply { tasks: lists::tasks(&self.cx, request.into_inner()) }))
-    }
-
-    async fn ids(&self, _: Request<v1::IdsRequest>) -> Answer<v1::IdsReply> {
-        Ok(Response::new(lists::ids(&self.cx)))
-    }
-
-    async fn add_hub(&self, request: Request<v1::AddHubRequest>) -> Answer<v1::AddHubReply> {
-        members::add_hub(&self.cx, request).await.map(Response::new)
-    }
-
-    async fn remove_hub(&self, request: Request<v1::RemoveHubRequest>) -> Answer<v1::RemoveHubReply> {
-        members::remove_hub(&self.cx, &request).await.map(Response::new)
-    }
-
-    async fn move_forum(&self, request: Request<v1::MoveForumRequest>) -> Answer<v1::MoveForumReply> {
-        changes::move_forum(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn reverse_forum(&self, request: Request<v1::ReverseForumRequest>) -> Answer<v1::MoveForumReply> {
-        changes::reverse_forum(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn change_forum_replicas(
-        &self,
-        request: Request<v1::ChangeForumReplicasRequest>,
-    ) -> Answer<v1::ChangeForumReplicasReply> {
-        changes::forum_replicas(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn close_forum(&self, request: Request<v1::CloseForumRequest>) -> Answer<v1::CloseForumReply> {
-        changes::close_forum(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn accept_forum_loss(
-        &self,
-        request: Request<v1::AcceptForumLossRequest>,
-    ) -> Answer<v1::AcceptForumLossReply> {
-        changes::accept_loss(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn change_forum_owner(
-        &self,
-        request: Request<v1::ChangeForumOwnerRequest>,
-    ) -> Answer<v1::ChangeForumOwnerReply> {
-        accounts::forum_owner(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn change_forum_writers(
-        &self,
-        request: Request<v1::ChangeForumWritersRequest>,
-    ) -> Answer<v1::ChangeForumWritersReply> {
-        accounts::forum_writers(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn reset_password(
-        &self,
-        request: Request<v1::ResetPasswordRequest>,
-    ) -> Answer<v1::ResetPasswordReply> {
-        accounts::reset_password(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn remove_account(
-        &self,
-        request: Request<v1::RemoveAccountRequest>,
-    ) -> Answer<v1::RemoveAccountReply> {
-        accounts::remove_account(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn import(&self, request: Request<v1::ImportRequest>) -> Answer<v1::ImportReply> {
-        import::import(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn list_accounts(
-        &self,
-        request: Request<v1::ListAccountsRequest>,
-    ) -> Answer<v1::ListAccountsReply> {
-        people::list(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn list_held_back(
-        &self,
-        request: Request<v1::ListHeldBackRequest>,
-    ) -> Answer<v1::ListHeldBackReply> {
-        Ok(Response::new(limits::list(&self.cx, request.get_ref())))
-    }
-
-    async fn list_evidence(&self, _: Request<v1::ListEvidenceRequest>) -> Answer<v1::ListEvidenceReply> {
-        Ok(Response::new(evidence::list(&self.cx)))
-    }
-
-    async fn change_peer_state(
-        &self,
-        request: Request<v1::ChangePeerStateRequest>,
-    ) -> Answer<v1::ChangePeerStateReply> {
-        changes::peer_state(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn trust_peer(&self, request: Request<v1::TrustPeerRequest>) -> Answer<v1::TrustPeerReply> {
-        changes::trust_peer(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn make_join_code(
-        &self,
-        request: Request<v1::MakeJoinCodeRequest>,
-    ) -> Answer<v1::MakeJoinCodeReply> {
-        join_codes::make(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn list_join_codes(&self, _: Request<v1::ListJoinCodesRequest>) -> Answer<v1::ListJoinCodesReply> {
-        Ok(Response::new(join_codes::list(&self.cx).await))
-    }
-
-    async fn revoke_join_code(
-        &self,
-        request: Request<v1::RevokeJoinCodeRequest>,
-    ) -> Answer<v1::RevokeJoinCodeReply> {
-        join_codes::revoke(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn list_invitations(
-        &self,
-        request: Request<v1::ListInvitationsRequest>,
-    ) -> Answer<v1::ListInvitationsReply> {
-        Ok(Response::new(invitations::list(&self.cx, request.into_inner())))
-    }
-
-    async fn show_plan(&self, request: Request<v1::ShowPlanRequest>) -> Answer<v1::ShowPlanReply> {
-        plan::show(&self.cx, &request).await.map(Response::new)
-    }
-
-    async fn carry_out_plan(
-        &self,
-        request: Request<v1::CarryOutPlanRequest>,
-    ) -> Answer<v1::CarryOutPlanReply> {
-        plan::carry_out(&self.cx, &request).await.map(Response::new)
-    }
-
-    type CopyForumStream = CopyStream;
-
     async fn copy_forum(&self, request: Request<v1::CopyForumRequest>) -> Answer<CopyStream> {
         copies::copy(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn verify_forum(&self, request: Request<v1::VerifyForumRequest>) -> Answer<v1::VerifyForumReply> {
-        verify::verify(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn list_bounds(&self, _: Request<v1::ListBoundsRequest>) -> Answer<v1::ListBoundsReply> {
-        Ok(Response::new(bounds::list(&self.cx)))
-    }
-
-    async fn change_bounds(&self, request: Request<v1::ChangeBoundsRequest>) -> Answer<v1::ListBoundsReply> {
-        bounds::change(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn list_content(&self, request: Request<v1::ListContentRequest>) -> Answer<v1::ListContentReply> {
-        content::list(&self.cx, request.into_inner()).await.map(Response::new)
     }
 
     async fn upload_content(
@@ -231,62 +127,10 @@ impl AdminService for AdminGrpc {
     ) -> Answer<v1::UploadContentReply> {
         content::upload(&self.cx, request.into_inner()).await.map(Response::new)
     }
-
-    async fn publish_content(
-        &self,
-        request: Request<v1::PublishContentRequest>,
-    ) -> Answer<v1::PublishContentReply> {
-        content::publish(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn remove_content(
-        &self,
-        request: Request<v1::RemoveContentRequest>,
-    ) -> Answer<v1::RemoveContentReply> {
-        content::remove(&self.cx, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn list_realtime_users(
-        &self,
-        request: Request<v1::ListRealtimeUsersRequest>,
-    ) -> Answer<v1::ListRealtimeUsersReply> {
-        Ok(Response::new(realtime::users(&self.cx, request.get_ref())))
-    }
-
-    async fn list_realtime_connections(
-        &self,
-        request: Request<v1::ListRealtimeConnectionsRequest>,
-    ) -> Answer<v1::ListRealtimeConnectionsReply> {
-        Ok(Response::new(realtime::connections(&self.cx, request.get_ref())))
-    }
-
-    async fn show_storm(&self, _: Request<v1::ShowStormRequest>) -> Answer<v1::ShowStormReply> {
-        realtime::storm(&self.cx).map(Response::new)
-    }
-
-    async fn show_projection(
-        &self,
-        _: Request<v1::ShowProjectionRequest>,
-    ) -> Answer<v1::ShowProjectionReply> {
-        Ok(Response::new(projection::show(&self.cx)))
-    }
-
-    async fn rebuild_projection(
-        &self,
-        _: Request<v1::RebuildProjectionRequest>,
-    ) -> Answer<v1::RebuildProjectionReply> {
-        projection::rebuild(&self.cx).await.map(Response::new)
-    }
-
-    async fn verify_projection(
-        &self,
-        _: Request<v1::VerifyProjectionRequest>,
-    ) -> Answer<v1::VerifyProjectionReply> {
-        projection::verify(&self.cx).await.map(Response::new)
-    }
-}
+}}
 
 /// Adds the operators' service, behind the guard of `cx`.
 pub fn mount(routes: Routes, cx: AdminContext) -> Routes {
-    routes.add_service(guarded(cx))
+    let guard = cx.guard.clone();
+    routes.add_service(AdminServiceServer::with_interceptor(AdminGrpc { cx }, guard))
 }

@@ -2,7 +2,6 @@
 
 use std::net::SocketAddr;
 
-use loop_hub_chat::config::MailServer;
 use loop_hub_consensus::config::ConsensusConfig;
 use loop_hub_projection::config::ProjectionConfig;
 use loop_net::tls::CertificateFiles;
@@ -22,7 +21,7 @@ pub struct DoctorConfig {
     /// Whether the hub gets that certificate by ACME.
     pub has_acme: bool,
     /// The SMTP server.
-    pub mail_server: Option<MailServer>,
+    pub mail_server: Option<(String, u16)>,
     /// The SQL database.
     pub projection: Option<ProjectionConfig>,
 }

@@ -220,8 +220,7 @@ pub fn time_left(until_s: Option<u64>, now_s: u64) -> Line {
 /// Whether somebody is there who could send mail.
 async fn mail_server(config: &DoctorConfig, io: &Io) -> Option<Line> {
     const WHAT: &str = "mail server";
-    let server = config.mail_server.as_ref()?;
-    let at = format!("{}:{}", server.host, server.port);
+    let at = config.mail_server.as_ref().map(|(host, port)| format!("{host}:{port}"))?;
     let (steps, is_there) = reach(io, None, &at).await;
     if is_there {
         return Some(Line::fine(WHAT, format!("somebody listens at {at}")));

@@ -8,6 +8,7 @@ mod below;
 mod census;
 mod duties;
 mod gauges;
+mod grpc;
 mod problems;
 mod progress;
 mod replication;

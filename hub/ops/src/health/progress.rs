@@ -90,7 +90,7 @@ impl Health {
             let matched = metrics.replication.as_ref().and_then(|all| *all.get(&hub)?).map(|id| id.index());
             let acked_at = metrics.heartbeat.as_ref().and_then(|all| *all.get(&hub)?);
             let ack_age = if hub == own { Some(Duration::ZERO) } else { acked_at.map(|at| at.elapsed()) };
-            FollowerSample { hub, matched, ack_age: ack_age.filter(|_| self.mesh.reaches(hub)) }
+            FollowerSample { hub, matched, ack_age: ack_age.filter(|_| self.mesh.group.reaches(hub)) }
         };
         let hubs: Vec<FollowerSample> = members.nodes().map(|(hub, _)| sample(*hub)).collect();
         judge(&hubs, members.get_joint_config(), applied, history.older_than(limit, now).or(inherited), limit)

@@ -78,7 +78,7 @@ impl Health {
         let topology = &self.mesh.group.topology;
         let facts = Facts {
             own: self.mesh.group.own_id(),
-            voters: voters.into_iter().map(|id| (id, self.mesh.reaches(id))).collect(),
+            voters: voters.into_iter().map(|id| (id, self.mesh.group.reaches(id))).collect(),
             strangers: self.mesh.group.others.strangers(),
             leader,
             replication: leader.and_then(|leader| topology.replication(leader)),

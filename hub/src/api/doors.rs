@@ -1,4 +1,4 @@
-//! The directory of academics' devices as the hub's HTTP server sees it.
+//! Socket.IO and the directory of academics' devices, as the hub's HTTP server sees them.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -21,5 +21,18 @@ impl Mount for DevicesDoor {
 
     fn answer(&self, request: Request<Incoming>, from: IpAddr) -> BoxFuture<'_, Response<Full<Bytes>>> {
         Box::pin(ready(self.0.answer(request, from)))
+    }
+}
+
+/// The door at `/socket.io/`.
+pub struct RealtimeDoor {
+    pub door: loop_realtime::Door,
+    /// Whether sessions are limited by address, which those of other servers are not.
+    pub counts: bool,
+}
+
+impl Mount for RealtimeDoor {
+    fn answer(&self, request: Request<Incoming>, from: IpAddr) -> BoxFuture<'_, Response<Full<Bytes>>> {
+        Box::pin(self.door.answer(request, self.counts.then_some(from)))
     }
 }

@@ -37,6 +37,6 @@ pub enum ConfigError {
 }
 
 /// A value that cannot be, and what to change.
-pub(super) fn invalid<T>(message: impl Into<String>) -> Result<T, ConfigError> {
+pub fn invalid<T>(message: impl Into<String>) -> Result<T, ConfigError> {
     Err(ConfigError::Invalid(message.into()))
 }

@@ -9,32 +9,53 @@ use std::{
 
 use proc_macro2::{Delimiter, Spacing, Span, TokenStream, TokenTree};
 
+/// The tokens of the attribute that keeps an item out of programs.
 pub const CFG_TEST: [&str; 7] = ["#", "[", "cfg", "(", "test", ")", "]"];
 
 /// A word, a literal with its quotes, a bracket, `::`, or one character of other punctuation.
 #[derive(Clone)]
 pub struct Token {
+    /// As it is written.
     pub text: String,
+    /// Counted from 1.
     pub line: usize,
+    offset: usize,
     /// The number of brackets around it.
     depth: usize,
 }
 
+/// One source file.
+#[derive(Clone, Debug)]
 pub struct Source {
+    /// Its path, as it was found.
     pub path: PathBuf,
+    /// Its text.
     pub text: String,
-    pub tokens: Vec<Token>,
+    /// The text with comments, strings and characters blanked, byte for byte in the same place.
+    pub code: String,
+}
+
+/// One function with a body.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Function {
+    /// Its name.
+    pub name: String,
+    /// The line of its `fn`, from 1.
+    pub line: usize,
+    /// Lines from `fn` to the closing brace.
+    pub lines: usize,
 }
 
 impl Source {
-    pub fn read(path: &Path) -> Self {
-        Self::new(path, &fs::read_to_string(path).expect("a readable file"))
+    /// Reads a file.
+    pub fn read(path: &Path) -> io::Result<Self> {
+        Ok(Self::new(path, fs::read_to_string(path)?))
     }
 
-    pub fn new(path: impl Into<PathBuf>, text: &str) -> Self {
-        let (path, mut tokens) = (path.into(), Vec::new());
-        flatten(text.parse().unwrap_or_else(|error| panic!("{}: {error}", path.display())), 0, &mut tokens);
-        Self { path, text: text.to_owned(), tokens }
+    /// Takes a text for the file at `path`.
+    pub fn new(path: impl Into<PathBuf>, text: impl Into<String>) -> Self {
+        let text = text.into();
+        Self { path: path.into(), code: blank_around(&tokens(&text), &text), text }
     }
 
     /// Whether it is one of cargo's own test or bench files.
@@ -42,27 +63,35 @@ impl Source {
         self.path.iter().any(|part| part == "tests" || part == "benches" || part == "replay")
     }
 
+    /// Whether it begins with a `//!` header.
+    pub fn has_header(&self) -> bool {
+        self.text.trim_start().starts_with("//!")
+    }
+
     /// Returns the tokens that ship, and the items under `#[cfg(test)]`.
-    pub fn split_tests(&self) -> (Vec<Token>, Vec<&[Token]>) {
-        let (mut shipped, mut tests, mut rest) = (Vec::new(), Vec::new(), self.tokens.as_slice());
-        while let Some(start) = find(rest, &CFG_TEST).next() {
-            shipped.extend_from_slice(&rest[..start]);
-            let test = item(&rest[start..]);
-            tests.push(test);
-            rest = &rest[start + test.len()..];
+    pub fn split_tests(&self) -> (Vec<Token>, Vec<Vec<Token>>) {
+        let (mut shipped, mut tests) = (tokens(&self.text), Vec::new());
+        while let Some(start) = { find(&shipped, &CFG_TEST).next() } {
+            let test = start..start + item(&shipped[start..]).len();
+            tests.push(shipped.drain(test).collect());
         }
-        shipped.extend_from_slice(rest);
         (shipped, tests)
+    }
+
+    /// [`Self::code`] with what stands under `#[cfg(test)]` blanked too.
+    pub fn shipped_code(&self) -> String {
+        blank_around(&self.split_tests().0, &self.text)
     }
 
     /// Lines of code and comments outside `#[cfg(test)]`.
     pub fn shipped_lines(&self) -> usize {
-        self.text.lines().count() - self.split_tests().1.into_iter().map(lines).sum::<usize>()
+        self.text.lines().count() - self.split_tests().1.iter().map(|test| lines(test)).sum::<usize>()
     }
 
     /// The possible files of the modules that are declared under `#[cfg(test)]`.
     pub fn test_modules(&self) -> Vec<PathBuf> {
-        let modules = self.split_tests().1.into_iter().filter_map(|test| match test {
+        let tests = if self.code.contains("cfg(test)") { self.split_tests().1 } else { Vec::new() };
+        let modules = tests.iter().filter_map(|test| match test.as_slice() {
             [.., keyword, name, end] if keyword.text == "mod" && end.text == ";" => Some((test, name)),
             _ => None,
         });
@@ -81,8 +110,31 @@ impl Source {
     }
 }
 
+/// The tokens of a text. There are none if its brackets or quotes do not match, which the compiler reports.
+pub fn tokens(text: &str) -> Vec<Token> {
+    let mut tokens = Vec::new();
+    flatten(text.parse().unwrap_or_default(), 0, &mut tokens);
+    tokens
+}
+
+fn blank_around(tokens: &[Token], text: &str) -> String {
+    let mut code = vec![b' '; text.len()];
+    text.match_indices('\n').for_each(|(at, _)| code[at] = b'\n');
+    for Token { text: token, offset, .. } in tokens {
+        // A doc comment becomes tokens that the text does not have.
+        if text[*offset..].starts_with(token)
+            && !token.contains('"')
+            && (token == "'" || !token.ends_with('\''))
+        {
+            code[*offset..offset + token.len()].copy_from_slice(token.as_bytes());
+        }
+    }
+    String::from_utf8(code).expect("whole tokens between blanks")
+}
+
 fn flatten(stream: TokenStream, depth: usize, tokens: &mut Vec<Token>) {
-    let token = |text: String, span: Span| Token { text, line: span.start().line, depth };
+    let token =
+        |text, span: Span| Token { text, line: span.start().line, offset: span.byte_range().start, depth };
     let is_colon = |tree: &TokenTree| matches!(tree, TokenTree::Punct(mark) if mark.as_char() == ':');
     let mut trees = stream.into_iter().peekable();
     while let Some(tree) = trees.next() {
@@ -126,12 +178,28 @@ fn lines(item: &[Token]) -> usize {
     item[item.len() - 1].line - item[0].line + 1
 }
 
-/// The name of every function with a body, and the lines from its `fn` to its closing brace.
-pub fn functions(tokens: &[Token]) -> Vec<(&Token, usize)> {
-    let all = find(tokens, &["fn"]).map(|at| item(&tokens[at..]));
+/// Every function with a body.
+pub fn functions(code: &str) -> Vec<Function> {
+    let tokens = tokens(code);
+    let all = find(&tokens, &["fn"]).map(|at| item(&tokens[at..]));
     // `fn(u8)` is a type.
     let with_body = all.filter(|item| item[1].text != "(" && item[item.len() - 1].text == "}");
-    with_body.map(|item| (&item[1], lines(item))).collect()
+    with_body
+        .map(|item| Function { name: item[1].text.clone(), line: item[0].line, lines: lines(item) })
+        .collect()
+}
+
+/// The identifiers and keywords of blanked code, with their lines from 1.
+pub fn words(code: &str) -> impl Iterator<Item = (usize, &str)> {
+    let is_gap = |c: char| !(c.is_alphanumeric() || c == '_');
+    let all =
+        code.lines().zip(1..).flat_map(move |(line, at)| line.split(is_gap).map(move |word| (at, word)));
+    all.filter(|(_, word)| !word.is_empty())
+}
+
+/// The repository's folder.
+pub fn repository() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the package is in the repository").to_path_buf()
 }
 
 /// Every file under `folder` whose name ends with one of `endings`, in order of path. Build output, installed packages
@@ -161,17 +229,17 @@ pub fn files(folder: &Path, endings: &[&str]) -> io::Result<Vec<PathBuf>> {
 #[test]
 fn comments_and_literals_are_not_code() {
     let text = "let a = \"fn x() {\"; // fn y() {\n/* { /* nested */ { */ let c = '{'; r#\"}\"#; loop {}";
-    let tokens = Source::new("x.rs", text).tokens;
-    assert_eq!((find(&tokens, &["{"]).count(), find(&tokens, &["fn"]).count()), (1, 0));
+    let code = Source::new("x.rs", text).code;
+    assert_eq!((code.len(), code.matches('{').count(), code.contains("fn")), (text.len(), 1, false));
+    assert_eq!(words(&code).last(), Some((2, "loop")));
 }
 
 #[test]
 fn functions_are_found_with_their_length() {
     let text = "pub async fn one<T: Fn(u8) -> u8>(x: [u8; 3]) -> T\nwhere T: Copy {\n  a\n}\n\
                 trait A { fn two(&self); fn three() {} }\ntype F = fn (u8) -> u8;\nm! { fn four(a in b) {} }";
-    let tokens = Source::new("x.rs", text).tokens;
-    let found: Vec<_> =
-        functions(&tokens).iter().map(|(name, lines)| (&*name.text, name.line, *lines)).collect();
+    let found = functions(text);
+    let found: Vec<_> = found.iter().map(|found| (&*found.name, found.line, found.lines)).collect();
     assert_eq!(found, [("one", 1, 4), ("three", 5, 1), ("four", 7, 1)]);
 }
 
@@ -179,8 +247,7 @@ fn functions_are_found_with_their_length() {
 fn what_stands_under_cfg_test_does_not_ship() {
     let text = "fn a() {}\n#[cfg(test)]\nuse b::c;\n#[cfg(test)]\nmod tests {\n fn t() {}\n}\nfn z() {}\n";
     let source = Source::new("x.rs", text);
-    let names: Vec<_> =
-        functions(&source.split_tests().0).iter().map(|(name, _)| name.text.clone()).collect();
+    let names: Vec<_> = functions(&source.shipped_code()).into_iter().map(|found| found.name).collect();
     assert_eq!(names, ["a", "z"]);
     assert_eq!(source.shipped_lines(), 2);
 }

@@ -8,6 +8,7 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
+use loop_assist::Addresses;
 use loop_hub_projection::config::ProjectionEngine;
 use serde::{Deserialize, Serialize};
 
@@ -344,6 +345,16 @@ pub enum AssistAddresses {
     Relay,
 }
 
+impl From<AssistAddresses> for Addresses {
+    fn from(addresses: AssistAddresses) -> Self {
+        match addresses {
+            AssistAddresses::All => Self::All,
+            AssistAddresses::Public => Self::Public,
+            AssistAddresses::Relay => Self::Relay,
+        }
+    }
+}
+
 impl Options {
     /// Reads a TOML file of options.
     pub fn from_file(path: &Path) -> Result<Self, ConfigError> {
@@ -355,6 +366,11 @@ impl Options {
             let line = 1 + text[..begin].matches('\n').count();
             ConfigError::Syntax { path: path.to_owned(), line, why: error.message().to_owned() }
         })
+    }
+
+    /// The same as the text of such a file.
+    pub fn to_toml(&self) -> Result<String, toml::ser::Error> {
+        toml::to_string_pretty(self)
     }
 
     /// These options, with `other` where these say nothing.
@@ -379,7 +395,7 @@ impl Options {
 }
 
 /// Several things as one option has them; `None`: there are none.
-pub(super) fn listed(all: impl IntoIterator<Item = impl ToString>) -> Option<String> {
+pub fn listed(all: impl IntoIterator<Item = impl ToString>) -> Option<String> {
     let all: Vec<String> = all.into_iter().map(|one| one.to_string()).collect();
     (!all.is_empty()).then(|| all.join(","))
 }

@@ -5,6 +5,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    io,
     path::{Path, PathBuf},
 };
 
@@ -16,6 +17,7 @@ use crate::source::{Source, Token, find};
 const HOPS_MAX: usize = 16;
 
 /// One name that a `use` declares. A glob has an empty name and the path of its module.
+#[derive(Debug)]
 struct Import {
     is_public: bool,
     path: Vec<String>,
@@ -23,7 +25,7 @@ struct Import {
 }
 
 /// One file. Modules refer to each other by their index in [`Imports`].
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct Module {
     file: PathBuf,
     parent: Option<usize>,
@@ -34,17 +36,18 @@ struct Module {
 }
 
 /// The files of one crate that ship, starting with its root.
+#[derive(Debug, Default)]
 pub struct Imports(Vec<Module>);
 
 impl Imports {
-    pub fn read(root: &Path) -> Self {
-        let mut imports = Self(Vec::new());
-        imports.add(root, None);
-        imports
+    /// Reads the crate whose root is `root`, a `lib.rs` or `main.rs`.
+    pub fn read(root: &Path) -> io::Result<Self> {
+        let mut imports = Self::default();
+        imports.add(root, None).map(|_| imports)
     }
 
-    fn add(&mut self, file: &Path, parent: Option<usize>) -> usize {
-        let (source, index) = (Source::read(file), self.0.len());
+    fn add(&mut self, file: &Path, parent: Option<usize>) -> io::Result<usize> {
+        let (source, index) = (Source::read(file)?, self.0.len());
         let tokens = source.split_tests().0;
         let mut module = Module { file: file.to_owned(), parent, ..Module::default() };
         module.read_code(&tokens);
@@ -52,30 +55,55 @@ impl Imports {
         for at in find(&tokens, &["mod"]).filter(|at| tokens[at + 2].text == ";") {
             let name = &tokens[at + 1].text;
             if let Some(file) = source.module_places(name).iter().find(|place| place.is_file()) {
-                let child = self.add(file, Some(index));
+                let child = self.add(file, Some(index))?;
                 self.0[index].children.insert(name.clone(), child);
             }
         }
-        index
+        Ok(index)
     }
 
+    /// The files themselves.
     pub fn files(&self) -> impl Iterator<Item = &Path> {
         self.0.iter().map(|module| module.file.as_path())
     }
 
-    /// Every use that is part of a cycle: the file, the file that it uses, and the path by which it does.
-    pub fn cyclic_uses(&self) -> Vec<(&Path, &Path, String)> {
-        let uses: Vec<_> = (0..self.0.len()).map(|module| self.uses_of(module)).collect();
-        let reaches = |from: usize, goal: usize| {
+    /// How many files there are.
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Whether there is none.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Every use of a file by another, with a path by which it is used.
+    pub fn all(&self) -> Vec<(&Path, &Path, String)> {
+        let uses =
+            (0..self.len()).flat_map(|from| self.uses_of(from).into_iter().map(move |used| (from, used)));
+        uses.map(|(from, (to, path))| (&*self.0[from].file, &*self.0[to].file, path)).collect()
+    }
+
+    /// The groups of files that form cycles: each file with those of its group that it uses, and by which path.
+    pub fn circles(&self) -> Vec<BTreeMap<&Path, Vec<(&Path, String)>>> {
+        let uses: Vec<_> = (0..self.len()).map(|module| self.uses_of(module)).collect();
+        let reachable = |from: usize| {
             let (mut seen, mut due) = (BTreeSet::new(), vec![from]);
             while let Some(module) = due.pop() {
                 due.extend(uses[module].keys().filter(|next| seen.insert(**next)));
             }
-            seen.contains(&goal)
+            seen
         };
-        let all = uses.iter().enumerate().flat_map(|(from, used)| used.iter().map(move |used| (from, used)));
-        let cyclic = all.filter(|(from, (to, _))| reaches(**to, *from));
-        cyclic.map(|(from, (to, path))| (&*self.0[from].file, &*self.0[*to].file, path.clone())).collect()
+        let reach: Vec<_> = (0..self.len()).map(reachable).collect();
+        // The files of one cycle, and only these, reach one another and the same other files.
+        let mut groups = BTreeMap::<_, BTreeMap<_, Vec<_>>>::new();
+        for (from, used) in uses.iter().enumerate() {
+            for (to, path) in used.iter().filter(|(to, _)| reach[**to].contains(&from)) {
+                let of_file = groups.entry(&reach[from]).or_default().entry(&*self.0[from].file).or_default();
+                of_file.push((&*self.0[*to].file, path.clone()));
+            }
+        }
+        groups.into_values().collect()
     }
 
     /// The other modules that a module uses, each with one path by which it does.
@@ -177,10 +205,10 @@ mod tests {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, text).unwrap();
         }
-        let imports = Imports::read(&folder.path().join("lib.rs"));
+        let imports = Imports::read(&folder.path().join("lib.rs")).unwrap();
         assert_eq!(imports.files().count(), files.len(), "every file is found");
         let name = |path: &Path| path.strip_prefix(folder.path()).unwrap().display().to_string();
-        imports.cyclic_uses().iter().map(|(file, ..)| name(file)).collect()
+        imports.circles().iter().flat_map(BTreeMap::keys).map(|file| name(file)).collect()
     }
 
     const ROOT: (&str, &str) = ("lib.rs", "pub mod a;\nmod b;\npub use a::A;\n");
@@ -206,7 +234,7 @@ mod tests {
         for uses in ["fn f() { c::g() }", "use c::g;", "fn f(c: C) {}", "fn f() { self::c::g() }"] {
             let parent = format!("mod c;\npub use c::C;\npub fn helper() {{}}\npub struct A;\n{uses}");
             let found = circles(&[ROOT, ("a/mod.rs", &parent), ("a/c.rs", child), ("b.rs", "")]);
-            assert_eq!(found, ["a/mod.rs", "a/c.rs"], "{uses}");
+            assert_eq!(found, ["a/c.rs", "a/mod.rs"], "{uses}");
         }
     }
 
@@ -239,6 +267,6 @@ mod tests {
             ("b/c.rs", "use crate::a::A;\npub struct C;"),
         ];
         let all = [&[ROOT][..], &ring].concat();
-        assert_eq!(circles(&all), ["a.rs", "b.rs", "b/c.rs"]);
+        assert_eq!(circles(&all), ["a.rs", "b/c.rs", "b.rs"]);
     }
 }
