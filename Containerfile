@@ -5,8 +5,8 @@ WORKDIR /source
 COPY . .
 
 FROM source AS built-hub
-RUN cargo build --locked --release --package loop-hub --package loop-hubctl --bins \
-    && strip target/release/loop-hub target/release/hubctl
+RUN cargo build --locked --release --package loop-hub --package loop-hubctl --package loop-peer --bins \
+    && strip target/release/loop-hub target/release/hubctl target/release/loop-peer
 
 FROM source AS built-peer
 RUN cargo build --locked --release --package loop-peer --bins && strip target/release/loop-peer
@@ -14,7 +14,8 @@ RUN cargo build --locked --release --package loop-peer --bins && strip target/re
 FROM docker.io/library/debian:bookworm-slim AS loop-hub
 # Mail servers, and who gives certificates (--acme), are trusted by these.
 COPY --from=source /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
-COPY --from=built-hub /source/target/release/loop-hub /source/target/release/hubctl /usr/bin/
+# `hubctl restore` needs loop-peer.
+COPY --from=built-hub /source/target/release/loop-hub /source/target/release/hubctl /source/target/release/loop-peer /usr/bin/
 RUN useradd --system --create-home --home-dir /var/lib/loop-hub loop-hub
 USER loop-hub
 VOLUME /var/lib/loop-hub

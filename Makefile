@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help run build test lint verify fix screenshot bench against corpus sim churn anonymous alerts drill upgrade release months seeds breakages stories storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help run build test lint verify fix screenshot bench against corpus sim churn anonymous alerts drill images upgrade release months seeds breakages stories storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -54,7 +54,7 @@ AS_ROOT := $(if $(filter 0,$(shell id -u)),,sudo --preserve-env=MIRROR,SECURITY_
 help: ## Show this list
 	@sed -nE 's/^### (.*)/\n\1/p; s/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
 
-run: build ## Build, and start 3 hubs and 3 peers with their data in ./data (Ctrl-C stops them)
+run: build ## Build, and start 3 hubs and 4 peers with their data in ./data (Ctrl-C stops them)
 	@exec $(TARGET)/debug/loop-local $(ARGS)
 
 build:
@@ -149,6 +149,12 @@ drill: ## Back up FORUMS=1000 forums while people write, restore them elsewhere,
 	@cargo build --locked --bins
 	@$(TARGET)/debug/drill --forums $(FORUMS) $(ARGS)
 
+images: IMAGES = 25000
+images: ## Share IMAGES=25000 images on a standalone server, back it up, restore it, and look at the first one
+	@cargo build --locked --package loop-sim-tests --bin images
+	@cargo build --locked --bins
+	@$(TARGET)/debug/images --images $(IMAGES)
+
 upgrade: ## Upgrade the newest release, or FROM=commit, one process at a time, while people write
 	@scripts/try-upgrade.sh $(FROM)
 
@@ -204,10 +210,10 @@ storm-million: ## The same with 1,000,000 clients; needs root, 13 GiB of free me
 
 ### Packages and images
 
-dist: ## Build the Debian packages of hub, peer and device, with lists of their components, in target/dist
+dist: ## Build the Debian packages, an archive of the programs, and lists of their components, in target/dist
 	@scripts/install-tools.sh dist
 	cargo build --locked --release --package loop-hub --package loop-hubctl --package loop-peer --package loop-device --bins
-	@rm -f target/dist/*.deb
+	@rm -f target/dist/*.deb target/dist/*.tar.gz
 	@deb/build --programs $(TARGET)/release --out target/dist --sbom
 
 dist-test: ## Install the packages of `make dist` on a fresh Debian, as in the guides, and use them

@@ -10,7 +10,8 @@ use std::{
 use prost::Message;
 
 /// Messages with sessions, passwords, join codes or names of forums in them: they cannot be printed.
-const SECRET: [&str; 10] = [
+const SECRET: [&str; 11] = [
+    "EnrolReply",
     "OpenSessionReply",
     "LogInRequest",
     "LogInReply",
@@ -24,7 +25,7 @@ const SECRET: [&str; 10] = [
 ];
 
 /// Methods that a released service has gained. They get a default body, so that its implementations still compile.
-const ADDED_METHODS: [&str; 1] = ["list_titles"];
+const ADDED_METHODS: [&str; 4] = ["list_titles", "make_hub_code", "list_images", "read_content"];
 
 fn add_default_bodies(generated: &Path) -> Result<(), Box<dyn Error>> {
     let mut code = fs::read_to_string(generated)?;

@@ -115,7 +115,9 @@ groups:
           description: "Its log and `hubctl status` say why."
 
       - alert: LoopNearlyFull
-        expr: loop_held{what=~"forums|peers|content_files|open_tasks"} / loop_held_limit > 0.9
+        expr: >-
+          loop_held{what=~"forums|peers|content_files|open_tasks|uploads|accounts|known_messages|message_ids|user_ids"}
+          / loop_held_limit >= 0.8
         for: 10m
         labels: { severity: ticket }
         annotations:

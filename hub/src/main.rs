@@ -1,5 +1,7 @@
 //! The hub's program: reads the configuration, sets up logs and signals, runs the hub.
 
+mod group_file;
+
 use std::{
     io::{self, Write},
     path::{Path, PathBuf},
@@ -122,7 +124,7 @@ fn try_main() -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     let classic = classic_config.as_deref().zip(id.as_deref());
-    let config = read(options, file.as_deref(), classic);
+    let config = read(options, file.as_deref(), classic, print_config || check || command.is_some());
     if let Some(Command::Doctor { json }) = command {
         let report = match &config {
             Ok(config) => look_after(config, file.as_deref())?,
@@ -139,6 +141,10 @@ fn try_main() -> anyhow::Result<ExitCode> {
     if check {
         println!("the configuration is fine");
         return Ok(ExitCode::SUCCESS);
+    }
+    if config.is_self_contained {
+        // Huge pages nearly double the memory of an idle server. Where they cannot be refused, it works all the same.
+        let _ = rustix::thread::disable_transparent_huge_pages(true);
     }
     run::claim_format(&config.data_dir).map_err(|error| run::HubError::data(&config.data_dir, error))?;
     let mut filter = loop_hub::wing_log_filter(&config.log);
@@ -189,6 +195,7 @@ fn read(
     mut options: Options,
     file: Option<&Path>,
     classic: Option<(&Path, &str)>,
+    is_dry_run: bool,
 ) -> anyhow::Result<HubConfig> {
     if let Some(path) = file {
         options = options.or(Options::from_file(path)?);
@@ -197,6 +204,9 @@ fn read(
         let join_token = format!("{:032x}", u128::from_be_bytes(Io::system().random_id()));
         options = options.or(Options::from_classic(path, id, join_token)?);
     }
+    let stored = group_file::load(&options, is_dry_run)?;
+    let is_self_contained = stored.is_some();
+    options = options.or(stored.unwrap_or_default());
     let connections = Connections::within(raise_open_files(), options.connections_max)?;
     // Not an error, because release e4db57e accepts any number, and prints its default into configuration files.
     if let Some(asked) = options.connections_max.filter(|asked| *asked > connections.browsers) {
@@ -207,7 +217,7 @@ fn read(
             connections.browsers
         );
     }
-    Ok(HubConfig { connections, ..HubConfig::try_from(options)? })
+    Ok(HubConfig { connections, is_self_contained, ..HubConfig::try_from(options)? })
 }
 
 /// What keeps a hub of this configuration from working.

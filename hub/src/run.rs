@@ -2,6 +2,7 @@
 //!
 //! With `parts` the only files that know every service: each of them is a struct of what it uses, put together there.
 
+mod anchor;
 mod beside;
 mod following;
 mod mounts;
@@ -9,6 +10,7 @@ mod parts;
 mod people;
 mod ports;
 pub mod tls;
+mod welcome;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -25,7 +27,7 @@ use loop_hub_edge::{
 use loop_hub_fleet::{leader, mesh::tell_traffic, peers};
 use loop_hub_ops::{
     acme::Renewal,
-    admin::{self, AdminContext, Guard},
+    admin::{self, AdminContext, Enrolment, Guard},
     sizes,
 };
 use loop_net::{group_secret::RequireSecret, io::Acceptor, tls::Https};
@@ -42,6 +44,7 @@ pub use crate::error::HubError;
 pub use loop_hub_consensus::membership::claim_format;
 
 use self::{
+    anchor::Anchor,
     following::watch_raft,
     parts::Parts,
     ports::{Ports, lasting_max},
@@ -80,8 +83,11 @@ async fn live(
     let https = ports.https.clone();
     let hub = parts::open(Arc::new(config), env, https.clone(), hub_down.clone()).await?;
     hub.membership().recall().await.map_err(|fatal| HubError::Fatal(fatal.to_string()))?;
+    let welcome = welcome::welcome(&hub.config, &ports, hub.health.clone());
+    let welcome = welcome.map_err(|error| HubError::data(&hub.config.data_dir, error))?;
     let mut servers = hub.serve(ports, metrics.clone());
-    let duties = hub.start_duties(metrics, https);
+    let mut duties = hub.start_duties(metrics, https);
+    duties.extend(welcome.map(spawn));
     let membership = hub.membership();
     let ended = match membership.bootstrap_or_join().await {
         Ok(()) => {
@@ -207,6 +213,8 @@ impl Parts {
         let gateway = Arc::new(self.gateway());
         let guard = self.public_guard();
         let mut for_peers = self.for_peers();
+        let mut servers = Vec::from_iter(self.start_anchor(for_peers.clone()));
+        for_peers = self.enrolment().mount(for_peers);
         // Release e4db57e serves operators on this port. Without --hub-listen, it is also where hubs pass on their questions.
         let operators_guard = guard.clone().or_else(|| ports.hubs.is_none().then(|| self.guard.clone()));
         if let Some(guard) = operators_guard {
@@ -215,7 +223,6 @@ impl Parts {
         if let Some(guard) = guard.clone() {
             for_peers = mount_for_operators(for_peers, None, Arc::new(move |call| Ok(guard.check(call)?)));
         }
-        let mut servers = Vec::with_capacity(4);
         let (for_peers, streams, places) = match ports.hubs {
             Some(acceptor) => {
                 let routes = self.for_hubs(admin::mount(Services::default(), self.admin()));
@@ -232,6 +239,26 @@ impl Parts {
         servers.push(self.serve_browsers(ports.browsers, gateway, metrics));
         servers.extend(ports.classic.map(|acceptor| self.serve_classic(acceptor)));
         servers.into_iter().collect()
+    }
+
+    /// Runs the peer inside this hub, if it has one, and serves it `routes`. Ends when both have gone down.
+    fn start_anchor(&self, routes: Services) -> Option<Serving> {
+        let (anchor, pipes) = Anchor::new(
+            &self.config,
+            self.config.anchor?,
+            self.env.clone(),
+            self.log.clone(),
+            self.shutdown.clone(),
+        );
+        let port = self.port(Box::new(pipes), anchor::CONNECTIONS_MAX);
+        let served = port.serve_peers(PEER_STREAMS_MAX, routes, self.env.io.clone());
+        Some(serving(futures::future::join(served, anchor.run()).map(drop).boxed()))
+    }
+
+    fn enrolment(&self) -> Enrolment {
+        let (hub_addr, shared_options) =
+            (self.config.own_node().hub_addr, self.config.shared_options.clone());
+        Enrolment { log: self.log.clone(), hub_addr, shared_options }
     }
 
     /// Checks the admin token on ports that strangers reach; `None`: the hub has none. It counts wrong tokens by itself, so that

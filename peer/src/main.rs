@@ -9,7 +9,6 @@ mod update;
 use std::{
     io::{self, Write},
     process::ExitCode,
-    sync::Arc,
     time::Duration,
 };
 
@@ -20,18 +19,7 @@ use loop_net::{
     log_filter::{LogFormat, start_log},
     systemd,
 };
-use loop_peer::{
-    backend::{
-        BackendError, ROOM_EVERY,
-        embedded::{EmbeddedBackend, EmbeddedConfig, is_format_1, set_aside},
-        php::{PATIENCE, PhpBackend, outdated},
-    },
-    config::Config,
-    examine,
-    io::Io,
-    run,
-    said::ENDED,
-};
+use loop_peer::{config::Config, examine, io::Io, said::ENDED};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
@@ -124,82 +112,13 @@ fn look_after(config: &Config) -> anyhow::Result<Report> {
     Ok(report)
 }
 
-/// Runs until it is told to stop. A database that is damaged does not end it: the hubs have what was in it.
+/// Runs until a signal stops it.
 async fn serve(config: Config) -> anyhow::Result<ExitCode> {
     let shutdown = CancellationToken::new();
     stop_on_signal(shutdown.clone())?;
     tokio::spawn(systemd::tell());
-    tracing::info!(version = env!("CARGO_PKG_VERSION"), data = %config.data_dir.display(), "peer starting");
-    if is_format_1(&config.data_dir) {
-        let aside = set_aside(&config.data_dir, "format-1")?.unwrap_or_default();
-        tracing::warn!(
-            aside = %aside.display(),
-            "the database is of release e4db57e and was renamed: keep it until the hubs' operator has migrated the group. This \
-             peer then gets its forums from the hubs again"
-        );
-    }
-    while let Some(damage) = live(&config, &shutdown).await? {
-        let aside = set_aside(&config.data_dir, "damaged")?.unwrap_or_default();
-        tracing::error!(
-            damage, aside = %aside.display(),
-            "the database is damaged and was put aside: this peer starts over with an empty one and gets its forums from the \
-             hubs again"
-        );
-    }
-    tracing::info!("peer stopped");
+    loop_peer::serve(&config, &Io::real, &shutdown).await?;
     Ok(ExitCode::SUCCESS)
-}
-
-/// One life. `Some`: its database is damaged, and how.
-async fn live(config: &Config, shutdown: &CancellationToken) -> anyhow::Result<Option<String>> {
-    let backend = match opened(config, shutdown).await {
-        Ok(Some(backend)) => Arc::new(backend),
-        Ok(None) => return Ok(None),
-        Err(BackendError::Damaged(damage)) => return Ok(Some(damage)),
-        Err(error) => return Err(error.into()),
-    };
-    let ended = match config.php() {
-        None => run(config.clone(), Io::real(), backend.clone(), shutdown.clone()).await,
-        Some((server, database)) => {
-            if let Some(said) = config.server_dir.as_deref().and_then(outdated) {
-                tracing::warn!("{said}");
-            }
-            let (dir, plugins) = (&config.data_dir, config.serve_plugins);
-            let php = PhpBackend::start(dir, backend.clone(), server, database, PATIENCE, plugins).await?;
-            let ended = run(config.clone(), Io::real(), php.clone(), shutdown.clone()).await;
-            php.finish().await;
-            ended
-        }
-    };
-    match (ended, backend.damage()) {
-        (Err(_), Some(damage)) => Ok(Some(damage)),
-        (ended, _) => {
-            ended?;
-            Ok(None)
-        }
-    }
-}
-
-/// The database, once the disk has room for it: nobody may be there to start this peer again. `None`: it was told to stop meanwhile.
-async fn opened(
-    config: &Config,
-    shutdown: &CancellationToken,
-) -> Result<Option<EmbeddedBackend>, BackendError> {
-    let mut is_told = false;
-    loop {
-        match EmbeddedBackend::open(EmbeddedConfig::new(&config.data_dir)) {
-            Err(BackendError::Unavailable(why)) => {
-                if !std::mem::replace(&mut is_told, true) {
-                    tracing::warn!("{why}: this peer begins as soon as there is room");
-                }
-            }
-            done => return done.map(Some),
-        }
-        tokio::select! {
-            () = shutdown.cancelled() => return Ok(None),
-            () = tokio::time::sleep(ROOM_EVERY) => {}
-        }
-    }
 }
 
 /// The first signal asks the peer to stop; a second one, or too long a stop, ends the process.

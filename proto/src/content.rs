@@ -12,7 +12,7 @@ pub const FILE_BYTES_MAX: u64 = 8 << 20;
 pub const PIECE_BYTES_MAX: usize = 512 << 10;
 /// Longest path, bytes.
 pub const PATH_BYTES_MAX: usize = 512;
-/// Most files of a manifest.
+/// Most files of a manifest, unless the bound `published-files` was changed.
 pub const FILES_MAX: usize = 10_000;
 /// Most files of one command. With [`PATH_BYTES_MAX`] it bounds a command's bytes.
 pub const FILES_PER_COMMAND_MAX: usize = 256;
@@ -20,15 +20,14 @@ pub const FILES_PER_COMMAND_MAX: usize = 256;
 pub const HOLDERS_MAX: usize = 3;
 /// Bytes of a hash.
 pub const HASH_BYTES: usize = 32;
-/// Most files that a peer can be counted on for: published ones, and two of each picture that somebody has uploaded.
+/// Most hashes in one message that tells a peer what to keep. A peer that takes no pages can be counted on for no more.
 pub const KEPT_MAX: usize = FILES_MAX + 2 * UPLOADS_MAX;
 
 /// What an entry takes besides its path, at most: hash, size, type, holders, and their field numbers.
 const ENTRY_BYTES_MAX: usize = 96;
 const _: () =
     assert!(FILES_PER_COMMAND_MAX * (PATH_BYTES_MAX + ENTRY_BYTES_MAX) < 256 << 10, "a command stays small");
-const _: () =
-    assert!(KEPT_MAX * (HASH_BYTES + 2) < 2 << 20, "a peer is told all it shall keep in one message");
+const _: () = assert!(KEPT_MAX * (HASH_BYTES + 2) < 2 << 20, "the list fits one message");
 
 /// SHA-256 of a file.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -17,6 +17,21 @@ pub const OUTVOTED: &str = "outvoted";
 /// The folder of the snapshot.
 pub const SNAPSHOT_FOLDER: &str = "snapshots";
 
+/// The data folder of the hub's anchor.
+pub const ANCHOR_FOLDER: &str = "anchor";
+
+/// The options that a hub has made for itself or got by its code, with the group's secrets.
+pub const GROUP_FILE: &str = "group.toml";
+
+/// The admin token of a hub that has [`GROUP_FILE`], for operators on its machine.
+pub const ADMIN_TOKEN_FILE: &str = "admin-token";
+
+/// Where that hub serves operators, as `host:port`.
+pub const OPS_ADDRESS_FILE: &str = "ops-address";
+
+/// The file that says by which key others know the hubs.
+pub const JOIN_STRING: &str = "join-string";
+
 /// The file in the data folder that holds the number of its format.
 pub const FORMAT_FILE: &str = "format";
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::v1;
 
-/// Most pictures that are kept.
+/// Most pictures that are kept below feature level 15. From there on the bound `images` says it.
 pub const UPLOADS_MAX: usize = 20_000;
 /// Most bytes of one picture, both sizes together.
 pub const UPLOAD_BYTES_MAX: u64 = 2 << 20;

@@ -1,10 +1,13 @@
-//! What a hub's memory pays for a forum and for a peer. Prints it, and holds it to a bound.
+//! What a hub's memory pays for a forum, a peer and an image. Prints it, and holds it to a bound.
 
 #![cfg(target_os = "linux")]
 
 use bytes::Bytes;
-use loop_proto::v1::{self, command::Body, outcome::Kind};
-use loop_raft_store::machine::{Bounds, HubState, apply_command};
+use loop_proto::{
+    uploads::{UploadName, Variant},
+    v1::{self, command::Body, outcome::Kind},
+};
+use loop_raft_store::machine::{Bounds, HubState, apply_command, level, snapshot};
 
 const PEERS: u32 = 1_000;
 const FORUMS: u32 = 10_000;
@@ -74,4 +77,34 @@ fn ten_thousand_forums_and_a_thousand_peers_fit_into_little_memory() {
     assert!(per_peer < 2_048, "{per_peer} bytes per peer");
     assert!(per_forum < 2_048, "{per_forum} bytes per forum");
     state.check_invariants().unwrap();
+}
+
+#[test]
+fn first_of_two_hundred_thousand_images_stays() {
+    const IMAGES: u32 = 200_000;
+    let mut state = HubState::new(Bounds::STANDARD);
+    apply(&mut state, 1, Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }));
+    for peer in 1..=3 {
+        let secret_hash = vec![peer; 32].into();
+        apply(&mut state, 1, Body::RegisterPeer(v1::RegisterPeer { secret_hash, ..Default::default() }));
+    }
+    let forum = v1::OpenForum { key: vec![1; 16].into(), replicas: vec![1, 2, 3], ..Default::default() };
+    apply(&mut state, 1, Body::OpenForum(forum));
+    let start = resident();
+    for number in 0..IMAGES {
+        let sha256 = Bytes::from([number.to_be_bytes(); 8].concat());
+        let file = Some(v1::UploadFile { sha256, size: 10_000, holders: vec![1, 2, 3] });
+        let (user, request, number) = (number / 5_000, number + 2, u64::from(number) + 1);
+        let store =
+            v1::StoreUpload { session_id: format!("s{user}"), number, small: file.clone(), large: file };
+        apply(&mut state, request, Body::StoreUpload(store));
+        let uploads = vec![v1::UploadName { user_id: 414 + user, number }];
+        apply(&mut state, request, Body::KeepUpload(v1::KeepUpload { forum_id: 178, uploads }));
+    }
+    let per_image = resident().saturating_sub(start) / u64::from(IMAGES);
+    println!("{per_image} bytes per image");
+    assert!(per_image < 2_048, "{per_image} bytes per image");
+    let state = snapshot::decode(&snapshot::encode(&state)).unwrap();
+    assert_eq!((state.uploads().len(), state.uploads().unnamed()), (IMAGES as usize, 0));
+    assert!(state.uploads().get(UploadName { user: 414, number: 1 }, Variant::Large).is_some());
 }

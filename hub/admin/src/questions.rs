@@ -202,6 +202,11 @@ impl Admin {
         ask!(self, make_join_code, request)
     }
 
+    /// A code that admits one hub, good for so long.
+    pub async fn invite_hub(&self, valid: Duration) -> Result<v1::MakeJoinCodeReply, AdminError> {
+        ask!(self, make_hub_code, v1::MakeHubCodeRequest { valid_ms: millis(valid) })
+    }
+
     /// The join codes there are, the newest first.
     pub async fn join_codes(&self) -> Result<Vec<v1::JoinCodeInfo>, AdminError> {
         Ok(ask!(self, list_join_codes, v1::ListJoinCodesRequest {})?.codes)
@@ -398,12 +403,33 @@ impl Admin {
 
     /// What is published at paths that begin so.
     pub async fn content(&self, prefix: &str) -> Result<Vec<v1::ContentInfo>, AdminError> {
+        self.list_content(prefix, false).await
+    }
+
+    /// The same; `without_majority`: as the hub that answers knows them.
+    pub async fn list_content(
+        &self,
+        prefix: &str,
+        without_majority: bool,
+    ) -> Result<Vec<v1::ContentInfo>, AdminError> {
         let page = |last: Option<v1::ContentInfo>, _: u32| {
             let after = last.and_then(|info| info.entry).map(|entry| entry.path).unwrap_or_default();
-            let request = v1::ListContentRequest { after, limit: 0, prefix: prefix.to_owned() };
+            let request =
+                v1::ListContentRequest { after, limit: 0, prefix: prefix.to_owned(), without_majority };
             async move { ask!(self, list_content, request).map(|page| (page.files, page.more)) }
         };
         Ok(all_pages(u32::MAX, page).await?.0)
+    }
+
+    /// A page of the shared images: those whose names come after `after`.
+    pub async fn images(&self, after: Option<v1::UploadName>) -> Result<v1::ListImagesReply, AdminError> {
+        ask!(self, list_images, v1::ListImagesRequest { after })
+    }
+
+    /// The bytes of a published file or a shared image.
+    pub async fn read_content(&self, path: &str) -> Result<Bytes, AdminError> {
+        let patient = self.waiting(self.within.saturating_add(UPLOAD_WITHIN));
+        Ok(ask!(patient, read_content, v1::ReadContentRequest { path: path.to_owned() })?.data)
     }
 
     /// Has peers keep a file that is to be published. Which ones do.

@@ -38,6 +38,7 @@ pub struct Environment {
     witness: Option<Arc<dyn ApplySink>>,
     sizes: Option<Arc<TellSizes>>,
     helper: Option<PathBuf>,
+    anchor_folder: Option<PathBuf>,
     tls: Option<HubTls>,
 }
 
@@ -54,6 +55,7 @@ impl Environment {
             witness: None,
             sizes: None,
             helper: None,
+            anchor_folder: None,
             tls: None,
         }
     }
@@ -88,6 +90,16 @@ impl Environment {
     /// a simulation.
     pub fn with_tls(self, tls: HubTls) -> Self {
         Self { io: tls.around(self.io), tls: Some(tls), ..self }
+    }
+
+    /// The same, but the caller runs the hub's anchor, on this folder. The hub only registers it: a simulation has no threads.
+    pub fn with_anchor_folder(self, folder: impl Into<PathBuf>) -> Self {
+        Self { anchor_folder: Some(folder.into()), ..self }
+    }
+
+    /// The folder of an anchor that the caller runs.
+    pub fn anchor_folder(&self) -> Option<&Path> {
+        self.anchor_folder.as_deref()
     }
 
     /// How connections begin that hubs, peers and operators make.

@@ -17,6 +17,9 @@ use super::{
     },
 };
 
+/// Where a hub serves operators unless it is told otherwise.
+pub const DEFAULT_HUB: &str = "127.0.0.1:9180";
+
 /// Inspects and manages a group of hubs, its peers and its forums.
 ///
 /// Name a peer by its id (`3` or `p3`) or by the name its owner gave it (`attic`). Anything that looks like
@@ -36,7 +39,7 @@ pub struct Args {
         value_name = "HOST:PORT",
         env = "LOOP_HUBCTL_HUB",
         value_delimiter = ',',
-        default_value = "127.0.0.1:9180",
+        default_value = DEFAULT_HUB,
         global = true
     )]
     pub hubs: Vec<String>,
@@ -52,6 +55,10 @@ pub struct Args {
         global = true
     )]
     pub admin_token: Option<Secret>,
+    /// Data folder of a hub on this machine that is standalone, or has joined by a code. Its address and admin token
+    /// are read there [default without --hub and --admin-token: ./loop-hub-data, or /var/lib/loop-hub]
+    #[arg(long, value_name = "DIR", env = "LOOP_HUBCTL_DATA_DIR", global = true)]
+    pub data_dir: Option<PathBuf>,
     /// Send the admin token to hubs on other machines without TLS. Only for trusted networks
     #[arg(long, env = "LOOP_HUBCTL_INSECURE_PLAINTEXT", global = true)]
     pub insecure_plaintext: bool,
@@ -116,7 +123,7 @@ pub enum Command {
         #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
         limit: u32,
     },
-    /// List the hubs, or remove one from the group
+    /// List the hubs, invite a new one, or remove one from the group
     #[command(subcommand)]
     Hub(HubCommand),
     /// List the peers (volunteers' machines)
@@ -196,11 +203,11 @@ pub enum Command {
         #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = seconds)]
         within: Duration,
     },
-    /// Copy all forums and accounts into a folder, while people write
+    /// Copy all forums, accounts, images and published files into a folder, while people write
     ///
-    /// The backup contains all messages, including private ones, and accounts with password hashes. It does
-    /// not contain published files and shared images. Exit code 6: some forums are missing, because none of
-    /// their peers sent a copy.
+    /// The backup contains all messages, including private ones, and accounts with password hashes. What is
+    /// unchanged since the newest backup beside DIR is linked from there, and each backup is complete by itself.
+    /// Exit code 6: something is missing, because none of its peers sent a copy.
     Backup {
         /// A new or empty folder
         #[arg(value_name = "DIR")]
@@ -210,7 +217,7 @@ pub enum Command {
         #[arg(long)]
         without_majority: bool,
     },
-    /// Add the forums and accounts of a backup to this group
+    /// Add the forums, accounts, images and published files of a backup to this group
     ///
     /// Messages, accounts, owners and passwords of forums are restored; people must log in again. If this is
     /// interrupted, run it again: it continues. Forums that already have messages in this group are left out.

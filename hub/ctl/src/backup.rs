@@ -1,6 +1,6 @@
-//! `hubctl backup`: a copy of every forum in a folder, made while people write.
+//! `hubctl backup`: a copy of every forum and file in a folder, made while people write.
 //!
-//! The files are what `loop-peer export` writes and `loop-peer import` reads. Never looks into one.
+//! The files of forums are what `loop-peer export` writes and `loop-peer import` reads. Never looks into one.
 
 use std::{
     fs::{self, DirBuilder, File, OpenOptions},
@@ -12,7 +12,6 @@ use std::{
 
 use data_encoding::HEXLOWER;
 use futures::{StreamExt, TryStreamExt, stream};
-use indicatif::ProgressBar;
 use loop_admin::{Admin, AdminError};
 use loop_net::private_file;
 use loop_proto::{
@@ -23,6 +22,8 @@ use sha2::{Digest, Sha256};
 use tokio::time::sleep;
 
 use super::{
+    backup_files::{FileBackup, INDEX},
+    backup_folder::{CONTENTS, Previous, SUMS},
     progress,
     view::{BackupView, IdsView, Kept, Missing},
 };
@@ -32,10 +33,6 @@ const AT_ONCE: usize = 3;
 /// How often hubs are asked for something before it is given up, and how long it is waited between.
 const TRIES: u32 = 3;
 const AGAIN_AFTER: Duration = Duration::from_secs(2);
-/// Hashes of all files, as `sha256sum --check` reads them. Written last.
-pub const SUMS: &str = "SHA256SUMS";
-/// What is printed, as JSON.
-const CONTENTS: &str = "backup.json";
 
 /// What is to be done.
 pub struct Backup<'a> {
@@ -52,6 +49,8 @@ pub struct Backup<'a> {
 /// What came of one forum.
 enum Made {
     Kept(Kept),
+    /// The previous backup had it as it is.
+    Linked(Kept),
     Missing(Missing),
     /// It was closed meanwhile.
     Closed,
@@ -69,42 +68,80 @@ impl Backup<'_> {
     /// Does it; what came of it.
     pub async fn run(&self, admin: &Admin) -> Result<BackupView, AdminError> {
         make_folder(self.dir)?;
+        let group = admin.status().await?.group();
+        let previous = group.and_then(|group| Previous::beside(self.dir, group));
+        // A hub answers this only once it has all that was acknowledged, so no forum below looks unchanged that is not.
+        let is_current = !self.without_majority && FileBackup::published(admin, false).await.is_ok();
         let (forums, _) = admin.forums(None, u32::MAX).await?;
-        let with_gap =
-            forums.iter().filter(|forum| forum.gap.is_some()).map(|forum| forum.forum_id).collect();
-        let template = "copying forums {bar:30} {pos}/{len} {eta}";
-        let bar = progress::bar(forums.len() as u64, template, self.watched);
-        let copies = stream::iter(&forums).map(|forum| self.keep(admin, forum.forum_id, &bar));
-        let made: Vec<Made> = copies.buffer_unordered(AT_ONCE).try_collect().await?;
-        bar.finish_and_clear();
-        let (mut kept, mut missing) = (Vec::new(), Vec::new());
-        for one in made {
-            match one {
-                Made::Kept(one) => kept.push(one),
-                Made::Missing(one) => missing.push(one),
-                Made::Closed => {}
+        let mut view = self.copy_forums(admin, &forums, previous.as_ref().filter(|_| is_current)).await?;
+        // After the copies: no forum is without a password or an image that it got meanwhile, and no number in them is above these.
+        let (accounts, forums) = patiently(async || admin.for_backup().await).await?;
+        view.ids = IdsView::from(patiently(async || admin.ids().await).await?);
+        let published = patiently(async || FileBackup::published(admin, self.without_majority).await).await;
+        let images = patiently(async || FileBackup::images(admin, &forums).await).await;
+        let mut entries = Vec::new();
+        for (what, listed) in [("published files", published), ("images", images)] {
+            match listed {
+                Ok(listed) => entries.extend(listed),
+                Err(error) => view.lacks.push(format!(
+                    "there are no {what} in it, because no hub has listed them: {}",
+                    in_a_line(&error)
+                )),
             }
         }
-        kept.sort_by_key(|kept| kept.forum);
-        missing.sort_by_key(|missing| missing.forum);
-        // After the copies: no forum is without a password that it got meanwhile, and no number in them is above these.
-        let (accounts, forums) = patiently(async || admin.for_backup().await).await?;
-        let ids = IdsView::from(patiently(async || admin.ids().await).await?);
-        let view = BackupView {
-            folder: self.dir.display().to_string(),
-            begun_at_ms: self.now_ms,
-            forums: kept,
-            missing,
-            with_gap,
-            ids,
-            accounts: accounts.len(),
-        };
-        let concluded = people(accounts, forums).and_then(|people| self.conclude(&view, &people));
+        let files = FileBackup { dir: self.dir, previous: previous.as_ref(), watched: self.watched };
+        let (files, index, sums) =
+            files.save(admin, entries).await.map_err(|error| unwritable(self.dir, &error))?;
+        (view.group, view.accounts, view.files) = (group, accounts.len(), files);
+        view.previous = previous.map(|previous| previous.dir.display().to_string());
+        view.note_lacks();
+        let concluded =
+            people(accounts, forums).and_then(|people| self.conclude(&view, &people, &index, sums));
         concluded.map_err(|error| unwritable(self.dir, &error))?;
         Ok(view)
     }
 
-    async fn keep(&self, admin: &Admin, forum: u32, bar: &ProgressBar) -> Result<Made, AdminError> {
+    async fn copy_forums(
+        &self,
+        admin: &Admin,
+        forums: &[v1::ForumInfo],
+        previous: Option<&Previous>,
+    ) -> Result<BackupView, AdminError> {
+        let template = "copying forums {bar:30} {pos}/{len} {eta}";
+        let bar = progress::bar(forums.len() as u64, template, self.watched);
+        let copies = stream::iter(forums).map(async |forum| {
+            let linked = previous
+                .filter(|_| forum.gap.is_none())
+                .and_then(|previous| previous.link_forum(forum.forum_id, forum.newest_record, self.dir));
+            let made = match linked {
+                Some(kept) => Ok(Made::Linked(kept)),
+                None => self.keep(admin, forum.forum_id).await,
+            };
+            bar.inc(1);
+            made
+        });
+        let made: Vec<Made> = copies.buffer_unordered(AT_ONCE).try_collect().await?;
+        bar.finish_and_clear();
+        let mut view = BackupView {
+            folder: self.dir.display().to_string(),
+            begun_at_ms: self.now_ms,
+            with_gap: forums.iter().filter(|forum| forum.gap.is_some()).map(|forum| forum.forum_id).collect(),
+            ..BackupView::default()
+        };
+        for one in made {
+            view.forums_unchanged += usize::from(matches!(one, Made::Linked(_)));
+            match one {
+                Made::Kept(one) | Made::Linked(one) => view.forums.push(one),
+                Made::Missing(one) => view.missing.push(one),
+                Made::Closed => {}
+            }
+        }
+        view.forums.sort_by_key(|kept| kept.forum);
+        view.missing.sort_by_key(|missing| missing.forum);
+        Ok(view)
+    }
+
+    async fn keep(&self, admin: &Admin, forum: u32) -> Result<Made, AdminError> {
         let mut tries = 0;
         let made = loop {
             tries += 1;
@@ -122,7 +159,6 @@ impl Backup<'_> {
             // There may be none: it may never have begun.
             let _ = fs::remove_file(self.part(forum));
         }
-        bar.inc(1);
         Ok(made)
     }
 
@@ -167,11 +203,10 @@ impl Backup<'_> {
     }
 
     /// Writes down what there is. A folder without that is of a backup that was interrupted.
-    fn conclude(&self, view: &BackupView, people: &[u8]) -> io::Result<()> {
+    fn conclude(&self, view: &BackupView, people: &[u8], index: &[u8], mut sums: String) -> io::Result<()> {
         let contents = serde_json::to_string_pretty(view)? + "\n";
-        let mut sums: String =
-            view.forums.iter().map(|kept| format!("{}  {}\n", kept.sha256, kept.file)).collect();
-        for (name, content) in [(PEOPLE, people), (CONTENTS, contents.as_bytes())] {
+        sums.extend(view.forums.iter().map(|kept| format!("{}  {}\n", kept.sha256, kept.file)));
+        for (name, content) in [(PEOPLE, people), (INDEX, index), (CONTENTS, contents.as_bytes())] {
             private_file::replace(&self.dir.join(name), content)?;
             sums.push_str(&format!("{}  {name}\n", HEXLOWER.encode(&Sha256::digest(content)[..])));
         }

@@ -40,6 +40,8 @@ pub(super) struct Drain {
 struct Seen {
     forums: Vec<v1::ForumInfo>,
     open: Vec<v1::InvitationInfo>,
+    /// Its files that too few other peers have.
+    files: u64,
     /// None while nobody plans: the lead moves, say.
     plan: Option<v1::ShowPlanReply>,
 }
@@ -93,7 +95,9 @@ async fn look(admin: &Admin, peer: u32) -> Result<Seen, AdminError> {
         Err(AdminError::Unreachable { .. } | AdminError::Refused { .. }) => None,
         Err(error) => return Err(error),
     };
-    Ok(Seen { forums, open, plan })
+    let files =
+        admin.peers().await?.iter().find(|info| info.peer_id == peer).map_or(0, |info| info.files_to_move);
+    Ok(Seen { forums, open, files, plan })
 }
 
 /// What was seen so far.
@@ -187,7 +191,8 @@ impl Watching {
                 left.insert(forum.forum_id);
             }
         }
-        view.empty = view.held() == 0;
+        view.files = seen.files;
+        view.empty = view.held() == 0 && view.files == 0;
         view.at_most = self.view.at_most.max(view.held());
         view.moving = seen.open.iter().map(|info| Moving::new(info, &self.names)).collect();
         let Some(plan) = &seen.plan else {
@@ -257,7 +262,9 @@ impl Watching {
                  they were started with another one), and the peers that have them count (PROVEN in `hubctl peers --wide`)"
                     .to_owned()
             });
-        let mut waits: Vec<String> = moving.chain(blocked).chain(kept).collect();
+        let files = (self.view.files > 0)
+            .then(|| "waits for other peers with room for its images and files (--content-mib)".to_owned());
+        let mut waits: Vec<String> = moving.chain(blocked).chain(kept).chain(files).collect();
         if waits.is_empty() {
             let why = "waits for the next moves: few copies are made at once, a peer gets its first about a minute after it has joined, \
                        and what is needed here stays until other copies have proved good (`hubctl plan`, `hubctl migrations`)";
@@ -390,7 +397,7 @@ mod tests {
         open: Vec<v1::InvitationInfo>,
         plan: v1::ShowPlanReply,
     ) -> Option<Seen> {
-        Some(Seen { forums, open, plan: Some(plan) })
+        Some(Seen { forums, open, files: 0, plan: Some(plan) })
     }
 
     fn seconds(seconds: u64) -> Duration {

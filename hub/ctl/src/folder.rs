@@ -10,7 +10,7 @@ use std::{
 use bytes::Bytes;
 use loop_admin::AdminError;
 use loop_proto::{
-    content::{self, ContentHash, FILE_BYTES_MAX, FILES_MAX, PATH_BYTES_MAX},
+    content::{self, ContentHash, FILE_BYTES_MAX, PATH_BYTES_MAX},
     pieces::PIECE_BYTES,
 };
 use sha2::{Digest, Sha256};
@@ -48,7 +48,7 @@ pub fn prefix(typed: &str) -> Result<String, AdminError> {
 }
 
 /// All files in `dir` and below it, by path. Hidden ones are left out.
-pub fn walk(dir: &Path, prefix: &str) -> Result<Vec<Found>, AdminError> {
+pub fn walk(dir: &Path, prefix: &str, files_max: u64) -> Result<Vec<Found>, AdminError> {
     let root = fs::canonicalize(dir).map_err(|error| unreadable(dir, &error))?;
     let (mut found, mut count) = (Vec::new(), 0);
     let mut folders = vec![(root.clone(), prefix.to_owned())];
@@ -74,9 +74,9 @@ pub fn walk(dir: &Path, prefix: &str) -> Result<Vec<Found>, AdminError> {
                 found.push(file);
             }
         }
-        if count > FILES_MAX as u64 {
+        if count > files_max {
             return Err(AdminError::Usage(format!(
-                "{} holds more than the {FILES_MAX} files that can be published; of one with more than {} MiB each half MiB \
+                "{} holds more than the {files_max} files that can be published (`hubctl bounds set published-files=…`); of one with more than {} MiB each half MiB \
                  counts",
                 dir.display(),
                 FILE_BYTES_MAX >> 20
@@ -166,13 +166,13 @@ mod tests {
         let (_outer, root) = folder();
         symlink(root.join("b.js"), root.join("link.js")).unwrap();
         let paths = |prefix: &str| {
-            let found = walk(&root, prefix).unwrap();
+            let found = walk(&root, prefix, 100).unwrap();
             found.into_iter().map(|found| (found.path, found.size)).collect::<Vec<_>>()
         };
         let named = |path: &str, size| (path.to_owned(), size);
         assert_eq!(paths(""), [named("/b.js", 6), named("/img/a.png", 3), named("/link.js", 6)]);
         assert_eq!(paths("/x")[0], named("/x/b.js", 6));
-        let picture = &walk(&root, "").unwrap()[1];
+        let picture = &walk(&root, "", 100).unwrap()[1];
         let (hash, bytes) = read(picture, 0..3).unwrap();
         assert_eq!((&bytes[..], &hash.to_string()[..8]), (&b"PNG"[..], "79612083"));
         assert_eq!(&read(picture, 1..2).unwrap().1[..], b"N");
@@ -184,7 +184,7 @@ mod tests {
     fn what_cannot_be_published_is_named_with_what_to_do() {
         let (outer, root) = folder();
         let refused = |what: &str| {
-            let error = walk(&root, "").unwrap_err();
+            let error = walk(&root, "", 10_000).unwrap_err();
             assert_eq!(error.exit_code(), 2);
             assert!(error.to_string().contains(what), "{error}");
         };
@@ -199,9 +199,9 @@ mod tests {
         fs::remove_file(root.join("huge")).unwrap();
         fs::write(root.join("a\\b"), "x").unwrap();
         refused("backslash");
-        assert!(walk(&outer.path().join("none"), "").unwrap_err().to_string().contains("cannot read"));
+        assert!(walk(&outer.path().join("none"), "", 100).unwrap_err().to_string().contains("cannot read"));
         fs::create_dir(outer.path().join("empty")).unwrap();
-        let empty = walk(&outer.path().join("empty"), "/x").unwrap_err().to_string();
+        let empty = walk(&outer.path().join("empty"), "/x", 100).unwrap_err().to_string();
         assert!(
             empty.contains("no file") && empty.contains("everything that is published under /x/"),
             "{empty}"

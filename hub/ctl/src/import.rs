@@ -13,7 +13,11 @@ use std::{
 use bytes::Bytes;
 use loop_admin::{Admin, AdminError};
 use loop_net::private_file;
-use loop_proto::{import_file::ImportReader, v1};
+use loop_proto::{
+    import_file::ImportReader,
+    v1::{self, import_part::Kind as Part},
+};
+use prost::Message;
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep};
 
@@ -29,6 +33,17 @@ const REMARKS_MAX: usize = 1000;
 
 /// Hands over what the hubs do not have yet; `watched`: somebody sees how far it is.
 pub async fn import(admin: &Admin, file: &Path, watched: bool) -> Result<ImportedView, AdminError> {
+    import_with(admin, file, watched, async |_, _| Ok(())).await
+}
+
+/// The same. `opened` is called with the key of each new forum and the import's state, before any of its messages is handed over: if
+/// that breaks off, the forum is opened anew the next time.
+pub async fn import_with(
+    admin: &Admin,
+    file: &Path,
+    watched: bool,
+    opened: impl AsyncFn(Bytes, Bytes) -> Result<(), AdminError>,
+) -> Result<ImportedView, AdminError> {
     let unreadable = |error: io::Error| folder::unreadable(file, &error);
     // Nothing is sent of a file that is cut off.
     let (sha256, parts) = look_through(file).map_err(unreadable)?;
@@ -48,7 +63,12 @@ pub async fn import(admin: &Admin, file: &Path, watched: bool) -> Result<Importe
     let (mut view, mut at) = (ImportedView::default(), 0);
     while let Some(part) = reader.next_part().map_err(unreadable)? {
         if at >= place.parts {
-            let reply = hand_over(admin, part, place.state.clone(), at > 0).await?;
+            let reply = hand_over(admin, part.clone(), place.state.clone(), at > 0).await?;
+            if reply.forum.is_some()
+                && let Ok(v1::ImportPart { kind: Some(Part::Forum(forum)) }) = v1::ImportPart::decode(part)
+            {
+                opened(forum.key, reply.state.clone()).await?;
+            }
             place = Place { parts: at + 1, state: reply.state, ..place };
             place.save().map_err(|error| {
                 AdminError::Usage(format!("cannot write {}: {error}", place.path.display()))
@@ -89,15 +109,23 @@ pub async fn group(admin: &Admin) -> Result<u64, AdminError> {
 }
 
 /// A piece may come again: hubs take it once more, and nothing is changed by it.
-async fn hand_over(
+pub async fn hand_over(
     admin: &Admin,
     part: Bytes,
     state: Bytes,
     has_begun: bool,
 ) -> Result<v1::ImportReply, AdminError> {
+    patiently(has_begun, async || admin.import(part.clone(), state.clone()).await).await
+}
+
+/// Asks again while the hubs are busy or, once it `has_begun`, out of reach.
+pub async fn patiently<T>(
+    has_begun: bool,
+    ask: impl AsyncFn() -> Result<T, AdminError>,
+) -> Result<T, AdminError> {
     let until = Instant::now() + TRIED_FOR;
     loop {
-        match admin.import(part.clone(), state.clone()).await {
+        match ask().await {
             Err(error) if will_pass(&error, has_begun) && Instant::now() < until => sleep(TRIED_EVERY).await,
             done => return done,
         }

@@ -41,7 +41,7 @@ pub enum InviteCommand {
     },
 }
 
-fn time(text: &str) -> Result<Duration, String> {
+pub(super) fn time(text: &str) -> Result<Duration, String> {
     match text.parse::<Amount>() {
         Ok(Amount { value, unit: BoundUnit::Ms }) if value > 0 => Ok(Duration::from_millis(value)),
         _ => Err("a time, as 7d, 12h or 30min".to_owned()),

@@ -292,7 +292,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let talk = std::fs::File::create(folder.path().join("talk.mp4")).unwrap();
         talk.set_len(FILE_BYTES_MAX + 1).unwrap();
-        let found = folder::walk(folder.path(), "").unwrap();
+        let found = folder::walk(folder.path(), "", 100).unwrap();
         let files = hash_all(found, &ProgressBar::hidden()).unwrap();
         let [parts @ .., roots, list] = &files[0].parts[..] else { panic!("two lists") };
         let listed = Pieces::read(&list.read().unwrap()).unwrap();

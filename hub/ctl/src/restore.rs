@@ -22,9 +22,12 @@ use sha2::{Digest, Sha256};
 use tokio::{process::Command, time::Instant};
 
 use super::{
-    backup::{Backup, SUMS},
+    backup::Backup,
+    backup_files::{Entry, read_index},
+    backup_folder::{self, Contents},
     folder,
-    import::{group, import, open},
+    import::{group, import_with, open},
+    restore_files::{FileRestore, count_differing},
     view::{Compared, RestoredView},
 };
 
@@ -53,13 +56,22 @@ impl Restore<'_> {
         let begun = Instant::now();
         // What comes first may take long.
         group(admin).await?;
-        let file = self.for_hubs(self.dir).await?;
-        let imported = import(admin, &file, self.watched).await?.without_forums();
+        backup_folder::verify(self.dir)?;
+        let lacks = Contents::of(self.dir).lacks;
+        let index = read_index(self.dir)?;
+        let has_files = index.is_some();
+        let (index, file) = (index.unwrap_or_default(), self.for_hubs(self.dir).await?);
+        let files = FileRestore::new(self.dir, &index);
+        let with_images = async |key: Bytes, state: Bytes| files.images_of(admin, &key, &state).await;
+        let imported = import_with(admin, &file, self.watched, with_images).await?.without_forums();
+        files.rest(admin).await?;
         let took_s = begun.elapsed().as_secs();
-        let compared = if self.drill { Some(self.compare(admin, &file).await?) } else { None };
+        let images = index.iter().filter(|entry| entry.image.is_some()).count();
+        let (images, published) = (has_files.then_some(images), has_files.then_some(index.len() - images));
+        let compared = if self.drill { Some(self.compare(admin, &file, index).await?) } else { None };
         // Whoever may not delete it has it twice.
         let _ = fs::remove_file(&file);
-        Ok(RestoredView { imported, took_s, compared })
+        Ok(RestoredView { imported, images, published, lacks, took_s, compared })
     }
 
     /// The file for hubs of a backup. One that is there is whole, and of an attempt that was interrupted.
@@ -67,12 +79,6 @@ impl Restore<'_> {
         let (file, rows, people) = (backup.join(FOR_HUBS), backup.join(ROWS), backup.join(PEOPLE));
         if file.exists() {
             return Ok(file);
-        }
-        if !backup.join(SUMS).exists() {
-            let backup = backup.display();
-            return Err(AdminError::Usage(format!(
-                "there is no finished backup in {backup}: name a folder that `hubctl backup` has written"
-            )));
         }
         self.loop_peer(&rows, &[OsStr::new("import"), backup.as_os_str()]).await?;
         let [export, with] = ["--for-hubs", "--people"].map(OsStr::new);
@@ -84,9 +90,10 @@ impl Restore<'_> {
     }
 
     async fn loop_peer(&self, rows: &Path, arguments: &[&OsStr]) -> Result<(), AdminError> {
-        // Packages put both programs into one folder, and so does cargo.
-        let beside = std::env::current_exe().ok().map(|own| own.with_file_name("loop-peer"));
-        let program = beside.filter(|path| path.is_file()).unwrap_or_else(|| "loop-peer".into());
+        // The hub's package has one of its own. The archive and cargo put both programs into one folder.
+        let own = std::env::current_exe().unwrap_or_default();
+        let near = ["../libexec/loop-hub/loop-peer", "loop-peer"].map(|path| own.with_file_name(path));
+        let program = near.into_iter().find(|path| path.is_file()).unwrap_or_else(|| "loop-peer".into());
         let mut command = Command::new(program);
         command.args(arguments).arg("--data-dir").arg(rows).stdin(Stdio::null()).stdout(Stdio::null());
         // Whoever watches sees how far it is.
@@ -105,7 +112,7 @@ impl Restore<'_> {
     }
 
     /// Backs up what was restored, and compares that with what was handed over.
-    async fn compare(&self, admin: &Admin, given: &Path) -> Result<Compared, AdminError> {
+    async fn compare(&self, admin: &Admin, given: &Path, files: Vec<Entry>) -> Result<Compared, AdminError> {
         let dir = self.dir.join(AGAIN);
         // There is one if a drill was interrupted.
         let _ = fs::remove_dir_all(&dir);
@@ -116,7 +123,10 @@ impl Restore<'_> {
         }
         let restored = self.for_hubs(&dir).await?;
         let read = |file: &Path| Seen::read(file).map_err(|error| folder::unreadable(file, &error));
-        let compared = read(given)?.compare(read(&restored)?);
+        let given = read(given)?;
+        let files_differing =
+            count_differing(files, read_index(&dir)?.unwrap_or_default(), given.message_last);
+        let compared = Compared { files_differing, ..given.compare(read(&restored)?) };
         let _ = fs::remove_dir_all(&dir);
         Ok(compared)
     }
@@ -126,6 +136,8 @@ impl Restore<'_> {
 #[derive(Default)]
 struct Seen {
     accounts: Sha256,
+    /// The highest id of a message.
+    message_last: u32,
     /// By the keys of their names, each with its number in the file.
     forums: BTreeMap<Bytes, (u32, Sha256)>,
 }
@@ -136,7 +148,8 @@ impl Seen {
         let (mut seen, mut last) = (Self::default(), Bytes::new());
         while let Some(part) = parts.next_kind()? {
             match part {
-                Part::Head(_) | Part::Peer(_) | Part::MigrationHead(_) | Part::Sessions(_) => {}
+                Part::Head(head) => seen.message_last = head.message_last,
+                Part::Images(_) | Part::Peer(_) | Part::MigrationHead(_) | Part::Sessions(_) => {}
                 Part::Account(account) => add(&mut seen.accounts, &account),
                 Part::Forum(v1::ImportForum { key, row }) => {
                     let v1::ForumStored { id, access, title, password_hash, .. } = row.unwrap_or_default();
@@ -171,7 +184,7 @@ impl Seen {
         let mut differing: Vec<u32> = self.forums.into_iter().filter_map(differs).collect();
         differing.sort_unstable();
         let accounts_differ = self.accounts.finalize() != there.accounts.finalize();
-        Compared { forums, differing, accounts_differ }
+        Compared { forums, differing, accounts_differ, files_differing: 0 }
     }
 }
 

@@ -11,7 +11,10 @@ use clap::CommandFactory;
 use clap_complete::{Shell, generate};
 use futures::future::join_all;
 use loop_admin::{Admin, AdminError};
-use loop_proto::v1::{BoundInfo, BoundUnit, HubNode, PeerState, show_forum_request::Which};
+use loop_proto::{
+    content::FILES_MAX,
+    v1::{BoundInfo, BoundUnit, HubNode, PeerState, show_forum_request::Which},
+};
 use serde_json::Value;
 
 use super::{
@@ -25,6 +28,7 @@ use super::{
     ids::AccountRef,
     import::import,
     invite::{Invite, InviteCommand},
+    local_hub,
     progress::awaited,
     publish::{self, Publish},
     restore::Restore,
@@ -35,10 +39,10 @@ use super::{
     table::Width,
     view::{
         AccountRemoved, AccountView, AccountsView, BoundsView, CodeRevoked, ContentView, DoctorView,
-        EvidenceView, HubRemoved, HubsView, IdsView, InvitationsView, InviteView, JoinCodesView, LimitsView,
-        MigrationsView, Named, PasswordReset, PeerChanged, PeerTrusted, PeersView, ProjectionRebuilt,
-        ProjectionVerified, ProjectionView, RealtimeConnectionsView, RealtimeUsersView, RemovedView,
-        SaidView, StatusView, StormView, TasksView, Verdict, VerifyView, sole_copies_text,
+        EvidenceView, HubInviteView, HubRemoved, HubsView, IdsView, InvitationsView, InviteView,
+        JoinCodesView, LimitsView, MigrationsView, Named, PasswordReset, PeerChanged, PeerTrusted, PeersView,
+        ProjectionRebuilt, ProjectionVerified, ProjectionView, RealtimeConnectionsView, RealtimeUsersView,
+        RemovedView, SaidView, StatusView, StormView, TasksView, Verdict, VerifyView, sole_copies_text,
     },
     watch::{self, MIGRATIONS_MAX},
 };
@@ -64,12 +68,13 @@ pub async fn run<I: Read, O: Write, E: Write>(
 }
 
 fn admin(args: &Args) -> Result<Admin, AdminError> {
-    let mut admin = Admin::new(&args.hubs, args.timeout)?;
+    let (hubs, token) = local_hub::credentials(args)?;
+    let mut admin = Admin::new(&hubs, args.timeout)?;
     if args.insecure_plaintext {
         admin = admin.in_plain_text();
     }
-    match &args.admin_token {
-        Some(token) => admin.with_token(token.clone()),
+    match token {
+        Some(token) => admin.with_token(token),
         None => Ok(admin),
     }
 }
@@ -86,6 +91,11 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Command::Top { limit } => self.top(*limit).await,
             Command::Events { follow, limit } => self.events(*limit, *follow).await,
             Command::Hub(HubCommand::Remove { hub, yes }) => self.remove_hub(*hub, *yes).await,
+            Command::Hub(HubCommand::Invite { domain, expires }) => {
+                let has_anchors = self.admin.peers().await?.iter().any(|peer| peer.anchor_of != 0);
+                let made = self.admin.invite_hub(*expires).await?;
+                self.print(&HubInviteView::new(made, domain.as_deref(), has_anchors))
+            }
             Command::Hub(HubCommand::List) => self.print(&HubsView::from(self.admin.status().await?)),
             Command::Peers => self.peer(&PeerCommand::List).await,
             Command::Peer(command) => self.peer(command).await,
@@ -255,7 +265,9 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         match command {
             StaticCommand::Publish { dir, prefix, prune, dry_run } => {
                 let prefix = folder::prefix(prefix)?;
-                let found = folder::walk(dir, &prefix)?;
+                let limit =
+                    self.admin.bounds().await?.into_iter().find(|bound| bound.name == "published-files");
+                let found = folder::walk(dir, &prefix, limit.map_or(FILES_MAX as u64, |limit| limit.value))?;
                 let watched = self.is_watched();
                 let publish = Publish { found, prefix, prune: *prune, dry_run: *dry_run, watched };
                 let view = publish.run(&self.admin).await?;

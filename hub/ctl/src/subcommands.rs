@@ -158,10 +158,21 @@ pub enum StaticCommand {
 pub enum HubCommand {
     /// List the hubs, as in `hubctl status`
     List,
+    /// Print the command with which another machine becomes a hub of this group
+    ///
+    /// Its code is for one use, and gives the new hub the group's secrets: send it as you would a password.
+    Invite {
+        /// Host name of the new hub
+        #[arg(long, value_name = "NAME")]
+        domain: Option<String>,
+        /// How long the code is valid: 1h at most
+        #[arg(long, value_name = "TIME", default_value = "1h", value_parser = super::invite::time)]
+        expires: Duration,
+    },
     /// Remove a hub from the group for good, running or not. Asks for confirmation, or needs --yes
     ///
-    /// Its data becomes useless, and its number is never used again. To replace it, start a new hub with
-    /// `--join`, an empty data folder and a number that no hub has had. Do that before the removal if the old
+    /// Its data becomes useless, and its number is never used again. To replace it, add a new hub with
+    /// `hubctl hub invite`. Do that before the removal if the old
     /// hub still runs, otherwise after it. Under `make run`, `make run ARGS="--replace-hub 2"` does both.
     Remove {
         /// The hub, such as `3` or `h3`

@@ -187,28 +187,28 @@ pub fn crowded() -> Answer {
     unserved(&CallError::Overloaded)
 }
 
-/// The answer to a call that was not served: AtomJump's own "no database" where nothing was written, which makes
-/// its browser try again, and 504 where the outcome is open.
+/// The answer to a call that was not served, with the reason: 503 where nothing was written, which makes AtomJump's browser try
+/// again, and 504 where the outcome is open.
 pub fn unserved(error: &CallError) -> Answer {
-    let (status, text) = match error {
-        CallError::Overloaded | CallError::NoLeader | CallError::NoPeer => {
-            (StatusCode::SERVICE_UNAVAILABLE, String::new())
-        }
-        CallError::Full(_) | CallError::DiskFull | CallError::Upgrading | CallError::NotNow(_) => {
-            (StatusCode::SERVICE_UNAVAILABLE, error.to_string())
-        }
-        CallError::TooManyTries(_) | CallError::TooFast(_) => {
-            (StatusCode::TOO_MANY_REQUESTS, error.to_string())
-        }
-        CallError::Timeout | CallError::Pending | CallError::Indeterminate => {
-            (StatusCode::GATEWAY_TIMEOUT, error.to_string())
-        }
+    let status = match error {
+        CallError::Overloaded
+        | CallError::NoLeader
+        | CallError::NoPeer
+        | CallError::Full(_)
+        | CallError::DiskFull
+        | CallError::Upgrading
+        | CallError::NotNow(_) => StatusCode::SERVICE_UNAVAILABLE,
+        CallError::TooManyTries(_) | CallError::TooFast(_) => StatusCode::TOO_MANY_REQUESTS,
+        CallError::Timeout | CallError::Pending | CallError::Indeterminate => StatusCode::GATEWAY_TIMEOUT,
     };
-    let mut answer =
-        if text.is_empty() { with_body(status, HTML, Bytes::new()) } else { sentence(status, text) };
-    answer.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    let mut answer = sentence(status, error.to_string());
     answer.headers_mut().insert(RETRY_AFTER, HeaderValue::from(error.retry_after_s()));
     answer
+}
+
+/// The same where nobody reads a sentence: in place of a file, or for a load balancer.
+pub fn unserved_without_text(error: &CallError) -> Answer {
+    unserved(error).map(|_| AnswerBody::whole(Bytes::new()))
 }
 
 /// A status and nothing else.

@@ -226,7 +226,7 @@ impl Edge {
             Route::CheckStatus if self.gateway.health().ready => {
                 answer::with_body(StatusCode::OK, answer::HTML, "")
             }
-            Route::CheckStatus => answer::unserved(&CallError::NoPeer),
+            Route::CheckStatus => answer::unserved_without_text(&CallError::NoPeer),
             Route::Feedback => answer::redirect("index.php"),
             Route::TypingCron => answer::with_body(StatusCode::OK, answer::HTML, ""),
             Route::Payment => payment::answer(self.config.payment_url.as_deref(), shim::query(parts)),

@@ -190,7 +190,7 @@ impl Statics {
         if found.is_none() && UploadName::of_path(path).is_some() {
             found = match self.gateway.uploaded(path, config.read_within).await {
                 Ok(found) => found,
-                Err(error) => return answer::unserved(&error),
+                Err(error) => return answer::unserved_without_text(&error),
             };
         }
         let reader = Reader { from: head.from, within: config.content_within };
@@ -205,7 +205,7 @@ impl Statics {
                 },
             },
         };
-        served.unwrap_or_else(|error| answer::unserved(&error))
+        served.unwrap_or_else(|error| answer::unserved_without_text(&error))
     }
 
     /// What a published file hashes to by SHA-224. Only its bytes tell that, and each time all of them are looked at: so whoever asks pays

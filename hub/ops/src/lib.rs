@@ -5,3 +5,4 @@ pub mod admin;
 pub mod doctor;
 pub mod health;
 pub mod sizes;
+mod usage;

@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use loop_hub_consensus::{environment::Environment, log::AgreedLog};
 use loop_net::sizes::ResourceUsage;
-use loop_proto::{content::FILES_MAX, uploads::UPLOADS_MAX};
-use loop_raft_store::machine::{
-    aside, bounds::LOG_BUDGETS_FOR_STEPS, fingerprints, last_said, mail::ASKED_MAX,
-};
+use loop_raft_store::machine::{aside, bounds::LOG_BUDGETS_FOR_STEPS, last_said, mail::ASKED_MAX};
 use metrics::gauge;
+
+use crate::usage;
 
 /// How often it is looked at.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
@@ -25,6 +24,7 @@ pub async fn watch(env: Environment, log: AgreedLog, held: impl Fn() -> Vec<Held
         let mut sizes: Vec<ResourceUsage> =
             held().into_iter().map(|(what, held)| ResourceUsage::new(what, held)).collect();
         sizes.extend(agreed(&log));
+        sizes.extend(log.read(usage::limits).map(|(usage, _)| usage));
         for size in &sizes {
             gauge!("loop_held", "what" => size.what).set(size.now as f64);
             gauge!("loop_held_limit", "what" => size.what).set(size.limit as f64);
@@ -41,8 +41,6 @@ fn agreed(log: &AgreedLog) -> Vec<ResourceUsage> {
     let size = |what, now: usize, limit| ResourceUsage { what, now: now as u64, limit };
     let bytes = |what, now, limit| ResourceUsage { what, now, limit };
     vec![
-        size("forums", counts.forums, bounds.forums_max),
-        size("peers", counts.peers, bounds.peers_max),
         size("open_tasks", counts.open_tasks, bounds.open_tasks_max),
         bytes("open_tasks_bytes", counts.open_tasks_bytes, bounds.open_tasks_bytes_max),
         size("records", counts.records, bounds.records_max.saturating_mul(LOG_BUDGETS_FOR_STEPS)),
@@ -58,11 +56,8 @@ fn agreed(log: &AgreedLog) -> Vec<ResourceUsage> {
         size("invitations_open", counts.invitations_open, bounds.invitations_open_max),
         size("invitations_ended", counts.invitations_ended, bounds.invitations_kept),
         size("open_messages", counts.open_messages, bounds.open_messages_max),
-        size("known_messages", counts.known_messages, fingerprints::ALL_MAX as u64),
         size("last_said", counts.last_said, last_said::SAID_MAX as u64),
-        size("content_files", counts.content_files, FILES_MAX as u64),
-        size("uploads", counts.uploads, UPLOADS_MAX as u64),
-        size("uploads_unnamed", unnamed, UPLOADS_MAX as u64),
+        size("uploads_unnamed", unnamed, log.read(usage::images_max)),
         size("mails_asked", mails, ASKED_MAX as u64),
         size("sessions", counts.sessions, bounds.sessions_max),
         bytes("sessions_bytes", counts.sessions_bytes, bounds.sessions_bytes_max),

@@ -32,6 +32,15 @@ const TRACES: &str = "Tracing";
 #[derive(Args, Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Options {
+    /// Run a complete server in this one process: a group of one hub, with an --anchor. Its secrets are made at the
+    /// first start, and kept in --data-dir. Volunteers and more hubs can join later
+    #[arg(long, env = "LOOP_HUB_STANDALONE", num_args = 0..=1, default_missing_value = "true")]
+    pub standalone: Option<bool>,
+    /// Public host name of this hub, such as chat.example.org. It then serves HTTPS there, with a certificate by
+    /// --acme unless --tls-cert is given, and accepts peers and hubs on port 9080. With an --http-listen on
+    /// loopback, a proxy on this machine is expected to serve HTTPS
+    #[arg(long, env = "LOOP_HUB_DOMAIN", value_name = "NAME")]
+    pub domain: Option<String>,
     /// ID of this hub: a number from 1 up, unique in the group. Never change it
     #[arg(long, env = "LOOP_HUB_NODE_ID")]
     pub node_id: Option<u64>,
@@ -63,6 +72,10 @@ pub struct Options {
     /// --grpc-listen
     #[arg(long, env = "LOOP_HUB_JOIN", help_heading = GROUP)]
     pub join: Option<String>,
+    /// Join a running group with a code from `hubctl hub invite`. This hub gets its id and the group's secrets by
+    /// it, and keeps them in --data-dir. Ignored on later starts
+    #[arg(long, env = "LOOP_HUB_JOIN_CODE", value_name = "CODE", hide_env_values = true, help_heading = GROUP)]
+    pub join_code: Option<String>,
     /// With --join: become a member without a vote. An observer serves browsers and peers like any other hub,
     /// so it adds capacity for reads. It can be started and stopped at any time
     #[arg(long, env = "LOOP_HUB_OBSERVER", num_args = 0..=1, default_missing_value = "true", help_heading = GROUP)]
@@ -163,6 +176,14 @@ pub struct Options {
     /// Maximum number of reads a minute of one forum [default: 0]
     #[arg(long, env = "LOOP_HUB_FORUM_READS_PER_MIN", help_heading = LIMITS)]
     pub forum_reads_per_min: Option<u32>,
+    /// Run a peer inside this hub. Each forum and image gets one of its copies on such an anchor, so that it is
+    /// there while all volunteers are away [default: with --standalone]
+    #[arg(long, env = "LOOP_HUB_ANCHOR", num_args = 0..=1, default_missing_value = "true", help_heading = PEERS)]
+    pub anchor: Option<bool>,
+    /// Disk space for the anchor, MiB. Shared images may take three quarters of it [default: all but
+    /// --min-free-mib]
+    #[arg(long, env = "LOOP_HUB_ANCHOR_DISK_MIB", help_heading = PEERS)]
+    pub anchor_disk_mib: Option<u64>,
     /// Number of peers that keep each forum, 1 to 4 [default: 3]
     #[arg(long, env = "LOOP_HUB_REPLICAS", help_heading = PEERS)]
     pub replicas: Option<u32>,
@@ -389,7 +410,20 @@ impl Options {
             window_mib threads min_free_mib projection_url projection_engine projection_records
             connections_max realtime realtime_ports mesh_peer mesh_listen storm assist assist_ice_servers
             assist_addresses geo_database assist_fugitive devices devices_fail_ratio devices_ping_s
-            otlp_endpoint otlp_one_in insecure_plaintext log log_json public_metrics
+            otlp_endpoint otlp_one_in insecure_plaintext log log_json public_metrics standalone domain
+            join_code anchor anchor_disk_mib
+        )
+    }
+
+    /// Those that must be the same on all hubs of a group, which a new hub gets by its code.
+    pub fn shared(&self) -> Self {
+        macro_rules! only {
+            ($($option:ident)+) => { Self { $($option: self.$option.clone(),)+ ..Self::default() } };
+        }
+        only!(
+            join_token admin_token group_secret group_secret_old feed_delay_s payment_url plugin_peers smtp_url
+            mail_from public_url replicas replicas_max balance peer_grace_s peer_probation_s copy_grace_s
+            private_forums invitation_timeout_s assist
         )
     }
 }

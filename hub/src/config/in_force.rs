@@ -41,14 +41,6 @@ impl HubConfig {
             session_reads_per_min: Some(self.limits.reads.session),
             address_reads_per_min: Some(self.limits.reads.address),
             forum_reads_per_min: Some(self.limits.reads.forum),
-            replicas: u32::try_from(self.replicas).ok(),
-            replicas_max: u32::try_from(self.replicas_max).ok(),
-            balance: Some(self.balance),
-            peer_grace_s: Some(self.peer_grace.as_secs()),
-            peer_probation_s: Some(self.peer_probation.as_secs()),
-            copy_grace_s: Some(self.copy_grace.as_secs()),
-            private_forums: listed(&self.private_forums),
-            invitation_timeout_s: Some(self.invitation_timeout.as_secs()),
             heartbeat_ms: Some(millis(self.heartbeat)),
             election_min_ms: Some(millis(self.election.0)),
             election_max_ms: Some(millis(self.election.1)),
@@ -76,7 +68,23 @@ impl HubConfig {
             insecure_plaintext: Some(self.insecure_plaintext),
             log: Some(self.log.clone()),
             log_json: Some(self.log_json),
-            ..self.https.to_options(self.realtime.to_options())
+            ..self.placement_options().or(self.https.to_options(self.realtime.to_options()))
+        }
+    }
+
+    fn placement_options(&self) -> Options {
+        Options {
+            anchor: Some(self.anchor.is_some()),
+            anchor_disk_mib: self.anchor.and_then(|anchor| anchor.disk_bytes).map(|bytes| bytes / MIB),
+            replicas: u32::try_from(self.replicas).ok(),
+            replicas_max: u32::try_from(self.replicas_max).ok(),
+            balance: Some(self.balance),
+            peer_grace_s: Some(self.peer_grace.as_secs()),
+            peer_probation_s: Some(self.peer_probation.as_secs()),
+            copy_grace_s: Some(self.copy_grace.as_secs()),
+            private_forums: listed(&self.private_forums),
+            invitation_timeout_s: Some(self.invitation_timeout.as_secs()),
+            ..Options::default()
         }
     }
 }

@@ -9,6 +9,7 @@ mod https;
 mod in_force;
 mod limits;
 mod mail;
+mod presets;
 mod projection;
 mod realtime;
 mod scripts;
@@ -99,6 +100,14 @@ pub struct HubConfig {
     pub scripts: ScriptsConfig,
     /// How much clients may ask.
     pub limits: LimitsConfig,
+    /// The peer inside this hub; `None`: it has none.
+    pub anchor: Option<AnchorConfig>,
+    /// What a new hub is given for its code: the options that all hubs share, as TOML.
+    pub shared_options: Secret,
+    /// Its secrets are in its data folder, so it tells operators on its machine how to reach it. No option sets it.
+    pub is_self_contained: bool,
+    /// The address that visitors open, if `--domain` has named it.
+    pub origin: Option<String>,
     /// Replicas of a new forum.
     pub replicas: usize,
     /// Replicas of a busy one.
@@ -167,6 +176,24 @@ pub struct HubConfig {
     pub log_json: bool,
 }
 
+/// The peer inside a hub.
+#[derive(Clone, Copy, Debug)]
+pub struct AnchorConfig {
+    /// Most disk space that it uses, bytes; `None`: all that the hub does not keep free.
+    pub disk_bytes: Option<u64>,
+}
+
+impl AnchorConfig {
+    fn read(options: &Options) -> Result<Option<Self>, ConfigError> {
+        match (options.anchor, options.anchor_disk_mib) {
+            (_, Some(0)) => invalid("--anchor-disk-mib is at least 1; leave it out for no limit"),
+            (Some(true), mib) => Ok(Some(Self { disk_bytes: mib.map(|mib| mib.saturating_mul(MIB)) })),
+            (None, Some(_)) => invalid("--anchor-disk-mib is the limit of an anchor: give --anchor too"),
+            _ => Ok(None),
+        }
+    }
+}
+
 const MIB: u64 = 1 << 20;
 
 /// So many MiB, or as many as usual.
@@ -229,7 +256,8 @@ impl Listen {
     }
 }
 
-fn data_dir(options: &Options) -> PathBuf {
+/// The data folder that these options name.
+pub fn data_dir(options: &Options) -> PathBuf {
     options.data_dir.clone().unwrap_or_else(|| "loop-hub-data".into())
 }
 
@@ -243,22 +271,38 @@ fn election(options: &Options) -> (Duration, Duration) {
     (min, options.election_max_ms.map_or(ELECTION.1, Duration::from_millis))
 }
 
+/// This hub's id, where it listens, and the first members of its group.
+fn read_group(
+    options: &Options,
+    insecure: bool,
+) -> Result<(HubId, Listen, BTreeMap<u64, HubAddrs>), ConfigError> {
+    let Some(hub_id) = HubId::new(options.node_id.unwrap_or(0)) else {
+        return invalid(
+            "--node-id is missing: give every hub a number of its own, from 1. For a complete server on one machine, give --standalone",
+        );
+    };
+    let listen = Listen::read(options, insecure)?;
+    let cluster = match &options.cluster {
+        Some(text) => parse_cluster(text)?,
+        None => cluster_of_one(hub_id, [listen.http, listen.grpc, listen.hubs.unwrap_or(listen.grpc)]),
+    };
+    check_group(options, hub_id, &cluster)?;
+    Ok((hub_id, listen, cluster))
+}
+
 impl TryFrom<Options> for HubConfig {
     type Error = ConfigError;
 
     fn try_from(options: Options) -> Result<Self, ConfigError> {
-        let Some(hub_id) = HubId::new(options.node_id.unwrap_or(0)) else {
-            return invalid("--node-id is missing: give every hub a number of its own, from 1");
-        };
+        let options = presets::expand(options)?;
         let insecure = options.insecure_plaintext.unwrap_or(false);
-        let Listen { http, grpc, hubs, operators } = Listen::read(&options, insecure)?;
-        let cluster = match &options.cluster {
-            Some(text) => parse_cluster(text)?,
-            None => cluster_of_one(hub_id, [http, grpc, hubs.unwrap_or(grpc)]),
-        };
-        check_group(&options, hub_id, &cluster)?;
+        let (hub_id, Listen { http, grpc, hubs, operators }, cluster) = read_group(&options, insecure)?;
         let config = Self {
             hub_id,
+            anchor: AnchorConfig::read(&options)?,
+            shared_options: options.shared().to_toml().or_else(|error| invalid(error.to_string()))?.into(),
+            is_self_contained: false,
+            origin: options.domain.as_ref().map(|_| presets::origin(&cluster[&hub_id.get()].http)),
             scripts: ScriptsConfig::read(&options)?,
             limits: limits::read(&options)?,
             projection: projection::read(&options, insecure)?,

@@ -11,14 +11,13 @@ use loop_net::{
     seldom::Seldom,
     tls::{Authority, GroupKey, HubTls, PlainText},
 };
+use loop_proto::hub_folder::JOIN_STRING;
 use tokio::task::spawn_blocking;
 
 use crate::config::HubConfig;
 
 /// How often it is looked whether there are other hubs.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// The file in the data folder that says by which key others know these hubs.
-const JOIN_STRING: &str = "join-string";
 
 /// What this hub speaks TLS with, and by which key the group is known; `None`: there is no secret that it could be made of. Takes
 /// some 20 ms.

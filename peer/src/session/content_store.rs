@@ -5,6 +5,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs::{self, DirBuilder, File, OpenOptions},
     io::{self, Read, Write},
+    ops::RangeBounds,
     os::unix::fs::{DirBuilderExt, OpenOptionsExt},
     path::{Path, PathBuf},
     sync::atomic::{AtomicU64, Ordering},
@@ -22,7 +23,9 @@ use sha2::{Digest, Sha256};
 use super::decode::ContentPiece;
 
 /// Files on their way at once; the one begun first makes room.
-const PARTS_MAX: usize = 4;
+const PARTS_MAX: usize = 64;
+/// On a full disk only so many are kept, because the others may have been abandoned.
+const PARTS_WHEN_FULL: usize = 4;
 /// One part in as many of the room is for what operators publish: whoever shares pictures cannot use it up.
 const RESERVED: u64 = 4;
 /// A file that nobody counts on stays so long: it may just have been stored or asked for, and be published in a moment.
@@ -57,13 +60,19 @@ pub struct ContentStore {
 #[derive(Default)]
 struct Inside {
     whole: BTreeMap<ContentHash, u64>,
+    /// What these add up to. There may be millions.
+    whole_bytes: u64,
     /// Begun and not whole, oldest first, with the size each will have.
     parts: Vec<(ContentHash, u64)>,
 }
 
 impl Inside {
     fn bytes(&self) -> u64 {
-        self.whole.values().sum::<u64>() + self.parts.iter().map(|(_, size)| size).sum::<u64>()
+        self.whole_bytes + self.parts.iter().map(|(_, size)| size).sum::<u64>()
+    }
+
+    fn add(&mut self, hash: ContentHash, size: u64) {
+        self.whole_bytes = self.whole_bytes + size - self.whole.insert(hash, size).unwrap_or(0);
     }
 }
 
@@ -81,7 +90,7 @@ impl ContentStore {
             let name = entry.file_name();
             let name = name.to_str().unwrap_or_default();
             if let Some(hash) = ContentHash::from_hex(name) {
-                inside.whole.insert(hash, entry.metadata()?.len());
+                inside.add(hash, entry.metadata()?.len());
             } else if name.ends_with(".part") {
                 fs::remove_file(entry.path())?;
             }
@@ -93,6 +102,15 @@ impl ContentStore {
     /// Bytes in the folder, and those that are on their way into it.
     pub fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
+    }
+
+    /// Bytes of shared images that still fit.
+    pub fn image_room(&self) -> u64 {
+        self.image_bytes_max().saturating_sub(self.bytes())
+    }
+
+    fn image_bytes_max(&self) -> u64 {
+        self.bytes_max - self.bytes_max.div_ceil(RESERVED)
     }
 
     /// The file, if it is there and its bytes are still those of the hash. A damaged one goes.
@@ -125,8 +143,8 @@ impl ContentStore {
         }
         let mut inside = self.inside.lock();
         if offset == 0 {
-            let reserved = if is_picture(path) { self.bytes_max.div_ceil(RESERVED) } else { 0 };
-            self.begin(&mut inside, hash, size, self.bytes_max - reserved)?;
+            let bytes_max = if is_picture(path) { self.image_bytes_max() } else { self.bytes_max };
+            self.begin(&mut inside, hash, size, bytes_max)?;
             if data.is_empty() && size > 0 {
                 return Ok(false);
             }
@@ -150,11 +168,16 @@ impl ContentStore {
         self.keep(&piece).map(drop)
     }
 
-    /// Removes files that are not among `kept`, those that have just come excepted. How many.
-    pub fn retain(&self, kept: &BTreeSet<ContentHash>, now_ms: u64) -> io::Result<usize> {
+    /// Removes files in `range` that are not among `kept`, those that have just come excepted. How many.
+    pub fn retain(
+        &self,
+        kept: &BTreeSet<ContentHash>,
+        range: impl RangeBounds<ContentHash>,
+        now_ms: u64,
+    ) -> io::Result<usize> {
         let mut inside = self.inside.lock();
         let others: Vec<ContentHash> =
-            inside.whole.keys().filter(|hash| !kept.contains(*hash)).copied().collect();
+            inside.whole.range(range).map(|(hash, _)| *hash).filter(|hash| !kept.contains(hash)).collect();
         let mut removed = 0;
         for hash in others {
             let modified = fs::metadata(self.path(hash)).and_then(|meta| meta.modified()).ok();
@@ -191,12 +214,13 @@ impl ContentStore {
         bytes_max: u64,
     ) -> Result<(), NotKept> {
         inside.parts.retain(|(begun, _)| *begun != hash);
-        while inside.parts.len() >= PARTS_MAX {
+        let is_full = |inside: &Inside| inside.bytes().saturating_add(size) > bytes_max;
+        while inside.parts.len() >= if is_full(inside) { PARTS_WHEN_FULL } else { PARTS_MAX } {
             let (oldest, _) = inside.parts.remove(0);
             fs::remove_file(self.part(oldest))?;
         }
         self.count(inside);
-        if inside.bytes().saturating_add(size) > bytes_max {
+        if is_full(inside) {
             // What had come of it is not counted any more. Mostly there is nothing.
             let _ = fs::remove_file(self.part(hash));
             return Err(NotKept::Full);
@@ -213,7 +237,7 @@ impl ContentStore {
         inside.parts.retain(|(begun, _)| *begun != hash);
         let named = self.name(hash);
         if named.is_ok() {
-            inside.whole.insert(hash, size);
+            inside.add(hash, size);
         } else {
             // Nobody would count it, under either name.
             let _ = fs::remove_file(self.part(hash));
@@ -237,7 +261,7 @@ impl ContentStore {
     }
 
     fn drop_whole(&self, inside: &mut Inside, hash: ContentHash) -> io::Result<()> {
-        inside.whole.remove(&hash);
+        inside.whole_bytes -= inside.whole.remove(&hash).unwrap_or(0);
         self.count(inside);
         match fs::remove_file(self.path(hash)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -357,7 +381,7 @@ mod tests {
             store.keep(&piece(&[n; 2], 0, &[n])).unwrap();
         }
         assert!(store.bytes() <= 20);
-        assert_eq!(fs::read_dir(dir.path().join("content")).unwrap().count(), 1 + PARTS_MAX);
+        assert_eq!(fs::read_dir(dir.path().join("content")).unwrap().count(), 1 + 5, "as many as fit");
         let again = ContentStore::open(dir.path(), 20).unwrap();
         assert_eq!(again.bytes(), 10, "parts do not outlive the process");
         assert!(
@@ -399,7 +423,7 @@ mod tests {
         let long_ago = UNIX_EPOCH + std::time::Duration::from_secs(1);
         File::options().append(true).open(store.path(hash)).unwrap().set_modified(long_ago).unwrap();
         assert!(store.keep(&piece(b"old", 0, b"")).unwrap());
-        assert_eq!(store.retain(&BTreeSet::new(), now_ms).unwrap(), 0, "it is published in a moment");
+        assert_eq!(store.retain(&BTreeSet::new(), .., now_ms).unwrap(), 0, "it is published in a moment");
         assert!(store.read(hash).is_some());
     }
 
@@ -412,8 +436,12 @@ mod tests {
         let wanted = BTreeSet::from([kept]);
         let modified = fs::metadata(store.path(other)).unwrap().modified().unwrap();
         let came_ms = u64::try_from(modified.duration_since(UNIX_EPOCH).unwrap().as_millis()).unwrap();
-        assert_eq!(store.retain(&wanted, came_ms + SPARED_MS).unwrap(), 0, "it may be published in a moment");
-        assert_eq!(store.retain(&wanted, came_ms + SPARED_MS + 1000).unwrap(), 1);
+        assert_eq!(
+            store.retain(&wanted, .., came_ms + SPARED_MS).unwrap(),
+            0,
+            "it may be published in a moment"
+        );
+        assert_eq!(store.retain(&wanted, .., came_ms + SPARED_MS + 1000).unwrap(), 1);
         assert!(store.read(kept).is_some() && store.read(other).is_none());
     }
 }

@@ -1,7 +1,7 @@
 //! The one reader of what a hub sends: wire messages in, typed ones out. Nothing here panics on any input.
 //! Never knows what is done with it.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, ops::Bound, sync::Arc};
 
 use bytes::Bytes;
 use loop_atomjump::find::Sought;
@@ -263,13 +263,28 @@ fn published(sha256: &[u8], size: u64, offset: u64, path: &str) -> Result<Conten
     if content::is_path(path) { Ok(hash) } else { Err(Malformed("a file's path is none")) }
 }
 
-/// The files this peer is counted on for.
-pub fn content_kept(kept: &v1::ContentKept) -> Result<BTreeSet<ContentHash>, Malformed> {
-    if kept.sha256.len() > KEPT_MAX {
-        return Err(Malformed("more files are to be kept than can be published"));
+/// The files this peer is counted on for, among those whose hashes are in a range.
+pub struct KeptFiles {
+    /// Their hashes.
+    pub hashes: BTreeSet<ContentHash>,
+    /// Nothing is said of files outside of it.
+    pub range: (Bound<ContentHash>, Bound<ContentHash>),
+}
+
+/// One page of them. An empty `first` or `end` leaves the range open there.
+pub fn content_kept(page: &v1::ContentKeptPage) -> Result<KeptFiles, Malformed> {
+    if page.sha256.len() > KEPT_MAX {
+        return Err(Malformed("too many files to keep in one message"));
     }
-    let hashes: Option<BTreeSet<_>> = kept.sha256.iter().map(|hash| ContentHash::from_bytes(hash)).collect();
-    hashes.ok_or(Malformed("a file's hash is none"))
+    let hash = |bytes: &[u8]| ContentHash::from_bytes(bytes).ok_or(Malformed("a file's hash is none"));
+    let edge = |bytes: &[u8]| (!bytes.is_empty()).then(|| hash(bytes)).transpose();
+    let (first, end) = (edge(&page.first)?, edge(&page.end)?);
+    if first.zip(end).is_some_and(|(first, end)| first >= end) {
+        return Err(Malformed("a range of files to keep is empty"));
+    }
+    let range =
+        (first.map_or(Bound::Unbounded, Bound::Included), end.map_or(Bound::Unbounded, Bound::Excluded));
+    Ok(KeptFiles { hashes: page.sha256.iter().map(|bytes| hash(bytes)).collect::<Result<_, _>>()?, range })
 }
 
 /// A verdict: which answer, and what to do about it.

@@ -347,6 +347,7 @@ impl Session {
             name: if self.config.is_named { self.config.name.clone() } else { String::new() },
             network: self.config.network.clone(),
             keeps_outdated: true,
+            kept_in_pages: true,
         };
         let opening = async {
             let mut link = Link::dial(&self.io, hub).await?;

@@ -1,12 +1,11 @@
 //! One work stream, from the greeting to its end: a single loop that owns the driver and selects over the hub,
 //! the clock and the disk. Never dials and never decides what to do after the end.
 
-use std::{collections::BTreeSet, io, sync::Arc, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use loop_net::{pulse::Pulse, signed};
 use loop_proto::{
-    content::ContentHash,
     ids::{ForumId, TaskId},
     v1::{self, hub_to_peer, peer_to_hub},
 };
@@ -215,10 +214,10 @@ impl<'a> Worker<'a> {
                 self.give(asked).await;
                 Ok(())
             }
-            Some(hub_to_peer::Kind::ContentKept(kept)) => {
-                self.let_content_go(decode::content_kept(&kept).map_err(broken)?);
-                Ok(())
+            Some(hub_to_peer::Kind::ContentKept(v1::ContentKept { sha256 })) => {
+                self.let_content_go(&v1::ContentKeptPage { sha256, ..Default::default() })
             }
+            Some(hub_to_peer::Kind::ContentKeptPage(page)) => self.let_content_go(&page),
             // Unknown kinds are a newer hub's.
             None => Ok(()),
         }
@@ -397,11 +396,12 @@ impl<'a> Worker<'a> {
     }
 
     /// Published files that nobody counts on go from the disk, beside all else.
-    fn let_content_go(&self, kept: BTreeSet<ContentHash>) {
+    fn let_content_go(&self, page: &v1::ContentKeptPage) -> Step {
+        let kept = decode::content_kept(page).map_err(broken)?;
         let (store, io) = (Arc::clone(&self.peer.reader.content().store), &self.peer.transfer.io);
         let (blocking, now_ms) = (io.blocking, io.net.now_ms());
         self.peer.transfer.jobs.spawn(async move {
-            match blocking.run(move || store.retain(&kept, now_ms)).await {
+            match blocking.run(move || store.retain(&kept.hashes, kept.range, now_ms)).await {
                 Some(Ok(0)) | None => {}
                 Some(Ok(files)) => tracing::info!(files, "files that are published no more are removed"),
                 Some(Err(error)) => {
@@ -409,6 +409,7 @@ impl<'a> Worker<'a> {
                 }
             }
         });
+        Ok(())
     }
 
     fn disk_bytes_now(&self) -> u64 {
@@ -428,6 +429,7 @@ impl<'a> Worker<'a> {
             seeding: self.peer.seeding.progress(),
             free_bytes: self.free_bytes,
             disk_short: self.peer.transfer.space.is_short(),
+            image_room: Some(self.peer.reader.content().store.image_room()),
             plugins: self.peer.backend.has_plugins(),
             echo_us: self.timers.take_echo(Instant::now()),
         };

@@ -24,6 +24,8 @@ const GROUPS_LIKELY: usize = 6;
 const GROUPS_BEGUN: usize = 2;
 /// How a code's secret begins where tokens are shown.
 const SHOWN: &str = "join-code:";
+/// The same of a code for a hub. The hashes differ, so that neither kind can be used as the other.
+const SHOWN_FOR_HUB: &str = "hub-code:";
 
 /// A join code.
 #[derive(Clone, PartialEq, Eq)]
@@ -112,6 +114,18 @@ impl JoinCode {
     pub fn hash(&self) -> [u8; 32] {
         Sha256::digest(self.token()).into()
     }
+}
+
+impl JoinCode {
+    /// What a new hub shows.
+    pub fn hub_token(&self) -> String {
+        format!("{SHOWN_FOR_HUB}{}", HEXLOWER.encode(&self.secret))
+    }
+}
+
+/// What hubs keep of the hub code whose token is `shown`; `None`: that is no hub code's.
+pub fn hash_of_hub_token(shown: &[u8]) -> Option<[u8; 32]> {
+    shown.starts_with(SHOWN_FOR_HUB.as_bytes()).then(|| Sha256::digest(shown).into())
 }
 
 /// What hubs keep of the code whose token is `shown`; `None`: that is no code's.

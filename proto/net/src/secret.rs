@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use argon2::{Algorithm, Argon2, Params, Version};
+use allocator_api2::{alloc::System, vec::from_elem_in};
+use argon2::{Algorithm, Argon2, Block, Params, Version};
 use ring::hmac::{self, HMAC_SHA256};
 
 /// What is derived is known to all hubs of a group, of all versions, so neither of these ever changes.
@@ -23,9 +24,11 @@ impl Secret {
     /// try secrets that people think of until one of them makes the same.
     pub fn derive(&self, purpose: &[u8]) -> [u8; 32] {
         let params = Params::new(KIB, ROUNDS, 1, Some(32)).expect("these are within Argon2's bounds");
+        // The system takes these 19 MiB back at once. The program's own allocator would keep them while it is idle.
+        let mut blocks = from_elem_in(Block::default(), params.block_count(), System);
         let mut key = [0; 32];
         Argon2::new(Algorithm::Argon2id, Version::V0x13, params)
-            .hash_password_into(self.0.as_bytes(), purpose, &mut key)
+            .hash_password_into_with_memory(self.0.as_bytes(), purpose, &mut key, &mut blocks[..])
             .expect("a secret, and a purpose of eight bytes or more, can be hashed");
         key
     }

@@ -112,7 +112,7 @@ impl Accounts {
                 && self.of_user(account.user).is_some()
                 && (1..next_user).contains(&account.user.into())
         };
-        if self.len() > ACCOUNTS_MAX || !self.iter().all(is_fine) {
+        if !self.iter().all(is_fine) {
             return Err("an account has no address of its own, or a user that was never made");
         }
         Ok(())

@@ -1,7 +1,9 @@
 //! Every maximum of the agreed state. Part of the state itself, and changed by a command only: no flag and no default of one
 //! hub has a say in what `apply` does.
 
-use loop_proto::limits;
+use loop_proto::{content::FILES_MAX, limits};
+
+use super::{accounts::ACCOUNTS_MAX, fingerprints};
 
 /// Maxima and first ids. Those in [`super::settable::SETTABLE`] can be changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +57,20 @@ pub struct Bounds {
     /// How long a peer is suspended that says for the first time what cannot be, milliseconds; each further time twice as
     /// long, a day at most.
     pub suspension_ms: u64,
+    /// Most shared images.
+    pub images_max: u64,
+    /// Most shared images of one user.
+    pub user_images_max: u64,
+    /// Most bytes of the images of one user without an account.
+    pub visitor_image_bytes_max: u64,
+    /// Most bytes of the images of one user with an account.
+    pub account_image_bytes_max: u64,
+    /// Most accounts.
+    pub accounts_max: u64,
+    /// Most fingerprints of messages, all forums together.
+    pub fingerprints_max: u64,
+    /// Most published files.
+    pub published_files_max: u64,
     /// The first message id given out.
     pub message_id_first: u32,
     /// The last message id that may be given out; `int_ssshout_id` is 32 bits wide.
@@ -120,6 +136,13 @@ impl Bounds {
         open_message_age_ms: 15 * MINUTE_MS,
         empty_forum_age_ms: DAY_MS,
         suspension_ms: MINUTE_MS,
+        images_max: 1_000_000,
+        user_images_max: 10_000,
+        visitor_image_bytes_max: 256 * MIB,
+        account_image_bytes_max: 2048 * MIB,
+        accounts_max: ACCOUNTS_MAX as u64,
+        fingerprints_max: fingerprints::ALL_MAX as u64,
+        published_files_max: FILES_MAX as u64,
         message_id_first: 2867,
         message_id_max: u32::MAX,
         user_id_first: 414,

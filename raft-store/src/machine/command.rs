@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use loop_atomjump::new_rows::TITLE_CHARS_MAX;
 use loop_proto::{
     content::{self, FILES_PER_COMMAND_MAX},
-    ids::{EmailKey, ForumEpoch, ForumId, ForumKey, HubTime, PeerId, RequestId, TaskId},
+    ids::{EmailKey, ForumEpoch, ForumId, ForumKey, HubId, HubTime, PeerId, RequestId, TaskId},
     uploads::UploadName,
     v1,
 };
@@ -32,13 +32,13 @@ pub use tasks::{AnswerTask, AppendTask, RECEIPT_TEXT_BYTES_MAX};
 
 use super::{
     content::{ContentFile, HoldContent},
-    join_codes::{self, CodeHash, MakeJoinCode},
+    join_codes::{self, CodeHash, MakeHubCode, MakeJoinCode},
     mail::{self, AskMail, ClaimMail},
     peers::PeerState,
     sessions::SessionKey,
     settable::Settable,
     unreadable::{at_most, forum, invitation, peer},
-    uploads::{self, StoreUpload},
+    uploads::{self, StoreUpload, Upload},
 };
 
 /// Longest label (name, owner, network) of a peer, bytes.
@@ -113,6 +113,10 @@ pub enum Command {
     RepairMessages(RepairMessages),
     NoteRepair(NoteRepair),
     AcceptLoss(ForumId),
+    RegisterAnchor { hub: HubId, secret_hash: [u8; 32] },
+    MakeHubCode(MakeHubCode),
+    RedeemHubCode { code: CodeHash, claimant: [u8; 32] },
+    RestoreUploads(BTreeMap<UploadName, Upload>),
 }
 
 /// Gives a forum its id, its replicas and its row.
@@ -205,11 +209,7 @@ impl TryFrom<v1::command::Body> for Command {
             Body::NoteBreach(wire) => Self::NoteBreach { peer: peer(wire.peer_id)?, rule: wire.rule },
             Body::TrustPeer(wire) => trust(wire)?,
             Body::NotePresence(wire) => Self::NotePresence(presence(wire)?),
-            Body::ConfirmReplica(wire) => Self::ConfirmReplica {
-                forum: forum(wire.forum_id)?,
-                peer: peer(wire.peer_id)?,
-                audit: TaskId::new(wire.audit_record),
-            },
+            Body::ConfirmReplica(wire) => confirm(&wire)?,
             Body::ReinstateReplica(wire) => {
                 Self::ReinstateReplica { forum: forum(wire.forum_id)?, peer: peer(wire.peer_id)? }
             }
@@ -245,8 +245,48 @@ impl TryFrom<v1::command::Body> for Command {
             Body::RepairMessages(wire) => Self::RepairMessages(wire.try_into()?),
             Body::NoteRepair(wire) => Self::NoteRepair(wire.try_into()?),
             Body::AcceptLoss(wire) => Self::AcceptLoss(forum(wire.forum_id)?),
+            Body::RegisterAnchor(wire) => register_anchor(&wire)?,
+            Body::MakeHubCode(wire) => make_hub_code(&wire)?,
+            Body::RedeemHubCode(wire) => redeem_hub_code(&wire)?,
+            Body::RestoreUploads(wire) => restore_uploads(&wire)?,
         })
     }
+}
+
+fn register_anchor(wire: &v1::RegisterAnchor) -> Result<Command, Unreadable> {
+    let hub = HubId::new(wire.hub_id).ok_or(Unreadable::UnknownValue("hub_id"))?;
+    Ok(Command::RegisterAnchor { hub, secret_hash: join_codes::hash("secret_hash", &wire.secret_hash)? })
+}
+
+fn make_hub_code(wire: &v1::MakeHubCode) -> Result<Command, Unreadable> {
+    let v1::MakeHubCode { valid_ms, node_id_min, .. } = *wire;
+    if !(1..=join_codes::HUB_VALID_MS_MAX).contains(&valid_ms) {
+        return Err(Unreadable::UnknownValue("valid_ms"));
+    }
+    Ok(Command::MakeHubCode(MakeHubCode {
+        hash: join_codes::hash("code", &wire.code)?,
+        valid_ms,
+        node_id_min,
+    }))
+}
+
+fn redeem_hub_code(wire: &v1::RedeemHubCode) -> Result<Command, Unreadable> {
+    let code = join_codes::hash("code", &wire.code)?;
+    Ok(Command::RedeemHubCode { code, claimant: join_codes::hash("claimant", &wire.claimant)? })
+}
+
+fn restore_uploads(wire: &v1::RestoreUploads) -> Result<Command, Unreadable> {
+    at_most("uploads", wire.uploads.len(), FILES_PER_COMMAND_MAX)?;
+    let uploads: BTreeMap<_, _> = known(wire.uploads.iter().map(Upload::of_wire).collect())?;
+    if uploads.len() < wire.uploads.len() || !uploads.values().all(Upload::is_fine) {
+        return Err(Unreadable::UnknownValue("uploads"));
+    }
+    Ok(Command::RestoreUploads(uploads))
+}
+
+fn confirm(wire: &v1::ConfirmReplica) -> Result<Command, Unreadable> {
+    let audit = TaskId::new(wire.audit_record);
+    Ok(Command::ConfirmReplica { forum: forum(wire.forum_id)?, peer: peer(wire.peer_id)?, audit })
 }
 
 fn cut_over(wire: &v1::CutOver) -> Result<Command, Unreadable> {

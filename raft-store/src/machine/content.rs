@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use loop_proto::{
-    content::{self, ContentHash, FILE_BYTES_MAX, FILES_MAX, HOLDERS_MAX},
+    content::{self, ContentHash, FILE_BYTES_MAX, HOLDERS_MAX},
     ids::PeerId,
     v1,
 };
@@ -82,9 +82,6 @@ impl Manifest {
 
     /// Checks what must hold of it alone.
     pub(super) fn check(&self) -> Result<(), &'static str> {
-        if self.len() > FILES_MAX {
-            return Err("more files are published than may be");
-        }
         let is_fine = |(path, file): (&String, &ContentFile)| content::is_path(path) && file.is_fine();
         if !self.files.iter().all(is_fine) {
             return Err("a published file has no path, is too long, or is on too many peers");

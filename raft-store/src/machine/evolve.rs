@@ -377,6 +377,7 @@ fn follow_messages(state: &mut HubState, record: &Record, facts: &[v1::Fact]) {
         let was_empty = !forum.occupancy.has_any();
         let with_older = state.level >= level::OLD_FINGERPRINTS;
         state.fingerprints.follow(forum.id, record.id, facts, was_empty, with_older, state.now);
+        state.fingerprints.shrink_to(state.bounds.fingerprints_max);
     }
 }
 

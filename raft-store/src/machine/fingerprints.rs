@@ -22,7 +22,7 @@ use sha2::{Digest, Sha256};
 /// they go.
 const NEWEST_MAX: usize = 4096;
 const AGE_AT_ONCE: usize = 512;
-/// Most messages of all forums together, twelve bytes each. Above it the forum with most blocks of older ones gives up its first. Where there
+/// Most messages of all forums together unless the bound was changed, twelve bytes each. Above it the forum with most blocks of older ones gives up its first. Where there
 /// are none, all those of the forum go in which nothing has changed for longest.
 pub const ALL_MAX: usize = 4 << 20;
 /// Rows may be dated this much ahead of the log's time, seconds: old ones come from other servers, with clocks of their own. Hubs take no page
@@ -382,7 +382,11 @@ impl Fingerprints {
         self.len = self.len - len + known.len;
         let blocks_now = known.older.len();
         self.note_blocks(forum, blocks, blocks_now);
-        while self.len > ALL_MAX && self.make_room() {}
+    }
+
+    /// Gives up fingerprints until there are no more than `most`.
+    pub fn shrink_to(&mut self, most: u64) {
+        while self.len as u64 > most && self.make_room() {}
     }
 
     /// Whether there was anything that could go.

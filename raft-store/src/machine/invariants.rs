@@ -58,14 +58,13 @@ impl HubState {
 
     fn check_uploads(&self) -> Result<(), &'static str> {
         self.uploads.check(self.elapsed_time())?;
-        let is_known = |(name, upload): (UploadName, &Upload)| {
+        let is_known = |(_, upload): (UploadName, &Upload)| {
             let mut holders = upload.small.holders.iter().chain(&upload.large.holders);
-            u64::from(name.user) < self.next_user
-                && holders.all(|peer| self.peer(*peer).is_some())
+            holders.all(|peer| self.peer(*peer).is_some())
                 && upload.named_in().all(|forum| self.forum(forum).is_some())
         };
         if !self.uploads.iter().all(is_known) {
-            return Err("an uploaded picture is of a user, on a peer or in a forum that is unknown");
+            return Err("an uploaded picture is on a peer or in a forum that is unknown");
         }
         Ok(())
     }
@@ -265,6 +264,9 @@ impl HubState {
             (counts.sessions as u64, bounds.sessions_max),
             (counts.sessions_bytes, bounds.sessions_bytes_max),
             (counts.open_messages as u64, bounds.open_messages_max),
+            (counts.uploads as u64, bounds.images_max),
+            (counts.accounts as u64, bounds.accounts_max),
+            (counts.content_files as u64, bounds.published_files_max),
         ];
         let log = (counts.records as u64, counts.records_bytes);
         if log.0 > most_records(bounds)

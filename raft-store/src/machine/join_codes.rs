@@ -15,6 +15,8 @@ pub const CODES_MAX: usize = 256;
 pub const USES_MAX: u32 = 100;
 /// Longest time for which one is good, milliseconds.
 pub const VALID_MS_MAX: u64 = 366 * 24 * 3_600_000;
+/// The same of a code for a hub, which yields the group's secrets.
+pub const HUB_VALID_MS_MAX: u64 = 3_600_000;
 /// Longest name of an owner, characters.
 pub const OWNER_CHARS_MAX: usize = 64;
 
@@ -38,6 +40,28 @@ pub struct JoinCode {
     pub is_revoked: bool,
     /// Who came by it.
     pub peers: Vec<PeerId>,
+    /// Set if it admits a hub, and no peer.
+    pub hub: Option<HubSeat>,
+}
+
+/// Makes a code for a hub.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct MakeHubCode {
+    /// By which it is known.
+    pub hash: CodeHash,
+    /// For how long it is valid.
+    pub valid_ms: u64,
+    /// The lowest node id that it may reserve.
+    pub node_id_min: u64,
+}
+
+/// The place in the group that a hub code reserves.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct HubSeat {
+    /// The new hub's id.
+    pub node_id: u64,
+    /// SHA-256 of the secret of whoever has redeemed the code.
+    pub claimant: Option<[u8; 32]>,
 }
 
 impl JoinCode {
@@ -45,7 +69,8 @@ impl JoinCode {
     pub fn state(&self, now: HubTime) -> JoinCodeState {
         if self.is_revoked {
             JoinCodeState::Revoked
-        } else if self.peers.len() >= self.uses as usize {
+        } else if self.peers.len() >= self.uses as usize || self.hub.is_some_and(|hub| hub.claimant.is_some())
+        {
             JoinCodeState::Used
         } else if now >= self.expires_at {
             JoinCodeState::Expired
@@ -74,6 +99,8 @@ pub struct JoinCodes {
     pub(super) codes: BTreeMap<u32, JoinCode>,
     /// The number given last.
     pub(super) last: u32,
+    /// The node id reserved last.
+    pub(super) last_hub: u64,
 }
 
 /// What becomes of them.
@@ -82,6 +109,8 @@ pub(super) enum CodeStep {
     Made(JoinCode),
     /// A peer came by this one.
     Used(u32, PeerId),
+    /// A hub has redeemed this one.
+    Redeemed(u32, [u8; 32]),
     /// An operator has taken this one back.
     Revoked(u32),
     /// This one made room.
@@ -97,6 +126,25 @@ impl JoinCodes {
     /// The code of that hash.
     pub fn of_hash(&self, hash: &CodeHash) -> Option<(u32, &JoinCode)> {
         self.iter().find(|(_, code)| code.hash == *hash)
+    }
+
+    /// The hub code that `claimant` may redeem at that time, as its number and its node id; else why it may not. A claimant that did
+    /// not hear the answer may ask again.
+    pub fn hub_seat(
+        &self,
+        hash: &CodeHash,
+        claimant: &[u8; 32],
+        now: HubTime,
+    ) -> Result<(u32, u64), JoinCodeState> {
+        let (number, code) = self.of_hash(hash).ok_or(JoinCodeState::Unspecified)?;
+        let seat = code.hub.ok_or(JoinCodeState::Unspecified)?;
+        match code.state(now) {
+            JoinCodeState::Good => Ok((number, seat.node_id)),
+            JoinCodeState::Used if seat.claimant == Some(*claimant) && now < code.expires_at => {
+                Ok((number, seat.node_id))
+            }
+            other => Err(other),
+        }
     }
 
     /// Whether this peer came by a code that is still known.
@@ -123,11 +171,17 @@ impl JoinCodes {
         match step {
             CodeStep::Made(code) => {
                 self.last += 1;
+                self.last_hub = code.hub.map_or(self.last_hub, |hub| hub.node_id);
                 self.codes.insert(self.last, code);
             }
             CodeStep::Used(number, peer) => {
                 if let Some(code) = self.codes.get_mut(&number) {
                     code.peers.push(peer);
+                }
+            }
+            CodeStep::Redeemed(number, claimant) => {
+                if let Some(seat) = self.codes.get_mut(&number).and_then(|code| code.hub.as_mut()) {
+                    seat.claimant = Some(claimant);
                 }
             }
             CodeStep::Revoked(number) => {

@@ -5,6 +5,8 @@
 
 use loop_proto::v1::{self, command::Body};
 
+use super::settable::Settable;
+
 /// What every group begins with.
 pub const FIRST: u32 = 1;
 /// From here on bounds are set by command.
@@ -75,8 +77,27 @@ const REMOVED_ACCOUNTS: u32 = 12;
 pub const GAPS: u32 = 13;
 /// From here on a group can take over the sessions and unfinished messages of a group of format 1.
 pub const MIGRATION: u32 = 14;
+/// From here on hubs can have peers of their own, and join by codes.
+pub const ANCHORS: u32 = 15;
+/// From here on no limit evicts an image, and the limits of images, accounts, fingerprints and files can be set.
+pub const LASTING_UPLOADS: u32 = 15;
+/// From here on forums whose peers are all away cannot take the room that others need.
+pub(super) const DESERTED_SHARE: u32 = 15;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 14;
+pub const KNOWN: u32 = 15;
+
+/// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
+pub const EARLY_BOUNDS_LAST: u32 = 32;
+
+const fn has_late_bound(mut bounds: &[v1::BoundValue]) -> bool {
+    while let [first, rest @ ..] = bounds {
+        if first.bound > EARLY_BOUNDS_LAST && Settable::is_known(first.bound) {
+            return true;
+        }
+        bounds = rest;
+    }
+    false
+}
 
 const fn has_unfinished_message(mut rows: &[v1::Fact]) -> bool {
     while let [row, rest @ ..] = rows {
@@ -93,7 +114,10 @@ const fn has_unfinished_message(mut rows: &[v1::Fact]) -> bool {
 /// The level that a command needs. Every command is named, so that whoever adds one decides.
 pub const fn needed(body: &Body) -> u32 {
     match body {
+        Body::SetBounds(set) if has_late_bound(set.bounds.as_slice()) => LASTING_UPLOADS,
         Body::SetBounds(_) => BOUNDS,
+        Body::RegisterAnchor(_) | Body::MakeHubCode(_) | Body::RedeemHubCode(_) => ANCHORS,
+        Body::RestoreUploads(_) => LASTING_UPLOADS,
         Body::LogIn(log_in) if log_in.forum_id != 0 => FIRST_AUTHORS,
         Body::LogIn(log_in) if !log_in.name.is_empty() => ACCOUNT_NAMES,
         Body::LogIn(v1::LogIn { next_session_id, .. })

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use loop_proto::{
-    ids::{HubTime, PeerId},
+    ids::{HubId, HubTime, PeerId},
     v1,
 };
 
@@ -79,6 +79,8 @@ pub struct Peer {
     pub breach: Option<Breach>,
     /// Its version keeps an outdated copy until another one is there, as far as it has said when it had some.
     pub keeps_outdated: bool,
+    /// The hub that it runs in, if it is an anchor.
+    pub anchor_of: Option<HubId>,
 }
 
 /// A peer has broken a rule of answers, and is suspended for it.
@@ -99,6 +101,9 @@ pub(super) const AWAY_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1000;
 const GUEST_MS_MAX: u64 = 10 * 60 * 1000;
 /// And is not waited for after a day.
 const GUEST_AWAY_MS_MAX: u64 = 24 * 60 * 60 * 1000;
+
+/// The owner of all anchors, so that a forum's copies are spread over anchors and volunteers.
+pub const ANCHORS_OWNER: &str = "hubs";
 
 /// Longest suspension, milliseconds.
 const SUSPENDED_MS_MAX: u64 = 24 * 60 * 60 * 1000;
@@ -144,7 +149,18 @@ impl Peer {
             doubted_at: None,
             breach: None,
             keeps_outdated: false,
+            anchor_of: None,
         }
+    }
+
+    /// Whether it runs in a hub, and is to keep its copies.
+    pub fn is_anchor(&self) -> bool {
+        self.anchor_of.is_some() && self.stays()
+    }
+
+    /// Whether no operator wants it emptied or gone.
+    pub fn stays(&self) -> bool {
+        matches!(self.state, PeerState::Active | PeerState::Paused)
     }
 
     /// Hashes of the secrets by which it is known.

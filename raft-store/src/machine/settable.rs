@@ -59,9 +59,28 @@ settable! {
     30 "typing-age" open_message_age_ms: Ms 1_000, DAY_MS, "how long one stays that nobody goes on with";
     32 "empty-forum-age" empty_forum_age_ms: Ms 1_000, 1_000 * DAY_MS, "how long a forum stays in which there is nothing";
     31 "suspension" suspension_ms: Ms 100, DAY_MS, "how long a peer is suspended that breaks a rule for the first time";
+    33 "images" images_max: Unspecified 1, 100_000_000, "shared images; at the limit new ones are refused";
+    34 "user-images" user_images_max: Unspecified 1, 100_000_000, "the same of one user";
+    35 "visitor-image-bytes" visitor_image_bytes_max: Bytes 2 * MIB, 1024 * GIB, "the images of one user without an account";
+    36 "account-image-bytes" account_image_bytes_max: Bytes 2 * MIB, 1024 * GIB, "the images of one user with an account";
+    37 "accounts" accounts_max: Unspecified 1, 100_000_000, "accounts";
+    38 "fingerprints" fingerprints_max: Unspecified 10_000, 1_000_000_000, "messages that hubs can check; above it the oldest go unchecked";
+    39 "published-files" published_files_max: Unspecified 1, 1_000_000, "published files; a large one counts once for each half MiB";
 }
 
 impl Settable {
+    /// Whether there is a bound of that number.
+    pub(super) const fn is_known(number: u32) -> bool {
+        let mut bounds = SETTABLE;
+        while let [first, rest @ ..] = bounds {
+            if first.number == number {
+                return true;
+            }
+            bounds = rest;
+        }
+        false
+    }
+
     /// The bound of that number.
     pub fn of_number(number: u32) -> Option<&'static Self> {
         SETTABLE.iter().find(|bound| bound.number == number)

@@ -294,6 +294,11 @@ impl HubState {
         self.peer(peer).is_none_or(|peer| peer.state == PeerState::Removed)
     }
 
+    /// Whether the log has all peers that serve a forum as away.
+    pub fn is_deserted(&self, forum: &Forum) -> bool {
+        !forum.serving().any(|peer| self.peer(peer).is_some_and(Peer::is_present))
+    }
+
     /// Whether a replica that serves no more may do so again at once. One that was replaced has followed the stream. One that is outdated is
     /// the best there is once the peers of all that serve are removed, or if it has all that these lack. One that has made way for a
     /// complete donor takes over again if that leaves before it was verified.
@@ -417,7 +422,8 @@ impl HubState {
         secret_hash: &[u8; 32],
         now: HubTime,
     ) -> Result<(u32, &JoinCode), JoinCodeState> {
-        let (number, code) = self.join_codes.of_hash(code).ok_or(JoinCodeState::Unspecified)?;
+        let found = self.join_codes.of_hash(code).filter(|(_, code)| code.hub.is_none());
+        let (number, code) = found.ok_or(JoinCodeState::Unspecified)?;
         let known = self.peer_by_secret_hash(secret_hash);
         let came_by_it = known.is_some_and(|peer| code.peers.contains(&peer.id));
         let is = code.state(now);

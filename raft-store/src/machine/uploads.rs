@@ -1,16 +1,19 @@
 //! Pictures that people have uploaded: which bytes are served under which name, and until when. Never knows the bytes, nor reads a
 //! message: hubs tell which pictures one names.
 
+pub(super) mod eviction;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Bound,
     sync::Arc,
 };
 
+use imbl::{OrdMap, OrdSet};
 use loop_proto::{
     content::ContentHash,
     ids::{ForumId, HubTime, MessageId, PeerId},
-    uploads::{NAMED_MAX, UPLOAD_BYTES_MAX, UPLOADS_MAX, UploadName, Variant},
+    uploads::{NAMED_MAX, UPLOAD_BYTES_MAX, UploadName, Variant},
     v1,
 };
 
@@ -18,16 +21,6 @@ use super::{content::ContentFile, sessions::SessionKey};
 
 /// How long a picture stays that no message names, milliseconds: long enough to write one.
 const UNNAMED_AGE_MS: u64 = 3_600_000;
-/// Most pictures of one user that no message names.
-const UNNAMED_OF_USER_MAX: usize = 20;
-/// Most pictures of one user, named or not: whoever shares more takes the room of their own oldest ones, and nobody else's.
-const OF_USER_MAX: usize = 200;
-/// Most bytes of them, of somebody with an account.
-pub(super) const BYTES_OF_ACCOUNT_MAX: u64 = 64 << 20;
-/// The same of anybody else, who may be many users in an hour.
-pub(super) const BYTES_OF_VISITOR_MAX: u64 = 16 << 20;
-/// Where there is no room for another picture, those go first that no message has named for so long, milliseconds.
-const UNNAMED_GRACE_MS: u64 = 60_000;
 /// Of how many forums it is noted that a picture is named in them.
 const FORUMS_MAX: usize = 8;
 /// Of how many messages it is noted that they name a picture. For one more, its forum is.
@@ -36,6 +29,27 @@ const MESSAGES_MAX: usize = 8;
 /// Before and after all names.
 const FIRST: UploadName = UploadName { user: 0, number: 0 };
 const LAST: UploadName = UploadName { user: u32::MAX, number: u64::MAX };
+
+/// The limit that refuses a new picture.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UploadLimit {
+    /// The bound `images`.
+    All = 33,
+    /// The bound `user-images`.
+    OfUser = 34,
+    /// The bound `visitor-image-bytes`.
+    BytesOfVisitor = 35,
+    /// The bound `account-image-bytes`.
+    BytesOfAccount = 36,
+}
+
+impl UploadLimit {
+    /// The one that a rejection names by its bound's number.
+    pub fn of_number(number: u64) -> Option<Self> {
+        let all = [Self::All, Self::OfUser, Self::BytesOfVisitor, Self::BytesOfAccount];
+        all.into_iter().find(|limit| *limit as u64 == number)
+    }
+}
 
 /// One picture.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,6 +64,8 @@ pub struct Upload {
     pub forums: BTreeSet<ForumId>,
     /// The messages that name it, and where each is. It goes with the last of both.
     pub messages: BTreeMap<MessageId, ForumId>,
+    /// It is named in more forums than can be noted, so it never goes.
+    pub is_pinned: bool,
 }
 
 /// What makes a picture known, whose bytes are on peers.
@@ -73,22 +89,29 @@ pub(super) enum UploadStep {
     Named(UploadName, ForumId),
     /// That message names it.
     NamedBy(UploadName, MessageId, ForumId),
+    /// A message names it whose forum cannot be noted.
+    Pinned(UploadName),
     /// Other peers are counted on for it in this size.
     Held(UploadName, Variant, Vec<PeerId>),
     /// It makes room for another one.
     Removed(UploadName),
 }
 
-/// All pictures. A clone shares them until one of both changes.
+/// All pictures. A clone shares them, and a change then copies a few small nodes.
 #[derive(Clone, Default, PartialEq)]
-pub struct Uploads(Arc<Table>);
+pub struct Uploads(Table);
 
 #[derive(Clone, Default, PartialEq)]
 struct Table {
-    by_name: BTreeMap<UploadName, Arc<Upload>>,
-    by_age: BTreeSet<Age>,
-    by_forum: BTreeSet<(ForumId, UploadName)>,
-    by_message: BTreeSet<(MessageId, UploadName)>,
+    by_name: OrdMap<UploadName, Arc<Upload>>,
+    by_age: OrdSet<Age>,
+    by_forum: OrdSet<(ForumId, UploadName)>,
+    by_message: OrdSet<(MessageId, UploadName)>,
+    by_holder: OrdSet<(PeerId, UploadName)>,
+    /// How many files each peer holds.
+    held: OrdMap<PeerId, u64>,
+    /// How many pictures each user has, and their bytes.
+    of_users: OrdMap<u32, (u64, u64)>,
     unnamed: usize,
 }
 
@@ -119,14 +142,25 @@ impl Uploads {
         })
     }
 
-    /// The files alone.
-    pub(super) fn files(&self) -> impl Iterator<Item = &ContentFile> {
-        self.0.by_name.values().flat_map(|upload| [&upload.small, &upload.large])
-    }
-
     /// The files `peer` is counted on for.
     pub fn held_by(&self, peer: PeerId) -> impl Iterator<Item = &ContentFile> + '_ {
-        self.files().filter(move |file| file.holders.contains(&peer))
+        let names = self.0.by_holder.range((peer, FIRST)..=(peer, LAST));
+        let files = names.filter_map(|(_, name)| self.0.by_name.get(name)).flat_map(|upload| upload.files());
+        files.filter(move |file| file.holders.contains(&peer))
+    }
+
+    /// How many these are.
+    pub fn count_held_by(&self, peer: PeerId) -> u64 {
+        self.0.held.get(&peer).copied().unwrap_or(0)
+    }
+
+    /// How many pictures a user has, and their bytes.
+    pub fn usage_of(&self, user: u32) -> (u64, u64) {
+        self.0.of_users.get(&user).copied().unwrap_or_default()
+    }
+
+    pub(super) fn upload(&self, name: UploadName) -> Option<&Upload> {
+        self.0.by_name.get(&name).map(Arc::as_ref)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (UploadName, &Upload)> {
@@ -146,6 +180,7 @@ impl Uploads {
             UploadStep::NamedBy(name, message, forum) => {
                 self.edit(name, |upload| upload.messages.extend([(message, forum)]));
             }
+            UploadStep::Pinned(name) => self.edit(name, |upload| upload.is_pinned = true),
             UploadStep::Held(name, variant, holders) => self.edit(name, |upload| match variant {
                 Variant::Small => upload.small.holders = holders,
                 Variant::Large => upload.large.holders = holders,
@@ -156,7 +191,13 @@ impl Uploads {
 
     pub(super) fn put(&mut self, name: UploadName, upload: Upload) {
         self.take(name);
-        let table = Arc::make_mut(&mut self.0);
+        let table = &mut self.0;
+        for peer in upload.holders() {
+            table.by_holder.insert((peer, name));
+            *table.held.entry(peer).or_default() += 1;
+        }
+        let (count, bytes) = table.of_users.entry(name.user).or_default();
+        (*count, *bytes) = (*count + 1, *bytes + upload.bytes());
         table.by_age.insert(upload.age(name));
         table.unnamed += usize::from(!upload.is_named());
         table.by_forum.extend(upload.named_in().map(|forum| (forum, name)));
@@ -185,7 +226,11 @@ impl Uploads {
         if upload.messages.len() < MESSAGES_MAX {
             return Some(UploadStep::NamedBy(name, message, forum));
         }
-        self.can_be_named(name, forum).then_some(UploadStep::Named(name, forum))
+        Some(if self.can_be_named(name, forum) {
+            UploadStep::Named(name, forum)
+        } else {
+            UploadStep::Pinned(name)
+        })
     }
 
     /// Lets pictures go that were named in this forum only.
@@ -244,61 +289,6 @@ impl Uploads {
         }
     }
 
-    /// The picture that must go where this user uploads another one: of their own, the oldest of too many that no message names; where
-    /// there is no room for anybody's, the oldest of all.
-    pub(super) fn evicted_by_count(&self, user: u32, now: HubTime) -> Option<UploadName> {
-        self.oldest_of_too_many_unnamed(user).or_else(|| self.oldest_of_too_many(now))
-    }
-
-    /// The pictures that must go where this user uploads another one of `bytes`, and may have `bytes_max` in all: of their own as
-    /// many as it takes, the oldest first; only if none of them goes, and there is no room for anybody's, the oldest of all.
-    pub(super) fn evicted_by_bytes(
-        &self,
-        user: u32,
-        bytes: u64,
-        bytes_max: u64,
-        now: HubTime,
-    ) -> BTreeSet<UploadName> {
-        let mut going: BTreeSet<UploadName> = self.oldest_of_too_many_unnamed(user).into_iter().collect();
-        let mut own: Vec<(Age, u64)> = self.of_user(user).collect();
-        own.sort_unstable_by_key(|(age, _)| (is_about_to_be_named(age, now), *age));
-        own.retain(|((.., name), _)| !going.contains(name));
-        let (mut count, mut held) = (own.len(), own.iter().map(|(_, bytes)| bytes).sum::<u64>());
-        for ((.., name), size) in own {
-            if count < OF_USER_MAX && held.saturating_add(bytes) <= bytes_max {
-                break;
-            }
-            going.insert(name);
-            (count, held) = (count - 1, held - size);
-        }
-        if going.is_empty() {
-            going.extend(self.oldest_of_too_many(now));
-        }
-        going
-    }
-
-    /// A user's pictures, each with its bytes.
-    fn of_user(&self, user: u32) -> impl Iterator<Item = (Age, u64)> {
-        let own = UploadName { user, ..FIRST }..=UploadName { user, ..LAST };
-        self.0.by_name.range(own).map(|(name, upload)| (upload.age(*name), upload.bytes()))
-    }
-
-    fn oldest_of_too_many_unnamed(&self, user: u32) -> Option<UploadName> {
-        let unnamed = self.of_user(user).map(|(age, _)| age).filter(|(is_named, ..)| !is_named);
-        let unnamed: BTreeSet<Age> = unnamed.collect();
-        unnamed.first().filter(|_| unnamed.len() >= UNNAMED_OF_USER_MAX).map(|(.., name)| *name)
-    }
-
-    /// First of those that no message names. But whoever has uploaded one a moment ago is about to name it.
-    fn oldest_of_too_many(&self, now: HubTime) -> Option<UploadName> {
-        if self.len() < UPLOADS_MAX {
-            return None;
-        }
-        let ages = &self.0.by_age;
-        let first = ages.iter().find(|age| !is_about_to_be_named(age, now)).or_else(|| ages.first());
-        first.map(|(.., name)| *name)
-    }
-
     fn edit(&mut self, name: UploadName, change: impl FnOnce(&mut Upload)) {
         if let Some(upload) = self.take(name) {
             let mut upload = Arc::unwrap_or_clone(upload);
@@ -308,11 +298,17 @@ impl Uploads {
     }
 
     fn take(&mut self, name: UploadName) -> Option<Arc<Upload>> {
-        if !self.0.by_name.contains_key(&name) {
-            return None;
-        }
-        let table = Arc::make_mut(&mut self.0);
+        let table = &mut self.0;
         let upload = table.by_name.remove(&name)?;
+        for peer in upload.holders() {
+            table.by_holder.remove(&(peer, name));
+            if let Some(held) = table.held.remove(&peer).filter(|held| *held > 1) {
+                table.held.insert(peer, held - 1);
+            }
+        }
+        if let Some((count, bytes)) = table.of_users.remove(&name.user).filter(|(count, _)| *count > 1) {
+            table.of_users.insert(name.user, (count - 1, bytes - upload.bytes()));
+        }
         table.by_age.remove(&upload.age(name));
         table.unnamed -= usize::from(!upload.is_named());
         for forum in upload.named_in() {
@@ -326,23 +322,14 @@ impl Uploads {
 
     /// Checks what must hold of them alone.
     pub(super) fn check(&self, now: HubTime) -> Result<(), &'static str> {
-        let Table { by_name, by_age, by_forum, by_message, unnamed } = self.0.as_ref();
-        let is_indexed = |(name, upload): (UploadName, &Upload)| {
-            by_age.contains(&upload.age(name))
-                && upload.named_in().all(|forum| by_forum.contains(&(forum, name)))
-                && upload.messages.keys().all(|message| by_message.contains(&(*message, name)))
-        };
-        let in_forums: usize = by_name.values().map(|upload| upload.named_in().count()).sum();
-        let by_messages: usize = by_name.values().map(|upload| upload.messages.len()).sum();
-        let are_counted = by_name.values().filter(|upload| !upload.is_named()).count() == *unnamed;
-        let are_indexed =
-            by_age.len() == by_name.len() && by_forum.len() == in_forums && by_message.len() == by_messages;
-        if !are_counted || !are_indexed || !self.iter().all(is_indexed) {
+        let mut indexed = Self::default();
+        self.iter().for_each(|(name, upload)| indexed.put(name, upload.clone()));
+        if indexed != *self {
             return Err("an index of the uploaded pictures is wrong");
         }
         let is_fine = |(_, upload): (UploadName, &Upload)| upload.stored_at <= now && upload.is_fine();
-        if self.len() > UPLOADS_MAX || !self.iter().all(is_fine) {
-            return Err("an uploaded picture is too large or of the future, or there are too many");
+        if !self.iter().all(is_fine) {
+            return Err("an uploaded picture is too large or of the future");
         }
         Ok(())
     }
@@ -361,12 +348,13 @@ impl Upload {
             stored_at: HubTime(wire.stored_at_ms),
             forums: forums.ok_or("forums")?,
             messages: messages.ok_or("messages")?,
+            is_pinned: wire.pinned,
         };
         Ok((UploadName::of_wire(wire.name.as_ref().ok_or("name")?), upload))
     }
 
     /// The same as a message.
-    pub(super) fn to_wire(&self, name: UploadName) -> v1::Upload {
+    pub fn to_wire(&self, name: UploadName) -> v1::Upload {
         let file = |file: &ContentFile| v1::UploadFile {
             sha256: file.hash.to_bytes(),
             size: file.size,
@@ -383,7 +371,33 @@ impl Upload {
             stored_at_ms: self.stored_at.0,
             forums: self.forums.iter().map(|forum| forum.get()).collect(),
             messages: self.messages.iter().map(message).collect(),
+            pinned: self.is_pinned,
         }
+    }
+
+    /// Both sizes.
+    pub fn files(&self) -> [&ContentFile; 2] {
+        [&self.small, &self.large]
+    }
+
+    /// Who holds it, once for each size.
+    fn holders(&self) -> impl Iterator<Item = PeerId> {
+        self.files().into_iter().flat_map(|file| &file.holders).copied()
+    }
+
+    /// The same picture, which is also named wherever `other` is.
+    pub(super) fn merged(mut self, other: Self) -> Self {
+        let mut forums = other.forums;
+        for (message, forum) in other.messages {
+            if self.messages.len() < MESSAGES_MAX || self.messages.contains_key(&message) {
+                self.messages.insert(message, forum);
+            } else {
+                forums.insert(forum);
+            }
+        }
+        self.forums.extend(forums);
+        self.is_pinned |= other.is_pinned || self.forums.len() > FORUMS_MAX;
+        Self { forums: self.forums.into_iter().take(FORUMS_MAX).collect(), ..self }
     }
 
     /// Each forum in which it is named, once.
@@ -393,7 +407,7 @@ impl Upload {
     }
 
     fn is_named(&self) -> bool {
-        !self.forums.is_empty() || !self.messages.is_empty()
+        self.is_pinned || !self.forums.is_empty() || !self.messages.is_empty()
     }
 
     fn age(&self, name: UploadName) -> Age {
@@ -404,7 +418,7 @@ impl Upload {
         self.small.size + self.large.size
     }
 
-    fn is_fine(&self) -> bool {
+    pub(super) fn is_fine(&self) -> bool {
         self.forums.len() <= FORUMS_MAX
             && self.messages.len() <= MESSAGES_MAX
             && fits(&self.small, &self.large)
@@ -422,10 +436,6 @@ impl StoreUpload {
         };
         if fits(&command.small, &command.large) { Ok(command) } else { Err("size") }
     }
-}
-
-fn is_about_to_be_named((is_named, stored_at, _): &Age, now: HubTime) -> bool {
-    !is_named && stored_at.0.saturating_add(UNNAMED_GRACE_MS) > now.0
 }
 
 /// The pictures that a command names; the error names the field.
@@ -446,35 +456,4 @@ fn file(wire: Option<&v1::UploadFile>) -> Result<ContentFile, &'static str> {
         kind: v1::ContentType::Jpeg,
         holders: holders.ok_or("holders")?,
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn upload(stored_at: u64, forum: Option<u32>) -> Upload {
-        let (hash, holders) = (ContentHash([1; 32]), vec![PeerId::new(1).unwrap()]);
-        let file = ContentFile { hash, size: 1, kind: v1::ContentType::Jpeg, holders };
-        let forums = forum.and_then(ForumId::new).into_iter().collect();
-        let (stored_at, messages) = (HubTime(stored_at), BTreeMap::new());
-        Upload { small: file.clone(), large: file, stored_at, forums, messages }
-    }
-
-    #[test]
-    fn where_there_is_no_room_the_oldest_goes_that_no_message_names_unless_it_has_just_come() {
-        let named = |number| UploadName { user: 1, number };
-        let mut uploads = Uploads::default();
-        for number in 1..UPLOADS_MAX as u64 {
-            uploads.put(named(number), upload(number, Some(178)));
-        }
-        assert_eq!(uploads.evicted_by_count(3, HubTime(UPLOADS_MAX as u64)), None);
-        let new = UploadName { user: 2, number: 7 };
-        uploads.put(new, upload(50_000, None));
-        let goes_after = |ms| uploads.evicted_by_count(3, HubTime(50_000 + ms));
-        assert_eq!(goes_after(UNNAMED_GRACE_MS - 1), Some(named(1)));
-        assert_eq!(goes_after(UNNAMED_GRACE_MS), Some(new));
-        assert_eq!((uploads.unnamed(), uploads.len()), (1, UPLOADS_MAX));
-        uploads.check(HubTime(50_000)).unwrap();
-        assert!(uploads.check(HubTime(49_999)).is_err());
-    }
 }

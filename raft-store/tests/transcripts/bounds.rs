@@ -288,3 +288,19 @@ fn a_peer_that_breaks_a_rule_is_suspended_and_what_it_said_meanwhile_counts_once
     "#]]
     .assert_eq(&story.told());
 }
+
+#[test]
+fn deserted_forums_together_leave_room_for_others() {
+    let bounds = Bounds { open_tasks_max: 8, open_tasks_per_forum_max: 2, ..Bounds::STANDARD };
+    let mut story = Story::with_a_forum(bounds).at_newest_level();
+    story.presence(&[1], &[2, 3]);
+    for forum in 179..187 {
+        story.open(&format!("ajps_{forum}"), &[2, 3]);
+        for text in ["a", "b"] {
+            story.write(forum, &format!("{text}{forum}"), "");
+        }
+    }
+    assert_eq!(story.state.counts().open_tasks, 4);
+    story.write(178, "served", "");
+    assert_eq!(story.state.counts().open_tasks, 5);
+}

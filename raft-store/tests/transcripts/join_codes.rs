@@ -1,7 +1,7 @@
 //! Join codes: whom they let in, how many and until when, and what is said of one that lets nobody in.
 
 use loop_proto::{
-    ids::PeerId,
+    ids::{HubTime, PeerId},
     v1::{self, JoinCodeState, RejectionCode, command::Body, outcome::Kind},
 };
 use loop_raft_store::machine::{Bounds, HubState, join_codes::CODES_MAX, level, snapshot};
@@ -204,4 +204,51 @@ fn nonsense_and_hubs_that_know_no_join_codes_make_none() {
     let mut old = Hubs { state: HubState::new(Bounds::STANDARD), ..hubs };
     assert_eq!(old.make(1, 1), Err(RejectionCode::Level));
     assert_eq!(old.run(register(1, hash(1))).unwrap_err().code(), RejectionCode::Level);
+}
+
+fn make_for_hub(code: u16, valid_ms: u64) -> Body {
+    Body::MakeHubCode(v1::MakeHubCode { code: hash(code).into(), valid_ms, node_id_min: 2 })
+}
+
+fn redeem(hubs: &mut Hubs, code: u16, claimant: u16) -> Result<u64, JoinCodeState> {
+    let (code, claimant) = (hash(code), hash(claimant));
+    let body = v1::RedeemHubCode { code: code.clone().into(), claimant: claimant.clone().into() };
+    hubs.run(Body::RedeemHubCode(body)).map_err(|no| JoinCodeState::try_from(no.current as i32).unwrap())?;
+    let (code, claimant) = (code.try_into().unwrap(), claimant.try_into().unwrap());
+    Ok(hubs.state.join_codes().hub_seat(&code, &claimant, HubTime(hubs.now_ms))?.1)
+}
+
+#[test]
+fn hub_code_admits_one_hub_within_an_hour() {
+    const HOUR_MS: u64 = 3_600_000;
+    let mut hubs = Hubs::new();
+    assert_eq!(hubs.run(make_for_hub(7, HOUR_MS + 1)).unwrap_err().code(), RejectionCode::Malformed);
+    for code in 7..=9 {
+        hubs.run(make_for_hub(code, HOUR_MS)).unwrap();
+    }
+    assert_eq!((redeem(&mut hubs, 8, 1), redeem(&mut hubs, 7, 2)), (Ok(3), Ok(2)), "each has its own id");
+    assert_eq!(redeem(&mut hubs, 7, 2), Ok(2), "it did not hear the answer");
+    assert_eq!(redeem(&mut hubs, 7, 3), Err(JoinCodeState::Used));
+    hubs.now_ms += HOUR_MS;
+    assert_eq!(redeem(&mut hubs, 7, 2), Err(JoinCodeState::Used));
+    assert_eq!(redeem(&mut hubs, 9, 4), Err(JoinCodeState::Expired));
+}
+
+#[test]
+fn codes_for_peers_and_hubs_do_not_mix() {
+    let mut hubs = Hubs::new();
+    hubs.make(7, 1).unwrap();
+    hubs.run(make_for_hub(8, 1000)).unwrap();
+    assert_eq!(redeem(&mut hubs, 7, 1), Err(JoinCodeState::Unspecified));
+    assert_eq!(hubs.join(1, 8), Err(JoinCodeState::Unspecified));
+}
+
+#[test]
+fn hub_has_one_anchor() {
+    let mut hubs = Hubs::new();
+    for secret in [1, 1, 2] {
+        let anchor = v1::RegisterAnchor { hub_id: 1, secret_hash: hash(secret).into() };
+        hubs.run(Body::RegisterAnchor(anchor)).unwrap();
+    }
+    assert_eq!(hubs.state.peers().map(|peer| peer.is_anchor()).collect::<Vec<_>>(), [false, true]);
 }

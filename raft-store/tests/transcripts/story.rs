@@ -362,8 +362,12 @@ impl Story {
     }
 
     /// Raises the group to the newest feature level, not told.
-    pub fn at_newest_level(mut self) -> Self {
-        self.propose("raise", Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }));
+    pub fn at_newest_level(self) -> Self {
+        self.at_level(level::KNOWN)
+    }
+
+    pub fn at_level(mut self, level: u32) -> Self {
+        self.propose("raise", Body::RaiseLevel(v1::RaiseLevel { level }));
         self.told.clear();
         self
     }

@@ -6,7 +6,7 @@ use loop_proto::{
     uploads::{UPLOAD_BYTES_MAX, UploadName, Variant},
     v1::{self, Endpoint, RejectionCode, command::Body, outcome::Kind},
 };
-use loop_raft_store::machine::Bounds;
+use loop_raft_store::machine::{Bounds, level, uploads::UploadLimit};
 
 use crate::{
     executor,
@@ -83,7 +83,7 @@ fn a_picture_goes_after_an_hour_unless_a_message_names_it_and_then_with_the_last
 
 #[test]
 fn of_too_many_pictures_that_a_user_names_nowhere_the_oldest_makes_room() {
-    let mut story = Story::with_a_forum(Bounds::STANDARD).at_newest_level();
+    let mut story = Story::with_a_forum(Bounds::STANDARD).at_level(level::LASTING_UPLOADS - 1);
     for number in 1..=20 {
         upload(&mut story, number);
         story.later(1);
@@ -164,7 +164,7 @@ fn a_message_that_is_not_written_keeps_no_picture() {
 
 #[test]
 fn whoever_shares_more_than_their_part_loses_their_own_oldest_pictures_and_nobody_elses() {
-    let mut story = Story::with_a_forum(Bounds::STANDARD).at_newest_level();
+    let mut story = Story::with_a_forum(Bounds::STANDARD).at_level(level::LASTING_UPLOADS - 1);
     let mut share = |session: &str, number: u64| {
         let mut large = picture(number);
         large.session_id = session.into();
@@ -232,4 +232,60 @@ fn what_can_be_no_picture_is_refused_and_all_are_until_every_hub_knows_them() {
     assert_eq!(refused(&told), Some(RejectionCode::UnknownPeer));
     assert_eq!(refused(&name(&mut story, 178, &[1; 17])), Some(RejectionCode::Malformed));
     assert!(story.state.uploads().is_empty() && story.state.session("abc").is_none());
+}
+
+#[test]
+fn each_limit_refuses_a_new_image_and_evicts_none() {
+    let limits = [
+        (Bounds { images_max: 3, ..Bounds::STANDARD }, UploadLimit::All),
+        (Bounds { user_images_max: 3, ..Bounds::STANDARD }, UploadLimit::OfUser),
+        (Bounds { visitor_image_bytes_max: 7_999, ..Bounds::STANDARD }, UploadLimit::BytesOfVisitor),
+    ];
+    for (bounds, limit) in limits {
+        let mut story = Story::with_a_forum(bounds).at_newest_level();
+        (1..=3).for_each(|number| assert_eq!(refused(&upload(&mut story, number)), None));
+        let message = say(&mut story, "message=look", &[1]);
+        let Kind::Rejection(no) = upload(&mut story, 4) else { panic!("{limit:?} does not refuse") };
+        assert_eq!((no.code(), UploadLimit::of_number(no.held)), (RejectionCode::Full, Some(limit)));
+        assert!((1..=3).all(|number| is_there(&story, number)));
+        delete(&mut story, message);
+        assert_eq!(refused(&upload(&mut story, 4)), None, "a deleted message makes room");
+    }
+}
+
+#[test]
+fn image_outlives_any_number_of_forums_that_name_it() {
+    let mut story = Story::with_a_forum(Bounds::STANDARD).at_newest_level();
+    upload(&mut story, 1);
+    let mut forums = vec![];
+    for number in 0..9 {
+        story.open(&format!("ajps_{number}"), &[1]);
+        forums.push(179 + number);
+        name(&mut story, 179 + number, &[1]);
+    }
+    say(&mut story, "message=look", &[1]);
+    for forum in forums {
+        story.close_forum(forum, true);
+    }
+    story.minutes_pass(61);
+    assert!(is_there(&story, 1));
+}
+
+#[test]
+fn restored_image_goes_with_its_message() {
+    let mut story = Story::with_a_forum(Bounds::STANDARD).at_newest_level();
+    let message_id = say(&mut story, "message=look", &[]);
+    let restore = |story: &mut Story, forum_id| {
+        let v1::StoreUpload { small, large, .. } = picture(1);
+        let name = Some(v1::UploadName { user_id: 414, number: 1 });
+        let messages = vec![v1::NamingMessage { message_id, forum_id }];
+        let uploads = vec![v1::Upload { name, small, large, messages, ..Default::default() }];
+        refused(&story.propose("restore", Body::RestoreUploads(v1::RestoreUploads { uploads })))
+    };
+    assert_eq!(restore(&mut story, 999), Some(RejectionCode::UnknownForum));
+    assert_eq!((restore(&mut story, 178), restore(&mut story, 178)), (None, None));
+    story.minutes_pass(61);
+    assert!(is_there(&story, 1));
+    delete(&mut story, message_id);
+    assert!(story.state.uploads().is_empty());
 }

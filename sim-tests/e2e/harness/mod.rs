@@ -10,6 +10,8 @@ pub mod drill;
 pub mod guest;
 pub mod hostile;
 pub mod hubctl;
+pub mod images;
+pub mod installation;
 pub mod kill_story;
 pub mod operator;
 pub mod oracle;

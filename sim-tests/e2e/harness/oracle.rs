@@ -86,7 +86,8 @@ fn check_ids(acked: &[Acked]) {
     }
 }
 
-fn check_rows(rows: &[Row], load: &Load, promises: &Promises) -> Result<(), String> {
+/// Fails unless the rows have each acknowledged message once, and no other one of the load.
+pub fn check_rows(rows: &[Row], load: &Load, promises: &Promises) -> Result<(), String> {
     let mut by_text: BTreeMap<&str, Vec<&Row>> = BTreeMap::new();
     for row in rows {
         // "name: text"

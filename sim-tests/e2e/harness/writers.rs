@@ -8,6 +8,7 @@ use tokio::{
     task::JoinSet,
     time::{Instant, sleep},
 };
+use tokio_util::sync::CancellationToken;
 
 use crate::client::{Commit, Visitor, sid};
 
@@ -107,13 +108,14 @@ impl Promises {
 pub struct Writing {
     tasks: JoinSet<Result<(Vec<Acked>, Vec<String>)>>,
     acked: watch::Receiver<u64>,
+    stop: CancellationToken,
 }
 
 impl Writing {
     /// Sets the writers off, spread over `hubs` (`http://host:port`).
     pub async fn start(load: &Load, hubs: &[String]) -> Result<Self> {
         let (count, acked) = watch::channel(0);
-        let mut tasks = JoinSet::new();
+        let (mut tasks, stop) = (JoinSet::new(), CancellationToken::new());
         for number in 0..load.writers {
             let visitor = Visitor::arrive(&hubs[number % hubs.len()], &load.forum).await?;
             let writer = Writer {
@@ -125,15 +127,21 @@ impl Writing {
                 count: count.clone(),
                 failures: Vec::new(),
             };
-            tasks.spawn(writer.write());
+            tasks.spawn(writer.write(stop.clone()));
         }
-        Ok(Self { tasks, acked })
+        Ok(Self { tasks, acked, stop })
     }
 
     /// Waits until `count` messages are acknowledged.
     pub async fn acked(&mut self, count: u64) -> Result<()> {
         self.acked.wait_for(|acked| *acked >= count).await.context("the writers ended before that")?;
         Ok(())
+    }
+
+    /// Waits until what was sent so far is acknowledged, and sends no more.
+    pub async fn stop(self) -> Result<Promises> {
+        self.stop.cancel();
+        self.finish().await
     }
 
     /// Waits until everything is acknowledged.
@@ -160,9 +168,9 @@ struct Writer {
 }
 
 impl Writer {
-    async fn write(mut self) -> Result<(Vec<Acked>, Vec<String>)> {
+    async fn write(mut self, stop: CancellationToken) -> Result<(Vec<Acked>, Vec<String>)> {
         let mut acked = Vec::new();
-        for msg_id in 1..=self.load.messages {
+        for msg_id in (1..=self.load.messages).take_while(|_| !stop.is_cancelled()) {
             let letters = self.load.letters;
             let text = format!("{}-w{}-n{msg_id:04}", self.load.mark, self.number);
             let text = format!("{text:x<letters$}");

@@ -212,8 +212,8 @@ async fn without_any_peer(system: &mut System) -> Result<()> {
             assert_eq!(answer.header("cache-control"), "no-store");
             assert!(!answer.header("retry-after").is_empty(), "{answer:?}");
             if !is_opened {
-                assert_eq!(answer.body, "");
-                assert_eq!(answer.header("content-type"), "text/html; charset=utf-8");
+                // AtomJump's is empty. Its front end reads only the status.
+                assert_eq!(answer.body, "no peer that holds this forum is connected\n");
             }
         }
         let status = eventually("without peers", Duration::from_secs(30), || async {

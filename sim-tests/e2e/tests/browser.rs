@@ -8,23 +8,25 @@ use loop_local::Who;
 use loop_raft_store::machine::level;
 use loop_sim_tests::{
     browser,
-    client::{Commit, Visitor},
+    client::{Commit, Visitor, client},
     expect::{eventually, unique},
     hubctl,
+    images::{photo, upload},
     stories::tell,
     system::System,
 };
 
 use crate::{
     accounts::{becomes, says},
-    uploads::{SOON, photo, upload},
+    uploads::SOON,
 };
 
 /// Those that take longest begin first. Alone are told where it is measured how soon a message is seen, and where hubs are killed.
-const STORIES: [&str; 4] = [
+const STORIES: [&str; 5] = [
     "accessible,account,front_page,owners,embed,typing,whisper,drafts,forum_password,picture,reading,policy",
     "post_and_read",
     "all_hubs_away",
+    "deserted",
     "hub_gone",
 ];
 
@@ -55,7 +57,17 @@ async fn people_chat_through_every_hub_and_go_on_when_theirs_is_gone() -> Result
                         system.cluster.kill(Who::Hub(at)).await?;
                     }
                 }
-                "start all hubs" => system.cluster.start_all().await?,
+                "kill all peers, and restart the hubs" => {
+                    for at in 0..system.cluster.peer_count() {
+                        system.cluster.kill(Who::Peer(at)).await?;
+                    }
+                    for at in 0..hubs.len() {
+                        system.cluster.restart(Who::Hub(at)).await?;
+                        let page = format!("{}/embed.js", hubs[at]);
+                        eventually("listening", SOON, || client(SOON).get(&page).send()).await;
+                    }
+                }
+                "start all hubs" | "start all peers" => system.cluster.start_all().await?,
                 other => bail!("nobody here can {other}"),
             }
             Ok(())

@@ -1,44 +1,19 @@
 //! Pictures on real processes: sent through one hub, seen through every other one, and kept where a message names them.
 
-use std::{io::Cursor, time::Duration};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use image::{DynamicImage, ImageFormat, Rgb, RgbImage};
+use image::ImageFormat;
 use loop_local::Who;
 use loop_sim_tests::{
     client::{Commit, Visitor, client},
     expect::{ensure as must, eventually, unique},
+    images::{photo, upload},
     system::System,
 };
-use serde_json::Value;
 
 /// How long hubs may take to agree that all of them know pictures, or peers to find another hub.
 pub const SOON: Duration = Duration::from_secs(20);
-/// Longer than a hub takes for a picture before it says that it cannot: making it smaller is much work for a busy machine.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(65);
-
-/// A photo of this size, as a camera makes it.
-pub fn photo(width: u32, height: u32) -> Result<Vec<u8>> {
-    let photo = RgbImage::from_fn(width, height, |x, y| Rgb([x as u8, y as u8, 99]));
-    let mut file = Cursor::new(Vec::new());
-    DynamicImage::from(photo).write_to(&mut file, ImageFormat::Jpeg)?;
-    Ok(file.into_inner())
-}
-
-/// Sends a file as a browser does. Its address, or what is told instead.
-pub async fn upload(hub: &str, session: &str, file: &[u8]) -> Result<String, String> {
-    let head = b"--b\r\nContent-Disposition: form-data; name=\"photo\"; filename=\"a.jpg\"\r\n\r\n";
-    let form = [&head[..], file, b"\r\n--b--\r\n"].concat();
-    let request = client(ANSWERED_WITHIN)
-        .post(format!("{hub}/upload-photo.php"))
-        .header("Content-Type", "multipart/form-data; boundary=b")
-        .header("Cookie", format!("PHPSESSID={session}"));
-    let answer = request.body(form).send().await.map_err(|error| error.to_string())?;
-    let told = answer.text().await.map_err(|error| error.to_string())?;
-    let value: Value = serde_json::from_str(&told).unwrap_or_default();
-    value["url"].as_str().map(str::to_owned).ok_or(told)
-}
-
 /// How large the JPEG is that a hub shows there.
 async fn seen(hub: &str, path: &str) -> Result<(u32, u32), String> {
     let answer = client(SOON).get(format!("{hub}{path}")).send().await.map_err(|error| error.to_string())?;

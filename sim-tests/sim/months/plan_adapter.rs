@@ -335,6 +335,9 @@ pub fn place(state: &HubState, present: &BTreeMap<PeerId, Present>, now_ms: u64)
     };
     let fruitless = |peer: &Peer| !count(peer).2 && outcomes.is_fruitless(peer, patience.now);
     peers.sort_by_key(|peer| (away(peer), standing(peer), fruitless(peer), count(peer).0, peer.id));
+    if let Some(anchor) = peers.iter().position(|peer| peer.is_anchor() && !away(peer)) {
+        peers[..=anchor].rotate_right(1);
+    }
     peers.truncate(Policy::default().replicas);
     peers.sort_by_key(|peer| {
         (away(peer), standing(peer), fruitless(peer), count(peer).1, count(peer).0, peer.id)

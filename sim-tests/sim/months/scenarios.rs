@@ -206,6 +206,20 @@ fn day_and_night() -> Scenario {
     }
 }
 
+/// The name of the habit of machines that are registered as anchors.
+pub(super) const ANCHOR: &str = "anchor";
+
+/// The model has no failures of hubs, so their anchors are always there.
+fn anchored_day_and_night() -> Scenario {
+    let mut habits = day_and_night().habits;
+    habits[..3].fill(Habit { name: ANCHOR, stay: Spread::Fixed(NEVER), ..steady() });
+    Scenario {
+        habits,
+        promises: Promises { availability: Some(0.9999), ..Promises::default() },
+        ..base("anchors", "as day-and-night, with the anchors of 3 hubs as the steady machines")
+    }
+}
+
 fn flash_crowd() -> Scenario {
     let newcomer = Habit {
         name: "newcomer",
@@ -314,6 +328,7 @@ pub fn all() -> Vec<Scenario> {
         guests("guests", 13, 5),
         guests("guests-300", 300, 50),
         day_and_night(),
+        anchored_day_and_night(),
         flash_crowd(),
         half_leaves(),
         only_guests(),

@@ -20,7 +20,7 @@ use super::{
     measure::{Meter, Standing},
     memory::Leader,
     plan_adapter,
-    scenarios::Scenario,
+    scenarios::{ANCHOR, Scenario},
     story::{Stories, clock},
 };
 
@@ -178,12 +178,15 @@ impl World {
         let at = self.machines.len();
         let mut secret_hash = vec![0; 24];
         secret_hash.extend((at as u64 + 1).to_be_bytes());
-        let body = command::Body::RegisterPeer(v1::RegisterPeer {
-            name: format!("{}-{}", habit.name, at + 1),
-            secret_hash: secret_hash.into(),
+        let secret_hash = secret_hash.into();
+        let body = if habit.name == ANCHOR {
+            self.apply(command::Body::RaiseLevel(v1::RaiseLevel { level: machine::level::ANCHORS }));
+            command::Body::RegisterAnchor(v1::RegisterAnchor { hub_id: at as u64 + 1, secret_hash })
+        } else {
             // Everybody is somebody else; labels of owners are the plan's own tests' affair.
-            ..Default::default()
-        });
+            let name = format!("{}-{}", habit.name, at + 1);
+            command::Body::RegisterPeer(v1::RegisterPeer { name, secret_hash, ..Default::default() })
+        };
         self.apply(body);
         let peer = PeerId::new(at as u32 + 1).expect("machines are counted from 1");
         let rng = generator(self.seed, MACHINES, at as u64);

@@ -12,6 +12,7 @@ use loop_hub::config::{HubConfig, LimitsConfig, LogEngineKind, Options};
 use loop_peer::{
     backend::embedded::{EmbeddedBackend, EmbeddedConfig, WriteMode},
     config::{Config, Flags},
+    identity::Identity,
     limits::Size,
 };
 use loop_proto::time::millis;
@@ -159,6 +160,8 @@ pub struct Tuning {
     pub secret_age: Duration,
     /// What keeps their logs, from their first life on.
     pub log_engine: LogEngineKind,
+    /// Each hub registers the peer of its number as its anchor.
+    pub anchors: bool,
 }
 
 /// The hubs there are, by their host names: what an operator has told peers and browsers. Clones are the same.
@@ -244,6 +247,7 @@ impl HubHost {
             insecure_plaintext: Some(true),
             // There are no browsers here that could meet.
             assist: Some(false),
+            anchor: Some(tuning.anchors),
             ..Options::default()
         };
         let config = HubConfig::try_from(options)?;
@@ -279,6 +283,7 @@ impl HubHost {
         let io = loop_net::io::Io::new(Arc::new(bind), Arc::new(dial), self.machine.clock(), rng);
         loop_hub::environment::Environment::new(io)
             .with_disk(Arc::new(move |path: &Path| Ok(disk.dir(path))))
+            .with_anchor_folder(self.folder.with_file_name(format!("peer-{}", self.id)))
             .with_witness(self.ledger.witness(self.id))
             .with_sizes(self.sizes.of(&self.machine.name))
     }
@@ -307,6 +312,8 @@ pub struct Given {
     pub disk: Option<u64>,
     /// Of copies, bytes a second.
     pub bandwidth: Option<u64>,
+    /// It is no volunteer's, but the anchor of this hub.
+    pub anchor_of: Option<u64>,
 }
 
 /// A peer and its data folder.
@@ -334,12 +341,15 @@ impl PeerHost {
         let first = self.first % hubs.len().max(1);
         hubs.rotate_left(first);
         let given = *self.given.lock();
+        if let Some(hub) = given.anchor_of {
+            hubs = vec![format!("hub-{hub}")];
+        }
         let flags = Flags {
             max_disk: given.disk.map(Size),
             max_bandwidth: given.bandwidth.map(Size),
             data_dir: Some(self.folder.clone()),
             hub: hubs.iter().map(|hub| format!("{hub}:{GRPC_PORT}")).collect(),
-            join_token: Some(TOKEN.into()),
+            join_token: given.anchor_of.is_none().then(|| TOKEN.into()),
             owner: Some(self.machine.name.clone()),
             insecure_plaintext: true,
             ..Flags::default()
@@ -379,6 +389,11 @@ impl PeerHost {
     /// One life, until it is asked to stop or cannot go on.
     pub async fn live(self) -> turmoil::Result {
         let (shutdown, seed) = self.machine.begin();
+        let is_registered =
+            || Identity::load(&self.folder).ok().flatten().is_some_and(|own| own.peer_id.is_some());
+        while self.given.lock().anchor_of.is_some() && !is_registered() {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
         let embedded = EmbeddedConfig { writes: WriteMode::WhenTold, ..EmbeddedConfig::new(&self.folder) };
         let backend = Arc::new(EmbeddedBackend::open(embedded)?);
         let (config, io) = (self.config()?, self.io(seed));

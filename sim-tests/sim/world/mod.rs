@@ -165,6 +165,7 @@ impl World {
             known_level: level::KNOWN,
             secret_age: Duration::from_secs(30 * 24 * 3600),
             log_engine: LogEngineKind::Segment,
+            anchors: false,
         };
         let mut world = Self {
             sim: simulation(seed, shape.pace),

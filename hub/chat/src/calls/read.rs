@@ -40,6 +40,10 @@ impl Calls {
                 Err(_) if forum.is_some_and(was_closed) => {
                     self.show(&call, &mut asked, None, None, deadline).await
                 }
+                // The page holds no messages. It loads, says what is wrong, and asks for them until a peer is back.
+                Err(CallError::NoPeer) if call.request.endpoint() == v1::Endpoint::ChatPage => {
+                    self.show(&call, &mut asked, None, None, deadline).await
+                }
                 shown => shown,
             }
         })

@@ -24,6 +24,8 @@ use super::{
 
 /// How long it is waited until a committed answer that could not be shown is tried again.
 const SHOW_AGAIN: Duration = Duration::from_millis(50);
+/// How often a write that waits checks whether its forum's peers are all away.
+const DESERTED_CHECK: Duration = Duration::from_millis(250);
 /// How often a forum is looked for that is closed in the very moment somebody writes into it.
 const APPENDS_MAX: usize = 3;
 /// Open tasks of one hub's browsers; more would only wait in line.
@@ -112,10 +114,29 @@ impl Calls {
         let kept = async {
             if are_kept_apart { self.keep_pictures(forum, pictures, deadline).await } else { Ok(()) }
         };
-        let (receipt, (), kept) = join!(wait(&mut place, deadline), prepared, kept);
+        let (receipt, (), kept) = join!(self.wait(&mut place, forum, deadline), prepared, kept);
         let receipt = receipt?;
         kept?;
         Ok(Committed::Answered(forum, receipt))
+    }
+
+    /// Waits for the task's answer, but not for peers that are all away: the writer is told at once that the message is kept.
+    async fn wait(
+        &self,
+        place: &mut WaitHandle<'_>,
+        forum: ForumId,
+        deadline: Instant,
+    ) -> Result<v1::Receipt, CallError> {
+        loop {
+            let until = deadline.min(Instant::now() + DESERTED_CHECK);
+            match timeout_at(until, &mut place.receipt).await {
+                Ok(receipt) => return receipt.map_err(|_| CallError::Pending),
+                Err(_) if until == deadline || self.placement.is_deserted(forum) => {
+                    return Err(CallError::Pending);
+                }
+                Err(_) => {}
+            }
+        }
     }
 
     /// Has pictures stay that the message names. It is in the log by now and will be there, if only once a peer returns; whoever is not
@@ -295,13 +316,6 @@ enum Appending {
 pub(super) fn pictures_in(call: &ClientCall) -> BTreeSet<UploadName> {
     let message = call.params.get("message").unwrap_or_default();
     UploadName::all_in(&String::from_utf8_lossy(message))
-}
-
-async fn wait(place: &mut WaitHandle<'_>, deadline: Instant) -> Result<v1::Receipt, CallError> {
-    timeout_at(deadline, &mut place.receipt)
-        .await
-        .map_err(|_| CallError::Pending)?
-        .map_err(|_| CallError::Pending)
 }
 
 fn not_opened(error: &ProposeError) -> CallError {

@@ -18,7 +18,7 @@ use loop_proto::{
     uploads::{UNNAMED_PATH, UploadName, Variant},
     v1,
 };
-use loop_raft_store::machine::{HubState, level};
+use loop_raft_store::machine::{HubState, level, uploads::UploadLimit};
 use tokio::{
     sync::Semaphore,
     time::{Instant, timeout_at},
@@ -54,7 +54,12 @@ impl Uploads {
         if self.log.is_short_of_disk() {
             return Err(CallError::DiskFull.into());
         }
+        if !self.content.has_peers() {
+            return Err(CallError::NoPeer.into());
+        }
+        self.check_limits(session, 0)?;
         let Picture { small, large } = self.preparer.prepare(sent, deadline).await?;
+        self.check_limits(session, (small.len() + large.len()) as u64)?;
         let [small, large] = [small, large].map(|jpeg| Upload {
             path: UNNAMED_PATH.to_owned(),
             hash: hash_of(&jpeg),
@@ -65,7 +70,7 @@ impl Uploads {
             timeout_at(deadline, handed_out).await.map_err(|_| CallError::Timeout)?;
         if with_small.is_empty() || with_large.is_empty() {
             return Err(UploadError::refused(
-                "No volunteer's machine has room for pictures at the moment: try again later.",
+                "No machine that is connected has room for pictures at the moment: try again later.",
             ));
         }
         let mut number = [0; 8];
@@ -82,6 +87,13 @@ impl Uploads {
         );
         let v1::UploadStored { user_id: user } = stored.await.map_err(|error| not_stored(&error))?;
         Ok(UploadName { user, number }.path(Variant::Small))
+    }
+
+    /// Spares the work and the peers' disks for a picture that the log would refuse.
+    fn check_limits(&self, session: &str, bytes: u64) -> Result<(), UploadError> {
+        let checked =
+            self.log.read(|state| state.check_upload(state.session(session).map(Arc::as_ref), bytes));
+        checked.map_err(|(limit, most)| limit_reached(limit, most))
     }
 }
 
@@ -122,11 +134,34 @@ fn file(file: &Upload, holders: &[PeerId]) -> v1::UploadFile {
     }
 }
 
-fn not_stored(error: &ProposeError) -> CallError {
+fn limit_reached(limit: UploadLimit, most: u64) -> UploadError {
+    const MAKE_ROOM: &str = "Delete messages with pictures to make room";
+    let mib = most >> 20;
+    UploadError::refused(match limit {
+        UploadLimit::All => {
+            format!("This server holds {most} pictures, which is its limit. Its operator can raise that.")
+        }
+        UploadLimit::OfUser => {
+            format!("You have shared {most} pictures, which is the limit for one person. {MAKE_ROOM}.")
+        }
+        UploadLimit::BytesOfVisitor => {
+            format!("Without an account you can share {mib} MiB of pictures. {MAKE_ROOM}, or register.")
+        }
+        UploadLimit::BytesOfAccount => format!("One account can share {mib} MiB of pictures. {MAKE_ROOM}."),
+    })
+}
+
+fn not_stored(error: &ProposeError) -> UploadError {
+    if let ProposeError::Rejected(no) = error
+        && let Some(limit) = UploadLimit::of_number(no.held).filter(|_| no.code() == v1::RejectionCode::Full)
+    {
+        return limit_reached(limit, no.current);
+    }
     not_agreed(error, |rejection| {
         tracing::warn!(code = ?rejection.code(), "a picture was not stored");
         CallError::Full("no picture can be stored now")
     })
+    .into()
 }
 
 #[cfg(test)]

@@ -44,6 +44,8 @@ outcomes! {
     Subscribe => SessionUser,
     StoreUpload => UploadStored,
     MakeJoinCode => JoinCodeMade,
+    RegisterAnchor => PeerRegistered,
+    MakeHubCode => JoinCodeMade,
 }
 
 /// A command of which only matters that it is taken.

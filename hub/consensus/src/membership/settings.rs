@@ -71,7 +71,9 @@ impl Membership {
             bound: bound.number,
             value: bound.get(&bounds),
         };
-        Body::SetBounds(v1::SetBounds { bounds: SETTABLE.iter().map(value).collect(), founding: true })
+        // Later bounds have no option, and would keep a group with older hubs from being founded.
+        let early = SETTABLE.iter().filter(|bound| bound.number <= level::EARLY_BOUNDS_LAST);
+        Body::SetBounds(v1::SetBounds { bounds: early.map(value).collect(), founding: true })
     }
 
     async fn found(&self, founding: Body) {

@@ -1,11 +1,11 @@
 //! What a backup has in it.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{super::table::Width, IdsView, View, size};
 
 /// What `hubctl backup` has written; also the file `backup.json` beside the copies.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub struct BackupView {
     /// Where it is.
     pub folder: String,
@@ -21,10 +21,35 @@ pub struct BackupView {
     pub ids: IdsView,
     /// How many people have an account.
     pub accounts: usize,
+    /// The id of the group of hubs.
+    pub group: Option<u64>,
+    /// Shared images and published files.
+    pub files: FilesKept,
+    /// The backup from which unchanged forums and files were taken.
+    pub previous: Option<String>,
+    /// How many forums were.
+    pub forums_unchanged: usize,
+    /// What is missing, in sentences that say what to do.
+    pub lacks: Vec<String>,
+}
+
+/// The shared images and published files of a backup.
+#[derive(Debug, Default, Serialize)]
+pub struct FilesKept {
+    /// How many images there are.
+    pub images: u64,
+    /// How many published files; a large one counts once for each piece.
+    pub published: u64,
+    /// Their bytes, equal ones once.
+    pub bytes: u64,
+    /// How many files were taken from the previous backup.
+    pub unchanged: u64,
+    /// The paths of those that no peer has given.
+    pub missing: Vec<String>,
 }
 
 /// A forum's copy.
-#[derive(Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Kept {
     /// The forum.
     pub forum: u32,
@@ -54,6 +79,11 @@ pub struct Missing {
 impl BackupView {
     /// What is lacking, in a sentence with what to do.
     pub fn problem(&self) -> Option<String> {
+        (!self.lacks.is_empty()).then(|| self.lacks.join("; "))
+    }
+
+    /// Puts the missing forums and files into words.
+    pub fn note_lacks(&mut self) {
         let missing = some_of(self.missing.iter().map(|one| one.forum)).map(|forums| {
             format!(
                 "there is no copy of {forums}: see with `hubctl forums --unhealthy` whether their peers are connected, and make \
@@ -63,7 +93,13 @@ impl BackupView {
         let short = some_of(self.with_gap.iter().copied()).map(|forums| {
             format!("{forums} may lack messages, also in this backup: keep your earlier backups, and see `hubctl forum show`")
         });
-        missing.into_iter().chain(short).reduce(|first, second| format!("{first}; {second}"))
+        let files = (!self.files.missing.is_empty()).then(|| {
+            format!(
+                "{} images or published files are missing, because no peer that has them is connected: backup.json lists them",
+                self.files.missing.len()
+            )
+        });
+        self.lacks.extend([missing, short, files].into_iter().flatten());
     }
 }
 
@@ -76,18 +112,28 @@ fn some_of(mut forums: impl Iterator<Item = u32>) -> Option<String> {
 
 impl View for BackupView {
     fn text_within(&self, _now_ms: u64, _width: Width) -> String {
-        let Self { folder, forums, missing, accounts, .. } = self;
+        let Self { folder, forums, missing, accounts, files, .. } = self;
+        let FilesKept { images, published, unchanged, .. } = files;
+        let linked = self.previous.as_ref().map(|previous| {
+            format!(
+                "unchanged {} forums and {unchanged} files, linked from {previous}\n",
+                self.forums_unchanged
+            )
+        });
         let (messages, bytes): (u64, u64) = forums
             .iter()
             .fold((0, 0), |(messages, bytes), kept| (messages + kept.messages, bytes + kept.bytes));
         let missing: String =
             missing.iter().map(|one| format!("no copy of f{}: {}\n", one.forum, one.why)).collect();
         format!(
-            "folder    {folder}\nforums    {}\nmessages  {messages}\naccounts  {accounts}\nsize      {}\n{missing}\
+            "folder    {folder}\nforums    {}\nmessages  {messages}\naccounts  {accounts}\nimages    {images}\n\
+             published {published}\nsize      {}\n{}{missing}\
+             Not in it: who is logged in, the peers, the limits of `hubctl bounds`, and the hubs' settings and secrets.\n\
              `sha256sum --check SHA256SUMS` there says whether all is whole, and `hubctl restore` brings it back.\n\
              All that was said is in it, people's addresses and hashes of passwords: keep it to yourself.\n",
             forums.len(),
-            size(bytes),
+            size(bytes + files.bytes),
+            linked.unwrap_or_default(),
         )
     }
 }

@@ -16,6 +16,8 @@ pub struct DrainView {
     pub kept: usize,
     /// Forums on their way to it.
     pub joining: usize,
+    /// Images and published files that too few other peers have.
+    pub files: u64,
     /// The most it held since this was watched.
     pub at_most: usize,
     /// What is on its way from it.
@@ -81,6 +83,7 @@ impl DrainView {
             (self.moving.len(), "on their way"),
             (self.kept, "kept until their successors have proved good"),
             (self.joining, "on their way to it"),
+            (self.files as usize, "images and files still to copy"),
             (self.blocked.len(), "that nobody can take now"),
         ] {
             if count > 0 {

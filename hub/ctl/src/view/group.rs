@@ -212,7 +212,7 @@ impl View for StatusView {
 }
 
 view! {
-    #[derive(Debug, Serialize)]
+    #[derive(Debug, Default, Serialize)]
     pub struct IdsView from ids: v1::IdsReply {
         next_message: u64 = ids.next_message_id,
         message_limit: u64 = ids.message_id_limit,

@@ -18,6 +18,9 @@ view! {
         grace_ms: u64,
         problems: Vec<String>,
         not_urgent: u64,
+        notes: Vec<String>,
+        forums_without_anchor: u64,
+        images_without_anchor: u64,
         pub(super) may_fail: Option<u32>,
     }
 }
@@ -37,8 +40,12 @@ impl HealthView {
         Some(if can_all_wait { AdminError::NotUrgent(why) } else { AdminError::Unwell(why) })
     }
 
-    /// A line that says that all is well, or a line for each thing that is not.
+    /// A line that says that all is well, or a line for each thing that is not; then the notes.
     pub fn text(&self) -> String {
+        self.notes.iter().fold(self.verdict(), |text, note| format!("{text}note: {note}\n"))
+    }
+
+    fn verdict(&self) -> String {
         if self.problems.is_empty() {
             return "all is well\n".to_owned();
         }

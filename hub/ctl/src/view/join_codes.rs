@@ -80,11 +80,62 @@ impl View for InviteView {
             "The volunteer enters it in the virtual machine, or starts `loop-peer --join-token` with it. Whoever reads it out \
              needs only one of the addresses before the slash. `hubctl invite revoke c{code}` takes it back."
         );
-        let here =
-            "Other machines cannot reach these addresses: give the hubs ones that they can, with --cluster.";
+        let here = "Other machines cannot reach these addresses: give the hubs ones that they can, with --domain or --cluster.";
         let here = if self.stays_here() { width.wrap(here, 0) } else { String::new() };
         let qr = self.qr.as_deref().unwrap_or_default();
         format!("{}\n{}\n{qr}\n{}{here}", width.wrap(&first, 0), self.join_code, width.wrap(&next, 0))
+    }
+}
+
+/// What `hubctl hub invite` shows.
+#[derive(Serialize)]
+pub struct HubInviteView {
+    /// What to run on the new machine.
+    command: String,
+    #[serde(flatten)]
+    invite: InviteView,
+}
+
+impl HubInviteView {
+    /// For a hub of this host name, with an anchor if the group has some.
+    pub fn new(made: v1::MakeJoinCodeReply, domain: Option<&str>, has_anchors: bool) -> Self {
+        let invite = InviteView::from(made);
+        let domain = domain
+            .or((!invite.stays_here()).then_some("NAME"))
+            .map(|name| format!(" --domain {}", clean(name)));
+        let anchor = if has_anchors { " --anchor" } else { "" };
+        Self {
+            command: format!(
+                "loop-hub --join-code {}{}{anchor}",
+                invite.join_code,
+                domain.unwrap_or_default()
+            ),
+            invite,
+        }
+    }
+}
+
+impl View for HubInviteView {
+    fn text_within(&self, _now_ms: u64, width: Width) -> String {
+        let CodeView { code, made_at_ms, expires_at_ms, .. } = &self.invite.info;
+        let first = format!(
+            "Run this on the new machine within {}:",
+            long(expires_at_ms.saturating_sub(*made_at_ms))
+        );
+        let place = match self.invite.stays_here() {
+            true => {
+                "Other machines cannot reach this group: start its hubs with --domain first. On this machine, add a --data-dir, \
+                     --http-listen, --grpc-listen and --ops-listen of the new hub's own."
+            }
+            false => {
+                "With the Debian package: `sudo loop-hub-setup --join CODE NAME`, where NAME is the new machine's host name."
+            }
+        };
+        let next = format!(
+            "{place} The code is for one use, and yields the group's secrets; `hubctl invite revoke c{code}` takes it back. \
+             Three hubs survive the loss of one; two do not."
+        );
+        format!("{first}\n\n{}\n\n{}", self.command, width.wrap(&next, 0))
     }
 }
 
@@ -117,7 +168,11 @@ impl View for JoinCodesView {
                 format!("c{}", code.code),
                 code.owner.clone(),
                 state,
-                format!("{} of {}", code.peers.len(), code.uses),
+                format!(
+                    "{} of {}",
+                    if code.state == "used" { code.uses as usize } else { code.peers.len() },
+                    code.uses
+                ),
                 ago(code.made_at_ms, now_ms),
                 dash(&peers(&code.peers)),
             ]);

@@ -39,7 +39,7 @@ mod top;
 mod verify;
 
 pub use accounts::{AccountRemoved, AccountView, AccountsView};
-pub use backup::{BackupView, Kept, Missing};
+pub use backup::{BackupView, FilesKept, Kept, Missing};
 pub use blocked::{BlockedView, Lacking};
 pub use bounds::BoundsView;
 pub use changed::{
@@ -56,7 +56,7 @@ pub use gap::{GapView, LossAccepted};
 pub use group::{HubsView, IdsView, StatusView};
 pub use imported::ImportedView;
 pub use invitations::{InvitationsView, declined};
-pub use join_codes::{CodeRevoked, InviteView, JoinCodesView};
+pub use join_codes::{CodeRevoked, HubInviteView, InviteView, JoinCodesView};
 pub use limits::LimitsView;
 pub use migrations::{MigrationsView, ended, is_under_way};
 pub use named::Named;

@@ -60,6 +60,8 @@ view! {
         is_short_of_disk: bool = peer.disk_short,
         copied: bool,
         expired: bool,
+        anchor_of_hub: Option<u64> = (peer.anchor_of != 0).then_some(peer.anchor_of),
+        files: u64,
     }
 }
 

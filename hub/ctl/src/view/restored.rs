@@ -10,6 +10,12 @@ pub struct RestoredView {
     /// What the hubs have taken.
     #[serde(flatten)]
     pub imported: ImportedView,
+    /// How many images the backup has; nothing: it is of a release that saved none.
+    pub images: Option<usize>,
+    /// The same of published files.
+    pub published: Option<usize>,
+    /// What the backup said that it lacks.
+    pub lacks: Vec<String>,
     /// How long that took, seconds.
     pub took_s: u64,
     /// Nothing: it was no drill.
@@ -25,20 +31,26 @@ pub struct Compared {
     pub differing: Vec<u32>,
     /// Whether people have other accounts or passwords.
     pub accounts_differ: bool,
+    /// How many images and published files are not as they were.
+    pub files_differing: usize,
 }
 
 impl RestoredView {
     /// What is not as it was, in a sentence with what that means.
     pub fn problem(&self) -> Option<String> {
-        let Compared { forums, differing, accounts_differ } = self.compared.as_ref()?;
+        let Compared { forums, differing, accounts_differ, files_differing } = self.compared.as_ref()?;
         let some: Vec<String> = differing.iter().take(10).map(|forum| format!("f{forum}")).collect();
-        let in_all = format!("{} of {forums} forums ({})", differing.len(), some.join(", "));
-        let what = match (some.is_empty(), accounts_differ) {
-            (true, false) => return None,
-            (true, true) => "accounts".to_owned(),
-            (false, false) => in_all,
-            (false, true) => in_all + " and accounts",
-        };
+        let what = [
+            (!some.is_empty())
+                .then(|| format!("{} of {forums} forums ({})", differing.len(), some.join(", "))),
+            accounts_differ.then(|| "accounts".to_owned()),
+            (*files_differing > 0).then(|| format!("{files_differing} images or published files")),
+        ];
+        let what = what.into_iter().flatten().collect::<Vec<_>>().join(" and ");
+        if what.is_empty() {
+            return (!self.lacks.is_empty())
+                .then(|| format!("the backup is not whole: {}", self.lacks.join("; ")));
+        }
         Some(format!(
             "{what} are not as in the backup. Where people write, or have written before, they cannot be: a drill needs a group \
              of its own"
@@ -48,12 +60,27 @@ impl RestoredView {
 
 impl View for RestoredView {
     fn text_within(&self, now_ms: u64, width: Width) -> String {
-        let Self { imported, took_s, compared } = self;
+        let Self { imported, took_s, compared, .. } = self;
+        let mut files = match self.images.zip(self.published) {
+            Some((images, published)) => format!("images    {images}\npublished {published}\n"),
+            None => {
+                "images    none: the release that made this backup saved no images and no published files\n"
+                    .to_owned()
+            }
+        };
+        files.extend(self.lacks.iter().map(|lack| format!("lacking   {lack}\n")));
         let compared = match compared {
-            Some(Compared { forums, differing, .. }) => {
+            Some(Compared { forums, differing, files_differing, .. }) => {
                 let same = forums - differing.len();
                 let text =
                     format!("compared  {same} of {forums} forums are as in the backup, message by message\n");
+                let text = match self.images.unwrap_or(0) + self.published.unwrap_or(0) {
+                    0 => text,
+                    files => format!(
+                        "{text}          {} of {files} images and files are, by checksum\n",
+                        files - files_differing
+                    ),
+                };
                 match imported.forums_left_out() {
                     0 => text,
                     had => {
@@ -63,7 +90,7 @@ impl View for RestoredView {
             }
             None => String::new(),
         };
-        format!("{}took      {took_s} s\n{compared}", imported.text_within(now_ms, width))
+        format!("{}{files}took      {took_s} s\n{compared}", imported.text_within(now_ms, width))
     }
 }
 
@@ -80,8 +107,10 @@ mod tests {
             let totals =
                 v1::ImportTotals { forums: 2 - forums_left_out, forums_left_out, ..Default::default() };
             imported.add(totals, String::new(), 9);
-            let compared = Some(Compared { forums: 2, differing: vec![], accounts_differ: false });
-            RestoredView { imported, took_s: 1, compared }.text(0)
+            let compared =
+                Some(Compared { forums: 2, differing: vec![], accounts_differ: false, files_differing: 0 });
+            RestoredView { imported, images: None, published: None, lacks: vec![], took_s: 1, compared }
+                .text(0)
         };
         assert!(text(0).ends_with("compared  2 of 2 forums are as in the backup, message by message\n"));
         assert!(text(1).ends_with("not restored, because the group had them before: 1\n"), "{}", text(1));

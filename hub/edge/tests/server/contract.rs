@@ -446,27 +446,28 @@ async fn a_head_is_a_get_without_body() {
 }
 
 #[tokio::test]
-async fn an_unserved_call_is_told_in_atomjumps_way() {
+async fn an_unserved_call_is_told_its_reason() {
     let cases = [
-        (CallError::NoLeader, 503, true),
-        (CallError::NoPeer, 503, true),
-        (CallError::Overloaded, 503, true),
-        (CallError::Full("forums"), 503, false),
-        (CallError::DiskFull, 503, false),
-        (CallError::NotNow("others are before you"), 503, false),
-        (CallError::TooFast(2), 429, false),
-        (CallError::Timeout, 504, false),
-        (CallError::Pending, 504, false),
-        (CallError::Indeterminate, 504, false),
+        (CallError::NoLeader, 503),
+        (CallError::NoPeer, 503),
+        (CallError::Overloaded, 503),
+        (CallError::Full("forums"), 503),
+        (CallError::DiskFull, 503),
+        (CallError::NotNow("others are before you"), 503),
+        (CallError::TooFast(2), 429),
+        (CallError::Timeout, 504),
+        (CallError::Pending, 504),
+        (CallError::Indeterminate, 504),
     ];
-    for (error, status, is_empty) in cases {
+    for (error, status) in cases {
+        let reason = format!("{error}\n");
         let may_be_written = matches!(error, CallError::Pending | CallError::Indeterminate);
         let server = start(HttpConfig::default(), move |_| Err(error.clone())).await;
         // Whoever had no session keeps the one of what may be written: sent again under another, it came twice.
         let stranger = server.get(&COMMIT.replace(&format!("&ses={SESSION}"), "")).await;
         assert_eq!(stranger.header("set-cookie").is_some(), may_be_written, "{}", stranger.status);
         let answer = server.get(COMMIT).await;
-        assert_eq!((answer.status, answer.body.is_empty()), (status, is_empty));
+        assert_eq!((answer.status, answer.text().to_string()), (status, reason));
         assert!(answer.header("retry-after").unwrap().parse::<u32>().unwrap() > 0);
         assert!(!answer.text().contains('{') && !answer.text().contains("ajps_test"));
         server.stop().await;

@@ -5,12 +5,12 @@ use std::ops::Range;
 use bytes::Bytes;
 use futures::future::join_all;
 use loop_proto::{
-    content::{ContentHash, HOLDERS_MAX},
+    content::{ContentHash, HOLDERS_MAX, KEPT_MAX},
     ids::PeerId,
-    uploads::untold,
+    uploads::{is_picture, untold},
     v1::{self, rows_request},
 };
-use loop_raft_store::machine::{ContentFile, Peer, PeerState};
+use loop_raft_store::machine::{ContentFile, HubState, Peer, PeerState};
 use tokio::time::Instant;
 
 use super::{parts::Content, piece_size};
@@ -18,6 +18,8 @@ use crate::mesh::presence::PeerLocation;
 
 /// How many peers are asked to keep a file before it is given up.
 const CANDIDATES_MAX: usize = 9;
+/// Files of a peer that takes its list in one message. The rest of that message is for files that are on their way.
+const UNPAGED_FILES_MAX: u64 = KEPT_MAX as u64 - 1_000;
 
 /// A file that somebody has sent, its hash checked.
 pub struct Upload {
@@ -50,12 +52,14 @@ struct Candidate {
     owner: String,
     /// Only it says so.
     by_token: bool,
+    /// It runs in a hub.
+    is_anchor: bool,
 }
 
 impl Content {
-    /// Has up to three peers keep the file, of different owners where there are some. Who has it on disk now.
+    /// Has up to three peers keep the file: an anchor first, and of different owners where there are some. Who has it on disk now.
     pub async fn hand_out(&self, upload: &Upload) -> Vec<PeerId> {
-        let mut candidates = self.candidates();
+        let mut candidates = self.candidates(&upload.path, upload.body.len() as u64);
         self.shuffle(&mut candidates);
         let mut kept: Vec<Candidate> = Vec::new();
         let mut asked = 0;
@@ -71,12 +75,17 @@ impl Content {
         kept.into_iter().map(|candidate| candidate.peer).collect()
     }
 
-    /// Has one more peer keep a file that others have. Who that is.
-    pub async fn copy(&self, path: &str, file: &ContentFile) -> Option<PeerId> {
+    /// Has one more peer keep a file that others have, an anchor if `to_anchor`. Who that is.
+    pub async fn copy(&self, path: &str, file: &ContentFile, to_anchor: bool) -> Option<PeerId> {
         let has_it = |candidate: &Candidate| file.holders.contains(&candidate.peer);
-        let (kept, mut others): (Vec<_>, Vec<_>) = self.candidates().into_iter().partition(has_it);
+        let (kept, mut others): (Vec<_>, Vec<_>) =
+            self.candidates(path, file.size).into_iter().partition(has_it);
         self.shuffle(&mut others);
-        for Candidate { peer, .. } in choose(&mut others, &kept) {
+        let chosen = match to_anchor {
+            true => others.into_iter().filter(|other| other.is_anchor).collect(),
+            false => choose(&mut others, &kept),
+        };
+        for Candidate { peer, .. } in chosen {
             let Some(at) = self.mesh.presence.find(peer) else { continue };
             let (sha256, path) = (file.hash.to_bytes(), untold(path).to_owned());
             // Asked before it is fetched: nobody's line shall carry what nobody has room for.
@@ -93,19 +102,34 @@ impl Content {
         None
     }
 
-    /// Peers that may be asked: connected, to hold something, and with disk space left.
-    fn candidates(&self) -> Vec<Candidate> {
-        let has_disk = |at: PeerLocation| at.status().is_none_or(|status| !status.disk_short);
+    /// Whether any peer is connected.
+    pub fn has_peers(&self) -> bool {
+        self.mesh.presence.count() > 0
+    }
+
+    /// Peers that may be asked to keep the file of this path and size.
+    fn candidates(&self, path: &str, size: u64) -> Vec<Candidate> {
+        let image_bytes = if is_picture(path) { size } else { 0 };
         self.log.read(|state| {
-            let is_there =
-                |peer| self.mesh.presence.find(peer).is_some_and(has_disk) && state.suspended_ms(peer) == 0;
-            let peers = state.peers().filter(|peer| peer.state == PeerState::Active && is_there(peer.id));
             let candidate = |peer: &Peer| {
                 let (owner, by_token) = (peer.owner.clone(), peer.by_token.is_some());
-                Candidate { peer: peer.id, owner, by_token }
+                Candidate { peer: peer.id, owner, by_token, is_anchor: peer.is_anchor() }
             };
-            peers.map(candidate).collect()
+            state.peers().filter(|peer| self.takes_files(state, peer, image_bytes)).map(candidate).collect()
         })
+    }
+
+    /// Whether a peer is connected, is to hold something, and has room for a file and for so many bytes of images.
+    pub(crate) fn takes_files(&self, state: &HubState, peer: &Peer, image_bytes: u64) -> bool {
+        let Some(at) = self.mesh.presence.find(peer.id) else { return false };
+        let status = at.status().unwrap_or_default();
+        let has_room = match status.image_room {
+            Some(room) => room >= image_bytes,
+            None => {
+                state.uploads().count_held_by(peer.id) + (state.manifest().len() as u64) < UNPAGED_FILES_MAX
+            }
+        };
+        has_room && !status.disk_short && peer.state == PeerState::Active && state.suspended_ms(peer.id) == 0
     }
 
     /// Whether the peer has the whole file on disk. It is asked first: it may have it, or have no room.
@@ -155,7 +179,13 @@ fn choose(candidates: &mut Vec<Candidate>, kept: &[Candidate]) -> Vec<Candidate>
             |candidate: &Candidate| candidate.by_token && others().any(|other| other.by_token);
         let is_new = |candidate: &Candidate| !others().any(|other| other.owner == candidate.owner);
         let is_another = |candidate: &Candidate| is_new(candidate) && !has_token_too(candidate);
-        let at = candidates.iter().position(is_another).or_else(|| candidates.iter().position(is_new));
+        let anchor = candidates
+            .iter()
+            .position(|candidate| candidate.is_anchor)
+            .filter(|_| !others().any(|other| other.is_anchor));
+        let at = anchor
+            .or_else(|| candidates.iter().position(is_another))
+            .or_else(|| candidates.iter().position(is_new));
         chosen.push(candidates.remove(at.unwrap_or(0)));
     }
     chosen
@@ -166,7 +196,12 @@ mod tests {
     use super::*;
 
     fn candidate(peer: u32, owner: &str) -> Candidate {
-        Candidate { peer: PeerId::new(peer).unwrap(), owner: owner.to_owned(), by_token: false }
+        Candidate {
+            peer: PeerId::new(peer).unwrap(),
+            owner: owner.to_owned(),
+            by_token: false,
+            is_anchor: false,
+        }
     }
 
     #[test]
@@ -182,5 +217,16 @@ mod tests {
         let by_token = |peer, owner| Candidate { by_token: true, ..candidate(peer, owner) };
         let mut left = vec![by_token(1, "a"), by_token(2, "b"), by_token(3, "b"), candidate(4, "cy")];
         assert_eq!(ids(choose(&mut left, &[])), [1, 4, 2], "who has the token can call them anything");
+    }
+
+    #[test]
+    fn one_anchor_is_chosen_first() {
+        let anchor = |peer| Candidate { is_anchor: true, ..candidate(peer, "hubs") };
+        let mut all =
+            vec![candidate(1, "ann"), candidate(2, "bob"), candidate(3, "cy"), anchor(4), anchor(5)];
+        assert_eq!(
+            choose(&mut all, &[]).iter().map(|chosen| chosen.peer.get()).collect::<Vec<_>>(),
+            [4, 1, 2]
+        );
     }
 }

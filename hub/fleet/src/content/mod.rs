@@ -3,10 +3,12 @@
 //! Which path has which hash is agreed; who really has the bytes is not, so peers are asked, and what they send is
 //! nobody's to see before its size and SHA-256 are right.
 
+mod copies;
 mod fetch;
 mod give;
 mod parts;
 mod piece_size;
 
+pub use copies::{COPIES_MIN, files_held, short_of_copies};
 pub use give::Upload;
 pub use parts::{Content, hash_of};

@@ -171,9 +171,10 @@ impl Balancer {
         let forums = cx.mesh.traffic.forums();
         let since_start = millis(present.at.duration_since(self.started_at));
         // A leader before this one has given busy forums more copies. They would be taken away, and made once more.
+        let replicas = cx.config.policy.replicas_in(state);
         let has_more = |id: ForumId| {
             let forum = state.forum(id);
-            forum.is_some_and(|forum| forum.serving().count() > wanted(forum, cx.config.policy.replicas))
+            forum.is_some_and(|forum| forum.serving().count() > wanted(forum, replicas))
         };
         let heat = self.heat.get_or_insert_with(|| Heat::of_busy(&forums, has_more));
         let hot = heat.note(&forums, state.counts().forums, since_start);

@@ -1,17 +1,17 @@
-//! Has files put on other peers that too few have left: published ones, and pictures that people have shared.
+//! Has files put on other peers that too few have left, or no anchor has: published ones, and pictures that people have shared.
 //!
 //! A portion of them is looked at at a time. Whoever is away for a while counts, as for forums: volunteers come and go.
 
 use std::{collections::BTreeSet, time::Duration};
 
-use futures::{StreamExt, stream};
+use futures::{FutureExt, StreamExt, stream};
 use loop_proto::{
     content::HOLDERS_MAX,
     ids::PeerId,
     uploads::{UploadName, Variant, untold},
     v1::{self, command},
 };
-use loop_raft_store::machine::{ContentFile, HubState, level};
+use loop_raft_store::machine::{ContentFile, HubState, Peer, level};
 use tokio::{
     task::JoinHandle,
     time::{Instant, timeout},
@@ -21,19 +21,18 @@ use super::{
     context::{LeaderContext, TRIED_FOR},
     watch::{Present, Watch},
 };
+use crate::content::COPIES_MIN;
 
 /// How often some of the files are looked at.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 /// As many published ones, and as many pictures.
-const LOOKED_AT_MAX: usize = 1_000;
+const LOOKED_AT_MAX: usize = 10_000;
 /// Files copied for one look; the next one goes on behind them.
-const COPIED_MAX: usize = 16;
+const COPIED_MAX: usize = 256;
 /// Files on their way at once.
 const AT_ONCE: usize = 3;
 /// How long one of them may take.
 const COPY_TIMEOUT: Duration = Duration::from_secs(60);
-/// Peers that shall have a file.
-const COPIES_MIN: usize = 2;
 
 /// A file that too few peers have.
 #[derive(Debug, PartialEq, Eq)]
@@ -42,6 +41,19 @@ struct Due {
     file: ContentFile,
     /// Who is lost and makes room in the list of those who have it.
     instead_of: Option<PeerId>,
+    /// It has enough copies, but none on an anchor.
+    to_anchor: bool,
+}
+
+/// The peers, as they matter to files.
+#[derive(Default)]
+struct Holders {
+    /// Lost, removed or being emptied.
+    leaving: BTreeSet<PeerId>,
+    connected: BTreeSet<PeerId>,
+    /// Those that may get more files.
+    takers: BTreeSet<PeerId>,
+    anchors: BTreeSet<PeerId>,
 }
 
 /// Where the next look goes on.
@@ -50,15 +62,19 @@ pub(super) struct Spreading {
     looked_at: Option<Instant>,
     published: Option<String>,
     picture: Option<UploadName>,
-    copying: Option<JoinHandle<()>>,
+    copying: Option<JoinHandle<bool>>,
 }
 
 impl Spreading {
     /// Looks if it is time to, and begins to copy what is due.
     pub(super) fn step(&mut self, cx: &LeaderContext, watch: &Watch, present: &Present) {
         let now = present.at;
-        let is_copying = self.copying.as_ref().is_some_and(|job| !job.is_finished());
-        if is_copying || self.looked_at.is_some_and(|at| now.duration_since(at) < LOOK_EVERY) {
+        if self.copying.as_ref().is_some_and(|job| !job.is_finished()) {
+            return;
+        }
+        // A new anchor may have to get a million files, so there is no pause while copies succeed.
+        let has_copied = matches!(self.copying.take().and_then(FutureExt::now_or_never), Some(Ok(true)));
+        if !has_copied && self.looked_at.is_some_and(|at| now.duration_since(at) < LOOK_EVERY) {
             return;
         }
         self.looked_at = Some(now);
@@ -67,37 +83,42 @@ impl Spreading {
                 return Vec::new();
             }
             let absent = watch.absent(now).map(|(peer, _)| peer);
-            let lost = absent.filter(|peer| watch.is_lost(state, *peer, &cx.config.policy, now)).collect();
-            self.look(state, &lost, |peer| present.peers.contains_key(&peer))
+            let lost = absent.filter(|peer| watch.is_lost(state, *peer, &cx.config.policy, now));
+            let those = |are: &dyn Fn(&Peer) -> bool| {
+                state.peers().filter(|peer| are(peer)).map(|peer| peer.id).collect()
+            };
+            let mut holders = Holders {
+                leaving: those(&|peer| !peer.stays()),
+                connected: present.peers.keys().copied().collect(),
+                takers: those(&|peer| cx.content.takes_files(state, peer, 0)),
+                anchors: those(&Peer::is_anchor),
+            };
+            holders.leaving.extend(lost);
+            self.look(state, &holders)
         });
         if due.is_empty() {
             return;
         }
         let cx = cx.clone();
         self.copying = Some(tokio::spawn(async move {
-            let all = stream::iter(due).for_each_concurrent(AT_ONCE, |due| copy(&cx, due));
-            tokio::select! {
-                () = all => {}
-                () = cx.shutdown.cancelled() => {}
-            }
+            let copies = stream::iter(due).map(|due| copy(&cx, due)).buffer_unordered(AT_ONCE);
+            let all = copies.fold(false, async |any, is_copied| any || is_copied);
+            cx.shutdown.run_until_cancelled(all).await.unwrap_or(false)
         }));
     }
 
-    fn look(
-        &mut self,
-        state: &HubState,
-        lost: &BTreeSet<PeerId>,
-        is_here: impl Fn(PeerId) -> bool,
-    ) -> Vec<Due> {
+    fn look(&mut self, state: &HubState, holders: &Holders) -> Vec<Due> {
         let mut found = Vec::new();
-        let due = |path: String, file: &ContentFile| due(path, file, lost, &is_here);
         let published = state.manifest().after(self.published.as_deref().unwrap_or_default());
         let published =
-            published.map(|(path, file)| (path.clone(), due(path.clone(), file).into_iter().collect()));
-        self.published = look_at(published, &mut found);
+            published.map(|(path, file)| (path, holders.due(|| path.clone(), file).into_iter().collect()));
+        self.published = look_at(published, &mut found).cloned();
         let pictures = state.uploads().after(self.picture).map(|(name, picture)| {
             let sizes = [(Variant::Small, &picture.small), (Variant::Large, &picture.large)];
-            (name, sizes.into_iter().filter_map(|(size, file)| due(name.path(size), file)).collect())
+            (
+                name,
+                sizes.into_iter().filter_map(|(size, file)| holders.due(|| name.path(size), file)).collect(),
+            )
         });
         self.picture = look_at(pictures, &mut found);
         found
@@ -115,27 +136,31 @@ fn look_at<K>(files: impl Iterator<Item = (K, Vec<Due>)>, found: &mut Vec<Due>) 
     None
 }
 
-fn due(
-    path: String,
-    file: &ContentFile,
-    lost: &BTreeSet<PeerId>,
-    is_here: impl Fn(PeerId) -> bool,
-) -> Option<Due> {
-    let (gone, left): (Vec<PeerId>, Vec<PeerId>) =
-        file.holders.iter().copied().partition(|peer| lost.contains(peer));
-    if left.len() >= COPIES_MIN || !left.into_iter().any(is_here) {
-        return None;
+impl Holders {
+    fn due(&self, path: impl FnOnce() -> String, file: &ContentFile) -> Option<Due> {
+        let holders = || file.holders.iter().copied();
+        let staying = || holders().filter(|peer| !self.leaving.contains(peer));
+        let can_take = |peer: &PeerId| self.takers.contains(peer) && !file.holders.contains(peer);
+        let is_short = staying().count() < COPIES_MIN && self.takers.iter().any(can_take);
+        let lacks_anchor =
+            !staying().any(|peer| self.anchors.contains(&peer)) && self.anchors.iter().any(can_take);
+        if !(is_short || lacks_anchor) || !holders().any(|peer| self.connected.contains(&peer)) {
+            return None;
+        }
+        let weakest =
+            holders().min_by_key(|peer| (!self.leaving.contains(peer), self.connected.contains(peer)));
+        let instead_of = weakest.filter(|_| file.holders.len() == HOLDERS_MAX);
+        Some(Due { path: path(), file: file.clone(), instead_of, to_anchor: !is_short })
     }
-    let instead_of = gone.first().copied().filter(|_| file.holders.len() == HOLDERS_MAX);
-    Some(Due { path, file: file.clone(), instead_of })
 }
 
-/// Not tried again here: the next round finds it once more.
-async fn copy(cx: &LeaderContext, due: Due) {
-    let Due { path, file, instead_of } = due;
-    let copied = timeout(COPY_TIMEOUT, cx.content.copy(&path, &file)).await;
+/// Whether another peer is counted on now. Not tried again here: the next round finds it once more.
+async fn copy(cx: &LeaderContext, due: Due) -> bool {
+    let Due { path, file, instead_of, to_anchor } = due;
+    let copied = timeout(COPY_TIMEOUT, cx.content.copy(&path, &file, to_anchor)).await;
     let Some(peer) = copied.ok().flatten() else {
-        return tracing::debug!(path = untold(&path), "no other peer takes a file that too few have");
+        tracing::debug!(path = untold(&path), "no other peer takes a file that too few have");
+        return false;
     };
     let hold = command::Body::HoldContent(v1::HoldContent {
         path: path.clone(),
@@ -143,12 +168,14 @@ async fn copy(cx: &LeaderContext, due: Due) {
         peer_id: peer.get(),
         instead_of: instead_of.map_or(0, PeerId::get),
     });
-    match cx.log.propose(hold, TRIED_FOR).await {
-        Ok(()) => tracing::info!(path = untold(&path), %peer, "another peer has a file that too few had"),
+    let held = cx.log.propose(hold, TRIED_FOR).await;
+    match &held {
+        Ok(()) => tracing::debug!(path = untold(&path), %peer, "another peer has a file that too few had"),
         Err(error) => {
-            tracing::debug!(path = untold(&path), %peer, %error, "nobody was told who has a file now");
+            tracing::debug!(path = untold(&path), %peer, %error, "nobody was told who has a file now")
         }
     }
+    held.is_ok()
 }
 
 #[cfg(test)]
@@ -168,9 +195,15 @@ mod tests {
 
     #[test]
     fn a_file_is_copied_while_one_of_its_peers_is_there_and_no_other_will_come_back() {
-        let lost = BTreeSet::from([peer(1), peer(2)]);
+        let here: BTreeSet<PeerId> = (3..9).map(peer).collect();
+        let peers = Holders {
+            leaving: [peer(1), peer(2)].into(),
+            connected: here.clone(),
+            takers: here,
+            ..Holders::default()
+        };
         let is_due = |holders: &[u32]| {
-            let found = due("/a".into(), &on(holders), &lost, |peer| peer.get() != 9);
+            let found = peers.due(|| "/a".into(), &on(holders));
             found.map(|due| due.instead_of.map_or(0, PeerId::get))
         };
         assert_eq!(is_due(&[1, 2, 3]), Some(1), "there is room for three");
@@ -180,16 +213,37 @@ mod tests {
     }
 
     #[test]
+    fn file_without_anchor_is_due_while_an_anchor_takes_it() {
+        let here: BTreeSet<PeerId> = [1, 2, 7].map(peer).into();
+        let mut peers = Holders {
+            connected: here.clone(),
+            takers: here,
+            anchors: [peer(7)].into(),
+            ..Holders::default()
+        };
+        let due = peers.due(String::new, &on(&[1, 2, 3])).unwrap();
+        assert_eq!(
+            (due.to_anchor, due.instead_of),
+            (true, Some(peer(3))),
+            "the holder that is away makes room"
+        );
+        assert_eq!(peers.due(String::new, &on(&[1, 7])), None);
+        peers.takers.remove(&peer(7));
+        assert_eq!(peers.due(String::new, &on(&[1, 2])), None);
+    }
+
+    #[test]
     fn a_look_ends_where_enough_is_due_and_the_next_one_goes_on_there() {
         let files = |from: usize| {
-            let due = |at: usize| Due { path: at.to_string(), file: on(&[1]), instead_of: None };
-            (from..2_500).map(move |at| (at, if at >= 2_000 { vec![due(at)] } else { Vec::new() }))
+            let due =
+                |at: usize| Due { path: at.to_string(), file: on(&[1]), instead_of: None, to_anchor: false };
+            (from..25_000).map(move |at| (at, if at >= 20_000 { vec![due(at)] } else { Vec::new() }))
         };
         let mut found = Vec::new();
         assert_eq!(look_at(files(0), &mut found), Some(LOOKED_AT_MAX - 1));
         assert_eq!(look_at(files(LOOKED_AT_MAX), &mut found), Some(2 * LOOKED_AT_MAX - 1));
         assert!(found.is_empty());
-        assert_eq!(look_at(files(2_000), &mut found), Some(2_000 + COPIED_MAX - 1));
-        assert_eq!(look_at(files(2_490), &mut Vec::new()), None);
+        assert_eq!(look_at(files(20_000), &mut found), Some(20_000 + COPIED_MAX - 1));
+        assert_eq!(look_at(files(24_990), &mut Vec::new()), None);
     }
 }

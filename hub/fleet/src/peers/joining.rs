@@ -117,7 +117,7 @@ fn refusal(state: JoinCodeState) -> Status {
             "this join code was taken back by an operator of the hubs: ask them why, or for a new one"
         }
         JoinCodeState::Unspecified | JoinCodeState::Good => {
-            "this join code is unknown to the hubs, so it is very old or for other hubs: ask their operator for a new one"
+            "this join code is unknown to the hubs, so it is very old, for other hubs or for a new hub: ask their operator for a new one"
         }
     })
 }

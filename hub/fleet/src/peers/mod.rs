@@ -11,6 +11,7 @@ mod feed;
 mod full_resync;
 mod guard;
 mod joining;
+mod kept_files;
 mod lines;
 mod mount;
 mod outgoing;

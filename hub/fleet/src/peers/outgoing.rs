@@ -1,17 +1,11 @@
 //! What a peer is sent of its own accord: greeting, the forums it holds, the log from its cursor on, heartbeats.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use loop_hub_consensus::log::PROPOSE_WITHIN;
 use loop_net::{queue::Gone, rtt};
 use loop_proto::{
     breakage::{self, Breakage},
-    content::ContentHash,
     ids::{ForumId, PeerId, TaskId},
     time::millis,
     v1::{self, hub_to_peer::Kind},
@@ -19,19 +13,16 @@ use loop_proto::{
 use loop_raft_store::machine::{HubState, Record, Replica, level};
 use tokio::{
     task::yield_now,
-    time::{Instant, MissedTickBehavior, interval, sleep},
+    time::{Instant, MissedTickBehavior, interval},
 };
 
 use super::{
     catch_up::CatchUp,
     context::PeersContext,
     feed::{self, HeldForums, Trimmed},
-    partition,
+    kept_files, partition,
 };
 use crate::mesh::connection::PeerConnection;
-
-/// How often a peer is told what it is counted on for: it spares whatever has come within the last hour.
-const KEPT_TOLD_EVERY: Duration = Duration::from_secs(3600);
 
 /// Most looks at whether a peer should have another secret, in the time for which it keeps one: each answer is an entry of the log.
 const RENEWALS_MAX: u32 = 100_000;
@@ -63,42 +54,6 @@ pub(super) async fn run(cx: PeersContext, connection: Arc<PeerConnection>, hello
     connection.gone.send_replace(true);
 }
 
-/// Keeps telling the peer which published files and uploaded pictures it is counted on for: the others go from its disk, as most
-/// pictures do that nobody has shown.
-async fn tell_kept(cx: PeersContext, connection: Arc<PeerConnection>) {
-    let mut gone = connection.gone.subscribe();
-    let mut has_told = false;
-    loop {
-        has_told |= tell_kept_once(&cx, &connection, has_told).await;
-        tokio::select! {
-            biased;
-            _ = gone.wait_for(|gone| *gone) => return,
-            () = sleep(KEPT_TOLD_EVERY) => {}
-        }
-    }
-}
-
-/// Whether it was told. A group in which there is nothing to keep has nothing to tell, unless there was something; and a hub that
-/// may not know of everything says nothing.
-async fn tell_kept_once(cx: &PeersContext, connection: &PeerConnection, has_told: bool) -> bool {
-    let is_any = |state: &HubState| !state.manifest().is_empty() || !state.uploads().is_empty();
-    if !has_told && !cx.log.read(is_any) {
-        return false;
-    }
-    if cx.log.fresh(Instant::now() + PROPOSE_WITHIN).await.is_err() {
-        return false;
-    }
-    let sha256 = kept_by(cx, connection.peer).into_iter().map(ContentHash::to_bytes).collect();
-    // A connection that has ended hears it on the next one.
-    connection.send(Kind::ContentKept(v1::ContentKept { sha256 })).await.is_ok()
-}
-
-/// There may be tens of thousands of files: they are gone through when the state is not locked any more.
-fn kept_by(cx: &PeersContext, peer: PeerId) -> BTreeSet<ContentHash> {
-    let (published, pictures) = cx.log.read(|state| (state.manifest().clone(), state.uploads().clone()));
-    published.held_by(peer).chain(pictures.held_by(peer)).map(|file| file.hash).collect()
-}
-
 async fn send_all(
     cx: &PeersContext,
     connection: &Arc<PeerConnection>,
@@ -115,7 +70,7 @@ async fn send_all(
         describe(connection, forum, hello.in_parts).await?;
     }
     connection.was_greeted();
-    tokio::spawn(tell_kept(cx.clone(), connection.clone()));
+    tokio::spawn(kept_files::tell(cx.clone(), connection.clone(), hello.kept_in_pages));
     // The first batch is sent even if it is empty: it tells the peer that it has caught up.
     let newest = cx.log.read(HubState::newest);
     let (mut at, mut told) = (if breakage::is_on(Breakage::FeedSkipsToLive) { newest } else { cursor }, None);

@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc, time::Duration};
 
 use loop_hub_consensus::log::AgreedLog;
-use loop_proto::ids::PeerId;
+use loop_proto::ids::{ForumId, PeerId};
 use loop_raft_store::machine::{Holdings, Peer, PeerState};
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -51,6 +51,7 @@ struct Counts {
 struct Candidate {
     id: PeerId,
     away: bool,
+    is_anchor: bool,
     /// Orders peers by how much they can be counted on.
     standing: u32,
     /// It was to have copies, and none of what it has is known to be right: what is written to it may be nowhere.
@@ -93,6 +94,15 @@ impl Placement {
         }
         chosen
     }
+
+    /// Whether all peers of a forum are away: the log has them so, and none has connected since.
+    pub fn is_deserted(&self, forum: ForumId) -> bool {
+        let away: Option<Vec<PeerId>> = self.log.read(|state| {
+            let forum = state.forum(forum).filter(|forum| state.is_deserted(forum))?;
+            Some(forum.serving().collect())
+        });
+        away.is_some_and(|peers| self.presence.find_all(peers.into_iter()).is_empty())
+    }
 }
 
 /// The peer, if it takes forums and has room for one.
@@ -116,7 +126,15 @@ fn candidate(
     let home = Home { owner, by_token, network, place };
     let standing = if counts.outcomes.unreliable.contains(&peer.id) { 0 } else { patience.standing(peer) };
     let fruitless = count.confirmed == 0 && counts.outcomes.is_fruitless(peer, patience.now);
-    Some(Candidate { id: peer.id, away: at.is_none(), standing, fruitless, home, count })
+    Some(Candidate {
+        id: peer.id,
+        away: at.is_none(),
+        is_anchor: peer.anchor_of.is_some(),
+        standing,
+        fruitless,
+        home,
+        count,
+    })
 }
 
 /// Whether a connected peer with so many forums takes another one, and has room for it.
@@ -151,6 +169,8 @@ fn pick(mut candidates: Vec<Candidate>, replicas: usize) -> Vec<PeerId> {
             (
                 candidate.away,
                 standing,
+                // The first copy goes to an anchor, if one can be counted on.
+                !(candidate.is_anchor && chosen.is_empty()),
                 candidate.fruitless,
                 majorities,
                 overfull,
@@ -164,7 +184,7 @@ fn pick(mut candidates: Vec<Candidate>, replicas: usize) -> Vec<PeerId> {
     }
     chosen.sort_unstable_by_key(|peer| {
         let Holdings { replicas, primaries, .. } = peer.count;
-        (peer.away, Reverse(peer.standing), peer.fruitless, primaries, replicas, peer.id)
+        (peer.away, Reverse(peer.standing), peer.fruitless, !peer.is_anchor, primaries, replicas, peer.id)
     });
     chosen.into_iter().map(|candidate| candidate.id).collect()
 }
@@ -177,6 +197,7 @@ mod tests {
         let owner = (!owner.is_empty()).then(|| owner.to_owned());
         let count = Holdings { replicas, primaries, ..Holdings::default() };
         Candidate {
+            is_anchor: false,
             id: PeerId::new(id).unwrap(),
             away: false,
             standing: u32::MAX,

@@ -189,7 +189,9 @@ async fn keep_one_more(cx: &AdminContext, forum: ForumId) -> Result<(), Status> 
         let forum = state.forum(forum)?;
         let adds = |id| state.invitation(id).is_some_and(|invitation| invitation.replaces.is_none());
         let joining = forum.joining().filter(|joining| adds(joining.invitation)).count();
-        let wanted = forum.replicas_wanted.map_or(cx.fleet.policy.replicas, |wanted| wanted as usize);
+        let wanted = forum
+            .replicas_wanted
+            .map_or_else(|| cx.fleet.policy.replicas_in(state), |wanted| wanted as usize);
         u32::try_from(forum.serving().count() + joining).ok().filter(|held| *held as usize > wanted)
     });
     let Some(replicas) = held else { return Ok(()) };

@@ -8,6 +8,7 @@ use bytes::BytesMut;
 use loop_hub_fleet::content::{Upload, hash_of};
 use loop_proto::{
     content::{self, ContentHash, FILE_BYTES_MAX, FILES_PER_COMMAND_MAX, PIECE_BYTES_MAX},
+    uploads::{UNNAMED_PATH, UploadName},
     v1::{self, command, upload_content_request::Kind},
 };
 use tokio::time::timeout;
@@ -22,6 +23,8 @@ use super::{
 
 /// Files of one page.
 const PAGE: u32 = 1000;
+/// Images of one page.
+const IMAGES_PAGE: usize = 4096;
 /// How long an upload may stand still.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
@@ -30,7 +33,9 @@ pub(super) async fn list(
     cx: &AdminContext,
     request: v1::ListContentRequest,
 ) -> Result<v1::ListContentReply, Status> {
-    fresh(cx).await?;
+    if !request.without_majority {
+        fresh(cx).await?;
+    }
     let limit = page(request.limit, PAGE).min(PAGE as usize);
     let mut files: Vec<v1::ContentInfo> = cx.log.read(|state| {
         let all = state.manifest().after(&request.after);
@@ -49,6 +54,27 @@ pub(super) async fn list(
     Ok(v1::ListContentReply { files, more })
 }
 
+/// A page of the shared images, as far as this hub has applied the log: a backup must work without a majority, too.
+pub(super) fn images(cx: &AdminContext, request: v1::ListImagesRequest) -> v1::ListImagesReply {
+    let all = cx.log.read(|state| state.uploads().clone());
+    let mut later = all.after(request.after.as_ref().map(UploadName::of_wire));
+    let images = later.by_ref().take(IMAGES_PAGE).map(|(name, image)| image.to_wire(name)).collect();
+    v1::ListImagesReply { images, more: later.next().is_some() }
+}
+
+/// The bytes of a published file or a shared image.
+pub(super) async fn read(cx: &AdminContext, path: &str) -> Result<v1::ReadContentReply, Status> {
+    let file = cx.log.read(|state| {
+        let image = UploadName::of_path(path).and_then(|(name, size)| state.uploads().get(name, size));
+        image.or_else(|| state.manifest().get(path)).cloned()
+    });
+    let file = file.ok_or_else(|| Status::not_found("nothing is served at this path"))?;
+    let data = cx.content.fetch(path, &file).await;
+    Ok(v1::ReadContentReply {
+        data: data.map_err(|_| Status::failed_precondition("no peer that has the file is connected"))?,
+    })
+}
+
 /// Takes one file and hands it to peers.
 pub(super) async fn upload(
     cx: &AdminContext,
@@ -57,7 +83,10 @@ pub(super) async fn upload(
     let Some(Kind::Head(head)) = next(&mut incoming).await? else {
         return Err(Status::invalid_argument("an upload begins with its head"));
     };
-    check_path(cx, &head.path)?;
+    // Images of a backup come under this path, and get their own when they are restored.
+    if head.path != UNNAMED_PATH {
+        check_path(cx, &head.path)?;
+    }
     let hash = ContentHash::from_bytes(&head.sha256);
     let hash = hash.ok_or_else(|| Status::invalid_argument("a SHA-256 has 32 bytes"))?;
     if head.size > FILE_BYTES_MAX {

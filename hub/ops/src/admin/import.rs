@@ -60,6 +60,7 @@ pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Resul
         Part::Peer(peer) => import.peer(peer).await?,
         Part::MigrationHead(head) => import.keep_ids(head).await?,
         Part::Sessions(sessions) => import.sessions(sessions).await?,
+        Part::Images(images) => import.images(images).await?,
     };
     let Import { state, opened, .. } = import;
     Ok(v1::ImportReply {
@@ -186,6 +187,30 @@ impl Import<'_> {
         let sessions = part.sessions.into_iter().map(record).collect();
         self.propose(Body::StoreSessions(v1::StoreSessions { sessions }), None).await?;
         Ok(None)
+    }
+
+    /// Gives images the ids that their forum and messages have here. Those of a forum that was left out stay out.
+    async fn images(&self, mut part: v1::RestoreUploads) -> Result<LeftOut, Status> {
+        let v1::ImportState { forum_id, messages_raised, had, .. } = self.state;
+        let last = had.unwrap_or_default().message_last;
+        part.uploads.retain(|image| forum_id != 0 || image.forums.is_empty() && image.messages.is_empty());
+        for image in &mut part.uploads {
+            image.forums.fill(forum_id);
+            // A later message was written while the backup was made, and its id may be another one's here.
+            image.messages.retain(|message| message.message_id <= last);
+            for message in &mut image.messages {
+                *message = v1::NamingMessage {
+                    message_id: message.message_id.saturating_add(messages_raised),
+                    forum_id,
+                };
+            }
+        }
+        match self.propose(Body::RestoreUploads(part), None).await {
+            Err(no) if no.code() == Code::ResourceExhausted => Err(Status::failed_precondition(
+                "the backup has more images than these hubs may hold: raise the limit with `hubctl bounds set images=…`, and run this again",
+            )),
+            restored => restored.map(|()| None),
+        }
     }
 
     async fn account(&mut self, account: v1::ImportAccount) -> Result<LeftOut, Status> {

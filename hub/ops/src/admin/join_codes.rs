@@ -1,11 +1,11 @@
 //! Join codes: made for somebody's machines, listed, taken back. A code is told once, to whoever has it made.
 
-use loop_net::join_code::{JoinCode, SECRET_BYTES};
+use loop_net::join_code::{JoinCode, SECRET_BYTES, hash_of_hub_token};
 use loop_proto::{
     ids::{HubTime, PeerId},
     v1::{self, JoinCodeState, command::Body},
 };
-use loop_raft_store::machine::join_codes::{self, MakeJoinCode, USES_MAX, VALID_MS_MAX};
+use loop_raft_store::machine::join_codes::{self, HUB_VALID_MS_MAX, MakeJoinCode, USES_MAX, VALID_MS_MAX};
 use tonic::Status;
 
 use super::{
@@ -21,17 +21,9 @@ pub(super) async fn make(
     cx: &AdminContext,
     request: v1::MakeJoinCodeRequest,
 ) -> Result<v1::MakeJoinCodeReply, Status> {
-    let key = cx.group_key.ok_or_else(|| {
-        Status::failed_precondition(
-            "peers know hubs by the key in a join code, and without --group-secret these hubs have none: start all of them with \
-             the same one. Until then peers on this machine join with the hubs' --join-token",
-        )
-    })?;
+    let code = new_code(cx)?;
     let v1::MakeJoinCodeRequest { owner, valid_ms, uses } = request;
     check_owner(&owner)?;
-    let mut secret = [0; SECRET_BYTES];
-    cx.io.fill_random(&mut secret);
-    let code = JoinCode::new(secret, key);
     let make = v1::MakeJoinCode { code: code.hash().to_vec().into(), owner: owner.clone(), valid_ms, uses };
     if MakeJoinCode::try_from(make.clone()).is_err() {
         return Err(Status::invalid_argument(format!(
@@ -39,21 +31,61 @@ pub(super) async fn make(
             VALID_MS_MAX / (24 * 3_600_000)
         )));
     }
-    let v1::JoinCodeMade { number, expires_at_ms } =
-        propose(cx, cx.log.new_request(), make, Asked::JoinCode, None).await?;
-    tracing::info!(number, owner, uses, "an operator has made a join code");
+    let made = propose(cx, cx.log.new_request(), make, Asked::JoinCode, None).await?;
+    tracing::info!(number = made.number, owner, uses, "an operator has made a join code");
+    Ok(reply(cx, &code, made, v1::MakeJoinCodeRequest { owner, valid_ms, uses }))
+}
+
+pub(super) async fn make_for_hub(cx: &AdminContext, valid_ms: u64) -> Result<v1::MakeJoinCodeReply, Status> {
+    let code = new_code(cx)?;
+    if !(1..=HUB_VALID_MS_MAX).contains(&valid_ms) {
+        return Err(Status::invalid_argument(
+            "a code for a hub is valid for an hour at most, because it yields the group's secrets",
+        ));
+    }
+    if cx.config.admin_token.is_none() {
+        return Err(Status::failed_precondition(
+            "new hubs are admitted by the admin token: start all hubs with the same --admin-token",
+        ));
+    }
+    let hash = hash_of_hub_token(code.hub_token().as_bytes()).unwrap_or_default();
+    let node_id_min = cx.mesh.group.all().iter().map(|hub| hub.node_id).max().unwrap_or(0).saturating_add(1);
+    let make = v1::MakeHubCode { code: hash.to_vec().into(), valid_ms, node_id_min };
+    let made = propose(cx, cx.log.new_request(), make, Asked::JoinCode, None).await?;
+    tracing::info!(number = made.number, "an operator has made a code for a hub");
+    Ok(reply(cx, &code, made, v1::MakeJoinCodeRequest { owner: "hub".to_owned(), valid_ms, uses: 1 }))
+}
+
+fn new_code(cx: &AdminContext) -> Result<JoinCode, Status> {
+    let key = cx.group_key.ok_or_else(|| {
+        Status::failed_precondition(
+            "peers know hubs by the key in a join code, and without --group-secret these hubs have none: start all of them with \
+             the same one. Until then peers on this machine join with the hubs' --join-token",
+        )
+    })?;
+    let mut secret = [0; SECRET_BYTES];
+    cx.io.fill_random(&mut secret);
+    Ok(JoinCode::new(secret, key))
+}
+
+fn reply(
+    cx: &AdminContext,
+    code: &JoinCode,
+    made: v1::JoinCodeMade,
+    asked: v1::MakeJoinCodeRequest,
+) -> v1::MakeJoinCodeReply {
     let hubs = cx.mesh.group.all().into_iter().map(|hub| hub.grpc_addr).filter(|at| !at.is_empty());
     let hubs: Vec<String> = hubs.take(HUBS_MAX).collect();
     let info = v1::JoinCodeInfo {
-        number,
-        owner,
+        number: made.number,
+        owner: asked.owner,
         state: JoinCodeState::Good.into(),
-        uses,
+        uses: asked.uses,
         peers: Vec::new(),
-        made_at_ms: expires_at_ms.saturating_sub(valid_ms),
-        expires_at_ms,
+        made_at_ms: made.expires_at_ms.saturating_sub(asked.valid_ms),
+        expires_at_ms: made.expires_at_ms,
     };
-    Ok(v1::MakeJoinCodeReply { code: format!("{}/{code}", hubs.join(",")), info: Some(info) })
+    v1::MakeJoinCodeReply { code: format!("{}/{code}", hubs.join(",")), info: Some(info) }
 }
 
 pub(super) async fn list(cx: &AdminContext) -> v1::ListJoinCodesReply {

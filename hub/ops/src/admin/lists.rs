@@ -5,6 +5,7 @@ use std::{cmp::Reverse, collections::BTreeMap, ops::ControlFlow, time::Duration}
 use futures::{StreamExt, future::ready, stream};
 use loop_atomjump::Rule;
 use loop_hub_fleet::{
+    content::{COPIES_MIN, files_held, short_of_copies},
     mesh::presence::PeerLocation,
     placement::{
         balance::Patience,
@@ -12,7 +13,7 @@ use loop_hub_fleet::{
     },
 };
 use loop_proto::{
-    ids::{ForumId, ForumKey, PeerId},
+    ids::{ForumId, ForumKey, HubId, PeerId},
     time::millis,
     v1,
 };
@@ -42,7 +43,10 @@ pub(super) async fn peers(cx: &AdminContext) -> Vec<v1::PeerInfo> {
             let peer = state.peer(id)?;
             Some(peer_info(state, peer, own, present.get(&id), &cx.fleet.policy.patience(state)))
         });
+        let is_draining = info.as_ref().is_some_and(|info| info.state() == v1::PeerState::Draining);
+        let count = is_draining.then(|| cx.log.read(|state| short_of_copies(state, id, COPIES_MIN)));
         peers.extend(info.map(|info| v1::PeerInfo {
+            files_to_move: count.map_or(0, |count| count()),
             copied: cx.mesh.presence.is_copied(id),
             requests_per_minute: rates.get(&id).copied().unwrap_or(0),
             ..info
@@ -87,6 +91,8 @@ fn peer_info(
         requests: status.requests,
         joining,
         sole_copies,
+        anchor_of: peer.anchor_of.map_or(0, HubId::get),
+        files: files_held(state, peer.id),
         // What the log knows of it is a moment old: who is here is not away.
         away_ms: at.is_none().then(|| peer.attendance.away_ms(patience.now).unwrap_or(0)),
         present_permille: peer.attendance.present_permille(patience.now),
@@ -105,7 +111,7 @@ fn peer_info(
 }
 
 /// Whether `peer`'s copy is up to date, and no other one is known to be: a peer that is away may return with an outdated one.
-fn is_sole_copy(state: &HubState, forum: &Forum, peer: PeerId) -> bool {
+pub(super) fn is_sole_copy(state: &HubState, forum: &Forum, peer: PeerId) -> bool {
     let counts = |other: PeerId| other == peer || state.peer(other).is_some_and(Peer::is_present);
     let current =
         forum.replicas.iter().filter(|replica| replica.joining().is_none() && !replica.is_outdated());
@@ -197,11 +203,16 @@ pub(super) async fn titles(cx: &AdminContext, forum_ids: Vec<u32>) -> Vec<v1::Fo
 struct Look<'a> {
     cx: &'a AdminContext,
     cursors: BTreeMap<PeerId, u64>,
+    replicas: usize,
 }
 
 impl<'a> Look<'a> {
     fn now(cx: &'a AdminContext) -> Self {
-        Self { cx, cursors: cx.mesh.presence.cursors() }
+        Self {
+            cx,
+            cursors: cx.mesh.presence.cursors(),
+            replicas: cx.log.read(|state| cx.fleet.policy.replicas_in(state)),
+        }
     }
 
     fn live<'b>(&'b self, forum: &'b Forum) -> impl Iterator<Item = PeerId> + 'b {
@@ -209,7 +220,7 @@ impl<'a> Look<'a> {
     }
 
     fn wanted(&self, forum: &Forum) -> usize {
-        wanted(forum, self.cx.fleet.policy.replicas)
+        wanted(forum, self.replicas)
     }
 
     /// Whether a forum has fewer live copies than wanted.

@@ -21,6 +21,7 @@ use openraft::{ChangeMembers, Instant, RaftMetrics, ServerState, async_runtime::
 use tonic::{Request, Status};
 
 use super::{
+    anchors,
     context::AdminContext,
     pass_on::{self, Leader},
 };
@@ -274,8 +275,13 @@ pub(super) async fn remove_hub(
         return pass_on::to_leader(cx, request, v1::RemoveHubRequest { node_id: id }, ask).await;
     }
     may_go(cx, id)?;
+    let anchor = anchors::leaving_with(cx, id)?;
     if id != cx.mesh.group.own_id() {
-        return dismiss(cx, id).await;
+        let reply = dismiss(cx, id).await?;
+        if let Some(anchor) = anchor {
+            anchors::remove(cx, anchor).await;
+        }
+        return Ok(reply);
     }
     // It could not see its own end through: whoever leads next does. That is a new question, also if a follower has passed this one on.
     transfer_leadership(&cx.raft, &cx.mesh.group, Standing::Away).await;

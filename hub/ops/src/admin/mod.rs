@@ -5,12 +5,14 @@
 //! what to do next. Never sends a forum's name or a session id.
 
 mod accounts;
+mod anchors;
 mod bounds;
 mod changes;
 mod content;
 mod context;
 mod copies;
 mod desk;
+mod enrolment;
 mod evidence;
 mod guard;
 mod import;
@@ -33,5 +35,6 @@ mod waits_for;
 
 pub use context::AdminContext;
 pub use desk::desk;
+pub use enrolment::Enrolment;
 pub use guard::{Guard, Refused};
 pub use service::mount;

@@ -68,6 +68,8 @@ dispatch! { |cx, call|
     trust_peer(TrustPeerRequest) -> TrustPeerReply = changes::trust_peer(cx, call.into_inner()).await?;
     make_join_code(MakeJoinCodeRequest) -> MakeJoinCodeReply =
         join_codes::make(cx, call.into_inner()).await?;
+    make_hub_code(MakeHubCodeRequest) -> MakeJoinCodeReply =
+        join_codes::make_for_hub(cx, call.into_inner().valid_ms).await?;
     list_join_codes(ListJoinCodesRequest) -> ListJoinCodesReply = join_codes::list(cx).await;
     revoke_join_code(RevokeJoinCodeRequest) -> RevokeJoinCodeReply =
         join_codes::revoke(cx, call.into_inner()).await?;
@@ -79,6 +81,8 @@ dispatch! { |cx, call|
     list_bounds(ListBoundsRequest) -> ListBoundsReply = bounds::list(cx);
     change_bounds(ChangeBoundsRequest) -> ListBoundsReply = bounds::change(cx, call.into_inner()).await?;
     list_content(ListContentRequest) -> ListContentReply = content::list(cx, call.into_inner()).await?;
+    list_images(ListImagesRequest) -> ListImagesReply = content::images(cx, call.into_inner());
+    read_content(ReadContentRequest) -> ReadContentReply = content::read(cx, &call.into_inner().path).await?;
     publish_content(PublishContentRequest) -> PublishContentReply =
         content::publish(cx, call.into_inner()).await?;
     remove_content(RemoveContentRequest) -> RemoveContentReply =

@@ -25,6 +25,8 @@ pub struct Census {
     pub last: Sample,
     /// Whose serving copies lack records.
     pub gaps: Sample,
+    /// Without a live copy on an anchor, in a group that has anchors.
+    pub without_anchor: u64,
 }
 
 /// Some of many forums, and the peers that matter to them.

@@ -18,7 +18,12 @@ use tokio_util::sync::CancellationToken;
 use tonic::server::NamedService;
 use tonic_health::{ServingStatus, server::HealthReporter};
 
-use super::{census::Census, problems, seen::Health};
+use super::{
+    census::Census,
+    files::{FileCensus, Holders},
+    problems,
+    seen::Health,
+};
 
 /// How often gRPC's health service is told.
 const TELL_EVERY: Duration = Duration::from_millis(100);
@@ -37,7 +42,13 @@ impl Health {
     /// Runs until shutdown.
     pub async fn run(&self, shutdown: CancellationToken) {
         let all = async {
-            tokio::join!(self.probe(), self.measure_progress(), self.log_problems(), self.walk_often())
+            tokio::join!(
+                self.probe(),
+                self.measure_progress(),
+                self.log_problems(),
+                self.walk_often(),
+                self.walk_files()
+            )
         };
         tokio::select! {
             biased;
@@ -136,9 +147,14 @@ impl Health {
         let cursors = self.mesh.presence.cursors();
         let cursor = |peer: PeerId| cursors.get(&peer).copied();
         let seen: Vec<(ForumId, bool)> = self.log.read(|state| {
+            let replicas = self.fleet.policy.replicas_in(state);
+            let anchors: Vec<PeerId> =
+                state.peers().filter(|peer| peer.is_anchor()).map(|peer| peer.id).collect();
             let look = |forum: &Forum| {
                 let live: Vec<PeerId> = liveness::live(forum, cursor).collect();
-                let wanted = wanted(forum, self.fleet.policy.replicas);
+                let is_anchored = anchors.is_empty() || live.iter().any(|peer| anchors.contains(peer));
+                census.without_anchor += u64::from(!is_anchored);
+                let wanted = wanted(forum, replicas);
                 (forum.id, census.count(forum, &live, wanted, |peer| cursor(peer).is_some()))
             };
             state.forums_after(after).take(PORTION).map(look).collect()
@@ -146,6 +162,33 @@ impl Health {
         let (mut below, now) = (self.below.lock(), Instant::now());
         seen.iter().for_each(|(forum, is_below)| below.note(*forum, *is_below, now));
         seen.last().map(|(last, _)| *last).filter(|_| seen.len() == PORTION)
+    }
+
+    /// Looks at all files, in portions and without the state's lock, as often as the same share of a processor allows.
+    async fn walk_files(&self) {
+        loop {
+            let connected = self.mesh.presence.cursors().into_keys().collect();
+            let (peers, published, images) = self.log.read(|state| {
+                (Holders::new(state, connected), state.manifest().clone(), state.uploads().clone())
+            });
+            let (mut census, mut busy, mut began_at) =
+                (FileCensus::default(), Duration::ZERO, Instant::now());
+            let files = published
+                .after("")
+                .map(|(_, file)| [file; 2])
+                .chain(images.after(None).map(|(_, image)| image.files()));
+            for (count, files) in (1_usize..).zip(files) {
+                census.count(&files, &peers);
+                if count.is_multiple_of(PORTION) {
+                    busy += began_at.elapsed();
+                    tokio::task::yield_now().await;
+                    began_at = Instant::now();
+                }
+            }
+            drop((published, images));
+            *self.files.lock() = census;
+            sleep((busy * PAUSE_FACTOR).max(WALK_EVERY)).await;
+        }
     }
 
     /// Keeps gRPC's health service to the truth until shutdown, and says then that nothing is served any more. A peer may connect to a

@@ -7,6 +7,7 @@
 mod below;
 mod census;
 mod duties;
+mod files;
 mod gauges;
 mod grpc;
 mod problems;

@@ -147,6 +147,7 @@ pub fn report(facts: &Facts) -> v1::HealthReport {
         problems,
         not_urgent: can_wait,
         may_fail: u32::try_from(facts.may_fail()).ok(),
+        ..Default::default()
     }
 }
 

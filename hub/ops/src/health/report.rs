@@ -15,14 +15,19 @@ use tokio::time::Instant;
 
 use super::{
     census::{Sample, add_some},
+    files::FileCensus,
     gauges,
     problems::{self, Ailing, Copies, Disks, Facts, NamedPeer},
     progress::TASK_OVERDUE,
     seen::{Health, Walked},
 };
+use crate::usage;
 
 /// Overdue tasks that one report looks at. Forums whose peers are all away may have many.
 const OVERDUE_TASKS_MAX: usize = 1024;
+
+const ONE_COPY: &str = "there is one copy of everything, on one machine: save it with `hubctl backup DIR`, or add machines with \
+                        `hubctl invite` and `hubctl hub invite`";
 
 impl Health {
     /// How well the group serves, as this hub sees it. The gauges say the same from then on.
@@ -40,7 +45,43 @@ impl Health {
             report.problems.push(stuck);
             report.not_urgent += 1;
         }
+        let warnings = self.log.read(usage::warnings);
+        report.not_urgent += warnings.len() as u64;
+        report.problems.extend(warnings);
+        // Whoever is cut off cannot know which copies others see.
+        if report.quorum {
+            self.add_copies(&mut report, facts.peers_connected > 0);
+        }
         report
+    }
+
+    /// Adds what is known of files and anchors.
+    fn add_copies(&self, report: &mut v1::HealthReport, has_peers: bool) {
+        let FileCensus { without_anchor: images, unreachable, lost } = *self.files.lock();
+        let forums = self.walked().map_or(0, |walked| walked.census.without_anchor);
+        (report.forums_without_anchor, report.images_without_anchor) = (forums, images);
+        if unreachable > 0 && has_peers {
+            let urgent = report.problems.len() - report.not_urgent as usize;
+            let problem = format!(
+                "{unreachable} images or published files cannot be shown, because all their peers are away (`hubctl peers`)"
+            );
+            report.problems.insert(urgent, problem);
+        }
+        let is_alone = self.log.read(|state| {
+            let mut staying = state.peers().filter(|peer| peer.stays());
+            staying.next().is_some_and(Peer::is_anchor) && staying.next().is_none()
+        });
+        let notes = [
+            is_alone.then(|| ONE_COPY.to_owned()),
+            (forums + images > 0).then(|| {
+                format!(
+                    "{forums} forums and {images} images or files have no copy on an anchor that is connected, so they depend on \
+                     volunteers. Anchors get copies while they have room (--anchor-disk-mib)"
+                )
+            }),
+            (lost > 0).then(|| format!("{lost} images or published files were only on peers that are removed: `hubctl peer resume` brings those back")),
+        ];
+        report.notes = notes.into_iter().flatten().collect();
     }
 
     /// The same for whoever may ask at any rate: as it was a moment ago.

@@ -32,7 +32,7 @@
     /** For how long nothing was answered, milliseconds. */
     trouble: () => (state === 'connected' ? 0 : Date.now() - troubleSince),
     /** An answer came, or none. One that the hub refuses is an answer. */
-    heard: (answer) => turn(answer.status === 0 ? 'offline' : answer.status >= 500 ? 'unserved' : 'connected'),
+    heard: (answer) => turn(answer.status === 0 ? 'offline' : answer.status >= 500 ? chat.outageOf(answer) : 'connected'),
     isSlow: () => turn(state === 'connected' ? 'slow' : state),
     isMoving: () => turn('moving'),
     onReturn: (listener) => listeners.push(listener),

@@ -75,10 +75,16 @@
   /** Whether it makes sense to send the same again. */
   chat.mayComeRight = (answer) => answer.status === 0 || answer.status >= 500 || [408, 429].includes(answer.status);
 
+  /** The word for an answer that served nothing. The hub's sentences about peers that are away are in English only. */
+  chat.outageOf = (answer) => (/no peer that holds|when a peer returns/.test(answer.sentence) ? 'deserted' : 'unserved');
+
   /** What to tell somebody whose question was not answered. */
   chat.refusalOf = (answer) => {
     if (answer.status === 429) {
       return chat.text('too-many-tries', answer.waitSeconds || 10);
+    }
+    if (chat.outageOf(answer) === 'deserted') {
+      return chat.text('deserted');
     }
     return answer.sentence || chat.text(answer.status ? 'unserved' : 'offline');
   };

@@ -11,7 +11,7 @@ use loop_proto::{
 
 use super::{
     super::{
-        accounts::{ACCOUNTS_MAX, Account},
+        accounts::Account,
         command::{ChangeForum, GrantForum, LogIn, OpenAccount, SetPassword, Subscribe, Subscriber},
         evolve::Change,
         forum::{Access, Forum},
@@ -46,8 +46,8 @@ pub(super) fn log_in(state: &HubState, command: LogIn) -> Decided {
             (BegunSession::known(session, record), account.clone())
         }
         None if opens && !state.accounts.is_taken(&email) => {
-            if state.accounts.len() >= ACCOUNTS_MAX {
-                return Err(full(ACCOUNTS_MAX as u64));
+            if state.accounts.len() as u64 >= state.bounds.accounts_max {
+                return Err(full(state.bounds.accounts_max));
             }
             // Whoever has an account already gets another user with another one.
             let is_free = state.live_session(&session).is_none_or(|record| record.email.is_empty());
@@ -128,8 +128,8 @@ pub(super) fn open_account(state: &HubState, command: OpenAccount) -> Decided {
     if u64::from(user) >= state.next_user {
         return Err(rejection(RejectionCode::Malformed, user.into(), state.next_user));
     }
-    if state.accounts.len() >= ACCOUNTS_MAX {
-        return Err(full(ACCOUNTS_MAX as u64));
+    if state.accounts.len() as u64 >= state.bounds.accounts_max {
+        return Err(full(state.bounds.accounts_max));
     }
     let (opened_at, name) = (state.now, String::new());
     let account = Account { email, user, password, passwords: 0, opened_at, is_confirmed, name };

@@ -13,6 +13,7 @@ use super::{
         command::{ForumAside, KeepAside},
         evolve::Change,
         forum::Forum,
+        level,
         proposals::ProposalOutcome,
         record::{FactsBody, Record, RecordBody},
         state::HubState,
@@ -20,7 +21,8 @@ use super::{
     decision::{Decided, Decision, full, next_record},
 };
 
-/// A forum whose facts do not fit is left out: the log goes on to wait for it, and whoever has proposed this sees so.
+/// Below [`level::DESERTED_SHARE`], a forum whose facts do not fit is left out and the log goes on to wait for it. From there on it is
+/// taken in any case: its facts are in memory already, and in the log they would hold back every record behind them.
 pub(super) fn keep_aside(state: &HubState, command: KeepAside) -> Decision {
     let mut changes = Vec::new();
     if state.durable_watermark <= command.watermark {
@@ -35,7 +37,7 @@ pub(super) fn keep_aside(state: &HubState, command: KeepAside) -> Decision {
             continue;
         };
         let sum = (records + kept.records().len(), bytes + kept.bytes());
-        if state.aside.has_room(sum.0, sum.1) {
+        if state.level >= level::DESERTED_SHARE || state.aside.has_room(sum.0, sum.1) {
             (records, bytes) = sum;
             begun.insert(begin.forum, kept);
         }

@@ -2,10 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use loop_proto::{
-    content::{FILES_MAX, HOLDERS_MAX},
-    uploads::UploadName,
-};
+use loop_proto::{content::HOLDERS_MAX, uploads::UploadName};
 
 use super::{
     super::{
@@ -22,8 +19,8 @@ pub(super) fn publish(state: &HubState, files: BTreeMap<String, ContentFile>) ->
         known_peer(state, *peer)?;
     }
     let new = files.keys().filter(|path| state.manifest.get(path).is_none()).count();
-    if state.manifest.len() + new > FILES_MAX {
-        return Err(full(FILES_MAX as u64));
+    if (state.manifest.len() + new) as u64 > state.bounds.published_files_max {
+        return Err(full(state.bounds.published_files_max));
     }
     let changed = files.into_iter().filter(|(path, file)| state.manifest.get(path) != Some(file));
     let changes = changed.map(|(path, file)| Change::ContentPublished { path, file }).collect();

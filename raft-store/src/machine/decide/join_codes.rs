@@ -8,7 +8,7 @@ use loop_proto::{
 use super::{
     super::{
         evolve::Change,
-        join_codes::{CODES_MAX, CodeStep, JoinCode, MakeJoinCode},
+        join_codes::{CODES_MAX, CodeHash, CodeStep, HubSeat, JoinCode, MakeHubCode, MakeJoinCode},
         state::HubState,
     },
     decision::{Decided, Decision, exhausted, full, rejection},
@@ -16,6 +16,22 @@ use super::{
 
 /// The same code again is one whose maker did not hear the answer.
 pub(super) fn make(state: &HubState, command: MakeJoinCode) -> Decided {
+    make_for(state, command, None)
+}
+
+pub(super) fn make_for_hub(state: &HubState, command: &MakeHubCode) -> Decided {
+    let MakeHubCode { hash, valid_ms, node_id_min } = *command;
+    let node_id = state.join_codes.last_hub.checked_add(1).ok_or_else(exhausted)?.max(node_id_min);
+    let command = MakeJoinCode { hash, owner: format!("hub h{node_id}"), valid_ms, uses: 1 };
+    make_for(state, command, Some(HubSeat { node_id, claimant: None }))
+}
+
+pub(super) fn redeem(state: &HubState, code: &CodeHash, claimant: [u8; 32]) -> Decided {
+    let (number, _) = state.join_codes.hub_seat(code, &claimant, state.now).map_err(not_good)?;
+    Ok(Decision::done(vec![Change::JoinCodeStepped(CodeStep::Redeemed(number, claimant))]))
+}
+
+fn make_for(state: &HubState, command: MakeJoinCode, hub: Option<HubSeat>) -> Decided {
     let made = |number, expires_at: HubTime| {
         Kind::JoinCodeMade(v1::JoinCodeMade { number, expires_at_ms: expires_at.0 })
     };
@@ -30,8 +46,16 @@ pub(super) fn make(state: &HubState, command: MakeJoinCode) -> Decided {
     }
     let MakeJoinCode { hash, owner, valid_ms, uses } = command;
     let expires_at = HubTime(state.now.0.saturating_add(valid_ms));
-    let code =
-        JoinCode { hash, owner, uses, made_at: state.now, expires_at, is_revoked: false, peers: Vec::new() };
+    let code = JoinCode {
+        hash,
+        owner,
+        uses,
+        made_at: state.now,
+        expires_at,
+        is_revoked: false,
+        peers: Vec::new(),
+        hub,
+    };
     changes.push(Change::JoinCodeStepped(CodeStep::Made(code)));
     Ok(Decision { answer: made(number, expires_at), changes })
 }

@@ -29,6 +29,7 @@ use loop_proto::{
 };
 
 use self::decision::{Decided, check_room};
+use self::replicas::confirm_replica;
 use super::{
     bounds::LOG_BUDGETS_FOR_STEPS,
     command::{Command, Stamped},
@@ -77,9 +78,7 @@ pub(super) fn decide(state: &HubState, stamped: Stamped) -> Decided {
         Command::HoldContent(command) => content::hold(state, &command),
         Command::RemoveContent(paths) => Ok(content::remove(state, paths)),
         Command::NotePresence(peers) => Ok(peers::note_presence(state, peers)),
-        Command::ConfirmReplica { forum, peer, audit } => {
-            replicas::confirm_replica(state, forum, peer, audit)
-        }
+        Command::ConfirmReplica { forum, peer, audit } => confirm_replica(state, forum, peer, audit),
         Command::ReinstateReplica { forum, peer } => replicas::reinstate_replica(state, forum, peer),
         Command::SetBounds(command) => settings::set_bounds(state, &command),
         Command::RaiseLevel(level) => Ok(settings::raise_level(state, request, level)),
@@ -107,6 +106,10 @@ pub(super) fn decide(state: &HubState, stamped: Stamped) -> Decided {
         Command::RepairMessages(command) => gaps::repair_messages(state, command),
         Command::NoteRepair(command) => gaps::note_repair(state, &command),
         Command::AcceptLoss(forum) => gaps::accept_loss(state, forum),
+        Command::RegisterAnchor { hub, secret_hash } => peers::register_anchor(state, hub, secret_hash),
+        Command::MakeHubCode(command) => join_codes::make_for_hub(state, &command),
+        Command::RedeemHubCode { code, claimant } => join_codes::redeem(state, &code, claimant),
+        Command::RestoreUploads(restored) => uploads::restore(state, restored),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use loop_proto::{
-    ids::PeerId,
+    ids::{HubId, PeerId},
     v1::{self, outcome::Kind},
 };
 
@@ -16,7 +16,7 @@ use super::{
         invitations::InvitationStatus,
         join_codes::CodeStep,
         level,
-        peers::{Peer, PeerState},
+        peers::{ANCHORS_OWNER, Peer, PeerState},
         state::HubState,
     },
     decision::{Decided, Decision, exhausted, full, known_peer, next_record},
@@ -41,13 +41,7 @@ pub(super) fn register_peer(state: &HubState, command: RegisterPeer) -> Decided 
     };
     let peer = match known {
         Some(peer) => peer.clone(),
-        None => {
-            let id = match state.peers.len() as u64 >= state.bounds.peers_max {
-                true => free_place(state).ok_or_else(|| full(state.bounds.peers_max))?,
-                false => state.peers.next_id().ok_or_else(exhausted)?,
-            };
-            Peer::new(id, secret_hash, state.now, Attendance::joined(state.elapsed_time()))
-        }
+        None => new_peer(state, secret_hash)?,
     };
     let peer = Peer { name, owner, by_token, network, ..peer };
     let answer = Kind::PeerRegistered(v1::PeerRegistered { peer_id: peer.id.get() });
@@ -55,6 +49,27 @@ pub(super) fn register_peer(state: &HubState, command: RegisterPeer) -> Decided 
     let used = first.map(|(number, _)| Change::JoinCodeStepped(CodeStep::Used(number, peer.id)));
     let registered = (known != Some(&peer)).then(|| Change::PeerRegistered(peer));
     Ok(Decision { answer, changes: registered.into_iter().chain(used).collect() })
+}
+
+fn new_peer(state: &HubState, secret_hash: [u8; 32]) -> Result<Peer, v1::Rejection> {
+    let id = match state.peers.len() as u64 >= state.bounds.peers_max {
+        true => free_place(state).ok_or_else(|| full(state.bounds.peers_max))?,
+        false => state.peers.next_id().ok_or_else(exhausted)?,
+    };
+    Ok(Peer::new(id, secret_hash, state.now, Attendance::joined(state.elapsed_time())))
+}
+
+/// A hub has one anchor: one that has lost its identity becomes an ordinary peer that is away.
+pub(super) fn register_anchor(state: &HubState, hub: HubId, secret_hash: [u8; 32]) -> Decided {
+    let known = state.peer_by_secret_hash(&secret_hash);
+    let peer = known.cloned().map_or_else(|| new_peer(state, secret_hash), Ok)?;
+    let (name, owner) = (format!("anchor-{hub}"), ANCHORS_OWNER.to_owned());
+    let peer = Peer { name, owner, by_token: None, anchor_of: Some(hub), ..peer };
+    let answer = Kind::PeerRegistered(v1::PeerRegistered { peer_id: peer.id.get() });
+    let former = state.peers().filter(|other| other.anchor_of == Some(hub) && other.id != peer.id);
+    let mut changed: Vec<Peer> = former.map(|other| Peer { anchor_of: None, ..other.clone() }).collect();
+    changed.extend((known != Some(&peer)).then_some(peer));
+    Ok(Decision { answer, changes: changed.into_iter().map(Change::PeerRegistered).collect() })
 }
 
 /// How many of those who are gone are looked at for one that has no file.
@@ -75,7 +90,8 @@ fn free_place(state: &HubState) -> Option<PeerId> {
     let mut free: Vec<&Peer> = state.peers.iter().filter(is_free).collect();
     free.sort_unstable_by_key(|peer| (peer.attendance.present_ms(now), peer.id));
     let mut free: Vec<PeerId> = free.into_iter().take(LOOKED_AT_MAX).map(|peer| peer.id).collect();
-    for file in state.manifest.files().chain(state.uploads.files()) {
+    free.retain(|peer| state.uploads.count_held_by(*peer) == 0);
+    for file in state.manifest.files() {
         free.retain(|peer| !file.holders.contains(peer));
         if free.is_empty() {
             return None;

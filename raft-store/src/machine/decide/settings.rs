@@ -50,6 +50,10 @@ impl HubState {
             "receipts" => counts.receipts as u64,
             "receipts-bytes" => counts.receipts_bytes,
             "typing" => counts.open_messages as u64,
+            "images" => counts.uploads as u64,
+            "accounts" => counts.accounts as u64,
+            "fingerprints" => counts.known_messages as u64,
+            "published-files" => counts.content_files as u64,
             _ => 0,
         };
         value.clamp(bound.least.max(kept).min(bound.most), bound.most)

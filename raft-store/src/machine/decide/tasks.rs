@@ -104,6 +104,12 @@ fn check_task_bounds(state: &HubState, forum: &Forum, request_bytes: u64) -> Res
     if state.tasks.open_tasks().len() as u64 >= bounds.open_tasks_max {
         return Err(full(bounds.open_tasks_max));
     }
+    // Their tasks stay open until a peer returns, so all of them together get half of the room.
+    let is_half_full = state.tasks.open_tasks().len() as u64 >= bounds.open_tasks_max / 2
+        || state.tasks.open_bytes() >= bounds.open_tasks_bytes_max / 2;
+    if is_half_full && state.level >= level::DESERTED_SHARE && state.is_deserted(forum) {
+        return Err(full(bounds.open_tasks_max / 2));
+    }
     if forum.open_tasks.len() as u64 >= bounds.open_tasks_per_forum_max {
         return Err(full(bounds.open_tasks_per_forum_max));
     }

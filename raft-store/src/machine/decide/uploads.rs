@@ -1,11 +1,11 @@
-//! Uploaded pictures: whose each is, which one makes room for it, and which of them messages name.
+//! Uploaded pictures: whose each is, whether there is room for it, and which of them messages name.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use loop_proto::{
     ids::{ForumId, MessageId},
     uploads::{UploadName, Variant},
-    v1::{self, outcome::Kind},
+    v1::{self, RejectionCode, outcome::Kind},
 };
 
 use super::{
@@ -13,9 +13,12 @@ use super::{
         evolve::Change,
         level,
         state::HubState,
-        uploads::{BYTES_OF_ACCOUNT_MAX, BYTES_OF_VISITOR_MAX, StoreUpload, Upload, UploadStep},
+        uploads::{
+            StoreUpload, Upload, UploadLimit, UploadStep,
+            eviction::{BYTES_OF_ACCOUNT_MAX, BYTES_OF_VISITOR_MAX},
+        },
     },
-    decision::{Decided, Decision, check_room_for_work, known_forum, known_peer},
+    decision::{Decided, Decision, check_room_for_work, known_forum, known_peer, rejection},
     session::BegunSession,
 };
 
@@ -34,14 +37,24 @@ pub(super) fn store(state: &HubState, command: StoreUpload) -> Decided {
         return Ok(Decision::unchanged(answer));
     }
     let now = state.elapsed_time();
-    let going: BTreeSet<UploadName> = if state.level >= level::PICTURES_OF_MESSAGES {
+    let going: BTreeSet<UploadName> = if state.level >= level::LASTING_UPLOADS {
+        state.check_upload(Some(&session.record), small.size + large.size).map_err(reached)?;
+        BTreeSet::new()
+    } else if state.level >= level::PICTURES_OF_MESSAGES {
         let is_visitor = session.record.email.is_empty();
         let bytes_max = if is_visitor { BYTES_OF_VISITOR_MAX } else { BYTES_OF_ACCOUNT_MAX };
         state.uploads.evicted_by_bytes(user, small.size + large.size, bytes_max, now)
     } else {
         state.uploads.evicted_by_count(user, now).into_iter().collect()
     };
-    let upload = Upload { small, large, stored_at: now, forums: BTreeSet::new(), messages: BTreeMap::new() };
+    let upload = Upload {
+        small,
+        large,
+        stored_at: now,
+        forums: BTreeSet::new(),
+        messages: BTreeMap::new(),
+        is_pinned: false,
+    };
     let steps = going.into_iter().map(UploadStep::Removed).chain([UploadStep::Stored(name, upload)]);
     let changes = session.changes(state).into_iter().chain(steps.map(Change::UploadStepped));
     Ok(Decision { answer, changes: changes.collect() })
@@ -58,7 +71,64 @@ pub(super) fn named_by(
         return Vec::new();
     }
     let steps = names.iter().filter_map(|name| state.uploads.named_by(*name, message, forum));
-    steps.map(Change::UploadStepped).collect()
+    let is_known =
+        |step: &UploadStep| state.level >= level::LASTING_UPLOADS || !matches!(step, UploadStep::Pinned(_));
+    steps.filter(is_known).map(Change::UploadStepped).collect()
+}
+
+/// Limits of users do not apply: these pictures were acknowledged once.
+pub(super) fn restore(state: &HubState, restored: BTreeMap<UploadName, Upload>) -> Decided {
+    let new = restored.keys().filter(|name| state.uploads.upload(**name).is_none()).count();
+    if (state.uploads.len() + new) as u64 > state.bounds.images_max {
+        return Err(reached((UploadLimit::All, state.bounds.images_max)));
+    }
+    let mut changes = Vec::with_capacity(restored.len());
+    for (name, upload) in restored {
+        upload
+            .files()
+            .iter()
+            .flat_map(|file| &file.holders)
+            .try_for_each(|peer| known_peer(state, *peer).map(drop))?;
+        upload.named_in().try_for_each(|forum| known_forum(state, forum).map(drop))?;
+        let upload = match state.uploads.upload(name) {
+            Some(known) => known.clone().merged(upload),
+            None => Upload { stored_at: state.elapsed_time(), ..upload },
+        };
+        changes.push(Change::UploadStepped(UploadStep::Stored(name, upload)));
+    }
+    Ok(Decision::done(changes))
+}
+
+fn reached((limit, bound): (UploadLimit, u64)) -> v1::Rejection {
+    rejection(RejectionCode::Full, limit as u64, bound)
+}
+
+impl HubState {
+    /// Whether the user of a session may store a picture of so many bytes; else the limit that refuses it, and its value.
+    pub fn check_upload(
+        &self,
+        session: Option<&v1::SessionRecord>,
+        bytes: u64,
+    ) -> Result<(), (UploadLimit, u64)> {
+        if self.level < level::LASTING_UPLOADS {
+            return Ok(());
+        }
+        let bounds = &self.bounds;
+        let (count, held) = session.map_or((0, 0), |session| self.uploads.usage_of(session.user_id));
+        let (of_bytes, bytes_max) = match session.is_some_and(|session| !session.email.is_empty()) {
+            true => (UploadLimit::BytesOfAccount, bounds.account_image_bytes_max),
+            false => (UploadLimit::BytesOfVisitor, bounds.visitor_image_bytes_max),
+        };
+        let limits = [
+            (UploadLimit::All, self.uploads.len() as u64 + 1, bounds.images_max),
+            (UploadLimit::OfUser, count + 1, bounds.user_images_max),
+            (of_bytes, held + bytes, bytes_max),
+        ];
+        limits
+            .into_iter()
+            .find(|(_, needed, most)| needed > most)
+            .map_or(Ok(()), |(limit, _, most)| Err((limit, most)))
+    }
 }
 
 pub(super) fn keep(state: &HubState, forum: ForumId, names: BTreeSet<UploadName>) -> Decided {

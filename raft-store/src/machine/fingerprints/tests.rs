@@ -160,6 +160,7 @@ fn where_there_is_no_more_room_old_messages_of_the_longest_forum_go_and_then_the
         let row = |id| v1::MessageStored { forum_id: forum, ..message(id, 1) };
         let facts: Vec<_> = ids.map(|id| v1::Fact { kind: Some(Kind::MessageStored(row(id))) }).collect();
         known.follow(id(forum), TaskId::new(record).unwrap(), &facts, is_first, true, HubTime(0));
+        known.shrink_to(ALL_MAX as u64);
         let is_complete = |forum| known.of(id(forum), false).map(|known| known.is_complete());
         (known.len(), is_complete(1001), is_complete(1000 + forums))
     };

@@ -4,6 +4,7 @@
 //! different sample each time. So a difference that affects decisions is noticed immediately, and any other
 //! after some rounds. The cost does not grow with the state.
 
+use loop_proto::uploads::UploadName;
 use prost::Message;
 
 use super::{
@@ -20,6 +21,8 @@ pub const COMPARED_EVERY: u64 = 2048;
 const RECORDS: u64 = 256;
 /// How many of a forum's newest messages, and of all that are known of it.
 const KNOWN: usize = 16;
+/// How many images.
+const UPLOADS: usize = 64;
 /// As many parts as the shared maps have.
 const PARTS: usize = super::super::shared::PARTS;
 
@@ -72,8 +75,7 @@ pub fn digest(state: &HubState, index: u64) -> u32 {
     invitations.for_each(|invitation| sum.frame(&Frame::Invitation(invitation)));
     let files = state.manifest.after("").skip(first).step_by(PARTS);
     files.for_each(|(path, file)| sum.frame(&Frame::Content(path, file)));
-    let uploads = state.uploads.iter().skip(first).step_by(PARTS);
-    uploads.for_each(|(name, upload)| sum.frame(&Frame::Upload(name, upload)));
+    sum.uploads(state, round);
     for (forum, kept) in state.aside.after(0).skip(first).step_by(PARTS) {
         sum.frame(&Frame::Aside(forum, kept));
         kept.records().last().into_iter().for_each(|record| sum.hasher.update(&record.encoded));
@@ -88,6 +90,17 @@ struct Sum {
 }
 
 impl Sum {
+    fn uploads(&mut self, state: &HubState, round: u64) {
+        let add = |(name, upload)| self.frame(&Frame::Upload(name, upload));
+        if state.level < level::LASTING_UPLOADS {
+            return state.uploads.iter().skip(round as usize % PARTS).step_by(PARTS).for_each(add);
+        }
+        // There may be millions, so the sample begins at a name and does not count its way there.
+        let number = round.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let user = u32::try_from(number % state.next_user).unwrap_or(0);
+        state.uploads.after(Some(UploadName { user, number })).take(UPLOADS).for_each(add);
+    }
+
     fn frame(&mut self, frame: &Frame<'_>) {
         self.buffer.clear();
         frame.put(&mut self.buffer);

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use loop_proto::{
-    ids::{ForumId, HubTime, MessageId, PeerId, RequestId, TaskId},
+    ids::{ForumId, HubId, HubTime, MessageId, PeerId, RequestId, TaskId},
     uploads::UploadName,
     v1,
 };
@@ -173,8 +173,10 @@ fn join_codes_frame(codes: &JoinCodes) -> JoinCodesFrame {
         expires_at_ms: code.expires_at.0,
         revoked: code.is_revoked,
         peers: code.peers.iter().map(|peer| peer.get()).collect(),
+        node_id: code.hub.map_or(0, |hub| hub.node_id),
+        claimant: code.hub.and_then(|hub| hub.claimant).map(|hash| Bytes::copy_from_slice(&hash)),
     };
-    JoinCodesFrame { codes: codes.iter().map(frame).collect(), last: codes.last }
+    JoinCodesFrame { codes: codes.iter().map(frame).collect(), last: codes.last, last_hub: codes.last_hub }
 }
 
 fn mail_frame(mail: &Mail) -> MailFrame {
@@ -242,6 +244,7 @@ fn peer_frame(peer: &Peer) -> PeerFrame {
         renewed_at_ms: peer.renewed_at.map(|at| at.0),
         by_token_ms: peer.by_token.map(|since| since.0),
         keeps_outdated: peer.keeps_outdated,
+        anchor_of: peer.anchor_of.map_or(0, HubId::get),
     }
 }
 

@@ -12,7 +12,7 @@ use super::{
         forum::{Access, Forum, Forums},
         gap::{Donor, Gap},
         invitations::{Invitation, InvitationStatus, Invitations},
-        join_codes::{self, JoinCode, JoinCodes},
+        join_codes::{self, HubSeat, JoinCode, JoinCodes},
         last_said::{LastSaid, Said},
         level,
         mail::{AskMail, AskedMail, Mail, Told},
@@ -38,7 +38,7 @@ use super::{
 };
 use loop_proto::{
     breakage::{self, Breakage},
-    ids::{ForumEpoch, ForumId, ForumKey, HubTime, MessageId, PeerId, RequestId, TaskId},
+    ids::{ForumEpoch, ForumId, ForumKey, HubId, HubTime, MessageId, PeerId, RequestId, TaskId},
     v1,
 };
 
@@ -155,10 +155,13 @@ fn read_mail(frame: MailFrame) -> Read<Mail> {
 }
 
 fn read_join_codes(frame: JoinCodesFrame) -> Read<JoinCodes> {
-    let mut read = JoinCodes { last: frame.last, ..JoinCodes::default() };
+    let mut read = JoinCodes { last: frame.last, last_hub: frame.last_hub, ..JoinCodes::default() };
     for frame in frame.codes {
         let peers: Option<Vec<PeerId>> = frame.peers.iter().map(|id| PeerId::new(*id)).collect();
+        let claimant = frame.claimant.map(|hash| join_codes::hash("claimant", &hash)).transpose();
+        let claimant = claimant.map_err(|_| bad("who has redeemed a hub code"))?;
         let code = JoinCode {
+            hub: (frame.node_id != 0).then_some(HubSeat { node_id: frame.node_id, claimant }),
             hash: join_codes::hash("hash", &frame.hash).map_err(|_| bad("a join code's hash"))?,
             owner: frame.owner,
             uses: frame.uses,
@@ -208,6 +211,7 @@ fn read_peers(frames: &mut Reader<'_>, count: u64, peers: &mut Peers) -> Read<()
                 at: HubTime(frame.at_ms),
             }),
             keeps_outdated: frame.keeps_outdated,
+            anchor_of: HubId::new(frame.anchor_of),
         });
     }
     Ok(())

@@ -96,6 +96,8 @@ pub(super) struct JoinCodesFrame {
     pub codes: Vec<JoinCodeFrame>,
     #[prost(uint32, tag = "2")]
     pub last: u32,
+    #[prost(uint64, tag = "3")]
+    pub last_hub: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -116,6 +118,11 @@ pub(super) struct JoinCodeFrame {
     pub revoked: bool,
     #[prost(uint32, repeated, tag = "8")]
     pub peers: Vec<u32>,
+    /// 0: it is for peers.
+    #[prost(uint64, tag = "9")]
+    pub node_id: u64,
+    #[prost(bytes = "bytes", optional, tag = "10")]
+    pub claimant: Option<Bytes>,
 }
 
 /// Mail that is due.
@@ -145,22 +152,27 @@ pub(super) struct AskedMailFrame {
 }
 
 macro_rules! bounds_frame {
-    ($($tag:literal $field:ident: $kind:ident as $repr:ty),* $(,)?) => {
+    ($($tag:literal $field:ident: $kind:ident as $repr:ty,)* ; $($late_tag:literal $late:ident,)*) => {
         /// [`Bounds`], field by field.
         #[derive(Clone, PartialEq, Message)]
         pub(super) struct BoundsFrame {
             $(#[prost($kind, tag = $tag)] pub $field: $repr,)*
+            // Left out while they are standard, so that earlier releases write the same bytes for the same state.
+            $(#[prost(uint64, optional, tag = $late_tag)] pub $late: Option<u64>,)*
         }
 
         impl From<&Bounds> for BoundsFrame {
             fn from(bounds: &Bounds) -> Self {
-                Self { $($field: bounds.$field,)* }
+                Self {
+                    $($field: bounds.$field,)*
+                    $($late: (bounds.$late != Bounds::STANDARD.$late).then_some(bounds.$late),)*
+                }
             }
         }
 
         impl From<&BoundsFrame> for Bounds {
             fn from(frame: &BoundsFrame) -> Self {
-                Self { $($field: frame.$field,)* }
+                Self { $($field: frame.$field,)* $($late: frame.$late.unwrap_or(Self::STANDARD.$late),)* }
             }
         }
     };
@@ -196,6 +208,14 @@ bounds_frame! {
     "30" open_message_age_ms: uint64 as u64,
     "31" suspension_ms: uint64 as u64,
     "32" empty_forum_age_ms: uint64 as u64,
+    ;
+    "33" images_max,
+    "34" user_images_max,
+    "35" visitor_image_bytes_max,
+    "36" account_image_bytes_max,
+    "37" accounts_max,
+    "38" fingerprints_max,
+    "39" published_files_max,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -229,6 +249,9 @@ pub(super) struct PeerFrame {
     pub by_token_ms: Option<u64>,
     #[prost(bool, tag = "14")]
     pub keeps_outdated: bool,
+    /// 0: of none.
+    #[prost(uint64, tag = "15")]
+    pub anchor_of: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -227,7 +227,11 @@ impl<'a> Hostile<'a> {
                 let code = verdict.rejection.map(|rejection| rejection.code().as_str_name().to_owned());
                 tell(Event::Verdict { code: code.unwrap_or_default() });
             }
-            FromHub::Heartbeat(_) | FromHub::GoAway(_) | FromHub::Export(_) | FromHub::ContentKept(_) => {}
+            FromHub::Heartbeat(_)
+            | FromHub::GoAway(_)
+            | FromHub::Export(_)
+            | FromHub::ContentKept(_)
+            | FromHub::ContentKeptPage(_) => {}
         }
         Ok(())
     }

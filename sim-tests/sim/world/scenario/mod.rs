@@ -1,5 +1,6 @@
 //! The stories a world can go through, by name.
 
+mod anchors;
 mod caught;
 mod churn;
 mod deserted;
@@ -171,6 +172,8 @@ pub const SCENARIOS: &[Scenario] = &[
         deserted::deserted_forum,
     )
     .in_a(deserted::apart),
+    Scenario::new("anchors", "all volunteers are away, and hubs with anchors lose power", anchors::night)
+        .in_a(anchors::shape),
     Scenario::new(
         "outdated-copies",
         "a peer returns with many copies, and whoever has newer ones has just left",

@@ -18,7 +18,8 @@ type Due = (usize, u64, ForumId);
 
 impl View<'_> {
     /// Has every forum looked at that may need something.
-    pub fn look_at_concerned(&mut self, replicas: usize) {
+    pub fn look_at_concerned(&mut self) {
+        let replicas = self.replicas;
         // What is under way is seen through however many others wait: it is bounded by what may move at once.
         let (mut moving, mut waiting): (Vec<Due>, Vec<Due>) = (Vec::new(), Vec::new());
         for forum in self.state.forums_not_at_rest_with(replicas) {
@@ -31,7 +32,8 @@ impl View<'_> {
             let held = self.state.forums_of(self.peers[peer].id);
             waiting.extend(held.filter(|forum| self.may_lack(forum, replicas)).map(|forum| self.due(forum)));
         }
-        let mut forums: Vec<ForumId> = self.hot().chain(self.exposed_forums()).collect();
+        let mut forums: Vec<ForumId> =
+            self.hot().chain(self.exposed_forums()).chain(self.unanchored_forums()).collect();
         for mut due in [moving, waiting] {
             due.sort_unstable();
             due.dedup();

@@ -17,7 +17,7 @@ const TRIED_WITH_STRANGERS: usize = 200;
 const TRIED_FORUMS_MAX: usize = 256;
 
 /// All forums, round and round, from about the `first` one on.
-fn beginning_at(state: &HubState, first: usize) -> impl Iterator<Item = &Forum> {
+pub(super) fn beginning_at(state: &HubState, first: usize) -> impl Iterator<Item = &Forum> {
     let lowest = state.forums().next().map_or(1, |forum| forum.id.get());
     let ahead = first % state.counts().forums.max(1);
     let begin = lowest.saturating_add(u32::try_from(ahead).unwrap_or(0));

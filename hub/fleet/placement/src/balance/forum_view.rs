@@ -104,6 +104,7 @@ pub(super) fn forum_view(
     forum: &Forum,
     load: &Load,
     policy: &Policy,
+    replicas: usize,
     cursor: impl Fn(PeerId) -> Option<u64> + Copy,
 ) -> ForumView {
     let mut view = ForumView {
@@ -116,7 +117,7 @@ pub(super) fn forum_view(
         joining: Vec::new(),
         is_arriving: false,
         draining: Vec::new(),
-        wanted: liveness::wanted(forum, policy.replicas),
+        wanted: liveness::wanted(forum, replicas),
         is_private: forum.is_private(),
         rate: load.forums.get(&forum.id).copied().unwrap_or_default(),
         hot: load.hot.contains(&forum.id),

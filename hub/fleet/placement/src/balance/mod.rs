@@ -6,7 +6,7 @@
 //! The rules, most urgent first:
 //! 1. A replaced copy is taken back where too few live ones are left. A forum with one live copy gets another.
 //! 2. Replicas on peers that are drained, removed or lost get a successor; forums with too few replicas get more.
-//!    Those with the fewest healthy copies come first.
+//!    Those with the fewest healthy copies come first. Then forums without a copy on an anchor get one.
 //! 3. A replaced copy is let go once its successor's was confirmed and has been for a while.
 //! 4. A busy forum gets one more replica while there are peers with less to do, then its peers are relieved.
 //! 5. A forum with more replicas than it should have loses one. Copies of a forum with a password go from others to owners who are trusted
@@ -17,6 +17,7 @@
 //! A live complete copy is never taken away while fewer than the wanted number of others are live, confirmed, and on peers
 //! that are counted on. Rules 4 and 6 and the removal of surplus copies leave alone what an operator has moved.
 
+mod anchors;
 mod blocked;
 mod busy;
 mod concerned;

@@ -145,7 +145,9 @@ impl Planner<'_> {
         // An operator's copies stay, unless these alone are too many.
         let is_pinned = |peer: &usize| view.is_pinned(forum, *peer) && !view.is_exposed(forum, *peer);
         let keeps_pinned = forum.serving.iter().copied().filter(is_pinned).count() <= forum.wanted;
-        let stays = |peer: &usize| is_tried(peer) || keeps_pinned && is_pinned(peer);
+        let is_last_anchor = |peer: &usize| view.anchors_of(forum).eq([*peer]);
+        let anchors = view.anchors_of(forum).count();
+        let stays = |peer: &usize| is_tried(peer) || is_last_anchor(peer) || keeps_pinned && is_pinned(peer);
         let candidates = forum.serving.iter().copied().filter(|peer| can_go(peer) && !stays(peer));
         candidates.max_by_key(|peer| {
             let (on, clashes) = (&view.peers[*peer], view.clashes(forum, *peer, None));
@@ -155,6 +157,8 @@ impl Planner<'_> {
                 !view.counts(*peer),
                 !safe,
                 is_exposed,
+                // A second anchor got its copy while the volunteers were away, and would get it again the next night.
+                if on.is_anchor { 2 * usize::from(anchors > 2) } else { 1 },
                 clashes,
                 *peer != forum.primary,
                 on.replicas,

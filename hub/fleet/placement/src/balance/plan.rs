@@ -21,7 +21,7 @@ pub struct Plan {
 /// What should be done now, most urgent first. Takes what is under way as done.
 pub fn plan(state: &HubState, load: &Load, policy: &Policy) -> Plan {
     let mut view = View::new(state, load, policy);
-    view.look_at_concerned(policy.replicas);
+    view.look_at_concerned();
     plan_of(view, policy)
 }
 
@@ -37,6 +37,7 @@ pub(super) fn plan_of(view: View<'_>, policy: &Policy) -> Plan {
     let saving = planner.double_last_copies();
     planner.meet_needs();
     planner.let_go_of_replaced();
+    planner.anchor_forums();
     if !saving {
         planner.relieve_busy();
     }

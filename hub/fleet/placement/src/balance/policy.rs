@@ -55,8 +55,20 @@ impl Policy {
         Patience { now: state.elapsed_time(), probation_ms: self.probation_ms, grace_ms: self.grace_ms }
     }
 
+    /// Replicas of a forum for which nothing else was said. A group with an anchor may be one machine on purpose, so it wants no more
+    /// copies than it has peers.
+    pub fn replicas_in(&self, state: &HubState) -> usize {
+        if !state.peers().any(|peer| peer.anchor_of.is_some()) {
+            return self.replicas;
+        }
+        state.peers().filter(|peer| peer.stays()).take(self.replicas).count().max(1)
+    }
+
     /// Whether this peer's owner is trusted with forums that have a password. Whose it is an operator must have said, not the peer.
     pub(super) fn trusts(&self, state: &HubState, peer: &Peer) -> bool {
+        if peer.anchor_of.is_some() {
+            return true;
+        }
         if self.private_forums.is_empty() {
             return !self.patience(state).is_stranger(peer);
         }

@@ -48,6 +48,8 @@ impl Patience {
     /// Whether a peer's copies count: it has been there for long enough, and for most of the time, and is no stranger.
     pub fn is_proven(&self, peer: &Peer) -> bool {
         breakage::is_on(Breakage::NewcomerCounts)
+            // Probation finds out whether a machine stays, and a hub's does.
+            || peer.anchor_of.is_some()
             || peer.attendance.present_ms(self.now) >= self.probation_now_ms()
                 && peer.attendance.usual_permille(self.now) >= PRESENT_PERMILLE_MIN
                 && !self.is_stranger(peer)

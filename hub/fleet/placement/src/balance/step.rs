@@ -119,6 +119,8 @@ pub enum Why {
     UnprovenPrimary,
     /// Peers hold unevenly many primaries.
     UnevenPrimaries,
+    /// No copy is on an anchor.
+    Unanchored,
 }
 
 impl Why {
@@ -142,6 +144,7 @@ impl Why {
             | Self::TooMany
             | Self::Exposed
             | Self::UnevenReplicas
+            | Self::Unanchored
             | Self::UnprovenPrimary
             | Self::UnevenPrimaries => InvitationCause::Balance,
         }
@@ -161,6 +164,7 @@ impl fmt::Display for Why {
             Self::Lost => "a replica's peer is lost",
             Self::Drain => "a replica's peer is to be emptied",
             Self::TooFew => "fewer replicas than wanted",
+            Self::Unanchored => "no copy is on an anchor",
             Self::Busy => "much more to do than for other forums",
             Self::TooMany => "more replicas than wanted",
             Self::Exposed => "the forum has a password, and its copy's owner is not trusted with it",

@@ -51,6 +51,8 @@ pub(super) struct PeerView {
     pub is_stranger: bool,
     /// Its owner is trusted with forums that have a password: what is in them can be read on its disk.
     pub is_trusted: bool,
+    /// It runs in a hub.
+    pub is_anchor: bool,
     /// Not only since a moment ago.
     pub has_stayed: bool,
     /// Orders those who are not proven.
@@ -91,6 +93,8 @@ pub(super) struct View<'a> {
     positions: BTreeMap<ForumId, usize>,
     /// Invitations open whose copies can arrive.
     pub under_way: Moves,
+    /// Replicas of a forum for which nothing else was said.
+    pub replicas: usize,
     /// Most replicas of one forum in any role.
     pub roles_max: usize,
     /// Most that serve.
@@ -124,6 +128,7 @@ impl<'a> View<'a> {
             forums: Vec::new(),
             positions: BTreeMap::new(),
             under_way: Moves::default(),
+            replicas: policy.replicas_in(state),
             roles_max: most(state.bounds().replicas_of_any_role_max()),
             serving_max: most(state.bounds().replicas_max),
             any_proven,
@@ -208,7 +213,7 @@ impl<'a> View<'a> {
         }
         let at = self.forums.len();
         let cursor = |peer: PeerId| self.peers[position(peer)].cursor;
-        self.forums.push(forum_view(self.state, forum, self.load, self.policy, cursor));
+        self.forums.push(forum_view(self.state, forum, self.load, self.policy, self.replicas, cursor));
         self.positions.insert(forum.id, at);
         at
     }
@@ -255,9 +260,14 @@ impl<'a> View<'a> {
         self.pins.get(&(forum.id, self.peers[peer].id)) == Some(&Pin::Vacated)
     }
 
-    /// Whether evenness concerns this peer.
+    /// The anchors that hold a forum once everything under way is done, and stay.
+    pub fn anchors_of<'v>(&'v self, forum: &'v ForumView) -> impl Iterator<Item = usize> + 'v {
+        forum.holders().filter(|peer| self.peers[*peer].is_anchor && self.peers[*peer].stays)
+    }
+
+    /// Whether evenness concerns this peer. Anchors hold more than others on purpose.
     pub fn is_even(&self, peer: usize) -> bool {
-        self.peers[peer].works && self.counts(peer)
+        self.peers[peer].works && self.counts(peer) && !self.peers[peer].is_anchor
     }
 
     /// The mean of a count over the peers whose share is to be even.
@@ -325,8 +335,9 @@ impl<'a> View<'a> {
             // The last copy is doubled wherever there is room at once; any other one waits for somebody who should have it.
             let unwanted = (self.is_exposed(forum, *position), self.majorities(forum, *position, replaces));
             let overfull = mean.is_exceeded_by_half(peer.replicas);
+            let anchors = peer.is_anchor && self.anchors_of(forum).all(|anchor| Some(anchor) == replaces);
             (
-                Reverse(standing),
+                (Reverse(standing), !anchors),
                 if urgent { (false, 0) } else { unwanted },
                 !urgent && self.is_vacated(forum, *position),
                 waits,
@@ -508,6 +519,7 @@ fn peer_view(
         is_new: patience.is_new(peer),
         is_stranger: patience.is_stranger(peer),
         is_trusted: policy.trusts(state, peer),
+        is_anchor: peer.anchor_of.is_some(),
         has_stayed: patience.is_proven(peer) || attendance.present_ms(patience.now) >= STAY_MS,
         standing: patience.standing(peer),
         stays: !lost && matches!(peer.state, PeerState::Active | PeerState::Paused),

@@ -66,6 +66,17 @@ impl World {
         self.load.peers.insert(peer(number.into()), here());
     }
 
+    /// The anchor of this hub joins, as the next peer.
+    pub fn anchor(&mut self, hub_id: u64) {
+        let number = u8::try_from(self.state.peers().len() + 1).unwrap();
+        self.apply(command::Body::RaiseLevel(v1::RaiseLevel { level: machine::level::ANCHORS }));
+        self.apply(command::Body::RegisterAnchor(v1::RegisterAnchor {
+            hub_id,
+            secret_hash: vec![number; 32].into(),
+        }));
+        self.load.peers.insert(peer(number.into()), here());
+    }
+
     pub fn open(&mut self, replicas: &[u32]) {
         let number = u32::try_from(self.state.counts().forums).unwrap();
         let mut key = vec![0; 12];
@@ -160,7 +171,7 @@ impl World {
     /// What a plan says of them, without the plan.
     fn unconfirmed(&self) -> Vec<(ForumId, PeerId)> {
         let mut view = view::View::new(&self.state, &self.load, &self.policy);
-        view.look_at_concerned(self.policy.replicas);
+        view.look_at_concerned();
         view.unconfirmed()
     }
 

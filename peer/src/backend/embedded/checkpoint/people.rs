@@ -48,6 +48,7 @@ impl People {
                 }
                 Part::Head(_)
                 | Part::Rows(_)
+                | Part::Images(_)
                 | Part::Peer(_)
                 | Part::MigrationHead(_)
                 | Part::Sessions(_) => {}

@@ -1,0 +1,220 @@
+//! Shared images and published files in a backup: the bytes of each under their hash, and an index of where they are served.
+
+use std::{
+    collections::BTreeMap,
+    fs::{self, DirBuilder, OpenOptions},
+    io::{self, Write},
+    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    path::Path,
+};
+
+use data_encoding::HEXLOWER;
+use futures::{StreamExt, TryStreamExt, stream};
+use loop_admin::{Admin, AdminError};
+use loop_proto::{
+    uploads::{UploadName, Variant},
+    v1,
+};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use super::{backup_folder::Previous, folder, progress, view::FilesKept};
+
+/// The index: one [`Entry`] a line, as JSON.
+pub const INDEX: &str = "files.jsonl";
+/// The folder of the bytes.
+const FOLDER: &str = "content";
+/// Files fetched at once. A hub fetches eight, and visitors need some of these.
+const AT_ONCE: usize = 4;
+
+/// A published file or a shared image.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Entry {
+    /// Where it is served.
+    pub path: String,
+    /// Its bytes.
+    pub file: Blob,
+    /// Set for an image.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image: Option<Image>,
+}
+
+/// What an image has beside its small size.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Image {
+    /// Its large size.
+    pub large: Blob,
+    /// The forums that show it, by their keys, each with the ids of the messages that do; `None`: they are not known.
+    pub forums: BTreeMap<String, Option<Vec<u32>>>,
+    /// It stays whatever is deleted.
+    pub pinned: bool,
+}
+
+/// Bytes in the backup.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Blob {
+    /// Their hash.
+    pub sha256: String,
+    /// How many.
+    pub size: u64,
+}
+
+impl Blob {
+    fn new(sha256: &[u8], size: u64) -> Self {
+        Self { sha256: HEXLOWER.encode(sha256), size }
+    }
+
+    /// Its file, relative to the backup.
+    pub fn name(&self) -> String {
+        format!("{FOLDER}/{}", self.sha256)
+    }
+}
+
+impl Entry {
+    fn of_image(image: v1::Upload, keys: &BTreeMap<u32, String>) -> Option<Self> {
+        let blob = |file: v1::UploadFile| Blob::new(&file.sha256, file.size);
+        let mut forums = BTreeMap::new();
+        for (key, id) in image
+            .messages
+            .iter()
+            .filter_map(|message| Some((keys.get(&message.forum_id)?, message.message_id)))
+        {
+            forums.entry(key.clone()).or_insert(None).get_or_insert_with(Vec::new).push(id);
+        }
+        forums.extend(image.forums.iter().filter_map(|forum| Some((keys.get(forum)?.clone(), None))));
+        Some(Self {
+            path: UploadName::of_wire(&image.name?).path(Variant::Small),
+            file: blob(image.small?),
+            image: Some(Image { large: blob(image.large?), forums, pinned: image.pinned }),
+        })
+    }
+
+    /// Its bytes, each with the path at which they are served.
+    fn blobs(&self) -> impl Iterator<Item = (String, &Blob)> {
+        let large = self.image.as_ref().zip(UploadName::of_path(&self.path));
+        let large = large.map(|(image, (name, _))| (name.path(Variant::Large), &image.large));
+        std::iter::once((self.path.clone(), &self.file)).chain(large)
+    }
+}
+
+/// The index of a backup; `None`: it is of a release that saved no files.
+pub fn read_index(backup: &Path) -> Result<Option<Vec<Entry>>, AdminError> {
+    let path = backup.join(INDEX);
+    let read =
+        |text: Vec<u8>| serde_json::Deserializer::from_slice(&text).into_iter().collect::<Result<_, _>>();
+    match fs::read(&path).and_then(|text| Ok(read(text)?)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        entries => entries.map(Some).map_err(|error| folder::unreadable(&path, &error)),
+    }
+}
+
+/// Where the bytes of one hash came from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Source {
+    Previous,
+    Peer,
+    /// The file was deleted meanwhile.
+    Gone,
+    Unavailable,
+}
+
+/// Saves the files of a group.
+pub struct FileBackup<'a> {
+    /// The backup.
+    pub dir: &'a Path,
+    /// Where unchanged files are taken from.
+    pub previous: Option<&'a Previous>,
+    /// Whether somebody watches.
+    pub watched: bool,
+}
+
+impl FileBackup<'_> {
+    /// Lists the images, which name these forums.
+    pub async fn images(admin: &Admin, forums: &[v1::ForumInfo]) -> Result<Vec<Entry>, AdminError> {
+        let keys = forums.iter().map(|forum| (forum.forum_id, HEXLOWER.encode(&forum.key))).collect();
+        let (mut entries, mut after) = (Vec::new(), None);
+        loop {
+            let page = admin.images(after).await?;
+            after = page.images.last().and_then(|image| image.name);
+            entries.extend(page.images.into_iter().filter_map(|image| Entry::of_image(image, &keys)));
+            if !page.more || after.is_none() {
+                return Ok(entries);
+            }
+        }
+    }
+
+    /// Lists the published files.
+    pub async fn published(admin: &Admin, without_majority: bool) -> Result<Vec<Entry>, AdminError> {
+        let entries =
+            admin.list_content("", without_majority).await?.into_iter().filter_map(|info| info.entry);
+        Ok(entries
+            .map(|entry| Entry { file: Blob::new(&entry.sha256, entry.size), path: entry.path, image: None })
+            .collect())
+    }
+
+    /// Saves the bytes of these. Returns what was saved, the index, and the lines for the list of checksums.
+    pub async fn save(&self, admin: &Admin, entries: Vec<Entry>) -> io::Result<(FilesKept, Vec<u8>, String)> {
+        DirBuilder::new().mode(0o700).create(self.dir.join(FOLDER))?;
+        let mut paths: BTreeMap<&str, (&Blob, Vec<String>)> = BTreeMap::new();
+        for (path, blob) in entries.iter().flat_map(Entry::blobs) {
+            paths.entry(&blob.sha256).or_insert((blob, Vec::new())).1.push(path);
+        }
+        let bar = progress::bar(
+            paths.len() as u64,
+            "copying images and files {bar:30} {pos}/{len} {eta}",
+            self.watched,
+        );
+        let saving = stream::iter(&paths).map(async |(sha256, (blob, paths))| {
+            let source = self.save_blob(admin, blob, paths).await?;
+            bar.inc(1);
+            io::Result::Ok((*sha256, source))
+        });
+        let sources: BTreeMap<&str, Source> = saving.buffer_unordered(AT_ONCE).try_collect().await?;
+        bar.finish_and_clear();
+        let (mut kept, mut index, mut sums) = (FilesKept::default(), Vec::new(), String::new());
+        for (sha256, (blob, _)) in &paths {
+            if matches!(sources[sha256], Source::Previous | Source::Peer) {
+                sums += &format!("{sha256}  {}\n", blob.name());
+                kept.bytes += blob.size;
+                kept.unchanged += u64::from(sources[sha256] == Source::Previous);
+            }
+        }
+        for entry in &entries {
+            let has = |source| entry.blobs().any(|(_, blob)| sources[blob.sha256.as_str()] == source);
+            if has(Source::Unavailable) {
+                kept.missing.push(entry.path.clone());
+            } else if !has(Source::Gone) {
+                *if entry.image.is_some() { &mut kept.images } else { &mut kept.published } += 1;
+                serde_json::to_writer(&mut index, entry)?;
+                index.push(b'\n');
+            }
+        }
+        // One call for all files: a sync for each would take hours for a million.
+        rustix::fs::syncfs(fs::File::open(self.dir)?)?;
+        Ok((kept, index, sums))
+    }
+
+    /// Equal files at several paths may be on different peers, so each path is tried.
+    async fn save_blob(&self, admin: &Admin, blob: &Blob, paths: &[String]) -> io::Result<Source> {
+        if self.previous.is_some_and(|previous| previous.link(&blob.name(), &blob.sha256, self.dir)) {
+            return Ok(Source::Previous);
+        }
+        let mut source = Source::Gone;
+        for path in paths {
+            match admin.read_content(path).await {
+                Ok(bytes) if HEXLOWER.encode(&Sha256::digest(&bytes)[..]) == blob.sha256 => {
+                    let mut file = OpenOptions::new()
+                        .write(true)
+                        .create(true)
+                        .truncate(true)
+                        .mode(0o600)
+                        .open(self.dir.join(blob.name()))?;
+                    return file.write_all(&bytes).map(|()| Source::Peer);
+                }
+                Err(AdminError::NotFound(_)) => {}
+                Ok(_) | Err(_) => source = Source::Unavailable,
+            }
+        }
+        Ok(source)
+    }
+}

@@ -1,0 +1,140 @@
+//! Hands the images and published files of a backup to a group: the bytes to peers first, and then their names to the hubs.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::Path,
+};
+
+use bytes::Bytes;
+use data_encoding::HEXLOWER;
+use futures::{StreamExt, TryStreamExt, stream};
+use loop_admin::{Admin, AdminError};
+use loop_proto::{
+    content::{ContentHash, FILES_PER_COMMAND_MAX},
+    uploads::{UNNAMED_PATH, UploadName},
+    v1::{self, import_part::Kind as Part},
+};
+use prost::Message;
+
+use super::{
+    backup_files::{Blob, Entry, Image},
+    folder,
+    import::{hand_over, patiently},
+};
+
+/// Uploads at once; a hub takes four.
+const AT_ONCE: usize = 3;
+
+/// The files of a backup.
+pub struct FileRestore<'a> {
+    dir: &'a Path,
+    entries: &'a [Entry],
+    /// Images by the key of each forum that shows them; under the empty key, those that none does.
+    by_forum: BTreeMap<&'a str, Vec<(&'a Entry, &'a Image)>>,
+}
+
+impl<'a> FileRestore<'a> {
+    /// Of the backup in `dir`, which has this index.
+    pub fn new(dir: &'a Path, entries: &'a [Entry]) -> Self {
+        let mut by_forum: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (entry, image) in entries.iter().filter_map(|entry| Some((entry, entry.image.as_ref()?))) {
+            for key in image.forums.keys().map(String::as_str).chain(image.forums.is_empty().then_some("")) {
+                by_forum.entry(key).or_default().push((entry, image));
+            }
+        }
+        Self { dir, entries, by_forum }
+    }
+
+    /// Restores the images of the forum with this key, which the import in `state` has just opened.
+    pub async fn images_of(&self, admin: &Admin, key: &[u8], state: &Bytes) -> Result<(), AdminError> {
+        let key = HEXLOWER.encode(key);
+        for some in self
+            .by_forum
+            .get(key.as_str())
+            .into_iter()
+            .flat_map(|images| images.chunks(FILES_PER_COMMAND_MAX))
+        {
+            let uploads = stream::iter(some).map(|(entry, image)| self.image(admin, entry, image, &key));
+            let uploads = uploads.buffered(AT_ONCE).try_collect().await?;
+            let part = v1::ImportPart { kind: Some(Part::Images(v1::RestoreUploads { uploads })) };
+            hand_over(admin, part.encode_to_vec().into(), state.clone(), true).await?;
+        }
+        Ok(())
+    }
+
+    /// Restores the images that no message shows yet, and the published files. A path that is published already stays as it is.
+    pub async fn rest(&self, admin: &Admin) -> Result<(), AdminError> {
+        self.images_of(admin, &[], &Bytes::new()).await?;
+        let known: BTreeSet<String> =
+            admin.content("").await?.into_iter().filter_map(|info| Some(info.entry?.path)).collect();
+        let new: Vec<&Entry> = self
+            .entries
+            .iter()
+            .filter(|entry| entry.image.is_none() && !known.contains(&entry.path))
+            .collect();
+        for some in new.chunks(FILES_PER_COMMAND_MAX) {
+            let entries = stream::iter(some).map(async |entry| {
+                let v1::UploadFile { sha256, size, holders } =
+                    self.upload(admin, &entry.path, &entry.file).await?;
+                Ok::<_, AdminError>(v1::ContentEntry {
+                    path: entry.path.clone(),
+                    sha256,
+                    size,
+                    r#type: 0,
+                    holders,
+                })
+            });
+            admin.publish_content(entries.buffered(AT_ONCE).try_collect().await?).await?;
+        }
+        Ok(())
+    }
+
+    /// The hub fills in the id that the forum has there.
+    async fn image(
+        &self,
+        admin: &Admin,
+        entry: &Entry,
+        image: &Image,
+        key: &str,
+    ) -> Result<v1::Upload, AdminError> {
+        let named = image.forums.get(key);
+        let message = |id: &u32| v1::NamingMessage { message_id: *id, forum_id: 0 };
+        Ok(v1::Upload {
+            name: UploadName::of_path(&entry.path).map(|(name, _)| name.to_wire()),
+            small: Some(self.upload(admin, UNNAMED_PATH, &entry.file).await?),
+            large: Some(self.upload(admin, UNNAMED_PATH, &image.large).await?),
+            stored_at_ms: 0,
+            forums: if named == Some(&None) { vec![0] } else { Vec::new() },
+            messages: named.into_iter().flatten().flatten().map(message).collect(),
+            pinned: image.pinned,
+        })
+    }
+
+    async fn upload(&self, admin: &Admin, path: &str, blob: &Blob) -> Result<v1::UploadFile, AdminError> {
+        let file = self.dir.join(blob.name());
+        let hash = ContentHash::from_hex(&blob.sha256)
+            .ok_or_else(|| AdminError::Usage(format!("{} is named by no hash", file.display())))?;
+        let bytes = Bytes::from(fs::read(&file).map_err(|error| folder::unreadable(&file, &error))?);
+        let holders = patiently(true, async || admin.upload_content(path, hash, bytes.clone()).await).await?;
+        Ok(v1::UploadFile { sha256: hash.to_bytes(), size: blob.size, holders })
+    }
+}
+
+/// How many of the files `given` are not the same `there`. Messages above `message_last` were written while the backup was made, and
+/// are not in it.
+pub fn count_differing(given: Vec<Entry>, there: Vec<Entry>, message_last: u32) -> usize {
+    let there: BTreeMap<String, Entry> = there.into_iter().map(|entry| (entry.path.clone(), entry)).collect();
+    let as_restored = |mut entry: Entry| {
+        if let Some(image) = &mut entry.image {
+            image
+                .forums
+                .values_mut()
+                .flatten()
+                .for_each(|messages| messages.retain(|id| *id <= message_last));
+            image.forums.retain(|_, messages| messages.as_ref().is_none_or(|messages| !messages.is_empty()));
+        }
+        entry
+    };
+    given.into_iter().map(as_restored).filter(|entry| there.get(&entry.path) != Some(entry)).count()
+}

@@ -1,0 +1,128 @@
+//! Gives every forum a copy on an anchor, as far as anchors have room.
+
+use loop_proto::ids::ForumId;
+use loop_raft_store::machine::Forum;
+
+use super::{copies::beginning_at, forum_view::position, planner::Planner, step::Why, view::View};
+
+/// Forums that one plan checks. Each plan begins elsewhere, so all are checked in time.
+const CHECKED_MAX: usize = 8192;
+/// Forums that it looks at more closely: few can be copied at once.
+const LOOKED_AT_MAX: usize = 256;
+
+impl View<'_> {
+    /// Some forums without a copy on an anchor, if an anchor could take one.
+    pub fn unanchored_forums(&self) -> Vec<ForumId> {
+        if self.anchors_with_room().is_empty() {
+            return Vec::new();
+        }
+        let is_anchor = |peer| self.peers[position(peer)].is_anchor && self.peers[position(peer)].stays;
+        let is_unanchored = |forum: &&Forum| !forum.serving().any(is_anchor);
+        let first = (self.now_ms() / 1000).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
+        let checked = beginning_at(self.state, usize::try_from(first).unwrap_or(0)).take(CHECKED_MAX);
+        checked.filter(is_unanchored).take(LOOKED_AT_MAX).map(|forum| forum.id).collect()
+    }
+
+    fn anchors_with_room(&self) -> Vec<usize> {
+        let takes = |peer: &usize| {
+            self.peers[*peer].is_anchor && self.peers[*peer].takes && self.peers[*peer].room > 0
+        };
+        (0..self.peers.len()).filter(takes).collect()
+    }
+}
+
+impl Planner<'_> {
+    /// The anchor's copy is an additional one while there is a place for it. Another rule removes the surplus once it is confirmed.
+    pub(super) fn anchor_forums(&mut self) {
+        let anchors = self.view.anchors_with_room();
+        for at in 0..self.view.forums.len() {
+            if anchors.is_empty() || self.is_full() {
+                return;
+            }
+            let (view, forum) = (&self.view, &self.view.forums[at]);
+            if forum.planned || !forum.joining.is_empty() || view.anchors_of(forum).next().is_some() {
+                continue;
+            }
+            let takers = anchors
+                .iter()
+                .copied()
+                .filter(|anchor| view.may_take(*anchor, at) && !view.is_vacated(forum, *anchor));
+            let Some(to) =
+                takers.min_by_key(|anchor| (view.peers[*anchor].inflow.all, view.peers[*anchor].replicas))
+            else {
+                continue;
+            };
+            let is_full = forum.serving.len() >= self.policy.replicas_max.max(forum.wanted);
+            let movable =
+                forum.serving.iter().copied().filter(|peer| is_full && !view.is_pinned(forum, *peer));
+            let replaces =
+                movable.min_by_key(|peer| (view.peers[*peer].connected, view.peers[*peer].standing, *peer));
+            if is_full && replaces.is_none() {
+                continue;
+            }
+            if self.invite_to(at, to, replaces, Why::Unanchored) == Some(false) {
+                return;
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use loop_proto::v1;
+
+    use crate::balance::world::{World, peer};
+
+    fn anchored(world: &World, anchors: &[u32]) -> usize {
+        let has_one =
+            |forum: &&loop_raft_store::machine::Forum| anchors.iter().any(|id| forum.is_served_by(peer(*id)));
+        world.state.forums().filter(has_one).count()
+    }
+
+    #[test]
+    fn every_forum_gets_a_copy_on_an_anchor_and_keeps_three_in_all() {
+        let mut world = World::new(5);
+        world.open_evenly(40, 5);
+        world.anchor(1);
+        world.anchor(2);
+        world.settle(200);
+        assert_eq!(anchored(&world, &[6, 7]), 40);
+        world.assert_all_on(3);
+        world.assert_quiet(10);
+    }
+
+    #[test]
+    fn full_anchor_gets_no_more() {
+        let mut world = World::new(3);
+        world.open_evenly(10, 3);
+        world.anchor(1);
+        world.load.peers.get_mut(&peer(4)).unwrap().limits.forums = 4;
+        world.settle(100);
+        assert_eq!(anchored(&world, &[4]), 4);
+    }
+
+    #[test]
+    fn lone_anchor_wants_one_copy_and_more_as_peers_come() {
+        let mut world = World::new(0);
+        world.anchor(1);
+        world.open(&[1]);
+        assert_eq!(world.whole_plan(), crate::balance::Plan::default());
+        for (owner, copies) in [("ann", 2), ("bob", 3), ("cy", 3)] {
+            world.join(owner);
+            world.settle(100);
+            world.assert_all_on(copies);
+            assert_eq!(anchored(&world, &[1]), 1);
+        }
+    }
+
+    #[test]
+    fn forums_of_a_draining_anchor_go_to_another_anchor() {
+        let mut world = World::new(4);
+        world.anchor(1);
+        (0..8).for_each(|at| world.open(&[5, at % 4 + 1, (at + 1) % 4 + 1]));
+        world.anchor(2);
+        world.set_state(5, v1::PeerState::Draining);
+        world.settle(100);
+        assert_eq!((anchored(&world, &[5]), anchored(&world, &[6])), (0, 8));
+    }
+}

@@ -1,0 +1,133 @@
+//! Tells a peer which published files and shared images it is counted on for. It deletes the others.
+//!
+//! Every message is complete for the hashes that it covers, so a list that breaks off never makes a peer delete what is needed.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use loop_hub_consensus::log::PROPOSE_WITHIN;
+use loop_proto::{
+    content::{ContentHash, KEPT_MAX},
+    ids::PeerId,
+    v1::{self, hub_to_peer::Kind},
+};
+use loop_raft_store::machine::HubState;
+use tokio::{
+    task::yield_now,
+    time::{Instant, sleep},
+};
+
+use super::context::PeersContext;
+use crate::mesh::connection::PeerConnection;
+
+/// How often the list is sent.
+const TOLD_EVERY: Duration = Duration::from_secs(3600);
+/// A peer spares what has come within the last hour, so a list must not be nearly that old when it arrives.
+const STALE_AFTER: Duration = Duration::from_secs(1800);
+/// Hashes of one page, about 140 KB.
+const PAGE: usize = 4096;
+/// Leaves the line to messages between two pages.
+const PAGE_PAUSE: Duration = Duration::from_millis(100);
+
+/// Runs until the connection ends. `in_pages`: the peer knows [`v1::ContentKeptPage`].
+pub(super) async fn tell(cx: PeersContext, connection: Arc<PeerConnection>, in_pages: bool) {
+    let mut gone = connection.gone.subscribe();
+    let mut has_told = false;
+    loop {
+        // A group without files has nothing to tell, unless it had some.
+        let has_files = |state: &HubState| !state.manifest().is_empty() || !state.uploads().is_empty();
+        if has_told || cx.log.read(has_files) {
+            has_told |= tell_once(&cx, &connection, in_pages).await;
+        }
+        tokio::select! {
+            biased;
+            _ = gone.wait_for(|gone| *gone) => return,
+            () = sleep(TOLD_EVERY) => {}
+        }
+    }
+}
+
+/// Whether all was told. A hub that may not know of everything says nothing.
+async fn tell_once(cx: &PeersContext, connection: &PeerConnection, in_pages: bool) -> bool {
+    let begun = Instant::now();
+    if cx.log.fresh(begun + PROPOSE_WITHIN).await.is_err() {
+        return false;
+    }
+    let kept = kept_by(cx, connection.peer).await;
+    for (at, message) in messages(&kept, in_pages).enumerate() {
+        if at > 0 {
+            sleep(PAGE_PAUSE).await;
+        }
+        if begun.elapsed() > STALE_AFTER || connection.send(message).await.is_err() {
+            return false;
+        }
+    }
+    true
+}
+
+/// Ascending. There may be millions, so they are collected without the state's lock, and with pauses.
+async fn kept_by(cx: &PeersContext, peer: PeerId) -> Vec<ContentHash> {
+    let (published, images) = cx.log.read(|state| (state.manifest().clone(), state.uploads().clone()));
+    let mut kept = BTreeSet::new();
+    for (count, file) in (1_usize..).zip(published.held_by(peer).chain(images.held_by(peer))) {
+        kept.insert(file.hash);
+        if count.is_multiple_of(PAGE) {
+            yield_now().await;
+        }
+    }
+    kept.into_iter().collect()
+}
+
+/// A peer without pages would refuse a longer list than [`KEPT_MAX`], and delete by a shortened one: it gets none.
+fn messages(kept: &[ContentHash], in_pages: bool) -> impl Iterator<Item = Kind> {
+    let wire = |hashes: &[ContentHash]| hashes.iter().map(|hash| hash.to_bytes()).collect();
+    let whole = (!in_pages && kept.len() <= KEPT_MAX)
+        .then(|| Kind::ContentKept(v1::ContentKept { sha256: wire(kept) }));
+    let edge =
+        move |at: usize| kept.get(at).filter(|_| at > 0).map(|hash| hash.to_bytes()).unwrap_or_default();
+    let page = move |from: usize| {
+        let sha256 = wire(&kept[from..kept.len().min(from + PAGE)]);
+        Kind::ContentKeptPage(v1::ContentKeptPage { sha256, first: edge(from), end: edge(from + PAGE) })
+    };
+    let paged = if in_pages { kept.len().max(1) } else { 0 };
+    whole.into_iter().chain((0..paged).step_by(PAGE).map(page))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn hashes(count: usize) -> Vec<ContentHash> {
+        let hash = |number: usize| ContentHash(std::array::from_fn(|at| number.to_be_bytes()[at % 8]));
+        (1..=count).map(hash).collect()
+    }
+
+    #[test]
+    fn pages_cover_all_hashes_without_a_gap() {
+        for count in [0, 1, PAGE, PAGE + 1, 60_000] {
+            let kept = hashes(count);
+            let page = |message| match message {
+                Kind::ContentKeptPage(page) => page,
+                other => panic!("{other:?}"),
+            };
+            let pages: Vec<_> = messages(&kept, true).map(page).collect();
+            assert!(pages[0].first.is_empty() && pages[pages.len() - 1].end.is_empty());
+            assert!(
+                pages.windows(2).all(|two| two[0].end == two[1].first && two[1].first == two[1].sha256[0])
+            );
+            assert!(
+                pages
+                    .iter()
+                    .flat_map(|page| &page.sha256)
+                    .map(|hash| &hash[..])
+                    .eq(kept.iter().map(|hash| &hash.0[..]))
+            );
+        }
+    }
+
+    #[test]
+    fn peer_without_pages_gets_the_whole_list_or_none() {
+        let told: Vec<Kind> = messages(&hashes(KEPT_MAX), false).collect();
+        assert!(matches!(&told[..], [Kind::ContentKept(all)] if all.sha256.len() == KEPT_MAX));
+        assert_eq!(messages(&hashes(KEPT_MAX + 1), false).count(), 0);
+    }
+}

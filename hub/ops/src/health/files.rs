@@ -1,0 +1,51 @@
+//! Counts shared images and published files that are out of reach, or on no anchor.
+
+use std::collections::BTreeSet;
+
+use loop_proto::ids::PeerId;
+use loop_raft_store::machine::{ContentFile, HubState, Peer, PeerState};
+
+/// What a walk over all of them has found. An image counts once, for both of its sizes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct FileCensus {
+    /// No anchor that is connected has them.
+    pub without_anchor: u64,
+    /// All their peers are away.
+    pub unreachable: u64,
+    /// All their peers were removed.
+    pub lost: u64,
+}
+
+/// The peers, as they matter to a census.
+pub(super) struct Holders {
+    connected: BTreeSet<PeerId>,
+    removed: BTreeSet<PeerId>,
+    anchors: BTreeSet<PeerId>,
+}
+
+impl Holders {
+    pub fn new(state: &HubState, connected: BTreeSet<PeerId>) -> Self {
+        let those =
+            |are: fn(&Peer) -> bool| state.peers().filter(|peer| are(peer)).map(|peer| peer.id).collect();
+        Self {
+            connected,
+            removed: those(|peer| peer.state == PeerState::Removed),
+            anchors: those(Peer::is_anchor),
+        }
+    }
+}
+
+impl FileCensus {
+    /// Counts a published file, or the sizes of an image.
+    pub fn count(&mut self, files: &[&ContentFile], peers: &Holders) {
+        let lacks =
+            |holder: &dyn Fn(&PeerId) -> bool| files.iter().any(|file| !file.holders.iter().any(holder));
+        if lacks(&|peer| !peers.removed.contains(peer)) {
+            self.lost += 1;
+            return;
+        }
+        self.unreachable += u64::from(lacks(&|peer| peers.connected.contains(peer)));
+        let is_live_anchor = |peer: &PeerId| peers.anchors.contains(peer) && peers.connected.contains(peer);
+        self.without_anchor += u64::from(!peers.anchors.is_empty() && lacks(&is_live_anchor));
+    }
+}

@@ -1,0 +1,149 @@
+//! The options that a hub keeps in its data folder: the secrets that a standalone hub makes, or that a new hub gets for its code.
+//!
+//! Flags, the environment and `--config` override them.
+
+use std::{path::Path, time::Duration};
+
+use anyhow::{Context, bail, ensure};
+use data_encoding::HEXLOWER;
+use loop_hub::{
+    config::{HubConfig, Options, data_dir},
+    run::claim_format,
+};
+use loop_net::{
+    channel,
+    io::Io,
+    join_code::JoinCode,
+    private_file,
+    tls::{Client, Insecure, PlainText, is_this_machine},
+};
+use loop_proto::{
+    credentials::with_join_token,
+    hub_folder::{GROUP_FILE, LOG_FOLDER},
+    v1::{self, enrolment_service_client::EnrolmentServiceClient},
+};
+use sha2::{Digest, Sha256};
+use tokio::{runtime::Builder, time::timeout};
+
+/// A secret by which this hub can redeem its code again, if it stops before the answer is on its disk.
+const CLAIM_FILE: &str = "hub-code-claim";
+/// How long one hub may take to answer.
+const ANSWER_WITHIN: Duration = Duration::from_secs(15);
+
+const HEADER: &str = "# Written by loop-hub. It holds the secrets of the group: keep it to yourself.\n";
+
+/// The options of the data folder; `None`: this hub keeps none there. If the file is yet to be made and `is_dry_run`, they are
+/// placeholders: nothing is written, and no code is spent.
+pub fn load(given: &Options, is_dry_run: bool) -> anyhow::Result<Option<Options>> {
+    let dir = data_dir(given);
+    let path = dir.join(GROUP_FILE);
+    if path.exists() {
+        return Ok(Some(Options::from_file(&path)?));
+    }
+    let is_standalone = given.standalone == Some(true);
+    if !is_standalone && given.join_code.is_none() {
+        return Ok(None);
+    }
+    let made = Options {
+        standalone: given.standalone,
+        node_id: (!is_standalone).then_some(1),
+        group_secret: Some(given.group_secret.clone().unwrap_or_else(new_secret)),
+        admin_token: Some(given.admin_token.clone().unwrap_or_else(new_secret)),
+        ..Options::default()
+    };
+    // A mistake in the other options must not spend the code.
+    let config = HubConfig::try_from(given.clone().or(made.clone()))?;
+    let invitation =
+        given.join_code.as_deref().map(|code| Invitation::read(code, given, &config)).transpose()?;
+    if is_dry_run {
+        return Ok(Some(made));
+    }
+    claim_format(&dir).with_context(|| format!("cannot open the data in {}", dir.display()))?;
+    let stored = invitation.map_or(Ok(made), |invitation| invitation.redeem(&dir))?;
+    let text = format!("{HEADER}{}", stored.to_toml()?);
+    private_file::replace(&path, text.as_bytes())
+        .with_context(|| format!("cannot write {}", path.display()))?;
+    private_file::remove(&dir.join(CLAIM_FILE))?;
+    Ok(Some(stored))
+}
+
+fn new_secret() -> String {
+    let mut bytes = [0; 32];
+    Io::system().fill_random(&mut bytes);
+    HEXLOWER.encode(&bytes)
+}
+
+/// A hub code, and the hubs that it names.
+struct Invitation {
+    hubs: Vec<String>,
+    code: JoinCode,
+}
+
+impl Invitation {
+    /// Fails unless a hub of this configuration could join by it.
+    fn read(typed: &str, given: &Options, config: &HubConfig) -> anyhow::Result<Self> {
+        let parts = typed.split_once('/').zip(JoinCode::read(typed).context("--join-code")?);
+        let ((hubs, _), code) = parts.context("--join-code is not what `hubctl hub invite` prints: addresses, a slash, and ten groups of characters")?;
+        let hubs: Vec<String> = hubs.split(',').map(|hub| hub.trim().to_owned()).collect();
+        ensure!(
+            given.node_id.is_none()
+                && given.cluster.is_none()
+                && given.join.is_none()
+                && given.bootstrap != Some(true),
+            "--join-code takes the place of --node-id, --cluster, --join and --bootstrap: leave these out"
+        );
+        ensure!(
+            !config.data_dir.join(LOG_FOLDER).exists(),
+            "{} holds the data of a hub already: a new hub needs an empty --data-dir",
+            config.data_dir.display()
+        );
+        let own = config.own_node().hub_addr;
+        let is_nowhere = own.starts_with("0.0.0.0:") || own.starts_with("[::]:");
+        ensure!(
+            !is_nowhere && (!is_this_machine(&own) || hubs.iter().all(|hub| is_this_machine(hub))),
+            "the other hubs could not reach this one at {own}: give its host name with --domain"
+        );
+        Ok(Self { hubs, code })
+    }
+
+    /// Spends the code. Only hubs that show the key in it are asked.
+    fn redeem(self, dir: &Path) -> anyhow::Result<Options> {
+        let path = dir.join(CLAIM_FILE);
+        let claim = private_file::read(&path)?.unwrap_or_else(new_secret);
+        private_file::replace(&path, claim.as_bytes())
+            .with_context(|| format!("cannot write {}", path.display()))?;
+        let request = v1::EnrolRequest { claimant: Sha256::digest(claim).to_vec().into() };
+        let reply = Builder::new_current_thread().enable_all().build()?.block_on(self.ask(request))?;
+        // The parser's message could quote a secret.
+        let shared: Options = toml::from_str(&reply.options).ok().context(
+            "the group has options that this version does not know: install the version that its hubs run",
+        )?;
+        Ok(Options { node_id: Some(reply.node_id), join: Some(reply.join), ..shared.shared() })
+    }
+
+    async fn ask(&self, request: v1::EnrolRequest) -> anyhow::Result<v1::EnrolReply> {
+        let io = Client::new(self.code.key(), PlainText::Never).around(Io::system());
+        let mut failures = Vec::new();
+        for hub in &self.hubs {
+            let channel = channel::connect_lazy(&io, hub)
+                .with_context(|| format!("--join-code: {hub:?} is no address"))?;
+            let mut client = EnrolmentServiceClient::new(channel);
+            let asked = client.enrol(with_join_token(request.clone(), &self.code.hub_token()));
+            match timeout(ANSWER_WITHIN, asked).await {
+                Ok(Ok(reply)) => return Ok(reply.into_inner()),
+                Ok(Err(status)) if status.code() == tonic::Code::NotFound => {
+                    bail!("--join-code: {}", status.message())
+                }
+                Ok(Err(status)) if Insecure::within(&status).is_some() => {
+                    failures.push(format!("{hub}: it does not show the key that is in the code"));
+                }
+                Ok(Err(status)) => failures.push(format!("{hub}: {}", status.message())),
+                Err(_) => failures.push(format!("{hub}: timed out")),
+            }
+        }
+        bail!(
+            "--join-code: no hub has answered ({}). Check that this port is open there, and start again",
+            failures.join("; ")
+        )
+    }
+}

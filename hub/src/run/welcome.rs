@@ -1,0 +1,68 @@
+//! Tells the operator of a self-contained hub where everything is: in files for `hubctl`, and on standard output.
+
+use std::{
+    io::{self, Write},
+    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
+
+use loop_hub_ops::health::Health;
+use loop_net::private_file;
+use loop_proto::hub_folder::{ADMIN_TOKEN_FILE, OPS_ADDRESS_FILE};
+use tokio::time::sleep;
+
+use super::ports::Ports;
+use crate::config::HubConfig;
+
+/// How often a starting hub checks whether it is ready.
+const CHECK_EVERY: Duration = Duration::from_millis(50);
+
+/// Writes the files, and returns the task that prints the addresses once the hub is ready. Other hubs do neither.
+pub fn welcome(
+    config: &HubConfig,
+    ports: &Ports,
+    health: Arc<Health>,
+) -> io::Result<Option<impl Future<Output = ()> + use<>>> {
+    if !config.is_self_contained {
+        return Ok(None);
+    }
+    let operators = reachable(ports.operators.local_addr()?);
+    let token = config.admin_token.as_ref().map_or("", |token| token.expose());
+    for (name, content) in
+        [(ADMIN_TOKEN_FILE, format!("{token}\n")), (OPS_ADDRESS_FILE, format!("{operators}\n"))]
+    {
+        let path = config.data_dir.join(name);
+        // Unchanged files are left alone, so that a hub on a full disk still starts.
+        if private_file::read(&path)?.as_ref() != Some(&content) {
+            private_file::replace(&path, content.as_bytes())?;
+        }
+    }
+    let scheme = if ports.https.is_some() { "https" } else { "http" };
+    let local = format!("{scheme}://{}", reachable(ports.browsers[0].local_addr()?));
+    let origin = config.origin.as_ref().unwrap_or(&local);
+    let dir = config.data_dir.display();
+    let text = format!(
+        "Ready.\n\
+         chat       {origin}/\n\
+         dashboard  http://{operators}/ (log in with the token in {dir}/{ADMIN_TOKEN_FILE})\n\
+         embed      <script src=\"{origin}/embed.js\" data-forum=\"my-site\" async></script>\n\
+         manage     hubctl --data-dir {dir} status\n"
+    );
+    Ok(Some(async move {
+        while !health.report().ready {
+            sleep(CHECK_EVERY).await;
+        }
+        // A hub whose output is closed serves all the same.
+        let _ = io::stdout().write_all(text.as_bytes());
+    }))
+}
+
+/// The address at which this machine reaches a socket of its own.
+fn reachable(bound: SocketAddr) -> SocketAddr {
+    match bound {
+        SocketAddr::V4(at) if at.ip().is_unspecified() => (Ipv4Addr::LOCALHOST, at.port()).into(),
+        SocketAddr::V6(at) if at.ip().is_unspecified() => (Ipv6Addr::LOCALHOST, at.port()).into(),
+        other => other,
+    }
+}

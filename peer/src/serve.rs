@@ -1,0 +1,105 @@
+//! Runs a peer on its data folder: opens the database, and starts over if that is damaged.
+
+use std::sync::Arc;
+
+use futures::future::LocalBoxFuture;
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    backend::{
+        BackendError, ROOM_EVERY,
+        embedded::{EmbeddedBackend, EmbeddedConfig, is_format_1, set_aside},
+        php::{PATIENCE, PhpBackend, outdated},
+    },
+    config::Config,
+    io::Io,
+    run::run,
+};
+
+/// Runs until `shutdown`. A damaged database does not end it, because other peers have what was in it. Each start gets a new `io`.
+/// Boxed, so that it is compiled here and not in each caller.
+pub fn serve<'a>(
+    config: &'a Config,
+    io: &'a dyn Fn() -> Io,
+    shutdown: &'a CancellationToken,
+) -> LocalBoxFuture<'a, anyhow::Result<()>> {
+    Box::pin(serve_until(config, io, shutdown))
+}
+
+async fn serve_until(
+    config: &Config,
+    io: &dyn Fn() -> Io,
+    shutdown: &CancellationToken,
+) -> anyhow::Result<()> {
+    tracing::info!(version = env!("CARGO_PKG_VERSION"), data = %config.data_dir.display(), "peer starting");
+    if is_format_1(&config.data_dir) {
+        let aside = set_aside(&config.data_dir, "format-1")?.unwrap_or_default();
+        tracing::warn!(
+            aside = %aside.display(),
+            "the database is of release e4db57e and was renamed: keep it until the hubs' operator has migrated the group. This \
+             peer then gets its forums from the hubs again"
+        );
+    }
+    while let Some(damage) = live(config, io(), shutdown).await? {
+        let aside = set_aside(&config.data_dir, "damaged")?.unwrap_or_default();
+        tracing::error!(
+            damage, aside = %aside.display(),
+            "the database is damaged and was put aside: this peer starts over with an empty one and gets its forums from the \
+             hubs again"
+        );
+    }
+    tracing::info!("peer stopped");
+    Ok(())
+}
+
+/// One life. `Some`: its database is damaged, and how.
+async fn live(config: &Config, io: Io, shutdown: &CancellationToken) -> anyhow::Result<Option<String>> {
+    let backend = match opened(config, shutdown).await {
+        Ok(Some(backend)) => Arc::new(backend),
+        Ok(None) => return Ok(None),
+        Err(BackendError::Damaged(damage)) => return Ok(Some(damage)),
+        Err(error) => return Err(error.into()),
+    };
+    let ended = match config.php() {
+        None => run(config.clone(), io, backend.clone(), shutdown.clone()).await,
+        Some((server, database)) => {
+            if let Some(said) = config.server_dir.as_deref().and_then(outdated) {
+                tracing::warn!("{said}");
+            }
+            let (dir, plugins) = (&config.data_dir, config.serve_plugins);
+            let php = PhpBackend::start(dir, backend.clone(), server, database, PATIENCE, plugins).await?;
+            let ended = run(config.clone(), io, php.clone(), shutdown.clone()).await;
+            php.finish().await;
+            ended
+        }
+    };
+    match (ended, backend.damage()) {
+        (Err(_), Some(damage)) => Ok(Some(damage)),
+        (ended, _) => {
+            ended?;
+            Ok(None)
+        }
+    }
+}
+
+/// The database, once the disk has room for it: nobody may be there to start this peer again. `None`: it was told to stop meanwhile.
+async fn opened(
+    config: &Config,
+    shutdown: &CancellationToken,
+) -> Result<Option<EmbeddedBackend>, BackendError> {
+    let mut is_told = false;
+    loop {
+        match EmbeddedBackend::open(EmbeddedConfig::new(&config.data_dir)) {
+            Err(BackendError::Unavailable(why)) => {
+                if !std::mem::replace(&mut is_told, true) {
+                    tracing::warn!("{why}: this peer begins as soon as there is room");
+                }
+            }
+            done => return done.map(Some),
+        }
+        tokio::select! {
+            () = shutdown.cancelled() => return Ok(None),
+            () = tokio::time::sleep(ROOM_EVERY) => {}
+        }
+    }
+}

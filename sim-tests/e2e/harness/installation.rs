@@ -1,0 +1,161 @@
+//! Programs that are started one at a time with the flags of the guides, each in its own folder.
+
+use std::{
+    fs::{self, File},
+    path::PathBuf,
+    time::Duration,
+};
+
+use anyhow::{Context, Result, ensure};
+use loop_local::{LocalConfig, free_ports};
+use serde_json::Value;
+use tempfile::TempDir;
+use tokio::process::{Child, Command};
+
+use crate::{
+    expect::{self, eventually},
+    hubctl::{Said, hubctl_showing},
+};
+
+/// How long anything may take on a busy machine.
+pub const PATIENCE: Duration = Duration::from_secs(120);
+
+/// Tests send faster than people, and last seconds.
+const HURRIED: &str = "--session-messages-per-min 0 --address-messages-per-min 0 --forum-messages-per-min 0 \
+    --session-reads-per-min 0 --address-reads-per-min 0 --forum-reads-per-min 0 --peer-probation-s 1 --copy-grace-s 0";
+
+/// A hub or a peer. Its process and its folder go when it is dropped.
+pub struct Installation {
+    child: Option<Child>,
+    program: &'static str,
+    arguments: String,
+    folder: TempDir,
+    /// Where a hub serves browsers, as `http://host:port`.
+    pub url: String,
+}
+
+impl Installation {
+    /// A hub on free ports, not started yet.
+    pub fn hub() -> Result<Self> {
+        let ports = free_ports(3, &[])?;
+        let listen = ["http", "grpc", "ops"].iter().zip(&ports);
+        let listen: String =
+            listen.map(|(name, port)| format!("--{name}-listen 127.0.0.1:{port} ")).collect();
+        Self::new("loop-hub", listen + HURRIED, format!("http://127.0.0.1:{}", ports[0]))
+    }
+
+    /// A standalone server that is ready.
+    pub async fn standalone() -> Result<Self> {
+        let mut hub = Self::hub()?;
+        hub.start("--standalone")?;
+        hub.ready().await;
+        Ok(hub)
+    }
+
+    fn new(program: &'static str, arguments: String, url: String) -> Result<Self> {
+        let folder = tempfile::Builder::new().prefix("loop-e2e-").tempdir()?;
+        Ok(Self { child: None, program, arguments, folder, url })
+    }
+
+    /// Starts it with these flags beside its own, and with those of its earlier starts.
+    pub fn start(&mut self, flags: &str) -> Result<()> {
+        self.arguments = format!("{} {flags}", self.arguments);
+        let log = File::create(self.folder.path().join("log"))?;
+        let mut command = Command::new(LocalConfig::new("").binary(self.program)?);
+        command.args(self.arguments.split_whitespace()).arg("--data-dir").arg(self.data_dir());
+        self.child = Some(command.stdout(log.try_clone()?).stderr(log).kill_on_drop(true).spawn()?);
+        Ok(())
+    }
+
+    /// Waits until a hub says that it is ready.
+    pub async fn ready(&self) {
+        eventually("ready", PATIENCE, || async {
+            expect::ensure(self.log().contains("Ready.\n"), || self.log())
+        })
+        .await;
+    }
+
+    /// Sends SIGKILL, and waits for its end.
+    pub async fn kill(&mut self) -> Result<()> {
+        Ok(self.child.take().context("it does not run")?.kill().await?)
+    }
+
+    /// Waits until it ends by itself, and returns whether that was a success.
+    pub async fn ended(&mut self) -> Result<bool> {
+        let mut child = self.child.take().context("it does not run")?;
+        Ok(tokio::time::timeout(PATIENCE, child.wait()).await??.success())
+    }
+
+    /// Its process id.
+    pub fn pid(&self) -> Option<u32> {
+        self.child.as_ref()?.id()
+    }
+
+    /// Its `--data-dir`.
+    pub fn data_dir(&self) -> PathBuf {
+        self.folder.path().join("data")
+    }
+
+    /// What it has printed since its last start.
+    pub fn log(&self) -> String {
+        fs::read_to_string(self.folder.path().join("log")).unwrap_or_default()
+    }
+
+    /// Runs `hubctl` with nothing but this hub's `--data-dir`; `line` is split at blanks.
+    pub async fn hubctl(&self, line: &str) -> Result<Said> {
+        let dir = self.data_dir().display().to_string();
+        hubctl_showing(None, &["--data-dir", &dir].into_iter().chain(line.split(' ')).collect::<Vec<_>>())
+            .await
+    }
+
+    /// The same for what must succeed. Returns its JSON.
+    pub async fn done(&self, line: &str) -> Result<Value> {
+        let said = self.hubctl(&format!("--json {line}")).await?;
+        ensure!(said.code == Some(0), "hubctl {line}: {said:?}");
+        said.json()
+    }
+
+    /// Invites a volunteer, and starts their peer.
+    pub async fn add_volunteer(&self, owner: &str) -> Result<Self> {
+        let invited = self.done(&format!("invite --owner {owner}")).await?;
+        let mut peer = Self::new("loop-peer", format!("--name {owner}"), String::new())?;
+        peer.start(&format!("--join-code {}", invited["join_code"].as_str().context("no code")?))?;
+        Ok(peer)
+    }
+
+    /// Starts another hub with the command that this one prints, and waits until it is ready.
+    pub async fn add_hub(&self, new: &mut Self) -> Result<()> {
+        let invited = self.done("hub invite").await?;
+        let flags = invited["command"].as_str().and_then(|command| command.strip_prefix("loop-hub "));
+        new.start(flags.context("no command")?)?;
+        new.ready().await;
+        Ok(())
+    }
+
+    /// Waits until `holds` is true of the JSON that `hubctl` prints.
+    pub async fn until(&self, what: &str, line: &str, holds: impl Fn(&Value) -> bool) {
+        eventually(what, PATIENCE, || async {
+            let said = self.done(line).await?;
+            ensure!(holds(&said), "{said:#}");
+            Ok(())
+        })
+        .await;
+    }
+}
+
+impl Drop for Installation {
+    fn drop(&mut self) {
+        let log = self.log();
+        if std::thread::panicking() {
+            let lines: Vec<&str> = log.lines().filter(|line| !line.contains(" INFO openraft")).collect();
+            eprintln!(
+                "--- {} {}\n{}",
+                self.program,
+                self.url,
+                lines[lines.len().saturating_sub(25)..].join("\n")
+            );
+        } else {
+            assert!(!log.contains("panicked at"), "{log}");
+        }
+    }
+}

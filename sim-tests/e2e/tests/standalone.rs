@@ -1,0 +1,141 @@
+//! One process as a complete server, and its growth into a group.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use loop_proto::ids::ForumKey;
+use loop_sim_tests::{
+    client::{Commit, Visitor},
+    expect::eventually,
+    images::{fetch, share},
+    installation::{Installation, PATIENCE},
+    oracle::check_rows,
+    replica,
+    writers::{Load, Promises, Writing},
+};
+use serde_json::Value;
+
+/// Each acknowledged message is once on one of these machines, and nothing else of the load is.
+async fn assert_kept(machines: &[&Installation], load: &Load, promises: &Promises) {
+    let has_all = |machine: &&Installation| {
+        let rows = replica::messages(&machine.data_dir(), ForumKey::of_name(load.forum.as_bytes()));
+        check_rows(&rows.map_err(|error| error.to_string())?, load, promises)
+    };
+    eventually("kept", PATIENCE, || async {
+        let results: Vec<_> = machines.iter().map(has_all).collect();
+        if results.iter().any(Result::is_ok) { Ok(()) } else { Err(format!("{results:?}")) }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn standalone_keeps_what_it_acknowledged_when_killed() -> Result<()> {
+    let mut hub = Installation::standalone().await?;
+    assert!(hub.log().contains(&format!("<script src=\"{}/embed.js\"", hub.url)), "{}", hub.log());
+    let status = hub.hubctl("status").await?;
+    assert_eq!((status.code, status.out.matches("one copy").count()), (Some(0), 1), "{status:?}");
+
+    let load = Load { messages: 60, pause: Duration::ZERO, ..Load::new("ajps_alone", "alone") };
+    let mut writing = Writing::start(&load, &[hub.url.clone()]).await?;
+    let image = share(&hub.url, &Visitor::arrive(&hub.url, "ajps_images").await?, 1).await?;
+    for part in 1..=2 {
+        writing.acked(part * load.total() / 3).await?;
+        hub.kill().await?;
+        hub.start("")?;
+    }
+    assert_kept(&[&hub], &load, &writing.finish().await?).await;
+    eventually("shown", PATIENCE, || fetch(&hub.url, &image)).await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hub_is_admitted_only_by_an_unused_hub_code() -> Result<()> {
+    let first = Installation::standalone().await?;
+    let code =
+        async |line| anyhow::Ok(first.done(line).await?["join_code"].as_str().context("no code")?.to_owned());
+    let (for_peer, for_hub) = (code("invite --owner ann").await?, code("hub invite").await?);
+    let refusal = async |code: &str| {
+        let mut hub = Installation::hub()?;
+        hub.start(&format!("--join-code {code}"))?;
+        assert!(!hub.ended().await? && !hub.data_dir().join("group.toml").exists());
+        anyhow::Ok(hub.log())
+    };
+    assert!(refusal(&for_peer).await?.contains("one for a peer admits no hub"));
+    let mut second = Installation::hub()?;
+    second.start(&format!("--join-code {for_hub}"))?;
+    second.ready().await;
+    assert!(refusal(&for_hub).await?.contains("was used already"));
+    assert_eq!(first.hubctl("hub invite --expires 2h").await?.code, Some(2));
+    Ok(())
+}
+
+fn is_anchored(status: &Value) -> bool {
+    let health = &status["health"];
+    health["forums_without_anchor"] == 0 && health["images_without_anchor"] == 0
+}
+
+/// With the first machine gone, the group is one of three hubs with anchors, and spends a night without its volunteers.
+#[tokio::test(flavor = "multi_thread")]
+async fn standalone_grows_into_a_group_that_needs_no_volunteer() -> Result<()> {
+    let mut first = Installation::standalone().await?;
+    let mut hubs = [Installation::hub()?, Installation::hub()?, Installation::hub()?];
+    let urls: Vec<String> = [&first].into_iter().chain(&hubs).map(|hub| hub.url.clone()).collect();
+    let (mut writings, mut images) = (Vec::new(), Vec::new());
+    for number in 0..4 {
+        let forum = format!("ajps_growth{number}");
+        images.push(share(&first.url, &Visitor::arrive(&first.url, &forum).await?, number).await?);
+        let load = Load {
+            writers: 1,
+            messages: u64::MAX,
+            pause: Duration::from_millis(100),
+            ..Load::new(&forum, "grows")
+        };
+        writings.push((Writing::start(&load, &urls).await?, load));
+    }
+
+    let mut volunteers = Vec::new();
+    for owner in ["ann", "bob", "cy"] {
+        volunteers.push(first.add_volunteer(owner).await?);
+    }
+    let holds_some = |peer: &Value| peer["replicas"].as_u64() > Some(0);
+    first
+        .until("spread", "peers", |said| {
+            said["peers"]
+                .as_array()
+                .is_some_and(|all| all.iter().filter(|peer| holds_some(peer)).count() >= 3)
+        })
+        .await;
+    for hub in &mut hubs {
+        first.add_hub(hub).await?;
+    }
+    tokio::time::timeout(PATIENCE, hubs[0].done("peer drain p1 --watch")).await??;
+    hubs[0].done("hub remove h1 --yes").await?;
+    assert!(first.ended().await?, "{}", first.log());
+    hubs[0].until("anchored", "status", is_anchored).await;
+    let mut written = Vec::new();
+    for (writing, load) in writings {
+        let promises = writing.stop().await?;
+        println!(
+            "{}: {} messages, longest gap {:?}, {:?}",
+            load.forum,
+            promises.acked.len(),
+            promises.longest_gap(),
+            promises.failure_kinds()
+        );
+        written.push((load, promises));
+    }
+
+    for machine in volunteers.iter_mut().chain(&mut hubs) {
+        machine.kill().await?;
+    }
+    hubs.iter_mut().try_for_each(|hub| hub.start(""))?;
+    for (((load, promises), image), hub) in written.iter().zip(&images).zip(hubs.iter().cycle()) {
+        assert_kept(&hubs.each_ref(), load, promises).await;
+        let visitor = eventually("read", PATIENCE, || Visitor::arrive(&hub.url, &load.forum)).await;
+        let commit = Commit::new(1, "at night");
+        eventually("written", PATIENCE, || visitor.commit(&hub.url, &commit)).await;
+        eventually("shown", PATIENCE, || fetch(&hub.url, image)).await;
+        eventually("shared", PATIENCE, || share(&hub.url, &visitor, 9)).await;
+    }
+    Ok(())
+}
