@@ -54,8 +54,8 @@ AS_ROOT := $(if $(filter 0,$(shell id -u)),,sudo --preserve-env=MIRROR,SECURITY_
 help: ## Show this list
 	@sed -nE 's/^### (.*)/\n\1/p; s/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
 
-run: build ## Build, and start 3 hubs and 4 peers with their data in ./data (Ctrl-C stops them)
-	@exec $(TARGET)/debug/loop-local $(ARGS)
+run: build ## Build, and start 3 hubs and 4 peers, so that forums can move, with their data in ./data (Ctrl-C stops them)
+	@exec $(TARGET)/debug/loop-local $(if $(findstring --peers,$(ARGS)),,--peers 4) $(ARGS)
 
 build:
 	@scripts/install-tools.sh build

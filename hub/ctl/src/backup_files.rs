@@ -108,6 +108,22 @@ pub fn read_index(backup: &Path) -> Result<Option<Vec<Entry>>, AdminError> {
     }
 }
 
+/// What `keep` makes of each image of a group.
+pub async fn list_images<T>(
+    admin: &Admin,
+    keep: impl Fn(v1::Upload) -> Option<T>,
+) -> Result<Vec<T>, AdminError> {
+    let (mut kept, mut after) = (Vec::new(), None);
+    loop {
+        let page = admin.images(after).await?;
+        after = page.images.last().and_then(|image| image.name);
+        kept.extend(page.images.into_iter().filter_map(&keep));
+        if !page.more || after.is_none() {
+            return Ok(kept);
+        }
+    }
+}
+
 /// Where the bytes of one hash came from.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Source {
@@ -132,15 +148,7 @@ impl FileBackup<'_> {
     /// Lists the images, which name these forums.
     pub async fn images(admin: &Admin, forums: &[v1::ForumInfo]) -> Result<Vec<Entry>, AdminError> {
         let keys = forums.iter().map(|forum| (forum.forum_id, HEXLOWER.encode(&forum.key))).collect();
-        let (mut entries, mut after) = (Vec::new(), None);
-        loop {
-            let page = admin.images(after).await?;
-            after = page.images.last().and_then(|image| image.name);
-            entries.extend(page.images.into_iter().filter_map(|image| Entry::of_image(image, &keys)));
-            if !page.more || after.is_none() {
-                return Ok(entries);
-            }
-        }
+        list_images(admin, |image| Entry::of_image(image, &keys)).await
     }
 
     /// Lists the published files.

@@ -64,10 +64,10 @@ impl Restore<'_> {
         let files = FileRestore::new(self.dir, &index);
         let with_images = async |key: Bytes, state: Bytes| files.images_of(admin, &key, &state).await;
         let imported = import_with(admin, &file, self.watched, with_images).await?.without_forums();
-        files.rest(admin).await?;
+        let images = if has_files { Some(files.other_images(admin).await?) } else { None };
+        files.published(admin).await?;
         let took_s = begun.elapsed().as_secs();
-        let images = index.iter().filter(|entry| entry.image.is_some()).count();
-        let (images, published) = (has_files.then_some(images), has_files.then_some(index.len() - images));
+        let published = has_files.then(|| index.iter().filter(|entry| entry.image.is_none()).count());
         let compared = if self.drill { Some(self.compare(admin, &file, index).await?) } else { None };
         // Whoever may not delete it has it twice.
         let _ = fs::remove_file(&file);

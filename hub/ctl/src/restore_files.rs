@@ -12,13 +12,13 @@ use futures::{StreamExt, TryStreamExt, stream};
 use loop_admin::{Admin, AdminError};
 use loop_proto::{
     content::{ContentHash, FILES_PER_COMMAND_MAX},
-    uploads::{UNNAMED_PATH, UploadName},
+    uploads::{UNNAMED_PATH, UploadName, Variant},
     v1::{self, import_part::Kind as Part},
 };
 use prost::Message;
 
 use super::{
-    backup_files::{Blob, Entry, Image},
+    backup_files::{Blob, Entry, Image, list_images},
     folder,
     import::{hand_over, patiently},
 };
@@ -49,13 +49,18 @@ impl<'a> FileRestore<'a> {
     /// Restores the images of the forum with this key, which the import in `state` has just opened.
     pub async fn images_of(&self, admin: &Admin, key: &[u8], state: &Bytes) -> Result<(), AdminError> {
         let key = HEXLOWER.encode(key);
-        for some in self
-            .by_forum
-            .get(key.as_str())
-            .into_iter()
-            .flat_map(|images| images.chunks(FILES_PER_COMMAND_MAX))
-        {
-            let uploads = stream::iter(some).map(|(entry, image)| self.image(admin, entry, image, &key));
+        self.images(admin, self.by_forum.get(key.as_str()).map_or(&[], Vec::as_slice), &key, state).await
+    }
+
+    async fn images(
+        &self,
+        admin: &Admin,
+        images: &[(&Entry, &Image)],
+        key: &str,
+        state: &Bytes,
+    ) -> Result<(), AdminError> {
+        for some in images.chunks(FILES_PER_COMMAND_MAX) {
+            let uploads = stream::iter(some).map(|(entry, image)| self.image(admin, entry, image, key));
             let uploads = uploads.buffered(AT_ONCE).try_collect().await?;
             let part = v1::ImportPart { kind: Some(Part::Images(v1::RestoreUploads { uploads })) };
             hand_over(admin, part.encode_to_vec().into(), state.clone(), true).await?;
@@ -63,16 +68,42 @@ impl<'a> FileRestore<'a> {
         Ok(())
     }
 
-    /// Restores the images that no message shows yet, and the published files. A path that is published already stays as it is.
-    pub async fn rest(&self, admin: &Admin) -> Result<(), AdminError> {
+    /// Restores the images that no message shows yet, and those that the group knows and no connected peer has. Returns how many images
+    /// of the backup the group has then.
+    pub async fn other_images(&self, admin: &Admin) -> Result<usize, AdminError> {
         self.images_of(admin, &[], &Bytes::new()).await?;
-        let known: BTreeSet<String> =
-            admin.content("").await?.into_iter().filter_map(|info| Some(info.entry?.path)).collect();
-        let new: Vec<&Entry> = self
-            .entries
-            .iter()
-            .filter(|entry| entry.image.is_none() && !known.contains(&entry.path))
-            .collect();
+        let peers = admin.peers().await?;
+        let connected: BTreeSet<u32> =
+            peers.iter().filter(|peer| peer.away_ms.is_none()).map(|peer| peer.peer_id).collect();
+        let is_held = |file: &Option<v1::UploadFile>| {
+            file.iter().flat_map(|file| &file.holders).any(|peer| connected.contains(peer))
+        };
+        let held = |image: v1::Upload| {
+            Some((
+                UploadName::of_wire(&image.name?).path(Variant::Small),
+                is_held(&image.small) && is_held(&image.large),
+            ))
+        };
+        let known: BTreeMap<String, bool> = list_images(admin, held).await?.into_iter().collect();
+        let images = self.entries.iter().filter_map(|entry| Some((entry, entry.image.as_ref()?)));
+        let lost: Vec<_> =
+            images.clone().filter(|(entry, _)| known.get(&entry.path) == Some(&false)).collect();
+        self.images(admin, &lost, "", &Bytes::new()).await?;
+        Ok(images.filter(|(entry, _)| known.contains_key(&entry.path)).count())
+    }
+
+    /// Restores the published files. A path that is published already stays as it is, unless no connected peer has the same bytes.
+    pub async fn published(&self, admin: &Admin) -> Result<(), AdminError> {
+        let known = admin.content("").await?.into_iter().filter_map(|info| {
+            let entry = info.entry?;
+            Some((entry.path, (info.holders_connected == 0).then(|| HEXLOWER.encode(&entry.sha256))))
+        });
+        let known: BTreeMap<String, Option<String>> = known.collect();
+        let is_due = |entry: &&Entry| {
+            known.get(&entry.path).is_none_or(|lost| lost.as_ref() == Some(&entry.file.sha256))
+        };
+        let new: Vec<&Entry> =
+            self.entries.iter().filter(|entry| entry.image.is_none()).filter(is_due).collect();
         for some in new.chunks(FILES_PER_COMMAND_MAX) {
             let entries = stream::iter(some).map(async |entry| {
                 let v1::UploadFile { sha256, size, holders } =

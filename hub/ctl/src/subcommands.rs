@@ -171,7 +171,7 @@ pub enum HubCommand {
     },
     /// Remove a hub from the group for good, running or not. Asks for confirmation, or needs --yes
     ///
-    /// Its data becomes useless, and its number is never used again. To replace it, add a new hub with
+    /// Its data becomes useless. To replace it, add a new hub with
     /// `hubctl hub invite`. Do that before the removal if the old
     /// hub still runs, otherwise after it. Under `make run`, `make run ARGS="--replace-hub 2"` does both.
     Remove {

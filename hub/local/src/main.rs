@@ -55,8 +55,8 @@ struct Args {
     /// Number of hubs: 1, 3 or 5
     #[arg(long, default_value_t = 3)]
     hubs: u16,
-    /// Number of peers. A forum is on three, so it can be moved if there are more
-    #[arg(long, default_value_t = 4)]
+    /// Number of peers
+    #[arg(long, default_value_t = 3)]
     peers: u16,
     /// Simulate distance between hubs: their round-trip time in milliseconds, 0 to 2000. A proxy delays their
     /// traffic; it loses nothing, and refuses connections to a dead hub sooner than a real network would

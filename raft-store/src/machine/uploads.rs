@@ -385,8 +385,13 @@ impl Upload {
         self.files().into_iter().flat_map(|file| &file.holders).copied()
     }
 
-    /// The same picture, which is also named wherever `other` is.
+    /// The same picture, which is also named wherever `other` is. It is on the peers of `other`, who have just got it.
     pub(super) fn merged(mut self, other: Self) -> Self {
+        for (known, new) in [(&mut self.small, other.small), (&mut self.large, other.large)] {
+            if (known.hash, known.size) == (new.hash, new.size) {
+                known.holders = new.holders;
+            }
+        }
         let mut forums = other.forums;
         for (message, forum) in other.messages {
             if self.messages.len() < MESSAGES_MAX || self.messages.contains_key(&message) {

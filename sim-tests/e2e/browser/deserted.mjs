@@ -1,9 +1,20 @@
 // All peers are away, and the hubs have restarted. The widget loads, says why it is empty, keeps what Ann writes, and goes on by itself.
+// Ben's page of a forum with a password asks for it once the peers are back.
 import assert from 'node:assert/strict';
 import { hubs, please } from './people.mjs';
 
-export default async (person, { forum }) => {
-  const ann = await person('Ann');
+export default async (person, { forum, email }) => {
+  const [ann, ben, owner] = [await person('Ann'), await person('Ben'), await person('Owner')];
+  ben.forum = owner.forum = `${forum}_locked`;
+  await owner.open(1);
+  await owner.logIn(email('owner'), 'a long password');
+  await owner.say('secret');
+  await owner.sees('secret');
+  await owner.place.locator('#settings-open').click();
+  await owner.place.locator('#setforumpassword').fill('open sesame');
+  await owner.place.locator('#setforumpassword').press('Enter');
+  await owner.place.locator('#remove-password').waitFor();
+  await owner.page.goto('about:blank');
   await ann.open(1);
   await ann.say('before');
   await ann.sees('before');
@@ -19,8 +30,11 @@ export default async (person, { forum }) => {
   await ann.type('not sent yet');
   const waiting = ann.place.locator('#waiting > li');
   assert.deepEqual(await waiting.locator('.words').allTextContents(), ['at night']);
+  await ben.page.goto(ben.address(2));
+  await ben.place.locator('#connection[data-state=deserted]').waitFor();
 
   await please('start all peers');
+  await ben.place.locator('#forumpass').waitFor();
   await ann.sees('before');
   await ann.sees('at night');
   await waiting.first().waitFor({ state: 'detached' });

@@ -167,7 +167,7 @@ def move_forum_to_volunteer(guides: Guides, system: LocalSystem) -> None:
     move = guides.one("docs/operators/peers-and-forums.md", "forum move")
     # Until the leader has seen the new peer, it refuses, and stores nothing.
     eventually(lambda: system.shell.run(move))
-    eventually(lambda: system.shell.run("hubctl forum show f178", r"live +p2 p3 p4\n"))
+    eventually(lambda: system.shell.run("hubctl forum show f178", r"live +p2 p3 p5\n"))
     eventually(lambda: system.shell.run("hubctl verify f178"))
 
 

@@ -119,7 +119,7 @@ impl Installation {
     pub async fn add_volunteer(&self, owner: &str) -> Result<Self> {
         let invited = self.done(&format!("invite --owner {owner}")).await?;
         let mut peer = Self::new("loop-peer", format!("--name {owner}"), String::new())?;
-        peer.start(&format!("--join-code {}", invited["join_code"].as_str().context("no code")?))?;
+        peer.start(&format!("--join-token {}", invited["join_code"].as_str().context("no code")?))?;
         Ok(peer)
     }
 

@@ -5,7 +5,7 @@ use std::{fs, os::unix::fs::MetadataExt, path::Path};
 use anyhow::{Context, Result};
 use loop_sim_tests::{
     client::{Visitor, client},
-    expect::eventually,
+    expect::{eventually, unique},
     images::{fetch, share},
     installation::{Installation, PATIENCE},
 };
@@ -39,11 +39,18 @@ async fn backup_is_whole_incremental_and_verified() -> Result<()> {
     hub.done(&format!("backup {root}/monday")).await?;
     images.push(share(&hub.url, &bob, 3).await?);
     let kept = hub.done(&format!("backup {root}/tuesday")).await?;
-    assert_eq!([&kept["files"]["images"], &kept["files"]["published"], &kept["forums_unchanged"]], [3, 1, 1]);
+    assert_eq!([&kept["files"]["images"], &kept["files"]["published"]], [3, 1]);
     let tuesday = folder.path().join("tuesday");
     let linked = fs::read_dir(tuesday.join("content"))?.flatten();
     let linked = linked.filter(|file| file.metadata().is_ok_and(|file| file.nlink() == 2)).count();
     assert!(linked >= 3 && kept["files"]["unchanged"] == linked, "{linked} files are linked: {kept:#}");
+    // A new forum gets records of its own for a moment, while its copy is confirmed.
+    eventually("taken over", PATIENCE, || async {
+        let later = hub.done(&format!("backup {root}/{}", unique("later"))).await?;
+        anyhow::ensure!(later["forums_unchanged"] == 2, "{later:#}");
+        Ok(())
+    })
+    .await;
     fs::remove_dir_all(folder.path().join("monday"))?;
 
     let other = Installation::standalone().await?;
@@ -59,6 +66,22 @@ async fn backup_is_whole_incremental_and_verified() -> Result<()> {
         client(PATIENCE).get(format!("{}/note.txt", other.url)).send().await?.text().await?,
         "published"
     );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_brings_back_an_image_whose_peer_is_lost() -> Result<()> {
+    let (mut hub, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let backup = folder.path().join("backup").display().to_string();
+    let image = share(&hub.url, &Visitor::arrive(&hub.url, "ajps_lost").await?, 1).await?;
+    hub.done(&format!("backup {backup}")).await?;
+    hub.kill().await?;
+    fs::remove_dir_all(hub.data_dir().join("anchor"))?;
+    hub.start("")?;
+    hub.ready().await;
+    assert!(fetch(&hub.url, &image).await.is_err());
+    hub.hubctl(&format!("restore {backup}")).await?;
+    fetch(&hub.url, &image).await?;
     Ok(())
 }
 

@@ -65,7 +65,8 @@ async fn hub_is_admitted_only_by_an_unused_hub_code() -> Result<()> {
     second.start(&format!("--join-code {for_hub}"))?;
     second.ready().await;
     assert!(refusal(&for_hub).await?.contains("was used already"));
-    assert_eq!(first.hubctl("hub invite --expires 2h").await?.code, Some(2));
+    let too_long = first.hubctl("hub invite --expires 2h").await?;
+    assert!(too_long.code != Some(0) && too_long.err.contains("an hour at most"), "{too_long:?}");
     Ok(())
 }
 
@@ -97,7 +98,7 @@ async fn standalone_grows_into_a_group_that_needs_no_volunteer() -> Result<()> {
     for owner in ["ann", "bob", "cy"] {
         volunteers.push(first.add_volunteer(owner).await?);
     }
-    let holds_some = |peer: &Value| peer["replicas"].as_u64() > Some(0);
+    let holds_some = |peer: &Value| peer["forums"].as_u64() > Some(0);
     first
         .until("spread", "peers", |said| {
             said["peers"]
@@ -108,7 +109,8 @@ async fn standalone_grows_into_a_group_that_needs_no_volunteer() -> Result<()> {
     for hub in &mut hubs {
         first.add_hub(hub).await?;
     }
-    tokio::time::timeout(PATIENCE, hubs[0].done("peer drain p1 --watch")).await??;
+    let drained = tokio::time::timeout(PATIENCE, hubs[0].hubctl("peer drain anchor-h1 --watch")).await??;
+    assert_eq!(drained.code, Some(0), "{drained:?}");
     hubs[0].done("hub remove h1 --yes").await?;
     assert!(first.ended().await?, "{}", first.log());
     hubs[0].until("anchored", "status", is_anchored).await;

@@ -10,7 +10,7 @@ pub struct RestoredView {
     /// What the hubs have taken.
     #[serde(flatten)]
     pub imported: ImportedView,
-    /// How many images the backup has; nothing: it is of a release that saved none.
+    /// How many images of the backup the group has now; nothing: it is of a release that saved none.
     pub images: Option<usize>,
     /// The same of published files.
     pub published: Option<usize>,
@@ -78,7 +78,7 @@ impl View for RestoredView {
                     0 => text,
                     files => format!(
                         "{text}          {} of {files} images and files are, by checksum\n",
-                        files - files_differing
+                        files.saturating_sub(*files_differing)
                     ),
                 };
                 match imported.forums_left_out() {

@@ -8,7 +8,7 @@ use futures::{FutureExt, StreamExt, stream};
 use loop_proto::{
     content::HOLDERS_MAX,
     ids::PeerId,
-    uploads::{UploadName, Variant, untold},
+    uploads::{UPLOAD_BYTES_MAX, UploadName, Variant, untold},
     v1::{self, command},
 };
 use loop_raft_store::machine::{ContentFile, HubState, Peer, level};
@@ -90,7 +90,10 @@ impl Spreading {
             let mut holders = Holders {
                 leaving: those(&|peer| !peer.stays()),
                 connected: present.peers.keys().copied().collect(),
-                takers: those(&|peer| cx.content.takes_files(state, peer, 0)),
+                // A full anchor would make every image due in every look, and keep the urgent ones waiting.
+                takers: those(&|peer| {
+                    cx.content.takes_files(state, peer, u64::from(peer.is_anchor()) * UPLOAD_BYTES_MAX)
+                }),
                 anchors: those(&Peer::is_anchor),
             };
             holders.leaving.extend(lost);

@@ -64,11 +64,17 @@ pub(super) fn images(cx: &AdminContext, request: v1::ListImagesRequest) -> v1::L
 
 /// The bytes of a published file or a shared image.
 pub(super) async fn read(cx: &AdminContext, path: &str) -> Result<v1::ReadContentReply, Status> {
-    let file = cx.log.read(|state| {
-        let image = UploadName::of_path(path).and_then(|(name, size)| state.uploads().get(name, size));
-        image.or_else(|| state.manifest().get(path)).cloned()
-    });
-    let file = file.ok_or_else(|| Status::not_found("nothing is served at this path"))?;
+    let find = || {
+        cx.log.read(|state| {
+            let image = UploadName::of_path(path).and_then(|(name, size)| state.uploads().get(name, size));
+            image.or_else(|| state.manifest().get(path)).cloned()
+        })
+    };
+    // A backup leaves out what is not found, so this hub must not be behind when it says that.
+    if find().is_none() {
+        fresh(cx).await?;
+    }
+    let file = find().ok_or_else(|| Status::not_found("nothing is served at this path"))?;
     let data = cx.content.fetch(path, &file).await;
     Ok(v1::ReadContentReply {
         data: data.map_err(|_| Status::failed_precondition("no peer that has the file is connected"))?,

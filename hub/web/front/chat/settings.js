@@ -345,6 +345,8 @@
     async start() {
       showName(yourName.value || chat.store.get('name') || '');
       lock(chat.page.isLocked);
+      // A page that has loaded while the forum's peers were away does not know yet whether it has a password.
+      chat.connection.onReturn(() => standing || look());
       await look();
     },
 
