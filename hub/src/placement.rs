@@ -15,6 +15,7 @@ pub fn policy(config: &HubConfig) -> Policy {
         probation_ms: millis(config.peer_probation),
         copy_grace_ms: millis(config.copy_grace),
         private_forums: config.private_forums.clone(),
+        plugin_peers: config.scripts.plugin_peers.clone(),
         ..Policy::default()
     }
 }

@@ -135,8 +135,12 @@ pub fn refused(refusal: Refusal) -> Answer {
     let status = match refusal {
         Refusal::Method => StatusCode::METHOD_NOT_ALLOWED,
         Refusal::UrlTooLong(_) => StatusCode::URI_TOO_LONG,
-        Refusal::TooMuch(_) => StatusCode::PAYLOAD_TOO_LARGE,
-        Refusal::BadCallback(_) | Refusal::BadHost(_) | Refusal::NoForum => StatusCode::BAD_REQUEST,
+        Refusal::TooMuch(_) | Refusal::Field(loop_atomjump::FieldError::TooLong { .. }) => {
+            StatusCode::PAYLOAD_TOO_LARGE
+        }
+        Refusal::BadCallback(_) | Refusal::BadHost(_) | Refusal::NoForum | Refusal::Field(_) => {
+            StatusCode::BAD_REQUEST
+        }
         // loop-server-fast's own answer, empty and without a type.
         Refusal::NoSession => return status_only(StatusCode::BAD_REQUEST),
         Refusal::Foreign => StatusCode::FORBIDDEN,

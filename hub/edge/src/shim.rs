@@ -21,7 +21,9 @@ use std::net::IpAddr;
 
 use bytes::Bytes;
 use http::{HeaderMap, Method, request::Parts};
-use loop_atomjump::{CHECKSUM, is_read_of_writes, is_robot, message_id, says_nothing};
+use loop_atomjump::{
+    CHECKSUM, FieldError, check_fields, is_read_of_writes, is_robot, message_id, says_nothing,
+};
 use loop_net::proxies::TrustedProxies;
 use loop_proto::{
     ids::ForumKey,
@@ -149,6 +151,9 @@ pub enum Refusal {
     /// 400: nothing to read.
     #[error("passcode must name the forum")]
     NoForum,
+    /// 413 or 400.
+    #[error(transparent)]
+    Field(#[from] FieldError),
     /// 403.
     #[error("only pages of this server may say who you are here, and whoever names the session by `ses`")]
     Foreign,
@@ -224,6 +229,9 @@ pub fn parse(
     };
     let forum = forum_of(endpoint, &params).map(ForumKey::of_name);
     let door = door_of(parts, head, endpoint, &params, forum)?;
+    if door != Door::Read {
+        check_fields(endpoint, &params)?;
+    }
     let (cookies, session) = visitor(endpoint, door, &parts.headers, &params, env)?;
     let is_named_by_link = is_link(&parts.headers) && params.non_empty("ses").is_some();
     let may_go_on = !is_named_by_link && !is_of_another_site(&parts.headers, door);

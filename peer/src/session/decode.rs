@@ -248,7 +248,7 @@ fn forum_rows(asked: v1::ForumRows) -> Result<Wanted, Malformed> {
     Ok(match (asked.after_id, asked.containing.as_str()) {
         (Some(after), _) => Wanted::ById { forum, after, limit, even_if_outdated: asked.even_if_outdated },
         (None, "") => Wanted::Forum { forum, before, limit },
-        (None, text) => match Sought::read(text) {
+        (None, text) => match Sought::read_as(text, asked.normalized) {
             Some(sought) => Wanted::Found { forum, before, sought, limit },
             None => Wanted::Unknown,
         },

@@ -347,7 +347,9 @@ impl Session {
             name: if self.config.is_named { self.config.name.clone() } else { String::new() },
             network: self.config.network.clone(),
             keeps_outdated: true,
-            kept_in_pages: true,
+            capabilities: [v1::Capability::KeptInPages, v1::Capability::NormalizedSearch]
+                .map(i32::from)
+                .into(),
         };
         let opening = async {
             let mut link = Link::dial(&self.io, hub).await?;

@@ -19,7 +19,6 @@ use crate::{
     peano::degrees_text,
     request::message_id,
     session::Session,
-    text::Rules,
 };
 
 /// A rule of what an execution may change, or of what else a peer says. The numbers are part of the wire contract: a refused answer is told its rule's.
@@ -190,19 +189,17 @@ pub fn drafts(call: &Call, session: Session<'_>) -> Vec<v1::MessageStored> {
     let Some(id) = call.open_message.filter(|_| !shout::says_nothing(&call.request.params)) else {
         return Vec::new();
     };
-    let by = [call.request.rules, Rules::WithoutTags].map(|rules| Draft::by(rules, call, session));
+    let by: Vec<_> = call.request.rules.and_earlier().map(|rules| Draft::by(rules, call, session)).collect();
     by.iter().flat_map(|draft| shout::markers().map(move |marker| draft.message(id, None, &marker))).collect()
 }
 
 fn conform_shout(call: &Call, session: Session<'_>, claim: &Claim<'_>, extent: Extent) -> Result<(), Rule> {
     let judged = conform_draft(call, session, claim, extent, &Draft::of(call, session));
-    if call.request.rules == Rules::WithoutTags {
-        return judged;
-    }
-    // A volunteer's machine of an earlier version knows no other rules than the first ones.
+    // A volunteer's machine of an earlier version knows only earlier rules.
     judged.or_else(|rule| {
-        let earlier = Draft::by(Rules::WithoutTags, call, session);
-        conform_draft(call, session, claim, extent, &earlier).map_err(|_| rule)
+        let mut earlier =
+            call.request.rules.and_earlier().skip(1).map(|rules| Draft::by(rules, call, session));
+        ensure(earlier.any(|draft| conform_draft(call, session, claim, extent, &draft).is_ok()), rule)
     })
 }
 
@@ -299,7 +296,7 @@ fn is_change_of(
 }
 
 /// Whether a text can begin with that name.
-fn is_by(text: &str, name: &str) -> bool {
+pub(crate) fn is_by(text: &str, name: &str) -> bool {
     text.strip_prefix(name).is_some_and(|rest| rest.starts_with(": "))
 }
 

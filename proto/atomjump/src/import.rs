@@ -14,8 +14,8 @@ use crate::{
     text::{self, Author, Links, Rules, shouted},
 };
 
-/// Most bytes of all texts of one message. AtomJump's own columns hold far less, and hubs show no row of more than 16 KiB.
-const TEXTS_BYTES_MAX: usize = 15 << 10;
+/// Most bytes of all texts of one message. The rest of a row is for its numbers.
+const TEXTS_BYTES_MAX: usize = crate::view::ROW_BYTES_MAX - 128;
 /// Longest of the texts that AtomJump keeps beside them, characters.
 const SHORT_CHARS_MAX: usize = 255;
 
@@ -57,7 +57,7 @@ fn sanitized(row: v1::MessageStored) -> Result<v1::MessageStored, &'static str> 
     ];
     match texts.into_iter().map(String::len).sum::<usize>() <= TEXTS_BYTES_MAX {
         true => Ok(row),
-        false => Err("they are longer than any message that AtomJump keeps"),
+        false => Err("they have more than 39,872 bytes with their markup, which is the limit"),
     }
 }
 

@@ -5,6 +5,7 @@
 //! kept, who holds a forum, or how bytes travel.
 
 mod call;
+mod completion;
 mod conform;
 pub mod dates;
 mod email;
@@ -15,10 +16,12 @@ mod executed;
 pub mod import;
 mod json;
 mod language;
+mod limits;
 mod list;
 mod markup;
 mod names;
 pub mod new_rows;
+pub mod normalize;
 mod peano;
 mod pictures;
 mod render;
@@ -32,6 +35,7 @@ mod whole;
 mod window;
 
 pub use call::{Call, Given};
+pub use completion::{complete, keeps_repetitions};
 pub use conform::{Claim, Extent, Going, Known, Rule, conform, drafts, going, removal};
 pub use email::{EMAIL_BYTES_MAX, email};
 pub use endpoints::{
@@ -48,6 +52,7 @@ pub use endpoints::{
 pub use execute::{execute, execute_refused};
 pub use executed::{Executed, message_of};
 pub use language::{Language, Words};
+pub use limits::{FieldError, PASSWORD_BYTES_MAX, check_fields};
 pub use list::{KeptList, ListForm};
 pub use markup::is_harmless;
 pub use pictures::{end_with_pictures, name_pictures};
@@ -57,6 +62,7 @@ pub use restored::restored;
 pub use session::{Role, Session};
 pub use shown::{Changed, KeptChange, Shown};
 pub use text::Rules as TextRules;
+pub use view::ROW_BYTES_MAX;
 pub use view::{ReadView, Row, Viewer, WriteView};
 pub use whole::Whole;
 pub use window::{ForumWindow, Rows, SUBSCRIPTIONS_MAX};

@@ -15,6 +15,9 @@ use crate::{
     shown::{Changed, KeptChange, Shown},
 };
 
+/// Longest row of a message, bytes: 4,000 characters of four bytes, their markup, and their author.
+pub const ROW_BYTES_MAX: usize = 40_000;
+
 /// What there is of each row beside it: its entries in a window's maps, which are half full, and the counts of who shares it.
 const PLACES_BYTES: usize = 112;
 

@@ -37,7 +37,7 @@ export class Forum {
   /** A secret that identifies the user. A new one is set by the first call. */
   session: string;
   /**
-   * Writes a message of at most 400 characters, and returns its id. The same `id` and text within 15 minutes are not written twice.
+   * Writes a message of at most 4,000 characters, and returns its id. The same `id` and text within 15 minutes are not written twice.
    */
   post(text: string, options?: { author?: string; id?: string }): Promise<number>;
   /** Returns the newest messages, or those before the message `before`, newest first. The default `count` is 25. */

@@ -11,7 +11,7 @@ const ANSWERS_WITHIN = 20000; // milliseconds
 const SILENT_FOR = 45000; // hubs give a sign of life every 15 seconds
 const TELLS_FROM = 2000; // whoever waits longer is told why
 const TOLD_MAX = 1000; // messages that are remembered as told
-const TEXT_MAX = 400; // characters; of longer texts hubs may keep only a part
+const TEXT_MAX = 4000; // characters; hubs refuse a longer text
 const TYPING = '<i>Typing...</i>'; // the hubs' own markup: what people type has no tags
 const SIGNS = { lt: '<', gt: '>', amp: '&', quot: '"', nbsp: ' ', '#39': "'" };
 
@@ -67,7 +67,7 @@ export class Forum {
   }
 
   /**
-   * Says something, at most 400 characters, and gives the message's number. It is tried until a hub has it, and written once: what this
+   * Says something, at most 4,000 characters, and gives the message's number. It is tried until a hub has it, and written once: what this
    * session sends again with the same `id` and text within 15 minutes is the same message.
    */
   async post(text, { author = '', id = `${Date.now()}-${Math.random()}` } = {}) {

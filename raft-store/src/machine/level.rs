@@ -83,8 +83,10 @@ pub const ANCHORS: u32 = 15;
 pub const LASTING_UPLOADS: u32 = 15;
 /// From here on forums whose peers are all away cannot take the room that others need.
 pub(super) const DESERTED_SHARE: u32 = 15;
+/// From here on a message is never cut, and is kept if it repeats another one.
+pub const COMPLETE_TEXT: u32 = 16;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 15;
+pub const KNOWN: u32 = 16;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;

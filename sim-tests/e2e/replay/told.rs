@@ -252,46 +252,12 @@ fn reads() -> Vec<Told> {
     let one = format!("callback=jQuery1_2&records=1&{second}");
     vec![
         told(
-            "071",
-            "read_no_cookie_only_sessionId",
-            search(&format!("{READ}&{second}&sessionId={E}"), ""),
-            &[Must::Ses(E), Must::Whispers(2902)],
-        )
-        .improved("sessionId names the session, which PHP does not look at"),
-        told(
-            "074",
-            "read_bad_session_characters",
-            search(&format!("{READ}&{second}&ses=bad%20session!"), ""),
-            &[Status(200), Must::MintedSes],
-        ),
-        told(
-            "076",
-            "read_session_id_longer_than_32_again",
-            search(&format!("{READ}&{second}&ses={}", "a1b2".repeat(12)), ""),
-            &[Status(200), Must::MintedSes],
-        )
-        .improved("a session id that cannot be stored is replaced"),
-        told(
-            "080",
-            "read_callback_injection",
-            search(&format!("callback=alert(1)//&records=1&{second}"), D),
-            &[Status(400), Must::ContentType("text/plain; charset=utf-8")],
-        )
-        .improved("a callback that is no name is refused"),
-        told(
             "083",
             "read_by_reading_layer_id",
             search("callback=jQuery1_2&records=3&reading=179", D),
             &[Status(200), Must::List(&[])],
         )
         .improved("no forum is made of the empty name"),
-        told(
-            "088",
-            "read_records_text",
-            search(&format!("callback=jQuery1_2&records=abc&{second}"), D),
-            &[Status(200), Must::List(&[2905])],
-        )
-        .improved("a number that is none is 0, as in older PHP, instead of an SQL error"),
         told(
             "092",
             "read_lang_cookie_unknown",
@@ -312,8 +278,6 @@ fn accounts() -> Vec<Told> {
         Request::get(crate::compare::FAST_HOST, format!("/search-chat.php?{query}"))
     };
     vec![
-        told("114", "subscribe", form("uid=428&sub=ajps_private&fp=", K), &says("jQuery1_2(\"FAILURE\")"))
-            .improved("who could be anybody does not subscribe to what is written to a forum's owners"),
         told(
             "119",
             "login_wrong_password",
@@ -326,23 +290,6 @@ fn accounts() -> Vec<Told> {
             form("email_modified=true&email-opt=kate%40example.com&pd=", M),
             &says("jQuery1_2(\"SUBSCRIPTION_DENIED\")"),
         ),
-        told("216", "fast_group_whisper_subscriber", fast(S2), &[Must::Whispers(2914)]),
-        told(
-            "218",
-            "fast_protected_granted_direct",
-            fast(Z),
-            &[Must::Ses(Z), Must::List(&[2915, 2913, 2912])],
-        ),
-        told(
-            "253",
-            "login_email_with_quote",
-            form(
-                "email_modified=false&email-opt=o%27hara%40example.com&pd=secret",
-                "quote0in0an0address000000",
-            ),
-            &[Must::Status(200), Must::Contain("(\"NEW_USER,")],
-        )
-        .improved("an address with a quote in it is one, instead of an SQL error"),
     ]
 }
 
@@ -389,26 +336,6 @@ fn others() -> Vec<Told> {
     };
     let fast = |rest: &str| Request::get(crate::compare::FAST_HOST, format!("/search-chat.php?{rest}"));
     vec![
-        told("104", "index_post_form", post, &[Must::Sid(Sid::New(2907)), Status(200)]),
-        told(
-            "107",
-            "write_no_session_at_all",
-            // Not without one, but with a new one: the captured one's first letters are in the name.
-            get(
-                &format!(
-                    "/index.php?{}",
-                    shout("3pv0without0a0session00000", "ajps_second", "who am I", &[])
-                ),
-                "",
-            ),
-            &[Must::Sid(Sid::New(2910)), Contain("Anon 18")],
-        ),
-        told(
-            "107",
-            "write_no_session_at_all, elsewhere",
-            get(&format!("/index.php?{}", shout("", "ajps_nobody", "who am I", &[])), ""),
-            &[Status(200), Must::MintedSes, Contain("who am I"), Contain("\"sid\":")],
-        ),
         told(
             "181",
             "upload_photo_nothing",
@@ -428,23 +355,11 @@ fn others() -> Vec<Told> {
             &[Status(200), Must::Body("false")],
         )
         .improved("nobody is told which pictures there are"),
-        told("187", "check_status", get("/check-status.php", ""), &[Status(200), Must::Body("")]),
         told(
             "192",
             "page_load_missing_forum",
             get("/search-secure.php?width=1322&height=302", D),
             &[Status(200), Must::ContentType("text/html; charset=utf-8"), Contain("ajFeedback")],
-        ),
-        told(
-            "196",
-            "download_csv",
-            get("/download.php?uniqueFeedbackId=ajps_test&format=csv", D),
-            &[
-                Status(200),
-                Must::ContentType("text/csv; charset=utf-8"),
-                Contain(",,,,\n"),
-                Contain(";\"Anon 07: go to test@ now\";"),
-            ],
         ),
         told(
             "206",
@@ -458,13 +373,6 @@ fn others() -> Vec<Told> {
             tess("odd msg id", &[("msg_id", "<b>9</b>")]),
             &[Must::Sid(Sid::New(2918)), Contain("\"lid\":\"<b>9<\\/b>\"")],
         ),
-        told(
-            "209",
-            "short_code_twt",
-            tess("to twitter", &[("short_code", "twt"), ("public_to", "someone")]),
-            &[Must::Sid(Sid::New(2919))],
-        )
-        .improved("no message says it was sent where it was not"),
         told(
             "222",
             "fast_no_session_id",

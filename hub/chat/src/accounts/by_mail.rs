@@ -3,7 +3,7 @@
 //! Whether an address has an account is told to nobody but whoever reads its mail.
 
 use futures::future::BoxFuture;
-use loop_atomjump::{Answer, email, language_of, options};
+use loop_atomjump::{Answer, language_of, normalize, options};
 use loop_hub_gateway::{CallError, ClientCall, FollowedLink, LinkKind, LinkOutcome};
 use loop_proto::{
     ids::{EmailKey, ForumId},
@@ -35,7 +35,7 @@ impl Accounts {
         self.log.fresh(deadline).await?;
         let typed = call.params.text("email").filter(|typed| !typed.trim().is_empty());
         let address = match typed {
-            Some(typed) => email(&typed),
+            Some(typed) => normalize::address(&typed),
             None => self.log.read(|state| {
                 let session = state.session(&call.request.session_id)?;
                 Some(session.email.clone()).filter(|address| !address.is_empty())

@@ -3,7 +3,7 @@
 use argon2::{
     ARGON2ID_IDENT, Argon2, Params, PasswordHasher, PasswordVerifier, password_hash::phc::PasswordHash,
 };
-use loop_atomjump::options::atomjumps_hash;
+use loop_atomjump::{PASSWORD_BYTES_MAX, normalize, options::atomjumps_hash};
 use loop_hub_gateway::CallError;
 use loop_net::io::Io;
 use loop_raft_store::log_store::Sink;
@@ -15,8 +15,6 @@ const AT_ONCE: usize = 2;
 const WAITING_MAX: usize = 64;
 /// Fewest characters of a new password of an account. Those that are shorter, from before, still count.
 const PASSWORD_CHARS_MIN: usize = 8;
-/// Longest password, bytes. A longer one is nobody's.
-const PASSWORD_BYTES_MAX: usize = 1024;
 
 /// What a hash begins with that was made of AtomJump's, and not of the password.
 const OF_ATOMJUMPS: &str = "atomjump:";
@@ -59,7 +57,7 @@ impl Passwords {
         }
         let mut salt = [0; 16];
         self.io.fill_random(&mut salt);
-        let (password, argon2) = (password.to_owned(), Argon2::from(&self.cost));
+        let (password, argon2) = (normalize::password(password), Argon2::from(&self.cost));
         self.compute(move || {
             let hash: Result<PasswordHash, _> = argon2.hash_password_with_salt(password.as_bytes(), &salt);
             hash.ok().map(|hash| hash.to_string())
@@ -82,12 +80,14 @@ impl Passwords {
         if password.len() > PASSWORD_BYTES_MAX {
             return Ok(false);
         }
-        let (password, hash) = match hash.strip_prefix(OF_ATOMJUMPS) {
-            Some(hash) => (atomjumps_hash(password), hash.to_owned()),
-            None => (password.to_owned(), hash.to_owned()),
+        let forms = normalize::password_forms(password);
+        let (forms, hash) = match hash.strip_prefix(OF_ATOMJUMPS) {
+            Some(hash) => (forms.iter().map(|form| atomjumps_hash(form)).collect(), hash.to_owned()),
+            None => (forms, hash.to_owned()),
         };
-        self.compute(move || Argon2::default().verify_password(password.as_bytes(), hash.as_str()).is_ok())
-            .await
+        let is_it =
+            move |form: &String| Argon2::default().verify_password(form.as_bytes(), hash.as_str()).is_ok();
+        self.compute(move || forms.iter().any(is_it)).await
     }
 
     async fn compute<T: Send + 'static>(

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use futures::future::BoxFuture;
 use loop_atomjump::{
-    Answer, Role, email, fake_ip, new_rows,
+    Answer, Role, fake_ip, new_rows, normalize,
     options::{self, Asked, ForumPassword, Options, Outcome, Standing},
 };
 use loop_hub_consensus::log::{AgreedLog, Change, ProposeError};
@@ -177,7 +177,7 @@ impl Accounts {
         if options.email.trim().is_empty() {
             return Ok(Outcome::NewUser(session.map(|session| session.user_id)));
         }
-        let Some(address) = email(&options.email) else { return Ok(Outcome::IncorrectPassword) };
+        let Some(address) = normalize::address(&options.email) else { return Ok(Outcome::IncorrectPassword) };
         if options.password.is_empty() {
             // Whoever is logged in saves other settings without saying the password again.
             let own = session.filter(|session| session.email == address);

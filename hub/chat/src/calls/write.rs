@@ -93,9 +93,7 @@ impl Calls {
         let agreed_level = self.log.read(HubState::level);
         // From that level on the log takes them from the message itself.
         let are_kept_apart = agreed_level < level::PICTURES_OF_MESSAGES;
-        if agreed_level >= level::TYPED_TEXT {
-            call.request.text_rules = TextRules::NEWEST;
-        }
+        call.request.text_rules = text_rules(agreed_level, call)?;
         let mut place = self.waiters.register(call.request_id);
         let (forum, appended) = match self.append_to_forum(call, pictures, deadline).await? {
             Appending::Appended(forum, appended) => (forum, appended),
@@ -310,6 +308,20 @@ enum Appending {
     Appended(ForumId, v1::TaskAppended),
     /// There is nothing to change: nobody has opened the forum and this call opens none, or the forum's password was not given.
     Nothing(Option<ForumId>),
+}
+
+/// The newest rules that all hubs know. The earlier ones cut a message, so one that the chat page of those hubs would not send waits.
+fn text_rules(agreed_level: u32, call: &ClientCall) -> Result<u32, CallError> {
+    const EARLIER_CHARS_MAX: usize = 500;
+    if agreed_level >= level::COMPLETE_TEXT {
+        return Ok(TextRules::NEWEST);
+    }
+    match call.params.text("message").unwrap_or_default().chars().count() {
+        ..=EARLIER_CHARS_MAX => Ok(u32::from(agreed_level >= level::TYPED_TEXT)),
+        _ => Err(CallError::NotNow(
+            "messages can have 500 characters until all hubs of this server have been upgraded",
+        )),
+    }
 }
 
 /// The uploaded pictures whose addresses are in the message.

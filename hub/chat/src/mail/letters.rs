@@ -113,7 +113,7 @@ impl Letters {
         unsubscribe: Option<&str>,
         now: HubTime,
     ) -> Option<Message> {
-        let to: Address = account.email.parse().ok()?;
+        let to = recipient(&account.email)?;
         let id = HEXLOWER.encode(&self.io.random_id());
         let subject: String = subject.chars().filter(|c| !c.is_control()).collect();
         let mut letter = Message::builder()
@@ -135,6 +135,12 @@ impl Letters {
 
 fn header(name: &'static str, value: &str) -> HeaderValue {
     HeaderValue::new(HeaderName::new_from_ascii_str(name), value.to_owned())
+}
+
+/// RFC 5321 wants quotes around a name with a dot at an end, or two in a row. Some providers have given out such addresses.
+fn recipient(email: &str) -> Option<Address> {
+    let (name, domain) = email.split_once('@')?;
+    email.parse().ok().or_else(|| Address::new(format!("\"{name}\""), domain).ok())
 }
 
 #[cfg(test)]

@@ -2,14 +2,13 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+pub(super) use loop_atomjump::ROW_BYTES_MAX;
 use loop_atomjump::{Row, escape, is_harmless, new_rows};
 use loop_proto::v1;
 use prost::Message;
 
 use super::view::Position;
 
-/// Longest row, bytes: AtomJump's widest columns are 512 and 1,024 characters.
-pub(super) const ROW_BYTES_MAX: usize = 16 << 10;
 /// Most subscriptions of one forum: hubs that take some in the same moment do not know of one another's.
 pub(super) const SUBSCRIPTIONS_MAX: usize = 2 * loop_atomjump::SUBSCRIPTIONS_MAX;
 

@@ -321,9 +321,18 @@ impl Windows {
         deadline: Instant,
     ) -> Result<(Vec<v1::MessageStored>, bool), CallError> {
         let which = Which::Newest(Some(place));
-        let question =
-            |state: &HubState| Some(Question::new(state, forum, which, FOUND_MESSAGES)?.about(sought));
-        let (_, page) = self.ask(question, deadline).await?;
+        let ask = async |sought: &Sought| {
+            self.ask(
+                |state| Some(Question::new(state, forum, which, FOUND_MESSAGES)?.about(sought)),
+                deadline,
+            )
+            .await
+        };
+        // Where only older peers have the forum, they find what is written as it was typed.
+        let (_, page) = match (ask(sought).await, sought.without_normalizing()) {
+            (Err(CallError::NoPeer), Some(as_typed)) => ask(&as_typed).await?,
+            (found, _) => found?,
+        };
         Ok((page.messages, page.is_complete))
     }
 

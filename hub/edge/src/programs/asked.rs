@@ -7,7 +7,7 @@ use std::{
 };
 
 use http::{Method, Uri};
-use loop_atomjump::{CHECKSUM, MESSAGE_CHARS_KEPT, NAME_CHARS_MAX};
+use loop_atomjump::CHECKSUM;
 use loop_net::callers::CameFrom;
 use loop_proto::{
     credentials::{FORUM_KEY, SESSION},
@@ -105,20 +105,9 @@ impl Caller {
     /// A call to write a message.
     pub fn posts(&self, asked: &v1::PostRequest, env: &dyn Environment) -> Result<Call, Status> {
         let v1::PostRequest { forum, text, request_id, author, whisper_to } = asked;
-        let length = text.chars().count();
-        if length > MESSAGE_CHARS_KEPT {
-            return Err(Status::invalid_argument(format!(
-                "text has {length} characters, and {MESSAGE_CHARS_KEPT} of a message are kept: send the rest in another one"
-            )));
-        }
         if !(1..=REQUEST_ID_CHARS_MAX).contains(&request_id.chars().count()) {
             return Err(Status::invalid_argument(format!(
                 "request_id must have 1 to {REQUEST_ID_CHARS_MAX} characters: by it a message is recognised that is sent again"
-            )));
-        }
-        if author.chars().count() > NAME_CHARS_MAX {
-            return Err(Status::invalid_argument(format!(
-                "author has more than {NAME_CHARS_MAX} characters"
             )));
         }
         // AtomJump's page encodes a name twice, and reads an address and a user for a whisper.

@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// Longest request, bytes: a bookmark with all the ids it may have.
-const REQUEST_BYTES_MAX: usize = 16 * 1024;
+const REQUEST_BYTES_MAX: usize = 20 * 1024;
 
 /// The service, as a port serves it.
 pub type ForumServer = ForumServiceServer<ForumRpc>;

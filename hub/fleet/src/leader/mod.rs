@@ -13,6 +13,7 @@ mod context;
 mod duties;
 mod kept;
 mod migrations;
+mod plugin_primaries;
 mod repair;
 mod spreading;
 mod takeover;

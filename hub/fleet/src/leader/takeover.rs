@@ -18,6 +18,7 @@ use tokio::time::Instant;
 
 use super::{
     context::{LeaderContext, TRIED_FOR},
+    plugin_primaries::PluginPrimaries,
     watch::{Present, Watch},
 };
 use crate::config::TAKEOVER;
@@ -43,6 +44,7 @@ pub(super) struct Takeover {
     led_after: Option<(PeerId, ForumId)>,
     /// Where the last look at the forums that wait ended; `None`: it saw all.
     waiting_from: Option<TaskId>,
+    plugins: PluginPrimaries,
 }
 
 /// How long a primary has to answer a task.
@@ -77,7 +79,16 @@ impl Takeover {
         present: &Present,
     ) -> Vec<ForumId> {
         let patience = Patience { configured: cx.config.takeover, hub_rtt: cx.mesh.group.rtt() };
-        propose_all(cx, cx.log.read(|state| self.due(state, watch, present, patience))).await
+        let moves = cx.log.read(|state| {
+            let mut moves = self.due(state, watch, present, patience);
+            let to_plugins = self.plugins.due(state, &cx.config.plugin_peers, present).into_iter();
+            moves.extend(
+                to_plugins
+                    .filter_map(|(forum, to)| Some(Move { forum, to, epoch: state.forum(forum)?.epoch })),
+            );
+            moves
+        });
+        propose_all(cx, moves).await
     }
 
     fn due(&mut self, state: &HubState, watch: &Watch, present: &Present, patience: Patience) -> Vec<Move> {

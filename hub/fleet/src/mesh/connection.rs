@@ -1,7 +1,7 @@
 //! One peer's stream on this hub: how far the peer is, what it says of itself, and what it was asked and has not answered.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::IpAddr,
     sync::{
         Arc,
@@ -60,6 +60,8 @@ pub struct PeerConnection {
     key: Bytes,
     /// No plugin takes messages out of sight there.
     pub hides_nothing: bool,
+    /// What it has stated that it can do, as far as this version knows that.
+    pub capabilities: BTreeSet<v1::Capability>,
     /// It was asked for another secret, and has not answered.
     renews: AtomicBool,
     since: Instant,
@@ -106,6 +108,7 @@ impl PeerConnection {
             run_id: hello.run_id,
             key: if is_key { hello.key.clone() } else { Bytes::new() },
             hides_nothing: hello.hides_nothing,
+            capabilities: hello.capabilities().collect(),
             renews: AtomicBool::new(false),
             since: Instant::now(),
             heard_ms: AtomicU64::new(0),
@@ -295,6 +298,7 @@ impl PeerConnection {
             run_id,
             connected_ms: millis(connected),
             silent_ms: millis(silent),
+            capabilities: self.capabilities.iter().copied().map(i32::from).collect(),
             rtt_us: self.rtt().map_or(0, rtt::to_wire),
             place: self.place.map(|place| place.to_string()).unwrap_or_default(),
         }

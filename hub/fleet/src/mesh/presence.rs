@@ -92,6 +92,14 @@ impl PeerLocation {
         }
     }
 
+    /// Whether it has stated this capability.
+    pub fn can(&self, capability: v1::Capability) -> bool {
+        match self {
+            Self::Local(connection) => connection.capabilities.contains(&capability),
+            Self::Remote { peer, .. } => peer.capabilities().any(|stated| stated == capability),
+        }
+    }
+
     /// Its last heartbeat; `None` before the first.
     pub fn status(&self) -> Option<v1::PeerStatus> {
         match self {

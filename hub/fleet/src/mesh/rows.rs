@@ -67,6 +67,8 @@ impl PeerRows {
             Holders::Of(peers) => self.mesh.presence.find_all(peers),
             Holders::Any => self.mesh.presence.everyone(),
         };
+        // A peer that ignores a part of the question would answer another one, and be taken for a liar.
+        candidates.retain(|(_, at)| needed_for(request).is_none_or(|capability| at.can(capability)));
         let mut asked = FuturesUnordered::new();
         let mut overdue = Instant::now();
         loop {
@@ -132,6 +134,11 @@ impl PeerRows {
         histogram!("loop_rows_seconds").record(asked_at.elapsed().as_secs_f64());
         (peer, reply)
     }
+}
+
+fn needed_for(request: &v1::RowsRequest) -> Option<v1::Capability> {
+    let is_normalized = matches!(&request.kind, Some(v1::rows_request::Kind::Forum(rows)) if rows.normalized);
+    is_normalized.then_some(v1::Capability::NormalizedSearch)
 }
 
 /// Four times what an answer takes there lately, so that few are asked twice, and never at once.

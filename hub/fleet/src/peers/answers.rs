@@ -16,7 +16,11 @@ use metrics::counter;
 use prost::Message;
 use sha2::{Digest, Sha256};
 
-use super::{context::PeersContext, turn::out_of_turn};
+use super::{
+    completion::{Completion, complete},
+    context::PeersContext,
+    turn::out_of_turn,
+};
 use crate::{
     breaches::{Case, note_breach},
     mesh::connection::PeerConnection,
@@ -78,30 +82,35 @@ pub(super) async fn take(
 ) -> Result<(), NotTaken> {
     let forum = ForumId::new(answer.forum_id).ok_or(NotTaken::Malformed("no forum"))?;
     let task = TaskId::new(answer.task_id).ok_or(NotTaken::Malformed("no task"))?;
-    let receipt: v1::Receipt = read(answer.receipt.as_ref().ok_or(NotTaken::Breaks(Rule::Unreadable))?)?;
+    let mut receipt: v1::Receipt = read(answer.receipt.as_ref().ok_or(NotTaken::Breaks(Rule::Unreadable))?)?;
     let session: Option<v1::SessionChange> = answer.session.as_ref().map(read).transpose()?;
     let facts_bytes_max = cx.log.read(|state| state.bounds().facts_bytes_max);
     if answer.facts.len() as u64 > facts_bytes_max {
         return Err(NotTaken::Breaks(Rule::Unreadable));
     }
     let Some(open) = open_task(cx, task).await? else {
-        // Somebody else has answered it, or this hub does not know of it yet. The log is not asked: whoever makes up tasks
-        // would fill it.
-        let is_known = cx.log.read(HubState::newest) >= task.get();
-        let code = RejectionCode::AlreadyAnswered.into();
-        let rejection = is_known.then(|| v1::Rejection { code, ..Default::default() });
-        tell(connection, answer.task_id, answer.forum_id, rejection);
+        tell_not_open(cx, connection, answer);
         return Ok(());
     };
     let span = cx.traces.begin("answer", open.task().map(|task| task.request_id)).about(forum, task);
-    let mut repeats = Vec::new();
+    let (mut repeats, mut proposed) = (Vec::new(), answer.facts.clone());
     if !breakage::is_on(Breakage::ConformUnchecked) {
         let facts = check(forum, &open, &answer.facts, session.as_ref(), &receipt);
         repeats = facts.as_ref().map_or_else(|_| Vec::new(), |facts| held_to(cx, connection, &open, facts));
+        let completion =
+            facts.as_ref().map_or(Completion::Unchanged, |facts| complete(cx, &open, facts, &receipt));
         let checked = check_with_rows(cx, connection.peer, &open, facts, &receipt).await;
         if let Some(case) = in_doubt(cx, connection, answer, checked)? {
             refuse_in_doubt(cx, connection, case);
             return Ok(());
+        }
+        match completion {
+            Completion::Unchanged => {}
+            Completion::Replaced(facts, told) => (proposed, receipt, repeats) = (facts, told, Vec::new()),
+            Completion::TooEarly => {
+                tell(connection, answer.task_id, answer.forum_id, None);
+                return Ok(());
+            }
         }
     }
     if let Some(rejection) = out_of_turn(cx, connection.peer, forum, ForumEpoch(answer.epoch)).await {
@@ -121,7 +130,7 @@ pub(super) async fn take(
         peer_id: connection.peer.get(),
         epoch: answer.epoch,
         receipt: Some(receipt),
-        facts: answer.facts.clone(),
+        facts: proposed,
         session,
         repeats,
     });
@@ -133,6 +142,14 @@ pub(super) async fn take(
     };
     cx.log.submit(answered, on_outcome).await;
     Ok(())
+}
+
+/// Somebody else has answered it, or this hub does not know of it yet. The log is not asked: whoever makes up tasks would fill it.
+fn tell_not_open(cx: &PeersContext, connection: &PeerConnection, answer: &v1::Answer) {
+    let is_known = cx.log.read(HubState::newest) >= answer.task_id;
+    let code = RejectionCode::AlreadyAnswered.into();
+    let rejection = is_known.then(|| v1::Rejection { code, ..Default::default() });
+    tell(connection, answer.task_id, answer.forum_id, rejection);
 }
 
 /// What this version knows of a part of an answer.

@@ -28,8 +28,9 @@ const PAGE: usize = 4096;
 /// Leaves the line to messages between two pages.
 const PAGE_PAUSE: Duration = Duration::from_millis(100);
 
-/// Runs until the connection ends. `in_pages`: the peer knows [`v1::ContentKeptPage`].
-pub(super) async fn tell(cx: PeersContext, connection: Arc<PeerConnection>, in_pages: bool) {
+/// Runs until the connection ends.
+pub(super) async fn tell(cx: PeersContext, connection: Arc<PeerConnection>) {
+    let in_pages = connection.capabilities.contains(&v1::Capability::KeptInPages);
     let mut gone = connection.gone.subscribe();
     let mut has_told = false;
     loop {

@@ -5,6 +5,7 @@
 mod allowance;
 mod answers;
 mod catch_up;
+mod completion;
 mod context;
 mod copies;
 mod feed;

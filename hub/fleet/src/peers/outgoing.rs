@@ -70,7 +70,7 @@ async fn send_all(
         describe(connection, forum, hello.in_parts).await?;
     }
     connection.was_greeted();
-    tokio::spawn(kept_files::tell(cx.clone(), connection.clone(), hello.kept_in_pages));
+    tokio::spawn(kept_files::tell(cx.clone(), connection.clone()));
     // The first batch is sent even if it is empty: it tells the peer that it has caught up.
     let newest = cx.log.read(HubState::newest);
     let (mut at, mut told) = (if breakage::is_on(Breakage::FeedSkipsToLive) { newest } else { cursor }, None);

@@ -86,7 +86,8 @@ impl Placement {
             let of = |peer: &Peer| candidate(peer, present.get(&peer.id), &counts, &patience);
             state.peers().filter_map(of).collect()
         });
-        let chosen = pick(candidates, self.policy.replicas);
+        let mut chosen = pick(candidates, self.policy.replicas);
+        chosen.sort_by_key(|peer| !(self.policy.plugin_peers.contains(peer) && present.contains_key(peer)));
         for (at, peer) in chosen.iter().enumerate() {
             let count = counts.by_peer.entry(*peer).or_default();
             count.replicas += 1;

@@ -57,7 +57,7 @@ pub(super) async fn reset_password(
     let user = user(cx, &request.email)?;
     let (password, hash) =
         cx.chat.new_password().await.map_err(|error| Status::unavailable(error.to_string()))?;
-    let email = loop_atomjump::email(&request.email).unwrap_or_default();
+    let email = loop_atomjump::normalize::address(&request.email).unwrap_or_default();
     // Nothing was compared: an operator needs no old password.
     let change = v1::SetPassword { email, password: hash, compared: String::new() };
     propose(cx, cx.log.new_request(), command::Body::SetPassword(change), Asked::Account, None).await?;
@@ -106,7 +106,7 @@ fn check_level(removal: &command::Body, current: u32) -> Result<(), Status> {
 
 /// An address as accounts are known by it.
 pub(super) fn address(email: &str) -> Result<String, Status> {
-    loop_atomjump::email(email)
+    loop_atomjump::normalize::address(email)
         .ok_or_else(|| Status::invalid_argument("that is no e-mail address an account could have"))
 }
 

@@ -27,6 +27,8 @@ pub struct Census {
     pub gaps: Sample,
     /// Without a live copy on an anchor, in a group that has anchors.
     pub without_anchor: u64,
+    /// Without a live copy on a peer of `--plugin-peers`, in a group that names some.
+    pub without_plugins: Sample,
 }
 
 /// Some of many forums, and the peers that matter to them.

@@ -154,6 +154,10 @@ impl Health {
                 let live: Vec<PeerId> = liveness::live(forum, cursor).collect();
                 let is_anchored = anchors.is_empty() || live.iter().any(|peer| anchors.contains(peer));
                 census.without_anchor += u64::from(!is_anchored);
+                let plugins = &self.fleet.plugin_peers;
+                if !plugins.is_empty() && !live.iter().any(|peer| plugins.contains(peer)) {
+                    census.without_plugins.add(forum.id);
+                }
                 let wanted = wanted(forum, replicas);
                 (forum.id, census.count(forum, &live, wanted, |peer| cursor(peer).is_some()))
             };

@@ -29,6 +29,17 @@ const OVERDUE_TASKS_MAX: usize = 1024;
 const ONE_COPY: &str = "there is one copy of everything, on one machine: save it with `hubctl backup DIR`, or add machines with \
                         `hubctl invite` and `hubctl hub invite`";
 
+fn without_plugins(sample: &Sample) -> Option<String> {
+    let named: Vec<String> = sample.forums.iter().map(ToString::to_string).collect();
+    let (first, count) = (named.first()?, sample.count);
+    let more = if count > named.len() as u64 { ", …" } else { "" };
+    Some(format!(
+        "no plugin sees the messages of {count} forums ({}{more}), because no peer of --plugin-peers that is connected holds them: \
+         `hubctl forum add {first} --to PEER` pins one to such a peer",
+        named.join(", ")
+    ))
+}
+
 impl Health {
     /// How well the group serves, as this hub sees it. The gauges say the same from then on.
     pub fn report(&self) -> v1::HealthReport {
@@ -79,6 +90,7 @@ impl Health {
                      volunteers. Anchors get copies while they have room (--anchor-disk-mib)"
                 )
             }),
+            self.walked().and_then(|walked| without_plugins(&walked.census.without_plugins)),
             (lost > 0).then(|| format!("{lost} images or published files were only on peers that are removed: `hubctl peer resume` brings those back")),
         ];
         report.notes = notes.into_iter().flatten().collect();

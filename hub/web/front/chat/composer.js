@@ -5,13 +5,6 @@
 
   const FEW_LEFT = 60; // characters: from here on it is told how many
   const RESTED_AFTER = 300; // milliseconds without a key
-  // Characters that hubs keep of a message with its author's name before it, as in `Ann (): hello`. Who gives none is called `Anon 07`.
-  const LINE = 512;
-  const MARKUP = 1024; // and of the same line as markup, which has the name three times
-  const AROUND_NAMES = 135;
-  const ESCAPED = '&amp;'.length - 1;
-  const BESIDE_NAME = ' (): '.length;
-  const NO_NAME = 'Anon 07'.length;
 
   const entry = chat.byId('message');
   const send = chat.byId('send');
@@ -36,13 +29,9 @@
 
   /** As much can be typed as is kept: nobody's last words may be missing. */
   function fit() {
-    const name = Math.max(chat.field('your_name').value.length, NO_NAME) + BESIDE_NAME;
     const newLines = entry.value.split('\n').length - 1; // each is sent as two characters
     const taken = chat.pictures.urls().reduce((sum, url) => sum + url.length + 1, 0);
-    // Of program code there may be less than that.
-    const signs = entry.value.match(/[<&]/g) || [];
-    const markup = MARKUP - AROUND_NAMES - 3 * name - ESCAPED * signs.length;
-    entry.maxLength = Math.max(0, Math.min(longest, LINE - name, markup) - newLines - taken);
+    entry.maxLength = Math.max(0, longest - newLines - taken);
     const remaining = entry.maxLength - entry.value.length;
     left.textContent = remaining < FEW_LEFT ? String(remaining) : '';
     left.classList.toggle('refusal', remaining < 0);
@@ -92,7 +81,7 @@
 
   // The message is taken out of the form now: whom it goes to must not change while it is on its way.
   function commit() {
-    fit(); // its author may have a longer name by now
+    fit();
     sayTooLong();
     const words = [entry.value.trim(), ...chat.pictures.urls()].filter(Boolean).join(' ');
     if (words === '' || chat.pictures.isBusy() || chat.outbox.isFull() || isTooLong()) {

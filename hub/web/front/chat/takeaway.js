@@ -4,8 +4,11 @@
 
   const button = chat.byId('download');
 
+  // Where a spreadsheet separates by another character than ours, it takes each part of a value for a cell.
+  const FORMULA = /((?:^|[,;\t\r\n])[\s"\p{Cc}]*)(?=[=+\-@＝＋－＠])/gu;
+
   /** One value, as spreadsheets read it, and never a formula. */
-  const cell = (value) => `"${String(value).replace(/^(?=[=+\-@\t\r])/, "'").replace(/"/g, '""')}"`;
+  const cell = (value) => `"${String(value).replace(FORMULA, "$1'").replace(/"/g, '""')}"`;
 
   function rowOf(message) {
     return [message.id, message.timestamp, message.private ? chat.text('private') : '', message.text].map(cell).join(',');

@@ -11,7 +11,7 @@ use loop_proto::{content::ContentHash, uploads::UploadName, v1};
 use super::{Answer, JSON, said, search};
 use crate::{
     call::Call,
-    json,
+    json, normalize,
     pictures::name_pictures,
     session::Session,
     text::without_pictures,
@@ -29,19 +29,40 @@ const CHARS_MAX: usize = 100;
 
 /// What somebody looks for: all of these words, each anywhere in a message, also within another word.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sought(Vec<String>);
+pub struct Sought {
+    typed: String,
+    words: Vec<String>,
+    /// Whether texts are compared by [`normalize::for_search`], and not only without case.
+    is_normalized: bool,
+}
 
 impl Sought {
     /// Reads what was typed; `None`: it is nothing, or too much.
     pub fn read(text: &str) -> Option<Self> {
-        let text = folded(text);
+        Self::read_as(text, true)
+    }
+
+    /// The same; unless `is_normalized`, it finds what release 6f0cca18 finds.
+    pub fn read_as(typed: &str, is_normalized: bool) -> Option<Self> {
+        let text = if is_normalized { normalize::for_search(typed) } else { folded(typed) };
         let words: Vec<String> = text.split_whitespace().map(str::to_owned).collect();
-        (!words.is_empty() && text.chars().count() <= CHARS_MAX).then_some(Self(words))
+        let fits = text.chars().count() <= CHARS_MAX;
+        (!words.is_empty() && fits).then(|| Self { typed: typed.to_owned(), words, is_normalized })
+    }
+
+    /// The same search for peers that do not normalise.
+    pub fn without_normalizing(&self) -> Option<Self> {
+        Self::read_as(&self.typed, false)
+    }
+
+    /// Whether it needs a peer that normalises.
+    pub fn is_normalized(&self) -> bool {
+        self.is_normalized
     }
 
     /// The same as one text, which can be read again.
     pub fn text(&self) -> String {
-        self.0.join(" ")
+        self.words.join(" ")
     }
 
     /// Whether a message has all of it. Its author's name is a part of it. Machines of all versions must find the same by this.
@@ -55,8 +76,8 @@ impl Sought {
     }
 
     fn is_in_text(&self, text: &str) -> bool {
-        let text = folded(text);
-        self.0.iter().all(|word| text.contains(word.as_str()))
+        let text = if self.is_normalized { normalize::for_search(text) } else { folded(text) };
+        self.words.iter().all(|word| text.contains(word.as_str()))
     }
 }
 

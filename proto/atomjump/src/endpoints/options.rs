@@ -115,7 +115,8 @@ impl Asked {
 
 /// A domain as it is compared; empty: any. `None`: it is none, and a slip lets nobody in.
 fn domain(text: &str) -> Option<String> {
-    let domain = text.trim().trim_start_matches('@').to_ascii_lowercase();
+    let domain = text.trim().trim_start_matches('@');
+    let domain = crate::normalize::domain(domain)?;
     let is_domain = domain.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.'));
     (is_domain && domain.len() <= 253).then_some(domain)
 }
@@ -129,7 +130,9 @@ fn users(list: &str) -> BTreeSet<u32> {
 
 /// Whether the password is the one that a forum's row came with from AtomJump.
 pub fn is_imported_password(password: &str, row: &str) -> bool {
-    atomjumps_hash(password) == row.to_ascii_lowercase()
+    crate::normalize::password_forms(password)
+        .iter()
+        .any(|form| atomjumps_hash(form) == row.to_ascii_lowercase())
 }
 
 /// What AtomJump keeps of a password.

@@ -23,15 +23,14 @@ use crate::{
 pub const CHECKSUM: &[u8] = b"21633478";
 /// Messages AtomJump shows after a write.
 pub const RECORDS_AFTER_WRITE: i64 = 25;
-/// The same text from the same address within this time is a repetition, seconds.
+/// The same text from the same address within this time is a repetition, seconds. The newest rules know none.
 const REPETITION_S: u64 = 5;
 /// Width of `var_username`, bytes.
 pub const USERNAME_BYTES_MAX: usize = 50;
 /// Longest display name, characters.
 pub const NAME_CHARS_MAX: usize = 100;
-/// So much of a message is kept whatever its author is called, characters.
-pub const MESSAGE_CHARS_KEPT: usize = 400;
-const _: () = assert!(NAME_CHARS_MAX + " ()".len() + ": ".len() + MESSAGE_CHARS_KEPT <= text::TEXT_CHARS_MAX);
+/// Longest message, characters. All of it is kept, whatever its author is called.
+pub const MESSAGE_CHARS_KEPT: usize = 4000;
 /// Longest address a whisper may go to, characters.
 const ADDRESS_CHARS_MAX: usize = 64;
 /// Where a whisper to all subscribers goes.
@@ -156,6 +155,11 @@ impl<'a> Draft<'a> {
         }
     }
 
+    /// The same author, with the text made by the rules that the request names.
+    pub fn with_requested_text(self) -> Self {
+        Self { rules: self.call.request.rules, ..self }
+    }
+
     /// Whether the page that sent it knew the checksum.
     pub fn may_write(&self) -> bool {
         self.call.request.params.get("cs") == Some(CHECKSUM)
@@ -241,8 +245,9 @@ impl<'a> Draft<'a> {
         let Some(held) = held else { return Ok(Written::Unchanged) };
         let message = self.message(id, group, marker);
         let since_s = repeated_since(request.now_s);
-        let says_nothing_new =
-            || says_nothing(&request.params) || view.was_said(&request.ip, &message.text, since_s, id.get());
+        let repeats =
+            || self.rules != Rules::Complete && view.was_said(&request.ip, &message.text, since_s, id.get());
+        let says_nothing_new = || says_nothing(&request.params) || repeats();
         if !self.is_typing && says_nothing_new() {
             let forum_id = message.forum_id;
             return Ok(Written::Repeats(v1::MessageHidden { id: id.get(), forum_id, finished: true }));
@@ -279,7 +284,7 @@ fn display_name(request: &Request, session: Session<'_>, rules: Rules) -> String
         given.map(|name| clean_name(&php_params::text(&php_params::decode(name)))).unwrap_or_default();
     let is_none = |name: &str| match rules {
         Rules::WithoutTags => name.is_empty(),
-        Rules::AsTyped => !text::is_visible(name),
+        Rules::AsTyped | Rules::Complete => !text::is_visible(name),
     };
     let name = if is_none(&given) { clean_name(session.name()) } else { given };
     if is_none(&name) { made_up_name(&request.ip) } else { name }

@@ -4,14 +4,19 @@
 
 use std::ops::RangeInclusive;
 
-use super::{
-    render::{Html, room_for},
-    strip::Piece,
-    visible::is_unseen,
-};
+use linkify::{LinkFinder, LinkKind};
+
+use super::{domains, render::Html, rules::Rules, strip::Piece, visible::is_unseen};
+use crate::escape;
+
+/// The schemes that become links.
+const SCHEMES: [&str; 3] = ["https", "http", "ftp"];
 
 /// Punctuation of texts without spaces between words; it stands in no address.
 const WIDE_MARKS: &str = "、。，．！？；：（）「」『』【】《》〈〉“”";
+
+/// Brackets and quotes behind which a word begins.
+const OPENING: &str = "([<\"“„«（「『【";
 
 /// Where Unicode has marks, signs and pictures beyond ASCII; what is elsewhere counts as letters. Its own table of letters grows, and each
 /// compiler knows another one: hubs and volunteers' machines would make different links of one message.
@@ -44,11 +49,11 @@ enum Node<'a> {
 
 impl Node<'_> {
     /// What it takes as text, characters at most.
-    fn room(&self) -> usize {
+    fn room(&self, html: &Html) -> usize {
         match self {
             Self::OpenItalic | Self::CloseItalic => 0,
-            Self::Text(text) | Self::Pay { text, .. } | Self::Forum { text, .. } => room_for(text),
-            Self::Address(address) => room_for(address.text),
+            Self::Text(text) | Self::Pay { text, .. } | Self::Forum { text, .. } => html.room_for(text),
+            Self::Address(address) => html.room_for(address.text),
         }
     }
 }
@@ -79,7 +84,7 @@ pub fn write(html: &mut Html, pieces: &[Piece], links: Links<'_>) {
     for (index, piece) in pieces.iter().enumerate() {
         match piece {
             // The message follows the name's colon and its white space.
-            Piece::Text(text) => split(text, index == 0, links.pays, &mut nodes),
+            Piece::Text(text) => split(text, index == 0, (html.rules(), links.pays), &mut nodes),
             Piece::OpenItalic => nodes.push(Node::OpenItalic),
             Piece::CloseItalic => nodes.push(Node::CloseItalic),
         }
@@ -91,11 +96,11 @@ pub fn write(html: &mut Html, pieces: &[Piece], links: Links<'_>) {
         Node::Text(_) | Node::OpenItalic | Node::CloseItalic | Node::Forum { .. } => false,
     });
     let scheme = if has_https { "https" } else { "http" };
-    let mut later: usize = nodes.iter().map(Node::room).sum();
+    let mut later: usize = nodes.iter().map(|node| node.room(html)).sum();
     // A message that is too long in any case loses its end, and has its links.
     let keeps_all = html.shows_as_typed() && html.has_room(later);
     for node in &nodes {
-        later -= node.room();
+        later -= node.room(html);
         write_node(html, node, scheme, links, keeps_all.then_some(later));
     }
 }
@@ -103,7 +108,7 @@ pub fn write(html: &mut Html, pieces: &[Piece], links: Links<'_>) {
 /// A text without the addresses in it that nobody sees, because pictures are shown in their place.
 pub fn without_pictures(text: &str) -> String {
     let mut nodes = Vec::new();
-    split(text, true, false, &mut nodes);
+    split(text, true, (Rules::Complete, false), &mut nodes);
     let seen = |node: &Node<'_>| match node {
         Node::Text(text) | Node::Forum { text, .. } | Node::Pay { text, .. } => (*text).to_owned(),
         Node::Address(address) if picture(address.rest).is_none() => address.text.to_owned(),
@@ -132,19 +137,25 @@ fn write_node(html: &mut Html, node: &Node<'_>, scheme: &str, links: Links<'_>, 
             let link = format!("<a target=\"_blank\" href=\"{scheme}://{word}.atomjump.com\">{word}@</a>");
             (*text, link)
         }
-        Node::Address(address) => (address.text, link_to(address, scheme, links)),
+        Node::Address(address) => (address.text, link_to(address, scheme, links, html.rules())),
     };
-    if later.is_some_and(|later| !html.has_room(link.chars().count() + later)) {
+    if later.is_some_and(|later| !html.has_room(html.length_of(&link) + later)) {
         return html.text(text);
     }
     html.space_before_link();
     html.element(&link);
 }
 
-fn link_to(address: &Address<'_>, scheme: &str, links: Links<'_>) -> String {
+fn link_to(address: &Address<'_>, scheme: &str, links: Links<'_>, rules: Rules) -> String {
     let Address { text, rest, .. } = *address;
+    let is_complete = rules == Rules::Complete;
+    let escaped = |text: &str| if is_complete { escape::attr(text) } else { text.to_owned() };
+    let scheme = scheme_of(text).filter(|_| is_complete).unwrap_or(scheme);
     let mut target = rest.to_owned();
-    let source = if text.len() == rest.len() { format!("{scheme}://{rest}") } else { text.to_owned() };
+    let source = match is_complete || text.len() == rest.len() {
+        true => escaped(&format!("{scheme}://{rest}")),
+        false => text.to_owned(),
+    };
     let shown = if let Some(video) = youtube_video(rest) {
         format!(
             "<img class=\"img-responsive\" width=\"80%\" src=\"https://img.youtube.com/vi/{video}/0.jpg\">\
@@ -162,20 +173,27 @@ fn link_to(address: &Address<'_>, scheme: &str, links: Links<'_>) -> String {
     } else {
         match text.strip_suffix(".atomjump.com").filter(|word| is_word(word)) {
             Some(word) => format!("{word}@"),
-            None => text.to_owned(),
+            None => escaped(text),
         }
     };
+    let target = escaped(&target);
     format!("<a target=\"_blank\" href=\"{scheme}://{target}\">{shown}</a>")
 }
 
 /// Splits text into words that are links and the text between them.
-fn split<'a>(text: &'a str, after_space: bool, pays: bool, nodes: &mut Vec<Node<'a>>) {
+fn split<'a>(text: &'a str, after_space: bool, (rules, pays): (Rules, bool), nodes: &mut Vec<Node<'a>>) {
     let mut begin = 0;
     let mut at = 0;
     let mut at_word = after_space;
     while at < text.len() {
         let rest = &text[at..];
-        if at_word && let Some((node, length)) = link(rest, pays) {
+        let may_begin =
+            rules == Rules::Complete && !text[..at].ends_with(|c: char| c.is_ascii_alphanumeric());
+        let found = may_begin
+            .then(|| url(rest))
+            .flatten()
+            .or_else(|| at_word.then(|| link(rest, rules, pays)).flatten());
+        if let Some((node, length)) = found {
             if begin < at {
                 nodes.push(Node::Text(&text[begin..at]));
             }
@@ -186,7 +204,8 @@ fn split<'a>(text: &'a str, after_space: bool, pays: bool, nodes: &mut Vec<Node<
             continue;
         }
         let c = rest.chars().next().expect("at is before the end, on a character");
-        at_word = c.is_ascii_whitespace();
+        at_word =
+            c.is_ascii_whitespace() || rules == Rules::Complete && (c.is_whitespace() || OPENING.contains(c));
         at += c.len_utf8();
     }
     if begin < text.len() {
@@ -195,8 +214,35 @@ fn split<'a>(text: &'a str, after_space: bool, pays: bool, nodes: &mut Vec<Node<
 }
 
 /// The link at the start of `rest` and its length in bytes.
-fn link(rest: &str, pays: bool) -> Option<(Node<'_>, usize)> {
-    pay(rest).filter(|_| pays).or_else(|| forum(rest)).or_else(|| address(rest))
+fn link(rest: &str, rules: Rules, pays: bool) -> Option<(Node<'_>, usize)> {
+    // `report.pdf` looks like a host, too.
+    let is_site =
+        |(_, length): &(Node<'_>, usize)| rules != Rules::Complete || domains::is_site(&rest[..*length]);
+    pay(rest).filter(|_| pays).or_else(|| forum(rest)).or_else(|| address(rest).filter(is_site))
+}
+
+fn scheme_of(text: &str) -> Option<&'static str> {
+    let is_it = |scheme: &&str| {
+        text.split_at_checked(scheme.len())
+            .is_some_and(|(typed, rest)| typed.eq_ignore_ascii_case(scheme) && rest.starts_with("://"))
+    };
+    SCHEMES.into_iter().find(is_it)
+}
+
+/// An address with a scheme, as far as linkify takes it.
+fn url(rest: &str) -> Option<(Node<'_>, usize)> {
+    let scheme = scheme_of(rest)?;
+    let ends = |c: char| c.is_whitespace() || c.is_control() || WIDE_MARKS.contains(c) || "»…".contains(c);
+    let word = &rest[..rest.find(ends).unwrap_or(rest.len())];
+    let text = LinkFinder::new()
+        .kinds(&[LinkKind::Url])
+        .links(word)
+        .next()
+        .filter(|found| found.start() == 0)?
+        .as_str();
+    let address =
+        Address { text, rest: text.get(scheme.len() + "://".len()..)?, is_https: scheme == "https" };
+    Some((Node::Address(address), text.len()))
 }
 
 /// `pay 5.50 dollars`

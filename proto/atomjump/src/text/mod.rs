@@ -4,6 +4,7 @@
 //! written here, whose attributes hold only characters that cannot leave them. Pure; knows neither rows nor requests.
 
 pub mod ago;
+mod domains;
 pub mod feelings;
 mod links;
 mod render;
@@ -14,7 +15,7 @@ mod visible;
 pub use links::{Links, without_pictures};
 pub use rules::Rules;
 pub use strip::plain;
-pub use visible::is_visible;
+pub use visible::{is_unseen, is_visible};
 
 use render::Html;
 
@@ -24,6 +25,8 @@ use crate::escape::{script_in_attr, single_quoted_attr};
 pub const TEXT_CHARS_MAX: usize = 512;
 /// Width of `var_shouted_processed`, characters.
 pub const HTML_CHARS_MAX: usize = 1024;
+/// The markup of a message that is never cut, bytes: 4,000 escaped characters and their author. Links take what is left.
+const HTML_BYTES_MAX: usize = 23_000;
 /// What of a message is looked at, characters: more than both columns can show.
 const MESSAGE_CHARS_MAX: usize = 4096;
 /// Longest element around the author's name, characters; the message must keep room beside it.
@@ -56,9 +59,12 @@ pub struct Shouted {
 pub fn shouted(author: Author<'_>, message: &str, links: Links<'_>, rules: Rules) -> Shouted {
     let message: String = message.chars().filter(|c| *c != '\0').take(MESSAGE_CHARS_MAX).collect();
     let text = format!("{}: {}", author.name, rules.plain(&message));
-    let text = cut(&text, TEXT_CHARS_MAX).to_owned();
+    let (text, room) = match rules {
+        Rules::Complete => (text, HTML_BYTES_MAX),
+        Rules::WithoutTags | Rules::AsTyped => (cut(&text, TEXT_CHARS_MAX).to_owned(), HTML_CHARS_MAX),
+    };
 
-    let mut html = Html::new(HTML_CHARS_MAX, rules);
+    let mut html = Html::new(room, rules);
     // A name with a colon in it is shown up to there, and its rest as the beginning of the message.
     let (name, rest) = match split_name(author.name) {
         Some((name, rest)) => (name, format!("{rest}: {message}")),

@@ -18,14 +18,30 @@ pub struct Html {
 }
 
 impl Html {
-    /// Room for `chars` characters.
+    /// Room for `chars` characters; under [`Rules::Complete`] for so many bytes, because the log limits those.
     pub fn new(chars: usize, rules: Rules) -> Self {
         Self { out: String::with_capacity(256), left: chars, italics: 0, full: false, rules }
     }
 
     /// Whether all of a text is to be seen, as it was typed.
     pub fn shows_as_typed(&self) -> bool {
-        self.rules == Rules::AsTyped
+        self.rules != Rules::WithoutTags
+    }
+
+    /// The rules that it is written by.
+    pub fn rules(&self) -> Rules {
+        self.rules
+    }
+
+    /// The room that markup takes.
+    pub fn length_of(&self, markup: &str) -> usize {
+        if self.rules == Rules::Complete { markup.len() } else { markup.chars().count() }
+    }
+
+    /// The room that a text takes at most.
+    pub fn room_for(&self, text: &str) -> usize {
+        let escaping = |escaped: &str, c: char| text.matches(c).count() * (escaped.len() - 1);
+        self.length_of(text) + escaping("&lt;", '<') + escaping("&amp;", '&')
     }
 
     /// Whether there is room for so many more characters.
@@ -35,7 +51,7 @@ impl Html {
 
     /// Adds an element of our own, whole.
     pub fn element(&mut self, markup: &str) {
-        let length = markup.chars().count();
+        let length = self.length_of(markup);
         if self.full || length > self.left {
             self.full = true;
             return;
@@ -52,10 +68,10 @@ impl Html {
             let escaped = match c {
                 // What follows this text is not known here, so a `<` at its end is escaped too.
                 '<' if after.is_empty() || starts_tag(after) => Some("&lt;"),
-                '&' if self.rules == Rules::AsTyped && starts_reference(after) => Some("&amp;"),
+                '&' if self.shows_as_typed() && starts_reference(after) => Some("&amp;"),
                 _ => None,
             };
-            let length = escaped.map_or(1, str::len);
+            let length = self.length_of(escaped.unwrap_or(&text[at..at + c.len_utf8()]));
             if self.full || length > self.left {
                 self.full = true;
                 return;
@@ -70,7 +86,7 @@ impl Html {
 
     /// Replaces a last white-space character by the space that AtomJump puts before a link.
     pub fn space_before_link(&mut self) {
-        if self.out.ends_with(|c: char| c.is_ascii_whitespace()) {
+        if self.rules != Rules::Complete && self.out.ends_with(|c: char| c.is_ascii_whitespace()) {
             self.out.pop();
             self.out.push(' ');
         }
@@ -104,16 +120,6 @@ impl Html {
         }
         self.out
     }
-}
-
-/// What a text takes at most, characters.
-pub fn room_for(text: &str) -> usize {
-    let room = |c: char| match c {
-        '<' => "&lt;".len(),
-        '&' => "&amp;".len(),
-        _ => 1,
-    };
-    text.chars().map(room).sum()
 }
 
 /// Whether a browser could read a character reference here, after the `&`.

@@ -12,22 +12,33 @@ pub enum Rules {
     WithoutTags,
     /// A message is shown as it was typed, and nobody's name is invisible.
     AsTyped,
+    /// As typed, and never cut. Links keep their scheme, and saying the same again is another message.
+    Complete,
 }
 
 impl Rules {
     /// The newest ones' number.
-    pub const NEWEST: u32 = 1;
+    pub const NEWEST: u32 = 2;
 
     /// Those of that number; of a number that this version does not know, the newest it does.
     pub const fn of_number(number: u32) -> Self {
-        if number == 0 { Self::WithoutTags } else { Self::AsTyped }
+        match number {
+            0 => Self::WithoutTags,
+            1 => Self::AsTyped,
+            _ => Self::Complete,
+        }
+    }
+
+    /// These rules, and then those by which peers of earlier versions execute the same request.
+    pub(crate) fn and_earlier(self) -> impl Iterator<Item = Self> {
+        [Self::Complete, Self::AsTyped, Self::WithoutTags].into_iter().skip_while(move |rules| *rules != self)
     }
 
     /// The text of a message.
     pub(super) fn plain(self, message: &str) -> String {
         match self {
             Self::WithoutTags => strip::plain(message),
-            Self::AsTyped => message.to_owned(),
+            Self::AsTyped | Self::Complete => message.to_owned(),
         }
     }
 
@@ -35,7 +46,7 @@ impl Rules {
     pub(super) fn pieces(self, message: &str) -> Vec<Piece> {
         match self {
             Self::WithoutTags => strip::pieces(message),
-            Self::AsTyped => vec![Piece::Text(message.to_owned())],
+            Self::AsTyped | Self::Complete => vec![Piece::Text(message.to_owned())],
         }
     }
 }

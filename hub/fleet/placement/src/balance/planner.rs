@@ -64,6 +64,10 @@ impl Planner<'_> {
 
     pub(super) fn move_primary(&mut self, at: usize, to: usize, why: Why) {
         let forum = &self.view.forums[at];
+        let is_optional = matches!(why, Why::Busy | Why::UnevenPrimaries | Why::UnprovenPrimary);
+        if is_optional && self.view.has_plugins(forum.primary) {
+            return;
+        }
         let action = Action::MovePrimary { to: self.view.peers[to].id, epoch: forum.epoch };
         self.steps.push(Step { forum: forum.id, action, why, held_back: false });
         self.view.primary_moved(at, to);

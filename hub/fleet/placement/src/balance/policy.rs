@@ -1,5 +1,6 @@
 //! How much may happen, and when.
 
+use loop_proto::ids::PeerId;
 use loop_raft_store::machine::{HubState, Peer, level};
 
 use super::standing::Patience;
@@ -19,6 +20,8 @@ pub struct Policy {
     pub copy_grace_ms: u64,
     /// Owners who are trusted with forums that have a password; none named: all but strangers are.
     pub private_forums: Vec<String>,
+    /// Peers whose plugins must see every message: each stays the primary of its forums.
+    pub plugin_peers: Vec<PeerId>,
     /// Invitations under way at once.
     pub migrations_max: usize,
     /// Of them, to one peer.
@@ -40,6 +43,7 @@ impl Default for Policy {
             probation_ms: 12 * 3_600_000,
             copy_grace_ms: 600_000,
             private_forums: Vec::new(),
+            plugin_peers: Vec::new(),
             migrations_max: 8,
             per_target_max: 2,
             per_source_max: 2,

@@ -265,9 +265,14 @@ impl<'a> View<'a> {
         forum.holders().filter(|peer| self.peers[*peer].is_anchor && self.peers[*peer].stays)
     }
 
-    /// Whether evenness concerns this peer. Anchors hold more than others on purpose.
+    /// Whether evenness concerns this peer. Anchors and peers with plugins hold more than others on purpose.
     pub fn is_even(&self, peer: usize) -> bool {
-        self.peers[peer].works && self.counts(peer) && !self.peers[peer].is_anchor
+        self.peers[peer].works && self.counts(peer) && !self.peers[peer].is_anchor && !self.has_plugins(peer)
+    }
+
+    /// Whether the operator wants this peer's plugins to see messages.
+    pub fn has_plugins(&self, peer: usize) -> bool {
+        self.policy.plugin_peers.contains(&self.peers[peer].id)
     }
 
     /// The mean of a count over the peers whose share is to be even.

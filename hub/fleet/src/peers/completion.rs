@@ -1,0 +1,46 @@
+//! Turns the answer of a peer that knows only earlier text rules into the one that its task asks for.
+
+use loop_proto::v1::{self, fact::Kind};
+use loop_raft_store::machine::{Record, completed, stores_repetitions};
+use prost::Message;
+
+use super::context::PeersContext;
+
+/// What becomes of an answer that has passed the checks.
+pub(super) enum Completion {
+    /// It is proposed as it is.
+    Unchanged,
+    /// These facts and this receipt are proposed in its place.
+    Replaced(bytes::Bytes, v1::Receipt),
+    /// It hides a message, and whether that repeats another one is known only when the tasks before it are answered.
+    TooEarly,
+}
+
+/// Looks at the facts of an answer to this task.
+pub(super) fn complete(
+    cx: &PeersContext,
+    open: &Record,
+    facts: &[v1::Fact],
+    receipt: &v1::Receipt,
+) -> Completion {
+    let ([v1::Fact { kind: Some(fact) }], Some(task), Some(forum)) = (facts, open.task(), open.forum) else {
+        return Completion::Unchanged;
+    };
+    let (group, oldest) = cx.log.read(|state| {
+        state.forum(forum).map_or((None, None), |forum| (forum.group_user, forum.oldest_open_task()))
+    });
+    let was_said = |message: &v1::MessageStored| cx.log.read(|state| state.was_said(forum, open.at, message));
+    match completed(open, task, fact, group, was_said) {
+        Some((message, sid_json)) => {
+            let facts = v1::Facts { facts: vec![v1::Fact { kind: Some(Kind::MessageStored(message)) }] };
+            Completion::Replaced(facts.encode_to_vec().into(), v1::Receipt { sid_json, ..receipt.clone() })
+        }
+        None if matches!(fact, Kind::MessageHidden(_))
+            && oldest != Some(open.id)
+            && stores_repetitions(open, task) =>
+        {
+            Completion::TooEarly
+        }
+        None => Completion::Unchanged,
+    }
+}

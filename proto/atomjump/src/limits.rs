@@ -1,0 +1,69 @@
+//! Refuses what people send that could not be kept as it is. Every way in asks here, so all have the same limits.
+
+use loop_proto::{
+    php_params::{self, Params},
+    v1::Endpoint,
+};
+
+use crate::{
+    endpoints::shout::{MESSAGE_CHARS_KEPT, NAME_CHARS_MAX},
+    new_rows::TITLE_CHARS_MAX,
+    normalize,
+};
+
+/// Longest password, bytes.
+pub const PASSWORD_BYTES_MAX: usize = 1024;
+
+/// What is wrong with a field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum FieldError {
+    /// It is above its limit.
+    #[error("the {field} has {length} {unit}, and the limit is {limit}")]
+    TooLong {
+        /// What people call it.
+        field: &'static str,
+        /// How long it is.
+        length: usize,
+        /// Characters or bytes.
+        unit: &'static str,
+        /// How long it may be.
+        limit: usize,
+    },
+    /// Few mail servers take such an address.
+    #[error("an e-mail address can have only ASCII characters before its @")]
+    Address,
+}
+
+/// Checks the fields that a request to this endpoint would have stored.
+pub fn check_fields(endpoint: Endpoint, params: &Params) -> Result<(), FieldError> {
+    let text = |name| params.text(name).unwrap_or_default();
+    let within = |field, length, unit, limit| match length <= limit {
+        true => Ok(()),
+        false => Err(FieldError::TooLong { field, length, unit, limit }),
+    };
+    let chars = |field, text: &str, limit| within(field, text.chars().count(), "characters", limit);
+    match endpoint {
+        Endpoint::Shout => {
+            // AtomJump's page encodes the name twice.
+            chars(
+                "name",
+                &php_params::text(&php_params::decode(params.get("your_name").unwrap_or_default())),
+                NAME_CHARS_MAX,
+            )?;
+            // What is being typed is not stored.
+            let is_typing = params.get("typing") == Some(b"on");
+            if is_typing { Ok(()) } else { chars("message", &text("message"), MESSAGE_CHARS_KEPT) }
+        }
+        Endpoint::Confirm => {
+            chars("name", &text("your-name-opt"), NAME_CHARS_MAX)?;
+            chars("title", &text("setforumtitle"), TITLE_CHARS_MAX)?;
+            for name in ["newpd", "setforumpassword"] {
+                within("password", text(name).len(), "bytes", PASSWORD_BYTES_MAX)?;
+            }
+            let typed = text("email-opt");
+            let is_unicode = typed.split_once('@').is_some_and(|(name, _)| !name.is_ascii());
+            if is_unicode && normalize::address(&typed).is_none() { Err(FieldError::Address) } else { Ok(()) }
+        }
+        _ => Ok(()),
+    }
+}
