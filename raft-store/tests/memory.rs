@@ -15,7 +15,9 @@ const FORUMS: u32 = 10_000;
 /// Resident memory of this process, bytes; of a page's size, 4 KB is taken, which larger ones only make smaller.
 fn resident() -> u64 {
     let pages = std::fs::read_to_string("/proc/self/statm").unwrap();
-    pages.split(' ').nth(1).unwrap().parse::<u64>().unwrap() * 4096
+    let field = |at| pages.split(' ').nth(at).unwrap().parse::<u64>().unwrap();
+    // Without the pages of the program itself, which are read as its code first runs.
+    (field(1) - field(2)) * 4096
 }
 
 fn apply(state: &mut HubState, number: u32, body: Body) {

@@ -288,7 +288,7 @@ pub enum ForumCommand {
         /// which hides it from `ps`
         #[arg(value_name = "ID|NAME")]
         name: String,
-        /// The message, at most 400 characters
+        /// The message, at most 4,000 characters
         #[arg(value_name = "TEXT")]
         text: String,
         /// The author's name

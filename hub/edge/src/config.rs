@@ -30,7 +30,7 @@ pub struct HttpConfig {
     pub requests_max: usize,
     /// Most connections that last, of browsers that watch a forum and of WebSockets; one more is told 503, and polls.
     pub lasting_max: usize,
-    /// Longest path and query, bytes. AtomJump's own URLs, with the page's URL nested in them, stay below 4 KiB.
+    /// Longest path and query, bytes. AtomJump's page sends a message in the URL, where a character takes up to 12 bytes.
     pub url_bytes_max: usize,
     /// Longest form body, bytes. Browsers send a few thousand; whatever is in a message goes to all hubs and to volunteers.
     pub form_bytes_max: usize,
@@ -85,7 +85,7 @@ impl Default for HttpConfig {
             drain_timeout: Duration::from_secs(3),
             requests_max: 8_192,
             lasting_max: 12_000,
-            url_bytes_max: 16 * 1024,
+            url_bytes_max: 56 * 1024,
             form_bytes_max: 64 * 1024,
             form_bytes_total_max: 64 * 1024 * 1024,
             upload_bytes_max: 14 * 1024 * 1024,

@@ -18,7 +18,7 @@ use super::{config::HttpConfig, environment::Environment, mount::Mounts, service
 use crate::gateway::Gateway;
 
 /// Room for a URL at its limit and the headers beside it.
-const HEAD_BYTES_MAX: usize = 32 * 1024;
+const HEAD_BYTES_MAX: usize = 72 * 1024;
 
 /// What is said to whom there is no place for.
 const REFUSAL: &[u8] =

@@ -224,7 +224,9 @@ impl Edge {
             Route::Running => pages::running(&head.base_url, self.env.unix_seconds()),
             Route::InitSessions => self.init_sessions(parts),
             Route::CheckStatus if self.gateway.health().ready => {
-                answer::with_body(StatusCode::OK, answer::HTML, "")
+                let mut answer = answer::with_body(StatusCode::OK, answer::HTML, "");
+                answer::session_headers(answer.headers_mut());
+                answer
             }
             Route::CheckStatus => answer::unserved_without_text(&CallError::NoPeer),
             Route::Feedback => answer::redirect("index.php"),

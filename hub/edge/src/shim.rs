@@ -222,11 +222,8 @@ pub fn parse(
         },
         other => other,
     };
-    let callback = if form.is_empty() {
-        Callback::from_query(&params)?
-    } else {
-        Callback::from_query(&self::query(parts)?)?
-    };
+    let in_url = if form.is_empty() { &params } else { &self::query(parts)? };
+    let callback = Callback::from_query(in_url)?;
     let forum = forum_of(endpoint, &params).map(ForumKey::of_name);
     let door = door_of(parts, head, endpoint, &params, forum)?;
     if door != Door::Read {

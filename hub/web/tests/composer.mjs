@@ -7,17 +7,15 @@ const CODE = readFileSync(new URL('../front/chat/composer.js', import.meta.url),
 const nothing = () => {};
 
 const newElement = () => ({
-  value: '', maxLength: 510, textContent: '', style: {}, classList: { toggle: nothing }, focus: nothing,
+  value: '', maxLength: 4000, textContent: '', style: {}, classList: { toggle: nothing }, focus: nothing,
   addEventListener(event, act) { this[event] = act; },
 });
 const elements = new Map();
 const byId = (id) => elements.get(id) ?? elements.set(id, newElement()).get(id);
-const author = { value: 'Ann' };
 const chat = {
   byId,
   form: newElement(),
   page: { hasOwners: false },
-  field: () => author,
   text: (name, value) => `${name}:${value}`,
   pictures: { urls: () => [], isBusy: () => false },
   outbox: { isFull: () => false },
@@ -34,25 +32,25 @@ const types = (text) => {
   entry.input();
 };
 
-types('x'.repeat(400));
+types('<'.repeat(4000));
 rests();
 assert.deepEqual([send.disabled, told.textContent], [false, '']);
 
-// Of program code less is kept.
-types('<'.repeat(400));
+// A line break is sent as two characters.
+types('x\n'.repeat(1400));
 assert.deepEqual([send.disabled, told.textContent], [true, ''], 'nobody is talked to while they type');
 rests();
 const many = entry.value.length - entry.maxLength;
 assert.ok(many > 0);
 assert.equal(told.textContent, `too-long:${many}`);
 
-types(entry.value.slice(many));
+types(entry.value.slice(many + 1));
 rests();
 assert.deepEqual([send.disabled, told.textContent], [false, '']);
 
-// A name that has become longer leaves less room, which is found out when the message is to go.
+// A picture leaves less room, which is found out when the message is to go.
 types('x'.repeat(entry.maxLength));
 rests();
-author.value = 'Ann who has a longer name now';
+chat.pictures.urls = () => ['http://hub.example/images/im/upl1-1.jpg'];
 chat.form.submit({ preventDefault: nothing });
 assert.match(told.textContent, /^too-long:\d+$/);

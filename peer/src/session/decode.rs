@@ -451,7 +451,7 @@ mod tests {
                 limit: u32::MAX,
                 after_id,
                 containing,
-                even_if_outdated: false,
+                ..Default::default()
             };
             let kind = Some(v1::rows_request::Kind::Forum(rows));
             read(v1::RowsRequest { id: 1, fence: 5, kind }).unwrap().wanted
@@ -462,7 +462,7 @@ mod tests {
             asked(Some(0), "tea"),
             Wanted::ById { forum, after: 0, limit: 1000, even_if_outdated: false }
         );
-        let sought = Sought::read("tea").unwrap();
+        let sought = Sought::read_as("Tea", false).unwrap();
         assert_eq!(asked(None, "Tea"), Wanted::Found { forum, before: Some((9, 2)), sought, limit: 1000 });
         // A newer hub may take longer ones.
         assert_eq!(asked(None, &"x".repeat(1000)), Wanted::Unknown);

@@ -39,5 +39,5 @@ for await (const { text } of forum.messages({ after: elsewhere })) {
 }
 assert.deepEqual(watched, ['two', 'three', 'four']);
 
-await assert.rejects(forum.post('x'.repeat(401)), (error) => error instanceof Refused && /401 characters/.test(error.message));
+await assert.rejects(forum.post('x'.repeat(4001)), (error) => error instanceof Refused && /4001 characters/.test(error.message));
 assert.throws(() => new Forum(name, ['localhost:8080']), /http:/);

@@ -14,8 +14,9 @@ use loop_raft_store::machine::level;
 use loop_sim_tests::{
     expect::{ensure, eventually, unique},
     hubctl::ask,
-    oracle,
+    operator, oracle,
     system::System,
+    texts::{check_all, post_all, random_texts},
     writers::{Load, Writing},
 };
 
@@ -49,8 +50,9 @@ async fn main() -> Result<()> {
         starts_anew(&mut system, &members[0]).await?;
     }
     install(&built, installed.path())?;
-    for member in &members {
-        starts_anew(&mut system, member).await?;
+    let (hubs, peers) = members.split_at(system.hubs().len());
+    for hub in hubs {
+        starts_anew(&mut system, hub).await?;
     }
     eventually("all that this version knows is used", WELL_WITHIN, || async {
         let status = ask(&system, 0, "--json status").await.and_then(|said| said.json());
@@ -58,11 +60,34 @@ async fn main() -> Result<()> {
         ensure(status["feature_level"] == level::KNOWN, || format!("{status:#}"))
     })
     .await;
+    // First old peers alone, then beside new ones.
+    let mut written = Vec::new();
+    for (seed, peer) in (0..).zip(peers) {
+        written.push(write_by_new_rules(&system, seed).await?);
+        starts_anew(&mut system, peer).await?;
+    }
+    for (forum, texts) in &written {
+        check_all(&system.hub(1), forum, texts).await?;
+        operator::verify(&system, forum).await?;
+    }
     let promises = writing.finish().await?;
     oracle::check(&system, &load, &promises).await?;
     println!("{} messages, all there; longest gap {:?}", promises.acked.len(), promises.longest_gap());
     system.assert_nobody_fell();
     Ok(())
+}
+
+/// Writes what old peers would cut or drop. It must be whole, in every copy, and no peer may be suspended for it.
+async fn write_by_new_rules(system: &System, seed: u64) -> Result<(String, Vec<String>)> {
+    let (forum, mut texts) = (unique("ajps_rules_"), random_texts(seed, 12));
+    texts.extend(["ok", "ok", "ok", "café"].map(str::to_owned));
+    post_all(&system.hub(0), &forum, &texts).await?;
+    check_all(&system.hub(2), &forum, &texts).await?;
+    operator::verify(system, &forum).await?;
+    for peer in system.admin()?.peers().await? {
+        anyhow::ensure!(peer.breaches == 0 && peer.suspended_ms == 0, "a peer was blamed: {peer:?}");
+    }
+    Ok((forum, texts))
 }
 
 /// Stops one and starts it as the program that is installed now; the group must be well then.

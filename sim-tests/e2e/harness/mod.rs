@@ -20,6 +20,7 @@ pub mod resources;
 pub mod statements;
 pub mod stories;
 pub mod system;
+pub mod texts;
 pub mod watch;
 pub mod wire;
 pub mod writers;

@@ -5,7 +5,7 @@ use crate::{
     capture::Capture,
     http::Answer,
     names::{self, Names},
-    outcomes::LASTING,
+    outcomes::{LASTING, RELATED},
     page,
 };
 
@@ -39,7 +39,7 @@ pub fn answer(capture: &Capture, ours: &Answer, names: &mut Names) -> Compared {
     let our_value = ours.jsonp(callback).unwrap_or_default();
     names.learn(theirs, &ours.body, [&their_value["sid"], &our_value["sid"]]);
     let in_their_names = names.to_theirs(&ours.body);
-    let as_there = lasting(&in_their_names);
+    let as_there = with_related_texts(lasting(&in_their_names), theirs);
     let text = names::level_dates(&names::level_ago(&as_there, theirs, fast), theirs);
     // A JSONP value travels without its envelope between the parts of the system, and is compared so.
     let is_jsonp = capture.unwrapped().is_some();
@@ -64,9 +64,10 @@ fn without_minted(capture: &Capture, ours: &Answer) -> Answer {
     let id = |cookie: &str| Some(cookie.strip_prefix("phpsessid=")?.split(';').next()?.to_owned());
     let theirs = id(&capture.response_header("Set-Cookie").to_lowercase());
     let named = [capture.param("ses"), capture.param("sessionId"), capture.request_header("Cookie")];
-    let is_named = named.into_iter().flatten().any(|value| !value.is_empty());
-    let minted = id(ours.header("set-cookie"));
-    let (Some(theirs), Some(minted), false) = (theirs, minted, is_named) else { return ours.clone() };
+    let (Some(theirs), Some(minted)) = (theirs, id(ours.header("set-cookie"))) else { return ours.clone() };
+    if named.into_iter().flatten().any(|value| value.contains(&theirs) || value.contains(&minted)) {
+        return ours.clone();
+    }
     let legal = |b: u8| b.is_ascii_digit() || (b'a'..=b'v').contains(&b);
     assert!(minted.len() == 26 && minted.bytes().all(legal), "a session id unlike PHP's");
     let put = |text: &str| text.replace(&minted, &theirs);
@@ -156,4 +157,21 @@ fn lasting(text: &str) -> String {
         }
     }
     text
+}
+
+/// Their texts in the place of ours, where the two are related as [`RELATED`] says.
+fn with_related_texts(mut ours: String, theirs: &str) -> String {
+    let text_of = |body: &str, id: u64| {
+        let marks = [format!("\"id\":\"{id}\",\"text\":\""), format!("\"id\":{id},\"text\":\"")];
+        let start = marks.iter().find_map(|mark| Some(body.find(mark)? + mark.len()))?;
+        Some(start..start + body[start..].find("\",\"")?)
+    };
+    for (id, are_related) in RELATED {
+        if let (Some(own), Some(other)) = (text_of(&ours, *id), text_of(theirs, *id))
+            && are_related(&ours[own.clone()], &theirs[other.clone()])
+        {
+            ours.replace_range(own, &theirs[other]);
+        }
+    }
+    ours
 }

@@ -14,6 +14,8 @@ pub struct Request {
     pub headers: Vec<(String, String)>,
     /// A form.
     pub body: String,
+    /// A form with a file, in the place of `body`.
+    pub upload: Option<Vec<u8>>,
 }
 
 impl Request {
@@ -24,6 +26,7 @@ impl Request {
             host: host.to_owned(),
             headers: Vec::new(),
             body: String::new(),
+            upload: None,
         }
     }
 
@@ -34,19 +37,19 @@ impl Request {
 
     /// Sends it on a connection of its own.
     pub async fn send(&self, hub: SocketAddr) -> Answer {
+        let body = self.upload.as_deref().unwrap_or(self.body.as_bytes());
         let mut bytes = format!(
             "{} {} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\nContent-Length: {}\r\n",
             self.method,
             self.target,
             self.host,
-            self.body.len()
+            body.len()
         );
         for (name, value) in &self.headers {
             bytes.push_str(&format!("{name}: {value}\r\n"));
         }
         bytes.push_str("\r\n");
-        bytes.push_str(&self.body);
-        let raw = raw_http::send(hub, bytes.as_bytes()).await.expect("an answer");
+        let raw = raw_http::send(hub, &[bytes.as_bytes(), body].concat()).await.expect("an answer");
         let headers = raw.head.lines().skip(1).filter_map(|line| {
             let (name, value) = line.split_once(':')?;
             Some((name.to_owned(), value.trim().to_owned()))

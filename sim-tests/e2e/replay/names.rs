@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 /// Where a message id stands in an answer.
-const MESSAGE_MARKS: [&str; 5] = ["\"id\":\"", "\"id\":", "\"sid\":\"", "\"sid\":", "msgid="];
+const MESSAGE_MARKS: [&str; 6] = ["\"id\":\"", "\"id\":", "\"sid\":\"", "\"sid\":", "msgid=", "\n"];
 
 /// Where a user id stands in an answer. An author's follows the next colon.
 const USER_MARKS: [(&str, bool); 8] = [
@@ -63,7 +63,9 @@ impl Names {
         for pair in text.split('&') {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             let ours = match name {
-                "shout_id" | "mid" => value.parse().ok().and_then(|id| self.messages.get(&id)).copied(),
+                "shout_id" | "mid" | "from_id" => {
+                    value.parse().ok().and_then(|id| self.messages.get(&id)).copied()
+                }
                 _ => None,
             };
             let recipient = value.rsplit_once("%3A").filter(|_| name == "whisper_to");

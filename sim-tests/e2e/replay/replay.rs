@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use loop_sim_tests::client::query;
+use loop_sim_tests::{client::query, images::photo};
 use serde_json::Value;
 
 use crate::{
@@ -10,12 +10,14 @@ use crate::{
     compare::{self, Compared, FAST_HOST, PHP_HOST},
     http::{Answer, Request},
     names::{self, Names},
-    told::{self, A, B, D, K, Must, S2, Sid, T, Told, Z},
+    told::{self, A, B, D, Must, S2, Sid, T, Told, Z},
 };
 
 /// D after its session was destroyed in the real one: the same first letters, of which the address is made.
 const D_ANEW: &str = "cfu1anew0session0000000000";
 const T2: &str = "ls9tbfr29agqu666rscqos17jn";
+const S3: &str = "0daolln5vbng72jj30omt39kmb";
+const Z2: &str = "ovpgnvoo2ldfhadqu574n48ce1";
 const X: &str = "95ea7l8v52rdsgraf1vkqbcse3";
 const Y: &str = "trljpb2tu1m8d7r75ecgbc0ee1";
 const PRESEEDED: &str = "hubmade0session0id0000001";
@@ -37,11 +39,13 @@ pub struct Replay {
     names: Names,
     /// The id of the message our last answer told of.
     last_sid: Option<u64>,
+    /// The path of the picture that was uploaded last, without its ending.
+    picture: String,
 }
 
 impl Replay {
     pub fn new(hubs: Vec<SocketAddr>) -> Self {
-        Self { hubs, sent: 0, names: Names::default(), last_sid: None }
+        Self { hubs, sent: 0, names: Names::default(), last_sid: None, picture: String::new() }
     }
 
     /// Through the next hub.
@@ -55,18 +59,28 @@ impl Replay {
     pub async fn capture(&mut self, capture: &Capture) -> Compared {
         let host = if capture.browser == "f" { FAST_HOST } else { PHP_HOST };
         let query = self.names.to_ours(capture.query());
-        let target =
-            if query.is_empty() { capture.path().to_owned() } else { format!("{}?{query}", capture.path()) };
+        let path = self.our_path(capture);
+        let target = if query.is_empty() { path } else { format!("{path}?{query}") };
         let mut request = Request::get(host, target);
         request.method = capture.method().to_owned();
         request.body = self.names.to_ours(&capture.form());
         for (name, value) in capture.json["request"]["headers"].as_object().unwrap() {
             request = request.header(name, self.names.to_ours(value.as_str().unwrap()));
         }
+        request.upload = (capture.number == "180").then(file_form);
         let answer = self.send(&request.header("Referer", PAGE)).await;
         self.last_sid = sid_of(&answer);
         self.go_on(&capture.session_id(), &answer);
         compare::answer(capture, &answer, &mut self.names)
+    }
+
+    /// Pictures have random names, and the captures ask for the one that was uploaded last.
+    fn our_path(&self, capture: &Capture) -> String {
+        match capture.number.as_str() {
+            "177" => format!("{}.jpg", self.picture),
+            "178" => format!("{}_HI.jpg", self.picture),
+            _ => capture.path().to_owned(),
+        }
     }
 
     /// Whoever gives a password goes on under another session id.
@@ -86,6 +100,10 @@ impl Replay {
             *value = self.names.to_ours(value);
         }
         let answer = self.send(&request).await;
+        if let Some((_, name)) = answer.body.split_once("\\/images\\/im\\/").filter(|_| told.number == "176")
+        {
+            self.picture = format!("/images/im/{}", name.split('.').next().unwrap_or_default());
+        }
         let callback = answer.body.split('(').next().unwrap_or_default().to_owned();
         if let (Some(Must::Sid(Sid::New(theirs))), Some(ours)) =
             (told.must.iter().find(|must| matches!(must, Must::Sid(Sid::New(_)))), sid_of(&answer))
@@ -99,13 +117,13 @@ impl Replay {
     /// What the real system was taken through between two captures.
     pub async fn arrange(&mut self, number: &str) {
         match number {
+            "022" => self.hide_theirs(A, "ajps_test", 2870).await,
             "053" => self.arrive(D, "ajps_second").await,
             // There the administrator changes every forum; here it is whoever has opened it.
             "111" => {
                 self.log_in(OPENER, "admin").await;
                 let sid = self.say(OPENER, PRIVATE, "opened", "").await;
                 self.hide(OPENER, PRIVATE, sid, false).await;
-                self.log_in(K, "kate").await;
             }
             "199" => {
                 self.confirm(ADMIN, &[("email-opt", "admin@example.com"), ("setforumpassword", SESAME.1)])
@@ -121,7 +139,11 @@ impl Replay {
                 self.commit(T, "ajps_notify", "ping subscribers", "Tess", 2916).await;
             }
             "212" => self.arrive(T2, "ajps_notify2").await,
-            "218" => self.confirm(Z, &[SESAME]).await,
+            "216" => {
+                self.log_in(S3, "sam").await;
+                self.confirm(S3, &[SESAME]).await;
+            }
+            "218" => self.confirm(Z2, &[SESAME]).await,
             "229" => self.load_page("t3h7j9k9nr76e278le8m05j3td").await,
             "230" => {
                 self.arrive("dcui8v29utd3lks2cai5kj943a", "ajps_test").await;
@@ -257,4 +279,11 @@ impl Replay {
 fn sid_of(answer: &Answer) -> Option<u64> {
     let callback = answer.body.split('(').next()?;
     answer.jsonp(callback)?["sid"].as_u64()
+}
+
+/// The capture has only the length of its form.
+fn file_form() -> Vec<u8> {
+    let head =
+        "------b0undary\r\nContent-Disposition: form-data; name=\"fileToUpload\"; filename=\"x.jpg\"\r\n\r\n";
+    [head.as_bytes(), &photo(40, 30).expect("a picture"), b"\r\n------b0undary--\r\n"].concat()
 }

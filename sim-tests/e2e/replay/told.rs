@@ -24,8 +24,6 @@ pub enum Sid {
     New(u64),
     /// A message begun before was finished, or nothing was found to finish: `""`.
     Empty,
-    /// A repetition within five seconds: `false`.
-    Repeated,
     /// There is no such key.
     Absent,
 }
@@ -42,10 +40,6 @@ pub enum Must {
     Lacks(u64),
     Contain(&'static str),
     Body(&'static str),
-    /// `ses` in the answer.
-    Ses(&'static str),
-    /// `ses` is a new one.
-    MintedSes,
     ContentType(&'static str),
 }
 
@@ -115,15 +109,12 @@ impl Told {
             Must::Status(status) => answer.status == *status,
             Must::Sid(Sid::New(id)) => value["sid"].as_u64() == Some(*id),
             Must::Sid(Sid::Empty) => value["sid"] == "",
-            Must::Sid(Sid::Repeated) => value["sid"] == false,
             Must::Sid(Sid::Absent) => value.is_object() && value.get("sid").is_none(),
             Must::List(ids) => value["res"].is_array() && list.iter().map(|(id, _)| id).eq(ids.iter()),
             Must::Whispers(id) => list.contains(&(*id, true)),
             Must::Lacks(id) => !list.is_empty() && list.iter().all(|(listed, _)| listed != id),
             Must::Contain(text) => answer.body.contains(text),
             Must::Body(text) => answer.body == *text,
-            Must::Ses(id) => value["ses"] == *id,
-            Must::MintedSes => value["ses"].as_str().is_some_and(|id| id.len() == 26),
             Must::ContentType(kind) => answer.header("content-type") == *kind,
         };
         let failed = self.must.iter().filter(|must| !holds(must));
@@ -161,8 +152,9 @@ fn writes() -> Vec<Told> {
             "021",
             "commit_duplicate_within_5s_with_shout_id",
             commit(A, test, "One shot", &[("shout_id", "2870"), ("msg_id", "4")]),
-            &[Must::Sid(Sid::Repeated), three],
-        ),
+            &[Must::Sid(Sid::Empty), Must::List(&[2870, 2869, 2868, 2867])],
+        )
+        .improved("saying the same again is another message"),
         told(
             "022",
             "commit_unknown_shout_id",
@@ -273,10 +265,6 @@ fn accounts() -> Vec<Told> {
         get(&format!("/confirm.php?callback=jQuery1_2&{rest}"), session).header("Referer", page)
     };
     let says = |word| [Must::Status(200), Must::Body(word)];
-    let fast = |session: &str| {
-        let query = format!("callback=jQuery1_2&records=25&passcode=ajps_private&sessionId={session}");
-        Request::get(crate::compare::FAST_HOST, format!("/search-chat.php?{query}"))
-    };
     vec![
         told(
             "119",
@@ -325,11 +313,6 @@ fn pictures() -> Vec<Told> {
 
 fn others() -> Vec<Told> {
     use Must::{Contain, Status};
-    let mut post = Request::get(crate::compare::PHP_HOST, "/index.php?callback=jQuery1_2")
-        .header("Content-Type", "application/x-www-form-urlencoded")
-        .header("Cookie", format!("PHPSESSID={D}"));
-    post.method = "POST".to_owned();
-    post.body = shout(D, "ajps_second", "by POST", &[("callback", "notthisone")]);
     let notify = "ajps_notify";
     let tess = |message, more: &[(&str, &str)]| {
         commit(T, notify, message, &[&[("your_name", "Tess")], more].concat())

@@ -36,13 +36,19 @@ async fn backup_is_whole_incremental_and_verified() -> Result<()> {
     hub.done(&format!("static publish {root}/site")).await?;
     let (ann, bob) = (Visitor::arrive(&hub.url, "ajps_a").await?, Visitor::arrive(&hub.url, "ajps_b").await?);
     let mut images = vec![share(&hub.url, &ann, 1).await?, share(&hub.url, &bob, 2).await?];
-    hub.done(&format!("backup {root}/monday")).await?;
+    // A group gets its id a moment after it is founded, and backups are told apart by that.
+    let monday = eventually("named", PATIENCE, || async {
+        let name = unique("monday");
+        anyhow::ensure!(hub.done(&format!("backup {root}/{name}")).await?["group"].is_u64());
+        Ok(name)
+    })
+    .await;
     images.push(share(&hub.url, &bob, 3).await?);
     let kept = hub.done(&format!("backup {root}/tuesday")).await?;
     assert_eq!([&kept["files"]["images"], &kept["files"]["published"]], [3, 1]);
     let tuesday = folder.path().join("tuesday");
     let linked = fs::read_dir(tuesday.join("content"))?.flatten();
-    let linked = linked.filter(|file| file.metadata().is_ok_and(|file| file.nlink() == 2)).count();
+    let linked = linked.filter(|file| file.metadata().is_ok_and(|file| file.nlink() >= 2)).count();
     assert!(linked >= 3 && kept["files"]["unchanged"] == linked, "{linked} files are linked: {kept:#}");
     // A new forum gets records of its own for a moment, while its copy is confirmed.
     eventually("taken over", PATIENCE, || async {
@@ -51,7 +57,7 @@ async fn backup_is_whole_incremental_and_verified() -> Result<()> {
         Ok(())
     })
     .await;
-    fs::remove_dir_all(folder.path().join("monday"))?;
+    fs::remove_dir_all(folder.path().join(monday))?;
 
     let other = Installation::standalone().await?;
     assert_damage_is_refused(&other, &tuesday).await?;
@@ -78,7 +84,10 @@ async fn restore_brings_back_an_image_whose_peer_is_lost() -> Result<()> {
     hub.kill().await?;
     fs::remove_dir_all(hub.data_dir().join("anchor"))?;
     hub.start("")?;
-    hub.ready().await;
+    hub.until("a new anchor", "peers", |said| {
+        said["peers"].as_array().is_some_and(|all| all.iter().any(|peer| peer["connected_to_hub"].is_u64()))
+    })
+    .await;
     assert!(fetch(&hub.url, &image).await.is_err());
     hub.hubctl(&format!("restore {backup}")).await?;
     fetch(&hub.url, &image).await?;

@@ -57,6 +57,16 @@ impl Page {
         self
     }
 
+    /// Drops the messages beyond so many bytes, as if they were on the next page.
+    pub fn keep_within(&mut self, mut bytes: usize) {
+        let fits = |message: &&v1::MessageStored| {
+            bytes.checked_sub(message.encoded_len()).map(|left| bytes = left).is_some()
+        };
+        let kept = self.messages.iter().take_while(fits).count();
+        self.is_complete &= kept == self.messages.len();
+        self.messages.truncate(kept);
+    }
+
     /// Whether this user may write in the forum: everybody may, or whoever subscribes to it. A page without the forum's row does not say so.
     pub fn lets_write(&self, user: Option<u32>) -> bool {
         let is_open = |forum: &v1::ForumStored| forum.access() != v1::ForumAccess::PublicAdminWriteOnly;
@@ -206,7 +216,7 @@ mod tests {
             v1::RowsReply { forum: Some(v1::ForumStored { id: 8, ..Default::default() }), ..reply(vec![]) },
             reply(vec![v1::MessageStored { forum_id: 8, ..message(1) }]),
             reply(vec![v1::MessageStored { active: false, ..message(1) }]),
-            reply(vec![v1::MessageStored { html: "x".repeat(20_000), ..message(1) }]),
+            reply(vec![v1::MessageStored { html: "x".repeat(ROW_BYTES_MAX), ..message(1) }]),
             reply(vec![message(8), message(9)]),
             reply(vec![v1::MessageStored { shouted_at_s: 101, ..message(1) }]),
         ];

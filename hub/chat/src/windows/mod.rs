@@ -67,6 +67,8 @@ use self::{
 
 /// Messages a window begins with: what AtomJump's own query takes, and as many again for whispers between others.
 pub const LOADED_MESSAGES: usize = 200;
+/// The same in bytes. Honest peers send a quarter of it at most.
+const LOADED_BYTES_MAX: usize = 4 << 20;
 /// Messages in one page of what a replica finds.
 const FOUND_MESSAGES: usize = 200;
 /// Pages fetched for one answer: a reader is shown 1,000 messages at most, and is spared the whispers between others. Where
@@ -242,7 +244,8 @@ impl Windows {
         self.cache.resize(forum, &slot, slot.bytes());
         counter!("loop_windows_loaded_total").increment(1);
         let deadline = Instant::now() + LOADED_WITHIN;
-        let (peer, page) = self.page(forum, Which::Newest(None), LOADED_MESSAGES, deadline).await?;
+        let (peer, mut page) = self.page(forum, Which::Newest(None), LOADED_MESSAGES, deadline).await?;
+        page.keep_within(LOADED_BYTES_MAX);
         let rows = Rows {
             forum: page.forum,
             subscriptions: page.subscriptions,

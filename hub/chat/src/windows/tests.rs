@@ -51,12 +51,23 @@ fn the_longest_rows_of_a_forum_fit_into_the_least_memory_for_windows() {
     let html = "x".repeat(check::ROW_BYTES_MAX);
     let message = |id: usize| v1::MessageStored { id: id as u32, html: html.clone(), ..Default::default() };
     let subscription = |user: usize| v1::SubscriptionStored { user_id: user as u32, ..Default::default() };
-    let rows = Rows {
+    let mut page = check::Page {
+        as_of: 0,
+        forum: None,
+        subscriptions: Vec::new(),
         messages: (1..=LOADED_MESSAGES).map(message).collect(),
+        is_complete: true,
+        is_verified: false,
+        said: None,
+    };
+    page.keep_within(LOADED_BYTES_MAX);
+    assert!(!page.is_complete);
+    let list = page.messages.len() * check::ROW_BYTES_MAX;
+    let rows = Rows {
+        messages: page.messages,
         subscriptions: (1..=check::SUBSCRIPTIONS_MAX).map(subscription).collect(),
         ..Rows::default()
     };
-    let list = LOADED_MESSAGES * check::ROW_BYTES_MAX;
     assert!(ForumWindow::new(rows, MESSAGES_MAX).bytes() + list < WINDOW_BYTES_MIN);
 }
 

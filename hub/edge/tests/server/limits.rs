@@ -88,11 +88,11 @@ async fn a_form_below_the_limit_is_taken_and_all_forms_together_are_bounded() {
 #[tokio::test]
 async fn urls_heads_and_parameters_have_their_limits() {
     let server = start_usual().await;
-    let url = format!("/search-chat.php?passcode={}", "a".repeat(17 * 1024));
+    let url = format!("/search-chat.php?passcode={}", "a".repeat(57 * 1024));
     assert_eq!(server.get(&url).await.status, 414);
     let many = format!("/search-chat.php?{}", "a=1&".repeat(300));
     assert_eq!(server.get(&many).await.status, 413);
-    let huge = "x".repeat(64 * 1024);
+    let huge = "x".repeat(160 * 1024);
     let head = server.request("GET", "/search-chat.php", &[("X-Huge", &huge)], b"").await;
     assert_eq!(head.status, 431);
     server.stop().await;

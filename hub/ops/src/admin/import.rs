@@ -3,7 +3,7 @@
 //! Nothing is kept here between two pieces: what has to be known for the next one, the caller brings along. So any hub can go on, and a
 //! piece whose answer was lost may come again.
 
-use loop_atomjump::{clean_name, email, import::Raised, new_rows};
+use loop_atomjump::{clean_name, import::Raised, new_rows, normalize};
 use loop_hub_consensus::log::{Change, ProposeError};
 use loop_proto::{
     ids::{ForumId, ForumKey},
@@ -215,7 +215,7 @@ impl Import<'_> {
 
     async fn account(&mut self, account: v1::ImportAccount) -> Result<LeftOut, Status> {
         let user = self.raised().user(account.user_id).ok_or_else(damaged)?;
-        let why = match email(&account.email) {
+        let why = match normalize::address(&account.email) {
             None => "that is no e-mail address an account can have".to_owned(),
             Some(email) => {
                 let password = self.seal(&account.password_hash).await?;

@@ -318,10 +318,10 @@ mod tests {
     #[test]
     fn all_words_must_be_there_in_any_case_and_order() {
         let text = "Zoë: Ещё ЧАЮ, Ærø and ΤΣΆΙ";
-        for query in ["чаю", "zoë ærø", "ÆRØ  ЕЩЁ", "nd", "τσάι", ": "] {
+        for query in ["чаю", "zoë ærø", "ÆRØ  ЕЩЁ", "nd", "τσάι", ": ", "zoe"] {
             assert!(Sought::read(query).unwrap().is_in(&message(1, text)), "{query}");
         }
-        for query in ["zoe", "чаю coffee"] {
+        for query in ["zoey", "чаю coffee"] {
             assert!(!Sought::read(query).unwrap().is_in(&message(1, text)), "{query}");
         }
         for nothing in ["", " \n", &"x".repeat(101)] {

@@ -312,7 +312,8 @@ mod tests {
             let limit = options(&format!("subscriberlimit={none}")).subscribers_limit;
             assert_eq!(limit.as_deref(), Some(""), "any may");
         }
-        assert_eq!(options("subscriberlimit=b%C3%BCcher.example").subscribers_limit, None);
+        let unicode = options("subscriberlimit=b%C3%BCcher.example").subscribers_limit;
+        assert_eq!(unicode.as_deref(), Some("xn--bcher-kva.example"));
         let wished = ["on", "off", ""].map(|wish| {
             let Options { assisted, read_only, .. } =
                 options(&format!("setforumassist={wish}&setforumreadonly={wish}"));

@@ -18,10 +18,9 @@ const COUNTRIES: &str = "ad ae af ag al ao aq ar at au aw ax az ba bb bd be bf b
 const ALSO_FILES: &str = "ac ai am as bz cc do in md mk ml mm mo pl pm ps py rs sh so tf";
 
 /// Whether an address without a scheme names a site: `example.org`, `www.example.pl`, `docs.rs/serde`; not `report.pdf`, `main.rs`.
-pub fn is_site(address: &str) -> bool {
-    let (host, tail) = address.split_at(address.find([':', '/', '?', '#']).unwrap_or(address.len()));
-    let (name, ending) = host.rsplit_once('.').unwrap_or_default();
+pub fn is_site(host: &str, has_path: bool) -> bool {
+    let Some((name, ending)) = host.rsplit_once('.') else { return false };
     let is_among = |list: &str| list.split(' ').any(|known| known.eq_ignore_ascii_case(ending));
     let has_www = name.get(..4).is_some_and(|start| start.eq_ignore_ascii_case("www."));
-    has_www || is_among(GENERIC) || is_among(COUNTRIES) || is_among(ALSO_FILES) && tail.starts_with('/')
+    has_www || is_among(GENERIC) || is_among(COUNTRIES) || is_among(ALSO_FILES) && has_path
 }

@@ -216,9 +216,18 @@ fn split<'a>(text: &'a str, after_space: bool, (rules, pays): (Rules, bool), nod
 /// The link at the start of `rest` and its length in bytes.
 fn link(rest: &str, rules: Rules, pays: bool) -> Option<(Node<'_>, usize)> {
     // `report.pdf` looks like a host, too.
-    let is_site =
-        |(_, length): &(Node<'_>, usize)| rules != Rules::Complete || domains::is_site(&rest[..*length]);
-    pay(rest).filter(|_| pays).or_else(|| forum(rest)).or_else(|| address(rest).filter(is_site))
+    let may_be_address = || rules != Rules::Complete || begins_with_site(rest);
+    pay(rest).filter(|_| pays).or_else(|| forum(rest)).or_else(|| may_be_address().then(|| address(rest))?)
+}
+
+/// Looks no further than the host, because a word without spaces may have thousands of beginnings.
+fn begins_with_site(rest: &str) -> bool {
+    let (host, tail) = rest.split_at(rest.find(|c| !is_in_host(c)).unwrap_or(rest.len()));
+    domains::is_site(host.trim_end_matches('.'), tail.starts_with('/'))
+}
+
+fn is_in_host(c: char) -> bool {
+    is_letter(c) || matches!(c, '-' | '.' | '_')
 }
 
 fn scheme_of(text: &str) -> Option<&'static str> {
@@ -289,8 +298,7 @@ fn address(rest: &str) -> Option<(Node<'_>, usize)> {
     let scheme = ["https://", "http://", "ftp://"].into_iter().find(|scheme| lower.starts_with(scheme));
     let address = &text[scheme.map_or(0, str::len)..];
 
-    let in_host = |c: char| is_letter(c) || matches!(c, '-' | '.' | '_');
-    let (host, mut tail) = address.split_at(address.find(|c| !in_host(c)).unwrap_or(address.len()));
+    let (host, mut tail) = address.split_at(address.find(|c| !is_in_host(c)).unwrap_or(address.len()));
     if let Some(port) = tail.strip_prefix(':') {
         let digits = port.bytes().take_while(u8::is_ascii_digit).count();
         if digits == 0 || digits > 5 {
@@ -310,14 +318,16 @@ fn address(rest: &str) -> Option<(Node<'_>, usize)> {
 
 /// An address without the marks that end the sentence around it. A bracket that was opened in it belongs to it.
 fn without_marks(mut text: &str) -> &str {
+    let unopened = |open, close| text.matches(close).count().saturating_sub(text.matches(open).count());
+    let (mut round, mut square) = (unopened('(', ')'), unopened('[', ']'));
     loop {
-        let shorter = text.trim_end_matches(['.', ',', ';', ':', '!', '?']);
-        let count = |bracket: char| shorter.matches(bracket).count();
-        let is_closed_only = |open, close| shorter.ends_with(close) && count(close) > count(open);
-        text = match is_closed_only('(', ')') || is_closed_only('[', ']') {
-            true => &shorter[..shorter.len() - 1],
-            false => return shorter,
-        };
+        text = text.trim_end_matches(['.', ',', ';', ':', '!', '?']);
+        match text.as_bytes().last() {
+            Some(b')') if round > 0 => round -= 1,
+            Some(b']') if square > 0 => square -= 1,
+            _ => return text,
+        }
+        text = &text[..text.len() - 1];
     }
 }
 

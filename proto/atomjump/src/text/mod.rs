@@ -115,4 +115,6 @@ fn name_link(author: Author<'_>, name: &str, rules: Rules) -> Option<String> {
 }
 
 #[cfg(test)]
+mod complete_tests;
+#[cfg(test)]
 mod tests;

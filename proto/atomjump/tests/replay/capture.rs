@@ -117,7 +117,9 @@ impl Capture {
     }
 
     pub fn form(&self) -> String {
-        let encode = |text: &str| text.bytes().map(|b| format!("%{b:02X}")).collect::<String>();
+        let byte =
+            |b: u8| if b.is_ascii_alphanumeric() { char::from(b).to_string() } else { format!("%{b:02X}") };
+        let encode = |text: &str| text.bytes().map(byte).collect::<String>();
         let pairs = self.json["request"]["form"].as_array();
         let pairs = pairs.into_iter().flatten().filter(|pair| pair.is_array());
         let fields: Vec<String> = pairs

@@ -9,6 +9,7 @@ const FAST: &str = "the fast reader serves sessions that never wrote";
 const SHOUT_ID: &str = "a shout_id that is no number is none: stored anew, no SQL in the answer";
 
 const TYPED: &str = "a message is shown as it was typed: no tag is taken out of it";
+const WHOLE: &str = "a message is not cut";
 const BLANK: &str = "a message in which there is nothing to be seen is none";
 
 /// Captures whose outcome differs on purpose: what may differ, and why.
@@ -23,6 +24,8 @@ pub const IMPROVED: &[(&str, &[&str], &str)] = &[
     ("026", &["message", ".sid", ".res"], SHOUT_ID),
     ("031", &["message", ": {"], BLANK),
     ("032", &["message", ": {"], BLANK),
+    ("033", &["row", ".res"], WHOLE),
+    ("034", &["row", ".res"], WHOLE),
     ("036", &["row", ".res"], TYPED),
     ("037", &["row", ".res"], TYPED),
     ("038", &["row", ".res"], TYPED),
