@@ -13,7 +13,7 @@ use loop_hub::{
 use loop_net::{
     channel,
     io::Io,
-    join_code::JoinCode,
+    join_code::{JoinCode, restore},
     private_file,
     tls::{Client, Insecure, PlainText, is_this_machine},
 };
@@ -82,9 +82,13 @@ struct Invitation {
 impl Invitation {
     /// Fails unless a hub of this configuration could join by it.
     fn read(typed: &str, given: &Options, config: &HubConfig) -> anyhow::Result<Self> {
-        let parts = typed.split_once('/').zip(JoinCode::read(typed).context("--join-code")?);
+        let typed = restore(typed).context("--join-code")?;
+        let parts = typed.split_once('/').zip(JoinCode::read(&typed)?);
         let ((hubs, _), code) = parts.context("--join-code is not what `hubctl hub invite` prints: addresses, a slash, and ten groups of characters")?;
         let hubs: Vec<String> = hubs.split(',').map(|hub| hub.trim().to_owned()).collect();
+        if let Some(hub) = hubs.iter().find(|hub| hub.is_empty() || hub.contains(' ')) {
+            bail!("--join-code: {hub:?} is no address: give the code without the words around it");
+        }
         ensure!(
             given.node_id.is_none()
                 && given.cluster.is_none()

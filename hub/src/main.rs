@@ -18,7 +18,7 @@ use loop_hub::{
     environment::Environment,
     helper, run,
 };
-use loop_net::{doctor::Report, io::Io, log_filter, systemd};
+use loop_net::{doctor::Report, io::Io, log_filter, settings, systemd};
 use metrics_exporter_prometheus::PrometheusBuilder;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{Builder, Runtime};
@@ -118,7 +118,7 @@ fn try_main() -> anyhow::Result<ExitCode> {
         Cli::command().override_help(include_str!("../short-help.txt")).get_matches();
     }
     let Cli { config: file, classic_config, id, log_format, options, print_config, check, command } =
-        Cli::parse();
+        settings::parse(Options::KEPT_EMPTY);
     if let Some(Command::ManPages { dir }) = &command {
         clap_mangen::generate_to(Cli::command(), dir).with_context(|| dir.display().to_string())?;
         return Ok(ExitCode::SUCCESS);

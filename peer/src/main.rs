@@ -13,13 +13,18 @@ use std::{
 };
 
 use anyhow::Context;
-use clap::{CommandFactory, Parser};
+use clap::CommandFactory;
 use loop_net::{
     doctor::Report,
     log_filter::{LogFormat, start_log},
-    systemd,
+    settings, systemd,
 };
-use loop_peer::{config::Config, examine, io::Io, said::ENDED};
+use loop_peer::{
+    config::{Config, Flags},
+    examine,
+    io::Io,
+    said::ENDED,
+};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
@@ -36,7 +41,7 @@ const STOP_WITHIN: Duration = Duration::from_secs(3);
 const UNREADABLE: u8 = 3;
 
 fn main() -> ExitCode {
-    match start(Cli::parse()) {
+    match start(settings::parse(Flags::KEPT_EMPTY)) {
         Ok(code) => code,
         Err(error) => {
             // Where the log cannot be written the exit code says at least that something is wrong.
@@ -55,6 +60,7 @@ fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     let config = Config::read(cli.flags, &cli::machine_name());
+    let config = config.and_then(|config| config.check_units().map(|()| config));
     if let Some(Command::Doctor { json }) = cli.command {
         let report = match &config {
             Ok(config) => look_after(config)?,

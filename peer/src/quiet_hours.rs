@@ -2,6 +2,7 @@
 
 use std::{fmt, str::FromStr};
 
+use loop_net::typography::{fold, unquote};
 use serde::{Deserialize, Deserializer, de};
 
 use crate::zone::Zone;
@@ -25,6 +26,23 @@ pub struct QuietHours {
 pub struct NotQuietHours;
 
 impl QuietHours {
+    /// Reads them; the error names a time zone that is unknown.
+    pub fn read(text: &str) -> Result<Self, String> {
+        let text = fold(unquote(text).unwrap_or(text));
+        let (from, rest) = text.split_once('-').ok_or(NotQuietHours.to_string())?;
+        let (until, zone) = rest.trim().split_once(char::is_whitespace).unwrap_or((rest.trim(), "UTC"));
+        let hours = minutes(from.trim()).ok().zip(minutes(until).ok()).filter(|(from, until)| from != until);
+        let (from, until) = hours.ok_or(NotQuietHours.to_string())?;
+        let zone = zone.trim();
+        match zone.parse() {
+            Ok(zone) => Ok(Self { from, until, zone }),
+            Err(wrong) => Err(match Zone::nearest(zone) {
+                Some(nearest) => format!("unknown time zone `{zone}`: did you mean {nearest}?"),
+                None => format!("`{zone}`: {wrong}"),
+            }),
+        }
+    }
+
     /// Whether this moment, in Unix time, is in them.
     pub fn have(self, unix_s: u64) -> bool {
         let minute = self.zone.shown_s(unix_s) / 60 % MINUTES_OF_DAY;
@@ -39,11 +57,7 @@ impl FromStr for QuietHours {
     type Err = NotQuietHours;
 
     fn from_str(text: &str) -> Result<Self, NotQuietHours> {
-        let (hours, zone) = text.trim().split_once(' ').unwrap_or((text.trim(), "UTC"));
-        let (from, until) = hours.split_once('-').ok_or(NotQuietHours)?;
-        let zone = zone.trim().parse().map_err(|_| NotQuietHours)?;
-        let (from, until) = (minutes(from)?, minutes(until)?);
-        if from == until { Err(NotQuietHours) } else { Ok(Self { from, until, zone }) }
+        Self::read(text).map_err(|_| NotQuietHours)
     }
 }
 
@@ -68,7 +82,7 @@ impl fmt::Display for QuietHours {
 
 impl<'de> Deserialize<'de> for QuietHours {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        String::deserialize(deserializer)?.parse().map_err(de::Error::custom)
+        Self::read(&String::deserialize(deserializer)?).map_err(de::Error::custom)
     }
 }
 

@@ -4,7 +4,7 @@
 use std::{fmt, str::FromStr};
 
 use chrono::{DateTime, NaiveDateTime, Offset, TimeZone};
-use chrono_tz::Tz;
+use chrono_tz::{TZ_VARIANTS, Tz};
 
 /// The furthest from UTC that any clock has been, seconds.
 const AHEAD_MAX_S: i64 = 16 * 3600;
@@ -36,7 +36,7 @@ impl FromStr for Zone {
     type Err = NotAZone;
 
     fn from_str(text: &str) -> Result<Self, NotAZone> {
-        if let Ok(zone) = text.parse() {
+        if let Some(zone) = TZ_VARIANTS.into_iter().find(|zone| zone.name().eq_ignore_ascii_case(text)) {
             return Ok(Self::Named(zone));
         }
         let (sign, ahead) = match text.split_at_checked(1) {
@@ -59,6 +59,21 @@ impl FromStr for Zone {
 }
 
 impl Zone {
+    /// The zone whose name, or whose city, is at most two letters away from `text`.
+    pub fn nearest(text: &str) -> Option<Self> {
+        let text = text.to_ascii_lowercase();
+        let distance = |zone: &Tz| {
+            let name = zone.name().to_ascii_lowercase();
+            let is_city = name.rsplit('/').next() == Some(&text);
+            if is_city { 0 } else { strsim::damerau_levenshtein(&name, &text) }
+        };
+        // Abbreviations such as CET and EET are all near one another.
+        let places = TZ_VARIANTS
+            .into_iter()
+            .filter(|zone| zone.name().contains('/') && !zone.name().starts_with("Etc/"));
+        places.min_by_key(distance).filter(|zone| distance(zone) <= 2).map(Self::Named)
+    }
+
     /// The Unix time at which its clocks showed what UTC's show at `shown_s`. Of an hour that comes twice it is the first, and what is
     /// before 1970 is 1970.
     pub fn unix_s(self, shown_s: u64) -> u64 {

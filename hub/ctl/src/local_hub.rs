@@ -1,10 +1,11 @@
 //! Finds the address and the admin token of a hub on this machine in its data folder.
 
-use std::{fs, io, path::Path};
+use std::{io, path::Path};
 
 use loop_admin::AdminError;
 use loop_net::{
     secret::Secret,
+    settings::read_text,
     tls::{MARK, is_this_machine},
 };
 use loop_proto::hub_folder::{ADMIN_TOKEN_FILE, JOIN_STRING, OPS_ADDRESS_FILE};
@@ -28,7 +29,7 @@ pub fn credentials(args: &Args) -> Result<(Vec<String>, Option<Secret>), AdminEr
 }
 
 fn read(dir: &Path) -> io::Result<(String, Secret)> {
-    let line = |name| fs::read_to_string(dir.join(name)).map(|text| text.trim().to_owned());
+    let line = |name| read_text(&dir.join(name)).map(|text| text.trim().to_owned());
     let (address, mut token) = (line(OPS_ADDRESS_FILE)?, line(ADMIN_TOKEN_FILE)?);
     // On any address but loopback, a hub speaks TLS and is known by its group's key.
     if !is_this_machine(&address) {

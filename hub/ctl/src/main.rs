@@ -1,19 +1,21 @@
 //! `hubctl`: asks a group of hubs how things are, and changes them.
 
 use std::{
-    ffi::OsStr,
+    ffi::{OsStr, OsString},
     io::{self, ErrorKind, IsTerminal},
     process::ExitCode,
 };
 
-use clap::{CommandFactory, FromArgMatches, Parser, error::ErrorKind as UsageError};
 use loop_admin::{AdminError, usage_json};
 use loop_hubctl::{Args, Environment, Width, run};
-use loop_net::io::Io;
+use loop_net::{
+    io::Io,
+    settings::{parse_from, process_variable},
+};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
-    let args = match Args::try_parse().or_else(as_typed) {
+    let args = match read_args() {
         Ok(args) => args,
         Err(error) => return unreadable(&error),
     };
@@ -39,15 +41,18 @@ async fn main() -> ExitCode {
     }
 }
 
-/// The same without the environment: else clap's usage has what came from there as if it must be typed. What asks no hub needs nothing
-/// from there.
-fn as_typed(error: clap::Error) -> Result<Args, clap::Error> {
-    if !error.use_stderr() || error.kind() == UsageError::DisplayHelpOnMissingArgumentOrSubcommand {
-        return Err(error);
+/// A command that asks no hub needs nothing from the environment, so a mistake there does not stop it.
+fn read_args() -> Result<Args, clap::Error> {
+    let arguments: Vec<OsString> = std::env::args_os().collect();
+    let (args, warnings) = parse_from::<Args>(&arguments, &process_variable, &[]).or_else(|error| {
+        let typed = parse_from::<Args>(&arguments, &|_| None, &[])?;
+        if typed.0.command.asks_hubs() { Err(error) } else { Ok(typed) }
+    })?;
+    // With --json, standard error has nothing but JSON.
+    for warning in warnings.iter().filter(|_| !args.json) {
+        eprintln!("hubctl: {warning}");
     }
-    let typed = Args::command().mut_args(|arg| arg.env(None::<&'static str>));
-    let args = Args::from_arg_matches(&typed.try_get_matches()?)?;
-    if args.command.asks_hubs() { Err(error) } else { Ok(args) }
+    Ok(args)
 }
 
 /// What clap says, as JSON where that was asked for. Help and version are no failures.

@@ -2,11 +2,11 @@
 //! ports a hub has then, beside the one that is named there.
 
 use std::{
-    fs,
     net::{IpAddr, Ipv4Addr, SocketAddr},
     path::Path,
 };
 
+use loop_net::settings;
 use serde::Deserialize;
 
 use super::{
@@ -29,6 +29,7 @@ struct Servers {
 struct Server {
     id: String,
     ip: String,
+    #[serde(deserialize_with = "settings::port")]
     port: u16,
 }
 
@@ -65,10 +66,10 @@ impl Options {
     /// What the server that is called `id` in such a file needs. Such hubs form no group, so that no peer has anything to do there:
     /// `join_token` is one that nobody knows.
     pub fn from_classic(path: &Path, id: &str, join_token: String) -> Result<Self, ConfigError> {
-        let text = fs::read_to_string(path)
+        let text = settings::read_text(path)
             .map_err(|error| ConfigError::Unreadable { path: path.to_owned(), error })?;
         let file = path.display();
-        let servers: Vec<Server> = match serde_json::from_str(&text) {
+        let servers: Vec<Server> = match settings::from_json(&text) {
             Ok(Servers { servers }) => servers,
             Err(error) => {
                 return invalid(format!(

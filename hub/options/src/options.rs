@@ -1,7 +1,6 @@
 //! What an operator may say, flag by flag. Owns names, help texts and which source beats which; never what is valid.
 
 use std::{
-    fs,
     net::SocketAddr,
     num::NonZeroU32,
     path::{Path, PathBuf},
@@ -10,6 +9,7 @@ use std::{
 use clap::{Args, ValueEnum};
 use loop_assist::Addresses;
 use loop_hub_projection::config::ProjectionEngine;
+use loop_net::settings::{self, SyntaxError};
 use serde::{Deserialize, Serialize};
 
 use super::error::ConfigError;
@@ -377,16 +377,26 @@ impl From<AssistAddresses> for Addresses {
 }
 
 impl Options {
+    /// Options that are set even if they are empty. An empty list overrides the file's, and an empty secret is refused,
+    /// because a hub without it would ask callers for less.
+    pub const KEPT_EMPTY: &[&str] = &[
+        "admin-token",
+        "assist-ice-servers",
+        "group-secret",
+        "log",
+        "mesh-peer",
+        "plugin-peers",
+        "private-forums",
+        "realtime-ports",
+        "trusted-proxies",
+    ];
+
     /// Reads a TOML file of options.
     pub fn from_file(path: &Path) -> Result<Self, ConfigError> {
-        let text = fs::read_to_string(path)
+        let text = settings::read_text(path)
             .map_err(|error| ConfigError::Unreadable { path: path.to_owned(), error })?;
-        toml::from_str(&text).map_err(|error: toml::de::Error| {
-            // The error's own display quotes the line, which could be a secret's.
-            let begin = error.span().map_or(0, |span| span.start.min(text.len()));
-            let line = 1 + text[..begin].matches('\n').count();
-            ConfigError::Syntax { path: path.to_owned(), line, why: error.message().to_owned() }
-        })
+        settings::from_toml::<Self, Self>(&text, Self::KEPT_EMPTY)
+            .map_err(|SyntaxError { line, why }| ConfigError::Syntax { path: path.to_owned(), line, why })
     }
 
     /// The same as the text of such a file.
@@ -436,7 +446,43 @@ pub fn listed(all: impl IntoIterator<Item = impl ToString>) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::{ffi::OsStr, fs};
+
     use super::*;
+
+    #[derive(clap::Parser)]
+    struct Cli {
+        #[command(flatten)]
+        options: Options,
+    }
+
+    #[test]
+    fn an_env_file_of_a_container_is_understood() {
+        let variable = |name: &OsStr| match name.to_str()? {
+            "LOOP_HUB_PRIVATE_FORUMS" => Some("\"ann,bob\"".into()),
+            "LOOP_HUB_BOOTSTRAP" => Some("True".into()),
+            "LOOP_HUB_NODE_ID" => Some("2 ".into()),
+            "LOOP_HUB_GROUP_SECRET" => Some("'0123456789abcdef'\r".into()),
+            "LOOP_HUB_SMTP_URL" | "LOOP_HUB_ADMIN_TOKEN" => Some("".into()),
+            _ => None,
+        };
+        let (Cli { options }, _) =
+            settings::parse_from(&["loop-hub".into()], &variable, Options::KEPT_EMPTY).unwrap();
+        assert_eq!(options.private_forums.as_deref(), Some("ann,bob"));
+        assert_eq!((options.bootstrap, options.node_id), (Some(true), Some(2)));
+        assert_eq!(options.group_secret.as_deref(), Some("'0123456789abcdef'"));
+        assert_eq!((options.smtp_url, options.admin_token.as_deref()), (None, Some("")));
+    }
+
+    #[test]
+    fn a_classic_config_may_have_a_byte_order_mark_and_a_port_in_quotes() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("config.json");
+        let servers = r#"{"servers": [{"id": "a", "ip": "127.0.0.1", "port": "3001"}]}"#;
+        fs::write(&file, format!("\u{feff}{servers}")).unwrap();
+        let options = Options::from_classic(&file, "a", String::new()).unwrap();
+        assert_eq!(options.http_listen, "127.0.0.1:3001".parse().ok());
+    }
 
     #[test]
     fn a_slip_in_the_file_is_told_without_the_secret_beside_it() {

@@ -7,12 +7,10 @@ use std::{
 };
 
 use clap::Args;
+use loop_net::settings;
 use serde::Deserialize;
 
 use crate::hubs::{HUBS_MAX, hub_address};
-
-/// A configuration file is some lines; more than this is not one.
-const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// What can be said on the command line, in the environment, and, under the same names, in a file.
 #[derive(Args, Clone, Debug, Default, Deserialize)]
@@ -55,6 +53,11 @@ pub struct Options {
     /// Log filter, such as `info` or `loop_device=debug` [default: info].
     #[arg(long, env = "LOOP_DEVICE_LOG", value_name = "FILTER")]
     pub log: Option<String>,
+}
+
+impl Options {
+    /// Options that are set even if they are empty.
+    pub const KEPT_EMPTY: &[&str] = &["log"];
 }
 
 /// A checked configuration.
@@ -140,12 +143,9 @@ impl Config {
 
 fn read_file(path: &Path) -> Result<Options, ConfigError> {
     let wrong = |why: String| ConfigError::File(path.to_owned(), why);
-    let size = std::fs::metadata(path).map_err(|error| wrong(error.to_string()))?.len();
-    if size > FILE_BYTES_MAX {
-        return Err(wrong("it is far too long".to_owned()));
-    }
-    let text = std::fs::read_to_string(path).map_err(|error| wrong(error.to_string()))?;
-    toml::from_str(&text).map_err(|error| wrong(error.to_string()))
+    let text = settings::read_text(path).map_err(|error| wrong(error.to_string()))?;
+    settings::from_toml::<Options, Options>(&text, Options::KEPT_EMPTY)
+        .map_err(|error| wrong(error.to_string()))
 }
 
 #[cfg(test)]

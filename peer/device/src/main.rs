@@ -44,7 +44,7 @@ fn main() -> ExitCode {
     if std::env::args_os().nth(1).is_some_and(|first| first == pdf::ARGUMENT) {
         return pdf::main();
     }
-    match start(Cli::parse()) {
+    match start(loop_net::settings::parse(Options::KEPT_EMPTY)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             // Where the log cannot be written the exit code says at least that something is wrong.

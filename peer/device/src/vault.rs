@@ -103,7 +103,7 @@ impl Vault {
         let is_kept = kept.is_some();
         let vault = Self { key, file, is_locked: Mutex::new(was_locked) };
         if !is_kept || (passphrase.is_some() && !was_locked) {
-            vault.lock(passphrase)?;
+            vault.lock(passphrase.map(without_byte_order_mark))?;
         }
         Ok(vault)
     }
@@ -153,8 +153,17 @@ impl Vault {
 
 fn unlocked(kept: &[u8], passphrase: &str) -> Result<Key, VaultError> {
     let (salt, sealed) = kept.split_at(SALT_BYTES);
-    let key = sealing::open(&stretched(passphrase, salt)?, sealed).ok_or(VaultError::Wrong)?;
-    key.try_into().map_err(|_| VaultError::Damaged)
+    let typed = without_byte_order_mark(passphrase);
+    match sealing::open(&stretched(passphrase, salt)?, sealed) {
+        Some(key) => key.try_into().map_err(|_| VaultError::Damaged),
+        None if typed != passphrase => unlocked(kept, typed),
+        None => Err(VaultError::Wrong),
+    }
+}
+
+/// An editor may put that mark before a passphrase, and nobody can type it.
+fn without_byte_order_mark(passphrase: &str) -> &str {
+    passphrase.trim_start_matches('\u{feff}')
 }
 
 /// The key that a passphrase stands for.
@@ -171,6 +180,15 @@ fn stretched(passphrase: &str, salt: &[u8]) -> Result<Key, VaultError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_byte_order_mark_is_no_part_of_a_new_passphrase_and_stays_part_of_an_old_one() {
+        let (folder, marked) = (tempfile::tempdir().unwrap(), Some("\u{feff}where sand goes"));
+        Vault::open(folder.path(), true, marked).unwrap();
+        Vault::open(folder.path(), false, marked).unwrap();
+        Vault::open(folder.path(), false, Some("where sand goes")).unwrap().lock(marked).unwrap();
+        Vault::open(folder.path(), false, marked).unwrap();
+    }
 
     // Shows p2p-academics 36.
     #[test]

@@ -57,6 +57,11 @@ pub enum ConfigError {
         BYTES_PER_SECOND_MIN >> 10
     )]
     Bandwidth,
+    /// A size of a few bytes.
+    #[error(
+        "{0} is {1} bytes, which is too little: write the unit, for example {1}M or {1}G, or 0 for no limit"
+    )]
+    NoUnit(&'static str, u64),
     /// No place of a PHP.
     #[error(
         "--php-url `{0}` is not http:// and an address of this machine with the folder of AtomJump's scripts, for example \

@@ -5,13 +5,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use loop_net::settings;
 use serde::Deserialize;
 
-use super::{error::ConfigError, flags::Executor};
+use super::{
+    error::ConfigError,
+    flags::{Executor, Flags},
+};
 use crate::{limits::Size, quiet_hours::QuietHours};
-
-/// A configuration file is some lines; more than this is not one.
-const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The keys are the flags' names. Up to version 0.1 they were written with `_`, which is still understood.
 #[derive(Deserialize, Default, Debug)]
@@ -56,18 +57,10 @@ pub struct File {
 
 /// What a file says, and a warning for each key that should be written differently.
 pub fn read_file(path: &Path) -> Result<(File, Vec<String>), ConfigError> {
-    let unreadable = |reason: String| ConfigError::Unreadable { path: path.into(), reason };
-    let meta = std::fs::metadata(path).map_err(|error| unreadable(error.to_string()))?;
-    if meta.len() > FILE_BYTES_MAX {
-        return Err(unreadable(format!("longer than {FILE_BYTES_MAX} bytes")));
-    }
-    let text = std::fs::read_to_string(path).map_err(|error| unreadable(error.to_string()))?;
-    let file = toml::from_str(&text).map_err(|error: toml::de::Error| {
-        // The error's own display quotes the line, which could be the token's.
-        let line =
-            error.span().map_or(1, |span| 1 + text[..span.start.min(text.len())].matches('\n').count());
-        ConfigError::File { path: path.into(), reason: format!("line {line}: {}", error.message()) }
-    })?;
+    let text = settings::read_text(path)
+        .map_err(|error| ConfigError::Unreadable { path: path.into(), reason: error.to_string() })?;
+    let file = settings::from_toml::<File, Flags>(&text, Flags::KEPT_EMPTY)
+        .map_err(|error| ConfigError::File { path: path.into(), reason: error.to_string() })?;
     Ok((file, old_spellings(path, &text)))
 }
 

@@ -74,7 +74,7 @@ pub struct Flags {
     pub max_bandwidth: Option<Size>,
     /// Hours in which copying forums uses only 16K per second, so that you have the connection to yourself;
     /// new messages are still handled. With your time zone: "18:00-23:00 Europe/Berlin" [default: none].
-    #[arg(long, env = "LOOP_PEER_QUIET_HOURS", value_name = "HOURS", help_heading = GIVES)]
+    #[arg(long, env = "LOOP_PEER_QUIET_HOURS", value_name = "HOURS", value_parser = QuietHours::read, help_heading = GIVES)]
     pub quiet_hours: Option<QuietHours>,
     /// Maximum number of forums to keep [default: no limit].
     #[arg(long, env = "LOOP_PEER_MAX_FORUMS", value_name = "COUNT", help_heading = GIVES)]
@@ -124,4 +124,9 @@ pub struct Flags {
     /// Trace one in this many writes, the same as on the hubs [default: 1].
     #[arg(long, env = "LOOP_PEER_OTLP_ONE_IN", value_name = "COUNT", help_heading = TRACES)]
     pub otlp_one_in: Option<NonZeroU32>,
+}
+
+impl Flags {
+    /// Settings that are set even if they are empty, and so override the file.
+    pub const KEPT_EMPTY: &[&str] = &["log", "network", "owner"];
 }

@@ -8,6 +8,7 @@ use loop_net::{
     join_code::JoinCode,
     private_file,
     tls::{MARK, is_this_machine},
+    typography::fold,
 };
 use sha2::{Digest, Sha256};
 
@@ -117,6 +118,14 @@ pub fn taken_apart(handed_out: &str) -> Option<(Vec<String>, &str)> {
         return Some((hubs, token.trim()));
     }
     hubs.iter().all(|hub| HubAddr::parse(hub).is_some()).then_some((hubs, token.trim()))
+}
+
+/// The host name with which a text begins that is neither a join code nor a join string.
+pub fn named_host(handed_out: &str) -> Option<String> {
+    let text = fold(handed_out);
+    let (before, _) = text.split_once("://").map_or(text.as_str(), |(_, rest)| rest).split_once('/')?;
+    let mut words = before.split(|c: char| !c.is_ascii_alphanumeric() && !".-_".contains(c));
+    words.find(|word| word.trim_matches('.').contains('.')).map(str::to_owned)
 }
 
 /// Those of the last start in the data folder `dir`.

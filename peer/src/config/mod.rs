@@ -12,7 +12,7 @@ use std::{
 };
 
 pub use loop_net::join_code::{JoinCode, Mistyped};
-use loop_net::{tls::GroupKey, traces::TracesConfig};
+use loop_net::{join_code::restore, tls::GroupKey, traces::TracesConfig};
 use serde::Serialize;
 
 use crate::{
@@ -24,7 +24,7 @@ pub use error::ConfigError;
 use file::{File, read_file};
 pub use flags::{Executor, Flags};
 pub use hubs::{HUBS_MAX, HubAddr, JoinToken, TOKEN_BYTES_MAX, keep_hubs};
-use hubs::{kept_hubs, taken_apart};
+use hubs::{kept_hubs, named_host, taken_apart};
 
 /// Published files kept when nothing else is said, MiB: many times AtomJump's own.
 const CONTENT_MIB: u32 = 256;
@@ -83,7 +83,7 @@ impl Config {
             None => (File::default(), Vec::new()),
         };
         let mut hubs = if flags.hub.is_empty() { file.hub } else { flags.hub };
-        let mut handed_out = flags.join_token.or(file.join_token);
+        let mut handed_out = flags.join_token.or(file.join_token).as_deref().map(restore).transpose()?;
         if let Some((named, token)) = handed_out.as_deref().filter(|_| hubs.is_empty()).and_then(taken_apart)
         {
             (hubs, handed_out) = (named, Some(token.to_owned()));
@@ -93,6 +93,10 @@ impl Config {
             hubs = kept_hubs(&data_dir);
         }
         if hubs.is_empty() {
+            // What is left of a code that was cut off must not go to another hub than the one it names.
+            if let Some(host) = handed_out.as_deref().and_then(named_host) {
+                return Err(ConfigError::Plaintext(host));
+            }
             hubs.push("127.0.0.1:9080".to_owned());
         }
         let size = |flag: Option<Size>, file: Option<Size>| flag.or(file).map_or(0, |size| size.0);
@@ -171,6 +175,19 @@ impl Config {
             Some(dir) if !dir.is_dir() => Err(ConfigError::StaticDir(dir.clone())),
             _ => Ok(()),
         }
+    }
+
+    /// Refuses a limit so small that its unit must be missing. For what people have typed: programs pass bytes.
+    pub fn check_units(&self) -> Result<(), ConfigError> {
+        let limits = &self.limits;
+        let sizes = [
+            ("--max-disk", limits.disk_bytes, 1 << 20),
+            ("--max-memory", limits.memory_bytes, 1 << 20),
+            ("--max-forum-size", limits.forum_bytes, 16 << 10),
+            ("--min-free", limits.free_bytes.unwrap_or(0), 16 << 10),
+        ];
+        let tiny = sizes.into_iter().find(|(_, bytes, least)| (1..*least).contains(bytes));
+        tiny.map_or(Ok(()), |(flag, bytes, _)| Err(ConfigError::NoUnit(flag, bytes)))
     }
 
     /// The volunteer's own AtomJump server and its database, if they are to execute.
@@ -464,7 +481,7 @@ mod tests {
         assert_eq!(hubs("hub1.example/"), Ok("hub1.example:9080".into()));
         assert_eq!(hubs("hub1.example:1, [::1]/"), Ok("hub1.example:1 [::1]:9080".into()));
         assert_eq!(hubs("hub 1/"), Err(ConfigError::HubAddr("hub 1".into())));
-        assert_eq!(hubs("https://hub1.example/"), Err(ConfigError::HubAddr("https:".into())));
+        assert_eq!(hubs("https://hub1.example/"), Ok("hub1.example:9080".into()));
         assert_eq!(hubs(""), Ok("127.0.0.1:9080".into()));
     }
 

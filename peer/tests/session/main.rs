@@ -10,6 +10,7 @@ mod giving;
 mod hostile;
 mod joining;
 mod serving;
+mod settings;
 mod starting_over;
 
 use std::sync::Arc;

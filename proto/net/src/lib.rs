@@ -1,6 +1,6 @@
 //! What hubs, peers and their tools need for connections, and everything else that they get from outside as
-//! arguments: sockets, clock and randomness, TLS, rate limits, bounded queues, secrets, join codes, traces,
-//! and the common part of `doctor`.
+//! arguments: sockets, clock and randomness, TLS, rate limits, bounded queues, secrets, settings, join codes,
+//! traces, and the common part of `doctor`.
 //!
 //! Each module describes its part. None of them knows a service of hubs or peers.
 
@@ -27,6 +27,7 @@ pub mod rtt;
 pub mod secret;
 pub mod seldom;
 pub mod server;
+pub mod settings;
 pub mod signed;
 pub mod sizes;
 pub mod systemd;
@@ -34,5 +35,6 @@ pub mod timed_io;
 pub mod tls;
 pub mod traces;
 pub mod turns;
+pub mod typography;
 mod untaken;
 pub mod web_server;

@@ -3,7 +3,8 @@
 
 use std::str::FromStr;
 
-use loop_peer::config::{HUBS_MAX, HubAddr, JoinCode, JoinToken, Mistyped, TOKEN_BYTES_MAX};
+use loop_net::{join_code::restore, typography::unquote};
+use loop_peer::config::{HUBS_MAX, HubAddr, JoinToken, Mistyped, TOKEN_BYTES_MAX};
 
 /// No join string is longer, bytes.
 const BYTES_MAX: usize = 4096;
@@ -71,6 +72,7 @@ impl FromStr for Join {
         if text.len() > BYTES_MAX {
             return Err(NotAJoin::TooLong);
         }
+        let text = restore(text)?;
         if text.chars().any(char::is_control) {
             return Err(NotAJoin::Control);
         }
@@ -86,7 +88,6 @@ impl FromStr for Join {
         if token.len() > TOKEN_BYTES_MAX {
             return Err(NotAJoin::TokenTooLong);
         }
-        JoinCode::read(token)?;
         let hubs = hubs.split(',').map(|hub| parse_hub(hub.trim())).collect::<Result<Vec<_>, _>>()?;
         if hubs.len() > HUBS_MAX {
             return Err(NotAJoin::TooManyHubs);
@@ -97,10 +98,7 @@ impl FromStr for Join {
 
 /// Mail programs and configuration files put quotes around it.
 pub(crate) fn unquoted(text: &str) -> &str {
-    ['"', '\'', '`']
-        .into_iter()
-        .find_map(|quote| text.strip_prefix(quote)?.strip_suffix(quote))
-        .map_or(text, str::trim)
+    unquote(text).map_or(text, str::trim)
 }
 
 fn parse_hub(text: &str) -> Result<HubAddr, NotAJoin> {

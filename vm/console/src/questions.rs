@@ -28,7 +28,7 @@ const QUESTIONS: [Question; 3] = [
         text: "In which hours is the line for you, so that copies take next to nothing of it? For example 18:00-23:00 Europe/Berlin, or \
                `none`.",
         nothing: "none",
-        wrong: |text| text.parse::<QuietHours>().err().map(|wrong| wrong.to_string()),
+        wrong: |text| QuietHours::read(text).err(),
     },
 ];
 

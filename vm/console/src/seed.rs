@@ -1,12 +1,17 @@
 //! What somebody left for the machine before it was started: a file of a few lines, or a join string alone. Owns the form;
 //! never knows where it was found.
 
+use loop_net::{join_code::JoinCode, settings::decode, typography::fold};
+
 use super::join::{Join, NotAJoin, unquoted};
 
 /// The first line of what cloud-init reads, which is about a whole machine.
 const CLOUD_CONFIG: &str = "#cloud-config";
 /// What begins a block there that is ours alone.
 const OWN_BLOCK: &str = "loop-peer:";
+
+/// The most lines over which a join code continues.
+const WRAPPED_LINES_MAX: usize = 8;
 
 /// A file is some lines; more than this is not one, bytes.
 pub const BYTES_MAX: usize = 64 * 1024;
@@ -81,14 +86,13 @@ pub fn parse(bytes: &[u8]) -> Result<Option<Seed>, NotASeed> {
     if bytes.len() > BYTES_MAX {
         return Err(NotASeed::NoText);
     }
-    let text = std::str::from_utf8(bytes).map_err(|_| NotASeed::NoText)?;
-    // Windows' editor begins a file with a mark.
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let text = decode(bytes).map_err(|_| NotASeed::NoText)?.replace("\r\n", "\n").replace('\r', "\n");
     let is_shared = text.lines().next().is_some_and(|first| first.trim_end() == CLOUD_CONFIG);
     let mut is_in_own_block = false;
     let mut join: Option<Join> = None;
     let mut settings: Vec<(&'static str, String)> = Vec::new();
-    for (at, line) in text.lines().enumerate() {
+    let mut lines = text.lines().enumerate();
+    while let Some((at, line)) = lines.next() {
         if is_shared && !is_ours(line, &mut is_in_own_block) {
             continue;
         }
@@ -99,6 +103,8 @@ pub fn parse(bytes: &[u8]) -> Result<Option<Seed>, NotASeed> {
         let (key, value) = key_and_value(line).unwrap_or_else(|| ("join".to_owned(), line));
         let twice = |key: &str| NotASeed::Twice { line: at, key: key.to_owned() };
         if key == "join" {
+            let (value, more) = unwrapped(value, lines.clone().map(|(_, line)| line));
+            lines.by_ref().take(more).for_each(drop);
             let read = value.parse().map_err(|wrong| NotASeed::Join { line: at, wrong })?;
             if join.replace(read).is_some() {
                 return Err(twice("join"));
@@ -120,6 +126,23 @@ pub fn parse(bytes: &[u8]) -> Result<Option<Seed>, NotASeed> {
     }
 }
 
+/// A join code that a mail program has wrapped, and how many of the following lines belong to it.
+fn unwrapped<'a>(first: &str, following: impl Iterator<Item = &'a str>) -> (String, usize) {
+    let is_whole = |text: &str| matches!(JoinCode::read(text), Ok(Some(_)));
+    let mut text = first.to_owned();
+    let mut following = following.take(WRAPPED_LINES_MAX).enumerate();
+    while !is_whole(&text) {
+        let Some((at, line)) = following.next().filter(|(_, line)| key_and_value(line).is_none()) else {
+            break;
+        };
+        text = format!("{text}\n{line}");
+        if is_whole(&text) {
+            return (text, at + 1);
+        }
+    }
+    (first.to_owned(), 0)
+}
+
 /// Whether a line of cloud-init's is for this machine: one below `loop-peer:`, or one of our keys at the left margin with its value.
 fn is_ours(line: &str, is_in_own_block: &mut bool) -> bool {
     if line.starts_with([' ', '\t']) || line.is_empty() || line.starts_with('#') {
@@ -134,7 +157,7 @@ fn is_ours(line: &str, is_in_own_block: &mut bool) -> bool {
 fn key_and_value(line: &str) -> Option<(String, &str)> {
     let end = line.find(['=', ':'])?;
     let (key, rest) = line.split_at(end);
-    let key = key.trim().to_ascii_lowercase().replace('_', "-");
+    let key = fold(key).trim().to_ascii_lowercase().replace('_', "-");
     let is_key = key.starts_with(|c: char| c.is_ascii_alphabetic())
         && key.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
     let value = &rest[1..];
@@ -161,6 +184,19 @@ mod tests {
         for text in ["a:1/to=ken", "\u{feff}a:1/to=ken\r\n", "# remark\n\n a:1/to=ken \n", "a:1/to=ken\0"] {
             assert_eq!(read(text), Ok(Some(join().into())), "{text:?}");
         }
+    }
+
+    #[test]
+    fn a_file_in_utf_16_with_a_wrapped_code_and_curly_quotes_is_read() {
+        let code = JoinCode::new([7; 9], loop_net::tls::GroupKey::of(b"a public key")).to_string();
+        let text = format!(
+            "\u{feff}join = <http://a.example/{}\r\n> {}>\r\nname = “attic”\r\n",
+            &code[..8],
+            &code[8..]
+        );
+        let bytes: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let join = format!("a.example:9080/{code}").parse().unwrap();
+        assert_eq!(parse(&bytes), Ok(Some(Seed { join, settings: vec![("name", "attic".to_owned())] })));
     }
 
     #[test]

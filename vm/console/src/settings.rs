@@ -92,7 +92,7 @@ fn keep(folder: &Path, table: &toml::Table) -> Result<(), SettingsError> {
     let (path, beside) = (path(folder), folder.join("peer.toml.new"));
     write_synced(&beside, &table.to_string()).map_err(failed(&beside))?;
     let flags = Flags { config: Some(beside.clone()), ..Flags::default() };
-    if let Err(error) = Config::read(flags, "vm") {
+    if let Err(error) = Config::read(flags, "vm").and_then(|config| config.check_units()) {
         fs::remove_file(&beside).map_err(failed(&beside))?;
         return Err(SettingsError::Refused(error));
     }
@@ -183,7 +183,7 @@ mod tests {
             let value = match key {
                 "name" | "owner" | "network" => "x",
                 "quiet-hours" => "18:00-23:00 Europe/Berlin",
-                _ => "20000",
+                _ => "2000000",
             };
             write(folder.path(), &seed(&format!("join = a:1/tKEY\n{key} = {value}")), "vm-1").unwrap();
         }

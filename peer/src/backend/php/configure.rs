@@ -8,6 +8,7 @@ use std::{
     path::Path,
 };
 
+use loop_net::settings::{from_json, read_text};
 use mysql_async::{Error, Opts};
 use serde_json::{Map, Value, json};
 
@@ -45,10 +46,14 @@ pub fn configure(folder: &Path, php: &PhpPlace, database: &DatabaseUrl) -> Resul
     };
     let folder = folder.canonicalize().map_err(no_atomjump)?;
     let place = folder.join("config");
-    let had = match fs::read(place.join(SETTINGS)) {
-        Ok(text) => serde_json::from_slice(&text)
-            .map_err(|error| Trouble(format!("AtomJump's {SETTINGS} is no JSON: {error}")))?,
+    let had = match read_text(&place.join(SETTINGS)) {
+        Ok(text) => {
+            from_json(&text).map_err(|error| Trouble(format!("AtomJump's {SETTINGS} is no JSON: {error}")))?
+        }
         Err(error) if error.kind() == io::ErrorKind::NotFound => Map::new(),
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+            return Err(Trouble(format!("AtomJump's {SETTINGS}: {error}")));
+        }
         Err(error) => return Err(no_atomjump(error)),
     };
     let settings = Value::Object(adapted(had, &folder, php, &opts));
@@ -95,7 +100,7 @@ pub fn outdated(folder: &Path) -> Option<&'static str> {
 /// Has PHP run ours before AtomJump's scripts, unless the volunteer has something run there already.
 fn run_before_scripts(folder: &Path) -> io::Result<()> {
     let (before, settings) = (folder.join(BEFORE), folder.join(OF_FOLDER));
-    let had = match fs::read_to_string(&settings) {
+    let had = match read_text(&settings) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
         had => had?,
     };

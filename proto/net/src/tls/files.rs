@@ -104,7 +104,11 @@ impl CertificateFiles {
     }
 
     fn read(&self) -> Result<Texts, String> {
-        let read = |path: &Path| fs::read(path).map_err(|error| format!("{}: {error}", path.display()));
+        let read = |path: &Path| {
+            let bytes = fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
+            // A byte order mark would hide the first certificate of a chain.
+            Ok::<_, String>(crate::settings::decode(&bytes).map_or(bytes, String::into_bytes))
+        };
         Ok((read(&self.certificate)?, read(&self.key)?))
     }
 

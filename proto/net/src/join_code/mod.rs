@@ -3,12 +3,19 @@
 //!
 //! Never knows what a code is good for. Never prints a secret but as part of the code. Pure.
 
+mod envelope;
+#[cfg(test)]
+mod mail_tests;
+
 use std::fmt;
 
 use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 
-use crate::tls::{GroupKey, MARK};
+use crate::{
+    tls::{GroupKey, MARK},
+    typography::fold,
+};
 
 /// Bytes of what the hubs are shown. Nobody guesses that before the code has expired.
 pub const SECRET_BYTES: usize = 9;
@@ -22,6 +29,12 @@ const GROUPS: usize = 10;
 const GROUPS_LIKELY: usize = 6;
 /// So do so many at its beginning of which each is right: the rest was cut off. One in a thousand tokens of such groups has them by chance.
 const GROUPS_BEGUN: usize = 2;
+/// Without gaps it takes so many right groups at its two ends. Five in a million other tokens have them by chance.
+const GROUPS_RIGHT: usize = 4;
+/// Characters of a code, without gaps.
+const LENGTH: usize = GROUPS * (GROUP + 1);
+/// No join code is longer, with its hubs and the mail around it, bytes.
+const BYTES_MAX: usize = 8 * 1024;
 /// How a code's secret begins where tokens are shown.
 const SHOWN: &str = "join-code:";
 /// The same of a code for a hub. The hashes differ, so that neither kind can be used as the other.
@@ -55,32 +68,80 @@ impl JoinCode {
 
     /// The code in a text, with or without hubs and a slash before it; `None`: it is another token.
     pub fn read(text: &str) -> Result<Option<Self>, Mistyped> {
-        let text = text.rsplit('/').next().unwrap_or_default();
-        if text.contains(MARK) {
-            return Ok(None);
-        }
-        // Mail programs make long dashes of short ones.
-        let is_gap = |c: char| c.is_whitespace() || matches!(c, '-' | '\u{2010}'..='\u{2015}');
-        let groups: Vec<&str> = text.split(is_gap).filter(|group| !group.is_empty()).collect();
-        if let [whole] = groups[..] {
-            return Ok(Self::of_one_piece(whole));
-        }
-        let alike = groups.iter().filter(|group| group.chars().count() == GROUP + 1).count();
-        let begun = groups.iter().enumerate().take_while(|(at, group)| read_group(*at, group).is_some());
-        if alike < GROUPS_LIKELY && begun.count() < GROUPS_BEGUN {
-            return Ok(None);
-        }
-        Self::of_groups(&groups).map(Some)
+        Ok(Self::find(text)?.map(|(_, code)| code))
     }
 
-    /// Without gaps it could be any token, unless all is right.
-    fn of_one_piece(text: &str) -> Option<Self> {
-        if !text.is_ascii() || text.len() != GROUPS * (GROUP + 1) {
-            return None;
+    /// What stands before the code's slash, and the code.
+    fn find(text: &str) -> Result<Option<(String, Self)>, Mistyped> {
+        if text.len() > BYTES_MAX {
+            return Ok(None);
         }
-        let groups: Vec<&str> =
-            (0..GROUPS).map(|at| &text[at * (GROUP + 1)..(at + 1) * (GROUP + 1)]).collect();
+        let text = envelope::plain(text);
+        if text.replace('\n', "").contains(MARK) {
+            return Ok(None);
+        }
+        let (mut before, mut rest) = (Vec::new(), text.as_str());
+        let code = loop {
+            let (part, after) = envelope::split(rest);
+            match (Self::of_part(part.unwrap_or(after)), part) {
+                (Ok(Some(code)), _) => break code,
+                // Host names may resemble groups.
+                (Err(mistyped), _) if part.is_none() || !before.is_empty() => return Err(mistyped),
+                (_, Some(part)) => before.push(part),
+                (_, None) => return Ok(None),
+            }
+            rest = after;
+        };
+        let digits: String = text.chars().filter(char::is_ascii_alphanumeric).collect();
+        let mut others =
+            (LENGTH..=digits.len()).filter_map(|end| Self::of_digits(&digits[end - LENGTH..end]));
+        if others.any(|other| other != code) {
+            return Err(Mistyped::Groups(2 * GROUPS));
+        }
+        // A path before the code may be a redirection through another host. No address has a space, so that is refused.
+        Ok(Some((before.join(" "), code)))
+    }
+
+    fn of_digits(digits: &str) -> Option<Self> {
+        let groups: [&str; GROUPS] = std::array::from_fn(|at| &digits[at * (GROUP + 1)..][..=GROUP]);
         Self::of_groups(&groups).ok()
+    }
+
+    /// The code with which `text` begins. Its check digits say where it ends, so gaps may be anywhere.
+    fn of_part(text: &str) -> Result<Option<Self>, Mistyped> {
+        let text = text.trim_matches(|c: char| !c.is_alphanumeric());
+        let is_gap = |c: char| c.is_whitespace() || matches!(c, '-' | '>');
+        let chars: Vec<(usize, char)> = text.char_indices().filter(|(_, c)| !is_gap(*c)).collect();
+        let piece = |chars: &[(usize, char)]| chars.iter().map(|(_, c)| c).collect::<String>();
+        let is_right = |(at, group): &(usize, String)| read_group(*at, group).is_some();
+        let from_start: Vec<String> = chars.chunks(GROUP + 1).take(GROUPS).map(piece).collect();
+        let numbered = || from_start.iter().cloned().enumerate();
+        if let Some((at, last)) = chars.get(LENGTH - 1) {
+            let rest = &text[at + last.len_utf8()..];
+            let goes_on = rest.strip_prefix('-').unwrap_or(rest).starts_with(char::is_alphanumeric);
+            if !goes_on && numbered().filter(is_right).count() >= GROUPS_LIKELY {
+                return Self::of_groups(&from_start.iter().map(String::as_str).collect::<Vec<_>>()).map(Some);
+            }
+        }
+        let groups: Vec<&str> = text.split(is_gap).filter(|group| !group.is_empty()).collect();
+        let alike = groups.iter().filter(|group| group.chars().count() == GROUP + 1).count();
+        let begun = groups.iter().enumerate().take_while(|(at, group)| read_group(*at, group).is_some());
+        let head = numbered().take_while(is_right).count();
+        let tail = (0..GROUPS).rev().zip(chars.rchunks(GROUP + 1).map(piece)).take_while(is_right).count();
+        if alike < GROUPS_LIKELY && begun.count() < GROUPS_BEGUN && head + tail < GROUPS_RIGHT {
+            return Ok(None);
+        }
+        let is_one_group_off =
+            chars.len().abs_diff(LENGTH) <= GROUP && chars.iter().all(|(_, c)| c.is_alphanumeric());
+        match groups.len() {
+            GROUPS if alike >= GROUPS_LIKELY => Self::of_groups(&groups).map(Some),
+            _ if is_one_group_off => Err(Mistyped::Group(GROUPS.min(head + 1))),
+            count if count != GROUPS && alike * 2 > count => Err(Mistyped::Groups(count)),
+            _ => match chars.len().div_ceil(GROUP + 1) {
+                GROUPS => Err(Mistyped::Group(GROUPS.min(head + 1))),
+                count => Err(Mistyped::Groups(count)),
+            },
+        }
     }
 
     fn of_groups(groups: &[&str]) -> Result<Self, Mistyped> {
@@ -121,6 +182,33 @@ impl JoinCode {
     pub fn hub_token(&self) -> String {
         format!("{SHOWN_FOR_HUB}{}", HEXLOWER.encode(&self.secret))
     }
+}
+
+/// A join code or string as the hubs handed it out, without what mail and chat programs did to it: `hubs/code`. Any
+/// other token stays as it is.
+pub fn restore(pasted: &str) -> Result<String, Mistyped> {
+    let Some((before, code)) = JoinCode::find(pasted)? else {
+        let string = (pasted.len() <= BYTES_MAX).then(|| restore_join_string(pasted)).flatten();
+        return Ok(string.unwrap_or_else(|| pasted.to_owned()));
+    };
+    let hubs = envelope::addresses(&before);
+    Ok(if hubs.is_empty() { code.to_string() } else { format!("{hubs}/{code}") })
+}
+
+/// The token between the hubs and the key is a secret of any characters, so it only loses line breaks. `None`: this is
+/// no join string, or it is intact.
+fn restore_join_string(pasted: &str) -> Option<String> {
+    let (Some(hubs), _) = envelope::split(pasted) else { return None };
+    let is_intact = !pasted.contains(char::is_control) && !hubs.contains('/') && fold(hubs) == hubs;
+    if is_intact && GroupKey::split(pasted).is_ok() {
+        return None;
+    }
+    let text = envelope::unquoted_lines(pasted);
+    let (hubs, rest) = envelope::split(&text);
+    let rest = rest.replace('\n', "");
+    let (token, key) = rest.rsplit_once(MARK)?;
+    let key: GroupKey = fold(key).trim_end_matches(|c: char| !c.is_alphanumeric()).parse().ok()?;
+    Some(key.behind(&format!("{}/{token}", envelope::addresses(&fold(hubs?)))))
 }
 
 /// What hubs keep of the hub code whose token is `shown`; `None`: that is no hub code's.
