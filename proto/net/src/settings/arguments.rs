@@ -5,6 +5,7 @@ use std::ffi::{OsStr, OsString};
 use clap::{
     Arg, Command, Parser,
     builder::{BoolishValueParser, PathBufValueParser, StringValueParser, TypedValueParser},
+    error::ErrorKind::{DisplayHelp, DisplayHelpOnMissingArgumentOrSubcommand},
 };
 
 use super::value::{Kind, expand_home, items, without_curly_quotes};
@@ -44,7 +45,7 @@ pub fn parse_from<P: Parser>(
             Ok((P::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?, warnings))
         }
         // Only the unchanged command names the variables in its help.
-        Err(help) if help.kind() == clap::error::ErrorKind::DisplayHelp => {
+        Err(help) if matches!(help.kind(), DisplayHelp | DisplayHelpOnMissingArgumentOrSubcommand) => {
             let unchanged = P::command().try_get_matches_from(arguments).err();
             Err(unchanged.filter(|error| error.kind() == help.kind()).unwrap_or(help))
         }
