@@ -59,6 +59,8 @@ use crate::{
 
 /// Longest wait for open requests and streams when this hub goes down.
 const DRAIN_WITHIN: Duration = Duration::from_secs(3);
+/// The same for a hub that was removed. It hears of no more commits, so requests that wait for one must go to another hub.
+const DRAIN_REMOVED_WITHIN: Duration = Duration::from_millis(200);
 
 /// Runs a hub until `shutdown`, then takes it down gracefully. Boxed: as a public `async fn` it would have a whole hub compiled for this
 /// crate's unit tests, which start none.
@@ -89,6 +91,7 @@ async fn live(
     let mut duties = hub.start_duties(metrics, https);
     duties.extend(welcome.map(spawn));
     let membership = hub.membership();
+    let mut drain_within = DRAIN_WITHIN;
     let ended = match membership.bootstrap_or_join().await {
         Ok(()) => {
             let HubConfig { hub_id, http_listen, grpc_listen, .. } = &*hub.config;
@@ -107,6 +110,7 @@ async fn live(
                 () = membership.removed_from_group() => {
                     membership::note_removed_from_group(&*hub.log_dir);
                     tracing::warn!("this hub was taken out of the group: it stops, and its data is of no more use");
+                    drain_within = DRAIN_REMOVED_WITHIN;
                     Ok(())
                 }
                 // Without one of its doors a hub would look alive and serve nobody.
@@ -119,16 +123,7 @@ async fn live(
         membership::transfer_leadership(&hub.raft, &hub.mesh.group, Standing::Away).await;
     }
     hub_down.cancel();
-    while !servers.is_empty() {
-        match timeout(DRAIN_WITHIN, servers.next()).await {
-            Ok(Some(Ok(Err(error)))) => tracing::error!(error, "a server has failed"),
-            Ok(_) => {}
-            Err(_) => {
-                tracing::warn!("some requests were still open when the hub went down");
-                break;
-            }
-        }
-    }
+    drain(&mut servers, drain_within).await;
     if let Some(projection) = &hub.projection {
         projection.ended(DRAIN_WITHIN).await;
     }
@@ -140,6 +135,20 @@ async fn live(
         tracing::warn!(%error, "Raft did not end cleanly");
     }
     ended
+}
+
+/// Waits for the servers to finish their open requests.
+async fn drain(servers: &mut FuturesUnordered<Serving>, within: Duration) {
+    while !servers.is_empty() {
+        match timeout(within, servers.next()).await {
+            Ok(Some(Ok(Err(error)))) => tracing::error!(error, "a server has failed"),
+            Ok(_) => {}
+            Err(_) => {
+                tracing::warn!("some requests were still open when the hub went down");
+                break;
+            }
+        }
+    }
 }
 
 impl Parts {

@@ -12,7 +12,6 @@ pub const B: &str = "kblr2q19qq06jdu1e1h3a0v8mf";
 pub const D: &str = "cfu0j0mh4bus7ae6c9aeh2cgkb";
 pub const E: &str = "mcjo1vk8bcjmnkvoj0anfola1l";
 pub const T: &str = "gfvbsept1mp0jv11psd5alqlj5";
-pub const K: &str = "hotviuiiuoelcer7qti7ja1n48";
 pub const M: &str = "l9uvk70t310dikrlf6q081a14u";
 pub const Z: &str = "oeufpn6qmtqil15ls52rlase91";
 pub const S2: &str = "hovu9dnhs8g7sp7jdk8fgnrf3i";

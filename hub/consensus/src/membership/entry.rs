@@ -26,6 +26,8 @@ const ASK_AGAIN: Duration = Duration::from_millis(500);
 const MEET_WITHIN: Duration = Duration::from_secs(3);
 /// How often a hub asks whether the group goes on without it, and how long one answer may take.
 const ASK_WHETHER_OUT: Duration = Duration::from_secs(2);
+/// The same while a change that takes it out is under way.
+const ASK_WHILE_LEAVING: Duration = Duration::from_millis(50);
 /// Longest wait for another hub to take over the lead when this one goes, beyond four round trips.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(1);
 /// Entries that a hub may lack that is to lead, compared with the furthest of the others: nobody leads until it has them.
@@ -201,8 +203,15 @@ impl Membership {
     pub async fn removed_from_group(&self) {
         let own = self.group.own_id();
         let mut was_member = false;
+        let mut changes = self.raft.server_metrics();
         loop {
-            sleep(ASK_WHETHER_OUT).await;
+            // Its visitors' requests hang from the moment at which it is out, so it asks often once its removal has begun.
+            let members = changes.borrow_watched().membership_config.clone();
+            let is_leaving = matches!(members.membership().get_joint_config().as_slice(), [old, new] if old.contains(&own) && !new.contains(&own));
+            tokio::select! {
+                () = sleep(if is_leaving { ASK_WHILE_LEAVING } else { ASK_WHETHER_OUT }) => {}
+                Ok(()) = changes.changed() => {}
+            }
             let metrics = self.raft.metrics().borrow_watched().clone();
             let is_member = metrics.membership_config.membership().get_node(&own).is_some();
             if was_member && !is_member {
