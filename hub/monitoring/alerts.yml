@@ -125,7 +125,7 @@ groups:
           description: "What does not fit is refused. `hubctl bounds show` lists how much there may be, and `hubctl bounds set` changes most of it."
 
       - alert: LoopPeerBrokeRule
-        # The first time a counter is seen is no increase.
+        # The second half is for hubs of versions whose counter does not start at zero.
         expr: increase(loop_peer_breaches_total[1h]) > 0 or (loop_peer_breaches_total > 0 unless loop_peer_breaches_total offset 1h)
         labels: { severity: ticket }
         annotations:

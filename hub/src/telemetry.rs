@@ -1,6 +1,6 @@
 //! What every metric of a hub means: the `# HELP` lines of `/metrics`. Whoever measures only names the metric.
 
-use metrics::{describe_counter, describe_gauge, describe_histogram};
+use metrics::{counter, describe_counter, describe_gauge, describe_histogram};
 
 /// Up to how many seconds something took that is counted in one bucket of a histogram: from a list out of memory to a picture that is made
 /// smaller. Quantiles of several hubs can be told from buckets, and from nothing else.
@@ -204,6 +204,8 @@ pub fn describe() {
             Histogram => describe_histogram!(*name, *help),
         }
     }
+    // An alert uses it, and Prometheus does not count the first value of a series as an increase.
+    counter!("loop_peer_breaches_total").increment(0);
 }
 
 /// Beginnings of samples, each with the beginning that it has in release `e4db57e`.

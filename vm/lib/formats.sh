@@ -14,14 +14,20 @@ make_qcow2() {
     result "$(mib "$(size_of "$NAME.qcow2")")"
 }
 
-make_vmdk() {
-    local said=$WORK/descriptor
-    qemu-img convert -f raw -O vmdk -o subformat=streamOptimized,adapter_type=lsilogic "$WORK/large.raw" "$NAME.vmdk"
+# write_vmdk SUBFORMAT FILE
+write_vmdk() {
+    local subformat=$1 file=$2 said=$WORK/descriptor
+    qemu-img convert -f raw -O vmdk -o "subformat=$subformat,adapter_type=lsilogic" "$WORK/large.raw" "$file"
     # qemu-img draws the content id by lot, and writes it without leading zeros. The description is the text in sectors 1 to 20.
-    dd if="$NAME.vmdk" bs=512 skip=1 count=20 status=none | tr -d '\0' | sed 's/^CID=.*/CID=10095ee7/' >"$said"
+    dd if="$file" bs=512 skip=1 count=20 status=none | tr -d '\0' | sed 's/^CID=.*/CID=10095ee7/' >"$said"
     grep -qx 'CID=10095ee7' "$said" || fail "the vmdk has no description where it should be"
     truncate --size=$((20 * 512)) "$said"
-    dd if="$said" of="$NAME.vmdk" bs=512 seek=1 conv=notrunc status=none
+    dd if="$said" of="$file" bs=512 seek=1 conv=notrunc status=none
+}
+
+# A machine runs on this file, so it must be writable. A streamOptimized disk can only be imported.
+make_vmdk() {
+    write_vmdk monolithicSparse "$NAME.vmdk"
     result "$(mib "$(size_of "$NAME.vmdk")")"
 }
 
@@ -35,11 +41,9 @@ make_vhdx() {
 make_ova() {
     local dir=$WORK/ova base
     base=$(basename "$NAME")
-    # One that an earlier build has left has another disk in it.
-    [ "$NAME.vmdk" -nt "$WORK/large.raw" ] || make_vmdk
     mkdir -p "$dir"
-    cp "$NAME.vmdk" "$dir/$base.vmdk"
-    sed -e "s/@NAME@/$base/g" -e "s/@VMDK_BYTES@/$(size_of "$NAME.vmdk")/" \
+    write_vmdk streamOptimized "$dir/$base.vmdk"
+    sed -e "s/@NAME@/$base/g" -e "s/@VMDK_BYTES@/$(size_of "$dir/$base.vmdk")/" \
         -e "s/@DISK_BYTES@/$(size_of "$WORK/large.raw")/" -e "s/@VERSION@/$VERSION/" "$VM/ovf/template.ovf" >"$dir/$base.ovf"
     "$VM/ovf/check" "$dir/$base.ovf"
     tar --create --format=ustar --owner=0 --group=0 --numeric-owner --mode=644 --mtime="@$SOURCE_DATE_EPOCH" \

@@ -72,20 +72,28 @@ class Toolbox:
 
 
 class Vm:
-    """One machine on an overlay over an image, so that the image stays as it is."""
+    """One machine on an overlay over an image, so that the image stays as it is.
+
+    A vmdk is copied and used directly instead, because an overlay would hide that it cannot be written. One from an OVA
+    (`imported`) is never written: hypervisors convert it.
+    """
 
     def __init__(self, box, folder, image, firmware="bios", disk="virtio", card="virtio-net-pci", memory=512, size=None,
-                 behind_h=0, counts=False):
+                 behind_h=0, counts=False, imported: bool = False):
         self.box, self.folder, self.firmware = box, Path(folder), firmware
         self.disk, self.card, self.memory, self.behind_h, self.counts = disk, card, memory, behind_h, counts
         self.process, self.serial, self.log, self.lock = None, None, b"", threading.Lock()
         self.folder.mkdir(parents=True)
         base = self.folder / image.name
-        os.link(image, base) if os.stat(image).st_dev == os.stat(self.folder).st_dev else shutil.copy(image, base)
-        self.overlay = self.folder / "disk.qcow2"
-        kind = image.suffix[1:]
-        words = ["qemu-img", "create", "-q", "-f", "qcow2", "-F", kind, "-b", box.inside(base), box.inside(self.overlay)]
-        subprocess.run(box.command(*words, *([size] if size else [])), check=True)
+        if image.suffix == ".vmdk" and not imported:
+            assert size is None, "a vmdk cannot be resized"
+            self.drive = Path(shutil.copy(image, base))
+        else:
+            os.link(image, base) if os.stat(image).st_dev == os.stat(self.folder).st_dev else shutil.copy(image, base)
+            self.drive = self.folder / "disk.qcow2"
+            kind = image.suffix[1:]
+            words = ["qemu-img", "create", "-q", "-f", "qcow2", "-F", kind, "-b", box.inside(base), box.inside(self.drive)]
+            subprocess.run(box.command(*words, *([size] if size else [])), check=True)
         if firmware != "bios":
             name = "OVMF_VARS_4M.ms.fd" if firmware == "secureboot" else "OVMF_VARS_4M.fd"
             shutil.copy(box.root / str(FIRMWARE).lstrip("/") / name, self.folder / "vars.fd")
@@ -118,7 +126,7 @@ class Vm:
         threading.Thread(target=self.listen, args=(self.serial,), daemon=True).start()
 
     def drive_words(self):
-        drive = f"file={self.box.inside(self.overlay)},format=qcow2,if=none,id=disk,cache=writeback"
+        drive = f"file={self.box.inside(self.drive)},format={self.drive.suffix[1:]},if=none,id=disk,cache=writeback"
         device = {
             "virtio": ["-device", "virtio-blk-pci,drive=disk"],
             "ahci": ["-device", "ahci,id=ahci", "-device", "ide-hd,drive=disk,bus=ahci.0"],

@@ -75,7 +75,7 @@ pub enum Encryption {
     FromTheStart,
     /// By TLS once the server has agreed to it; not at all if it does not.
     StartTls,
-    /// In plain text.
+    /// By TLS if the server offers it, with any certificate (RFC 7435); otherwise in plain text.
     None,
 }
 

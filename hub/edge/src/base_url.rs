@@ -1,16 +1,17 @@
-//! How the browser reached us: host, scheme and whether it used the `/api` prefix.
+//! How the browser reached us: scheme, host, port and folder, also through proxies.
 //!
 //! Ends up in pages and stored links, so that a host with anything but host characters is refused.
 
+use std::borrow::Cow;
+
 use http::{HeaderMap, Uri, header::HOST, request::Parts};
-use loop_net::{
-    callers::{CameFrom, OverTls},
-    proxies::TrustedProxies,
-    tls::is_this_machine,
-};
+use loop_net::{callers::OverTls, forwarded::ProxyHeaders, proxies::TrustedProxies, tls::is_this_machine};
 
 /// Longest authority, bytes: a DNS name of 253 and a port.
 const AUTHORITY_BYTES_MAX: usize = 260;
+
+/// Longest folder of a proxy, bytes. Peers accept base URLs of 256.
+const FOLDER_BYTES_MAX: usize = 128;
 
 /// The Host header is missing where it is needed, doubled or malformed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -25,6 +26,35 @@ pub fn authority<'a>(uri: &'a Uri, headers: &'a HeaderMap) -> Result<&'a str, Ba
         (None, _) => uri.authority().map(|a| a.as_str()).ok_or(BadHost)?,
         (Some(_), Some(_)) => return Err(BadHost),
     };
+    validated(host)
+}
+
+/// The authority in the browser's address bar, which a proxy may have replaced with the hub's.
+pub fn public_authority<'a>(parts: &'a Parts, proxies: &'a TrustedProxies) -> Result<Cow<'a, str>, BadHost> {
+    let proxy = ProxyHeaders::of(&parts.headers, &parts.extensions, proxies);
+    let host = match proxy.and_then(|proxy| proxy.host()) {
+        Some(host) => validated(host)?,
+        None => authority(&parts.uri, &parts.headers)?,
+    };
+    let has_port = host.rsplit(']').next().is_some_and(|end| end.contains(':'));
+    // A proxy behind one that ends TLS reports port 80 for HTTPS, so both default ports mean "none".
+    Ok(match proxy.and_then(|proxy| proxy.port()).filter(|port| !has_port && !matches!(port, 0 | 80 | 443)) {
+        Some(port) => format!("{host}:{port}").into(),
+        None => host.into(),
+    })
+}
+
+/// The folder under which a proxy shows the hub, such as `/loop-server`. It takes the place of `/api`.
+pub fn public_folder(parts: &Parts, proxies: &TrustedProxies) -> Option<String> {
+    let folder = ProxyHeaders::of(&parts.headers, &parts.extensions, proxies)?.prefix();
+    let is_name = |name: &str| {
+        !matches!(name, "" | "." | "..")
+            && name.bytes().all(|b| b.is_ascii_alphanumeric() || b"-._".contains(&b))
+    };
+    (folder.len() <= FOLDER_BYTES_MAX && folder.strip_prefix('/')?.split('/').all(is_name)).then_some(folder)
+}
+
+fn validated(host: &str) -> Result<&str, BadHost> {
     let legal = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'_' | b':' | b'[' | b']');
     let fits = !host.is_empty() && host.len() <= AUTHORITY_BYTES_MAX;
     if fits && host.bytes().all(legal) { Ok(host) } else { Err(BadHost) }
@@ -32,11 +62,8 @@ pub fn authority<'a>(uri: &'a Uri, headers: &'a HeaderMap) -> Result<&'a str, Ba
 
 /// Whether the browser has come by HTTPS. A trusted proxy is believed what it says of that.
 pub fn is_https(parts: &Parts, proxies: &TrustedProxies) -> bool {
-    let is_proxy = |CameFrom(from): &CameFrom| proxies.include(from.ip());
-    let is_believed = parts.extensions.get::<CameFrom>().is_some_and(is_proxy);
-    let forwarded = parts.headers.get("x-forwarded-proto").filter(|_| is_believed);
     parts.extensions.get::<OverTls>().is_some()
-        || forwarded.is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"https"))
+        || ProxyHeaders::of(&parts.headers, &parts.extensions, proxies).is_some_and(|proxy| proxy.is_https())
 }
 
 /// Whether the request was sent to a host of its own name. Many programs answer as `localhost`, and most of them in plain text.
@@ -51,6 +78,8 @@ pub fn is_fast_host(authority: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use loop_net::callers::CameFrom;
+
     use super::*;
 
     fn of(host: &str) -> Result<String, BadHost> {

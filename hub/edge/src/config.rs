@@ -50,7 +50,7 @@ pub struct HttpConfig {
     pub download_within: Duration,
     /// Time for a search. What takes longer is left out, and that is said.
     pub search_within: Duration,
-    /// By whom `X-Forwarded-Proto` and `X-Forwarded-For` are believed.
+    /// By whom `X-Forwarded-*` and `Forwarded` are believed.
     pub trusted_proxies: TrustedProxies,
     /// For how long a browser that has come by HTTPS asks the same host for nothing else; unset: it is told nothing.
     pub hsts: Option<Duration>,

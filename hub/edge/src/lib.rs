@@ -31,6 +31,8 @@ mod payment;
 mod plugins;
 pub mod ports;
 mod programs;
+#[cfg(test)]
+mod proxy_tests;
 mod ranges;
 mod readiness;
 mod request_id;

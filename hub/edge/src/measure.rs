@@ -7,6 +7,31 @@ use loop_proto::ids::ForumKey;
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use parking_lot::RwLock;
 
+/// The endpoints that depend on the cluster, and so can fail with 5xx.
+const FALLIBLE: [&str; 21] = [
+    "assist",
+    "chat_page",
+    "clear_pass",
+    "confirm",
+    "download",
+    "fast_search_chat",
+    "forum_service",
+    "hide_message",
+    "logged_status",
+    "logout",
+    "mail_link",
+    "message_buttons",
+    "plugin",
+    "realtime",
+    "search",
+    "search_chat",
+    "session",
+    "shout",
+    "static",
+    "upload",
+    "watch",
+];
+
 /// A gauge that falls again when this is dropped.
 pub struct Held(Gauge);
 
@@ -52,6 +77,11 @@ impl Default for Answers {
     fn default() -> Self {
         // There at once, because boards tell none from nothing known.
         gauge!("loop_http_watchers").increment(0.0);
+        // Prometheus does not count the first value of a series as an increase.
+        for endpoint in FALLIBLE {
+            answers(endpoint, 200).increment(0);
+            answers(endpoint, 500).increment(0);
+        }
         Self { in_flight: gauge!("loop_http_requests_in_flight"), given: RwLock::default() }
     }
 }

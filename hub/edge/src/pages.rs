@@ -48,7 +48,7 @@ pub fn hubs(base_url: &str, hubs: &[String]) -> Answer {
 
 /// Where browsers find the hubs, this one first, without a slash at the end. Those behind one balancer have one address.
 fn reachable(base_url: &str, hubs: &[String]) -> Vec<String> {
-    let here = base_url.strip_suffix("/api").unwrap_or(base_url);
+    let here = base_url.match_indices('/').nth(2).map_or(base_url, |(folder, _)| &base_url[..folder]);
     let mut all = vec![url_of(here, base_url)];
     for address in hubs.iter().skip(1) {
         let url = url_of(address, base_url);

@@ -136,6 +136,16 @@ impl Edge {
 
     /// A program's call, which is bounded as a browser's form is.
     async fn program(&self, forums: ForumServer, request: Request<Incoming>) -> Answer {
+        if programs::reflection::is_path(request.uri().path()) {
+            return match self.watching.enter(self.sender(&request)) {
+                Some(place) => programs::reflection::answer(request, place).await,
+                None => programs::overloaded(),
+            };
+        }
+        // The request of another service may be a stream, whose end would never come.
+        if !programs::web::is_path(request.uri().path()) {
+            return programs::unknown_service();
+        }
         let (parts, body) = request.into_parts();
         let way = match shim::head(&parts, &self.rules) {
             Ok(Head { base_url, pays, from, .. }) => Way { base_url, pays, from },

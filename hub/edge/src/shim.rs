@@ -51,7 +51,7 @@ const PASSED_ON_BYTES_MAX: usize = 4 * 1024;
 pub struct Rules {
     /// Longest path and query, bytes.
     pub url_bytes_max: usize,
-    /// By whom `X-Forwarded-Proto` and `X-Forwarded-For` count.
+    /// By whom `X-Forwarded-*` and `Forwarded` count.
     pub trusted_proxies: TrustedProxies,
     /// Whether there is a payment page to lead to.
     pub pays: bool,
@@ -64,7 +64,7 @@ pub struct Head<'a> {
     pub place: RequestPath<'a>,
     /// Where it leads.
     pub route: Route,
-    /// `scheme://authority[/api]`.
+    /// `scheme://authority`, followed by `/api`, a proxy's folder, or nothing.
     pub base_url: String,
     /// Whether messages may lead to a payment page.
     pub pays: bool,
@@ -169,7 +169,8 @@ pub fn head<'a>(parts: &'a Parts, rules: &Rules) -> Result<Head<'a>, Refusal> {
         return Err(Refusal::UrlTooLong(rules.url_bytes_max));
     }
     let place = RequestPath::of(parts.uri.path());
-    let authority = base_url::authority(&parts.uri, &parts.headers);
+    let authority = base_url::public_authority(parts, &rules.trusted_proxies);
+    let authority = authority.as_deref().map_err(|bad| *bad);
     let route = place.route(authority.is_ok_and(base_url::is_fast_host));
     // Each hub has a name of its own: pages and links go on with the one by which their reader has come.
     let (scheme, host) = match authority {
@@ -181,7 +182,9 @@ pub fn head<'a>(parts: &'a Parts, rules: &Rules) -> Result<Head<'a>, Refusal> {
     };
     // The fast host has AtomJump's own paths under /api: without it a browser sent to the PHP would come back here.
     let fast = route == Route::Peer(Endpoint::FastSearchChat);
-    let base_url = [scheme, host, if place.api || fast { "/api" } else { "" }].concat();
+    let folder = base_url::public_folder(parts, &rules.trusted_proxies);
+    let folder = folder.as_deref().unwrap_or(if place.api || fast { "/api" } else { "" });
+    let base_url = [scheme, host, folder].concat();
     let from = sender::address(&parts.headers, &parts.extensions, &rules.trusted_proxies);
     Ok(Head { place, route, base_url, pays: rules.pays, from })
 }

@@ -3,25 +3,28 @@
 //! The authority looks itself who answers at the port for browsers (tls-alpn-01, RFC 8737), so that nothing else must be set up, and the
 //! name must lead to this hub alone. Each hub has a name and a certificate of its own, and knows nothing of the others'.
 
-use std::{error::Error as StdError, io, mem::take, pin::Pin, time::Duration};
+mod client;
+mod renewal_info;
 
-use bytes::Bytes;
+use std::{io, path::Path, time::Duration};
+
 use futures::future::BoxFuture;
-use http::{HeaderValue, Request, header::HOST};
-use http_body_util::{BodyExt, Limited};
 use instant_acme::{
-    Account, BodyWrapper, BytesResponse, ChallengeType, Error, HttpClient, Identifier, NewAccount, NewOrder,
+    Account, AuthorizationStatus, CertificateIdentifier, ChallengeType, Error, Identifier, Key, NewOrder,
     Order, OrderStatus, RetryPolicy,
 };
 use loop_net::{
     io::Io,
-    tls::{CertificateFiles, Https, Web},
-    web_server::WebServer,
+    private_file,
+    tls::{CertificateFiles, Https},
 };
-use rustls_native_certs::load_native_certs;
-use tokio::{
-    task::spawn_blocking,
-    time::{sleep, timeout},
+use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
+use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, pem::PemObject};
+use tokio::{task::spawn_blocking, time::sleep};
+
+use self::{
+    client::{Client, other},
+    renewal_info::RenewalInfo,
 };
 
 /// An authority that gives certificates to whoever can be reached by a name.
@@ -35,14 +38,10 @@ pub struct AcmeConfig {
 
 /// How often it is looked whether another certificate is due.
 const LOOK_EVERY: Duration = Duration::from_secs(6 * 3600);
-/// How long the authority is left alone that has given none. Some take five attempts in an hour.
-const TRY_AGAIN: Duration = Duration::from_secs(3600);
-/// How long each of its answers may take.
-const ANSWERS_WITHIN: Duration = Duration::from_secs(30);
-/// Longest answer, bytes: a certificate with its chain has a few thousand.
-const ANSWER_BYTES_MAX: usize = 1 << 20;
-
-type BoxError = Box<dyn StdError + Send + Sync>;
+const MINUTE: Duration = Duration::from_secs(60);
+const DAY: Duration = Duration::from_secs(86_400);
+/// The file with the account's key, beside the certificate's.
+const ACCOUNT_KEY: &str = "account.pem";
 
 /// Keeps the certificate for browsers good.
 pub struct Renewal {
@@ -64,29 +63,60 @@ impl Renewal {
     }
 
     async fn keep_current(self) {
+        // Chosen once: a new choice at each check would favour the start of the authority's window.
+        let permille = self.io.random_below(1000) as u64;
+        let mut failures = 0;
         loop {
-            let (files, name, now_s) =
-                (self.files.clone(), self.config.name.clone(), self.io.now_ms() / 1000);
-            let is_due = spawn_blocking(move || files.is_due(&name, now_s)).await.unwrap_or(false);
-            let renewed = if is_due { self.renew().await } else { Ok(()) };
-            let name = &self.config.name;
-            sleep(match renewed {
-                Ok(()) => LOOK_EVERY,
+            let (checked, rate_limit) = match Client::new(self.io.clone()).await {
+                Ok(client) => (self.check(&client, permille).await, client.rate_limit()),
+                Err(error) => (Err(error), None),
+            };
+            let wait = match &checked {
+                Ok(wait) => *wait,
                 Err(error) => {
+                    let wait = backoff(failures, rate_limit);
                     tracing::warn!(
-                        name, %error,
+                        name = self.config.name, %error, again_in_s = wait.as_secs(),
                         "browsers are shown the certificate from before, because no authority has given another one: it must reach this \
-                         hub at port 443 of its name. The hub asks again in an hour"
+                         hub at port 443 of its name"
                     );
-                    TRY_AGAIN
+                    wait
                 }
-            })
-            .await;
+            };
+            failures = if checked.is_ok() { 0 } else { failures + 1 };
+            sleep(wait).await;
         }
     }
 
-    async fn renew(&self) -> Result<(), Error> {
-        let (certificate, key) = self.order().await?;
+    /// Renews the certificate if that is due. Returns the time until the next check.
+    async fn check(&self, client: &Client, permille: u64) -> Result<Duration, Error> {
+        let (files, name, now_s) = (self.files.clone(), self.config.name.clone(), self.io.now_ms() / 1000);
+        let is_due = spawn_blocking(move || files.is_due(&name, now_s)).await.unwrap_or(false);
+        let info = self.renewal_info(client).await;
+        let left_s = info.as_ref().map_or(u64::MAX, |info| info.renew_at(permille).saturating_sub(now_s));
+        if is_due || left_s == 0 {
+            self.renew(client, info.map(|info| info.certificate)).await?;
+            return Ok(LOOK_EVERY);
+        }
+        let ask_again = info.and_then(|info| info.retry_after).unwrap_or(LOOK_EVERY);
+        Ok(ask_again.clamp(MINUTE, DAY).min(Duration::from_secs(left_s)))
+    }
+
+    /// The authority's advice about the current certificate. Without it, only the certificate's age decides.
+    async fn renewal_info(&self, client: &Client) -> Option<RenewalInfo> {
+        if self.https.is_self_made() {
+            return None;
+        }
+        let path = self.files.certificate.clone();
+        let current = spawn_blocking(move || CertificateDer::from_pem_file(path)).await.ok()?.ok()?;
+        let fetched = RenewalInfo::fetch(client, &self.config.directory, &current).await;
+        fetched
+            .inspect_err(|error| tracing::info!(%error, "no renewal information (ARI) is available"))
+            .ok()?
+    }
+
+    async fn renew(&self, client: &Client, replaces: Option<CertificateIdentifier<'_>>) -> Result<(), Error> {
+        let (certificate, key) = self.order(client, replaces).await?;
         let (files, https) = (self.files.clone(), self.https.clone());
         let taken = spawn_blocking(move || {
             files.replace(&certificate, &key)?;
@@ -98,20 +128,21 @@ impl Renewal {
     }
 
     /// A certificate with its chain, and its key.
-    async fn order(&self) -> Result<(String, String), Error> {
-        let AcmeConfig { name, directory } = &self.config;
-        let trusted = spawn_blocking(load_native_certs).await.map_err(other)?;
-        if trusted.certs.is_empty() {
-            return Err(other("this machine trusts no authority: install ca-certificates"));
-        }
-        let caller = Caller { io: self.io.clone(), web: Web::trusting(trusted.certs) };
-        // An account is a key and nothing else: with a new one each time there is none to keep.
-        let newcomer =
-            NewAccount { contact: &[], terms_of_service_agreed: true, only_return_existing: false };
-        let opened = Account::builder_with_http(Box::new(caller)).create(&newcomer, directory.clone(), None);
-        let (account, _credentials) = opened.await?;
-        let names = [Identifier::Dns(name.clone())];
-        let mut order = account.new_order(&NewOrder::new(&names)).await?;
+    async fn order(
+        &self,
+        client: &Client,
+        replaces: Option<CertificateIdentifier<'_>>,
+    ) -> Result<(String, String), Error> {
+        let account = self.account(client).await?;
+        let names = [Identifier::Dns(self.config.name.clone())];
+        let mut order = match replaces {
+            Some(replaces) => match account.new_order(&NewOrder::new(&names).replaces(replaces)).await {
+                // The certificate may belong to another account or name, or an earlier order may have claimed it.
+                Err(_) if client.rate_limit().is_none() => account.new_order(&NewOrder::new(&names)).await?,
+                ordered => ordered?,
+            },
+            None => account.new_order(&NewOrder::new(&names)).await?,
+        };
         self.prove(&mut order).await?;
         let patience = RetryPolicy::new();
         if order.poll_ready(&patience).await? != OrderStatus::Ready {
@@ -121,11 +152,25 @@ impl Renewal {
         Ok((order.poll_certificate(&patience).await?, key))
     }
 
+    /// Registers the stored key. An authority that knows the key returns its account (RFC 8555, section 7.3.1).
+    async fn account(&self, client: &Client) -> Result<Account, Error> {
+        let path = self.files.key.with_file_name(ACCOUNT_KEY);
+        let load = move || account_key(&path).map_err(|error| other(format!("{}: {error}", path.display())));
+        let der = spawn_blocking(load).await.map_err(other)??;
+        let key = (Key::from_pkcs8_der(der.clone_key())?, der.into());
+        let builder = Account::builder_with_http(Box::new(client.clone()));
+        Ok(builder.create_from_key(key, self.config.directory.clone()).await?.0)
+    }
+
     /// Has the authority see that this hub answers at its name.
     async fn prove(&self, order: &mut Order) -> Result<(), Error> {
         let mut all = order.authorizations();
         while let Some(asked) = all.next().await {
             let mut asked = asked?;
+            // Authorities reuse an account's recent validations, and refuse to repeat them.
+            if asked.status == AuthorizationStatus::Valid {
+                continue;
+            }
             let challenge = asked.challenge(ChallengeType::TlsAlpn01);
             let mut challenge = challenge.ok_or(Error::Unsupported("tls-alpn-01"))?;
             let agreed = challenge.key_authorization();
@@ -135,6 +180,26 @@ impl Renewal {
         }
         Ok(())
     }
+}
+
+/// The wait after a failure that follows `failures` others: 1, 10 and 100 minutes, then a day.
+fn backoff(failures: u32, rate_limit: Option<Duration>) -> Duration {
+    let own = if failures < 3 { MINUTE * 10_u32.pow(failures) } else { DAY };
+    own.max(rate_limit.unwrap_or_default().min(7 * DAY))
+}
+
+/// Reads the account's key. A new one is stored before any authority sees it.
+fn account_key(path: &Path) -> io::Result<PrivatePkcs8KeyDer<'static>> {
+    let pem = match private_file::read(path)? {
+        Some(pem) => pem,
+        None => {
+            let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(io::Error::other)?;
+            let pem = key.serialize_pem();
+            private_file::replace(path, pem.as_bytes())?;
+            pem
+        }
+    };
+    PrivatePkcs8KeyDer::from_pem_slice(pem.as_bytes()).map_err(io::Error::other)
 }
 
 /// What the authority has seen instead of this hub.
@@ -153,43 +218,17 @@ async fn refusal(order: &mut Order) -> Error {
     other("the authority has refused, and does not say why")
 }
 
-fn other(error: impl Into<BoxError>) -> Error {
-    Error::Other(error.into())
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-/// Asks the authority, each time over a connection of its own.
-struct Caller {
-    io: Io,
-    web: Web,
-}
-
-impl HttpClient for Caller {
-    fn request(
-        &self,
-        request: Request<BodyWrapper<Bytes>>,
-    ) -> Pin<Box<dyn Future<Output = Result<BytesResponse, Error>> + Send>> {
-        let (io, web) = (self.io.clone(), self.web.clone());
-        Box::pin(async move {
-            let answered = timeout(ANSWERS_WITHIN, ask(&io, &web, request)).await;
-            answered.map_err(|_| other("the authority does not answer"))?.map_err(other)
-        })
+    #[test]
+    fn retries_back_off_and_obey_rate_limits() {
+        assert_eq!(
+            [0, 1, 2, 3, 99].map(|failures| backoff(failures, None).as_secs()),
+            [60, 600, 6_000, 86_400, 86_400]
+        );
+        let limited = |seconds| backoff(0, Some(Duration::from_secs(seconds))).as_secs();
+        assert_eq!([1, 3_600, u64::MAX].map(limited), [60, 3_600, 7 * 86_400]);
     }
-}
-
-async fn ask(
-    io: &Io,
-    web: &Web,
-    mut request: Request<BodyWrapper<Bytes>>,
-) -> Result<BytesResponse, BoxError> {
-    let uri = take(request.uri_mut());
-    let (Some(authority), Some(path)) = (uri.authority(), uri.path_and_query()) else {
-        return Err("the authority has no address".into());
-    };
-    *request.uri_mut() = path.as_str().parse()?;
-    request.headers_mut().insert(HOST, HeaderValue::from_str(authority.as_str())?);
-    let connection = web.dial(io, authority.host(), authority.port_u16().unwrap_or(443)).await?;
-    let mut server = WebServer::over(connection).await?;
-    let (parts, body) = server.ask(request).await?.into_parts();
-    let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await?.to_bytes();
-    Ok(BytesResponse { parts, body: Box::new(body) })
 }

@@ -6,6 +6,8 @@
 
 use std::{collections::BTreeMap, future::Future, time::Duration};
 
+use data_encoding::HEXLOWER;
+use md5::{Digest, Md5};
 use mysql_async::{Conn, Opts, OptsBuilder, Params, Row, Value, prelude::Queryable};
 use tokio::time::timeout;
 
@@ -133,9 +135,11 @@ impl Database {
     /// The lock belongs to this connection: while it lives nobody else writes, whoever has the password. It is the server's own,
     /// so where a cluster has several, the mark's age tells.
     async fn be_the_only_writer(&mut self) -> Result<(), Trouble> {
+        // A lock's name has at most 64 characters, hence the hash. MySQL 9.6 has no MD5() of its own.
+        let name: Option<Option<Vec<u8>>> = within(self.conn.query_first("SELECT DATABASE()")).await?;
+        let hash = HEXLOWER.encode(&Md5::digest(name.flatten().unwrap_or_default()));
         let got: Option<Option<u8>> =
-            within(self.conn.query_first("SELECT GET_LOCK(CONCAT('loop-projection/', MD5(DATABASE())), 0)"))
-                .await?;
+            within(self.conn.query_first(format!("SELECT GET_LOCK('loop-projection/{hash}', 0)"))).await?;
         let other = self.other_writer(got.flatten() == Some(1)).await?;
         if got.flatten() == Some(1) && other.is_none() {
             return Ok(());

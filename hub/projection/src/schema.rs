@@ -1,4 +1,4 @@
-//! The statements that make the tables and views. MariaDB and MySQL 8 take them alike.
+//! The statements that make the tables and views. MariaDB and MySQL 8 and 9 take them alike.
 //!
 //! Table and column names are those of AtomJump's sketch of this system's database; what the sketch has and a table cannot or
 //! must not hold (long texts, forums' names) is in views only, empty or as a hash.

@@ -10,7 +10,8 @@ use serde_json::value::RawValue;
 use crate::{
     core::{
         name::UserName,
-        packet::{Malformed, Packet, is_for, no_such_namespace, refusal},
+        packet::{DEFAULT, Malformed, Packet, binary_event_namespace, is_for, no_such_namespace, refusal},
+        rejection::Rejection,
         storm::{self, messages::Said},
         users::ConnectionId,
     },
@@ -62,6 +63,9 @@ impl EngineIoHandler for Clients {
 
     fn on_message(self: &Arc<Self>, text: Str, client: Arc<Socket<Tag>>) {
         let Some(id) = client.data.0.get().copied() else { return };
+        if let Some(namespace @ (DEFAULT | storm::NAMESPACE)) = binary_event_namespace(&text) {
+            return self.realtime.reject(id, namespace, Rejection::Binary);
+        }
         let storms = self.realtime.storms().filter(|_| is_for(storm::NAMESPACE, &text));
         let heard = match storms {
             Some(storms) => Packet::read_in(storm::NAMESPACE, &text)
@@ -75,7 +79,7 @@ impl EngineIoHandler for Clients {
     }
 
     fn on_binary(self: &Arc<Self>, _: Bytes, _: Arc<Socket<Tag>>) {
-        // No event here has any.
+        // The event that announced it has been rejected.
         measure::dropped(Dropped::Malformed);
     }
 }
@@ -130,11 +134,11 @@ impl Clients {
                 self.realtime.heard_message(v1::RealtimeMessage { json: message.get().to_owned() });
             }
             _ if self.are_servers => measure::dropped(Dropped::Malformed),
-            ("identify", Some(name)) => match UserName::of_json(name) {
+            ("identify", name) => match name.and_then(UserName::of_json) {
                 Some(name) => self.realtime.identify(id, name),
-                None => measure::dropped(Dropped::Malformed),
+                None => self.realtime.reject(id, DEFAULT, Rejection::of_name(name)),
             },
-            ("im", Some(message)) => self.realtime.send(message.get()),
+            ("im", message) => self.realtime.send(id, message.map_or("null", RawValue::get)),
             ("follow_users", _) => self.realtime.follows_users(id),
             _ => measure::dropped(Dropped::Malformed),
         }

@@ -141,7 +141,7 @@ impl Door {
         }
         let body = match self.read(body).await {
             Ok(body) => body,
-            Err(status) => return refusal(status),
+            Err(status) => return self.body_refusal(status),
         };
         let (post, binary) = (parts.method == Method::POST, is_binary(&parts.headers));
         let request = v1::PassPollRequest { post, address: query.address(PATH), binary, body };
@@ -176,7 +176,7 @@ impl Door {
         let packets = match parts.method == Method::POST {
             true => match self.packets(parts, query, body).await {
                 Ok(packets) => packets,
-                Err(status) => return refusal(status),
+                Err(status) => return self.body_refusal(status),
             },
             false => Packets::default(),
         };
@@ -210,6 +210,17 @@ impl Door {
             (true, true) => Coding::CountedBytes,
         };
         Ok(Payload::read(body, coding).into())
+    }
+
+    /// The answer to a body that was not read. Socket.IO clients pass its text on with their transport error.
+    fn body_refusal(&self, status: StatusCode) -> Answer {
+        let mut answer = refusal(status);
+        if status == StatusCode::PAYLOAD_TOO_LARGE {
+            *answer.body_mut() =
+                Full::from(format!("the limit is {} bytes in a request", self.body_bytes_max));
+            answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(TEXT));
+        }
+        answer
     }
 
     /// A body, if it is short enough and comes in time.

@@ -324,3 +324,39 @@ async fn one_name_has_a_bounded_number_of_connections() {
     let (users, _) = door.realtime.users("", 10);
     assert!(users[0].on[0].connections < 100, "each message to them is sent so many times: {users:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_rejected_packet_is_answered_with_an_error_event_that_names_the_limit() {
+    let door = door(16);
+    let client = Polling::open(&door).await;
+    let im = |fields: String| format!(r#"42["im",{{"from":"a","to":"b",{fields}}}]"#);
+    let name = "n".repeat(257);
+    for (packet, code, limit) in [
+        (im(format!(r#""text":"{}""#, "x".repeat(33_000))), "message_too_long", Some(32_768)),
+        (im(format!(r#""x":{}{}"#, "[".repeat(5_000), "]".repeat(5_000))), "message_too_deep", Some(32)),
+        (im(vec![r#""x":0"#; 255].join(",")), "too_many_fields", Some(256)),
+        (im(format!(r#""to":"{name}""#)), "name_too_long", Some(256)),
+        (format!(r#"42["identify","{name}"]"#), "name_too_long", Some(256)),
+        (r#"42["identify"]"#.to_owned(), "invalid_name", None),
+        (r#"42["im","text"]"#.to_owned(), "invalid_message", None),
+        ("451-[\"im\",{\"_placeholder\":true,\"num\":0}]\u{1e}bAQID".to_owned(), "binary_unsupported", None),
+    ] {
+        assert_eq!(client.say(&packet).await, StatusCode::OK, "{code}");
+        let error = client.next("42[\"error\",").await;
+        let error: Value = serde_json::from_str(error.strip_suffix(']').unwrap()).unwrap();
+        assert_eq!((error["code"].as_str(), error["limit"].as_u64()), (Some(code), limit));
+    }
+    let (status, text) = ask(&door, Method::POST, &client.session, "x".repeat(200_000)).await;
+    assert_eq!((status.as_u16(), text.as_str()), (413, "the limit is 131072 bytes in a request"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_message_at_the_limits_is_accepted_from_another_hub() {
+    let door = door(16);
+    let billy = Polling::named(&door, "Billy").await;
+    let head = format!(r#"{{"from":"Anna","to":"Billy",{}"text":""#, r#""x":0,"#.repeat(253));
+    let json = format!("{head}{}\"}}", "x".repeat(32_768 - head.len() - 2));
+    let json = crate::core::message::Message::parse(&json).unwrap().forwarded_json();
+    door.realtime.heard_message(v1::RealtimeMessage { json: json.clone() });
+    assert_eq!(billy.next("42[\"im\",").await, json + "]");
+}

@@ -24,10 +24,12 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     core::{
         classic::place,
-        message::{Message, Refused},
+        error_event::error_event,
+        message::Message,
         name::UserName,
         pace::MANY_USERS,
-        packet::event_for_client,
+        packet::{DEFAULT, event_for_client},
+        rejection::Rejection,
         unread::{ALL_BYTES_MAX, Unread},
         users::{Change, ConnectionId, LEASE, Users},
     },
@@ -211,7 +213,8 @@ impl Realtime {
             return;
         }
         if state.users.is_crowded(id, &name) {
-            return measure::dropped(Dropped::Crowded);
+            drop(state);
+            return self.reject(id, DEFAULT, Rejection::TooManyConnections);
         }
         state.sessions.set_named(id, true);
         let change = state.users.identify(id, name.clone());
@@ -221,14 +224,20 @@ impl Realtime {
     }
 
     /// A client sends a message.
-    pub(crate) fn send(&self, json: &str) {
-        match Message::read(json) {
+    pub(crate) fn send(&self, id: ConnectionId, json: &str) {
+        match Message::parse(json) {
             Ok(message) => {
                 measure::message(Way::FromClient, 1);
                 self.deliver(&message);
             }
-            Err(refused) => measure::dropped(refused.into()),
+            Err(rejection) => self.reject(id, DEFAULT, rejection),
         }
+    }
+
+    /// Tells a client why its packet was not delivered.
+    pub(crate) fn reject(&self, id: ConnectionId, namespace: &str, rejection: Rejection) {
+        measure::dropped(rejection.into());
+        self.tell(id, &error_event(rejection, namespace));
     }
 
     /// Tells one client something that is for it alone.
@@ -306,7 +315,7 @@ impl Realtime {
 
     /// A hub passes on a message of one of its clients.
     pub fn heard_message(&self, message: v1::RealtimeMessage) {
-        match Message::read(&message.json) {
+        match Message::parse_forwarded(&message.json) {
             Ok(mut message) => {
                 measure::message(Way::FromHub, 1);
                 // Whatever it says of itself: it is never passed on again.
@@ -461,11 +470,12 @@ impl Realtime {
     }
 }
 
-impl From<Refused> for Dropped {
-    fn from(refused: Refused) -> Self {
-        match refused {
-            Refused::Malformed => Self::Malformed,
-            Refused::TooLong => Self::TooLong,
+impl From<Rejection> for Dropped {
+    fn from(rejection: Rejection) -> Self {
+        match rejection {
+            Rejection::MessageTooLong => Self::TooLong,
+            Rejection::TooManyConnections => Self::Crowded,
+            _ => Self::Malformed,
         }
     }
 }

@@ -59,7 +59,10 @@ fn server(url: &str, insecure: bool) -> Result<MailServer, ConfigError> {
     };
     let (encryption, port) = match url.scheme() {
         "smtps" => (Encryption::FromTheStart, 465),
-        "smtp" if insecure || is_here(host) => (Encryption::None, 25),
+        "smtp" if is_here(host) => (Encryption::None, 25),
+        "smtp" if insecure && url.username().is_empty() => (Encryption::None, 25),
+        // No flag lets a password leave this machine unencrypted.
+        "smtp" if insecure => (Encryption::StartTls, 25),
         "smtp" => (Encryption::StartTls, 587),
         _ => return invalid(FORM),
     };
@@ -143,5 +146,13 @@ mod tests {
                 "{error}"
             );
         }
+    }
+
+    #[test]
+    fn insecure_plaintext_waives_tls_only_for_a_relay_without_login() {
+        let read = |url| server(url, true).map(|server| (server.encryption, server.port)).unwrap();
+        assert_eq!(read("smtp://hub:secret@mail.example.org"), (Encryption::StartTls, 25));
+        assert_eq!(read("smtp://mail.example.org"), (Encryption::None, 25));
+        assert_eq!(server("smtp://mail.example.org", false).unwrap().encryption, Encryption::StartTls);
     }
 }

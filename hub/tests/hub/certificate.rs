@@ -1,8 +1,10 @@
 //! A hub has an authority give it the certificate for browsers: here Pebble, with which Let's Encrypt has such programs tested.
 
-use std::{fs, path::Path, process::Stdio};
+use std::{fs, net::SocketAddr, path::Path, process::Stdio};
 
+use data_encoding::{BASE64URL_NOPAD, HEXUPPER};
 use loop_net::tls::CertificateFiles;
+use serde_json::{Value, json};
 use tokio::{
     net::TcpStream,
     process::{Child, Command},
@@ -29,18 +31,13 @@ async fn shown(at: &str) -> String {
     String::from_utf8_lossy(&look.output().await.unwrap().stdout).into_owned()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_hub_has_an_authority_give_it_a_certificate_for_its_name() {
-    let folder = tempfile::tempdir().unwrap();
-    let at = |name: &str| folder.path().join(name);
-    let [http, grpc, ops] = [free_port().await, free_port().await, free_port().await];
-    let [api, told, names, unused] =
-        [free_port().await, free_port().await, free_port().await, free_port().await];
-
-    // The authority, and whom it asks where a name leads: to this machine.
+/// Starts Pebble, which validates names at `http`, and the name server that leads it to this machine.
+async fn start_authority(folder: &Path, api: SocketAddr, http: SocketAddr) -> [Child; 2] {
+    let at = |name: &str| folder.join(name);
+    let [told, names, unused] = [free_port().await, free_port().await, free_port().await];
     let its_own = CertificateFiles { certificate: at("authority.pem"), key: at("authority.key") };
     its_own.make_sure("localhost").unwrap();
-    let config = serde_json::json!({ "pebble": {
+    let config = json!({ "pebble": {
         "listenAddress": api.to_string(),
         "managementListenAddress": told.to_string(),
         "certificate": its_own.certificate,
@@ -50,20 +47,21 @@ async fn a_hub_has_an_authority_give_it_a_certificate_for_its_name() {
     }});
     fs::write(at("pebble.json"), config.to_string()).unwrap();
     let (names, unused) = (names.to_string(), unused.to_string());
-    let _names = start(
+    let name_server = start(
         Command::new("pebble-challtestsrv")
             .args(["-dns01", &names, "-management", &unused, "-defaultIPv6", ""])
             .args(["-http01", "", "-https01", "", "-tlsalpn01", ""]),
         &at("names.log"),
     );
-    let _authority = start(
+    let authority = start(
         Command::new("pebble")
             .arg("-config")
             .arg(at("pebble.json"))
             .args(["-dnsserver", &names])
-            // It waits, and refuses some of what is right, to see whether programs bear that. The hub would wait for an hour.
+            // It waits, and refuses some of what is right, to see whether programs bear that. The hub would wait for a minute.
             .env("PEBBLE_VA_NOSLEEP", "1")
-            .env("PEBBLE_WFE_NONCEREJECT", "0"),
+            .env("PEBBLE_WFE_NONCEREJECT", "0")
+            .env("PEBBLE_AUTHZREUSE", "100"),
         &at("authority.log"),
     );
     for listens in [api.to_string(), names] {
@@ -72,33 +70,106 @@ async fn a_hub_has_an_authority_give_it_a_certificate_for_its_name() {
         })
         .await;
     }
+    [name_server, authority]
+}
 
-    let _hub = start(
+/// Starts a hub that gets its certificate from `directory`.
+async fn start_hub(folder: &Path, http: SocketAddr, directory: &str) -> Child {
+    let [grpc, ops] = [free_port().await, free_port().await];
+    start(
         Command::new(env!("CARGO_BIN_EXE_loop-hub"))
             .args(["--node-id", "1", "--bootstrap", "--join-token", TOKEN, "--data-dir"])
-            .arg(at("data"))
+            .arg(folder.join("data"))
             .args(["--http-listen", &http.to_string(), "--grpc-listen", &grpc.to_string()])
             .args(["--ops-listen", &ops.to_string(), "--cluster", &format!("1={grpc}/hub.example:443")])
-            .args(["--acme", "--acme-directory", &format!("https://localhost:{}/dir", api.port())])
-            .env("SSL_CERT_FILE", &its_own.certificate),
-        &at("hub.log"),
-    );
-    let given = CertificateFiles {
-        certificate: at("data/certificate/fullchain.pem"),
-        key: at("data/certificate/privkey.pem"),
-    };
-    // It is there when the hub starts again.
+            .args(["--acme", "--acme-directory", directory])
+            .env("SSL_CERT_FILE", folder.join("authority.pem")),
+        &folder.join("hub.log"),
+    )
+}
+
+/// Waits until the hub has stored a certificate from the authority other than `former`, and returns it.
+async fn stored(folder: &Path, former: &str) -> String {
+    let [certificate, key] =
+        ["fullchain.pem", "privkey.pem"].map(|name| folder.join("data/certificate").join(name));
+    let given = CertificateFiles { certificate, key };
     eventually(|| async {
-        match given.is_self_made() {
-            Ok(false) => Ok(()),
-            other => Err(format!("{other:?}\n{}", fs::read_to_string(at("hub.log")).unwrap())),
+        match (given.is_self_made(), fs::read_to_string(&given.certificate)) {
+            (Ok(false), Ok(current)) if current != former => Ok(current),
+            (other, _) => Err(format!("{other:?}\n{}", fs::read_to_string(folder.join("hub.log")).unwrap())),
         }
     })
-    .await;
+    .await
+}
+
+async fn output(folder: &Path, command: &str) -> String {
+    let output = Command::new("sh").args(["-c", command]).current_dir(folder).output().await.unwrap();
+    assert!(output.status.success(), "{command}: {output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// The name of the stored certificate in ARI, from what openssl reads in it.
+async fn ari_identifier(folder: &Path) -> String {
+    let mut parts = Vec::new();
+    for field in ["-ext authorityKeyIdentifier", "-serial"] {
+        let text =
+            output(folder, &format!("openssl x509 -noout -in data/certificate/fullchain.pem {field}")).await;
+        let digits = text.trim().rsplit([' ', '=']).next().unwrap().replace(':', "");
+        let sign = if field == "-serial" && digits.as_str() >= "8" { "00" } else { "" };
+        parts.push(BASE64URL_NOPAD.encode(&HEXUPPER.decode([sign, &digits].concat().as_bytes()).unwrap()));
+    }
+    parts.join(".")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hub_has_an_authority_give_it_a_certificate_for_its_name() {
+    let folder = tempfile::tempdir().unwrap();
+    let [api, http] = [free_port().await, free_port().await];
+    let _authority = start_authority(folder.path(), api, http).await;
+    let _hub = start_hub(folder.path(), http, &format!("https://localhost:{}/dir", api.port())).await;
+    // It is there when the hub starts again.
+    stored(folder.path(), "").await;
     let http = http.to_string();
     eventually(|| async {
         let shown = shown(&http).await;
         if shown.contains("Pebble Intermediate CA") { Ok(()) } else { Err(shown) }
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hub_renews_early_when_ari_says_so_and_keeps_its_account() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let [api, http, files] = [free_port().await, free_port().await, free_port().await];
+    let _authority = start_authority(folder, api, http).await;
+    let pebble = format!("https://localhost:{}/dir", api.port());
+    let mut hub = start_hub(folder, http, &pebble).await;
+    let first = stored(folder, "").await;
+    hub.kill().await.unwrap();
+
+    // Debian's Pebble has no ARI, so a file server adds it to the directory.
+    let directory =
+        output(folder, &format!("curl --silent --fail --noproxy '*' --cacert authority.pem {pebble}")).await;
+    let mut directory: Value = serde_json::from_str(&directory).unwrap();
+    let base = format!("https://localhost:{}", files.port());
+    directory["renewalInfo"] = format!("{base}/ari").into();
+    fs::write(folder.join("dir"), directory.to_string()).unwrap();
+    let past = json!({"suggestedWindow": {"start": "2020-01-01T00:00:00Z", "end": "2020-01-02T00:00:00Z"}});
+    fs::create_dir(folder.join("ari")).unwrap();
+    fs::write(folder.join("ari").join(ari_identifier(folder).await), past.to_string()).unwrap();
+    let _files = start(
+        Command::new("openssl")
+            .args(["s_server", "-WWW", "-cert", "authority.pem", "-key", "authority.key"])
+            .args(["-accept", &files.to_string()])
+            .current_dir(folder),
+        &folder.join("files.log"),
+    );
+    eventually(|| async { TcpStream::connect(files).await.map(drop).map_err(|error| error.to_string()) })
+        .await;
+
+    let _hub = start_hub(folder, http, &format!("{base}/dir")).await;
+    stored(folder, &first).await;
+    let log = fs::read_to_string(folder.join("authority.log")).unwrap();
+    assert_eq!(log.matches("accounts in memory").count(), 1, "{log}");
 }

@@ -17,7 +17,7 @@ use crate::lone_hub::{LoneHub, Volunteer, WITHIN, eventually, exchange, free_por
 const PUBLIC: &str = "https://chat.example";
 
 /// A hub that knows of a mail server, or of none.
-async fn start(dir: &Path, smtp: Option<SocketAddr>) -> LoneHub {
+pub async fn start(dir: &Path, smtp: Option<SocketAddr>) -> LoneHub {
     let options = Options {
         group_secret: Some("only-hubs-know-this".into()),
         smtp_url: smtp.map(|smtp| format!("smtp://{smtp}")),
@@ -29,7 +29,7 @@ async fn start(dir: &Path, smtp: Option<SocketAddr>) -> LoneHub {
 }
 
 /// Logs Ann in, or makes her account.
-async fn log_in(hub: &LoneHub, password: &str, outcome: &str) {
+pub async fn log_in(hub: &LoneHub, password: &str, outcome: &str) {
     let path = "/confirm.php?callback=cb&ses=session0000000000000000001&email-opt=ann%40example.org";
     told(hub.http, &format!("{path}&pd={password}"), outcome).await;
 }
@@ -46,7 +46,7 @@ async fn press(hub: &LoneHub, path: &str, form: &str) -> String {
 }
 
 /// What a hub answers to a browser, once there is this in it.
-async fn told(http: SocketAddr, path: &str, part: &str) -> String {
+pub async fn told(http: SocketAddr, path: &str, part: &str) -> String {
     eventually(|| async {
         let (status, answer) = get(http, path).await.map_err(|error| error.to_string())?;
         if answer.contains(part) { Ok(answer) } else { Err(format!("{status} {answer}")) }

@@ -16,5 +16,7 @@ mod lone_hub;
 mod mail;
 mod pictures;
 mod published_files;
+mod reflection;
 mod search;
+mod smtp;
 mod strangers;

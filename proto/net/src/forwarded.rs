@@ -1,32 +1,127 @@
-//! The address of an HTTP client behind trusted proxies.
+//! What trusted proxies report about an HTTP client: its address, and the URL that it has requested.
+//!
+//! Each fact comes from its `X-Forwarded-*` header, or else from `Forwarded` (RFC 7239). Most proxies set only
+//! the former and pass the latter on from the client, so `Forwarded` must never win.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr};
 
-use http::{Extensions, HeaderMap, HeaderValue};
+use http::{Extensions, HeaderMap, header::FORWARDED};
 
 use crate::{callers::CameFrom, proxies::TrustedProxies};
 
 /// The browser's address. Each proxy on the way names last in `X-Forwarded-For` from where it was asked. So it is the last address that is
 /// no trusted proxy's; what is before that are the browser's own words.
 pub fn address(headers: &HeaderMap, extensions: &Extensions, proxies: &TrustedProxies) -> IpAddr {
+    walk(headers, extensions, proxies).0
+}
+
+/// The client's address, and how many trusted proxies have added an entry to the list of addresses.
+fn walk(headers: &HeaderMap, extensions: &Extensions, proxies: &TrustedProxies) -> (IpAddr, usize) {
     let connected = extensions.get::<CameFrom>();
     let mut from =
         connected.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |CameFrom(from)| from.ip().to_canonical());
-    let mut named = headers.get_all("x-forwarded-for").iter().rev().flat_map(last_first);
-    while proxies.include(from)
-        && let Some(Some(before)) = named.next()
-    {
-        from = before.to_canonical();
+    if !proxies.include(from) {
+        return (from, 0);
     }
-    from
+    let mut hops = 0;
+    for node in entries(headers, "x-forwarded-for", "for").into_iter().rev() {
+        hops += 1;
+        let Some(before) = node.and_then(node_address) else { break };
+        from = before.to_canonical();
+        if !proxies.include(from) {
+            break;
+        }
+    }
+    (from, hops)
 }
 
-/// The addresses in a header; `None`: something else stands there.
-fn last_first(header: &HeaderValue) -> impl Iterator<Item = Option<IpAddr>> {
-    header.to_str().unwrap_or_default().rsplit(',').map(|one| {
-        let with_port = || one.trim().parse::<SocketAddr>().ok().map(|address| address.ip());
-        one.trim().parse().ok().or_else(with_port)
-    })
+/// Parses `192.0.2.1`, `2001:db8::1` or `[2001:db8::1]`. The first and the last may have a port, also an obfuscated one.
+fn node_address(node: &str) -> Option<IpAddr> {
+    let without_port = || match node.strip_prefix('[') {
+        Some(rest) => rest.split_once(']')?.0.parse().ok(),
+        None => node.split_once(':')?.0.parse().ok().map(IpAddr::V4),
+    };
+    node.parse().ok().or_else(without_port)
+}
+
+/// The headers of a request that a trusted proxy has sent.
+#[derive(Clone, Copy, Debug)]
+pub struct ProxyHeaders<'a> {
+    headers: &'a HeaderMap,
+    extensions: &'a Extensions,
+    proxies: &'a TrustedProxies,
+}
+
+impl<'a> ProxyHeaders<'a> {
+    /// Returns `None` unless the connection comes from a trusted proxy.
+    pub fn of(
+        headers: &'a HeaderMap,
+        extensions: &'a Extensions,
+        proxies: &'a TrustedProxies,
+    ) -> Option<Self> {
+        let CameFrom(from) = extensions.get()?;
+        proxies.include(from.ip()).then_some(Self { headers, extensions, proxies })
+    }
+
+    /// Whether the client has used TLS to reach the first proxy. Traefik reports `wss` for WebSockets.
+    pub fn is_https(&self) -> bool {
+        let scheme = entries(self.headers, "x-forwarded-proto", "proto").into_iter().flatten().next();
+        scheme
+            .is_some_and(|scheme| scheme.eq_ignore_ascii_case("https") || scheme.eq_ignore_ascii_case("wss"))
+    }
+
+    /// The `Host` header as the outermost trusted proxy has received it. The caller must validate it.
+    pub fn host(&self) -> Option<&'a str> {
+        self.outermost(entries(self.headers, "x-forwarded-host", "host"))
+    }
+
+    /// The port on which the outermost trusted proxy has received the request.
+    pub fn port(&self) -> Option<u16> {
+        self.outermost(list(self.headers, "x-forwarded-port").collect())?.parse().ok()
+    }
+
+    /// The folders that the proxies have removed from the path, joined. The caller must validate it.
+    pub fn prefix(&self) -> String {
+        list(self.headers, "x-forwarded-prefix")
+            .flatten()
+            .map(|folder| folder.trim_end_matches('/'))
+            .collect()
+    }
+
+    /// Apache appends to a list that the client has sent, so only as many entries count as there are trusted proxies.
+    fn outermost(&self, entries: Vec<Option<&'a str>>) -> Option<&'a str> {
+        let untrusted = match walk(self.headers, self.extensions, self.proxies).1 {
+            0 => 0,
+            hops => entries.len().saturating_sub(hops),
+        };
+        entries.into_iter().skip(untrusted).flatten().next()
+    }
+}
+
+/// One entry for each proxy, the outermost first: those of `header`, or else this parameter of `Forwarded`.
+fn entries<'a>(headers: &'a HeaderMap, header: &str, parameter: &str) -> Vec<Option<&'a str>> {
+    if headers.contains_key(header) {
+        return list(headers, header).collect();
+    }
+    let value = |element: &'a str| {
+        let mut pairs = element.split(';').filter_map(|pair| pair.split_once('='));
+        let (_, value) = pairs.find(|(name, _)| name.trim().eq_ignore_ascii_case(parameter))?;
+        Some(value.trim().trim_matches('"'))
+    };
+    list(headers, FORWARDED.as_str()).map(|element| element.and_then(value)).collect()
+}
+
+/// The elements of all lines of a header; `None` stands for one that is not text.
+///
+/// Quotes do not protect a comma. No value that is used here contains one, and a client's unclosed quote must
+/// not swallow what a proxy appends.
+fn list<'a>(headers: &'a HeaderMap, name: &str) -> impl Iterator<Item = Option<&'a str>> + use<'a> {
+    let elements =
+        headers.get_all(name).into_iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b','));
+    elements
+        .map(<[u8]>::trim_ascii)
+        .filter(|element| !element.is_empty())
+        .map(|element| str::from_utf8(element).ok())
 }
 
 #[cfg(test)]

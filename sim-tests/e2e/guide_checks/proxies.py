@@ -1,18 +1,25 @@
 """Runs the proxy recipes in real web servers, and uses a forum through each of them."""
 
+import json
 import shlex
 import signal
+import socket
+import ssl
 from collections.abc import Callable
+from contextlib import ExitStack
 from pathlib import Path
 
-from system import eventually, free_ports, require
+from system import DEADLINE_S, eventually, free_ports, require
 
 from .blocks import Guides
 from .servers import FORUM, LocalSystem
 from .shell import Shell
 
 PAGE = "docs/operators/proxies.md"
-APACHE_MODULES = "mpm_event authz_core socache_shmcb ssl headers proxy proxy_http".split()
+APACHE_MODULES = "authz_core env socache_shmcb ssl headers proxy proxy_http".split()
+# More than the 150 workers of Debian's Apache.
+OPEN_CHATS = 155
+GIF = bytes.fromhex("47494638396101000100800000000000ffffff2c00000000010001000002024401003b")
 
 
 def serve_through_proxies(guides: Guides, shell: Shell) -> None:
@@ -23,15 +30,17 @@ def serve_through_proxies(guides: Guides, shell: Shell) -> None:
         " -addext subjectAltName=DNS:localhost -keyout privkey.pem -out fullchain.pem"
     )
     shell.examples["/etc/nginx/"] = f"{shell.folder}/"
-    servers: list[Callable[[Guides, Shell], None]] = [nginx, caddy, apache]
+    (shell.folder / "pixel.gif").write_bytes(GIF)
+    servers: list[Callable[[Guides, Shell], None]] = [nginx, caddy, apache_event, apache_prefork]
     for server in servers:
         server(guides, shell)
 
 
 def nginx(guides: Guides, shell: Shell) -> None:
-    host_port, site_port = free_ports(2)
+    host_port, site_port, outer_port, inner_port = free_ports(4)
     shell.examples["listen 443"] = f"listen 127.0.0.1:{host_port}"
     temporary = "".join(f"{kind}_temp_path nginx-{kind};" for kind in "client_body proxy fastcgi uwsgi scgi".split())
+    folder = guides.one(PAGE, "rewrite ^/loop-server/")
     config = f"""
         daemon off; master_process off; pid nginx.pid; events {{}}
         http {{
@@ -39,13 +48,22 @@ def nginx(guides: Guides, shell: Shell) -> None:
             {guides.one(PAGE, "grpc_pass")}
             server {{
                 listen 127.0.0.1:{site_port} ssl; ssl_certificate fullchain.pem; ssl_certificate_key privkey.pem;
-                {guides.one(PAGE, "rewrite ^/loop-server/")}
+                {folder}
+            }}
+            server {{
+                listen 127.0.0.1:{outer_port} ssl; ssl_certificate fullchain.pem; ssl_certificate_key privkey.pem;
+                {folder.replace("127.0.0.1:8080", f"127.0.0.1:{inner_port}")}
+            }}
+            server {{
+                listen 127.0.0.1:{inner_port};
+                {guides.one(PAGE, "$proxy_add_x_forwarded_for")}
             }}
         }}"""
     shell.start(f"exec nginx -e stderr -p {shell.folder} -c {shell.write('nginx.conf', config)}")
     certificate = shell.folder / "fullchain.pem"
     Client(shell, host_port, "", certificate).check(grpc=True)
     Client(shell, site_port, "/loop-server", certificate).check(grpc=False)
+    Client(shell, outer_port, "/loop-server", certificate).check(grpc=False)
 
 
 def caddy(guides: Guides, shell: Shell) -> None:
@@ -58,13 +76,29 @@ def caddy(guides: Guides, shell: Shell) -> None:
     Client(shell, port, "", shell.folder / ".local/share/caddy/pki/authorities/local/root.crt").check(grpc=True)
 
 
-def apache(guides: Guides, shell: Shell) -> None:
+def apache_event(guides: Guides, shell: Shell) -> None:
+    client = apache(guides, shell, "mpm_event")
+    client.check(grpc=False)
+    streams = client.count_streams_among_open_chats()
+    require(0 < streams <= 6 * 8, f"Apache serves {streams} streams")
+
+
+def apache_prefork(guides: Guides, shell: Shell) -> None:
+    client = apache(guides, shell, "mpm_prefork")
+    eventually(client.read)
+    client.share_image()
+    streams = client.count_streams_among_open_chats()
+    require(streams == 0, f"Apache serves {streams} streams")
+
+
+def apache(guides: Guides, shell: Shell, mpm: str) -> "Client":
     [port] = free_ports(1)
-    modules = "\n".join(f"LoadModule {name}_module /usr/lib/apache2/modules/mod_{name}.so" for name in APACHE_MODULES)
+    modules = "\n".join(f"LoadModule {name}_module /usr/lib/apache2/modules/mod_{name}.so" for name in [mpm, *APACHE_MODULES])
     config = f"""
         {modules}
         ServerName localhost
-        PidFile apache.pid
+        PidFile {mpm}.pid
+        MaxRequestWorkers 150
         DefaultRuntimeDir .
         ErrorLog apache.log
         Listen 127.0.0.1:{port}
@@ -74,8 +108,8 @@ def apache(guides: Guides, shell: Shell) -> None:
             SSLCertificateKeyFile privkey.pem
             {guides.one(PAGE, "ProxyPass")}
         </VirtualHost>"""
-    shell.start(f"exec apache2 -X -d {shell.folder} -f {shell.write('apache.conf', config)}", signal.SIGKILL)
-    Client(shell, port, "/loop-server", shell.folder / "fullchain.pem").check(grpc=False)
+    shell.start(f"exec apache2 -DFOREGROUND -d {shell.folder} -f {shell.write(f'{mpm}.conf', config)}", signal.SIGTERM)
+    return Client(shell, port, "/loop-server", shell.folder / "fullchain.pem")
 
 
 class Client:
@@ -83,6 +117,7 @@ class Client:
 
     def __init__(self, shell: Shell, port: int, folder: str, authority: Path) -> None:
         self.shell, self.base = shell, f"https://localhost:{port}{folder}"
+        self.port, self.folder, self.authority = port, folder, authority
         self.curl = f"curl --silent --show-error --fail-with-body --no-buffer --include --ipv4 --cacert {authority}"
         self.text = f"through-port-{port}"
         self.forum = f"passcode={FORUM}&ses={str(port).ljust(26, 'a')}"
@@ -91,14 +126,37 @@ class Client:
         return f"{self.curl} {shlex.join(flags)} {shlex.quote(self.base + path)}"
 
     def check(self, grpc: bool) -> None:
-        eventually(lambda: self.shell.run(self.command(f"/search-chat.php?{self.forum}")))
+        eventually(self.read)
         self.post_while_watching()
         self.shell.run(self.command(f"/search-chat.php?{self.forum}&records=25"), self.text)
         # The cookie is secure only if X-Forwarded-Proto has arrived.
         self.shell.run(self.command(f"/search-secure.php?uniqueFeedbackId={FORUM}"), r"(?i)set-cookie:.*; Secure")
         self.open_websocket()
+        self.share_image()
         if grpc:
             self.read_by_grpc()
+
+    def read(self) -> str:
+        return self.shell.run(self.command(f"/search-chat.php?{self.forum}"))
+
+    def share_image(self) -> None:
+        upload = self.command(f"/upload-photo.php?{self.forum}", "--form", "fileToUpload=@pixel.gif")
+        url = json.loads(eventually(lambda: self.shell.run(upload, '"url":"')).splitlines()[-1])["url"]
+        require(url.startswith(f"{self.base}/images/"), f"an image uploaded to {self.base} is at {url}")
+        self.shell.run(self.command(url.removeprefix(self.base), "--head"), "(?i)content-type: image/jpeg")
+
+    def count_streams_among_open_chats(self) -> int:
+        """Keeps many chats open, and requires that each is answered and that the site still works."""
+        tls, streams = ssl.create_default_context(cafile=self.authority), 0
+        with ExitStack() as chats:
+            for number in range(OPEN_CHATS):
+                plain = socket.create_connection(("127.0.0.1", self.port), DEADLINE_S)
+                chat = chats.enter_context(tls.wrap_socket(plain, server_hostname="localhost"))
+                path = f"{self.folder}/watch?passcode={FORUM}&ses={number:a>26}"
+                chat.sendall(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+                streams += chat.recv(4096).startswith(b"HTTP/1.1 200")
+            self.read()
+        return streams
 
     def post_while_watching(self) -> None:
         # A proxy that buffers would hold the events back.
@@ -112,9 +170,9 @@ class Client:
     def open_websocket(self) -> None:
         headers = ["Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13", f"Sec-WebSocket-Key: {'A' * 22}=="]
         flags = [word for header in headers for word in ("--header", header)]
-        socket = self.shell.start(self.command(f"/assist?{self.forum}", "--http1.1", *flags))
-        socket.wait_for(r"HTTP/1.1 101")
-        socket.stop()
+        websocket = self.shell.start(self.command(f"/assist?{self.forum}", "--http1.1", *flags))
+        websocket.wait_for(r"HTTP/1.1 101")
+        websocket.stop()
 
     def read_by_grpc(self) -> None:
         read_request = b"\x0a" + bytes([len(FORUM)]) + FORUM.encode()

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import http from 'node:http';
 import { Client, GENERATIONS, HUBS, TRANSPORTS, closeAll, please, until } from './clients.mjs';
+import { rejections } from './rejections.mjs';
 import { storm } from './storm.mjs';
 
 const TEXT = 'naïve Zoë says "hi" 😀 \u2028 <b>';
@@ -301,6 +302,7 @@ await everyGeneration();
 await tabs();
 await names();
 await nonsense();
+await rejections();
 await much();
 await door();
 await balanced();

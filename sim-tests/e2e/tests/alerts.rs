@@ -85,7 +85,7 @@ async fn alerts_are_silent_while_all_is_well_and_each_fault_is_shown_by_its_own(
     println!("the board shows everything, and no alert fires");
 
     a_peer_lies(&system).await?;
-    mail_is_refused(&system, &prometheus).await?;
+    mail_is_refused(&system).await?;
     there_is_no_room_for_another_forum(&system).await?;
     told(&prometheus, &["LoopPeerBrokeRule", "LoopMailRefused", "LoopNearlyFull"]).await;
 
@@ -137,16 +137,9 @@ async fn a_peer_lies(system: &System) -> Result<()> {
 }
 
 /// Whoever signs up is sent one.
-async fn mail_is_refused(system: &System, prometheus: &Prometheus) -> Result<()> {
+async fn mail_is_refused(system: &System) -> Result<()> {
     let hub = system.hub(0);
     eventually("an account", SEEN_WITHIN, || signs_up(&hub)).await;
-    // The first time a counter is seen is no increase.
-    eventually("counted", SEEN_WITHIN, || async {
-        let refused = prometheus.ask("loop_mails_total{outcome=\"refused\"}").await;
-        let refused = refused.map_err(|error| error.to_string())?;
-        expect::ensure(!refused.is_empty(), || "no mail was refused".to_owned())
-    })
-    .await;
     for _ in 0..MAILS {
         signs_up(&hub).await.map_err(anyhow::Error::msg)?;
     }

@@ -33,6 +33,9 @@ pub enum About {
 }
 
 impl About {
+    /// Every value of [`Self::kind`].
+    pub const KINDS: [&str; 3] = ["password", "address", "message"];
+
     /// What such mails are called in logs and metrics.
     pub fn kind(&self) -> &'static str {
         match self {

@@ -51,6 +51,8 @@ const CLAIMS_MAX: usize = 3;
 const PACE: Pace = Pace { burst: 5, every: Duration::from_secs(720) };
 /// Accounts whose mails are counted.
 const PACES_MAX: usize = 65_536;
+/// How long status reports a refused mail, unless the server accepts another one.
+const REFUSAL_SHOWN: Duration = Duration::from_secs(3600);
 
 /// What mail is sent with.
 pub struct MailerParts {
@@ -82,6 +84,8 @@ pub struct Mailer {
     under_way: Mutex<()>,
     /// Why the mail server could not be reached, unless it was since then.
     away: parking_lot::Mutex<Option<String>>,
+    /// When and why the mail server has refused a mail, unless it has accepted one since.
+    refused: parking_lot::Mutex<Option<(Instant, String)>>,
     shutdown: CancellationToken,
 }
 
@@ -122,6 +126,10 @@ impl Mailer {
     pub fn new(parts: MailerParts) -> Arc<Self> {
         let MailerParts { config, links, raft, log, windows, io, shutdown } = parts;
         let public_url = links.public_url().to_owned();
+        // An alert uses these, and Prometheus does not count the first value of a series as an increase.
+        for kind in About::KINDS {
+            counter!("loop_mails_total", "kind" => kind, "outcome" => "refused").increment(0);
+        }
         Arc::new(Self {
             raft,
             readers: Readers { log: log.clone(), windows, public_url },
@@ -131,6 +139,7 @@ impl Mailer {
             paces: Buckets::new(PACES_MAX),
             under_way: Mutex::new(()),
             away: parking_lot::Mutex::default(),
+            refused: parking_lot::Mutex::default(),
             shutdown,
         })
     }
@@ -161,14 +170,19 @@ impl Mailer {
         let _ = timeout(within, self.under_way.lock()).await;
     }
 
-    /// What operators are told while the mail server cannot be reached.
+    /// What operators are told while the mail server cannot be reached, or refuses mail.
     pub fn problem(&self) -> Option<String> {
-        self.away.lock().as_ref().map(|why| {
-            format!(
+        if let Some(why) = &*self.away.lock() {
+            return Some(format!(
                 "this hub sends no mail, because it cannot reach the mail server ({why}): look at --smtp-url; `loop-hub doctor` tries \
                  the way there"
-            )
-        })
+            ));
+        }
+        let (_, why) = self.refused.lock().clone().filter(|(at, _)| at.elapsed() < REFUSAL_SHOWN)?;
+        Some(format!(
+            "the mail server has refused the latest mail ({why}): check the login in --smtp-url and the sender in \
+             --mail-from; the server's log shows whether only the recipient was wrong"
+        ))
     }
 
     /// Finds out what is due.
@@ -295,6 +309,7 @@ impl Mailer {
         match conversation.hand_over(&letter).await {
             Outcome::Sent => {
                 note(kind, "sent", "");
+                *self.refused.lock() = None;
                 return true;
             }
             Outcome::Later(why) if desk.again.len() < AGAIN_MAX => {
@@ -303,7 +318,10 @@ impl Mailer {
                 due.pause *= 2;
                 desk.again.push_back(due);
             }
-            Outcome::Later(why) | Outcome::Refused(why) => note(kind, "refused", &why),
+            Outcome::Later(why) | Outcome::Refused(why) => {
+                note(kind, "refused", &why);
+                *self.refused.lock() = Some((Instant::now(), why));
+            }
             Outcome::Unknown => note(kind, "unknown", ""),
         }
         false

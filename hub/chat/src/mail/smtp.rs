@@ -11,6 +11,7 @@ use lettre::{
         extension::ClientId,
     },
 };
+use loop_net::tls::is_this_machine;
 use tokio::time::timeout;
 
 use crate::config::{Encryption, MailServer};
@@ -66,14 +67,30 @@ impl Conversation {
 
 async fn connect(server: &MailServer, name: &str) -> Result<AsyncSmtpConnection, Error> {
     let hello = ClientId::Domain(name.to_owned());
-    let tls = || TlsParameters::new(server.host.clone());
-    let from_the_start = if server.encryption == Encryption::FromTheStart { Some(tls()?) } else { None };
+    let verified = || TlsParameters::new(server.host.clone());
     let address = (server.host.as_str(), server.port);
-    let mut connection =
-        AsyncSmtpConnection::connect_tokio1(address, Some(CONNECTED_WITHIN), &hello, from_the_start, None)
-            .await?;
-    if server.encryption == Encryption::StartTls {
-        connection.starttls(tls()?, &hello).await?;
+    let open = |tls| AsyncSmtpConnection::connect_tokio1(address, Some(CONNECTED_WITHIN), &hello, tls, None);
+    let from_the_start = if server.encryption == Encryption::FromTheStart { Some(verified()?) } else { None };
+    let mut connection = open(from_the_start).await?;
+    match server.encryption {
+        Encryption::StartTls => connection.starttls(verified()?, &hello).await?,
+        Encryption::None if connection.can_starttls() => {
+            // Local servers mostly have self-signed certificates, and plain text would be accepted anyway.
+            let any = TlsParameters::builder(server.host.clone())
+                .dangerous_accept_invalid_certs(true)
+                .dangerous_accept_invalid_hostnames(true)
+                .build()?;
+            if let Err(error) = connection.starttls(any, &hello).await {
+                tracing::warn!(why = reason(&error), "STARTTLS has failed, so mail is sent unencrypted");
+                connection = open(None).await?;
+            }
+        }
+        Encryption::None | Encryption::FromTheStart => {}
+    }
+    if !connection.is_encrypted()
+        && !is_this_machine(&format!("{}:{}", server.host.to_lowercase(), server.port))
+    {
+        tracing::warn!("mail with password links goes to another machine unencrypted (--insecure-plaintext)");
     }
     if let Some((user, password)) = &server.login {
         let login = Credentials::new(user.clone(), password.expose().to_owned());

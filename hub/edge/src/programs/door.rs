@@ -46,6 +46,11 @@ pub fn overloaded() -> Response<AnswerBody> {
     refusal(status::unserved(&CallError::Overloaded))
 }
 
+/// The answer to a call of a service that this port does not have.
+pub fn unknown_service() -> Response<AnswerBody> {
+    refusal(Status::unimplemented("this port serves only loop.p2p.v1.ForumService"))
+}
+
 fn refusal(status: Status) -> Response<AnswerBody> {
     status.into_http::<Body>().map(AnswerBody::from)
 }

@@ -6,6 +6,7 @@
 mod asked;
 mod door;
 mod events;
+pub mod reflection;
 mod service;
 mod status;
 #[cfg(test)]
@@ -13,6 +14,6 @@ mod tests;
 pub mod web;
 
 pub use asked::{Way, accept_forum_key};
-pub use door::{answer, is_call, malformed, overloaded};
+pub use door::{answer, is_call, malformed, overloaded, unknown_service};
 pub use service::{ForumRpc, ForumServer};
 pub use status::class;

@@ -8,13 +8,13 @@ use serde::{
 };
 use serde_json::value::RawValue;
 
-use super::{name::UserName, packet::event_for_client};
+use super::{name::UserName, packet::event_for_client, rejection::Rejection};
 
 /// Longest message, bytes of JSON.
 pub const MESSAGE_BYTES_MAX: usize = 32 * 1024;
 
 /// Most fields of a message.
-const FIELDS_MAX: usize = 256;
+pub(super) const FIELDS_MAX: usize = 256;
 
 /// A message.
 #[derive(Clone, Debug)]
@@ -29,7 +29,7 @@ pub struct Message {
 }
 
 /// How deep its fields may nest: readers that call themselves for each level must not run out of stack.
-const DEPTH_MAX: usize = 32;
+pub(super) const DEPTH_MAX: usize = 32;
 
 /// Why a message was not taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,19 +40,44 @@ pub enum Refused {
     TooLong,
 }
 
+impl From<Rejection> for Refused {
+    fn from(rejection: Rejection) -> Self {
+        if rejection == Rejection::MessageTooLong { Self::TooLong } else { Self::Malformed }
+    }
+}
+
 impl Message {
-    /// Reads what a client or another hub has sent.
+    /// Like [`Self::parse`], with a coarser error.
     pub fn read(json: &str) -> Result<Self, Refused> {
-        if json.len() > MESSAGE_BYTES_MAX {
-            return Err(Refused::TooLong);
+        Ok(Self::parse(json)?)
+    }
+
+    /// Reads what a client has sent.
+    pub fn parse(json: &str) -> Result<Self, Rejection> {
+        Self::parse_within(json, MESSAGE_BYTES_MAX, FIELDS_MAX)
+    }
+
+    /// Reads what another hub has sent. That hub may have added `forwarded` to a message at the limits.
+    pub fn parse_forwarded(json: &str) -> Result<Self, Rejection> {
+        Self::parse_within(json, MESSAGE_BYTES_MAX + r#","forwarded":true"#.len(), FIELDS_MAX + 1)
+    }
+
+    fn parse_within(json: &str, bytes_max: usize, fields_max: usize) -> Result<Self, Rejection> {
+        if json.len() > bytes_max {
+            return Err(Rejection::MessageTooLong);
         }
-        let Fields(fields) = serde_json::from_str(json).map_err(|_| Refused::Malformed)?;
+        let Fields(fields) = serde_json::from_str(json).map_err(|_| Rejection::InvalidMessage)?;
+        if fields.len() > fields_max {
+            return Err(Rejection::TooManyFields);
+        }
         if depth(json) > DEPTH_MAX {
-            return Err(Refused::Malformed);
+            return Err(Rejection::TooDeep);
         }
         // Of a name that is there twice JavaScript takes the last.
         let field = |name| fields.iter().rev().find(|(key, _)| key == name).map(|(_, value)| *value);
-        let name = |field: Option<&RawValue>| field.and_then(UserName::of_json).ok_or(Refused::Malformed);
+        let name = |field: Option<&RawValue>| {
+            field.and_then(UserName::of_json).ok_or_else(|| Rejection::of_name(field))
+        };
         Ok(Self {
             from: name(field("from"))?,
             to: name(field("to"))?,
@@ -102,9 +127,6 @@ impl<'de> Deserialize<'de> for Fields<'de> {
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
                 let mut fields = Vec::new();
                 while let Some((key, value)) = map.next_entry::<String, &'de RawValue>()? {
-                    if fields.len() == FIELDS_MAX {
-                        return Err(serde::de::Error::custom("too many fields"));
-                    }
                     fields.push((Cow::Owned(key), value));
                 }
                 Ok(Fields(fields))

@@ -59,6 +59,12 @@ pub fn is_for(namespace: &str, packet: &str) -> bool {
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([',', '?']))
 }
 
+/// The namespace of an event that announces binary attachments; `None` for any other packet.
+pub fn binary_event_namespace(packet: &str) -> Option<&str> {
+    let (_attachments, rest) = packet.strip_prefix('5')?.split_once('-')?;
+    Some(if rest.starts_with('/') { rest.split([',', '?']).next()? } else { DEFAULT })
+}
+
 fn event(payload: &str) -> Result<Packet<'_>, Malformed> {
     let parts: Vec<&RawValue> = serde_json::from_str(payload).map_err(|_| Malformed)?;
     let name = parts.first().ok_or(Malformed)?.get();

@@ -8,6 +8,12 @@ use super::clients::ClientId;
 /// Most leaves of a tree.
 pub const TREE_LEAVES_MAX: u32 = 1 << 20;
 
+/// Most broadcasts and trees at once.
+pub(super) const OPERATIONS_MAX: usize = 8;
+
+/// Most unicasts at once. A status lists each of them, and must fit into one answer to a client that polls.
+pub(super) const UNICASTS_MAX: usize = 256;
+
 /// Longest part of an unknown client's name that is told back, characters.
 const NAME_SHOWN: usize = 64;
 

@@ -12,15 +12,12 @@ use super::{
     clients::{Choose, ClientId, Clients},
     messages::{Branch, OperationId, Poke, PokeBack, PokeId},
     operation::{Kind, Lost, Node, Operation},
-    order::{Order, Pairs, Refused, TREE_LEAVES_MAX},
+    order::{OPERATIONS_MAX, Order, Pairs, Refused, TREE_LEAVES_MAX, UNICASTS_MAX},
     status,
 };
 
 /// How long a client may take to answer. After that it counts as gone.
 pub const ANSWER_WITHIN: Duration = Duration::from_secs(30);
-
-/// Most operations at once.
-const OPERATIONS_MAX: usize = 8;
 
 /// What a server allows: one that also serves others allows less.
 #[derive(Clone, Copy, Debug)]
@@ -147,8 +144,10 @@ impl Storm {
 
     fn begin(&mut self, by: ClientId, json: Option<&str>, choose: Choose<'_>) -> Result<(), Refused> {
         let (order, pairs) = Order::read(json)?;
-        let running = self.operations.values().filter(|operation| !operation.is_done).count();
-        if running >= OPERATIONS_MAX {
+        let is_unicast = matches!(order, Order::Unicast(_));
+        let running = self.operations.values().filter(|operation| !operation.is_done);
+        let alike = running.filter(|operation| matches!(operation.kind, Kind::Unicast(_)) == is_unicast);
+        if alike.count() >= if is_unicast { UNICASTS_MAX } else { OPERATIONS_MAX } {
             return Err(Refused::Busy);
         }
         let kind = match order {

@@ -239,6 +239,18 @@ fn no_more_than_a_few_operations_run_at_once() {
     assert_eq!(world.told.len(), 9);
 }
 
+#[test]
+fn unicasts_have_a_limit_of_their_own() {
+    let mut world = World::of(1);
+    (0..128).for_each(|_| world.initiate(json!({"type": "unicast"})));
+    (0..8).for_each(|_| world.initiate(json!({"type": "broadcast"})));
+    (0..128).for_each(|_| world.initiate(json!({"type": "unicast"})));
+    assert_eq!((world.sent, world.told.len()), (264, 0));
+    world.initiate(json!({"type": "unicast"}));
+    let message = world.told[0]["error"]["message"].as_str().unwrap();
+    assert!(message.starts_with("the limit is 8 broadcasts and trees, and 256 unicasts"), "{message}");
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
 

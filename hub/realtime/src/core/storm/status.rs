@@ -12,7 +12,7 @@ use super::{
     clients::ClientId,
     messages::OperationId,
     operation::{Answer, Kind, Lost, Operation},
-    order::{Pairs, Refused, TREE_LEAVES_MAX},
+    order::{OPERATIONS_MAX, Pairs, Refused, TREE_LEAVES_MAX, UNICASTS_MAX},
 };
 
 /// Microseconds as milliseconds.
@@ -172,7 +172,12 @@ pub fn refused(why: &Refused) -> String {
             &format!("trees have {most} leaves at most here: `loop-storm serve` takes larger ones"),
         ),
         Refused::NoClients => error("no_clients", "connect a client first; a monitor is none"),
-        Refused::Busy => error("busy", "too many operations are running: wait until one has ended"),
+        Refused::Busy => error(
+            "busy",
+            &format!(
+                "the limit is {OPERATIONS_MAX} broadcasts and trees, and {UNICASTS_MAX} unicasts, at once: wait until one has ended"
+            ),
+        ),
         Refused::UnknownClient(name) => {
             let error = error("unknown_client", "no client is connected under this id; a monitor is none");
             let unicast = json!({"clientId": name, "pingDelay": null, "rtt": null, "error": error});
