@@ -85,6 +85,10 @@ elif [ "$wanted" != build ] && [ "$wanted" != dist ]; then
     if [ ! -x /usr/sbin/ip ]; then need ip iproute2; fi
     if [ ! -x /usr/sbin/mariadbd ]; then need mariadbd mariadb-server; fi
     need mariadb-dump mariadb-client
+    # What people compress dumps with.
+    need bzip2 bzip2
+    need zip zip
+    need zstd zstd
     need_php
     # The commands and proxy recipes of the guides.
     need curl curl

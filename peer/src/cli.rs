@@ -8,6 +8,7 @@ use std::{
 use anyhow::Context;
 use clap::{Args, Parser, Subcommand};
 use loop_peer::{
+    backend::embedded::TextEncoding,
     backend::embedded::is_in_use,
     config::Flags,
     identity::Identity,
@@ -76,23 +77,14 @@ pub enum Command {
     Export(Export),
     /// Read forums from a file, or from a dump of an AtomJump server.
     ///
-    /// The file was written by `export`, or it is a dump of AtomJump's tables, with any number of forums: by
-    /// mariadb-dump --no-create-info --skip-triggers, or by phpMyAdmin. From a folder, all SQL files are
-    /// read. The command lists what it leaves out, and why. If it is interrupted, run it again; it may read
-    /// the same forums twice. It changes this data folder only: to bring the forums into a running group,
-    /// use `export --for-hubs` next. The peer must be stopped. Exit code 3: rows were left out because their
-    /// text is not valid UTF-8; export the database again as UTF-8.
-    Import {
-        /// The file, or a folder of such files.
-        file: PathBuf,
-        /// Time zone of the dumped server, because its dates are local: a name (Europe/Berlin) or an offset
-        /// from UTC (+02:00). Files of `export` do not need it [default: UTC].
-        #[arg(long, value_name = "ZONE", allow_hyphen_values = true)]
-        time_zone: Option<Zone>,
-        /// What was read, as JSON.
-        #[arg(long)]
-        json: bool,
-    },
+    /// The file was written by `export`, or it is an SQL dump of AtomJump's tables, with any number of
+    /// forums: by mariadb-dump, mysqldump, phpMyAdmin or Adminer. It may be compressed, or in a zip or tar
+    /// archive. From a folder, all SQL files are read, after its SHA256SUMS has been verified. The command
+    /// lists what it leaves out, and why. If it is interrupted, run it again; it may read the same forums
+    /// twice. It changes this data folder only: to bring the forums into a running group, use `export
+    /// --for-hubs` next. The peer must be stopped. Exit code 3: rows were left out because their text is not
+    /// valid UTF-8; export the database again as UTF-8, or use --encoding.
+    Import(Import),
     /// Let your own AtomJump server process what is written in forums.
     ///
     /// That is its PHP with MySQL or MariaDB. Run `install` once, then run the peer with --backend php.
@@ -137,6 +129,29 @@ pub struct Export {
     #[arg(long, value_name = "PATH")]
     pub out: Option<PathBuf>,
     /// What was written, as JSON.
+    #[arg(long)]
+    pub json: bool,
+}
+
+/// What `import` reads, and how.
+#[derive(Debug, clap::Args)]
+pub struct Import {
+    /// The file, or a folder or archive of such files.
+    pub file: PathBuf,
+    /// Time zone of the dumped server, because its dates are local: a name (Europe/Berlin) or an offset
+    /// from UTC (+02:00). Files of `export` do not need it [default: UTC].
+    #[arg(long, value_name = "ZONE", allow_hyphen_values = true)]
+    pub time_zone: Option<Zone>,
+    /// The database to read, if the dump has several with AtomJump's tables.
+    #[arg(long, value_name = "NAME")]
+    pub database: Option<String>,
+    /// The file's encoding, such as windows-1252, if it is neither UTF-8, UTF-16 nor what the dump says.
+    #[arg(long, value_name = "NAME")]
+    pub encoding: Option<TextEncoding>,
+    /// Repair UTF-8 that was encoded twice, by latin1 columns or by PowerShell.
+    #[arg(long)]
+    pub repair_text: bool,
+    /// What was read, as JSON.
     #[arg(long)]
     pub json: bool,
 }

@@ -7,25 +7,24 @@ use std::{
     fs::{self, File},
     io::{self, IsTerminal, Write},
     path::{Path, PathBuf},
-    sync::atomic::{AtomicUsize, Ordering},
 };
 
 use anyhow::{Context, anyhow, ensure};
 use data_encoding::HEXLOWER;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use loop_peer::{
-    backend::{
-        Backend, InstallError, Progress, Scope,
-        embedded::{EmbeddedBackend, EmbeddedConfig, ForHubs, Imported, LeftOut, People, WatchImport},
+use loop_peer::backend::{
+    Backend, InstallError, Progress, Scope,
+    embedded::{
+        EmbeddedBackend, EmbeddedConfig, ForHubs, ImportFailure, ImportOptions, ImportOutcome, Imported,
+        LeftOut, People, WatchImport,
     },
-    zone::Zone,
 };
 use loop_proto::{
     ids::{ForumId, ForumKey, typed},
     import_file::PEOPLE,
 };
 
-use crate::cli::Export;
+use crate::cli::{Export, Import};
 
 /// What is said of a dump if nobody has said where its server was.
 const READ_AS_UTC: &str = "dates were read as UTC; if the server's clock was set to another time zone, import again with --time-zone";
@@ -165,29 +164,35 @@ fn write<T>(
 
 /// Makes rows of the folder of a file with a forum or many, or of a folder of such files; what is printed, and whether all texts could be
 /// read.
-pub fn import(dir: &Path, from: &Path, zone: Option<Zone>, json: bool) -> anyhow::Result<(String, bool)> {
-    let files = files_of(from).with_context(|| format!("cannot read {}", from.display()))?;
-    // The backup of a group without forums. Its people come with `export --people`.
-    let has_only_people = files.is_empty() && from.join(PEOPLE).exists();
-    ensure!(has_only_people || !files.is_empty(), "there is no file of SQL in {}", from.display());
+pub fn import(dir: &Path, what: Import) -> anyhow::Result<(String, bool)> {
+    let Import { file: from, time_zone, database, encoding, repair_text, json } = what;
+    fs::metadata(&from).with_context(|| format!("cannot read {}", from.display()))?;
+    let mut options = ImportOptions::default();
+    options.zone = time_zone.unwrap_or_default();
+    (options.database, options.encoding, options.repair_text) = (database, encoding, repair_text);
     let backend = open(dir)?;
-    let bytes = files.iter().map(|(_, bytes)| bytes).sum();
-    let mut watched = Watched { bar: bar(bytes, "reading"), before: 0, done: AtomicUsize::new(0) };
-    let taken = import_all(&backend, &files, zone.unwrap_or_default(), &mut watched);
-    watched.bar.finish_and_clear();
-    let taken = taken?;
+    let watched = Watched(bar(1, "reading"));
+    let taken = backend.import_with(&from, &options, &watched);
+    watched.0.finish_and_clear();
+    let taken = taken.map_err(explain)?;
     backend.close();
+    // The backup of a group without forums. Its people come with `export --people`.
+    let has_only_people = taken.files == 0 && from.join(PEOPLE).exists();
+    ensure!(has_only_people || taken.files > 0, "there is no file of SQL in {}", from.display());
     let left_out: Vec<String> =
         taken.left_out.iter().map(|(file, left)| left_out(Some(file), left)).collect();
     let left_out = left_out.concat();
+    // Not among what is printed, which may be JSON for a program.
+    for (file, warning) in &taken.warnings {
+        let _ = writeln!(io::stderr(), "loop-peer: warning: {}: {warning}", file.display());
+    }
     ensure!(
         has_only_people || !taken.forums.is_empty(),
         "there is no forum to take in {}:\n{}",
         from.display(),
         left_out.trim_end()
     );
-    if taken.has_dump && zone.is_none() {
-        // Not among what is printed, which may be JSON for a program.
+    if taken.has_dump && time_zone.is_none() {
         let _ = writeln!(io::stderr(), "loop-peer: {READ_AS_UTC}");
     }
     let is_readable = !taken.left_out.iter().any(|(_, left)| left.is_unreadable());
@@ -195,85 +200,31 @@ pub fn import(dir: &Path, from: &Path, zone: Option<Zone>, json: bool) -> anyhow
     Ok((printed, is_readable))
 }
 
-/// What came of all files.
-#[derive(Default)]
-struct Taken<'a> {
-    forums: Vec<Imported>,
-    /// With the file that it is in.
-    left_out: Vec<(&'a Path, LeftOut)>,
-    /// Whether one of them is the dump of a server.
-    has_dump: bool,
-}
-
-/// The file, or those of SQL in this folder, with their lengths.
-fn files_of(from: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
-    if !from.is_dir() {
-        return Ok(vec![(from.to_path_buf(), fs::metadata(from)?.len())]);
+fn explain(failure: ImportFailure) -> anyhow::Error {
+    let file = failure.file.display();
+    let what = match failure.error {
+        InstallError::Refused { line: 0, reason } => format!("{file}: {reason}"),
+        InstallError::Refused { line, reason } => format!("{file}, line {line}: {reason}"),
+        error => error.to_string(),
+    };
+    match failure.forums_done {
+        0 => anyhow!("{what}. Nothing was changed"),
+        done => anyhow!("{what}. {done} forums are done; once that is mended run this again, which is safe"),
     }
-    let mut files = Vec::new();
-    for entry in fs::read_dir(from)? {
-        let path = entry?.path();
-        if path.extension().is_some_and(|ending| ending == "sql") {
-            let bytes = fs::metadata(&path)?.len();
-            files.push((path, bytes));
-        }
-    }
-    files.sort();
-    Ok(files)
-}
-
-fn import_all<'a>(
-    backend: &EmbeddedBackend,
-    files: &'a [(PathBuf, u64)],
-    zone: Zone,
-    watched: &mut Watched,
-) -> anyhow::Result<Taken<'a>> {
-    let mut all = Taken::default();
-    for (file, bytes) in files {
-        *watched.done.get_mut() = 0;
-        let report = backend.import(file, zone, watched).map_err(|error| {
-            let what = match error {
-                InstallError::Refused { line: 0, reason } => format!("{}: {reason}", file.display()),
-                InstallError::Refused { line, reason } => {
-                    format!("{}, line {line}: {reason}", file.display())
-                }
-                error => error.to_string(),
-            };
-            match all.forums.len() + watched.done.load(Ordering::Relaxed) {
-                0 => anyhow!("{what}. Nothing was changed"),
-                done => {
-                    anyhow!(
-                        "{what}. {done} forums are done; once that is mended run this again, which is safe"
-                    )
-                }
-            }
-        })?;
-        all.has_dump |= report.is_dump;
-        all.forums.extend(report.forums);
-        all.left_out.extend(report.left_out.into_iter().map(|left| (file.as_path(), left)));
-        watched.before += bytes;
-    }
-    Ok(all)
 }
 
 /// Shows on a bar how far an import is.
-struct Watched {
-    bar: ProgressBar,
-    /// Bytes of files that were read before this one.
-    before: u64,
-    /// Forums of this one.
-    done: AtomicUsize,
-}
+struct Watched(ProgressBar);
 
 impl WatchImport for Watched {
     fn progress(&self, progress: Progress) {
-        self.bar.set_position(self.before + progress.bytes_done);
+        self.0.set_length(progress.bytes_total);
+        self.0.set_position(progress.bytes_done);
     }
 
     fn forum(&self, forum: ForumId, done: usize, all: usize) {
-        self.done.store(done, Ordering::Relaxed);
         let place = if all > 1 { format!(", {} of {all}", done + 1) } else { String::new() };
-        self.bar.set_message(format!("importing {forum}{place}"));
+        self.0.set_message(format!("importing {forum}{place}"));
     }
 }
 
@@ -302,7 +253,7 @@ fn left_out(file: Option<&Path>, left: &LeftOut) -> String {
     format!("left out{of}: {what}{from}: {reason}\n")
 }
 
-fn imported_json(taken: &Taken<'_>) -> String {
+fn imported_json(taken: &ImportOutcome) -> String {
     let forum = |imported: &Imported| {
         serde_json::json!({
             "forum": imported.forum.get(),
@@ -315,6 +266,8 @@ fn imported_json(taken: &Taken<'_>) -> String {
     let mut result = taken.forums.first().map(forum).unwrap_or_default();
     result["forums"] = taken.forums.iter().map(forum).collect();
     result["left_out"] = taken.left_out.iter().map(|(file, left)| left_out_json(Some(file), left)).collect();
+    let warning = |(file, text): &(PathBuf, String)| serde_json::json!({ "file": file.display().to_string(), "text": text });
+    result["warnings"] = taken.warnings.iter().map(warning).collect();
     format!("{result:#}\n")
 }
 

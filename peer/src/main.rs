@@ -80,8 +80,8 @@ fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
             Some(cli::status(dir, &config.limits, php::obstacles(&config)?, json)?)
         }
         Some(Command::Export(export)) => Some(copies::export(dir, export)?),
-        Some(Command::Import { file, time_zone, json }) => {
-            let (printed, is_readable) = copies::import(dir, &file, time_zone, json)?;
+        Some(Command::Import(import)) => {
+            let (printed, is_readable) = copies::import(dir, import)?;
             if !is_readable {
                 code = ExitCode::from(UNREADABLE);
             }

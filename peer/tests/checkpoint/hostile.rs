@@ -462,13 +462,16 @@ fn other_tables_of_a_server_may_have_anything_in_them_and_a_second_atomjump_is_r
     let report = import(whole.as_bytes()).unwrap();
     assert_eq!((report.forums.len(), report.left_out.len(), report.left_out[0].rows), (1, 1, 1));
 
-    // One of another application, which nobody here could execute.
-    let trigger = "DELIMITER $$\nCREATE TRIGGER `t` BEFORE INSERT ON `wp_posts` FOR EACH ROW BEGIN SET @a = 1; END\n$$\n\
+    // A trigger is not executed, so the INSERT in it adds no row.
+    let trigger = "DELIMITER $$\nCREATE TRIGGER `t` BEFORE INSERT ON `wp_posts` FOR EACH ROW BEGIN SET @a = 1;\n\
+                   INSERT INTO `tbl_layer` (`int_layer_id`) VALUES (9); END\n$$\n\
                    DELIMITER ;\n";
     let whole =
         EXPORTED.replacen("CREATE TABLE `tbl_layer`", &format!("{trigger}CREATE TABLE `tbl_layer`"), 1);
+    assert_eq!(import(whole.as_bytes()).unwrap().forums, report.forums);
+    let update = format!("{EXPORTED}UPDATE `tbl_user` SET `var_pass` = '';\n");
     target.refuses(
-        import(whole.as_bytes()).map(drop),
+        import(update.as_bytes()).map(drop),
         None,
         "of this file only tables and their rows are read",
     );

@@ -2,6 +2,10 @@
 //! writes and reads them, and volunteers who mean harm make them.
 
 mod crash;
+mod dump_files;
+mod dump_fixture;
+mod dump_syntax;
+mod dump_tools;
 mod forum;
 mod hostile;
 #[path = "../../../hub/tests/mariadb/mod.rs"]

@@ -26,7 +26,10 @@ use super::{
     AppliedRecord, Backend, BackendError, Digest, Executed, ForumPage, InstallError, Joining, Progress,
     Scope, Work,
 };
-pub use checkpoint::{ForHubs, ImportReport, Imported, LeftOut, People, WatchImport};
+pub use checkpoint::{
+    ForHubs, ImportFailure, ImportOptions, ImportOutcome, ImportReport, Imported, LeftOut, People,
+    TextEncoding, UnknownEncoding, WatchImport,
+};
 use directory::Directory;
 use forums::{ForumView, Forums};
 use joining::JoiningForums;

@@ -12,7 +12,7 @@ use std::{
 
 use bytes::Bytes;
 use data_encoding::HEXLOWER_PERMISSIVE;
-use loop_atomjump::{SUBSCRIPTIONS_MAX, email, import};
+use loop_atomjump::{SUBSCRIPTIONS_MAX, email, import, new_rows::TITLE_CHARS_MAX};
 use loop_proto::{
     ids::{ForumId, ForumKey},
     import_file::{ImportWriter, ROWS_BYTES_MAX},
@@ -31,6 +31,9 @@ use crate::backend::{BackendError, Progress};
 
 /// What a row takes in a piece besides its own bytes, and what it may grow by when all its numbers get more digits; at most.
 const ROW_HEAD_BYTES: usize = 40;
+
+/// Why the end of a forum's text is left out.
+const CUT: &str = "only the end of their title or subscribers' domain, which is longer than hubs allow";
 
 /// What came into a file for hubs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -131,12 +134,13 @@ impl Contents {
         self.users.extend(rows.users_of(row.id)?);
         let subscribers = rows.subscriptions(row.id)?;
         let Access { owner, password_hash } = known.get(&key).cloned().unwrap_or_default();
-        let mut row = import::forum(row);
+        let (whole, mut row) = (row.clone(), import::forum(row));
         row.password_hash = password_hash.or(row.password_hash.take());
         if self.messages == messages && subscribers.is_empty() && row.password_hash.is_none() {
             self.leave_out(Table::Forum, "there is nothing in them; whoever writes there opens them anew", 1);
             return Ok(());
         }
+        self.leave_out(Table::Forum, CUT, u64::from(is_cut(&whole, &row)));
         let too_many = subscribers.len().saturating_sub(SUBSCRIPTIONS_MAX);
         self.leave_out(Table::Subscription, "their forum has more than it can have", too_many as u64);
         self.users.insert(owner);
@@ -220,6 +224,12 @@ impl Contents {
         found.left_out = self.left_out.into_iter().map(left).collect();
         Ok(found)
     }
+}
+
+/// Whether `taken` has less of a text than `whole`, because of a limit.
+fn is_cut(whole: &v1::ForumStored, taken: &v1::ForumStored) -> bool {
+    let is_title_full = taken.title.chars().count() >= TITLE_CHARS_MAX;
+    (is_title_full && taken.title != whole.title) || taken.subscribers_limit != whole.subscribers_limit
 }
 
 /// The account of a user who has an address; or why there will be none. Without a password, the address may be one that somebody else has

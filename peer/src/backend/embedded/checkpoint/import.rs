@@ -4,8 +4,7 @@
 use std::{
     borrow::Cow,
     collections::BTreeSet,
-    fs::File,
-    path::Path,
+    path::{Path, PathBuf},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -13,17 +12,14 @@ use std::{
 };
 
 use loop_proto::ids::ForumId;
-use parking_lot::Mutex;
 
 use super::{
-    super::{
-        EmbeddedBackend,
-        store::{Change, Scratch},
-    },
+    super::{EmbeddedBackend, store::Change},
     digest::digest,
+    dump::{DumpFiles, ImportOptions},
     format::Table,
-    install::{ANOTHERS, NO_FORUM, Watcher, check_end, each_row, length, open, refused},
-    reader::{Content, Reader},
+    install::{Watcher, each_row},
+    staging::{FileFailure, Staged, plan},
     values::NOT_UTF8,
 };
 use crate::{
@@ -75,6 +71,34 @@ pub struct ImportReport {
     pub is_dump: bool,
 }
 
+/// The result of importing a file, a folder or an archive.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ImportOutcome {
+    /// How many files were read.
+    pub files: usize,
+    /// The forums that are in the data folder now.
+    pub forums: Vec<Imported>,
+    /// What is not, with the file that it is in.
+    pub left_out: Vec<(PathBuf, LeftOut)>,
+    /// What may have been read otherwise than the operator expects, with its file.
+    pub warnings: Vec<(PathBuf, String)>,
+    /// Whether one of the files is the dump of a server, whose dates are local.
+    pub has_dump: bool,
+}
+
+/// Why an import has stopped.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct ImportFailure {
+    /// The file or folder that was being read.
+    pub file: PathBuf,
+    /// What went wrong.
+    pub error: InstallError,
+    /// How many forums had been imported before.
+    pub forums_done: usize,
+}
+
 /// Whoever watches an import.
 pub trait WatchImport: Sync {
     /// How far it is with the whole file.
@@ -89,20 +113,6 @@ impl WatchImport for () {
     fn forum(&self, _: ForumId, _: usize, _: usize) {}
 }
 
-/// A file that was read to its end.
-struct Dump {
-    rows: Arc<Mutex<Scratch>>,
-    /// How many there are.
-    count: u64,
-    /// Its forums, ascending.
-    forums: Vec<u32>,
-    /// Those with a message whose id is another forum's here.
-    clashing: BTreeSet<u32>,
-    left_out: Vec<LeftOut>,
-    /// It is not a file of ours.
-    is_servers: bool,
-}
-
 impl EmbeddedBackend {
     /// Makes rows of this folder of a file that comes from outside the group: a checkpoint, or a dump by MariaDB's own tool, whose dates
     /// are `zone`'s. Ids stay as they are, and so do users that are known. A forum is taken whole or not at all, also if the process ends
@@ -113,74 +123,103 @@ impl EmbeddedBackend {
         zone: Zone,
         watch: &dyn WatchImport,
     ) -> Result<ImportReport, InstallError> {
-        let progress = |progress: Progress| watch.progress(progress);
-        let watcher = Watcher { progress: &progress, is_cancelled: &|| false, bytes: length(file)? };
-        let mut dump = self.read_dump(file, zone, &watcher)?;
-        let left_out = std::mem::take(&mut dump.left_out);
-        let mut report = ImportReport { forums: Vec::new(), left_out, is_dump: dump.is_servers };
+        let options = ImportOptions { zone, ..ImportOptions::default() };
+        let outcome = self.import_with(file, &options, watch).map_err(|failure| failure.error)?;
+        let left_out = outcome.left_out.into_iter().map(|(_, left)| left).collect();
+        Ok(ImportReport { forums: outcome.forums, left_out, is_dump: outcome.has_dump })
+    }
+
+    /// Like [`Self::import`], with more options and with warnings. `from` is a file, a folder or an archive.
+    pub fn import_with(
+        &self,
+        from: &Path,
+        options: &ImportOptions,
+        watch: &dyn WatchImport,
+    ) -> Result<ImportOutcome, ImportFailure> {
+        let mut outcome = ImportOutcome::default();
+        match self.import_files(from, options, watch, &mut outcome) {
+            Ok(()) => Ok(outcome),
+            Err(FileFailure { file, error }) => {
+                Err(ImportFailure { file, error, forums_done: outcome.forums.len() })
+            }
+        }
+    }
+
+    fn import_files(
+        &self,
+        from: &Path,
+        options: &ImportOptions,
+        watch: &dyn WatchImport,
+        outcome: &mut ImportOutcome,
+    ) -> Result<(), FileFailure> {
+        let list = DumpFiles::list(from, self.store.scratch_folder("unpacked"))?;
+        outcome.files = list.files.len();
+        let (bytes_total, mut before) = (list.files.iter().map(|file| file.bytes).sum(), 0);
+        let (batches, schema) = plan(from, &list.files, options);
+        for batch in batches {
+            let progress = |part: Progress| {
+                watch.progress(Progress { bytes_done: before + part.bytes_done, bytes_total });
+            };
+            let bytes = batch.files.iter().map(|file| file.bytes).sum();
+            let watcher = Watcher { progress: &progress, is_cancelled: &|| false, bytes };
+            let mut staged = self.stage(&batch, schema.clone(), options, &watcher)?;
+            outcome.has_dump |= !staged.notes.is_empty();
+            for (file, notes) in std::mem::take(&mut staged.notes) {
+                outcome.warnings.extend(notes.warnings.into_iter().map(|warning| (file.clone(), warning)));
+                for ((table, reason), rows) in notes.left_out {
+                    let (table, line) = (table.map(Table::name), Some(rows.line));
+                    let left = LeftOut { forum: None, table, rows: rows.count, line, reason };
+                    outcome.left_out.push((file.clone(), left));
+                }
+            }
+            self.take_all(&staged, batch.name, (watch, &watcher), outcome)
+                .map_err(|error| FileFailure { file: batch.name.to_owned(), error: error.into() })?;
+            before += bytes;
+        }
+        Ok(())
+    }
+
+    /// Takes the staged forums one by one. `name` is their file or folder.
+    fn take_all(
+        &self,
+        dump: &Staged,
+        name: &Path,
+        (watch, watcher): (&dyn WatchImport, &Watcher<'_>),
+        outcome: &mut ImportOutcome,
+    ) -> Result<(), BackendError> {
+        let named = |left| (name.to_owned(), left);
+        let strays = rows_left(Table::Message, dump.strays, "tbl_layer has no row of their forum");
+        outcome.left_out.extend(strays.map(named));
         let written = Arc::new(AtomicU64::new(0));
         let mut concerned = BTreeSet::new();
         let forums = dump.forums.iter().filter_map(|forum| ForumId::new(*forum));
         for (done, forum) in forums.enumerate() {
             watch.forum(forum, done, dump.forums.len());
             let digest = digest::<BackendError>(&dump.rows.lock(), Scope::Forum(forum), || Ok(()))?;
-            if let Some(reason) = self.obstacle(forum.get(), &dump)? {
+            if let Some(reason) = self.obstacle(forum.get(), dump)? {
                 let (rows, reason) = (digest.messages, reason.into());
-                let left = LeftOut { forum: Some(forum), table: None, rows, line: None, reason };
-                report.left_out.push(left);
+                outcome.left_out.push(named(LeftOut {
+                    forum: Some(forum),
+                    table: None,
+                    rows,
+                    line: None,
+                    reason,
+                }));
                 continue;
             }
-            let users = self.take(forum.get(), &dump, &written, &watcher)?;
-            report.forums.push(Imported { forum, digest, users: users.len() as u64 });
+            let users = self.take(forum.get(), dump, &written, watcher)?;
+            outcome.forums.push(Imported { forum, digest, users: users.len() as u64 });
             concerned.extend(users);
         }
         let users = dump.rows.lock().user_ids()?;
         let others = users.iter().filter(|user| !concerned.contains(user)).count() as u64;
-        report.left_out.extend(rows_left(
-            Table::User,
-            others,
-            "they have to do with no forum that was taken",
-        ));
-        Ok(report)
-    }
-
-    fn read_dump(&self, file: &Path, zone: Zone, watcher: &Watcher<'_>) -> Result<Dump, InstallError> {
-        let mut reader = Reader::new(open(file)?, Content::Dump).in_zone(zone);
-        let mut clashing = BTreeSet::new();
-        let (rows, count) = self.read_rows(&mut reader, watcher, &mut |reader, message| {
-            if self.is_anothers(message)? {
-                if reader.marks().begin.is_some() {
-                    reader.refuse(ANOTHERS)?;
-                }
-                clashing.insert(message.forum_id);
-            }
-            Ok(())
-        })?;
-        let left = reader.left_out().iter().map(|((table, reason), rows)| LeftOut {
-            forum: None,
-            table: table.map(Table::name),
-            rows: rows.count,
-            line: Some(rows.line),
-            reason: reason.clone(),
-        });
-        let mut left_out: Vec<LeftOut> = left.collect();
-        let forums = match reader.marks().begin {
-            Some((named, _)) => vec![own_forum(&reader, &rows, named)?],
-            None => {
-                let strays = rows.stray_messages()?;
-                left_out.extend(rows_left(Table::Message, strays, "tbl_layer has no row of their forum"));
-                rows.forum_ids()?
-            }
-        };
-        if forums.is_empty() && left_out.is_empty() {
-            return Err(refused(NO_FORUM));
-        }
-        let is_servers = reader.marks().begin.is_none();
-        Ok(Dump { rows: Arc::new(Mutex::new(rows)), count, forums, clashing, left_out, is_servers })
+        let others = rows_left(Table::User, others, "they have to do with no forum that was taken");
+        outcome.left_out.extend(others.map(named));
+        Ok(())
     }
 
     /// Why a forum cannot be taken.
-    fn obstacle(&self, forum: u32, dump: &Dump) -> Result<Option<&'static str>, BackendError> {
+    fn obstacle(&self, forum: u32, dump: &Staged) -> Result<Option<&'static str>, BackendError> {
         if self.applying.lock().get(forum).is_some() {
             return Ok(Some("the group is sending this forum to this peer"));
         }
@@ -196,7 +235,7 @@ impl EmbeddedBackend {
     fn take(
         &self,
         forum: u32,
-        dump: &Dump,
+        dump: &Staged,
         written: &Arc<AtomicU64>,
         watcher: &Watcher<'_>,
     ) -> Result<Vec<u32>, BackendError> {
@@ -213,16 +252,6 @@ impl EmbeddedBackend {
         self.forget(Some(forum));
         Ok(users)
     }
-}
-
-/// The one forum of a file of ours, which must be what the file says of it.
-fn own_forum(reader: &Reader<File>, rows: &Scratch, named: u32) -> Result<u32, InstallError> {
-    let forum = reader.forum().and_then(ForumId::new).ok_or_else(|| refused(NO_FORUM))?;
-    if forum.get() != named {
-        return Err(refused("the file is of another forum than its first line says"));
-    }
-    check_end(reader, &digest::<BackendError>(rows, Scope::Forum(forum), || Ok(()))?)?;
-    Ok(named)
 }
 
 /// Rows of one table, if there are any.

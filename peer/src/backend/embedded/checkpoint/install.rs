@@ -44,7 +44,7 @@ pub const ANOTHERS: &str = "a message whose id belongs to another forum's";
 static ATTEMPT: AtomicU64 = AtomicU64::new(0);
 
 /// Is shown each message first, and may refuse the file for it.
-type Check<'a> = dyn FnMut(&Reader<File>, &v1::MessageStored) -> Result<(), InstallError> + 'a;
+type Check<'a, R> = dyn FnMut(&Reader<R>, &v1::MessageStored) -> Result<(), InstallError> + 'a;
 
 /// Whoever waits: told of progress, asked whether to go on.
 pub struct Watcher<'a> {
@@ -107,7 +107,7 @@ pub fn each_row<E: From<BackendError>>(
 }
 
 /// Whether the rows that came are those of which a file of ours speaks at its end.
-pub fn check_end(reader: &Reader<File>, digest: &Digest) -> Result<(), InstallError> {
+pub fn check_end(reader: &Reader<impl Read>, digest: &Digest) -> Result<(), InstallError> {
     if let Some((messages, announced)) = &reader.marks().end
         && (*messages, announced) != (digest.messages, &HEXLOWER.encode(&digest.sha256))
     {
@@ -194,8 +194,8 @@ impl EmbeddedBackend {
         })?;
         let scope = match (content, reader.forum().and_then(ForumId::new)) {
             (Content::Directory, _) => Scope::Directory,
-            (Content::Forum(_) | Content::Dump, Some(forum)) => Scope::Forum(forum),
-            (Content::Forum(_) | Content::Dump, None) => return Err(refused(NO_FORUM)),
+            (Content::Forum(_), Some(forum)) => Scope::Forum(forum),
+            (Content::Forum(_), None) => return Err(refused(NO_FORUM)),
         };
         let users = match scope {
             Scope::Forum(forum) => rows.users_of(forum.get())?,
@@ -207,14 +207,13 @@ impl EmbeddedBackend {
     }
 
     /// Reads all rows into a scratch database, which has no key twice, and says how many there are. `check` is shown each message first.
-    pub(super) fn read_rows(
+    pub(super) fn read_rows<R: Read>(
         &self,
-        reader: &mut Reader<File>,
+        reader: &mut Reader<R>,
         watcher: &Watcher<'_>,
-        check: &mut Check<'_>,
+        check: &mut Check<'_, R>,
     ) -> Result<(Scratch, u64), InstallError> {
-        let attempt = ATTEMPT.fetch_add(1, Ordering::Relaxed);
-        let rows = self.store.scratch(&format!("checkpoint-{attempt}"))?;
+        let rows = self.new_scratch()?;
         let mut count = 0_u64;
         while let Some(row) = reader.next_row()? {
             count += 1;
@@ -226,10 +225,15 @@ impl EmbeddedBackend {
                 check(reader, message)?;
             }
             if !rows.add(&row)? {
-                reader.has_twice(&row)?;
+                reader.refuse("a row whose key is there twice")?;
             }
         }
         Ok((rows, count))
+    }
+
+    /// An empty scratch database with a name of its own.
+    pub(super) fn new_scratch(&self) -> Result<Scratch, BackendError> {
+        self.store.scratch(&format!("checkpoint-{}", ATTEMPT.fetch_add(1, Ordering::Relaxed)))
     }
 
     /// Ids are unique over all forums: whether this row would take the place of another forum's.

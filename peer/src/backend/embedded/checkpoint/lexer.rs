@@ -30,6 +30,16 @@ pub enum Stop {
     Io(io::Error),
 }
 
+impl Stop {
+    /// The error of a reader at `line`. Decoders report what is wrong with the content as invalid data.
+    pub fn of(error: io::Error, line: u64) -> Self {
+        match error.kind() {
+            io::ErrorKind::InvalidData => Self::Refused { line, reason: error.to_string().into() },
+            _ => Self::Io(error),
+        }
+    }
+}
+
 /// One piece of the file.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Token {
@@ -47,6 +57,10 @@ pub enum Token {
     Mark(String),
     /// A comment that dumps end with.
     DumpEnd,
+    /// In a dump: the beginning of a line comment.
+    Comment(Vec<u8>),
+    /// In a dump: the beginning of what a server would execute of a `/*! */` comment.
+    Executed(Vec<u8>),
     /// The end of the file.
     End,
 }
@@ -62,13 +76,20 @@ pub struct Lexer<R> {
     plain_backslashes: bool,
     /// It is in a statement that is gone over.
     is_skipping: bool,
+    /// It reads an operator's dump, whose comments and names may be anything that a server accepts.
+    is_dump: bool,
 }
 
 impl<R: Read> Lexer<R> {
     /// At the file's start.
     pub fn new(reader: R) -> Self {
         let (buffer, plain_backslashes, is_skipping) = (Vec::new(), false, false);
-        Self { reader, buffer, at: 0, line: 1, consumed: 0, plain_backslashes, is_skipping }
+        Self { reader, buffer, at: 0, line: 1, consumed: 0, plain_backslashes, is_skipping, is_dump: false }
+    }
+
+    /// At the start of a dump.
+    pub fn for_dump(reader: R) -> Self {
+        Self { is_dump: true, ..Self::new(reader) }
     }
 
     /// Takes note of a value of the file's `sql_mode`: it says how the strings after it are to be read.
@@ -110,14 +131,42 @@ impl<R: Read> Lexer<R> {
     /// The next piece; comments without a meaning are gone over.
     pub fn next(&mut self) -> Result<Token, Stop> {
         loop {
+            match self.next_or_comment()? {
+                Token::Comment(_) | Token::Executed(_) => {}
+                token => return Ok(token),
+            }
+        }
+    }
+
+    /// Takes the rest of the line and its end, and returns its beginning. `None` at the end of the file.
+    pub fn rest_of_line(&mut self) -> Result<Option<Vec<u8>>, Stop> {
+        let mut line = Vec::new();
+        loop {
+            match self.take()? {
+                None if line.is_empty() => return Ok(None),
+                None | Some(b'\n' | b'\r') => return Ok(Some(line)),
+                Some(byte) if line.len() < COMMENT_BYTES_MAX => line.push(byte),
+                Some(_) => {}
+            }
+        }
+    }
+
+    /// The next piece, which in a dump may be a comment.
+    pub fn next_or_comment(&mut self) -> Result<Token, Stop> {
+        loop {
             let Some(byte) = self.peek()? else { return Ok(Token::End) };
             match byte {
                 // A byte order mark, which editors put before a text.
-                0xef if self.offset() == 0 && self.begins_with(BYTE_ORDER_MARK)? => {
+                0xef if (self.offset() == 0 || self.is_dump) && self.begins_with(BYTE_ORDER_MARK)? => {
                     self.at += BYTE_ORDER_MARK.len();
                 }
                 b' ' | b'\t' | b'\r' | b'\n' => {
                     self.take()?;
+                }
+                // The end-of-file mark of DOS.
+                0x1a if self.is_dump => self.at += 1,
+                b'#' | b'-' if self.is_dump && (byte == b'#' || self.peek_second()? == Some(b'-')) => {
+                    return Ok(Token::Comment(self.rest_of_line()?.unwrap_or_default()));
                 }
                 b'#' => {
                     self.line_comment()?;
@@ -135,8 +184,8 @@ impl<R: Read> Lexer<R> {
                     }
                 }
                 b'/' if self.peek_second()? == Some(b'*') => {
-                    if self.block_comment()? {
-                        return Ok(Token::DumpEnd);
+                    if let Some(token) = self.block_comment()? {
+                        return Ok(token);
                     }
                 }
                 b'\'' | b'"' => return self.string(byte),
@@ -153,6 +202,7 @@ impl<R: Read> Lexer<R> {
                 }
                 b'0'..=b'9' | b'-' | b'+' | b'.' => return self.number(),
                 b'a'..=b'z' | b'A'..=b'Z' | b'_' => return self.word(),
+                0x80.. if self.is_dump => return self.word(),
                 _ => {
                     self.take()?;
                     return Ok(Token::Sign(byte));
@@ -174,7 +224,7 @@ impl<R: Read> Lexer<R> {
             }
         };
         self.buffer.truncate(held + *read.as_ref().unwrap_or(&0));
-        read.map(|read| read > 0).map_err(Stop::Io)
+        read.map(|read| read > 0).map_err(|error| Stop::of(error, self.line))
     }
 
     fn peek(&mut self) -> Result<Option<u8>, Stop> {
@@ -232,20 +282,25 @@ impl<R: Read> Lexer<R> {
         }
     }
 
-    /// A comment in `/* */`. What a server would execute of it must be harmless, though here nothing is executed. Whether dumps end with
-    /// such a one.
-    fn block_comment(&mut self) -> Result<bool, Stop> {
+    /// A comment in `/* */`, and its token if it has a meaning. In a checkpoint, what a server would execute of it must be harmless,
+    /// though here nothing is executed.
+    fn block_comment(&mut self) -> Result<Option<Token>, Stop> {
         self.take()?;
         self.take()?;
-        let mut inside = Vec::new();
-        while !inside.ends_with(b"*/") {
+        let (mut inside, mut previous) = (Vec::new(), 0);
+        loop {
             let Some(byte) = self.take()? else { return self.refuse("the file ends inside a comment") };
-            if inside.len() >= COMMENT_BYTES_MAX {
+            if inside.len() >= COMMENT_BYTES_MAX && !self.is_dump {
                 return self.refuse(format!("a comment of more than {COMMENT_BYTES_MAX} bytes"));
             }
-            inside.push(byte);
+            if (std::mem::replace(&mut previous, byte), byte) == (b'*', b'/') {
+                break;
+            }
+            if inside.len() < COMMENT_BYTES_MAX {
+                inside.push(byte);
+            }
         }
-        inside.truncate(inside.len() - 2);
+        inside.pop();
         let executed = inside.strip_prefix(b"M!").or_else(|| inside.strip_prefix(b"!"));
         // After the version from which on it is executed.
         let executed = executed.map(|text| {
@@ -253,24 +308,24 @@ impl<R: Read> Lexer<R> {
             text[version..].trim_ascii_start()
         });
         match executed {
-            // Inside of a statement that is gone over, it is a part of that.
-            Some(statement) if !self.is_skipping && !is_harmless(statement) => {
+            Some(statement) if self.is_dump => Ok(Some(Token::Executed(statement.to_vec()))),
+            Some(statement) if !is_harmless(statement) => {
                 self.refuse("a comment with a statement that no checkpoint may contain")
             }
             Some(statement) => {
                 if !statement.get(..3).is_some_and(|verb| verb.eq_ignore_ascii_case(b"set")) {
-                    return Ok(false);
+                    return Ok(None);
                 }
                 let restores = statement.windows(RESTORED.len()).any(|part| part == RESTORED);
                 let (mut statement, mut setting) = (Lexer::new(statement), ModeSetting::default());
                 loop {
                     match statement.next()? {
-                        Token::End => return Ok(restores),
+                        Token::End => return Ok(restores.then_some(Token::DumpEnd)),
                         token => setting.hear(token).iter().for_each(|mode| self.set_mode(mode)),
                     }
                 }
             }
-            None => Ok(false),
+            None => Ok(None),
         }
     }
 
@@ -332,18 +387,29 @@ impl<R: Read> Lexer<R> {
 
     fn name(&mut self) -> Result<Token, Stop> {
         self.take()?;
-        let name = self.take_while(WORD_BYTES_MAX, |byte| byte != b'`' && byte != b'\n')?;
+        let name = self.take_while(self.word_bytes_max(), |byte| byte != b'`' && byte != b'\n')?;
         match (name.map(String::from_utf8), self.take()?) {
             (Some(Ok(name)), Some(b'`')) => Ok(Token::Name(name)),
+            (Some(Err(name)), Some(b'`')) if self.is_dump => {
+                Ok(Token::Name(String::from_utf8_lossy(name.as_bytes()).into_owned()))
+            }
+            _ if self.is_dump => self.refuse("a name that does not end: the file is damaged or cut off"),
             _ => self.refuse("a name that is no name of a checkpoint"),
         }
     }
 
+    /// MySQL's limit counts characters, which may have four bytes.
+    fn word_bytes_max(&self) -> usize {
+        if self.is_dump { 4 * WORD_BYTES_MAX } else { WORD_BYTES_MAX }
+    }
+
     fn word(&mut self) -> Result<Token, Stop> {
-        let word = self
-            .take_while(WORD_BYTES_MAX, |byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$'))?;
+        let (most, is_dump) = (self.word_bytes_max(), self.is_dump);
+        let word = self.take_while(most, |byte| {
+            byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$') || (is_dump && !byte.is_ascii())
+        })?;
         let Some(word) = word else {
-            return self.refuse(format!("a word of more than {WORD_BYTES_MAX} bytes"));
+            return self.refuse(format!("a word of more than {most} bytes"));
         };
         if matches!(&*word, b"x" | b"X") && self.peek()? == Some(b'\'') {
             let Token::Bytes(digits) = self.string(b'\'')? else {
@@ -370,15 +436,17 @@ impl<R: Read> Lexer<R> {
             byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'+')
         })?;
         let text = number.and_then(|number| String::from_utf8(number).ok());
-        match text.filter(|text| text.parse::<f64>().is_ok_and(f64::is_finite)) {
-            Some(text) => Ok(Token::Number(text)),
-            None => self.refuse("a number that is none"),
+        match text {
+            Some(text) if text.parse::<f64>().is_ok_and(f64::is_finite) => Ok(Token::Number(text)),
+            // An operator, or a name that begins with a digit.
+            Some(text) if self.is_dump => Ok(Token::Word(text)),
+            _ => self.refuse("a number that is none"),
         }
     }
 
     fn hex(&self, digits: &[u8]) -> Result<Token, Stop> {
         match HEXLOWER_PERMISSIVE.decode(digits) {
-            Ok(bytes) if !bytes.is_empty() => Ok(Token::Bytes(bytes)),
+            Ok(bytes) if self.is_dump || !bytes.is_empty() => Ok(Token::Bytes(bytes)),
             _ => self.refuse("a hexadecimal value that is none"),
         }
     }

@@ -3,6 +3,7 @@
 //! Owns the file's format and what may be in one. Never knows how a file comes from one peer to another.
 
 mod digest;
+mod dump;
 mod export;
 mod for_hubs;
 mod format;
@@ -11,6 +12,7 @@ mod install;
 mod lexer;
 mod people;
 mod reader;
+mod staging;
 mod values;
 
 use std::{collections::BTreeSet, path::Path};
@@ -20,8 +22,9 @@ use tokio::sync::oneshot;
 
 use super::{EmbeddedBackend, joining::Invited, store::Change};
 use crate::backend::{BackendError, Digest, InstallError, Progress, Scope};
+pub use dump::{ImportOptions, TextEncoding, UnknownEncoding};
 pub use for_hubs::ForHubs;
-pub use import::{ImportReport, Imported, LeftOut, WatchImport};
+pub use import::{ImportFailure, ImportOutcome, ImportReport, Imported, LeftOut, WatchImport};
 use install::{Watcher, check_bytes, length, refused};
 pub use people::People;
 use reader::Content;

@@ -1,16 +1,13 @@
 //! Reads a checkpoint file by an allow-list: rows into AtomJump's tables, and what dump tools put around them, which is
 //! gone over and never executed, as are the sessions of a dump. Everything else is refused. One row in memory at a time.
-//!
-//! Of the dump of a whole server rows are left out that nobody could keep, and counted by the reason: columns and tables, never
-//! what is in them, so there are some dozens.
 
-use std::{borrow::Cow, collections::BTreeMap, io::Read};
+use std::{borrow::Cow, io::Read};
 
 use super::{
     super::store::Change,
     format::{FORMAT, ROW_BYTES_MAX, SKIPPED_TOKENS_MAX, Table},
     lexer::{Lexer, ModeSetting, Stop, Token},
-    values::{self, NOT_UTF8, Value},
+    values::{self, Value},
 };
 use crate::zone::Zone;
 
@@ -44,24 +41,8 @@ const KNOWN_VERBS: [&str; 26] = [
     "with",
 ];
 
-/// What dumps do with what their rows are in, and what that is. Only this is gone over: a trigger, say, may have INSERTs of its own in it.
-const PLACE_VERBS: [&str; 4] = ["alter", "create", "drop", "truncate"];
-/// Views are made with an algorithm.
-const PLACES: [&str; 4] = ["algorithm", "database", "table", "view"];
-
 /// Settings, locks and transactions: nothing here depends on them.
 const SKIPPED_VERBS: [&str; 7] = ["set", "lock", "unlock", "start", "begin", "commit", "rollback"];
-
-/// Why nobody misses the sessions of a dump.
-const SESSIONS: &str = "sessions are the hubs' alone: people log in once more";
-/// Why of two subscriptions one is enough.
-const TWICE: &str = "the same person has subscribed to the same forum already";
-/// Why rows of other tables are not taken.
-const OTHER_TABLES: &str = "peers keep no such table";
-
-/// How to make a dump whose texts can be read.
-const EXPORT_AS_UTF8: &str = ": export the database again as UTF-8, in phpMyAdmin with the file's character set utf-8, or with \
-                              mariadb-dump --default-character-set=utf8mb4";
 
 /// Words that may stand before a string and say which characters it is in.
 const INTRODUCERS: [&str; 4] = ["_binary", "_utf8", "_utf8mb3", "_utf8mb4"];
@@ -73,17 +54,6 @@ pub enum Content {
     Forum(Option<u32>),
     /// Users only.
     Directory,
-    /// Whatever there is on a server that is dumped. A file of ours is of one forum all the same.
-    Dump,
-}
-
-/// Rows that were left out for one reason.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rows {
-    /// How many; of a table that is not known, how many statements.
-    pub count: u64,
-    /// The line of the first.
-    pub line: u64,
 }
 
 /// What a file of ours says of itself.
@@ -94,9 +64,6 @@ pub struct Marks {
     /// Messages and digest, in its last.
     pub end: Option<(u64, String)>,
 }
-
-/// The table, if it is known, and the reason.
-pub type Left = (Option<Table>, Cow<'static, str>);
 
 /// The statement it is in.
 struct Statement {
@@ -110,17 +77,11 @@ struct Statement {
 pub struct Reader<R> {
     lexer: Lexer<R>,
     content: Content,
-    zone: Zone,
-    left_out: BTreeMap<Left, Rows>,
     marks: Marks,
     statement: Option<Statement>,
     is_first: bool,
     /// The last thing read was how a dump ends.
     ended_as_dump: bool,
-    /// How often the file has said which database it is about.
-    database: u64,
-    /// The one that the first rows were in.
-    rows_in: Option<u64>,
 }
 
 impl<R: Read> Reader<R> {
@@ -129,20 +90,11 @@ impl<R: Read> Reader<R> {
         Self {
             lexer: Lexer::new(reader),
             content,
-            zone: Zone::default(),
-            left_out: BTreeMap::new(),
             marks: Marks::default(),
             statement: None,
             is_first: true,
             ended_as_dump: false,
-            database: 0,
-            rows_in: None,
         }
-    }
-
-    /// The same with the dates of `zone`, unless it is a file of ours.
-    pub fn in_zone(self, zone: Zone) -> Self {
-        Self { zone, ..self }
     }
 
     /// Bytes it has gone through.
@@ -150,17 +102,12 @@ impl<R: Read> Reader<R> {
         self.lexer.offset()
     }
 
-    /// The forum whose rows these are, once one has come; `None` also for a dump, which may have many.
+    /// The forum whose rows these are, once one has come.
     pub fn forum(&self) -> Option<u32> {
         match self.content {
             Content::Forum(forum) => forum,
-            Content::Directory | Content::Dump => None,
+            Content::Directory => None,
         }
-    }
-
-    /// What was left out so far.
-    pub fn left_out(&self) -> &BTreeMap<Left, Rows> {
-        &self.left_out
     }
 
     /// What the file has said of itself so far.
@@ -171,17 +118,6 @@ impl<R: Read> Reader<R> {
     /// A refusal at this place.
     pub fn refuse<T>(&self, reason: impl Into<Cow<'static, str>>) -> Result<T, Stop> {
         self.lexer.refuse(reason)
-    }
-
-    /// The row that came last has the key of an earlier one, which counts. Only a server's subscriptions may.
-    pub fn has_twice(&mut self, row: &Change) -> Result<(), Stop> {
-        match (self.content, row) {
-            (Content::Dump, Change::Subscription(_)) => {
-                self.leave_out(Some(Table::Subscription), TWICE);
-                Ok(())
-            }
-            _ => self.refuse("a row whose key is there twice"),
-        }
     }
 
     /// The next row; `None` at the end of a file that is whole.
@@ -226,51 +162,19 @@ impl<R: Read> Reader<R> {
                 Token::End => return Ok(None),
                 Token::DumpEnd | Token::Sign(b';') => {}
                 Token::Mark(mark) => self.mark(&mark, is_first)?,
-                Token::Word(verb) if verb == "insert" || verb == "replace" => {
-                    if let Some(statement) = self.table()? {
-                        return Ok(Some(statement));
-                    }
-                }
+                Token::Word(verb) if verb == "insert" || verb == "replace" => return self.table().map(Some),
                 Token::Word(verb) if SKIPPED_VERBS.contains(&verb.as_str()) => self.skip()?,
-                Token::Word(verb) if self.content == Content::Dump => self.place(&verb)?,
                 Token::Word(verb) => return self.refuse_verb(&verb),
-                // How gzip begins.
-                Token::Sign(0x1f) if is_first => {
-                    return self.refuse("the file is compressed: unpack it first");
-                }
                 _ => return self.refuse("something that begins no statement"),
             }
         }
-    }
-
-    /// A statement of a dump about where its rows are.
-    fn place(&mut self, verb: &str) -> Result<(), Stop> {
-        let is_known = match verb {
-            "use" => {
-                self.database += 1;
-                true
-            }
-            _ if PLACE_VERBS.contains(&verb) => {
-                matches!(self.lexer.next()?, Token::Word(place) if PLACES.contains(&place.as_str()))
-            }
-            _ => false,
-        };
-        if is_known { self.skip_whole() } else { self.refuse_verb(verb) }
     }
 
     fn refuse_verb<T>(&self, verb: &str) -> Result<T, Stop> {
         let known = KNOWN_VERBS.iter().find(|known| **known == verb);
         let verb =
             known.map_or_else(|| "an unknown statement".to_owned(), |known| known.to_ascii_uppercase());
-        // What a server's own tool writes as well, unless it is told not to.
-        let why = match self.content {
-            Content::Dump => {
-                "of this file only tables and their rows are read; make a dump with --no-create-info --skip-triggers, or select only \
-                 AtomJump's tables (tbl_…) in phpMyAdmin"
-            }
-            Content::Forum(_) | Content::Directory => "a checkpoint has INSERT and REPLACE only",
-        };
-        self.refuse(format!("{verb}: {why}"))
+        self.refuse(format!("{verb}: a checkpoint has INSERT and REPLACE only"))
     }
 
     /// The end of the file: it must say so itself, or it may be cut off.
@@ -323,17 +227,14 @@ impl<R: Read> Reader<R> {
                 if self.marks.begin.is_none() {
                     return self.refuse("a damaged first line");
                 }
-                if self.content == Content::Dump {
-                    (self.content, self.zone) = (Content::Forum(None), Zone::default());
-                }
             }
             _ => return self.refuse("a mark where none belongs"),
         }
         Ok(())
     }
 
-    /// From after INSERT or REPLACE to before the first row; `None`: the whole statement was gone over.
-    fn table(&mut self) -> Result<Option<Statement>, Stop> {
+    /// From after INSERT or REPLACE to before the first row.
+    fn table(&mut self) -> Result<Statement, Stop> {
         let mut next = self.lexer.next()?;
         if next == Token::Word("ignore".to_owned()) {
             next = self.lexer.next()?;
@@ -343,20 +244,10 @@ impl<R: Read> Reader<R> {
         }
         let table = name(self.lexer.next()?).and_then(|name| Table::named(&name));
         let Some(table) = table else {
-            return match self.content {
-                Content::Dump => {
-                    self.leave_out(None, OTHER_TABLES);
-                    self.skip_whole().map(|()| None)
-                }
-                _ => self.refuse("rows of a table that no checkpoint has"),
-            };
+            return self.refuse("rows of a table that no checkpoint has");
         };
         if self.content == Content::Directory && table != Table::User {
             return self.refuse("the directory has rows of tbl_user only");
-        }
-        // A user's number is another person's on another server.
-        if *self.rows_in.get_or_insert(self.database) != self.database {
-            return self.refuse("a second database with AtomJump's tables: move one after the other");
         }
         let mut next = self.lexer.next()?;
         let columns = match next {
@@ -371,18 +262,7 @@ impl<R: Read> Reader<R> {
             Token::Word(word) if word == "values" || word == "value" => {}
             _ => return self.refuse("an INSERT or REPLACE without VALUES"),
         }
-        Ok(Some(Statement { table, columns, rows: 0 }))
-    }
-
-    /// Up to the end of a statement, however long it is.
-    fn skip_whole(&mut self) -> Result<(), Stop> {
-        if self.lexer.skip_statement()? { Ok(()) } else { self.refuse("the file ends inside a statement") }
-    }
-
-    fn leave_out(&mut self, table: Option<Table>, reason: impl Into<Cow<'static, str>>) {
-        let line = self.lexer.line();
-        let rows = self.left_out.entry((table, reason.into())).or_insert(Rows { count: 0, line });
-        rows.count += 1;
+        Ok(Statement { table, columns, rows: 0 })
     }
 
     fn columns(&mut self, table: Table) -> Result<Vec<usize>, Stop> {
@@ -436,22 +316,12 @@ impl<R: Read> Reader<R> {
                 _ => return self.refuse("a value that is no plain literal"),
             }
         }
-        let row = match values::row(table, &mut values, self.zone) {
+        let row = match values::row(table, &mut values, Zone::default()) {
             Ok(Some(row)) => {
                 self.check_forum(&row)?;
                 Some(row)
             }
-            Ok(None) => {
-                self.leave_out(Some(table), SESSIONS);
-                None
-            }
-            Err(mut reason) if self.content == Content::Dump => {
-                if reason.ends_with(NOT_UTF8) {
-                    reason.push_str(EXPORT_AS_UTF8);
-                }
-                self.leave_out(Some(table), reason);
-                None
-            }
+            Ok(None) => None,
             Err(reason) => return self.refuse(reason),
         };
         statement.rows += 1;
@@ -487,7 +357,6 @@ impl<R: Read> Reader<R> {
                 self.content = Content::Forum(Some(of));
                 Ok(())
             }
-            Content::Dump => Ok(()),
             Content::Forum(Some(_)) => self.refuse("a row of another forum"),
             Content::Directory => self.refuse("the directory has rows of tbl_user only"),
         }

@@ -13,7 +13,13 @@ use parking_lot::{Condvar, Mutex};
 use rusqlite::{Connection, TransactionBehavior};
 use tokio::sync::watch;
 
-use super::{change::Change, changes, error::failed, joining, rows};
+use super::{
+    change::Change,
+    changes,
+    error::failed,
+    free_pages::{Pages, Reclaimer},
+    joining, rows,
+};
 use crate::{
     backend::{BackendError, ROOM_EVERY},
     said::DISK_FULL,
@@ -53,6 +59,8 @@ pub struct Shared {
     pub queued: AtomicUsize,
     /// The newest record that was queued.
     pub queued_through: AtomicU64,
+    /// Bytes of the pages that hold data, as of the last transaction.
+    pub used_bytes: AtomicU64,
 }
 
 #[derive(Default)]
@@ -94,6 +102,7 @@ pub struct Disk {
     pub has_discards: bool,
     /// The same, but there was no room for that: it is tried again once something was written.
     pub owes_discards: bool,
+    pub reclaimer: Reclaimer,
     pub shared: Arc<Shared>,
     pub moved: watch::Sender<u64>,
 }
@@ -101,12 +110,14 @@ pub struct Disk {
 impl Disk {
     /// The thread's life.
     pub fn run(mut self) {
+        let mut is_reclaiming = self.reclaim_some();
         loop {
-            let goes_on = match self.next(!self.has_discards) {
+            let goes_on = match self.next(!self.has_discards && !is_reclaiming) {
                 Ok(message) => self.write_from(message) && self.discard_some(),
                 Err(TryRecvError::Empty) => self.discard_some(),
                 Err(TryRecvError::Disconnected) => false,
             };
+            is_reclaiming = goes_on && self.reclaim_some();
             if !goes_on || !self.pause() {
                 break;
             }
@@ -166,6 +177,13 @@ impl Disk {
             }
         }
         while self.has_discards && self.discard_some() {}
+        while self.reclaim_some() {}
+    }
+
+    /// Returns some free pages to the file system, unless rows wait to be written or deleted. True: there are more.
+    fn reclaim_some(&mut self) -> bool {
+        let is_idle = !self.has_discards && self.unwritten.is_none();
+        is_idle && self.may_write() && self.reclaimer.step(&self.connection)
     }
 
     /// Whether nobody has given the database up: its owner by a drop, or a reader because it is damaged.
@@ -240,6 +258,9 @@ impl Disk {
 
     /// Tells what came of a transaction. False: no more may be written.
     fn tell(&self, written: Result<(), BackendError>, through: u64) -> bool {
+        if let Ok(pages) = Pages::of(&self.connection) {
+            self.shared.used_bytes.store(pages.used_bytes(), Ordering::Relaxed);
+        }
         let mut progress = self.shared.progress.lock();
         if written.is_ok() && std::mem::take(&mut progress.is_full) {
             tracing::info!("the disk has room again: what has waited is written");

@@ -9,6 +9,7 @@ mod disk;
 mod error;
 mod facts;
 mod files;
+mod free_pages;
 mod joining;
 mod rows;
 mod schema;
@@ -70,6 +71,7 @@ impl Store {
         if mode == WriteMode::WhenTold {
             connection.pragma_update(None, "synchronous", "OFF").map_err(failed)?;
         }
+        free_pages::convert_at_start(&connection);
         let cursor = rows::cursor(&connection).map_err(failed)?;
         let writer = Writer::start(connection, cursor, mode)?;
         snapshot::sweep(dir).map_err(fatal)?;
@@ -286,10 +288,15 @@ impl Store {
         Scratch::create(&self.dir, name)
     }
 
-    /// Bytes of the database's files.
+    /// The path of a folder for temporary files. If it is left behind, the next start removes it.
+    pub fn scratch_folder(&self, name: &str) -> PathBuf {
+        self.dir.join(format!("{name}{}", snapshot::SCRATCH))
+    }
+
+    /// Bytes of the database's files, without free pages: new rows fill those first.
     pub fn disk_bytes(&self) -> u64 {
         let size = |name: &str| fs::metadata(self.dir.join(name)).map_or(0, |meta| meta.len());
-        [DATABASE, "loop.sqlite3-wal", "loop.sqlite3-shm"].into_iter().map(size).sum()
+        size(DATABASE).min(self.writer.used_bytes()) + size("loop.sqlite3-wal") + size("loop.sqlite3-shm")
     }
 
     /// Writes what is queued, stops the writer and leaves the folder. Dropping without this loses what is queued, never a part of it.

@@ -123,6 +123,10 @@ const LOG_BYTES_MAX: i64 = 16 << 20;
 
 /// Sets the connection up and makes the tables.
 pub fn prepare(connection: &mut Connection) -> Result<(), BackendError> {
+    // Takes effect only before the first page is written. `free_pages` converts older databases.
+    if connection.pragma_query_value(None, "page_count", |row| row.get::<_, u32>(0)).map_err(failed)? == 0 {
+        connection.pragma_update(None, "auto_vacuum", "INCREMENTAL").map_err(failed)?;
+    }
     connection.pragma_update(None, "journal_mode", "WAL").map_err(failed)?;
     // FULL: a commit returns only when the log is on the disk. With NORMAL a power cut takes the newest ones.
     connection.pragma_update(None, "synchronous", "FULL").map_err(failed)?;

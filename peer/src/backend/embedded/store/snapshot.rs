@@ -19,7 +19,7 @@ use super::{
 use crate::backend::BackendError;
 
 /// Ending of scratch databases' names; whatever has it was left by a process that is gone.
-const SCRATCH: &str = ".scratch";
+pub(super) const SCRATCH: &str = ".scratch";
 
 /// Rows asked for at once.
 const ROWS: usize = 64;
@@ -183,7 +183,7 @@ pub(super) fn sweep(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let path = entry?.path();
         if path.to_str().is_some_and(|path| path.ends_with(SCRATCH)) {
-            fs::remove_file(path)?;
+            if path.is_dir() { fs::remove_dir_all(path)? } else { fs::remove_file(path)? }
         }
     }
     Ok(())

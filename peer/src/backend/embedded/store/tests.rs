@@ -321,3 +321,84 @@ fn what_is_no_database_is_damage_and_a_disk_is_not_filled_with_such() {
     let refused = set_aside(dir.path(), "damaged").unwrap_err().to_string();
     assert!(refused.contains("3 databases") && refused.contains("replace the disk"), "{refused}");
 }
+
+const MIB: u64 = 1 << 20;
+
+/// Writes 8 MiB of messages to forum 178, and one message to forum 179.
+fn fill_two_forums(store: &Store) {
+    let large = |id| v1::MessageStored { text: "x".repeat(8 << 10), ..stored(&message(id, 1)) };
+    let mut changes: Vec<Change> = (1..=1024).map(large).map(Change::Message).collect();
+    changes.push(Change::Message(v1::MessageStored { forum_id: 179, ..large(2000) }));
+    store.write(changes, 1).unwrap();
+    store.flush().unwrap();
+    assert!(store.disk_bytes() > 8 * MIB);
+}
+
+fn file_bytes(dir: &Path) -> u64 {
+    fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().metadata().unwrap().len()).sum()
+}
+
+/// Two forums in a database without auto-vacuum, as earlier releases made it, after `statements`.
+fn make_earlier_database(dir: &Path, statements: &str) {
+    let store = Store::open(dir, WriteMode::WhenTold).unwrap();
+    fill_two_forums(&store);
+    store.close();
+    drop(store);
+    let connection = Connection::open(dir.join(DATABASE)).unwrap();
+    connection.execute_batch(&format!("PRAGMA auto_vacuum = NONE; VACUUM; {statements}")).unwrap();
+    drop(connection);
+    assert!(file_bytes(dir) > 8 * MIB);
+}
+
+fn assert_space_is_returned(store: &Store, dir: &Path) {
+    let (counted, on_disk) = (store.disk_bytes(), file_bytes(dir));
+    assert!(counted < MIB / 2 && on_disk < 3 * MIB / 2, "{counted} counted, {on_disk} on disk");
+    assert_eq!(store.message(179, 2000).unwrap().unwrap().text.len(), 8 << 10);
+}
+
+#[test]
+fn space_of_a_dropped_forum_is_returned_in_new_and_earlier_databases() {
+    for is_earlier in [false, true] {
+        let dir = tempfile::tempdir().unwrap();
+        if is_earlier {
+            make_earlier_database(dir.path(), "");
+        }
+        let store = Store::open(dir.path(), WriteMode::WhenTold).unwrap();
+        let mode = store.read(|db| db.pragma_query_value(None, "auto_vacuum", |row| row.get::<_, u32>(0)));
+        assert_eq!(mode.unwrap(), if is_earlier { 0 } else { 2 });
+        fill_two_forums(&store);
+        store.write(vec![Change::DropForum(178)], 2).unwrap();
+        store.commit_queued().unwrap();
+        assert_space_is_returned(&store, dir.path());
+    }
+}
+
+#[test]
+fn free_pages_that_an_earlier_release_left_are_returned_at_the_start() {
+    let dir = tempfile::tempdir().unwrap();
+    make_earlier_database(dir.path(), "DELETE FROM tbl_ssshout WHERE int_layer_id = 178");
+    assert_space_is_returned(&Store::open(dir.path(), WriteMode::WhenTold).unwrap(), dir.path());
+}
+
+#[test]
+fn a_reader_delays_the_return_of_space_but_keeps_its_rows() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = Store::open(dir.path(), WriteMode::WhenTold).unwrap();
+    fill_two_forums(&store);
+    let snapshot = store.snapshot().unwrap();
+    store.write(vec![Change::DropForum(178)], 2).unwrap();
+    store.commit_queued().unwrap();
+    assert_eq!(snapshot.message_ids(178).unwrap().len(), 1024);
+    drop(snapshot);
+    store.commit_queued().unwrap();
+    assert_space_is_returned(&store, dir.path());
+}
+
+#[test]
+fn free_pages_that_are_not_returned_do_not_count_as_used() {
+    let dir = tempfile::tempdir().unwrap();
+    // Too few to be worth a conversion.
+    make_earlier_database(dir.path(), "DELETE FROM tbl_ssshout WHERE int_ssshout_id <= 200");
+    let store = Store::open(dir.path(), WriteMode::WhenTold).unwrap();
+    assert!(store.disk_bytes() + MIB < file_bytes(dir.path()));
+}

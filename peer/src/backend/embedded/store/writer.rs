@@ -21,6 +21,7 @@ use super::{
     change::Change,
     disk::{Disk, Job, Message, Progress, QUEUE_BATCHES, Shared, write_group},
     error::{NO_ROOM, failed},
+    free_pages::{Pages, Reclaimer},
     joining,
 };
 use crate::backend::BackendError;
@@ -80,6 +81,7 @@ impl Writer {
             is_abandoned: AtomicBool::new(false),
             queued: AtomicUsize::new(0),
             queued_through: AtomicU64::new(cursor),
+            used_bytes: AtomicU64::new(Pages::of(&connection).map_err(failed)?.used_bytes()),
         });
         let has_discards = joining::has_discards(&connection).map_err(failed)?;
         let disk = Disk {
@@ -89,6 +91,7 @@ impl Writer {
             held: None,
             has_discards,
             owes_discards: false,
+            reclaimer: Reclaimer::default(),
             shared: Arc::clone(&shared),
             moved,
         };
@@ -203,6 +206,11 @@ impl Writer {
             disk.lock().write_queued();
         }
         self.check()
+    }
+
+    /// Bytes of the database's pages that hold data.
+    pub fn used_bytes(&self) -> u64 {
+        self.shared.used_bytes.load(Ordering::Relaxed)
     }
 
     /// Follows the cursor on disk.

@@ -1,0 +1,57 @@
+//! Verifies a folder against its `SHA256SUMS`, which `hubctl backup` writes last.
+
+use std::{
+    fs::{self, File},
+    io::{self, Read},
+    path::Path,
+};
+
+use data_encoding::HEXLOWER;
+use sha2::{Digest, Sha256};
+
+use super::compression::invalid;
+
+/// The list of checksums.
+pub const SUMS: &str = "SHA256SUMS";
+/// The description of a backup. It is the last file of the list.
+pub const CONTENTS: &str = "backup.json";
+
+const REMEDY: &str = "take it from another copy, or import the other files one by one";
+
+/// Fails if a listed file that is `expected` in the folder is missing or damaged.
+pub fn verify(folder: &Path, expected: fn(&Path) -> bool) -> io::Result<()> {
+    let is_backup = folder.join(CONTENTS).exists();
+    let sums = match fs::read(folder.join(SUMS)) {
+        Ok(sums) => String::from_utf8_lossy(&sums).into_owned(),
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+        Err(_) if is_backup => return Err(invalid(format!("{SUMS} of this backup is missing: {REMEDY}"))),
+        Err(_) => return Ok(()),
+    };
+    let damaged_list = || invalid(format!("{SUMS} is damaged: {REMEDY}"));
+    let mut lists_contents = false;
+    for line in sums.trim_start_matches('\u{feff}').lines().filter(|line| !line.trim().is_empty()) {
+        let (sum, name) = line.split_once("  ").or_else(|| line.split_once(" *")).ok_or_else(damaged_list)?;
+        lists_contents |= Path::new(name).ends_with(CONTENTS);
+        if !expected(Path::new(name)) {
+            continue;
+        }
+        let fault = match sha256(&folder.join(name)) {
+            Ok(actual) if actual.eq_ignore_ascii_case(sum) => continue,
+            Ok(_) => "is damaged, its checksum is wrong".to_owned(),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => "is missing".to_owned(),
+            Err(error) => format!("cannot be read ({error})"),
+        };
+        return Err(invalid(format!("{name}, which {SUMS} lists, {fault}: {REMEDY}")));
+    }
+    if is_backup && !lists_contents { Err(damaged_list()) } else { Ok(()) }
+}
+
+fn sha256(path: &Path) -> io::Result<String> {
+    let (mut file, mut hash, mut buffer) = (File::open(path)?, Sha256::new(), [0; 16 << 10]);
+    loop {
+        match file.read(&mut buffer)? {
+            0 => return Ok(HEXLOWER.encode(&hash.finalize())),
+            length => hash.update(&buffer[..length]),
+        }
+    }
+}
