@@ -103,7 +103,8 @@ pub struct Options {
     pub log_engine: Option<LogEngineKind>,
     /// Proxies on other machines in front of --http-listen, by address or network: "10.0.0.7,2001:db8::/64".
     /// The hub trusts their X-Forwarded-For header (it takes the last address that is not a trusted proxy)
-    /// and their X-Forwarded-Proto header. Proxies on this machine are always trusted [default: none]
+    /// and their X-Forwarded-Proto, -Host, -Port, -Prefix and Forwarded headers.
+    /// Proxies on this machine are always trusted [default: none]
     #[arg(long, env = "LOOP_HUB_TRUSTED_PROXIES", help_heading = BROWSERS)]
     pub trusted_proxies: Option<String>,
     /// TLS certificate for browsers, PEM with its chain (`fullchain.pem`). --http-listen then serves HTTPS.

@@ -49,7 +49,7 @@ rests();
 assert.deepEqual([send.disabled, told.textContent], [false, '']);
 
 // A picture leaves less room, which is found out when the message is to go.
-types('x'.repeat(entry.maxLength));
+types('x'.repeat(4000));
 rests();
 chat.pictures.urls = () => ['http://hub.example/images/im/upl1-1.jpg'];
 chat.form.submit({ preventDefault: nothing });

@@ -15,6 +15,7 @@ async function endsAt(isBack) {
     feed: { read: async () => { isGood = isBack; } },
     get: async () => ({ value: HUBS }),
     session: () => 'ann',
+    withoutFolder: (path) => path,
     store: { get: () => null, getOfForum: () => null },
     composer: { draft: () => null },
     outbox: { pack: () => [] },

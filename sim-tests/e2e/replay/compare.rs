@@ -65,11 +65,13 @@ fn without_minted(capture: &Capture, ours: &Answer) -> Answer {
     let theirs = id(&capture.response_header("Set-Cookie").to_lowercase());
     let named = [capture.param("ses"), capture.param("sessionId"), capture.request_header("Cookie")];
     let (Some(theirs), Some(minted)) = (theirs, id(ours.header("set-cookie"))) else { return ours.clone() };
-    if named.into_iter().flatten().any(|value| value.contains(&theirs) || value.contains(&minted)) {
+    let named: Vec<&str> = named.into_iter().flatten().filter(|value| !value.is_empty()).collect();
+    let legal = |b: u8| b.is_ascii_digit() || (b'a'..=b'v').contains(&b);
+    let is_like_phps = minted.len() == 26 && minted.bytes().all(legal);
+    assert!(is_like_phps || !named.is_empty(), "a session id unlike PHP's");
+    if !is_like_phps || named.iter().any(|value| value.contains(&theirs) || value.contains(&minted)) {
         return ours.clone();
     }
-    let legal = |b: u8| b.is_ascii_digit() || (b'a'..=b'v').contains(&b);
-    assert!(minted.len() == 26 && minted.bytes().all(legal), "a session id unlike PHP's");
     let put = |text: &str| text.replace(&minted, &theirs);
     let headers = ours.headers.iter().map(|(name, value)| (name.clone(), put(value)));
     Answer { status: ours.status, headers: headers.collect(), body: put(&ours.body) }

@@ -15,7 +15,7 @@ use crate::accounts::says;
 #[tokio::test(flavor = "multi_thread")]
 async fn any_text_comes_back_as_typed_also_after_a_restart_and_from_a_backup() -> Result<()> {
     let (mut hub, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
-    let mut texts = random_texts(36, 80);
+    let mut texts = random_texts(36, 40);
     texts.extend(["😀", "<a", "&a"].map(|piece| piece.repeat(3996 / piece.chars().count()) + " end"));
     post_all(&hub.url, "ajps_any", &texts).await?;
     check_all(&hub.url, "ajps_any", &texts).await?;

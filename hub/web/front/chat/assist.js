@@ -89,7 +89,7 @@
 
   /** As hubs know it: decoded, without the prefix that AtomJump's own server has. */
   function pathOf({ pathname }) {
-    const path = pathname.replace(/^\/api(?=\/)/, '');
+    const path = chat.withoutFolder(pathname).replace(/^\/api(?=\/)/, '');
     try {
       return decodeURIComponent(path);
     } catch {

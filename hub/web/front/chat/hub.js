@@ -16,6 +16,12 @@
     document.cookie = `${name}=${encodeURIComponent(value)}; path=/; max-age=${COOKIE_SECONDS}`;
   };
 
+  /** A path as hubs know it: without the folder under which a proxy shows this one. */
+  chat.withoutFolder = (path) => {
+    const folder = window.location.pathname.replace(/(\/api)?\/[^/]*$/, '');
+    return path.startsWith(`${folder}/`) ? path.slice(folder.length) : path;
+  };
+
   chat.session = () => chat.field('ses').value;
 
   chat.setSession = (id) => {

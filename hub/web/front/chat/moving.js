@@ -35,7 +35,7 @@
   }
 
   async function go(hub) {
-    const there = new URL(hub + window.location.pathname + window.location.search);
+    const there = new URL(hub + chat.withoutFolder(window.location.pathname) + window.location.search);
     chat.connection.isMoving();
     window.location.replace(there.href + MARK + encodeURIComponent(JSON.stringify(await luggage())));
   }
