@@ -78,7 +78,7 @@ impl Anchor {
     ) -> (Self, Pipes) {
         let (pipes, accepted) = mpsc::channel(CONNECTIONS_MAX);
         let flags = Flags {
-            hub: vec![LOOPBACK.to_string()],
+            hub: vec![SocketAddr::new(LOOPBACK.ip(), hub.grpc_listen.port().max(1)).to_string()],
             data_dir: Some(
                 env.anchor_folder().map_or_else(|| hub.data_dir.join(ANCHOR_FOLDER), Path::to_owned),
             ),

@@ -43,6 +43,7 @@ function addModules(url, all = new Set()) {
 function page(isAssisted) {
   const [asked, frame, links] = [[], newFrame(), []];
   const chat = {
+    withoutFolder: (path) => path,
     page: { forum: 'f', isAssisted },
     store: { get: () => null, set() {} },
     byId: () => ({}),

@@ -7,7 +7,7 @@ const CODE = readFileSync(new URL('../front/chat/composer.js', import.meta.url),
 const nothing = () => {};
 
 const newElement = () => ({
-  value: '', maxLength: 4000, textContent: '', style: {}, classList: { toggle: nothing }, focus: nothing,
+  value: '', dataset: { limit: '4000' }, textContent: '', style: {}, classList: { toggle: nothing }, focus: nothing,
   addEventListener(event, act) { this[event] = act; },
 });
 const elements = new Map();
@@ -32,7 +32,7 @@ const types = (text) => {
   entry.input();
 };
 
-types('<'.repeat(4000));
+types('😀'.repeat(4000));
 rests();
 assert.deepEqual([send.disabled, told.textContent], [false, '']);
 
@@ -40,11 +40,9 @@ assert.deepEqual([send.disabled, told.textContent], [false, '']);
 types('x\n'.repeat(1400));
 assert.deepEqual([send.disabled, told.textContent], [true, ''], 'nobody is talked to while they type');
 rests();
-const many = entry.value.length - entry.maxLength;
-assert.ok(many > 0);
-assert.equal(told.textContent, `too-long:${many}`);
+assert.equal(told.textContent, 'too-long:198');
 
-types(entry.value.slice(many + 1));
+types(entry.value.slice(132));
 rests();
 assert.deepEqual([send.disabled, told.textContent], [false, '']);
 

@@ -9,6 +9,7 @@ const nothing = () => {};
 const asked = [];
 let observed = nothing;
 const chat = {
+  withoutFolder: (path) => path,
   page: { forum: 'f', isAssisted: true },
   byId: () => ({ contains: () => true }),
   get: async (script, fields) => {

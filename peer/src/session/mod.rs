@@ -347,9 +347,13 @@ impl Session {
             name: if self.config.is_named { self.config.name.clone() } else { String::new() },
             network: self.config.network.clone(),
             keeps_outdated: true,
-            capabilities: [v1::Capability::KeptInPages, v1::Capability::NormalizedSearch]
-                .map(i32::from)
-                .into(),
+            capabilities: [
+                v1::Capability::KeptInPages,
+                v1::Capability::NormalizedSearch,
+                v1::Capability::CompleteText,
+            ]
+            .map(i32::from)
+            .into(),
         };
         let opening = async {
             let mut link = Link::dial(&self.io, hub).await?;

@@ -16,22 +16,25 @@ use crate::{
     text::Rules,
 };
 
-/// Whether a message that repeats another one is to be stored.
-pub fn keeps_repetitions(call: &Call) -> bool {
-    call.endpoint == Endpoint::Shout && call.request.rules == Rules::Complete
+/// What is known about a message that a peer has hidden.
+pub struct Repetition<F> {
+    /// The peer runs no plugin, so it can only have taken the message for a repetition.
+    pub is_certain: bool,
+    /// The forum's group user.
+    pub group: Option<u32>,
+    /// Tells whether a message has just been said.
+    pub was_said: F,
 }
 
-/// The message as the request's rules have it, with its receipt's `sid`; `None`: `fact`, which conforms, stays as it is. `was_said`
-/// tells whether a message has just been said; `group` is the forum's group user.
+/// The message as the request's rules have it, with its receipt's `sid`; `None`: `fact`, which conforms, stays as it is.
 pub fn complete(
     call: &Call,
     session: Session<'_>,
     fact: &Kind,
-    group: Option<u32>,
-    was_said: impl Fn(&v1::MessageStored) -> bool,
+    Repetition { is_certain, group, was_said }: Repetition<impl Fn(&v1::MessageStored) -> bool>,
 ) -> Option<(v1::MessageStored, Option<String>)> {
     let own = Draft::of(call, session);
-    if !keeps_repetitions(call) || own.is_typing() {
+    if call.endpoint != Endpoint::Shout || call.request.rules != Rules::Complete || own.is_typing() {
         return None;
     }
     let message = match fact {
@@ -41,7 +44,13 @@ pub fn complete(
         // The message that it repeats shows the mark by which its author is told from others of that name.
         Kind::MessageHidden(hidden) if hidden.finished && !shout::says_nothing(&call.request.params) => {
             let id = MessageId::new(hidden.id)?;
-            shout::markers().map(|marker| own.message(id, group, &marker)).find(was_said)?
+            let by = |rules| Draft::by(rules, call, session);
+            let is_theirs = |marker: &String| {
+                call.request.rules.and_earlier().any(|rules| was_said(&by(rules).message(id, group, marker)))
+            };
+            // The peer compares only the beginnings. Then the last mark is safe, because it passes for nobody else.
+            let unknown = || shout::markers().last().filter(|_| is_certain);
+            own.message(id, group, &shout::markers().find(is_theirs).or_else(unknown)?)
         }
         _ => return None,
     };

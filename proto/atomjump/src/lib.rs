@@ -35,7 +35,7 @@ mod whole;
 mod window;
 
 pub use call::{Call, Given};
-pub use completion::{complete, keeps_repetitions};
+pub use completion::{Repetition, complete};
 pub use conform::{Claim, Extent, Going, Known, Rule, conform, drafts, going, removal};
 pub use email::{EMAIL_BYTES_MAX, email};
 pub use endpoints::{

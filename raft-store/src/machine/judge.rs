@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use loop_atomjump::{
-    Call, Claim, Extent, Given, Going, Known, Rule, Session, complete, conform, drafts, going,
-    keeps_repetitions, removal, repeated_since,
+    Call, Claim, Extent, Given, Going, Known, Repetition, Rule, Session, complete, conform, drafts, going,
+    removal, repeated_since,
 };
 use loop_proto::{
     breakage::{self, Breakage},
@@ -38,21 +38,15 @@ pub fn repeats(record: &Record, task: &TaskBody, facts: &[v1::Fact]) -> Vec<u32>
     hashes.into_iter().collect()
 }
 
-/// Whether a message of this task is to be stored although it repeats another one.
-pub fn stores_repetitions(record: &Record, task: &TaskBody) -> bool {
-    call_of(record, task).is_some_and(|call| keeps_repetitions(&call))
-}
-
 /// What a peer of an earlier version would have answered by the task's own rules: see [`complete`]. Only a hub asks this, before it
-/// proposes. `group` is the forum's group user.
+/// proposes.
 pub fn completed(
     record: &Record,
     task: &TaskBody,
     fact: &Kind,
-    group: Option<u32>,
-    was_said: impl Fn(&v1::MessageStored) -> bool,
+    repetition: Repetition<impl Fn(&v1::MessageStored) -> bool>,
 ) -> Option<(v1::MessageStored, Option<String>)> {
-    complete(&call_of(record, task)?, Session::of(task.session.as_deref()), fact, group, was_said)
+    complete(&call_of(record, task)?, Session::of(task.session.as_deref()), fact, repetition)
 }
 
 impl HubState {

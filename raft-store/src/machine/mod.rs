@@ -57,7 +57,7 @@ pub use forum_index::Holdings;
 pub use gap::{Donor, Gap};
 pub use invitations::{Invitation, InvitationStatus};
 pub use join_codes::JoinCodes;
-pub use judge::{completed, judge, repeats, stores_repetitions};
+pub use judge::{completed, judge, repeats};
 use level::needed;
 pub use mail::Mail;
 pub use occupancy::Occupancy;

@@ -9,9 +9,11 @@ use std::{
 
 use anyhow::{Context, Result};
 use clap::Parser;
+use futures::future::try_join_all;
 use loop_local::{LocalConfig, Member};
 use loop_raft_store::machine::level;
 use loop_sim_tests::{
+    client::{Commit, Visitor, sid},
     expect::{ensure, eventually, unique},
     hubctl::ask,
     operator, oracle,
@@ -84,10 +86,28 @@ async fn write_by_new_rules(system: &System, seed: u64) -> Result<(String, Vec<S
     post_all(&system.hub(0), &forum, &texts).await?;
     check_all(&system.hub(2), &forum, &texts).await?;
     operator::verify(system, &forum).await?;
+    write_alike_at_once(&system.hub(0)).await?;
     for peer in system.admin()?.peers().await? {
         anyhow::ensure!(peer.breaches == 0 && peer.suspended_ms == 0, "a peer was blamed: {peer:?}");
     }
     Ok((forum, texts))
+}
+
+/// Old peers compare only the beginnings of messages, and take these for repetitions.
+async fn write_alike_at_once(hub: &str) -> Result<()> {
+    let visitor = Visitor::arrive(hub, &unique("ajps_alike_")).await?;
+    let texts = ["", " 1", " 2", " 3"].map(|end| "y".repeat(503) + end);
+    let mut commits = Vec::new();
+    for (msg_id, text) in (1..).zip(&texts) {
+        let shout_id = sid(&visitor.type_first_key(hub, msg_id).await?);
+        commits.push(Commit { shout_id, ..Commit::new(msg_id, text) });
+    }
+    try_join_all(commits[1..].iter().map(|commit| visitor.commit(hub, commit))).await?;
+    visitor.commit(hub, &commits[0]).await?;
+    let shown = visitor.messages(hub, 25).await?;
+    let is_shown = |text: &String| shown.iter().any(|(_, html)| html.ends_with(text));
+    anyhow::ensure!(texts.iter().all(is_shown), "{shown:?}");
+    Ok(())
 }
 
 /// Stops one and starts it as the program that is installed now; the group must be well then.

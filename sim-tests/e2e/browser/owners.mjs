@@ -36,21 +36,23 @@ export default async (person, { email }) => {
   await cleo.seesNoMore('buy my pills');
 
   // What fits into the field is kept to its last word.
-  const room = await ben.place.locator('#message').evaluate((entry) => entry.maxLength);
-  await ben.say('the last word'.padStart(room, 'blah '));
+  await ben.say('the last word'.padStart(4000, 'a<b é '));
   await cleo.sees('the last word');
-  // What hubs would cut, because its signs take more room as markup, is not sent.
-  await ben.place.locator('#message').fill('a<b '.repeat(125));
+  // More is not cut, and not sent.
+  await ben.place.locator('#message').fill('x'.repeat(4001));
   await ben.place.locator('#left.refusal').waitFor();
   assert.ok(await ben.place.locator('#send').isDisabled());
   await ben.place.locator('#message').fill('');
+
+  await ben.say('sum;=1+1, @A1');
+  await cleo.sees('@A1');
 
   // Each takes along what they may read.
   await cleo.place.locator('#settings-open').click();
   const coming = cleo.page.waitForEvent('download');
   await cleo.place.locator('#download').click();
   const file = await readFile(await (await coming).path(), 'utf8');
-  const hasAll = [CODE, 'welcome', 'the last word'].every((words) => file.includes(words));
+  const hasAll = [CODE, 'welcome', 'the last word', "sum;'=1+1, '@A1"].every((words) => file.includes(words));
   assert.ok(hasAll && !file.includes('for the owners'), file);
   await cleo.place.locator('#settings-close').click();
 

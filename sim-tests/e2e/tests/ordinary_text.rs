@@ -56,6 +56,9 @@ async fn text_above_a_limit_is_refused_with_the_limit() -> Result<()> {
     let posted = hub.hubctl(&format!("forum post ajps_limits {message}")).await?;
     assert!(posted.code != Some(0) && posted.err.contains("4000"), "{posted:?}");
     assert_eq!(ann.messages(&hub.url, 25).await?, []);
+
+    ann.commit(&hub.url, &Commit { your_name: "Ann <ann@x.org>", ..Commit::new(3, "hi") }).await?;
+    assert_eq!(search(&hub.url, "ajps_limits", "hi").await?, ["Ann ＜ann@x.org>: hi"]);
     Ok(())
 }
 

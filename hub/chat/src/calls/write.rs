@@ -9,6 +9,7 @@ use loop_hub_gateway::{CallError, ClientCall, Opening};
 use loop_net::traces::Span;
 use loop_proto::{
     ids::{ForumId, RequestId, TaskId},
+    php_params,
     uploads::UploadName,
     v1::{self, Endpoint, RejectionCode, command},
 };
@@ -312,14 +313,17 @@ enum Appending {
 
 /// The newest rules that all hubs know. The earlier ones cut a message, so one that the chat page of those hubs would not send waits.
 fn text_rules(agreed_level: u32, call: &ClientCall) -> Result<u32, CallError> {
-    const EARLIER_CHARS_MAX: usize = 500;
     if agreed_level >= level::COMPLETE_TEXT {
         return Ok(TextRules::NEWEST);
     }
-    match call.params.text("message").unwrap_or_default().chars().count() {
-        ..=EARLIER_CHARS_MAX => Ok(u32::from(agreed_level >= level::TYPED_TEXT)),
-        _ => Err(CallError::NotNow(
-            "messages can have 500 characters until all hubs of this server have been upgraded",
+    let [message, name] = ["message", "your_name"].map(|field| call.params.text(field).unwrap_or_default());
+    let name = php_params::text(&php_params::decode(name.as_bytes())).chars().count().max("Anon 07".len());
+    let (chars, escaped) = (message.chars().count(), message.matches(['<', '&']).count());
+    // Their columns have 512 and 1,024 characters, and the markup has the name three times.
+    match chars + name <= 507 && chars + 4 * escaped + 3 * name <= 874 {
+        true => Ok(u32::from(agreed_level >= level::TYPED_TEXT)),
+        false => Err(CallError::NotNow(
+            "a message and its author's name can have 507 characters until all hubs of this server have been upgraded",
         )),
     }
 }

@@ -150,7 +150,7 @@ async fn what_is_not_as_described_is_refused_before_anybody_is_asked() {
         (v1::PostRequest { request_id: String::new(), ..hello() }, "request_id must have 1 to 64"),
         (v1::PostRequest { text: "ä".repeat(4001), ..hello() }, "4001 characters, and"),
         (v1::PostRequest { text: "\u{200b} ".into(), ..hello() }, "nothing to be seen"),
-        (v1::PostRequest { author: "n".repeat(101), ..hello() }, "author has more than 100"),
+        (v1::PostRequest { author: "n".repeat(101), ..hello() }, "101 characters, and the limit is 100"),
     ] {
         let status = refusal(&service, by(SESSION, post)).await;
         assert_eq!(status.code(), Code::InvalidArgument);

@@ -97,8 +97,9 @@ pub(super) async fn take(
     if !breakage::is_on(Breakage::ConformUnchecked) {
         let facts = check(forum, &open, &answer.facts, session.as_ref(), &receipt);
         repeats = facts.as_ref().map_or_else(|_| Vec::new(), |facts| held_to(cx, connection, &open, facts));
-        let completion =
-            facts.as_ref().map_or(Completion::Unchanged, |facts| complete(cx, &open, facts, &receipt));
+        let completion = facts
+            .as_ref()
+            .map_or(Completion::Unchanged, |facts| complete(cx, connection, &open, facts, &receipt));
         let checked = check_with_rows(cx, connection.peer, &open, facts, &receipt).await;
         if let Some(case) = in_doubt(cx, connection, answer, checked)? {
             refuse_in_doubt(cx, connection, case);

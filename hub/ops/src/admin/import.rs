@@ -20,6 +20,9 @@ use super::{
     refusal::Asked,
 };
 
+/// The longest row that hubs show below [`level::COMPLETE_TEXT`].
+const EARLY_ROW_BYTES_MAX: usize = 16 << 10;
+
 /// Numbers left free in a group that has given some out already: people go on writing until it is agreed which are set apart.
 const SPARE: u32 = 10_000;
 /// How often it is tried to set numbers apart before people have taken some of them.
@@ -360,6 +363,12 @@ impl Import<'_> {
             (false, Some(forum)) => Some(forum),
             (false, None) => return Ok(None),
         };
+        let is_long = |row: &v1::Fact| row.encoded_len() > EARLY_ROW_BYTES_MAX;
+        if part.rows.iter().any(is_long) && self.cx.log.read(HubState::level) < level::COMPLETE_TEXT {
+            return Err(Status::failed_precondition(
+                "hubs of an earlier version cannot show messages of more than 16 KiB: upgrade all hubs, and run this again",
+            ));
+        }
         let count = |is_one: fn(&Row) -> bool| {
             part.rows.iter().filter(|row| row.kind.as_ref().is_some_and(is_one)).count() as u64
         };

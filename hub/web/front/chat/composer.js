@@ -11,7 +11,7 @@
   const left = chat.byId('left');
   const tooLong = chat.byId('too-long');
   const banner = chat.byId('whisper-banner');
-  const longest = entry.maxLength;
+  const longest = Number(entry.dataset.limit);
   // Whoever is written to under the site's own address is whoever subscribes to the forum.
   const site = chat.page.site || 'site';
 
@@ -25,14 +25,16 @@
 
   const keepDraft = () => chat.store.setOfForum('draft', draft());
 
-  const isTooLong = () => entry.value.length > entry.maxLength;
+  /** Characters that still fit, as hubs count them. The field itself takes any number, so that nothing pasted is cut. */
+  function room() {
+    const sent = [entry.value.trim(), ...chat.pictures.urls()].join(' ').replace(/\r?\n/g, '\r\n');
+    return longest - [...sent].length;
+  }
 
-  /** As much can be typed as is kept: nobody's last words may be missing. */
+  const isTooLong = () => room() < 0;
+
   function fit() {
-    const newLines = entry.value.split('\n').length - 1; // each is sent as two characters
-    const taken = chat.pictures.urls().reduce((sum, url) => sum + url.length + 1, 0);
-    entry.maxLength = Math.max(0, longest - newLines - taken);
-    const remaining = entry.maxLength - entry.value.length;
+    const remaining = room();
     left.textContent = remaining < FEW_LEFT ? String(remaining) : '';
     left.classList.toggle('refusal', remaining < 0);
     entry.style.height = 'auto';
@@ -41,7 +43,7 @@
 
   /** For whoever does not see the number. */
   function sayTooLong() {
-    tooLong.textContent = isTooLong() ? chat.text('too-long', entry.value.length - entry.maxLength) : '';
+    tooLong.textContent = isTooLong() ? chat.text('too-long', -room()) : '';
   }
 
   function rested() {

@@ -28,10 +28,8 @@
   const toggle = (name) => show(name === shown ? '' : name);
 
   function put(emoji) {
-    if (entry.value.length + emoji.length <= entry.maxLength) {
-      entry.setRangeText(emoji, entry.selectionStart, entry.selectionEnd, 'end');
-      entry.dispatchEvent(new Event('input'));
-    }
+    entry.setRangeText(emoji, entry.selectionStart, entry.selectionEnd, 'end');
+    entry.dispatchEvent(new Event('input'));
     entry.focus();
   }
 

@@ -328,7 +328,11 @@ mod tests {
             assert_eq!(Sought::read(nothing), None);
         }
         let longest = Sought::read(&"İ".repeat(50)).unwrap();
-        assert_eq!(Sought::read(&longest.text()), Some(longest), "peers read what hubs have read");
+        assert_eq!(
+            Sought::read(&longest.text()).unwrap().words,
+            longest.words,
+            "peers read what hubs have read"
+        );
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use loop_proto::{ids::ForumKey, php_params::Params};
 
 use super::{Answer, HTML, JSON, shout::clean_name};
-use crate::{json, new_rows, text};
+use crate::{json, new_rows, text, text::with_harmless_brackets};
 
 /// What is asked.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,10 +83,11 @@ impl Asked {
         let (email, password) = (text("email-opt"), text("pd"));
         let modified = params.text("email_modified").filter(|modified| modified != "false");
         // AtomJump's page shows those words in the field until somebody has given a name.
-        let name = clean_name(&text("your-name-opt"));
+        let name = clean_name(&with_harmless_brackets(&text("your-name-opt")));
         let is_name = text::is_visible(&name) && name != "Your Name";
         let wish = |name: &str| params.non_empty(name).map(|wish| wish == b"on");
-        let title = Some(new_rows::clean_title(&text("setforumtitle"))).filter(|title| !title.is_empty());
+        let title = Some(new_rows::clean_title(&with_harmless_brackets(&text("setforumtitle"))))
+            .filter(|title| !title.is_empty());
         Self::Options(Box::new(Options {
             subscribes_email: modified.is_some() && !email.is_empty() && password.is_empty(),
             email,
@@ -306,7 +307,7 @@ mod tests {
         let owner =
             options("setforumpassword=-&setforumtitle=%3Cb%3EMy%20room&subscriberlimit=%40Corp.Example");
         assert!(owner.new_forum_password == Some(ForumPassword::None));
-        assert_eq!(owner.title.as_deref(), Some("My room"));
+        assert_eq!(owner.title.as_deref(), Some("＜b>My room"));
         assert_eq!(owner.subscribers_limit.as_deref(), Some("corp.example"));
         for none in ["-", "%40"] {
             let limit = options(&format!("subscriberlimit={none}")).subscribers_limit;

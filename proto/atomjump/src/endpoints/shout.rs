@@ -280,8 +280,9 @@ impl<'a> Draft<'a> {
 fn display_name(request: &Request, session: Session<'_>, rules: Rules) -> String {
     let given = request.params.non_empty("your_name").filter(|name| *name != b"Your Name");
     // The page sends the name encoded twice.
+    let given = given.map(|name| php_params::text(&php_params::decode(name)).to_string()).unwrap_or_default();
     let given =
-        given.map(|name| clean_name(&php_params::text(&php_params::decode(name)))).unwrap_or_default();
+        clean_name(&if rules == Rules::Complete { text::with_harmless_brackets(&given) } else { given });
     let is_none = |name: &str| match rules {
         Rules::WithoutTags => name.is_empty(),
         Rules::AsTyped | Rules::Complete => !text::is_visible(name),

@@ -35,6 +35,9 @@ const SIGNS: [RangeInclusive<char>; 12] = [
     '\u{f0000}'..='\u{10ffff}',
 ];
 
+/// Addresses that are looked at in one word. Each look reads to the end of the word, and a message may be a single one.
+const TRIES_MAX: usize = 8;
+
 /// Link texts of this many characters and more are shown as one word.
 const LONG_LABEL_CHARS: usize = 50;
 
@@ -185,14 +188,23 @@ fn split<'a>(text: &'a str, after_space: bool, (rules, pays): (Rules, bool), nod
     let mut begin = 0;
     let mut at = 0;
     let mut at_word = after_space;
+    let mut tries = 0;
     while at < text.len() {
         let rest = &text[at..];
-        let may_begin =
-            rules == Rules::Complete && !text[..at].ends_with(|c: char| c.is_ascii_alphanumeric());
-        let found = may_begin
-            .then(|| url(rest))
-            .flatten()
-            .or_else(|| at_word.then(|| link(rest, rules, pays)).flatten());
+        let found = if rules != Rules::Complete {
+            at_word.then(|| phrase(rest, pays).or_else(|| address(rest))).flatten()
+        } else if scheme_of(rest).is_some() && !text[..at].ends_with(|c: char| c.is_ascii_alphanumeric()) {
+            tries += 1;
+            (tries <= TRIES_MAX).then(|| url(rest)).flatten()
+        } else if at_word {
+            phrase(rest, pays).or_else(|| {
+                // `report.pdf` looks like a host, too.
+                begins_with_site(rest).then(|| tries += 1)?;
+                (tries <= TRIES_MAX).then(|| address(rest))?
+            })
+        } else {
+            None
+        };
         if let Some((node, length)) = found {
             if begin < at {
                 nodes.push(Node::Text(&text[begin..at]));
@@ -206,6 +218,9 @@ fn split<'a>(text: &'a str, after_space: bool, (rules, pays): (Rules, bool), nod
         let c = rest.chars().next().expect("at is before the end, on a character");
         at_word =
             c.is_ascii_whitespace() || rules == Rules::Complete && (c.is_whitespace() || OPENING.contains(c));
+        if ends_word(c) {
+            tries = 0;
+        }
         at += c.len_utf8();
     }
     if begin < text.len() {
@@ -213,11 +228,13 @@ fn split<'a>(text: &'a str, after_space: bool, (rules, pays): (Rules, bool), nod
     }
 }
 
-/// The link at the start of `rest` and its length in bytes.
-fn link(rest: &str, rules: Rules, pays: bool) -> Option<(Node<'_>, usize)> {
-    // `report.pdf` looks like a host, too.
-    let may_be_address = || rules != Rules::Complete || begins_with_site(rest);
-    pay(rest).filter(|_| pays).or_else(|| forum(rest)).or_else(|| may_be_address().then(|| address(rest))?)
+/// The link that is no address at the start of `rest`, and its length in bytes.
+fn phrase(rest: &str, pays: bool) -> Option<(Node<'_>, usize)> {
+    pay(rest).filter(|_| pays).or_else(|| forum(rest))
+}
+
+fn ends_word(c: char) -> bool {
+    c.is_whitespace() || c.is_control() || !c.is_ascii() && WIDE_MARKS.contains(c)
 }
 
 /// Looks no further than the host, because a word without spaces may have thousands of beginnings.
@@ -241,7 +258,7 @@ fn scheme_of(text: &str) -> Option<&'static str> {
 /// An address with a scheme, as far as linkify takes it.
 fn url(rest: &str) -> Option<(Node<'_>, usize)> {
     let scheme = scheme_of(rest)?;
-    let ends = |c: char| c.is_whitespace() || c.is_control() || WIDE_MARKS.contains(c) || "»…".contains(c);
+    let ends = |c: char| ends_word(c) || matches!(c, '»' | '…');
     let word = &rest[..rest.find(ends).unwrap_or(rest.len())];
     let text = LinkFinder::new()
         .kinds(&[LinkKind::Url])
@@ -291,8 +308,7 @@ fn forum(rest: &str) -> Option<(Node<'_>, usize)> {
 fn address(rest: &str) -> Option<(Node<'_>, usize)> {
     // Most words are none, which shows at a glance.
     rest.bytes().take_while(|byte| !byte.is_ascii_whitespace()).find(|byte| *byte == b'.')?;
-    let ends =
-        |c: char| c.is_whitespace() || c.is_control() || "\"'<>`\\".contains(c) || WIDE_MARKS.contains(c);
+    let ends = |c: char| ends_word(c) || "\"'<>`\\".contains(c);
     let text = without_marks(&rest[..rest.find(ends).unwrap_or(rest.len())]);
     let lower = text.get(..8).unwrap_or(text).to_ascii_lowercase();
     let scheme = ["https://", "http://", "ftp://"].into_iter().find(|scheme| lower.starts_with(scheme));

@@ -81,6 +81,14 @@ pub fn shouted(author: Author<'_>, message: &str, links: Links<'_>, rules: Rules
     Shouted { text, html: html.finish() }
 }
 
+/// A name or a title in which nothing begins a tag. AtomJump's own page inserts these as markup, so they cannot be escaped.
+pub fn with_harmless_brackets(typed: &str) -> String {
+    let typed: String = typed.chars().filter(|c| !c.is_control()).collect();
+    let harmless =
+        |(at, c): (usize, char)| if c == '<' && strip::starts_tag(&typed[at + 1..]) { '＜' } else { c };
+    typed.char_indices().map(harmless).collect()
+}
+
 /// At most `chars` characters of `text`.
 pub fn cut(text: &str, chars: usize) -> &str {
     text.char_indices().nth(chars).map_or(text, |(at, _)| &text[..at])

@@ -30,6 +30,7 @@ pub const IMPROVED: &[(&str, &[&str], &str)] = &[
     ("037", &["row", ".res"], TYPED),
     ("038", &["row", ".res"], TYPED),
     ("051", &["users"], "an address in a message is not written into the author's user row"),
+    ("057", &["row", ".res", "session"], "nothing of a name is dropped"),
     ("058", &["row", ".res", ".ses", "users"], "a name with tags did not destroy the session"),
     (
         "060",
