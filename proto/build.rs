@@ -46,6 +46,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "content",
         "mail",
         "gaps",
+        "drafts",
         "import",
         "join",
         "log",
@@ -64,6 +65,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     fs::write(out.join("descriptors.bin"), descriptors.encode_to_vec())?;
     let grpc = env::var_os("CARGO_FEATURE_GRPC").is_some();
     let generator = tonic_prost_build::configure().build_client(grpc).build_server(grpc);
+    // Every command would be as large as a draft.
+    let generator = generator.boxed(".loop.p2p.v1.Command.body.draft_task");
     generator.bytes(".").skip_debug(SECRET).compile_fds(descriptors)?;
     if grpc {
         add_default_bodies(&out.join("r#loop.p2p.v1.rs"))?;

@@ -94,6 +94,16 @@ const METRICS: &[(Kind, &str, &str)] = &[
     ),
     (
         Counter,
+        "loop_writes_drafted_total",
+        "Writes that this hub received and executed itself, in one round of Raft.",
+    ),
+    (
+        Counter,
+        "loop_writes_not_drafted_total",
+        "Writes that this hub received and left to a peer, by reason.",
+    ),
+    (
+        Counter,
         "loop_windows_loaded_total",
         "Windows of forums begun with rows of a peer, because somebody looked.",
     ),

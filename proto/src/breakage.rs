@@ -138,6 +138,18 @@ breakages! {
     LastCopyWaits = "last-copy-waits",
     /// A replaced copy is not taken back when its successor goes away.
     NotReinstated = "not-reinstated",
+    /// A draft is taken while earlier tasks of its forum wait for a peer that is there.
+    DraftPassesTasks = "draft-passes-tasks",
+    /// A draft passes the tasks of absent peers, and what these have executed before it is still taken.
+    DraftKeepsEpoch = "draft-keeps-epoch",
+    /// A draft is taken although its session has changed since.
+    DraftIgnoresSession = "draft-ignores-session",
+    /// A draft is taken although its message has changed since.
+    DraftIgnoresMessage = "draft-ignores-message",
+    /// A draft is taken although its forum's row or subscribers have changed since.
+    DraftIgnoresForum = "draft-ignores-forum",
+    /// A draft is taken although others have taken or left its author's name since.
+    DraftIgnoresNames = "draft-ignores-names",
 }
 
 impl Breakage {

@@ -20,14 +20,15 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
     const ANSWERED: &str = "answers are what was asked for";
     const ANSWERS: &str = "answers follow from their tasks";
     const COPIES: &[&str] = &["copies follow the log"];
+    const DRAFTS: &[&str] = &["drafts equal executions"];
     const FORUMS: &str = "each forum is linearizable";
     const ONE_STATE: &[&str] = &["hubs hold one state", "one log"];
     const STOPPED: &str = "nobody stops without a reason";
     const TAKEN: &[&str] = &["no live copy is taken"];
     const USERS: &[&str] = &["one user per session"];
     match breakage {
-        Breakage::AckBeforeCommit | Breakage::ForgottenSession => ("calm", USERS),
-        Breakage::WindowMissesFacts => ("calm", &[FORUMS]),
+        Breakage::AckBeforeCommit | Breakage::ForgottenSession => ("undrafted", USERS),
+        Breakage::WindowMissesFacts => ("undrafted", &[FORUMS]),
         Breakage::OneOpinion => ("omissions", &[FORUMS]),
         Breakage::CursorBeforeData | Breakage::FactsWithoutCursor | Breakage::FeedSkipsToLive => {
             ("primary-lost", COPIES)
@@ -47,7 +48,7 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
         Breakage::MissingUnchecked => ("liars", &[ANSWERS, FORUMS]),
         Breakage::RepetitionBelieved | Breakage::RefusalBelieved => ("liars", &[ANSWERED, FORUMS]),
         Breakage::RemovalPassedOver => ("liars", &[FORUMS]),
-        Breakage::FinishedHidden => ("calm", &[FORUMS]),
+        Breakage::FinishedHidden => ("undrafted", &[FORUMS]),
         Breakage::CutOverByWallClock => ("vitess-16563", &["nothing is logged as an error"]),
         Breakage::EffectLostAtElection => ("migration", &["not every replica has everything within 120s"]),
         Breakage::TrimPastSeeding => {
@@ -81,6 +82,12 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
         Breakage::RackDeadline => ("calm", &["not all well within 10s"]),
         Breakage::NoQuorumProbe => ("minority-leader", &["not another hub leads within 9s"]),
         Breakage::HealthByPing => ("silent-peer", &["health means progress"]),
+        Breakage::DraftKeepsEpoch => ("night", DRAFTS),
+        Breakage::DraftPassesTasks
+        | Breakage::DraftIgnoresSession
+        | Breakage::DraftIgnoresMessage
+        | Breakage::DraftIgnoresForum
+        | Breakage::DraftIgnoresNames => ("one-name", DRAFTS),
         Breakage::FullForumClosed => ("empty-forums", &["only empty forums are closed"]),
     }
 }

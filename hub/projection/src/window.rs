@@ -84,12 +84,14 @@ impl Meaning {
                     at: record.at,
                 })
             }
-            (RecordBody::Facts(facts), Some(_)) => match (facts.task, facts.peer) {
-                (Some(task), Some(peer)) => {
-                    Self::Answered { task: task.get(), peer: peer.get(), at: record.at }
+            (RecordBody::Facts(facts), Some(_)) => facts.task.map_or(Self::Other, |task| {
+                // The hubs, which answer drafted writes, count as peer 0.
+                Self::Answered {
+                    task: task.get(),
+                    peer: facts.peer.map_or(0, |peer| peer.get()),
+                    at: record.at,
                 }
-                _ => Self::Other,
-            },
+            }),
             (RecordBody::Closed { forum, .. }, _) => Self::Closed { forum: forum.get() },
             _ => Self::Other,
         }

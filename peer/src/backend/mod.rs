@@ -180,6 +180,15 @@ pub trait Backend: Send + Sync + 'static {
     /// [`Self::forum_rows`]. Nothing of the forum's own.
     fn forum_rows_by_id(&self, forum: ForumId, after: u32, limit: usize) -> Result<ForumPage, BackendError>;
 
+    /// Who uses which name in the active messages older than `before`, by their first message; no more than [`PAGE_BYTES_MAX`] of them.
+    fn names_before(
+        &self,
+        _forum: ForumId,
+        _before: (u64, u32),
+    ) -> Result<Vec<v1::NameHolder>, BackendError> {
+        Err(BackendError::Unavailable("this backend does not list names"))
+    }
+
     /// A user's row from what is applied.
     fn user(&self, id: u32) -> Result<Option<v1::UserStored>, BackendError>;
 

@@ -203,7 +203,11 @@ impl Replica {
     }
 
     fn take_facts(&mut self, id: TaskId, forum: Option<ForumId>, facts: Facts, portion: &mut Portion) {
-        let closes = facts.closes.filter(|_| forum.is_some());
+        // Hubs may leave out the task of a drafted write.
+        let is_open = |forum, task| self.forums.get(&forum).is_some_and(|held| held.open.contains_key(&task));
+        let closes = facts
+            .closes
+            .filter(|task| forum.is_some_and(|forum| facts.peer.is_some() || is_open(forum, *task)));
         let fresh = id.get() > self.applied;
         if let (Some(forum), Some(task)) = (forum.filter(|_| self.link == Link::Up), closes) {
             if self.close_task(forum, task, &facts, fresh) == Closed::Lost {

@@ -75,6 +75,13 @@ pub enum Wanted {
         /// At most so many.
         limit: usize,
     },
+    /// Who uses which name in a forum's older messages.
+    Names {
+        /// Which forum.
+        forum: ForumId,
+        /// Only in those older than this time and id.
+        before: (u64, u32),
+    },
     /// A user.
     User(u32),
     /// Bytes of a published file.
@@ -228,6 +235,11 @@ pub fn read(asked: v1::RowsRequest) -> Result<Read, Malformed> {
             }
             let v1::ContentPiece { size, offset, data, path, .. } = piece;
             Wanted::Keep(ContentPiece { hash, size, offset, data, path })
+        }
+        Some(v1::rows_request::Kind::Names(asked)) => {
+            let forum = ForumId::new(asked.forum_id).ok_or(Malformed("names of no forum are asked for"))?;
+            let before = asked.before.unwrap_or_default();
+            Wanted::Names { forum, before: (before.shouted_at_s, before.id) }
         }
         Some(v1::rows_request::Kind::Plugin(call)) if is_plugin_call(&call) => Wanted::Plugin(call),
         Some(v1::rows_request::Kind::Plugin(_)) | None => Wanted::Unknown,

@@ -351,6 +351,7 @@ impl Session {
                 v1::Capability::KeptInPages,
                 v1::Capability::NormalizedSearch,
                 v1::Capability::CompleteText,
+                v1::Capability::DraftedWrites,
             ]
             .map(i32::from)
             .into(),

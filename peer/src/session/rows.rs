@@ -107,7 +107,7 @@ impl Reader {
         }
         let turns = match read.wanted {
             Wanted::Forum { .. } | Wanted::ById { .. } | Wanted::User(_) => &self.page_turns,
-            Wanted::Found { .. } => &self.search_turns,
+            Wanted::Found { .. } | Wanted::Names { .. } => &self.search_turns,
             _ => &self.file_turns,
         };
         // Held until the answer has left: it is in memory for so long.
@@ -130,6 +130,10 @@ impl Reader {
                     find(&sought, before, limit, page).map(page_reply)
                 };
                 self.look(read).await
+            }
+            Wanted::Names { forum, before } => {
+                let reply = |names| v1::RowsReply { names, ..Default::default() };
+                self.look(move |backend| backend.names_before(forum, before).map(reply)).await
             }
             Wanted::User(id) => {
                 let reply = |user| v1::RowsReply { user, ..Default::default() };
@@ -316,9 +320,10 @@ impl Reads {
     fn start(&mut self, read: Read, room: OwnedSemaphorePermit, replica: &Replica) -> Option<v1::RowsReply> {
         let has_rows = match read.wanted {
             Wanted::ById { forum, even_if_outdated: true, .. } if replica.has_outdated(forum) => true,
-            Wanted::Forum { forum, .. } | Wanted::ById { forum, .. } | Wanted::Found { forum, .. } => {
-                replica.epoch_of(forum).is_some()
-            }
+            Wanted::Forum { forum, .. }
+            | Wanted::ById { forum, .. }
+            | Wanted::Found { forum, .. }
+            | Wanted::Names { forum, .. } => replica.epoch_of(forum).is_some(),
             _ => true,
         };
         if !has_rows {

@@ -13,14 +13,10 @@ use std::{
 use loop_proto::v1::{self, fact::Kind};
 
 use crate::{
+    name_holders::{NameHolders, OlderNames},
     names, new_rows,
     view::{Row, Viewer},
 };
-
-/// Authors of one name that matter: from the tenth on they are all marked alike.
-const AUTHORS_OF_A_NAME: usize = 10;
-/// Names remembered of a forum's older messages.
-const OLD_NAMES_MAX: usize = 20_000;
 
 /// Most subscriptions of one forum. Their rows stay when somebody subscribes no more, and all of them are read with the forum.
 pub const SUBSCRIPTIONS_MAX: usize = 5_000;
@@ -28,12 +24,11 @@ pub const SUBSCRIPTIONS_MAX: usize = 5_000;
 /// What a window costs without any row in it, and each subscription.
 const EMPTY_BYTES: usize = 1024;
 const SUBSCRIPTION_BYTES: usize = 96;
+/// What a row costs in the index of names.
+const NAMED_ROW_BYTES: usize = 96;
 
 /// Place in a forum: time, then id. Later is greater.
 type Key = (u64, u32);
-
-/// Authors of a name by their first message.
-type Authors = Vec<(u32, Option<u32>)>;
 
 /// Ids of messages, by what their author's name looks like and author.
 type Names = BTreeMap<String, BTreeMap<Option<u32>, BTreeSet<u32>>>;
@@ -70,7 +65,7 @@ pub struct ForumWindow {
     /// Messages as the pending executions leave them, and the last task that had a hand in each.
     overlay: BTreeMap<u32, (u64, Overlaid)>,
     /// Authors of names below the floor, once asked for.
-    old_names: OnceLock<BTreeMap<String, Authors>>,
+    old_names: OnceLock<OlderNames>,
 }
 
 /// A forum's newest rows, to begin a window with.
@@ -96,6 +91,10 @@ impl ForumWindow {
         }
         if !loaded.is_complete {
             window.floor = window.messages.first_key_value().map(|(key, _)| *key);
+        }
+        if window.floor.is_none() {
+            // Every message that falls below the floor passes through here, so nobody has to be asked.
+            window.old_names = OlderNames::default().into();
         }
         window
     }
@@ -142,14 +141,16 @@ impl ForumWindow {
         self.active_before(None).take(limit).all(is_public) && (seen == limit || self.floor.is_none())
     }
 
-    /// What it costs in memory, bytes, where nobody executes anything on it.
+    /// What it costs in memory, bytes, without pending executions.
     pub fn bytes(&self) -> usize {
         let texts = |forum: &v1::ForumStored| {
             let more = [&forum.password_hash, &forum.subscribers_limit].into_iter().flatten();
             forum.title.len() + forum.passcode.len() + more.map(String::len).sum::<usize>()
         };
         let forum = self.forum.as_ref().map_or(0, texts);
-        EMPTY_BYTES + forum + self.bytes + SUBSCRIPTION_BYTES * self.subscriptions.len()
+        let names = self.names.get().map_or(0, |_| NAMED_ROW_BYTES * self.messages.len())
+            + self.old_names.get().map_or(0, OlderNames::bytes);
+        EMPTY_BYTES + forum + self.bytes + names + SUBSCRIPTION_BYTES * self.subscriptions.len()
     }
 
     /// Whether executions are pending; such a forum must stay in memory.
@@ -238,41 +239,61 @@ impl ForumWindow {
         name: &str,
         load: impl FnOnce(Key, u64) -> Result<Vec<(String, Option<u32>, u32)>, E>,
     ) -> Result<Vec<Option<u32>>, E> {
-        let name = names::look(name);
-        let mut authors = Authors::new();
-        if let Some((floor, through)) = self.below() {
-            let old = match self.old_names.get() {
-                Some(known) => known,
-                None => {
-                    let mut names = BTreeMap::new();
-                    for (name, author, first) in load(floor, through)? {
-                        remember(&mut names, &name, author, first);
-                    }
-                    self.old_names.get_or_init(|| names)
-                }
-            };
-            authors.extend(old.get(&name).into_iter().flatten().copied());
+        if let Some((floor, through)) = self.below().filter(|_| self.old_names.get().is_none()) {
+            let mut older = OlderNames::default();
+            load(floor, through)?.iter().for_each(|(name, author, first)| older.add(name, *author, *first));
+            self.old_names.get_or_init(|| older);
         }
+        Ok(self.holders_of(&names::look(name)).authors())
+    }
+
+    /// The holders of a name by its look. They are complete only if [`Self::knows_names`].
+    pub(crate) fn holders_of(&self, look: &str) -> NameHolders {
+        let mut holders = self.old_names.get().map(|older| older.of(look)).unwrap_or_default();
         let names = self.names.get_or_init(|| {
             let mut names = Names::new();
             self.messages.values().for_each(|row| add_name(&mut names, row));
             names
         });
-        for (author, ids) in names.get(&name).into_iter().flatten() {
+        for (author, ids) in names.get(look).into_iter().flatten() {
             if let Some(first) = ids.iter().find(|id| !self.overlay.contains_key(id)) {
-                add_author(&mut authors, *author, *first);
+                holders.add(*author, *first);
             }
         }
-        for row in self.overlaid().filter(|row| row.message.active && row.name_key() == name) {
-            add_author(&mut authors, row.message.author_id, row.message.id);
+        for row in self.overlaid().filter(|row| row.message.active && row.name_key() == look) {
+            holders.add(row.message.author_id, row.message.id);
         }
-        authors.sort_unstable_by_key(|(first, _)| *first);
-        Ok(authors.into_iter().map(|(_, author)| author).collect())
+        holders
     }
 
     /// Whether [`Self::authors_named`] needs to load nothing.
     pub fn knows_names(&self) -> bool {
-        self.floor.is_none() || self.old_names.get().is_some()
+        self.floor.is_none() || self.old_names.get().is_some_and(|older| !older.is_partial)
+    }
+
+    /// Begins to load the names below the floor while records keep coming. Returns that floor, or `None` if they are known.
+    pub fn expect_older_names(&mut self) -> Option<Key> {
+        let floor = self.floor.filter(|_| !self.knows_names())?;
+        let mut older = OlderNames::default();
+        older.is_partial = true;
+        self.old_names = older.into();
+        Some(floor)
+    }
+
+    /// Ends what [`Self::expect_older_names`] began. The names stay unknown if their messages have changed meanwhile.
+    pub fn take_older_names(&mut self, loaded: &[v1::NameHolder]) {
+        let has_moved_up = loaded.iter().any(|holder| self.times.contains_key(&holder.first_message));
+        let Some(older) = self.old_names.get_mut().filter(|older| older.is_partial && !has_moved_up) else {
+            return;
+        };
+        for holder in loaded {
+            older.add(
+                &holder.name,
+                (holder.author_id != 0).then_some(holder.author_id),
+                holder.first_message,
+            );
+        }
+        older.is_partial = false;
     }
 
     /// Adds an execution of a task later than all that are pending.
@@ -338,7 +359,7 @@ impl ForumWindow {
             Some(Kind::MessageStored(message)) => self.store(message, record),
             Some(Kind::MessageRemoved(removed)) => {
                 if !self.remove(removed.id) {
-                    self.touch_below(record);
+                    self.touch_below(removed.id, record);
                 }
             }
             Some(Kind::MessageHidden(hidden)) => self.hide(hidden, record),
@@ -362,7 +383,7 @@ impl ForumWindow {
                 self.remove(hidden.id);
                 self.insert(row);
             }
-            None => self.touch_below(record),
+            None => self.touch_below(hidden.id, record),
         }
     }
 
@@ -370,12 +391,16 @@ impl ForumWindow {
         let was_here = self.remove(message.id);
         let key = (message.shouted_at_s, message.id);
         if self.floor.is_some_and(|floor| key < floor) {
-            self.touch_below(record);
+            self.below_through = self.below_through.max(record);
+            self.old_names.take();
             return;
         }
         if !was_here && self.floor.is_some() {
             // It may have been below until now.
             self.below_through = self.below_through.max(record);
+            if self.old_names.get().is_some_and(|older| older.lists(message.id)) {
+                self.old_names.take();
+            }
         }
         // Who executed it has it already.
         let executed = self.overlay.get(&message.id).and_then(|(_, row)| row.clone());
@@ -395,14 +420,17 @@ impl ForumWindow {
         self.floor = self.messages.first_key_value().map(|(key, _)| *key);
         let message = &row.message;
         if let Some(names) = self.old_names.get_mut().filter(|_| message.active) {
-            remember(names, &message.author_name, message.author_id, message.id);
+            names.add(&message.author_name, message.author_id, message.id);
         }
     }
 
-    fn touch_below(&mut self, record: u64) {
+    /// A message that is not in memory is hidden or removed.
+    fn touch_below(&mut self, message: u32, record: u64) {
         if self.floor.is_some() {
             self.below_through = self.below_through.max(record);
-            self.old_names.take();
+            if self.old_names.get().is_some_and(|older| older.is_partial || older.lists(message)) {
+                self.old_names.take();
+            }
         }
     }
 
@@ -451,25 +479,6 @@ fn add_name(names: &mut Names, row: &Row) {
     if message.active {
         let authors = names.entry(row.name_key().to_owned()).or_default();
         authors.entry(message.author_id).or_default().insert(message.id);
-    }
-}
-
-fn remember(names: &mut BTreeMap<String, Authors>, name: &str, author: Option<u32>, first: u32) {
-    let name = names::look(name);
-    if names.len() < OLD_NAMES_MAX || names.contains_key(&name) {
-        add_author(names.entry(name).or_default(), author, first);
-    }
-}
-
-/// Adds an author, or moves the first message of a known one; keeps the earliest.
-fn add_author(authors: &mut Authors, author: Option<u32>, first: u32) {
-    match authors.iter_mut().find(|(_, known)| *known == author) {
-        Some((known_first, _)) => *known_first = first.min(*known_first),
-        None => authors.push((first, author)),
-    }
-    if authors.len() > AUTHORS_OF_A_NAME {
-        authors.sort_unstable_by_key(|(first, _)| *first);
-        authors.truncate(AUTHORS_OF_A_NAME);
     }
 }
 

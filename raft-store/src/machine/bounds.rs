@@ -71,6 +71,8 @@ pub struct Bounds {
     pub fingerprints_max: u64,
     /// Most published files.
     pub published_files_max: u64,
+    /// 1: hubs draft writes; 0: a peer executes each one.
+    pub drafting: u64,
     /// The first message id given out.
     pub message_id_first: u32,
     /// The last message id that may be given out; `int_ssshout_id` is 32 bits wide.
@@ -143,6 +145,7 @@ impl Bounds {
         accounts_max: ACCOUNTS_MAX as u64,
         fingerprints_max: fingerprints::ALL_MAX as u64,
         published_files_max: FILES_MAX as u64,
+        drafting: 1,
         message_id_first: 2867,
         message_id_max: u32::MAX,
         user_id_first: 414,

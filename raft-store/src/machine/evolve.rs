@@ -26,6 +26,7 @@ use super::{
     peers::{Peer, PeerState},
     proposals::ProposalOutcome,
     receipts::SeenAnswer,
+    recent_changes::{RecentChanges, RowChange},
     record::{Assignment, FactsBody, Record, RecordBody, TaskBody},
     replica::Replica,
     sessions::{Session, SessionKey},
@@ -38,8 +39,8 @@ pub(super) enum Change {
     /// A record joins the log; it says itself what follows from it.
     RecordAppended(Arc<Record>),
     /// A record joins the log whose facts were just read or made: reading them costs, and all wait for it. If it closes its task,
-    /// `proposal` brought the answer.
-    FactsAppended { record: Arc<Record>, facts: Vec<v1::Fact>, proposal: Option<RequestId> },
+    /// `proposal` brought the answer. `name`: what a draft says its author's name hashes to, else 0.
+    FactsAppended { record: Arc<Record>, facts: Vec<v1::Fact>, proposal: Option<RequestId>, name: u64 },
     /// An assignment record joins the log, and the set of replicas it shows becomes the forum's.
     Reassigned { record: Arc<Record>, replicas: Vec<Replica> },
     /// A new invitation, or what has become of one.
@@ -145,8 +146,8 @@ pub(super) fn advance_time(state: &mut HubState, at: HubTime) {
 pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Event>) {
     match change {
         Change::RecordAppended(record) => append(state, record, events),
-        Change::FactsAppended { record, facts, proposal } => {
-            append_with(state, record, &facts, proposal, events)
+        Change::FactsAppended { record, facts, proposal, name } => {
+            append_with(state, record, &facts, proposal, name, events)
         }
         Change::Reassigned { record, replicas } => reassign(state, record, replicas, events),
         Change::InvitationStored(invitation) => store_invitation(state, invitation, events),
@@ -289,6 +290,9 @@ fn raise_level(state: &mut HubState, to: u32, proposal: RequestId) {
         let codes = &state.join_codes;
         state.peers.came_by_token(|peer| !codes.have_let_in(peer));
     }
+    if state.level < level::DRAFTS && to >= level::DRAFTS {
+        state.recent_changes = RecentChanges::after(state.newest());
+    }
     state.level = to;
 }
 
@@ -339,7 +343,7 @@ fn append(state: &mut HubState, record: Arc<Record>, events: &mut Vec<Event>) {
     let of_forum = record.facts().filter(|_| record.forum.is_some());
     // What is in the log was read before it got there.
     let facts = of_forum.and_then(|body| v1::Facts::decode(body.facts.clone()).ok()).unwrap_or_default();
-    append_with(state, record, &facts.facts, None, events);
+    append_with(state, record, &facts.facts, None, 0, events);
 }
 
 /// The same with its forum's facts, if it holds any.
@@ -348,6 +352,7 @@ fn append_with(
     record: Arc<Record>,
     facts: &[v1::Fact],
     proposal: Option<RequestId>,
+    name: u64,
     events: &mut Vec<Event>,
 ) {
     state.tasks.push(record.clone());
@@ -355,6 +360,11 @@ fn append_with(
     follow_messages(state, &record, facts);
     if let Some(forum) = record.forum.filter(|_| proposal.is_some() && state.level >= level::REFUSALS) {
         state.last_said.follow(forum, facts);
+    }
+    if state.level >= level::DRAFTS
+        && let Some((forum, change)) = record.forum.zip(RowChange::of(facts, name))
+    {
+        state.recent_changes.push(record.id.get(), forum, change);
     }
     match record.forum {
         Some(forum) => {
@@ -428,7 +438,8 @@ fn facts_appended(state: &mut HubState, record: &Record, facts: &FactsBody, prop
     if let Some(message) = task.open_message {
         state.open_messages.end_waiting(message);
     }
-    if let (Some(peer), Some(proposal)) = (facts.peer, proposal) {
+    let peer = facts.peer.or_else(|| Some(state.forum(record.forum?)?.primary));
+    if let (Some(peer), Some(proposal)) = (peer, proposal) {
         let answer = SeenAnswer {
             peer,
             record: record.id,

@@ -85,20 +85,35 @@ pub const LASTING_UPLOADS: u32 = 15;
 pub(super) const DESERTED_SHARE: u32 = 15;
 /// From here on a message is never cut, and is kept if it repeats another one.
 pub const COMPLETE_TEXT: u32 = 16;
+/// From here on a hub can propose a write together with its result.
+pub const DRAFTS: u32 = 17;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 16;
+pub const KNOWN: u32 = 17;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;
 
-const fn has_late_bound(mut bounds: &[v1::BoundValue]) -> bool {
+/// The number of the bound that switches drafting.
+const DRAFTING_BOUND: u32 = 40;
+
+/// The level from which on hubs know the bound of this number.
+pub const fn of_bound(number: u32) -> u32 {
+    match number {
+        DRAFTING_BOUND => DRAFTS,
+        _ if number > EARLY_BOUNDS_LAST && Settable::is_known(number) => LASTING_UPLOADS,
+        _ => BOUNDS,
+    }
+}
+
+const fn of_bounds(mut bounds: &[v1::BoundValue]) -> u32 {
+    let mut level = BOUNDS;
     while let [first, rest @ ..] = bounds {
-        if first.bound > EARLY_BOUNDS_LAST && Settable::is_known(first.bound) {
-            return true;
+        if of_bound(first.bound) > level {
+            level = of_bound(first.bound);
         }
         bounds = rest;
     }
-    false
+    level
 }
 
 const fn has_unfinished_message(mut rows: &[v1::Fact]) -> bool {
@@ -116,8 +131,8 @@ const fn has_unfinished_message(mut rows: &[v1::Fact]) -> bool {
 /// The level that a command needs. Every command is named, so that whoever adds one decides.
 pub const fn needed(body: &Body) -> u32 {
     match body {
-        Body::SetBounds(set) if has_late_bound(set.bounds.as_slice()) => LASTING_UPLOADS,
-        Body::SetBounds(_) => BOUNDS,
+        Body::SetBounds(set) => of_bounds(set.bounds.as_slice()),
+        Body::DraftTask(_) => DRAFTS,
         Body::RegisterAnchor(_) | Body::MakeHubCode(_) | Body::RedeemHubCode(_) => ANCHORS,
         Body::RestoreUploads(_) => LASTING_UPLOADS,
         Body::LogIn(log_in) if log_in.forum_id != 0 => FIRST_AUTHORS,

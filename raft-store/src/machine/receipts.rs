@@ -37,7 +37,7 @@ pub struct SeenRequest {
 /// The answer that won.
 #[derive(Clone, PartialEq)]
 pub struct SeenAnswer {
-    /// Who executed the task.
+    /// Who executed the task; for a drafted write, the primary that would have.
     pub peer: PeerId,
     /// The record that closed it.
     pub record: TaskId,

@@ -66,6 +66,7 @@ settable! {
     37 "accounts" accounts_max: Unspecified 1, 100_000_000, "accounts";
     38 "fingerprints" fingerprints_max: Unspecified 10_000, 1_000_000_000, "messages that hubs can check; above it the oldest go unchecked";
     39 "published-files" published_files_max: Unspecified 1, 1_000_000, "published files; a large one counts once for each half MiB";
+    40 "drafting" drafting: Unspecified 0, 1, "1: hubs execute ordinary writes themselves; 0: a peer executes each one";
 }
 
 impl Settable {

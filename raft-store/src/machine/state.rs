@@ -26,6 +26,7 @@ use super::{
     open_messages::OpenMessages,
     peers::{AWAY_MS_MAX, Peer, PeerState, Peers, Unwanted},
     receipts::Receipts,
+    recent_changes::RecentChanges,
     record::Record,
     replica::Replica,
     sessions::{SessionKey, Sessions, Visitor},
@@ -62,6 +63,7 @@ pub struct HubState {
     pub(super) join_codes: JoinCodes,
     pub(super) fingerprints: Fingerprints,
     pub(super) last_said: LastSaid,
+    pub(super) recent_changes: RecentChanges,
 }
 
 /// The ids given out next. One above the last when a number range is used up.
@@ -146,6 +148,7 @@ impl HubState {
             join_codes: JoinCodes::default(),
             fingerprints: Fingerprints::default(),
             last_said: LastSaid::default(),
+            recent_changes: RecentChanges::default(),
         }
     }
 

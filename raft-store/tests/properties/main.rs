@@ -1,6 +1,7 @@
 //! What holds for every history of commands, and for every string of bytes.
 
 mod commands;
+mod drafts;
 #[path = "../executor/mod.rs"]
 mod executor;
 mod model;

@@ -167,6 +167,7 @@ fn what_a_group_begins_with_is_never_changed() {
             accounts_max: 1000000,
             fingerprints_max: 4194304,
             published_files_max: 10000,
+            drafting: 1,
             message_id_first: 2867,
             message_id_max: 4294967295,
             user_id_first: 414,

@@ -6,6 +6,7 @@ mod acknowledged_is_somewhere;
 mod answers_follow_from_tasks;
 mod copies_follow_the_log;
 mod dense_and_increasing_ids;
+mod drafts_equal_executions;
 mod evenness_comes_last;
 mod health_means_progress;
 mod last_copies_come_first;
@@ -435,6 +436,7 @@ impl Invariants {
         let rules: Vec<Box<dyn Invariant>> = vec![
             Box::<acknowledged_is_kept::AcknowledgedIsKept>::default(),
             Box::<acknowledged_is_somewhere::AcknowledgedIsSomewhere>::default(),
+            Box::<drafts_equal_executions::DraftsEqualExecutions>::default(),
             Box::<answers_follow_from_tasks::AnswersFollowFromTasks>::default(),
             Box::<copies_follow_the_log::CopiesFollowTheLog>::default(),
             Box::<dense_and_increasing_ids::DenseAndIncreasingIds>::default(),

@@ -1,5 +1,5 @@
 //! At any position of the log a forum has one primary and one epoch; the epoch never falls, and changes whenever the
-//! primary does; nothing is taken from another, and without a task from no peer at all.
+//! primary does; nothing is taken from another peer, and without a task from no peer at all.
 
 use std::collections::BTreeMap;
 
@@ -49,7 +49,7 @@ impl Invariant for OnePrimary {
                 };
                 // The hubs' own: a new forum's row, an unfinished message that was left behind.
                 let may = match facts.task_id {
-                    Some(_) => facts.peer_id == held.primary && facts.epoch == held.epoch,
+                    Some(_) => [0, held.primary].contains(&facts.peer_id) && facts.epoch == held.epoch,
                     None => facts.peer_id == 0,
                 };
                 match may {

@@ -76,6 +76,7 @@ struct Inner {
     states: BTreeMap<u64, (u64, u64)>,
     /// The group's newest feature level, and how many records it kept by its newest bounds.
     settings: (u32, u64),
+    is_drafting: bool,
 }
 
 impl Ledger {
@@ -93,6 +94,21 @@ impl Ledger {
     /// The group's feature level, and how many records it keeps at most.
     pub fn settings(&self) -> (u32, u64) {
         self.inner.lock().settings
+    }
+
+    /// Whether the group takes drafts.
+    pub fn is_drafting(&self) -> bool {
+        self.inner.lock().is_drafting
+    }
+
+    /// The row with which a forum was opened.
+    pub fn first_row(&self, forum: u32) -> Option<v1::ForumStored> {
+        let inner = self.inner.lock();
+        let records = inner.forums.get(&forum)?.0.iter().filter_map(|id| inner.record(*id));
+        records.flat_map(crate::invariants::facts_of).find_map(|fact| match fact {
+            fact::Kind::ForumStored(row) => Some(row),
+            _ => None,
+        })
     }
 
     /// How many records there are: the newest one's id.
@@ -224,6 +240,7 @@ impl Ledger {
         {
             let mut inner = self.inner.lock();
             inner.settings = (state.level(), state.bounds().records_max);
+            inner.is_drafting = state.is_drafting();
             // One that is behind knows less.
             if applied_index >= inner.aside.0 {
                 let records = state.aside().after(0).flat_map(|(_, kept)| kept.records());

@@ -133,6 +133,8 @@ pub struct World {
     look_at: Duration,
     /// The story has an operator give up the complete copies, so those that serve need not hold all that the log has.
     expects_gaps: bool,
+    /// The operator switches drafting off before the first visitor comes.
+    is_undrafted: bool,
     /// What was moved between peers.
     meter: Meter,
     _listening: tracing::subscriber::DefaultGuard,
@@ -196,6 +198,7 @@ impl World {
             coverage: BTreeMap::new(),
             look_at: Duration::ZERO,
             expects_gaps: false,
+            is_undrafted: false,
             meter: Meter::start(),
             folder: folder()?,
         };

@@ -15,10 +15,11 @@ use hyper_util::rt::TokioIo;
 use loop_proto::{
     content::ContentHash,
     v1::{
-        self, PeerState, admin_service_client::AdminServiceClient, command, from_leader,
+        self, ForumAccess, PeerState, admin_service_client::AdminServiceClient, command, from_leader,
         hub_service_client::HubServiceClient, to_leader, upload_content_request,
     },
 };
+use loop_raft_store::machine::settable::Settable;
 use parking_lot::Mutex;
 use prost::Message;
 use tonic::{
@@ -76,6 +77,22 @@ pub enum Order {
         /// Whose replica is to end.
         peer: u32,
     },
+    /// Switch drafting on or off.
+    Drafting(bool),
+    /// Let only the owner write in a forum, or everybody.
+    Access {
+        /// The forum's id.
+        forum: u32,
+        /// Which of the two.
+        read_only: bool,
+    },
+    /// Take message ids out of use, as an import does.
+    SetIdsApart {
+        /// The first of them.
+        first: u32,
+        /// The last.
+        last: u32,
+    },
 }
 
 /// Orders that wait, and what became of those that were given. Clones share it.
@@ -113,7 +130,10 @@ impl Desk {
     /// Gives an order.
     pub fn order(&self, order: Order) {
         let mut inner = self.0.lock();
-        inner.changes += u64::from(!matches!(order, Order::Verify(_) | Order::Members | Order::LiveCopies));
+        inner.changes += u64::from(!matches!(
+            order,
+            Order::Verify(_) | Order::Members | Order::LiveCopies | Order::Drafting(_)
+        ));
         match order {
             Order::Move { forum, .. } => {
                 inner.moved.insert(forum);
@@ -218,8 +238,8 @@ impl Operator {
                 tokio::time::sleep(LOOK_EVERY).await;
                 continue;
             };
-            if let Order::LetGo { forum, peer } = order {
-                self.propose_to_let_go(forum, peer, turn as u64).await;
+            if let Some(body) = self.command_for(order) {
+                self.propose_to_leader(order, body, turn as u64).await;
                 continue;
             }
             let hubs = self.hubs.names();
@@ -274,7 +294,9 @@ impl Operator {
                 Ok(told)
             }
             Order::LiveCopies => self.live_copies(hub).await,
-            Order::LetGo { .. } => Err(Status::unimplemented("no operator can ask for that")),
+            Order::LetGo { .. } | Order::Drafting(_) | Order::Access { .. } | Order::SetIdsApart { .. } => {
+                Err(Status::not_found("no such forum"))
+            }
             Order::RemoveHub(node_id) => {
                 match hub.remove_hub(signed(v1::RemoveHubRequest { node_id })).await {
                     Ok(_) => {}
@@ -311,24 +333,49 @@ impl Operator {
         Ok("a browser has it".into())
     }
 
-    /// Proposes to whichever hub leads that a replica ends, if as many others as wanted are safe.
-    async fn propose_to_let_go(&self, forum: u32, peer: u32, turn: u64) {
-        let body = command::Body::RemoveReplica(v1::RemoveReplica {
-            forum_id: forum,
-            peer_id: peer,
-            passed: self.ledger.newest(),
-            others_min: self.tuning.lock().replicas,
-            differs: false,
-        });
+    /// The command of an order that goes straight into the log.
+    fn command_for(&self, order: Order) -> Option<command::Body> {
+        Some(match order {
+            // The replica ends if as many others as wanted are safe.
+            Order::LetGo { forum, peer } => command::Body::RemoveReplica(v1::RemoveReplica {
+                forum_id: forum,
+                peer_id: peer,
+                passed: self.ledger.newest(),
+                others_min: self.tuning.lock().replicas,
+                differs: false,
+            }),
+            Order::Drafting(is_on) => {
+                let bound =
+                    v1::BoundValue { bound: Settable::of_name("drafting")?.number, value: is_on.into() };
+                command::Body::SetBounds(v1::SetBounds { bounds: vec![bound], founding: false })
+            }
+            Order::Access { forum, read_only } => {
+                let mut row = self.ledger.first_row(forum)?;
+                row.set_access(if read_only {
+                    ForumAccess::PublicAdminWriteOnly
+                } else {
+                    ForumAccess::Public
+                });
+                let rows = vec![v1::Fact { kind: Some(v1::fact::Kind::ForumStored(row)) }];
+                command::Body::StoreRows(v1::StoreRows { forum_id: forum, rows, newest_record: 0 })
+            }
+            Order::SetIdsApart { first, last } => command::Body::SetIdsApart(v1::SetIdsApart {
+                message_first: first,
+                message_last: last,
+                ..Default::default()
+            }),
+            _ => return None,
+        })
+    }
+
+    async fn propose_to_leader(&self, order: Order, body: command::Body, turn: u64) {
         let request_id = [turn.to_be_bytes(), u64::MAX.to_be_bytes()].concat().into();
         let command = v1::Command { request_id, at_ms: 0, body: Some(body) }.encode_to_vec();
         for hub in self.hubs.names() {
             let asked = tokio::time::timeout(WITHIN, self.propose(&hub, command.clone())).await;
             let Ok(Ok(Some(answer))) = asked else { continue };
             if !matches!(answer, from_leader::Kind::NotLeader(_)) {
-                return self
-                    .trace
-                    .tell("late hub", &format!("forum {forum} without peer {peer}: {answer:?}"));
+                return self.trace.tell("operator", &format!("{order:?}: {answer:?}"));
             }
         }
     }

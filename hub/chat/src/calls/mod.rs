@@ -2,6 +2,7 @@
 
 mod download;
 pub mod downloads;
+mod drafts;
 pub mod limits;
 mod parts;
 mod plugins;

@@ -101,6 +101,7 @@ impl Calls {
             Appending::Nothing(forum) => return Ok(Committed::Nothing(forum)),
         };
         let task = TaskId::new(appended.task_id).ok_or(CallError::Indeterminate)?;
+        let is_answered = appended.receipt.is_some();
         if appended.duplicate {
             self.follow_first(call.request_id, task, appended.receipt, deadline).await?;
         }
@@ -113,24 +114,26 @@ impl Calls {
         let kept = async {
             if are_kept_apart { self.keep_pictures(forum, pictures, deadline).await } else { Ok(()) }
         };
-        let (receipt, (), kept) = join!(self.wait(&mut place, forum, deadline), prepared, kept);
+        let (receipt, (), kept) = join!(self.wait(&mut place, forum, is_answered, deadline), prepared, kept);
         let receipt = receipt?;
         kept?;
         Ok(Committed::Answered(forum, receipt))
     }
 
     /// Waits for the task's answer, but not for peers that are all away: the writer is told at once that the message is kept.
+    /// `is_answered`: the leader has the answer, and this hub only has to apply it.
     async fn wait(
         &self,
         place: &mut WaitHandle<'_>,
         forum: ForumId,
+        is_answered: bool,
         deadline: Instant,
     ) -> Result<v1::Receipt, CallError> {
         loop {
             let until = deadline.min(Instant::now() + DESERTED_CHECK);
             match timeout_at(until, &mut place.receipt).await {
                 Ok(receipt) => return receipt.map_err(|_| CallError::Pending),
-                Err(_) if until == deadline || self.placement.is_deserted(forum) => {
+                Err(_) if until == deadline || !is_answered && self.placement.is_deserted(forum) => {
                     return Err(CallError::Pending);
                 }
                 Err(_) => {}
@@ -247,16 +250,16 @@ impl Calls {
         pictures: &BTreeSet<UploadName>,
         deadline: Instant,
     ) -> Result<Option<v1::TaskAppended>, CallError> {
+        let request = self.request_in(forum, call);
         let append = v1::AppendTask {
             forum_id: forum.get(),
-            request: self.request_in(forum, call).encode_to_vec().into(),
+            request: request.encode_to_vec().into(),
             session_id: call.request.session_id.clone(),
             creates_message: call.creates_message,
             named_message: call.named_message.map_or(0, |id| id.get()),
             uploads: pictures.iter().map(|name| name.to_wire()).collect(),
         };
-        let within = deadline.saturating_duration_since(Instant::now());
-        match self.log.propose_as(call.request_id, append, within).await {
+        match self.propose_write(call.request_id, forum, append, &request, deadline).await {
             Ok(appended) => Ok(Some(appended)),
             Err(ProposeError::Rejected(no)) if no.code() == RejectionCode::UnknownForum => Ok(None),
             Err(error) => Err(not_appended(&error)),

@@ -1,6 +1,12 @@
 //! The windows in memory: keeps them current with the log, and evicts them. Loads nothing, so it can exist before Raft starts.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 
 use loop_proto::{
     breakage::{self, Breakage},
@@ -8,7 +14,7 @@ use loop_proto::{
 };
 use loop_raft_store::{
     adapter::StateReader,
-    machine::{Event, RecordBody},
+    machine::{Event, HubState, RecordBody},
 };
 use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval};
@@ -29,12 +35,15 @@ pub struct WindowCache {
     pub(super) table: Mutex<Table>,
     pub(super) state: StateReader,
     pub(super) bytes_max: usize,
+    /// Every window has the records up to this one. The state shows them a moment earlier.
+    pub(super) applied_through: AtomicU64,
 }
 
 impl WindowCache {
     /// An empty cache of at most `bytes_max` bytes.
     pub fn new(state: StateReader, bytes_max: usize) -> Arc<Self> {
-        Arc::new(Self { table: Mutex::default(), state, bytes_max })
+        let applied_through = state.read(HubState::newest).into();
+        Arc::new(Self { table: Mutex::default(), state, bytes_max, applied_through })
     }
 
     /// Drops what nobody looks at, for as long as the hub runs.
@@ -44,10 +53,20 @@ impl WindowCache {
         loop {
             let now = ticks.tick().await;
             if let Some(since) = now.checked_sub(IDLE_AFTER) {
+                self.keep_deserted(since, now);
                 let dropped = self.table.lock().drop_idle(since);
                 discard(&dropped);
             }
         }
+    }
+
+    /// Counts idle windows as used while their forum's peers are away: nobody could load them again.
+    fn keep_deserted(&self, idle_since: Instant, now: Instant) {
+        let mut idle = self.table.lock().idle(idle_since);
+        self.state
+            .read(|state| idle.retain(|id| state.forum(*id).is_some_and(|forum| state.is_deserted(forum))));
+        let mut table = self.table.lock();
+        idle.into_iter().for_each(|forum| drop(table.enter(forum, now)));
     }
 
     /// The log has gone on. `is_live`: this happens now, and is not read again from what happened earlier.
@@ -79,6 +98,7 @@ impl WindowCache {
                 _ => {}
             }
         }
+        self.applied_through.store(self.state.read(HubState::newest), Ordering::Release);
     }
 
     /// Drops a forum's window: whoever looks at it next has its rows asked for anew.
@@ -91,6 +111,7 @@ impl WindowCache {
     pub fn clear(&self) {
         let dropped = self.table.lock().clear();
         discard(&dropped);
+        self.applied_through.store(self.state.read(HubState::newest), Ordering::Release);
     }
 
     pub(super) fn is_suspended(&self, peer: PeerId) -> bool {

@@ -8,6 +8,7 @@
 mod cache;
 mod check;
 mod compare;
+mod drafting;
 #[cfg(test)]
 mod in_turn;
 #[cfg(test)]
@@ -262,6 +263,10 @@ impl Windows {
             let dropped = self.cache.table.lock().drop_sent_by(peer);
             discard(&dropped);
             return Ok(Installed::Lost);
+        }
+        // Now, because the peers may have left when the first reader wants to write.
+        if slot.read(ForumWindow::knows_names) == Some(false) {
+            drop(self.loading_names(forum, &slot));
         }
         Ok(installed)
     }

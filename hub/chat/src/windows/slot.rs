@@ -47,6 +47,8 @@ pub(super) struct Slot {
     pub is_doubtful: AtomicBool,
     /// The load that is under way: one at a time, however many browsers ask.
     pub loading: Mutex<Option<Loading>>,
+    /// The same for the names used below the window.
+    pub loading_names: Mutex<Option<Loading>>,
 }
 
 /// Rows on their way, for all who wait for them.
@@ -164,19 +166,26 @@ impl Slot {
 
     /// Looks at the window, if it is ready.
     pub fn read<T>(&self, look: impl FnOnce(&ForumWindow) -> T) -> Option<T> {
-        match &*self.contents.read() {
-            Contents::Ready(loaded) => Some(look(&loaded.window)),
-            Contents::Absent | Contents::Loading { .. } | Contents::Discarded => None,
-        }
+        self.read_with_origins(|window, _| look(window))
     }
 
     /// A message, if the window has it, and whether it is only a replica that says so.
     pub fn message(&self, id: u32) -> Option<(Arc<Row>, bool)> {
+        self.read_with_origins(|window, sent| Some((window.message(id, false)??, sent.contains(&id))))?
+    }
+
+    /// Looks at the window, if it is ready, and at which of its messages are only a replica's word.
+    pub fn read_with_origins<T>(&self, look: impl FnOnce(&ForumWindow, &BTreeSet<u32>) -> T) -> Option<T> {
         match &*self.contents.read() {
-            Contents::Ready(loaded) => {
-                let row = loaded.window.message(id, false).flatten()?;
-                Some((row, loaded.sent.contains(&id)))
-            }
+            Contents::Ready(loaded) => Some(look(&loaded.window, &loaded.sent)),
+            Contents::Absent | Contents::Loading { .. } | Contents::Discarded => None,
+        }
+    }
+
+    /// Changes what the window knows of older names, if it is ready. No reader is shown these.
+    pub fn change_names<T>(&self, change: impl FnOnce(&mut ForumWindow) -> T) -> Option<T> {
+        match &mut *self.contents.write() {
+            Contents::Ready(loaded) => Some(change(&mut loaded.window)),
             Contents::Absent | Contents::Loading { .. } | Contents::Discarded => None,
         }
     }

@@ -63,6 +63,12 @@ impl Table {
         self.drop_while(|table, _| table.bytes > bytes || table.slots.len() > slots)
     }
 
+    /// The forums whose slots were not used since `since`.
+    pub fn idle(&self, since: Instant) -> Vec<ForumId> {
+        let idle = self.slots.iter().rev().take_while(|(_, entry)| entry.used_at < since);
+        idle.map(|(forum, _)| *forum).collect()
+    }
+
     /// Drops what was not used since `since`.
     #[must_use = "what was dropped is to be discarded"]
     pub fn drop_idle(&mut self, since: Instant) -> Vec<Arc<Slot>> {

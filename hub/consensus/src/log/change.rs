@@ -48,6 +48,18 @@ outcomes! {
     MakeHubCode => JoinCodeMade,
 }
 
+impl Change for v1::DraftTask {
+    type Outcome = v1::TaskAppended;
+
+    fn into_body(self) -> command::Body {
+        command::Body::DraftTask(Box::new(self))
+    }
+
+    fn outcome(kind: outcome::Kind) -> Option<v1::TaskAppended> {
+        <v1::AppendTask as Change>::outcome(kind)
+    }
+}
+
 /// A command of which only matters that it is taken.
 impl Change for command::Body {
     type Outcome = ();

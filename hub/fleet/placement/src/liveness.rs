@@ -5,8 +5,8 @@
 use loop_proto::ids::PeerId;
 use loop_raft_store::machine::Forum;
 
-/// Records a live copy may lack: what a connected peer applies in less than a second.
-pub const LAG_MAX: u64 = 4096;
+/// Records a live copy may lack: what a busy group appends before a peer's cursor is known on all hubs, in less than a second.
+pub const LAG_MAX: u64 = 16_384;
 
 /// Whether a peer with this cursor has all of the forum, but for what is on its way to it.
 pub fn is_complete(forum: &Forum, cursor: u64) -> bool {

@@ -149,7 +149,7 @@ impl<'a, P: Fn(PeerId) -> Option<Position>> Sight<'a, P> {
             facts.facts.len() <= REMOVAL_BYTES_MAX
                 && v1::Facts::decode(facts.facts.clone()).is_ok_and(removes)
         };
-        facts.peer.is_some() || self.state.level() >= level::ASIDE && !only_removes()
+        facts.task.is_some() || self.state.level() >= level::ASIDE && !only_removes()
     }
 
     /// Forums for which the log need not wait if what their copies lack is kept aside; some of those that `most` records after

@@ -299,6 +299,7 @@ impl PeerConnection {
             connected_ms: millis(connected),
             silent_ms: millis(silent),
             capabilities: self.capabilities.iter().copied().map(i32::from).collect(),
+            hides_nothing: self.hides_nothing,
             rtt_us: self.rtt().map_or(0, rtt::to_wire),
             place: self.place.map(|place| place.to_string()).unwrap_or_default(),
         }

@@ -137,6 +137,8 @@ struct Inner {
     told_at: BTreeMap<u64, Instant>,
     /// Peers of which a copy was refused here, and when last.
     copied: BTreeMap<PeerId, Instant>,
+    /// Whether each peer hid nothing when it was last seen. Only registered peers connect, so their limit bounds this.
+    hides_nothing: BTreeMap<PeerId, bool>,
     next_serial: u64,
 }
 
@@ -151,6 +153,7 @@ impl Presence {
     /// A peer has connected here. An older connection of the same peer is told to go.
     pub fn register(&self, connection: Arc<PeerConnection>) {
         let mut inner = self.inner.lock();
+        inner.hides_nothing.insert(connection.peer, connection.hides_nothing);
         if let Some(old) = inner.here.insert(connection.peer, connection) {
             old.news.end();
             old.gone.send_replace(true);
@@ -182,6 +185,7 @@ impl Presence {
         let peers: BTreeMap<_, _> = presence.peers.into_iter().filter_map(known).collect();
         let mut inner = self.inner.lock();
         inner.told_at.insert(hub, Instant::now());
+        inner.hides_nothing.extend(peers.iter().map(|(id, peer)| (*id, peer.hides_nothing)));
         let before = inner.there.entry(hub).or_default();
         let same = before.keys().eq(peers.keys());
         *before = peers;
@@ -257,6 +261,11 @@ impl Presence {
     /// Where a peer is, this hub preferred.
     pub fn find(&self, peer: PeerId) -> Option<PeerLocation> {
         self.inner.lock().find(peer)
+    }
+
+    /// Whether a peer had no plugins when this hub last saw it, here or on another hub. It may be away now.
+    pub fn is_without_plugins(&self, peer: PeerId) -> bool {
+        self.inner.lock().hides_nothing.get(&peer) == Some(&true)
     }
 
     /// The connection of a peer on this hub.

@@ -137,8 +137,13 @@ impl PeerRows {
 }
 
 fn needed_for(request: &v1::RowsRequest) -> Option<v1::Capability> {
-    let is_normalized = matches!(&request.kind, Some(v1::rows_request::Kind::Forum(rows)) if rows.normalized);
-    is_normalized.then_some(v1::Capability::NormalizedSearch)
+    match &request.kind {
+        Some(v1::rows_request::Kind::Forum(rows)) if rows.normalized => {
+            Some(v1::Capability::NormalizedSearch)
+        }
+        Some(v1::rows_request::Kind::Names(_)) => Some(v1::Capability::DraftedWrites),
+        _ => None,
+    }
 }
 
 /// Four times what an answer takes there lately, so that few are asked twice, and never at once.

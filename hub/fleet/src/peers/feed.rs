@@ -4,7 +4,10 @@
 //! (`mesh/news.rs`). The log is searched only for a peer that was away or is slow, until it has caught up;
 //! after a long absence, an index is asked first (`catch_up.rs`). There are no queues of records.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use loop_proto::{
     ids::{ForumId, PeerId, TaskId},
@@ -32,12 +35,19 @@ pub struct HeldForums {
     forums: BTreeMap<ForumId, u64>,
     /// The state was told whole as of this record: assignments up to it change nothing.
     told_through: u64,
+    /// The peer needs only the facts of a drafted write.
+    skips_drafted_tasks: bool,
 }
 
 impl HeldForums {
     /// What `peer` holds by now.
     pub fn now(state: &HubState, peer: PeerId) -> Self {
         Self::of(state, peer, state.forums_of(peer))
+    }
+
+    /// The same for a peer with these capabilities.
+    pub fn with(self, capabilities: &BTreeSet<v1::Capability>) -> Self {
+        Self { skips_drafted_tasks: capabilities.contains(&v1::Capability::DraftedWrites), ..self }
     }
 
     /// What `peer` held in the state `began`, of those forums only whose records follow `after` next.
@@ -51,7 +61,12 @@ impl HeldForums {
             let joining = forum.replica(peer)?.joining();
             Some((forum.id, joining.map_or(0, |joining| joining.invitation.get())))
         };
-        Self { peer, forums: forums.filter_map(from).collect(), told_through: state.newest() }
+        Self {
+            peer,
+            forums: forums.filter_map(from).collect(),
+            told_through: state.newest(),
+            skips_drafted_tasks: false,
+        }
     }
 
     /// Whether the peer gets this record. One that gives it a forum or takes one away is for it, too.
@@ -203,7 +218,7 @@ fn gather<'a>(
             return feed_batch;
         }
         feed_batch.through = record.id.get();
-        if !held.takes(record) {
+        if !held.takes(record) || held.skips_drafted_tasks && state.is_drafted_task(record) {
             continue;
         }
         bytes += record.encoded.len();

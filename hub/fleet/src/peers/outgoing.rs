@@ -64,8 +64,8 @@ async fn send_all(
     let (greeting, holders) = cx.log.read(|state| (greet(cx, state), Holders::of(state, peer)));
     let mut told_hubs = greeting.hubs.clone();
     connection.send(Kind::Welcome(greeting)).await?;
-    let (mut held, mut catch_up) =
-        (HeldForums::now(&holders.state, peer), CatchUp::of(&holders.state, peer, cursor));
+    let mut held = HeldForums::now(&holders.state, peer).with(&connection.capabilities);
+    let mut catch_up = CatchUp::of(&holders.state, peer, cursor);
     for forum in holders.forums(peer, cursor).await {
         describe(connection, forum, hello.in_parts).await?;
     }

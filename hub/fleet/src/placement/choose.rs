@@ -2,13 +2,17 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc, time::Duration};
 
+use loop_atomjump::Fallback;
 use loop_hub_consensus::log::AgreedLog;
 use loop_proto::ids::{ForumId, PeerId};
 use loop_raft_store::machine::{Holdings, Peer, PeerState};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::balance::{Home, Outcomes, Patience, PeerLoad, Policy};
+use super::{
+    balance::{Home, Outcomes, Patience, PeerLoad, Policy},
+    liveness::LAG_MAX,
+};
 use crate::mesh::presence::{PeerLocation, Presence};
 
 /// How long counts are used before the log is asked again. What this hub opens meanwhile is added, whether the log has it yet or
@@ -94,6 +98,24 @@ impl Placement {
             count.primaries += usize::from(at == 0);
         }
         chosen
+    }
+
+    /// Whether the forum's peers allow that a hub drafts its writes. If those that are connected cannot keep up, writers have to wait for
+    /// them.
+    pub fn allows_drafts(&self, forum: ForumId) -> Result<(), Fallback> {
+        let forum = self.log.read(|state| {
+            let forum = state.forum(forum)?;
+            Some((forum.primary, forum.serving().collect::<Vec<_>>(), forum.newest_record))
+        });
+        let (primary, serving, newest) = forum.ok_or(Fallback::NoRow)?;
+        if !self.presence.is_without_plugins(primary) {
+            return Err(Fallback::Plugins);
+        }
+        let furthest = self.presence.find_all(serving).iter().map(|(_, at)| at.cursor()).max();
+        match furthest {
+            Some(cursor) if cursor.saturating_add(LAG_MAX) < newest => Err(Fallback::Copies),
+            _ => Ok(()),
+        }
     }
 
     /// Whether all peers of a forum are away: the log has them so, and none has connected since.

@@ -237,6 +237,11 @@ impl Backend for EmbeddedBackend {
         page::by_id(forum.get(), &self.store, after, limit)
     }
 
+    fn names_before(&self, forum: ForumId, before: (u64, u32)) -> Result<Vec<v1::NameHolder>, BackendError> {
+        self.store.wait_durable(self.forums.applied_through())?;
+        page::names(forum.get(), &self.store, before)
+    }
+
     fn user(&self, id: u32) -> Result<Option<v1::UserStored>, BackendError> {
         self.store.check()?;
         self.directory.user(&self.store, id)

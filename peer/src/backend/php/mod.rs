@@ -185,6 +185,10 @@ impl Backend for PhpBackend {
         self.store.forum_rows_by_id(forum, after, limit)
     }
 
+    fn names_before(&self, forum: ForumId, before: (u64, u32)) -> Result<Vec<v1::NameHolder>, BackendError> {
+        self.store.names_before(forum, before)
+    }
+
     fn user(&self, id: u32) -> Result<Option<v1::UserStored>, BackendError> {
         self.store.user(id)
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use loop_atomjump::{DEGREES_CHARS_MAX, NAME_CHARS_MAX};
+use loop_atomjump::{DEGREES_CHARS_MAX, NAME_CHARS_MAX, NAME_HOLDERS_MAX};
 use loop_proto::{
     ids::{ForumEpoch, ForumId, MessageId, PeerId, TaskId},
     session::SessionKey,
@@ -80,12 +80,7 @@ impl TryFrom<v1::AnswerTask> for AnswerTask {
 
     fn try_from(wire: v1::AnswerTask) -> Result<Self, Unreadable> {
         let receipt = wire.receipt.unwrap_or_default();
-        for text in [&receipt.sid_json, &receipt.lid].into_iter().flatten() {
-            at_most("receipt", text.len(), RECEIPT_TEXT_BYTES_MAX)?;
-        }
-        if let Some(change) = &wire.session {
-            check_session_change(change)?;
-        }
+        check_answer(&receipt, wire.session.as_ref())?;
         at_most("repeats", wire.repeats.len(), REPEATS_MAX)?;
         Ok(Self {
             task: TaskId::new(wire.task_id).ok_or(Unreadable::ZeroId("task_id"))?,
@@ -100,7 +95,56 @@ impl TryFrom<v1::AnswerTask> for AnswerTask {
     }
 }
 
-fn check_session_change(change: &v1::SessionChange) -> Result<(), Unreadable> {
+/// A task with the answer that the hub which received it has drafted.
+#[derive(Clone)]
+pub struct DraftTask {
+    /// The task.
+    pub task: AppendTask,
+    /// What the answer rests on.
+    pub premises: v1::Premises,
+    /// The row that changes, without what the log fills in.
+    pub fact: Option<v1::fact::Kind>,
+    /// The texts of a stored message, by its author's rank.
+    pub texts: Vec<v1::DraftText>,
+    /// What re-sends are told.
+    pub receipt: v1::Receipt,
+    /// What changes of the task's session.
+    pub session: Option<v1::SessionChange>,
+}
+
+impl TryFrom<v1::DraftTask> for DraftTask {
+    type Error = Unreadable;
+
+    fn try_from(wire: v1::DraftTask) -> Result<Self, Unreadable> {
+        let (receipt, draft) = (wire.receipt.unwrap_or_default(), wire.draft.unwrap_or_default());
+        check_answer(&receipt, wire.session.as_ref())?;
+        let premises = draft.premises.ok_or(Unreadable::UnknownValue("premises"))?;
+        at_most("name_holders", premises.name_holders.len(), NAME_HOLDERS_MAX)?;
+        for text in &draft.texts {
+            let is_within = |offset: &u32| {
+                let start = *offset as usize;
+                text.html.get(start..start.saturating_add(premises.user_digits as usize)).is_some()
+            };
+            if !text.user_offsets.iter().all(is_within) {
+                return Err(Unreadable::UnknownValue("user_offsets"));
+            }
+        }
+        Ok(Self {
+            task: wire.task.unwrap_or_default().try_into()?,
+            premises,
+            fact: draft.fact.and_then(|fact| fact.kind),
+            texts: draft.texts,
+            receipt,
+            session: wire.session,
+        })
+    }
+}
+
+fn check_answer(receipt: &v1::Receipt, change: Option<&v1::SessionChange>) -> Result<(), Unreadable> {
+    for text in [&receipt.sid_json, &receipt.lid].into_iter().flatten() {
+        at_most("receipt", text.len(), RECEIPT_TEXT_BYTES_MAX)?;
+    }
+    let Some(change) = change else { return Ok(()) };
     let chars = |text: &Option<String>| text.as_ref().map_or(0, |text| text.chars().count());
     at_most("name", chars(&change.name), NAME_CHARS_MAX)?;
     at_most("latitude", chars(&change.latitude), DEGREES_CHARS_MAX)?;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use loop_atomjump::{Claim, Known};
 use loop_proto::{
     breakage::{self, Breakage},
-    ids::{MessageId, RequestId, TaskId},
+    ids::{ForumId, MessageId, RequestId, TaskId},
     v1::{self, RejectionCode, fact::Kind as FactKind, outcome::Kind},
 };
 use prost::Message;
@@ -134,13 +134,22 @@ fn changes(
         receipt: Some(Arc::new(command.receipt)),
     };
     let record = Record::new(id, state.now, Some(command.forum), RecordBody::Facts(body));
-    let steps = facts.facts.iter().filter_map(|fact| Step::of(fact, command.forum, state.elapsed_time()));
-    // A message that was given its id and is not written, as in a forum for reading only, keeps no pictures.
-    let unwritten = task.message_id.filter(|_| facts.facts.is_empty()).map(Step::Removed);
-    let step = |step| Change::MessageStepped { forum: command.forum, step };
-    let steps: Vec<Change> = steps.chain(unwritten).map(step).collect();
-    let appended = Change::FactsAppended { record, facts: facts.facts, proposal: Some(proposal) };
+    let steps = message_steps(state, command.forum, task.message_id, &facts.facts);
+    let appended = Change::FactsAppended { record, facts: facts.facts, proposal: Some(proposal), name: 0 };
     std::iter::once(appended).chain(steps).chain(session).collect()
+}
+
+/// What the facts of a task that was given the id `created` make of the unfinished messages.
+pub(super) fn message_steps(
+    state: &HubState,
+    forum: ForumId,
+    created: Option<MessageId>,
+    facts: &[v1::Fact],
+) -> Vec<Change> {
+    let steps = facts.iter().filter_map(|fact| Step::of(fact, forum, state.elapsed_time()));
+    // A message that was given its id and is not written, as in a forum for reading only, keeps no pictures.
+    let unwritten = created.filter(|_| facts.is_empty()).map(Step::Removed);
+    steps.chain(unwritten).map(|step| Change::MessageStepped { forum, step }).collect()
 }
 
 /// What an answer changed of its task's session goes into the newest record of it, so that changes of several tasks add up.

@@ -83,7 +83,7 @@ pub(super) fn store_rows(state: &HubState, command: StoreRows) -> Decided {
     let record = Record::new(next_record(state, 0)?, state.now, forum, RecordBody::Facts(body));
     let step = |step| Some(Change::MessageStepped { forum: forum?, step });
     let steps = stored.into_iter().filter_map(step);
-    let appended = Change::FactsAppended { record, facts: facts.facts, proposal: None };
+    let appended = Change::FactsAppended { record, facts: facts.facts, proposal: None, name: 0 };
     Ok(Decision::done(std::iter::once(appended).chain(steps).chain(changed).collect()))
 }
 

@@ -7,6 +7,7 @@ mod aside;
 mod closing;
 mod content;
 mod decision;
+mod drafts;
 mod forums;
 mod gaps;
 mod import;
@@ -47,6 +48,7 @@ pub(super) fn decide(state: &HubState, stamped: Stamped) -> Decided {
     match stamped.command {
         Command::OpenForum(command) => forums::open_forum(state, &command),
         Command::AppendTask(command) => tasks::append_task(state, request, command),
+        Command::DraftTask(command) => drafts::draft_task(state, request, *command),
         Command::AnswerTask(command) => answers::answer_task(state, request, command),
         Command::RegisterPeer(command) => peers::register_peer(state, command),
         Command::MovePrimary { forum, to, expected_epoch } => {

@@ -1,6 +1,7 @@
 //! Tasks, the users that their sessions get, and the log's end.
 
-use loop_atomjump::fake_ip;
+use std::sync::Arc;
+
 use loop_proto::{
     breakage::{self, Breakage},
     ids::{ForumId, MessageId, RequestId, TaskId},
@@ -14,7 +15,7 @@ use super::{
         forum::Forum,
         level,
         record::{Record, RecordBody, TaskBody},
-        sessions,
+        sessions::{self, SessionKey},
         state::HubState,
     },
     aside::check_room_aside,
@@ -30,70 +31,94 @@ use super::{
 pub(super) const TRIM_PER_APPLY_MAX: u64 = 50_000;
 
 pub(super) fn append_task(state: &HubState, request: RequestId, command: AppendTask) -> Decided {
-    let forum = known_forum(state, command.forum)?;
-    let seen = state.receipts.request(request);
-    if let Some(seen) = seen.filter(|_| !breakage::is_on(Breakage::DuplicateOnResend)) {
-        // The forum it was answered in may have been closed since, and opened anew: it is answered all the same.
-        if seen.forum != command.forum && state.forum(seen.forum).is_some() {
-            return Err(other_command());
-        }
-        let receipt = seen.answer.as_ref().map(|answer| v1::Receipt::clone(&answer.receipt));
-        return Ok(Decision::unchanged(task_appended(seen.task, seen.message, true, receipt)));
-    }
-    check_task_bounds(state, forum, command.request.len() as u64)?;
-    check_room_for_work(state)?;
-    check_room_aside(state, forum.id)?;
-    let session = command.session.map(|id| BegunSession::find(state, id)).transpose()?;
-    let ahead = session.as_ref().map_or(0, BegunSession::records);
-    let id = next_record(state, ahead)?;
-    let user = session.as_ref().map(|session| session.record.user_id);
-    let table = &state.open_messages;
-    let is_open = |named: &MessageId| table.is_of(*named, command.forum, user, &address_without_session());
-    // What was begun and has lapsed since, or went with its forum, is sent anew: its author must not be told that it was kept.
-    let comes_late = |named: MessageId| {
-        let is_here = |of: ForumId| of == command.forum || state.was_closed(of);
-        table.has_lapsed(named, is_here, user, &address_without_session())
+    let (appended, changes) = match appended_before(state, request, command.forum)? {
+        Some(before) => (before, Vec::new()),
+        None => NewTask::of(state, request, command).map(|task| (task.appended(), task.changes))?,
     };
-    // Begun in this browser before its writer logged in, it is another user's: what is said is kept all the same.
-    let address = fake_ip(session.as_ref().map_or("", |session| &session.record.id).as_bytes());
-    let is_from_before = |named: MessageId| {
-        state.level >= level::ACCOUNTS && !is_open(&named) && table.is_from(named, command.forum, &address)
-    };
-    let creates = command.creates_message
-        || command.named_message.is_some_and(|named| comes_late(named) || is_from_before(named));
-    let message_id = if creates { Some(next_message(state)?) } else { None };
-    let open_message = command.named_message.filter(is_open);
-    let pictures = message_id
-        .or(open_message)
-        .map(|message| uploads::named_by(state, message, command.forum, &command.uploads));
-    let body = RecordBody::Task(TaskBody {
-        request_id: request,
-        request: command.request,
-        message_id,
-        session: session.as_ref().map(|session| sessions::shown_to_peers(&session.record)),
-        open_message,
-    });
-    let record = Record::new(id, state.now, Some(command.forum), body);
-    let bytes = state.tasks.open_bytes().saturating_add(record.bytes());
-    if bytes > state.bounds.open_tasks_bytes_max {
-        return Err(full(state.bounds.open_tasks_bytes_max));
-    }
-    // Whoever opens a forum decides about it once they have an account; not about one that came with what others have written.
-    let is_new = forum.tasks_appended == 0 && forum.occupancy.finished_ever == 0;
-    let may_own =
-        |session: &&BegunSession| state.level >= level::FIRST_AUTHORS || !session.record.email.is_empty();
-    let owner = session.as_ref().filter(|_| is_new).filter(may_own);
-    let owned = owner.map(|session| Change::ForumOwned { forum: forum.id, owner: session.record.user_id });
-    let mut changes = session.map_or(Vec::new(), |session| session.changes(state));
-    changes.extend(owned);
-    changes.push(Change::RecordAppended(record));
-    changes.extend(pictures.into_iter().flatten());
-    Ok(Decision { answer: task_appended(id, message_id, false, None), changes })
+    Ok(Decision { answer: Kind::TaskAppended(appended), changes })
 }
 
-/// The address that authors without a session, which are robots, have in common.
-fn address_without_session() -> String {
-    fake_ip(b"")
+/// What became of the request, if it is not the first time that it is sent.
+pub(super) fn appended_before(
+    state: &HubState,
+    request: RequestId,
+    forum: ForumId,
+) -> Result<Option<v1::TaskAppended>, v1::Rejection> {
+    known_forum(state, forum)?;
+    let seen = state.receipts.request(request).filter(|_| !breakage::is_on(Breakage::DuplicateOnResend));
+    let Some(seen) = seen else { return Ok(None) };
+    // The forum it was answered in may have been closed since, and opened anew: it is answered all the same.
+    if seen.forum != forum && state.forum(seen.forum).is_some() {
+        return Err(other_command());
+    }
+    let receipt = seen.answer.as_ref().map(|answer| v1::Receipt::clone(&answer.receipt));
+    let message_id = seen.message.map(MessageId::get);
+    Ok(Some(v1::TaskAppended { task_id: seen.task.get(), message_id, duplicate: true, receipt }))
+}
+
+/// A task that the log has room for.
+pub(super) struct NewTask<'a> {
+    pub forum: &'a Forum,
+    pub id: TaskId,
+    /// The id of the message that it creates.
+    pub message_id: Option<MessageId>,
+    /// The unfinished message that it goes on with.
+    pub open_message: Option<MessageId>,
+    /// Its session, as it is stored with the task.
+    pub session: Option<(SessionKey, Arc<v1::SessionRecord>)>,
+    /// That session gets its user with this task.
+    pub is_new_user: bool,
+    /// What appends it.
+    pub changes: Vec<Change>,
+}
+
+impl<'a> NewTask<'a> {
+    pub fn of(state: &'a HubState, request: RequestId, command: AppendTask) -> Result<Self, v1::Rejection> {
+        let forum = known_forum(state, command.forum)?;
+        check_task_bounds(state, forum, command.request.len() as u64)?;
+        check_room_for_work(state)?;
+        check_room_aside(state, forum.id)?;
+        let session = command.session.map(|id| BegunSession::find(state, id)).transpose()?;
+        let ahead = session.as_ref().map_or(0, BegunSession::records);
+        let id = next_record(state, ahead)?;
+        let user = session.as_ref().map(|session| session.record.user_id);
+        let (creates, open_message) = state.target_of(&command, user);
+        let message_id = if creates { Some(next_message(state)?) } else { None };
+        let pictures = message_id
+            .or(open_message)
+            .map(|message| uploads::named_by(state, message, command.forum, &command.uploads));
+        let body = RecordBody::Task(TaskBody {
+            request_id: request,
+            request: command.request,
+            message_id,
+            session: session.as_ref().map(|session| sessions::shown_to_peers(&session.record)),
+            open_message,
+        });
+        let record = Record::new(id, state.now, Some(command.forum), body);
+        let bytes = state.tasks.open_bytes().saturating_add(record.bytes());
+        if bytes > state.bounds.open_tasks_bytes_max {
+            return Err(full(state.bounds.open_tasks_bytes_max));
+        }
+        // Whoever opens a forum decides about it once they have an account; not about one that came with what others have written.
+        let is_new = forum.tasks_appended == 0 && forum.occupancy.finished_ever == 0;
+        let may_own =
+            |session: &&BegunSession| state.level >= level::FIRST_AUTHORS || !session.record.email.is_empty();
+        let owner = session.as_ref().filter(|_| is_new).filter(may_own);
+        let owned =
+            owner.map(|session| Change::ForumOwned { forum: forum.id, owner: session.record.user_id });
+        let stored = session.as_ref().map(|session| (session.id, Arc::clone(&session.record)));
+        let mut changes = session.map_or(Vec::new(), |session| session.changes(state));
+        changes.extend(owned);
+        changes.push(Change::RecordAppended(record));
+        changes.extend(pictures.into_iter().flatten());
+        Ok(Self { forum, id, message_id, open_message, session: stored, is_new_user: ahead > 0, changes })
+    }
+
+    /// What its proposer is told while it has no answer.
+    pub fn appended(&self) -> v1::TaskAppended {
+        let message_id = self.message_id.map(MessageId::get);
+        v1::TaskAppended { task_id: self.id.get(), message_id, duplicate: false, receipt: None }
+    }
 }
 
 fn check_task_bounds(state: &HubState, forum: &Forum, request_bytes: u64) -> Result<(), v1::Rejection> {
@@ -130,14 +155,4 @@ pub(super) fn trim_tasks(state: &HubState, through: u64, durable_watermark: u64)
         changes.push(Change::DurableWatermarkRaised(durable_watermark));
     }
     Decision { answer: Kind::TasksTrimmed(v1::TasksTrimmed { through }), changes }
-}
-
-fn task_appended(
-    task: TaskId,
-    message: Option<MessageId>,
-    duplicate: bool,
-    receipt: Option<v1::Receipt>,
-) -> Kind {
-    let message_id = message.map(MessageId::get);
-    Kind::TaskAppended(v1::TaskAppended { task_id: task.get(), message_id, duplicate, receipt })
 }

@@ -19,6 +19,7 @@ use super::{
         invitations::Invitation,
         join_codes::{JoinCode, JoinCodes},
         last_said::{LastSaid, Said},
+        level,
         mail::{AskedMail, Mail},
         open_messages::OpenMessage,
         peers::Peer,
@@ -35,7 +36,7 @@ use super::{
         AccountFrame, AnsweredFrame, AsideFrame, AskedMailFrame, AttendanceFrame, BreachFrame, DrainingFrame,
         ForumFrame, GapFrame, Head, InvitationFrame, JoinCodeFrame, JoinCodesFrame, KnownFrame,
         LastSaidFrame, MadeFrame, MailFrame, OpenFrame, OpenMessageFrame, PeerFrame, ProposalFrame,
-        ReplicaFrame, RoleFrame,
+        RecentChangesFrame, ReplicaFrame, RoleFrame,
     },
 };
 
@@ -153,6 +154,10 @@ pub(super) fn head_but_for_tasks(state: &HubState) -> Head {
         known: state.fingerprints.forums() as u64,
         fingerprint_key: state.fingerprints.key().map_or_else(Bytes::new, |key| Bytes::copy_from_slice(key)),
         last_said: (state.last_said != LastSaid::default()).then(|| last_said_frame(&state.last_said)),
+        recent_changes: (state.level >= level::DRAFTS).then(|| RecentChangesFrame {
+            changes: state.recent_changes.to_words(),
+            forgotten_through: state.recent_changes.forgotten_through(),
+        }),
     }
 }
 

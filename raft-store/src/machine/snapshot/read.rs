@@ -21,6 +21,7 @@ use super::{
         peers::{Breach, Peer, PeerState, Peers},
         proposals::ProposalOutcome,
         receipts::SeenAnswer,
+        recent_changes::RecentChanges,
         record::Record,
         replica::{JoinStage, Replica, ReplicaRole},
         sessions::{Session, SessionKey},
@@ -94,14 +95,11 @@ pub(super) fn state(frames: &mut Reader<'_>, known: u32) -> Read<HubState> {
     state.mail = head.mail.map(read_mail).transpose()?.unwrap_or_default();
     state.join_codes = head.join_codes.map(read_join_codes).transpose()?.unwrap_or_default();
     state.last_said = head.last_said.as_ref().map(read_last_said).unwrap_or_default();
-    for _ in 0..head.uploads {
-        let upload: v1::Upload = frames.message()?;
-        let (name, upload) = Upload::of_wire(&upload).map_err(|_| bad("an uploaded picture"))?;
-        state.uploads.put(name, upload);
+    if let Some(frame) = &head.recent_changes {
+        let changes = RecentChanges::from_words(&frame.changes, frame.forgotten_through);
+        state.recent_changes = changes.ok_or(bad("a recent change"))?;
     }
-    if state.uploads.len() as u64 != head.uploads {
-        return Err(bad("an uploaded picture is listed twice"));
-    }
+    read_uploads(frames, head.uploads, &mut state)?;
     for _ in 0..head.aside {
         read_aside(frames, &mut state)?;
     }
@@ -113,6 +111,18 @@ pub(super) fn state(frames: &mut Reader<'_>, known: u32) -> Read<HubState> {
         return Err(bad("bytes follow the last frame"));
     }
     Ok(state)
+}
+
+fn read_uploads(frames: &mut Reader<'_>, count: u64, state: &mut HubState) -> Read<()> {
+    for _ in 0..count {
+        let upload: v1::Upload = frames.message()?;
+        let (name, upload) = Upload::of_wire(&upload).map_err(|_| bad("an uploaded picture"))?;
+        state.uploads.put(name, upload);
+    }
+    if state.uploads.len() as u64 != count {
+        return Err(bad("an uploaded picture is listed twice"));
+    }
+    Ok(())
 }
 
 fn read_accounts(frames: &mut Reader<'_>, count: u64, state: &mut HubState) -> Read<()> {

@@ -78,6 +78,18 @@ pub(super) struct Head {
     /// Left out before it is noted what is said.
     #[prost(message, optional, tag = "31")]
     pub last_said: Option<LastSaidFrame>,
+    /// Left out before there are drafts.
+    #[prost(message, optional, tag = "32")]
+    pub recent_changes: Option<RecentChangesFrame>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct RecentChangesFrame {
+    /// Four numbers of each change: its record, its forum and message, its author and kind, its name.
+    #[prost(fixed64, repeated, tag = "1")]
+    pub changes: Vec<u64>,
+    #[prost(uint64, tag = "2")]
+    pub forgotten_through: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -216,6 +228,7 @@ bounds_frame! {
     "37" accounts_max,
     "38" fingerprints_max,
     "39" published_files_max,
+    "40" drafting,
 }
 
 #[derive(Clone, PartialEq, Message)]

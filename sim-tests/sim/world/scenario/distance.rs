@@ -101,6 +101,7 @@ pub(super) fn stalled_disks(world: &mut World) -> Result<(), Failure> {
 
 /// Peers go on sending heartbeats, but read so slowly that no task gets through. The canary holds health to that.
 pub(super) fn silent_peer(world: &mut World) -> Result<(), Failure> {
+    world.is_undrafted = true;
     begin_monitored(world)?;
     world.run_for(secs(3))?;
     all_is_well(world, secs(30))?;

@@ -104,7 +104,7 @@ pub(super) fn upgrade(world: &mut World) -> Result<(), Failure> {
 }
 
 /// Stops a hub by the book, and starts it as one that knows this level.
-fn comes_back_as(world: &mut World, hub: usize, known_level: u32) -> Result<(), Failure> {
+pub(super) fn comes_back_as(world: &mut World, hub: usize, known_level: u32) -> Result<(), Failure> {
     world.tune(|tuning| tuning.known_level = known_level);
     // Longer than a hub waits for requests that are still open.
     let (down, stopped_at) = (secs(4), world.elapsed());

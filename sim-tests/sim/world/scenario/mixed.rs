@@ -47,6 +47,8 @@ pub(super) fn clocks(world: &mut World) -> Result<(), Failure> {
 
 /// Meanwhile forums are opened and left with nothing in them, or with one message. A day is some seconds long.
 pub(super) fn chaos(world: &mut World) -> Result<(), Failure> {
+    // Drafts leave peers few tasks to answer.
+    world.is_undrafted = world.seed.is_multiple_of(3);
     let rounds = world.rng.random_range(5..25);
     let day_ms = world.rng.random_range(4_000..20_000);
     world.tune(|tuning| tuning.empty_forum_age_ms = day_ms);
@@ -114,6 +116,7 @@ pub(super) fn slow_consumer(world: &mut World) -> Result<(), Failure> {
 
 /// Peers that tell the hubs what is not so: each lie by a primary, and by anybody. Where a rule is switched off, only the one it is for.
 pub(super) fn liars(world: &mut World) -> Result<(), Failure> {
+    world.is_undrafted = true;
     begin(world)?;
     let mut lies = if unstopped().is_some() { vec![Lie::FalseFacts; 3] } else { LIES.to_vec() };
     lies.shuffle(&mut world.rng);

@@ -5,6 +5,7 @@ mod caught;
 mod churn;
 mod deserted;
 mod distance;
+mod drafts;
 mod empty;
 mod famous;
 mod hubs;
@@ -174,6 +175,18 @@ pub const SCENARIOS: &[Scenario] = &[
     .in_a(deserted::apart),
     Scenario::new("anchors", "all volunteers are away, and hubs with anchors lose power", anchors::night)
         .in_a(anchors::shape),
+    Scenario::new("one-name", "one name, session and message through three hubs at once", drafts::one_name)
+        .in_a(drafts::one_forum),
+    Scenario::new("night", "all peers are away, and new visitors write and read", drafts::night)
+        .in_a(drafts::one_forum),
+    Scenario::new(
+        "upgrade-with-open-tasks",
+        "hubs begin to draft while tasks of the last release are open",
+        drafts::upgrade_with_open_tasks,
+    )
+    .in_a(drafts::one_forum),
+    Scenario::new("last-id", "the 32-bit message ids run out", drafts::last_id).in_a(drafts::unvisited),
+    Scenario::new("undrafted", "nothing goes wrong, and peers execute every write", undrafted),
     Scenario::new(
         "outdated-copies",
         "a peer returns with many copies, and whoever has newer ones has just left",
@@ -298,6 +311,9 @@ fn begin(world: &mut World) -> Result<(), Failure> {
     };
     world.run_until("all peers", formed_within, ready)?;
     world.run_for(Duration::from_millis(500))?;
+    if world.is_undrafted {
+        drafts::switch_off(world)?;
+    }
     let visitors = world.shape.visitors;
     world.add_visitors(visitors);
     world.run_for(secs(1))
@@ -331,6 +347,11 @@ fn calm(world: &mut World) -> Result<(), Failure> {
     begin_monitored(world)?;
     world.run_for(secs(5))?;
     world.settle()
+}
+
+fn undrafted(world: &mut World) -> Result<(), Failure> {
+    world.is_undrafted = true;
+    calm(world)
 }
 
 fn rolling_restart(world: &mut World) -> Result<(), Failure> {

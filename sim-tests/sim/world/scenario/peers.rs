@@ -12,6 +12,7 @@ use crate::world::{Failure, World, faults::Kind, operator::Order};
 const AT_HOME: u32 = 50_000;
 
 pub(super) fn primary_lost(world: &mut World) -> Result<(), Failure> {
+    world.is_undrafted = true;
     begin(world)?;
     for _ in 0..5 {
         let (down, pause) = (millis(world, 100, 4000), millis(world, 300, 2500));

@@ -1,0 +1,108 @@
+//! Proposes a write: with its drafted answer if this hub can make one, else as a task for the forum's primary.
+
+use std::time::Duration;
+
+use loop_atomjump::{Call, Fallback, draft};
+use loop_hub_consensus::log::ProposeError;
+use loop_proto::{
+    ids::{ForumId, HubTime, RequestId},
+    v1,
+};
+use metrics::counter;
+use tokio::time::{Instant, timeout_at};
+
+use super::parts::Calls;
+
+/// Longest wait for what a draft lacks, besides round trips between hubs. A task would wait for the same peers.
+const WAIT_MAX: Duration = Duration::from_secs(1);
+
+impl Calls {
+    /// Appends the task, whose encoded request is `request`.
+    pub(super) async fn propose_write(
+        &self,
+        id: RequestId,
+        forum: ForumId,
+        task: v1::AppendTask,
+        request: &v1::ClientRequest,
+        deadline: Instant,
+    ) -> Result<v1::TaskAppended, ProposeError> {
+        let within = || deadline.saturating_duration_since(Instant::now());
+        if self.log.read(|state| state.request(id).is_some()) {
+            return self.log.propose_as(id, task, within()).await;
+        }
+        let (appended, fallback) = match self.draft_when_ready(forum, &task, request, deadline).await {
+            Ok(drafted) => {
+                let drafted = v1::DraftTask { task: Some(task), ..drafted };
+                (self.log.propose_as(id, drafted, within()).await?, Fallback::Conflict)
+            }
+            Err(fallback) => (self.log.propose_as(id, task, within()).await?, fallback),
+        };
+        match (appended.duplicate, &appended.receipt) {
+            (true, _) => {}
+            (false, Some(_)) => counter!("loop_writes_drafted_total").increment(1),
+            (false, None) => {
+                counter!("loop_writes_not_drafted_total", "reason" => fallback.label()).increment(1)
+            }
+        }
+        Ok(appended)
+    }
+
+    /// Waiting for open tasks lets a busy forum return to drafting: otherwise each write would find the one before it open.
+    async fn draft_when_ready(
+        &self,
+        forum: ForumId,
+        task: &v1::AppendTask,
+        request: &v1::ClientRequest,
+        deadline: Instant,
+    ) -> Result<v1::DraftTask, Fallback> {
+        let (state, mut until) = (self.log.state(), None);
+        let (mut has_loaded, mut has_caught_up) = (false, false);
+        loop {
+            let applied = state.applied_index();
+            let fallback = match self.draft(forum, task, request) {
+                Ok(drafted) => return Ok(drafted),
+                Err(fallback) => fallback,
+            };
+            // The task must keep most of the write's time.
+            let third = || Instant::now() + deadline.saturating_duration_since(Instant::now()) / 3;
+            let until = *until.get_or_insert_with(|| self.log.deadline(WAIT_MAX).min(third()));
+            let may_succeed = match fallback {
+                _ if Instant::now() >= until => false,
+                Fallback::OpenTasks => {
+                    matches!(timeout_at(until, state.wait_applied(applied + 1)).await, Ok(Ok(())))
+                }
+                Fallback::NoWindow | Fallback::NoNames if !has_loaded => {
+                    Box::pin(self.windows.prepare_drafts(forum, until)).await;
+                    has_loaded = true;
+                    true
+                }
+                Fallback::NoRow if !has_caught_up => {
+                    has_caught_up = true;
+                    Box::pin(self.log.fresh(until)).await.is_ok()
+                }
+                _ => false,
+            };
+            if !may_succeed {
+                return Err(fallback);
+            }
+        }
+    }
+
+    fn draft(
+        &self,
+        forum: ForumId,
+        task: &v1::AppendTask,
+        request: &v1::ClientRequest,
+    ) -> Result<v1::DraftTask, Fallback> {
+        let as_of = self.windows.applied_through();
+        let basis = self.log.read(|state| state.draft_basis(task));
+        if !matches!(basis, Err(Fallback::Off)) {
+            // Before the other reasons: where every write is a task, waiting for open ones would only cost time.
+            self.placement.allows_drafts(forum)?;
+        }
+        let basis = basis?;
+        let call =
+            Call::read(request, Some(forum), basis.given, HubTime(0)).map_err(|_| Fallback::Refused)?;
+        self.windows.draft(forum, as_of, |rows| draft(&call, &basis.writer, rows))
+    }
+}

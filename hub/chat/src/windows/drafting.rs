@@ -1,0 +1,105 @@
+//! A window as the rows of a draft, and the names used below it, which only drafts need.
+
+use std::sync::{Arc, atomic::Ordering};
+
+use loop_atomjump::{DraftRows, Fallback, ForumWindow};
+use loop_hub_fleet::mesh::rows::Holders;
+use loop_hub_gateway::CallError;
+use loop_proto::{
+    ids::ForumId,
+    v1::{self, MessageStatus, rows_request::Kind},
+};
+use loop_raft_store::machine::HubState;
+use tokio::time::{Instant, timeout_at};
+
+use super::{
+    LOADED_WITHIN, Windows,
+    slot::{Installed, Loading, SharedSlot, in_background},
+    view::Position,
+};
+
+/// Longest name in a row, bytes: AtomJump's column has 50 characters.
+const NAME_BYTES_MAX: usize = 200;
+
+impl Windows {
+    /// The newest record that all windows have. Whatever a draft reads after this call is at least as new.
+    pub fn applied_through(&self) -> u64 {
+        self.cache.applied_through.load(Ordering::Acquire)
+    }
+
+    /// Drafts from the forum's window as it is in memory. `as_of` is an earlier [`Self::applied_through`].
+    pub fn draft<T>(
+        &self,
+        forum: ForumId,
+        as_of: u64,
+        draft: impl FnOnce(&DraftRows<'_>) -> Result<T, Fallback>,
+    ) -> Result<T, Fallback> {
+        let slot = self.cache.table.lock().enter(forum, Instant::now());
+        let drafted = slot.read_with_origins(|window, sent| {
+            let message = |id| match window.message(id, false) {
+                Some(Some(row)) if !sent.contains(&id) => Ok(Some(row)),
+                // Fingerprints vouch for a row's author, but not for the place where an unfinished message was begun.
+                Some(Some(row))
+                    if row.message.status() != MessageStatus::Typing
+                        && !slot.is_doubtful.load(Ordering::Relaxed) =>
+                {
+                    Ok(Some(row))
+                }
+                // Replicas send no hidden rows, so only a window that came with the log knows what does not exist.
+                Some(None) if slot.sent_by.lock().is_none() => Ok(None),
+                _ => Err(Fallback::NoRow),
+            };
+            draft(&DraftRows { window, as_of, message: &message })
+        });
+        drafted.unwrap_or(Err(Fallback::NoWindow))
+    }
+
+    /// Loads the forum's window and its older names. Both go on after the deadline, for the next writer.
+    pub async fn prepare_drafts(self: &Arc<Self>, forum: ForumId, deadline: Instant) {
+        let Ok(slot) = self.ready(forum, deadline).await else { return };
+        if slot.read(ForumWindow::knows_names) == Some(false) {
+            // Without them, a peer executes the write.
+            let _ = timeout_at(deadline, self.loading_names(forum, &slot)).await;
+        }
+    }
+
+    /// The load of older names that is under way, or a new one.
+    pub(super) fn loading_names(self: &Arc<Self>, forum: ForumId, slot: &SharedSlot) -> Loading {
+        let (windows, loaded) = (self.clone(), slot.clone());
+        let load = async move {
+            let installed = windows.load_names(forum, &loaded).await;
+            *loaded.loading_names.lock() = None;
+            installed
+        };
+        slot.loading_names.lock().get_or_insert_with(|| in_background(load)).clone()
+    }
+
+    /// A liar's names can only get somebody the wrong mark, as its answers could.
+    async fn load_names(&self, forum: ForumId, slot: &SharedSlot) -> Result<Installed, CallError> {
+        let _place = self.loads.acquire().await.map_err(|_| CallError::Timeout)?;
+        let Some(floor) = slot.change_names(ForumWindow::expect_older_names).flatten() else {
+            return Ok(Installed::Lost);
+        };
+        let (request, holders) =
+            self.cache.state.read(|state| names_request(state, forum, floor)).ok_or(CallError::NoPeer)?;
+        let take = |reply: v1::RowsReply| match reply {
+            _ if reply.as_of < request.fence => Err("names from before the fence"),
+            _ if reply.names.iter().any(|holder| holder.name.len() > NAME_BYTES_MAX) => {
+                Err("too long a name")
+            }
+            _ => Ok(reply.names),
+        };
+        let (_, names) = self.rows.ask(&request, holders, Instant::now() + LOADED_WITHIN, take).await?;
+        slot.change_names(|window| window.take_older_names(&names));
+        self.cache.resize(forum, slot, slot.bytes());
+        Ok(Installed::Ready)
+    }
+}
+
+fn names_request(state: &HubState, forum: ForumId, floor: Position) -> Option<(v1::RowsRequest, Holders)> {
+    let forum = state.forum(forum).filter(|_| state.is_drafting())?;
+    let before = Some(v1::MessagePosition { shouted_at_s: floor.0, id: floor.1 });
+    let kind = Some(Kind::Names(v1::OlderNames { forum_id: forum.id.get(), before }));
+    let holders = forum.serving().filter(|peer| state.suspended_ms(*peer) == 0).collect();
+    Some((v1::RowsRequest { id: 0, fence: forum.newest_record, kind }, Holders::Of(holders)))
+}
