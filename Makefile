@@ -112,7 +112,7 @@ months: SCENARIO = month
 months: SEEDS = 1
 months: ## Model weeks of volunteers: DAYS=30 SEEDS=1 SCENARIO=month (or list, all)
 	@cargo build --locked --profile sim --package loop-sim-tests --bin months
-	@$(TARGET)/sim/months --scenario $(SCENARIO) --seeds $(SEEDS) --first $(FIRST) $(if $(DAYS),--days $(DAYS)) $(if $(BREAK),--break $(BREAK))
+	@$(TARGET)/sim/months --scenario $(SCENARIO) --seeds $(SEEDS) --first $(FIRST) $(if $(DAYS),--days $(DAYS)) $(if $(BREAK),--break $(BREAK)) $(ARGS)
 
 seeds: SEEDS = 1000
 seeds: ## Simulate academics' rooms, and Socket.IO clients of separated hubs: SEEDS=1000

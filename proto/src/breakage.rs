@@ -138,6 +138,8 @@ breakages! {
     LastCopyWaits = "last-copy-waits",
     /// A replaced copy is not taken back when its successor goes away.
     NotReinstated = "not-reinstated",
+    /// Where no confirmed copy is left, the first one whose peer reports a digest is confirmed.
+    FirstDigestWins = "first-digest-wins",
     /// A draft is taken while earlier tasks of its forum wait for a peer that is there.
     DraftPassesTasks = "draft-passes-tasks",
     /// A draft passes the tasks of absent peers, and what these have executed before it is still taken.

@@ -82,6 +82,9 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
         Breakage::RackDeadline => ("calm", &["not all well within 10s"]),
         Breakage::NoQuorumProbe => ("minority-leader", &["not another hub leads within 9s"]),
         Breakage::HealthByPing => ("silent-peer", &["health means progress"]),
+        Breakage::FirstDigestWins => {
+            ("no-confirmed-copy", &["a liar's copy is confirmed before an honest one"])
+        }
         Breakage::DraftKeepsEpoch => ("night", DRAFTS),
         Breakage::DraftPassesTasks
         | Breakage::DraftIgnoresSession

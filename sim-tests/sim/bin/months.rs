@@ -24,6 +24,9 @@ struct Args {
     /// How many days; as many as the scenario says by default.
     #[arg(long)]
     days: Option<f64>,
+    /// Records that the log may hold; as many as the scenario says by default.
+    #[arg(long)]
+    records: Option<u64>,
     /// How many seeds.
     #[arg(long, default_value_t = 1)]
     seeds: u64,
@@ -84,7 +87,8 @@ fn one(args: &Args, scenario: &scenarios::Scenario, seed: u64) -> Result<bool> {
     let length = args.days.map_or(scenario.hours * HOUR, |days| (days * DAY as f64) as u64);
     let order = Order { seed, length, only_count: args.count };
     let mut told = Vec::new();
-    let report = months::run(scenario.clone(), order, |world| {
+    let records_max = args.records.unwrap_or(scenario.records_max);
+    let report = months::run(scenarios::Scenario { records_max, ..scenario.clone() }, order, |world| {
         if args.progress {
             eprintln!("{}", world.progress());
         }

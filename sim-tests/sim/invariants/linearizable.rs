@@ -10,12 +10,13 @@
 //! if each read, for each message it could show,
 //! - shows every step that was answered, or shown by a read that had ended, before it was asked;
 //! - shows no step that was not asked for before it ended, nor any from another forum;
-//! - shows all messages with smaller ids than its newest (page by page), and
+//! - shows all messages with smaller ids than its newest (page by page), except those that wait for absent peers while drafts pass
+//!   them, and
 //! - is comparable to every read that ran beside it: not one ahead here and the other there.
 
 mod view;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use loop_proto::v1::{self, fact::Kind, record::Body};
 
@@ -74,6 +75,8 @@ struct Forum {
     /// From and below which ids the reads so far showed everything there was.
     pages: Vec<(u64, u64)>,
     recent: VecDeque<View>,
+    /// As in [`Linearizable`].
+    passed: BTreeSet<u64>,
 }
 
 /// The rule.
@@ -82,6 +85,10 @@ pub struct Linearizable {
     forums: BTreeMap<usize, Forum>,
     /// Where each id is: they are unique over all forums.
     homes: BTreeMap<u64, usize>,
+    /// The forum and the new message of each open task that has one.
+    waiting: BTreeMap<u64, (u32, u64)>,
+    /// Messages whose tasks a draft has passed.
+    passed: BTreeSet<u64>,
 }
 
 impl Invariant for Linearizable {
@@ -91,7 +98,8 @@ impl Invariant for Linearizable {
 
     /// The hubs themselves take away what somebody typed and left behind, and blank it where a gap opens.
     fn on_record(&mut self, record: &v1::Record) -> Result<(), String> {
-        if !matches!(&record.body, Some(Body::Facts(facts)) if facts.peer_id == 0) {
+        self.follow_tasks(record);
+        if !matches!(&record.body, Some(Body::Facts(facts)) if facts.task_id.is_none()) {
             return Ok(());
         }
         for fact in facts_of(record) {
@@ -118,11 +126,11 @@ impl Invariant for Linearizable {
     fn on_ack(&mut self, commit: &Commit) -> Result<(), String> {
         let Some((id, at)) = commit.acked else { return Ok(()) };
         self.at_home(id, commit.forum)?;
-        self.forums.entry(commit.forum).or_default().says(id, &commit.text, at)
+        self.forum(commit.forum).says(id, &commit.text, at)
     }
 
     fn on_typing(&mut self, typing: &Typing) -> Result<(), String> {
-        let forum = self.forums.entry(typing.forum).or_default();
+        let forum = self.forum(typing.forum);
         let Some((id, at)) = typing.told else {
             forum.typings += 1;
             return Ok(());
@@ -144,11 +152,32 @@ impl Invariant for Linearizable {
         for (id, _) in &shown.rows {
             self.at_home(*id, shown.forum)?;
         }
-        self.forums.entry(shown.forum).or_default().shows(shown)
+        self.forum(shown.forum).shows(shown)
     }
 }
 
 impl Linearizable {
+    fn follow_tasks(&mut self, record: &v1::Record) {
+        match &record.body {
+            Some(Body::Task(v1::Task { message_id: Some(id), .. })) => {
+                self.waiting.insert(record.id, (record.forum_id, u64::from(*id)));
+            }
+            Some(Body::Facts(v1::TaskFacts { task_id: Some(task), peer_id, .. })) => {
+                self.waiting.remove(task);
+                let passed =
+                    self.waiting.values().filter(|(forum, _)| *peer_id == 0 && *forum == record.forum_id);
+                self.passed.extend(passed.map(|(_, message)| message));
+            }
+            _ => {}
+        }
+    }
+
+    fn forum(&mut self, number: usize) -> &mut Forum {
+        let forum = self.forums.entry(number).or_default();
+        forum.passed.clone_from(&self.passed);
+        forum
+    }
+
     fn at_home(&mut self, id: u64, forum: usize) -> Result<(), String> {
         let home = *self.homes.entry(id).or_insert(forum);
         match home == forum {
@@ -163,6 +192,7 @@ impl Forum {
     fn message(&mut self, id: u64) -> Result<&mut Message, String> {
         let skipped = |(from, below): &&(u64, u64)| (*from..*below).contains(&id);
         if !self.messages.contains_key(&id)
+            && !self.passed.contains(&id)
             && let Some((_, newest)) = self.pages.iter().find(skipped)
         {
             return Err(format!("a read showed message {newest} and not {id}, which comes before it"));
@@ -248,7 +278,7 @@ impl Forum {
     /// Nothing is left out that must be there.
     fn shows_all(&mut self, shown: &Shown, from: u64) -> Result<(), String> {
         let newest = shown.rows.iter().map(|(id, _)| *id).max().unwrap_or(0);
-        let ids: std::collections::BTreeSet<u64> = shown.rows.iter().map(|(id, _)| *id).collect();
+        let ids: BTreeSet<u64> = shown.rows.iter().map(|(id, _)| *id).collect();
         for (id, message) in self.messages.range_mut(from..).filter(|(id, _)| !ids.contains(id)) {
             let must_be = message.begun.is_before(shown.asked);
             if message.hidden.asked.is_some() {
@@ -263,7 +293,7 @@ impl Forum {
                     "message {id}, {text}, was there before a read was asked that does not show it, but {ids:?}"
                 ));
             }
-            if *id < newest {
+            if *id < newest && !self.passed.contains(id) {
                 return Err(format!(
                     "a read shows message {newest} and not {id}, {text}, which comes before it"
                 ));

@@ -256,6 +256,7 @@ impl World {
         let Phase::Flowing { from, since } = copy.phase else { return };
         let came = ((now - since) * copy.bytes_per_s / 1000).min(copy.total - copy.done.min(copy.total));
         copy.done += came;
+        self.counts.copied_bytes += came;
         copy.phase = Phase::Flowing { from, since: now };
         let forum = copy.forum;
         let topic = &mut self.topics[Self::topic_at(forum)];

@@ -78,6 +78,8 @@ pub struct Report {
     pub no_copy: f64,
     /// The largest part of all copies that was on Sybils at once, in their first week.
     pub on_sybils: f64,
+    /// Gigabytes of copies that peers received on an average day.
+    pub copied_gb_per_day: f64,
     /// Machines that started over.
     pub started_over: u64,
     /// Plans.
@@ -166,6 +168,7 @@ impl Report {
             one_copy: ratio(sum(|topic| topic.meter.one), counted),
             no_copy: ratio(sum(|topic| topic.meter.none), counted),
             on_sybils: world.counts.on_sybils,
+            copied_gb_per_day: world.counts.copied_bytes as f64 / 1e9 / days,
             started_over: world.counts.started_over,
             plans: world.counts.plans,
             blocked: world.counts.blocked as f64 / world.counts.plans.max(1) as f64,
@@ -255,6 +258,7 @@ impl fmt::Display for Report {
             ("times not served for over 2 s", self.dark_long.to_string()),
             ("forums lost", self.lost.to_string()),
             ("live copies taken too early", self.taken_away.to_string()),
+            ("copied a day", format!("{:.2} GB", self.copied_gb_per_day)),
             ("copied per forum and day, mean", format!("{:.3} times its size", self.copied_mean)),
             ("  1 in 100 forums, more than", format!("{:.3} times its size", self.copied_p99)),
             (

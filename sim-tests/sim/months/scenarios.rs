@@ -1,6 +1,7 @@
 //! Who takes part in a modelled month: populations of volunteers, their forums, and what happens to them.
 
 use loop_proto::v1::PeerLimits;
+use loop_raft_store::machine::Bounds;
 
 use super::{
     agenda::{DAY, HOUR, MINUTE, Ms, SECOND},
@@ -25,6 +26,10 @@ pub struct Scenario {
     pub crowds_every: Ms,
     /// Messages to all forums together.
     pub messages_per_hour: u64,
+    /// Each of them stands for so many writes. The log's budget shrinks, and a forum grows, by that factor.
+    pub writes_per_message: u64,
+    /// Records that the log may hold.
+    pub records_max: u64,
     /// One of these for each machine.
     pub habits: Vec<Habit>,
     /// What is done to whom, and when.
@@ -140,6 +145,9 @@ fn base(name: &'static str, about: &'static str) -> Scenario {
         opens_every: 6 * HOUR,
         crowds_every: 12 * HOUR,
         messages_per_hour: 500,
+        writes_per_message: 1,
+        // Small enough for machines to come back to a log that has forgotten them.
+        records_max: 100_000,
         habits: vec![steady(); 12],
         deeds: Vec::new(),
         leader_changes: None,
@@ -217,6 +225,31 @@ fn anchored_day_and_night() -> Scenario {
         habits,
         promises: Promises { availability: Some(0.9999), ..Promises::default() },
         ..base("anchors", "as day-and-night, with the anchors of 3 hubs as the steady machines")
+    }
+}
+
+/// Three anchors, and twelve volunteers in three time zones who each sleep eight hours, with the log of a new group.
+fn sleepers(name: &'static str, writes_per_second: u64) -> Scenario {
+    let sleeper = |wakes_at: u32| Habit {
+        name: "sleeper",
+        steady: false,
+        stay: Spread::UntilHour((wakes_at + 16) % 24),
+        away: Spread::UntilHour(wakes_at),
+        limits: limits(0, 0, 2 * MB),
+        ..steady()
+    };
+    let anchor = Habit { name: ANCHOR, stay: Spread::Fixed(NEVER), limits: limits(0, 0, 2 * MB), ..steady() };
+    let mut habits = vec![anchor; 3];
+    habits.extend([7, 15, 23].repeat(4).into_iter().map(sleeper));
+    Scenario {
+        hours: 3 * 24,
+        opens_every: NEVER,
+        crowds_every: NEVER,
+        messages_per_hour: 3600,
+        writes_per_message: writes_per_second,
+        records_max: Bounds::FOUNDING.records_max,
+        habits,
+        ..base(name, "3 anchors, and 12 volunteers who sleep eight hours, at so many writes a second")
     }
 }
 
@@ -329,6 +362,9 @@ pub fn all() -> Vec<Scenario> {
         guests("guests-300", 300, 50),
         day_and_night(),
         anchored_day_and_night(),
+        sleepers("sleep-10", 10),
+        sleepers("sleep-100", 100),
+        sleepers("sleep-1000", 1000),
         flash_crowd(),
         half_leaves(),
         only_guests(),

@@ -50,7 +50,11 @@ impl World {
         }
         let takes = match self.machines[at].cursor < self.state.trimmed_through() {
             true => self.start_over(at),
-            false => GREETING + (self.state.newest() - self.machines[at].cursor) / RECORDS_PER_MS,
+            false => {
+                GREETING
+                    + (self.state.newest() - self.machines[at].cursor) * self.scenario.writes_per_message
+                        / RECORDS_PER_MS
+            }
         };
         self.agenda.at(now + takes, Event::CaughtUp { machine: at, visit });
         let cursor = self.machines[at].cursor;

@@ -26,8 +26,6 @@ use super::{
 
 /// When a run begins, on the clock of the log.
 pub const BEGINS_AT: u64 = 1_700_000_000_000;
-/// Records the log may hold: small enough for machines to come back to a log that has forgotten them.
-const RECORDS_MAX: u64 = 100_000;
 /// Ended invitations that are remembered.
 const INVITATIONS_KEPT: u64 = 1_000;
 
@@ -88,6 +86,8 @@ pub struct Counts {
     pub acknowledged: u64,
     /// Machines that found the log's end above theirs and started over.
     pub started_over: u64,
+    /// Bytes of copies that have arrived.
+    pub copied_bytes: u64,
     /// Visits.
     pub visits: u64,
     /// The largest part of all copies that was on Sybils at once, in their first week.
@@ -133,7 +133,7 @@ impl World {
     /// Nobody has come yet.
     pub fn new(scenario: Scenario, seed: u64) -> Self {
         let bounds = Bounds {
-            records_max: RECORDS_MAX,
+            records_max: scenario.records_max / scenario.writes_per_message,
             invitations_kept: INVITATIONS_KEPT,
             forum_id_first: 1,
             ..Bounds::default()

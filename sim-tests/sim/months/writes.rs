@@ -121,7 +121,7 @@ impl World {
             let outcome::Kind::TaskAnswered(answered) = self.apply(body) else { return };
             let topic = &mut self.topics[Self::topic_at(id)];
             topic.acknowledged.push_back(answered.record_id);
-            topic.bytes += MESSAGE_BYTES;
+            topic.bytes += MESSAGE_BYTES * self.scenario.writes_per_message;
             self.counts.acknowledged += 1;
         }
     }

@@ -131,6 +131,11 @@ impl Oracle {
         self.inner.lock().answered.get(&(forum, Call::Write)).copied().unwrap_or_default()
     }
 
+    /// When a forum was last read, simulated.
+    pub fn read_at(&self, forum: usize) -> Duration {
+        self.inner.lock().answered.get(&(forum, Call::Read)).copied().unwrap_or_default()
+    }
+
     /// Somebody begins to type.
     pub fn types(&self, forum: usize) -> Typing {
         let typing = Typing { forum, asked: self.now(), told: None };

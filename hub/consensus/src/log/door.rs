@@ -109,7 +109,8 @@ impl LeaderIntake {
 
     /// A write is on its way into the log, if that is what the command is.
     fn traced(&self, command: Option<v1::Command>) -> Span {
-        let write = command.filter(|command| matches!(command.body, Some(Body::AppendTask(_))));
+        let write =
+            command.filter(|command| matches!(command.body, Some(Body::AppendTask(_) | Body::DraftTask(_))));
         self.traces.begin("append", write.and_then(|write| RequestId::from_bytes(&write.request_id)))
     }
 

@@ -3,7 +3,8 @@
 //!
 //! A copy must have been live for a while first. If it differs, it is removed, and the sending or the
 //! receiving peer is distrusted once it is known whose fault it was. A copy is also removed if its peer
-//! repeatedly does not report its digest while other peers do.
+//! repeatedly does not report its digest while other peers do. Where no confirmed copy is left to compare
+//! with, fingerprints decide.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,6 +15,7 @@ use std::{
 use loop_atomjump::Rule;
 use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError};
 use loop_proto::{
+    breakage::{self, Breakage},
     ids::{ForumEpoch, ForumId, PeerId, TaskId},
     v1::{self, command},
 };
@@ -22,6 +24,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
 use super::{
+    arbitration::{arbitrate, rivals},
     context::LeaderContext,
     watch::{Present, Watch},
 };
@@ -188,6 +191,16 @@ async fn confirm(
     let is_silent = silences.lock().get(&peer).is_some_and(|times| *times >= SILENCES_MAX);
     let within = if is_silent { SILENT_AUDIT_TIMEOUT } else { AUDIT_TIMEOUT };
     let Some((record_id, compared)) = compare(cx, forum, peer, others, within).await else { return };
+    let has_told = matches!(compared, Compared::Alone | Compared::Equal | Compared::Differs);
+    let rivals = cx.log.read(|state| rivals(state, forum, peer, others));
+    if has_told && !rivals.is_empty() && !breakage::is_on(Breakage::FirstDigestWins) {
+        for best in arbitrate(cx, forum, peer, rivals).await {
+            let confirm =
+                v1::ConfirmReplica { forum_id: forum.get(), peer_id: best.get(), audit_record: record_id };
+            propose(cx, forum, command::Body::ConfirmReplica(confirm)).await;
+        }
+        return;
+    }
     let audit_record = match compared {
         Compared::Unknown => return,
         Compared::Silent => {

@@ -4,12 +4,14 @@
 //!
 //! Holds nothing that a new leader could not find out by itself. Only decisions are proposed.
 
+mod arbitration;
 mod attendance;
 mod balancing;
 mod board;
 mod closing;
 mod confirming;
 mod context;
+mod copy_check;
 mod duties;
 mod kept;
 mod migrations;

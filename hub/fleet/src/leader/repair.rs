@@ -17,11 +17,15 @@ use loop_proto::{
     import_file::ROWS_BYTES_MAX,
     v1::{self, command},
 };
-use loop_raft_store::machine::{Donor, Fingerprint, Forum, HubState, KnownMessages, command::REPAIRED_MAX};
+use loop_raft_store::machine::{Donor, Forum, HubState, KnownMessages, command::REPAIRED_MAX};
 use prost::Message;
 use tokio::{task::JoinSet, time::Instant};
 
-use super::{context::LeaderContext, watch::Present};
+use super::{
+    context::LeaderContext,
+    copy_check::{Difference, Missing, PAGE_WITHIN, difference, read_page},
+    watch::Present,
+};
 
 /// How often it is looked for forums with a gap.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -29,10 +33,6 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const LOOKED_AT_MAX: usize = 2048;
 /// Forums that are repaired at once: each has all its messages read.
 const AT_ONCE: usize = 4;
-/// How long a page of rows may take.
-const PAGE_WITHIN: Duration = Duration::from_secs(10);
-/// How much longer a peer is waited for in all with each row that it sends: a full page earns the time of the next one.
-const PER_ROW: Duration = Duration::from_millis(20);
 /// After a repair that left something undone, the same one waits for so long, and each further time for twice as long.
 const AGAIN_AFTER: Duration = Duration::from_secs(5);
 const DOUBLINGS_MAX: u32 = 12;
@@ -236,13 +236,8 @@ impl Pass<'_> {
 
     /// A peer's next messages above an id, and up to which id these are all that it has.
     async fn page(&mut self, peer: PeerId, after: u32) -> Result<(Vec<v1::MessageStored>, u32), CallError> {
-        let (patience, asked_at) = (self.patience.entry(peer).or_insert(PAGE_WITHIN), Instant::now());
-        let deadline = asked_at + PAGE_WITHIN.min(*patience);
-        let (rows, is_last) =
-            self.cx.windows.unverified_above(peer, self.repair.forum, after, deadline).await?;
-        *patience = patience.saturating_sub(asked_at.elapsed()) + PER_ROW * rows.len() as u32;
-        let last = rows.last().filter(|_| !is_last).map_or(u32::MAX, |row| row.id);
-        Ok((rows, last))
+        let patience = self.patience.entry(peer).or_insert(PAGE_WITHIN);
+        read_page(self.cx, (self.repair.forum, peer), after, patience).await
     }
 
     async fn hide(&mut self, deleted: &[u32]) -> Result<(), Failed> {
@@ -283,39 +278,6 @@ impl Pass<'_> {
         let repair = v1::RepairMessages { forum_id: self.repair.forum.get(), restored, hidden };
         self.cx.log.propose(command::Body::RepairMessages(repair), PROPOSE_WITHIN).await
     }
-}
-
-/// Messages by id, with what they must be.
-type Missing = BTreeMap<u32, Fingerprint>;
-
-/// How a page of a serving copy differs from what was written.
-#[derive(Debug, PartialEq, Eq)]
-struct Difference {
-    /// It lacks these, or has an earlier version.
-    missing: Missing,
-    /// It still shows these.
-    deleted: Vec<u32>,
-}
-
-/// Compares the messages above id `after` and up to `last` with what was known before and after they were read. One that has changed
-/// meanwhile is left out: the log brings it to every copy.
-fn difference(
-    known: [&KnownMessages; 2],
-    rows: &[v1::MessageStored],
-    (after, last): (u32, u32),
-) -> Difference {
-    let in_range =
-        |known: &KnownMessages| known.with_ids(after + 1..=last).map(|one| (one.id, *one)).collect();
-    let [before, mut missing]: [Missing; 2] = known.map(in_range);
-    let is_gone = |id: &u32| known[1].is_complete() && !missing.contains_key(id) && !before.contains_key(id);
-    let deleted = rows.iter().map(|row| row.id).filter(is_gone).collect();
-    missing.retain(|id, now| before.get(id) == Some(now));
-    for row in rows {
-        if missing.get(&row.id) == Some(&known[1].fingerprint(row)) {
-            missing.remove(&row.id);
-        }
-    }
-    Difference { missing, deleted }
 }
 
 /// The rows in their order, as many together as one record holds.

@@ -134,7 +134,7 @@ pub(super) fn last_id(world: &mut World) -> Result<(), Failure> {
     world.run_for(secs(5))?;
     let (since, newest) = (world.elapsed(), world.ledger.newest());
     world.add_visitors(1);
-    world.run_until("a read", secs(20), |world| at_least(1, (world.oracle.served(0) > since).into()))?;
+    world.run_until("a read", secs(20), |world| at_least(1, (world.oracle.read_at(0) > since).into()))?;
     world.run_until("every copy", secs(30), |world| {
         (0..world.peers.len()).try_for_each(|peer| world.has_all_of(peer, newest))
     })?;

@@ -16,6 +16,7 @@ mod outdated;
 mod peers;
 mod phased;
 mod sessions;
+mod unconfirmed;
 
 use std::time::Duration;
 
@@ -250,6 +251,12 @@ pub const SCENARIOS: &[Scenario] = &[
         .in_a(churn::few_stay),
     Scenario::new("false-copies", "a peer gives false copies and reports false digests", churn::false_copies)
         .in_a(churn::few_stay),
+    Scenario::new(
+        "no-confirmed-copy",
+        "the only confirmed copy is gone, and one of the others is a liar's",
+        unconfirmed::no_confirmed_copy,
+    )
+    .in_a(unconfirmed::shape),
     Scenario::new("old-copy", "a peer comes back with an older disk", churn::old_copy).in_a(churn::many),
     Scenario::new("last-copy", "all peers of a forum but one leave, then that one", churn::last_copy)
         .in_a(churn::many),
