@@ -165,7 +165,7 @@ release: ## Add HEAD, or COMMIT=commit, to the releases that `make test` checks:
 
 ### Measurements
 
-bench: ## Compare the speed with etcd, NATS, Node, and PHP with MariaDB: ROUNDS=3
+bench: ## Compare the speed with the newest release, nginx, etcd, NATS, Node and PHP: ROUNDS=3
 	@start=$$SECONDS; trap 'echo "make bench took $$((SECONDS - start)) s"' EXIT; \
 	scripts/install-tools.sh bench; \
 	echo "bench: building (a first time takes minutes)"; \
@@ -187,7 +187,10 @@ bench: ## Compare the speed with etcd, NATS, Node, and PHP with MariaDB: ROUNDS=
 	$(TARGET)/release/load watch; \
 	$(TARGET)/release/load watch --forums 1000; \
 	$(TARGET)/release/load overload; \
-	$(TARGET)/release/load wan
+	$(TARGET)/release/load drafts; \
+	$(TARGET)/release/load wan; \
+	$(TARGET)/release/load wan --hub-rtt-ms 30 --peer-rtt-ms 100 --rounds 1; \
+	$(MAKE) against ROUNDS=$(ROUNDS) ARGS="--forums 200 --workloads memory,writers,one-hub,one-writer,push,polls"
 
 against: COMPARED = loop-hub loop-peer loop-local
 against: ROUNDS = 9
@@ -212,9 +215,9 @@ storm-million: ## The same with 1,000,000 clients; needs root, 13 GiB of free me
 
 dist: ## Build the Debian packages, an archive of the programs, and lists of their components, in target/dist
 	@scripts/install-tools.sh dist
-	cargo build --locked --release --package loop-hub --package loop-hubctl --package loop-peer --package loop-device --bins
+	cargo build --locked --profile dist --package loop-hub --package loop-hubctl --package loop-peer --package loop-device --bins
 	@rm -f target/dist/*.deb target/dist/*.tar.gz
-	@deb/build --programs $(TARGET)/release --out target/dist --sbom
+	@deb/build --programs $(TARGET)/dist --out target/dist --sbom
 
 dist-test: ## Install the packages of `make dist` on a fresh Debian, as in the guides, and use them
 	@scripts/install-tools.sh dist-test

@@ -40,6 +40,7 @@ need_venv() {
 }
 if [ "$wanted" = bench ]; then
     need etcd etcd-server
+    if [ ! -x /usr/sbin/nginx ]; then need nginx nginx; fi
     need node nodejs
     need npm npm
     if [ ! -x /usr/sbin/mariadbd ]; then need mariadbd mariadb-server; fi

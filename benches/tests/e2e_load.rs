@@ -151,6 +151,15 @@ fn assert_against(rows: &[Value]) {
     }
 }
 
+const DRAFTS: &str = "drafts --seconds 0.2";
+
+fn assert_drafts(lines: &[Value]) {
+    assert_eq!(lines.len(), 2, "{lines:#?}");
+    for line in lines {
+        assert!(line["drafted"].as_u64() > line["not_drafted"].as_u64(), "{line}");
+    }
+}
+
 const SNAPSHOT: &str = "snapshot --mib 4 --break-every 1 --link-mib 2";
 
 fn assert_snapshot(lines: &[Value]) {
@@ -273,6 +282,7 @@ async fn every_workload_has_successes_and_no_failure() {
         (SNAPSHOT.to_owned(), assert_snapshot),
         (FEED.to_owned(), assert_feed),
         (AGAINST.to_owned(), assert_against),
+        (DRAFTS.to_owned(), assert_drafts),
     ];
     for (arguments, check) in all {
         check(&load(&arguments).await.lines());

@@ -99,6 +99,8 @@ enum Command {
 const OWN_PROGRAM: &str = "/proc/self/exe";
 
 fn main() -> ExitCode {
+    // Huge pages nearly double the memory of an idle hub. Where they cannot be refused, it works all the same.
+    let _ = rustix::thread::disable_transparent_huge_pages(true);
     if std::env::args_os().nth(1).is_some_and(|first| first == helper::ARGUMENT) {
         return helper::main();
     }
@@ -141,10 +143,6 @@ fn try_main() -> anyhow::Result<ExitCode> {
     if check {
         println!("the configuration is fine");
         return Ok(ExitCode::SUCCESS);
-    }
-    if config.is_self_contained {
-        // Huge pages nearly double the memory of an idle server. Where they cannot be refused, it works all the same.
-        let _ = rustix::thread::disable_transparent_huge_pages(true);
     }
     run::claim_format(&config.data_dir).map_err(|error| run::HubError::data(&config.data_dir, error))?;
     let mut filter = loop_hub::wing_log_filter(&config.log);

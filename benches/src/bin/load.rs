@@ -6,7 +6,8 @@ use anyhow::{Result, ensure};
 use clap::{Parser, Subcommand, ValueEnum};
 use loop_benches::{
     load::{
-        Pace, Span, against, cpu, crowd, feed, gap, hot, meet, migrate, observers, overload, php, projection,
+        Pace, Span, against, cpu, crowd, drafts, feed, gap, hot, meet, migrate, observers, overload, php,
+        projection,
         reads::{self, Found},
         report::{self, Row},
         seconds, snapshot,
@@ -96,7 +97,7 @@ enum Tabled {
         #[arg(long, default_value_t = 3)]
         rounds: usize,
     },
-    /// Commits through this build and through another one in turn, several rounds, and the ratios
+    /// Posts, pushes, polls and memory of this build and of another one in turn, several rounds, and the ratios
     Against(against::Options),
     /// Polls of our hubs and of a Node program with MariaDB in turn, several rounds, and the ratios
     Reads(reads::Options),
@@ -125,6 +126,8 @@ enum Alone {
         #[arg(long, default_value = "sled")]
         engine: String,
     },
+    /// The share of writes that hubs draft: of people who type, arrive, share names and delete, and in one busy forum
+    Drafts,
     /// Hubs at a simulated distance: latency of posts, reads and pushes, rate of 512 writers, and failover time
     Wan(wan::Options),
     /// A new hub is sent a large snapshot over a link that breaks again and again: time, and both hubs' memory
@@ -298,6 +301,16 @@ async fn watch(args: &Args, options: watch::Options) -> Result<()> {
     Ok(())
 }
 
+async fn drafts(args: &Args) -> Result<()> {
+    let system = System::start("sled", &args.own).await?;
+    let shares = drafts::run(&system, args.forums, args.seconds).await;
+    system.stop().await?;
+    for share in shares? {
+        println!("{}", if args.json { share.json().to_string() } else { share.line() });
+    }
+    Ok(())
+}
+
 /// Prints the results; an error if somebody was not introduced.
 async fn meet(args: &Args, browsers: usize) -> Result<()> {
     let system = System::start_with("sled", &args.own, |config| {
@@ -386,9 +399,9 @@ async fn tabled(args: &Args, what: &Tabled, span: Span, rows: &mut Vec<Row>) -> 
             Ok(())
         }
         Tabled::Against(options) => {
-            against::run(&plan(&[]), options, &mut told).await?;
+            let memory = against::run(&plan(&[]), options, &mut told).await?;
             if !args.json {
-                println!("{}", against::summary(rows));
+                println!("{}", against::summary(rows, memory.as_ref()));
             }
             Ok(())
         }
@@ -426,6 +439,7 @@ async fn alone(args: &Args, what: &Alone, span: Span) -> Result<()> {
         Alone::Watch(options) => watch(args, *options).await,
         Alone::Meet { browsers } => meet(args, *browsers).await,
         Alone::Gap { rounds, engine } => gap(args, *rounds, engine).await,
+        Alone::Drafts => drafts(args).await,
         Alone::Wan(options) => wan(args, options, span).await,
         Alone::Snapshot(options) => {
             let sent = snapshot::run(&args.own, *options).await?;

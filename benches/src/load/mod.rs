@@ -9,6 +9,7 @@ mod clients;
 pub mod cpu;
 pub mod crowd;
 mod door;
+pub mod drafts;
 mod etcd;
 #[path = "../../../peer/src/backend/php/fastcgi.rs"]
 mod fastcgi;

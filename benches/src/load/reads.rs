@@ -268,17 +268,7 @@ async fn shown(visitor: &mut Visitor, name: String, messages: usize) -> Result<F
 
 /// How often our hubs have asked peers for rows.
 async fn asked(system: &System) -> Result<u64> {
-    let mut sum = 0.0;
-    for hub in system.for_operators() {
-        let mut connection = Connection::to(&hub);
-        let (status, text) = connection.get("/metrics").await?;
-        ensure!(status.is_success(), "/metrics: {status}");
-        let text = String::from_utf8_lossy(text);
-        let of =
-            text.lines().filter_map(|line| line.strip_prefix(ASKED)?.rsplit(' ').next()?.parse::<f64>().ok());
-        sum += of.sum::<f64>();
-    }
-    Ok(sum as u64)
+    system.metric(ASKED).await
 }
 
 /// Rates, latencies and ratios over the rounds.

@@ -156,6 +156,19 @@ impl System {
         self.own.as_ref().map_or_else(Vec::new, |(cluster, _)| cluster.hub_ops_all())
     }
 
+    /// The sum of all hubs' metrics whose lines begin so.
+    pub async fn metric(&self, prefix: &str) -> Result<u64> {
+        let mut sum = 0.0;
+        for hub in self.for_operators() {
+            let mut connection = super::http::Connection::to(&hub);
+            let (status, text) = connection.get("/metrics").await?;
+            anyhow::ensure!(status.is_success(), "/metrics: {status}");
+            let value = |line: &str| line.strip_prefix(prefix)?.rsplit(' ').next()?.parse::<f64>().ok();
+            sum += String::from_utf8_lossy(text).lines().filter_map(value).sum::<f64>();
+        }
+        Ok(sum as u64)
+    }
+
     /// The hub that leads, once there is one.
     pub async fn leader(&self) -> Result<&HubAt> {
         let until = Instant::now() + LEADER_WITHIN;

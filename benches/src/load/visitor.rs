@@ -1,7 +1,9 @@
 //! A browser of AtomJump without a screen: arrives, posts, polls, checks every answer.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Context, Result, ensure};
-use serde_json::Value;
+use serde_json::{Value, value::RawValue};
 
 use super::{http::Connection, system::unique};
 
@@ -17,6 +19,9 @@ pub struct Visitor {
     page: String,
     mark: String,
     posted: u64,
+    name: String,
+    /// The message that it is typing.
+    unfinished: Option<u64>,
 }
 
 impl Visitor {
@@ -31,11 +36,25 @@ impl Visitor {
             page: format!("jQuery1110{digits}"),
             mark,
             posted: 0,
+            name: String::new(),
+            unfinished: None,
         };
         let answer = visitor.poll(25).await?;
         let session = answer["ses"].as_str().filter(|session| !session.is_empty());
         visitor.session = session.context("no session was given")?.to_owned();
         Ok(visitor)
+    }
+
+    /// The same visitor once more, not connected until it [turns to](Self::turn_to) a server.
+    pub fn twin(&self) -> Self {
+        let [forum, session, page, mark, name] =
+            [&self.forum, &self.session, &self.page, &self.mark, &self.name].map(String::clone);
+        Self { connection: Connection::to(""), forum, session, page, mark, name, ..*self }
+    }
+
+    /// Writes under this name from now on.
+    pub fn set_name(&mut self, name: &str) {
+        self.name = name.to_owned();
     }
 
     /// The session it was given.
@@ -71,21 +90,47 @@ impl Visitor {
 
     /// Sends the last message once more, as browsers do that had no answer; its id.
     pub async fn post_again(&mut self) -> Result<u64> {
-        let Self { forum, session, page, mark, posted, .. } = self;
+        let id = self.shout(self.posted, "off").await?;
+        self.unfinished = None;
+        Ok(id)
+    }
+
+    /// Tells that it has begun to type its next message.
+    pub async fn start_typing(&mut self) -> Result<()> {
+        self.unfinished = Some(self.shout(self.posted + 1, "on").await?);
+        Ok(())
+    }
+
+    /// Deletes one of its messages.
+    pub async fn delete(&mut self, id: u64) -> Result<()> {
+        let Self { forum, session, page, .. } = self;
+        let path = format!("/de.php?callback={page}_{id}&mid={id}&passcode={forum}&ses={session}&_={id}");
+        self.get(&path).await.map(drop)
+    }
+
+    async fn shout(&mut self, number: u64, typing: &str) -> Result<u64> {
+        let Self { forum, session, page, mark, name, .. } = &*self;
+        let unfinished = self.unfinished.map(|id| id.to_string()).unwrap_or_default();
         let path = format!(
-            "/index.php?callback={page}_{posted}&action=ssshout&lat=&lon=&whisper_to=&whisper_site=&your_name=\
+            "/index.php?callback={page}_{number}&action=ssshout&lat=&lon=&whisper_to=&whisper_site=&your_name={name}\
              &passcode={forum}&remoteapp=true&units=mi&short_code=&public_to=&volume=1.00&ses={session}&cs={CS}\
-             &typing=off&shout_id=&msg_id={posted}&message=Message+{posted}+of+{mark}%2C+as+long+as+people+write\
-             &email=&phone=&_={posted}"
+             &typing={typing}&shout_id={unfinished}&msg_id={number}\
+             &message=Message+{number}+of+{mark}%2C+as+long+as+people+write&email=&phone=&_={number}"
         );
-        let number = *posted;
-        let answer = self.ask(&path, number).await?;
-        let sid = match &answer["sid"] {
-            Value::Number(number) => number.as_u64(),
-            Value::String(text) => text.parse().ok(),
-            _ => None,
-        };
+        let (status, body) = self.connection.get(&path).await?;
+        ensure!(status.is_success(), "status {status}");
+        // The list is checked but not built: the generator shares the machine with the hubs.
+        let answer: BTreeMap<&str, &RawValue> =
+            serde_json::from_slice(inside(body, &self.page, number)?).context("the answer is not JSON")?;
+        let sid = answer.get("sid").and_then(|sid| sid.get().trim_matches('"').parse().ok());
         sid.filter(|sid| *sid > 0).context("a commit's answer has no sid")
+    }
+
+    /// The body of a successful answer.
+    pub async fn get(&mut self, path: &str) -> Result<&[u8]> {
+        let (status, body) = self.connection.get(path).await?;
+        ensure!(status.is_success(), "status {status}");
+        Ok(body)
     }
 
     /// The part of the last message's text that no other message has.

@@ -4,9 +4,12 @@
 /// With which both line separators begin, U+2028 and U+2029, and some other characters.
 const SEPARATORS_FIRST_BYTE: u8 = 0xe2;
 
+const LOW_BITS: u64 = u64::from_le_bytes([0x01; 8]);
+const HIGH_BITS: u64 = u64::from_le_bytes([0x80; 8]);
+
 /// Appends `text` as PHP's `json_encode` writes a string, quotes included.
 pub fn php_string(out: &mut Vec<u8>, text: &str) {
-    let may_differ = |byte: u8| is_special(byte) || byte == b'/' || !byte.is_ascii();
+    let may_differ = |word: u64| special(word) | equal(word, b'/') | word & HIGH_BITS;
     string(out, text, may_differ, |out, c| match c {
         '/' => out.extend_from_slice(b"\\/"),
         c if c.is_ascii() => push_ascii(out, c as u8),
@@ -17,7 +20,7 @@ pub fn php_string(out: &mut Vec<u8>, text: &str) {
 /// Appends `text` as `JSON.stringify` writes a string, quotes included. Line separators are escaped as well: older
 /// browsers take them for the end of a line of script.
 pub fn plain_string(out: &mut Vec<u8>, text: &str) {
-    let may_differ = |byte: u8| is_special(byte) || byte == SEPARATORS_FIRST_BYTE;
+    let may_differ = |word: u64| special(word) | equal(word, SEPARATORS_FIRST_BYTE);
     string(out, text, may_differ, |out, c| match c {
         c if c.is_ascii() => push_ascii(out, c as u8),
         '\u{2028}' | '\u{2029}' => push_units(out, c),
@@ -30,12 +33,12 @@ pub fn plain_string(out: &mut Vec<u8>, text: &str) {
 fn string(
     out: &mut Vec<u8>,
     text: &str,
-    may_differ: impl Fn(u8) -> bool,
+    may_differ: impl Fn(u64) -> u64,
     write: impl Fn(&mut Vec<u8>, char),
 ) {
     out.push(b'"');
     let mut rest = text;
-    while let Some(at) = rest.bytes().position(&may_differ) {
+    while let Some(at) = position(rest.as_bytes(), &may_differ) {
         let (plain, from) = rest.split_at(at);
         out.extend_from_slice(plain.as_bytes());
         let mut chars = from.chars();
@@ -64,9 +67,30 @@ pub fn number(out: &mut Vec<u8>, value: u64) {
     out.extend_from_slice(&digits[at..]);
 }
 
-/// What neither dialect has in a string as it is.
-const fn is_special(byte: u8) -> bool {
-    matches!(byte, b'"' | b'\\' | 0..0x20)
+/// The first byte whose highest bit `mark` sets. It looks at eight bytes at once, and its marks after the first may be wrong.
+fn position(bytes: &[u8], mark: impl Fn(u64) -> u64) -> Option<usize> {
+    let (words, rest) = bytes.as_chunks::<8>();
+    let first = |word: [u8; 8]| {
+        Some(mark(u64::from_le_bytes(word)).trailing_zeros() as usize / 8).filter(|at| *at < 8)
+    };
+    words.iter().enumerate().find_map(|(number, word)| Some(8 * number + first(*word)?)).or_else(|| {
+        let mut last = [b' '; 8];
+        last[..rest.len()].copy_from_slice(rest);
+        Some(8 * words.len() + first(last)?)
+    })
+}
+
+/// Marks what neither dialect has in a string as it is.
+const fn special(word: u64) -> u64 {
+    below(word, 0x20) | equal(word, b'"') | equal(word, b'\\')
+}
+
+const fn equal(word: u64, byte: u8) -> u64 {
+    below(word ^ (LOW_BITS * byte as u64), 1)
+}
+
+const fn below(word: u64, limit: u8) -> u64 {
+    word.wrapping_sub(LOW_BITS * limit as u64) & !word & HIGH_BITS
 }
 
 fn push_ascii(out: &mut Vec<u8>, byte: u8) {

@@ -107,10 +107,11 @@ impl LogStoreConfig {
         Self {
             dir: dir.into(),
             engine,
-            cache_bytes: 16 << 20,
+            cache_bytes: 8 << 20,
             queue_bytes: 64 << 20,
             segment_bytes: 64 << 20,
-            sled_cache_bytes: 64 << 20,
+            // Followers are served from the cache above, so sled is seldom read.
+            sled_cache_bytes: 2 << 20,
         }
     }
 }
