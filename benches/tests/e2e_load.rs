@@ -264,7 +264,7 @@ type Workload = (String, fn(&[Value]));
 #[tokio::test]
 async fn every_workload_has_successes_and_no_failure() {
     let suite = |engine: &str| format!("run --engine {engine} {SUITE} {PATIENT_WITH_PEERS}");
-    let all: [Workload; 17] = [
+    let all: [Workload; 18] = [
         (suite("sled"), |rows| assert_suite("sled", rows)),
         (suite("segment"), |rows| assert_suite("segment", rows)),
         (HOT.to_owned(), assert_hot),

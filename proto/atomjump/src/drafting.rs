@@ -45,7 +45,7 @@ pub enum Fallback {
     NoNames,
     /// It lacks the message that the write is about.
     NoRow,
-    /// The forum's row refuses the write, and that row may be a liar's.
+    /// The forum's row refuses the write or decides about it, and that row may be a liar's.
     Refused,
     /// A premise had failed by the time the draft was applied.
     Conflict,

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use loop_atomjump::{Call, Fallback, draft};
+use loop_atomjump::{Call, DraftRows, Fallback, draft};
 use loop_hub_consensus::log::ProposeError;
 use loop_proto::{
     ids::{ForumId, HubTime, RequestId},
-    v1,
+    v1::{self, fact::Kind},
 };
+use loop_raft_store::machine::Access;
 use metrics::counter;
 use tokio::time::{Instant, timeout_at};
 
@@ -100,9 +101,35 @@ impl Calls {
             // Before the other reasons: where every write is a task, waiting for open ones would only cost time.
             self.placement.allows_drafts(forum)?;
         }
+        let is_message = request.endpoint() == v1::Endpoint::Shout;
+        if is_message && matches!(basis, Err(Fallback::OpenTasks)) {
+            // The same holds where the names cannot be loaded, as from old peers.
+            self.windows.draft(forum, as_of, |rows, _| {
+                rows.window.knows_names().then_some(()).ok_or(Fallback::NoNames)
+            })?;
+        }
         let basis = basis?;
         let call =
             Call::read(request, Some(forum), basis.given, HubTime(0)).map_err(|_| Fallback::Refused)?;
-        self.windows.draft(forum, as_of, |rows| draft(&call, &basis.writer, rows))
+        let access =
+            self.log.read(|state| Some(state.forum(forum)?.access.clone())).ok_or(Fallback::NoRow)?;
+        self.windows.draft(forum, as_of, |rows, is_from_peer| {
+            let drafted = draft(&call, &basis.writer, rows)?;
+            let is_doubtful = is_message && is_from_peer && !is_vouched_for(&access, request, rows, &drafted);
+            if is_doubtful { Err(Fallback::Refused) } else { Ok(drafted) }
+        })
     }
+}
+
+/// Whether the log knows all that a message has taken from its forum's row. Fingerprints do not cover that row.
+fn is_vouched_for(
+    access: &Access,
+    request: &v1::ClientRequest,
+    rows: &DraftRows<'_>,
+    drafted: &v1::DraftTask,
+) -> bool {
+    let fact = drafted.draft.as_ref().and_then(|draft| draft.fact.as_ref()?.kind.as_ref());
+    let is_private = matches!(fact, Some(Kind::MessageStored(row)) if !row.whisper_to_address.is_empty());
+    let group = rows.window.forum().and_then(|row| row.group_user_id);
+    (access.is_writable || request.moderates) && (!is_private || group == access.group_user)
 }

@@ -27,12 +27,13 @@ impl Windows {
         self.cache.applied_through.load(Ordering::Acquire)
     }
 
-    /// Drafts from the forum's window as it is in memory. `as_of` is an earlier [`Self::applied_through`].
+    /// Drafts from the forum's window as it is in memory. `as_of` is an earlier [`Self::applied_through`]. `draft` is told
+    /// whether a peer has sent the window.
     pub fn draft<T>(
         &self,
         forum: ForumId,
         as_of: u64,
-        draft: impl FnOnce(&DraftRows<'_>) -> Result<T, Fallback>,
+        draft: impl FnOnce(&DraftRows<'_>, bool) -> Result<T, Fallback>,
     ) -> Result<T, Fallback> {
         let slot = self.cache.table.lock().enter(forum, Instant::now());
         let drafted = slot.read_with_origins(|window, sent| {
@@ -49,7 +50,8 @@ impl Windows {
                 Some(None) if slot.sent_by.lock().is_none() => Ok(None),
                 _ => Err(Fallback::NoRow),
             };
-            draft(&DraftRows { window, as_of, message: &message })
+            let is_from_peer = slot.sent_by.lock().is_some();
+            draft(&DraftRows { window, as_of, message: &message }, is_from_peer)
         });
         drafted.unwrap_or(Err(Fallback::NoWindow))
     }

@@ -202,7 +202,7 @@ impl Membership {
     /// tells it anything any more. Not for a hub that is on its way in, whose log begins with groups it was not in.
     pub async fn removed_from_group(&self) {
         let own = self.group.own_id();
-        let mut was_member = false;
+        let mut member_at = None;
         let mut changes = self.raft.server_metrics();
         loop {
             // Its visitors' requests hang from the moment at which it is out, so it asks often once its removal has begun.
@@ -214,11 +214,15 @@ impl Membership {
             }
             let metrics = self.raft.metrics().borrow_watched().clone();
             let is_member = metrics.membership_config.membership().get_node(&own).is_some();
-            if was_member && !is_member {
+            let changed_at = metrics.membership_config.log_id().map(|id| id.index);
+            // A new leader may drop the entry that added this hub. That brings back an earlier membership, and the hub asks again.
+            if !is_member && member_at.is_some() && changed_at > member_at {
                 return;
             }
-            was_member |= is_member;
-            if !is_member || metrics.current_leader == Some(own) {
+            member_at = changed_at.filter(|_| is_member);
+            let is_voter = metrics.membership_config.membership().voter_ids().any(|id| id == own);
+            let is_entering = !is_voter && metrics.last_applied.map(|id| id.index) < changed_at;
+            if !is_member || is_entering || metrics.current_leader == Some(own) {
                 continue;
             }
             // The entry that took it out may never have reached this hub: it follows a leader that has forgotten it.

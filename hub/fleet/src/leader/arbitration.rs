@@ -43,9 +43,8 @@ pub(super) async fn arbitrate(
         errors.insert(copy, count_errors(cx, forum, copy).await);
     }
     let is_checkable = cx.log.read(|state| state.known_messages(forum).is_some());
-    let may_return = |copy: PeerId| {
-        cx.mesh.presence.find(copy).is_none() && !cx.log.read(|state| is_lost(state, copy, cx))
-    };
+    // One that is connected and slow may be the honest one. One that never answers is removed in its own turn.
+    let may_return = |copy: PeerId| !cx.log.read(|state| is_lost(state, copy, cx));
     let best = best_copies(peer, &errors, is_checkable, may_return);
     tracing::info!(%forum, ?errors, ?best, "no confirmed copy is left, so fingerprints decide between the others");
     best
