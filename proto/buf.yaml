@@ -12,7 +12,7 @@ lint:
     - RPC_REQUEST_STANDARD_NAME
     - RPC_RESPONSE_STANDARD_NAME
   ignore_only:
-    IMPORT_NO_PUBLIC: [loop/p2p/v1/admin.proto]
+    IMPORT_NO_PUBLIC: [loop/p2p/v1/admin.proto, loop/p2p/v1/log.proto]
 breaking:
   # Names of fields may change. Bytes may not, and no call may disappear.
   use: [WIRE, PACKAGE_SERVICE_NO_DELETE, RPC_NO_DELETE]

@@ -49,6 +49,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "drafts",
         "import",
         "join",
+        "logins",
         "log",
         "peer",
         "hub",

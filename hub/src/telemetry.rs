@@ -56,7 +56,7 @@ const METRICS: &[(Kind, &str, &str)] = &[
     (
         Gauge,
         "loop_forums",
-        "Forums by number of live copies: complete, serving, and on a connected peer. 0: nobody can read them.",
+        "Forums by number of live copies: complete, serving, and on a connected peer. 0: only what is cached is served.",
     ),
     (Gauge, "loop_forums_with_gap", "Forums whose serving copies lack some of what was written."),
     (Gauge, "loop_forums_under_replicated", "Forums with fewer live copies than wanted."),
@@ -216,6 +216,9 @@ pub fn describe() {
     }
     // An alert uses it, and Prometheus does not count the first value of a series as an increase.
     counter!("loop_peer_breaches_total").increment(0);
+    // The share of drafted writes needs both series.
+    counter!("loop_writes_drafted_total").increment(0);
+    counter!("loop_writes_not_drafted_total", "reason" => "conflict").increment(0);
 }
 
 /// Beginnings of samples, each with the beginning that it has in release `e4db57e`.

@@ -175,7 +175,7 @@ fn packages_built_alone_share_third_party_crates_with_the_whole() {
     };
     let whole = crates(&["--workspace"]);
     // They know nothing asynchronous, and are built in a moment.
-    let quick = ["loop-proto", "loop-atomjump", "loop-cipher", "workspace-hack"];
+    let quick = ["loop-proto", "loop-atomjump", "loop-cipher", "workspace-hack", "base2histogram"];
     for package in
         packages().iter().map(|package| text(&package["name"])).filter(|name| !quick.contains(name))
     {

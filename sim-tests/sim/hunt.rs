@@ -14,18 +14,20 @@ use crate::{
 /// Each bug must be noticed within so many seeds of one story.
 pub const SEEDS_MAX: u64 = 200;
 
+// The invariants that notice several bugs.
+const ANSWERED: &str = "answers are what was asked for";
+const ANSWERS: &str = "answers follow from their tasks";
+const COPIES: &[&str] = &["copies follow the log"];
+const DRAFTS: &[&str] = &["drafts equal executions"];
+const FORUMS: &str = "each forum is linearizable";
+const ONE_STATE: &[&str] = &["hubs hold one state", "one log"];
+const STOPPED: &str = "nobody stops without a reason";
+const TAKEN: &[&str] = &["no live copy is taken"];
+const USERS: &[&str] = &["one user per session"];
+
 /// The story in which a bug shows soonest, and the rules that are there to notice it, as what is printed of a breach begins.
 /// If another one notices, that is luck: it shows nothing about the net.
 const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str]) {
-    const ANSWERED: &str = "answers are what was asked for";
-    const ANSWERS: &str = "answers follow from their tasks";
-    const COPIES: &[&str] = &["copies follow the log"];
-    const DRAFTS: &[&str] = &["drafts equal executions"];
-    const FORUMS: &str = "each forum is linearizable";
-    const ONE_STATE: &[&str] = &["hubs hold one state", "one log"];
-    const STOPPED: &str = "nobody stops without a reason";
-    const TAKEN: &[&str] = &["no live copy is taken"];
-    const USERS: &[&str] = &["one user per session"];
     match breakage {
         Breakage::AckBeforeCommit | Breakage::ForgottenSession => ("undrafted", USERS),
         Breakage::WindowMissesFacts => ("undrafted", &[FORUMS]),

@@ -123,7 +123,9 @@ impl Visitor {
         let answer: BTreeMap<&str, &RawValue> =
             serde_json::from_slice(inside(body, &self.page, number)?).context("the answer is not JSON")?;
         let sid = answer.get("sid").and_then(|sid| sid.get().trim_matches('"').parse().ok());
-        sid.filter(|sid| *sid > 0).context("a commit's answer has no sid")
+        // A message that was being typed keeps its id, and AtomJump does not repeat it.
+        let kept = self.unfinished.filter(|_| answer.get("sid").is_some_and(|sid| sid.get() == "\"\""));
+        sid.or(kept).filter(|sid| *sid > 0).context("a commit's answer has no sid")
     }
 
     /// The body of a successful answer.

@@ -191,9 +191,7 @@ impl TryFrom<v1::command::Body> for Command {
             Body::AnswerTask(wire) => Self::AnswerTask(wire.try_into()?),
             Body::RegisterPeer(wire) => Self::RegisterPeer(wire.try_into()?),
             Body::MovePrimary(wire) => move_primary(&wire)?,
-            Body::TrimTasks(wire) => {
-                Self::TrimTasks { through: wire.through, durable_watermark: wire.durable_watermark }
-            }
+            Body::TrimTasks(wire) => trim(&wire),
             Body::InvitePeer(wire) => Self::InvitePeer(wire.try_into()?),
             Body::AnswerInvitation(wire) => Self::AnswerInvitation(wire.try_into()?),
             Body::SeedReplica(wire) => seed(&wire)?,
@@ -253,6 +251,10 @@ impl TryFrom<v1::command::Body> for Command {
             Body::RestoreUploads(wire) => restore_uploads(&wire)?,
         })
     }
+}
+
+const fn trim(wire: &v1::TrimTasks) -> Command {
+    Command::TrimTasks { through: wire.through, durable_watermark: wire.durable_watermark }
 }
 
 fn register_anchor(wire: &v1::RegisterAnchor) -> Result<Command, Unreadable> {

@@ -81,7 +81,8 @@ def monitor(guides: Guides, shell: Shell) -> None:
     # These only read, so they can be repeated until the new forum's copies are confirmed.
     eventually(lambda: shell.run_all(commands, {"hub list": "h3", "top": "f178", "events": "has joined"}, endless="--follow"))
     shell.run(wait_until_well)
-    shell.run_all(guides.commands("docs/operators/overload.md", "hubctl bounds"), {"bounds show": "session-age"})
+    shell.run_all(guides.commands("docs/operators/overload.md", "bounds show"), {"bounds show": "session-age"})
+    shell.run_all(guides.commands("docs/operators/overload.md", "drafting=0"), {"drafting=1": "drafting"})
 
     # A lone hub's settings, for a check before its first start.
     http, grpc, ops = (f"127.0.0.1:{port}" for port in free_ports(3))

@@ -57,3 +57,12 @@ pub async fn done(system: &System, at: usize, line: &str) -> Result<Value> {
     ensure!(said.code == Some(0), "hubctl {line}: {said:?}");
     said.json()
 }
+
+/// Lets peers execute every write, or hubs draft them again. A new group needs a moment to reach the level that has the switch.
+pub async fn set_drafting(system: &System, is_on: bool) {
+    let line = format!("bounds set drafting={}", u8::from(is_on));
+    crate::expect::eventually("drafting switched", std::time::Duration::from_secs(30), || {
+        done(system, 0, &line)
+    })
+    .await;
+}

@@ -192,7 +192,7 @@ async fn without_any_peer(system: &mut System) -> Result<()> {
             down.iter().map(|capture| target(capture).replace("ajps_test", forum)).collect::<Vec<_>>()
         };
         let mut targets = asked_in(&unopened);
-        // What is written is waited for to the end of its time: once is enough.
+        // One write is enough.
         targets.extend(asked_in(&opened).into_iter().take(if at == 0 { 2 } else { 1 }));
         for target in &targets {
             let asked = Instant::now();
@@ -207,14 +207,19 @@ async fn without_any_peer(system: &mut System) -> Result<()> {
                 assert_eq!(answer.body.contains(SAID), is_opened, "{answer:?}");
                 continue;
             }
-            // What is in the log and waits for a peer is not told to have failed.
-            assert_eq!(answer.status, if is_opened { 504 } else { 503 }, "{answer:?}");
+            if is_opened {
+                // The hub has the forum's newest messages, and drafts the write.
+                assert!(
+                    answer.status == 200 && answer.body.contains(SAID) && answer.body.contains("\"sid\":"),
+                    "{answer:?}"
+                );
+                continue;
+            }
+            assert_eq!(answer.status, 503, "{answer:?}");
             assert_eq!(answer.header("cache-control"), "no-store");
             assert!(!answer.header("retry-after").is_empty(), "{answer:?}");
-            if !is_opened {
-                // AtomJump's is empty. Its front end reads only the status.
-                assert_eq!(answer.body, "no peer that holds this forum is connected\n");
-            }
+            // AtomJump's is empty. Its front end reads only the status.
+            assert_eq!(answer.body, "no peer that holds this forum is connected\n");
         }
         let status = eventually("without peers", Duration::from_secs(30), || async {
             let status = Request::get(compare::PHP_HOST, "/check-status.php").send(*hub).await;

@@ -1,4 +1,4 @@
-//! All peers of a forum are gone. Its newest messages are still shown; what is sent meanwhile is kept, the browser is told so
+//! All peers of a forum are gone. Its newest messages are still shown; what hubs do not draft is kept, the browser is told so
 //! in time, and the message appears when a peer returns.
 
 use std::time::Duration;
@@ -8,6 +8,7 @@ use loop_local::Who;
 use loop_sim_tests::{
     client::{CallFailure, Commit, Visitor, sid},
     expect::{eventually, unique},
+    hubctl::set_drafting,
     system::System,
 };
 use tokio::time::Instant;
@@ -16,6 +17,7 @@ use tokio::time::Instant;
 const BACK_WITHIN: Duration = Duration::from_secs(30);
 
 pub async fn a_message_waits_for_a_peer(system: &mut System) -> Result<()> {
+    set_drafting(system, false).await;
     let forum = unique("ajps_away_");
     let hubs = system.hubs();
     let visitor = Visitor::arrive(&hubs[0], &forum).await?;
@@ -48,6 +50,7 @@ pub async fn a_message_waits_for_a_peer(system: &mut System) -> Result<()> {
         })
         .await;
     }
+    set_drafting(system, true).await;
     Ok(())
 }
 

@@ -215,6 +215,11 @@ async fn data_folder_works_with_and_without_distance() -> Result<()> {
         assert_eq!(launcher.output().contains("Simulated distance"), is_far, "{}", launcher.output());
         conversation.post_at_each(&hubs, 1).await?;
         if is_far {
+            // Only a write that the peer executes shows its distance.
+            let command = format!("--hub {} bounds set drafting=0", launcher.field(1, "ops"));
+            let said =
+                hubctl_showing(Some(&launcher.token()?), &command.split(' ').collect::<Vec<_>>()).await?;
+            assert_eq!(said.code, Some(0), "{said:?}");
             // The peer has learnt the hubs' addresses by now, and has to dial again.
             let peers = launcher.admin()?.peers().await?;
             launcher.kill(peers[0].connected_to.context("the peer is connected")?).await?;

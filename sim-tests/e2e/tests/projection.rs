@@ -51,6 +51,7 @@ async fn a_request_is_seen_in_sql_from_waiting_to_responded_and_hubctl_vouches_f
     answers(&database, &of_forum, "write\tresponded\t1").await;
 
     // Nobody is there to answer the second one.
+    loop_sim_tests::hubctl::set_drafting(&system, false).await;
     system.cluster.kill(Who::Peer(0)).await?;
     let waits = tokio::spawn({
         let (hub, visitor) = (hub.clone(), visitor.clone());

@@ -100,6 +100,8 @@ async fn secrets_reach_no_log_and_no_metric() -> Result<()> {
     nothing_is_said_in_clear(&system, primary, &mut secrets).await?;
     system.cluster.start_all().await?;
     system.cluster.restart(Who::Hub(0)).await?;
+    // So far hubs have drafted the writes. Now peers see them, too.
+    loop_sim_tests::hubctl::set_drafting(&system, false).await;
     converse(&system, &mut secrets).await?;
 
     for at in 0..system.cluster.hub_count() {

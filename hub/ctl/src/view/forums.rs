@@ -124,7 +124,7 @@ impl ForumView {
         let (live, wanted) = (self.live.len(), self.replicas_wanted);
         let few = match (live, self.below_for_ms) {
             (_, None) => String::new(),
-            (0, Some(ms)) => format!(": NOBODY CAN READ IT (too few for {})", long(ms)),
+            (0, Some(ms)) => format!(": ONLY WHAT HUBS HAVE CACHED IS SERVED (too few for {})", long(ms)),
             (_, Some(ms)) => format!(": too few for {}", long(ms)),
         };
         format!("{live} live, {wanted} wanted{few}")
@@ -338,7 +338,7 @@ mod tests {
         let forum = &json["forums"][0];
         assert_eq!((&forum["live"][1], &forum["below_for_ms"]), (&3.into(), &130_000.into()));
         let dead = ForumView::from(v1::ForumInfo { live: vec![], ..info.clone() }).text(0);
-        assert!(dead.contains("0 live, 3 wanted: NOBODY CAN READ IT"), "{dead}");
+        assert!(dead.contains("0 live, 3 wanted: ONLY WHAT HUBS HAVE CACHED IS SERVED"), "{dead}");
         let well = v1::ForumInfo { live: vec![1, 2, 3], below_for_ms: None, unconfirmed: vec![], ..info };
         let text = ForumView::from(well).text(0);
         assert!(

@@ -302,11 +302,11 @@ fn no_peer(facts: &Facts) -> String {
         0 => "no peer has joined yet, and nothing can be read or written without one: `hubctl invite --owner NAME` makes a join \
               code for `loop-peer --join-token CODE`"
             .to_owned(),
-        1 => "the only peer is not connected, and nothing can be read or written without it: start it again, or look \
+        1 => "the only peer is not connected, so hubs serve only what they have cached: start it again, or look \
               into its log (`hubctl peers` shows who it is)"
             .to_owned(),
         _ => format!(
-            "none of the {peers} peers is connected, and nothing can be read or written without them: start them \
+            "none of the {peers} peers is connected, so hubs serve only what they have cached: start them \
              again, or look into their logs (`hubctl peers` shows who they are)"
         ),
     }
@@ -322,7 +322,7 @@ fn without_live_copy(dead: &Ailing, total: u64) -> String {
     };
     let (has, them) = if dead.count == 1 { ("has", "it") } else { ("have", "them") };
     format!(
-        "{} {has} no live copy: nobody can read {them} until {until}; `hubctl forums --unhealthy` shows all such",
+        "{} {has} no live copy: hubs serve only what they have cached of {them} until {until}; `hubctl forums --unhealthy` shows all such",
         forums(dead, total)
     )
 }

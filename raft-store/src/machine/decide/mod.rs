@@ -54,8 +54,8 @@ pub(super) fn decide(state: &HubState, stamped: Stamped) -> Decided {
         Command::MovePrimary { forum, to, expected_epoch } => {
             forums::move_primary(state, request, forum, to, expected_epoch)
         }
-        Command::TrimTasks { through, durable_watermark } => {
-            Ok(tasks::trim_tasks(state, through, durable_watermark))
+        Command::TrimTasks { through, durable_watermark: mark } => {
+            Ok(tasks::trim_tasks(state, through, mark))
         }
         Command::InvitePeer(command) => invitations::invite_peer(state, request, &command),
         Command::AnswerInvitation(command) => invitations::answer_invitation(state, &command),
