@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help run build test lint verify fix screenshot bench against corpus sim churn anonymous alerts drill images upgrade release months seeds breakages stories storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help run build test lint verify fix screenshot bench against corpus sim churn anonymous alerts drill images upgrade release months seeds breakages stories browsers storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -104,6 +104,13 @@ stories: ## Run all simulations and tests of complete systems, not only the part
 	@cargo build --locked --workspace --bins --tests
 	@SIM_ALL=1 SIM_FRESH_RUNS=$${SIM_FRESH_RUNS:-12} cargo nextest run --locked --workspace -E 'binary(/^(simulations|e2e)/)'
 
+browsers: ## Tell the browser stories with hubs 150 ms apart, in Chromium and in Firefox
+	@scripts/install-tools.sh browsers
+	@cargo build --locked --workspace --bins --tests
+	@for firefox in "" "$$(command -v firefox-esr)"; do \
+	    FIREFOX=$$firefox HUB_RTT_MS=150 cargo nextest run --locked --workspace --no-capture -E 'binary(=e2e) & test(/^browser::/)'; \
+	done
+
 sim: ## Simulate clusters with faults: SEEDS=100 SCENARIO=chaos (or list); one run: SEED=7 TRACE=1 BREAK=bug
 	@cargo build --locked --profile sim --package loop-sim-tests --bin sim
 	@$(TARGET)/sim/sim --scenario $(SCENARIO) $(if $(BREAK),--break $(BREAK)) $(if $(SEED),--seed $(SEED) $(if $(TRACE),--trace),--seeds $(SEEDS) --first $(FIRST))
@@ -125,6 +132,7 @@ breakages: ## Find a seed that reveals each deliberate bug; writes docs/referenc
 
 corpus: ## Check that TEXTS=1000000 hostile messages become harmless markup
 	@PROPTEST_CASES=$(TEXTS) cargo test --locked --profile sim --package loop-atomjump --lib -- text::tests::markup
+	@TEXTS=$(TEXTS) node hub/web/tests/chat/format.test.mjs
 
 ### Long tests of complete systems
 
@@ -188,6 +196,7 @@ bench: ## Compare the speed with the newest release, nginx, etcd, NATS, Node and
 	$(TARGET)/release/load watch --forums 1000; \
 	$(TARGET)/release/load overload; \
 	$(TARGET)/release/load drafts; \
+	node benches/node/chat_page.mjs $(TARGET)/release; \
 	$(TARGET)/release/load wan; \
 	$(TARGET)/release/load wan --hub-rtt-ms 30 --peer-rtt-ms 100 --rounds 1; \
 	$(MAKE) against ROUNDS=$(ROUNDS) ARGS="--forums 200 --workloads memory,writers,one-hub,one-writer,push,polls"

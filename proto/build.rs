@@ -10,13 +10,16 @@ use std::{
 use prost::Message;
 
 /// Messages with sessions, passwords, join codes or names of forums in them: they cannot be printed.
-const SECRET: [&str; 11] = [
+const SECRET: [&str; 14] = [
     "EnrolReply",
     "OpenSessionReply",
     "LogInRequest",
     "LogInReply",
     "PostRequest",
+    "ReplyRequest",
     "HideRequest",
+    "EditRequest",
+    "ReactRequest",
     "ReadRequest",
     "WatchRequest",
     "PassPollRequest",
@@ -25,7 +28,8 @@ const SECRET: [&str; 11] = [
 ];
 
 /// Methods that a released service has gained. They get a default body, so that its implementations still compile.
-const ADDED_METHODS: [&str; 4] = ["list_titles", "make_hub_code", "list_images", "read_content"];
+const ADDED_METHODS: [&str; 7] =
+    ["reply", "edit", "react", "list_titles", "make_hub_code", "list_images", "read_content"];
 
 fn add_default_bodies(generated: &Path) -> Result<(), Box<dyn Error>> {
     let mut code = fs::read_to_string(generated)?;
@@ -67,7 +71,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     let grpc = env::var_os("CARGO_FEATURE_GRPC").is_some();
     let generator = tonic_prost_build::configure().build_client(grpc).build_server(grpc);
     // Every command would be as large as a draft.
-    let generator = generator.boxed(".loop.p2p.v1.Command.body.draft_task");
+    let generator = generator
+        .boxed(".loop.p2p.v1.Command.body.draft_task")
+        .boxed(".loop.p2p.v1.Command.body.revise_message");
     generator.bytes(".").skip_debug(SECRET).compile_fds(descriptors)?;
     if grpc {
         add_default_bodies(&out.join("r#loop.p2p.v1.rs"))?;

@@ -5,6 +5,7 @@
 #   scripts/install-tools.sh dist    that and what `make dist` uses
 #   scripts/install-tools.sh dist-test  only what `make dist-test` uses
 #   scripts/install-tools.sh verify  everything and what `make verify` uses
+#   scripts/install-tools.sh browsers  everything and Firefox
 #   scripts/install-tools.sh bench   only what `make bench` uses
 #   scripts/install-tools.sh vm      only what `make vm` and `make vm-test` use
 set -euo pipefail
@@ -19,8 +20,8 @@ have() { command -v "$1" >/dev/null 2>&1; }
 export PATH="$PATH:${CARGO_HOME:-$HOME/.cargo}/bin"
 
 case $wanted in
-build | dist | dist-test | test | verify | bench | vm) ;;
-*) fail "unknown argument '$wanted' (build, dist, dist-test, test, verify, bench or vm)" ;;
+build | dist | dist-test | test | verify | browsers | bench | vm) ;;
+*) fail "unknown argument '$wanted' (build, dist, dist-test, test, verify, browsers, bench or vm)" ;;
 esac
 have cargo || fail "cargo is missing: install Rust (https://rustup.rs), stable 1.95 or newer, then run this again"
 
@@ -45,6 +46,7 @@ if [ "$wanted" = bench ]; then
     need npm npm
     if [ ! -x /usr/sbin/mariadbd ]; then need mariadbd mariadb-server; fi
     need mariadb mariadb-client
+    need chromium chromium
     need_php
     need_venv
 elif [ "$wanted" = dist-test ]; then
@@ -68,6 +70,7 @@ elif [ "$wanted" = vm ]; then
     if [ ! -e /usr/share/keyrings/debian-archive-keyring.gpg ]; then missing+=(debian-archive-keyring); fi
 elif [ "$wanted" != build ] && [ "$wanted" != dist ]; then
     if [ "$wanted" = verify ]; then need lintian lintian; fi
+    if [ "$wanted" = browsers ]; then need firefox-esr firefox-esr; fi
     # What vm/check and deb/check look with.
     need shellcheck shellcheck
     need xmllint libxml2-utils
@@ -140,6 +143,7 @@ npm_packages() {
     fi
 }
 npm_packages benches/node "what reads are compared with"
+npm_packages sim-tests/e2e/browser "the browser driver"
 
 if [ "$wanted" = bench ]; then
     # Debian's NATS cannot sync each message. `load` looks for this one beside its own folder.
@@ -157,7 +161,6 @@ if ! cargo clippy --version >/dev/null 2>&1 || ! cargo fmt --version >/dev/null 
 if [ "$wanted" = verify ]; then cargo_tool cargo-deny '^0.20'; fi
 
 npm_packages scripts/linters "ESLint and TypeScript"
-npm_packages sim-tests/e2e/browser "the browser driver"
 npm_packages sim-tests/e2e/realtime "Socket.IO clients of all generations"
 
 # The example bot's gRPC, a Socket.IO client, buf, which looks at proto/, and linters: in an environment of their own. It is there

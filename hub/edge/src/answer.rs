@@ -170,6 +170,12 @@ pub fn show_to_all_sites(headers: &mut HeaderMap) {
     headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
 }
 
+/// Lets a page with a `Cross-Origin-Embedder-Policy` load or frame the answer. Images of other sites still load in it, without cookies.
+pub fn allow_isolated_embedders(headers: &mut HeaderMap) {
+    headers.insert("cross-origin-resource-policy", HeaderValue::from_static("cross-origin"));
+    headers.insert("cross-origin-embedder-policy", HeaderValue::from_static("credentialless"));
+}
+
 /// The answer to a body that was not taken. Nothing more can be read from that connection.
 pub fn body_refused(error: BodyError) -> Answer {
     let status = match error {
@@ -237,6 +243,9 @@ pub fn of_call(context: &ReplyContext, made: loop_atomjump::Answer, unix_seconds
     let mut answer = with_body(status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), content_type, bytes);
     let policy = if context.endpoint == Endpoint::ChatPage { CHAT_PAGE } else { INERT };
     answer.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
+    if context.endpoint == Endpoint::ChatPage {
+        allow_isolated_embedders(answer.headers_mut());
+    }
     // What is a file for another program is kept as one, not shown.
     let file = [(CSV, "messages.csv"), (XLSX, "messages.xlsx")].into_iter().find(|(of, _)| *of == known_type);
     if let Some((_, name)) = file {

@@ -10,10 +10,12 @@
 
 mod answer;
 mod answer_body;
+mod assets;
 mod assist;
 mod base_url;
 mod body;
 mod config;
+mod conversation;
 mod dashboard;
 mod dates;
 mod environment;
@@ -22,6 +24,7 @@ mod files;
 mod forms;
 mod icons;
 mod jsonp;
+mod linker;
 mod mail_links;
 mod measure;
 mod mount;

@@ -6,7 +6,7 @@
 use std::net::IpAddr;
 
 use http::{HeaderValue, Method, StatusCode, header::ACCEPT_LANGUAGE, request::Parts};
-use loop_atomjump::{Language, Words};
+use loop_atomjump::Words;
 use loop_proto::{
     php_params::{Limits, Params},
     v1::Endpoint,
@@ -51,7 +51,7 @@ pub fn followed(parts: &Parts, form: &[u8], from: IpAddr) -> Result<FollowedLink
 
 /// The page. No text of ours has a character that a page would take for something else.
 pub fn page(parts: &Parts, outcome: LinkOutcome) -> Answer {
-    let words = language(parts).words();
+    let words = language(parts);
     let texts = |kind| names(kind).map(|name| words.say(name));
     let (status, title, text, form) = match outcome {
         LinkOutcome::Void => (StatusCode::NOT_FOUND, NAME, words.say("link-void"), String::new()),
@@ -106,12 +106,12 @@ fn form(kind: LinkKind, button: &str, words: &Words) -> String {
     format!("<form method=\"post\">\n{password}<button>{button}</button>\n</form>")
 }
 
-fn language(parts: &Parts) -> Language {
+fn language(parts: &Parts) -> &'static Words {
     let named = shim::query(parts).ok().and_then(|query| query.text("lang"));
     let cookies = shim::cookies(&parts.headers);
     let kept = cookies.get("lang").and_then(|value| std::str::from_utf8(value).ok());
     let accepted = parts.headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
-    Language::chosen(named.as_deref(), kept, accepted)
+    Words::chosen(named.as_deref(), kept, accepted)
 }
 
 #[cfg(test)]

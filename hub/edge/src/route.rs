@@ -26,6 +26,10 @@ pub enum Route {
     Watch,
     /// `search`: what a forum's messages have of some words.
     Search,
+    /// `revise`: edits a message, or changes a reaction to it.
+    Revise,
+    /// `unread`: how many messages a reader has not seen.
+    Unread,
     /// `upload-photo.php`.
     Upload,
     /// `image-exists.php`.
@@ -96,6 +100,8 @@ impl<'a> RequestPath<'a> {
             "/readyz" if !self.api => Route::Ready,
             "/watch" => Route::Watch,
             "/search" => Route::Search,
+            "/revise" => Route::Revise,
+            "/unread" => Route::Unread,
             "/download" => Route::Peer(Endpoint::Download),
             "/session" => Route::Peer(Endpoint::Session),
             "/realtime.html" if !self.api => Route::RealtimePage,
@@ -140,7 +146,10 @@ impl<'a> RequestPath<'a> {
 
 /// Whether pages of all sites may read what is answered there. It is our own JSON; AtomJump's scripts have their callbacks for that.
 pub fn is_for_all_sites(route: Route) -> bool {
-    matches!(route, Route::Watch | Route::Search | Route::Hubs | Route::Peer(Endpoint::Session))
+    matches!(
+        route,
+        Route::Watch | Route::Search | Route::Unread | Route::Hubs | Route::Peer(Endpoint::Session)
+    )
 }
 
 /// Whether a path is Socket.IO's.
@@ -205,6 +214,8 @@ pub fn label(route: Route) -> &'static str {
         Route::Payment => "payment",
         Route::Watch => "watch",
         Route::Search => "search",
+        Route::Revise => "revise",
+        Route::Unread => "unread",
         Route::Upload => "upload",
         Route::ImageExists | Route::MissingImage => "image",
         Route::Front => "front",

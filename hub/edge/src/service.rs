@@ -17,9 +17,10 @@ use tokio_util::sync::CancellationToken;
 use super::{
     answer::{self, Answer, in_time},
     answer_body::AnswerBody,
-    assist, base_url,
+    assets, assist, base_url,
     body::{Bodies, BodyError, Form, waits_for_continue},
     config::HttpConfig,
+    conversation,
     environment::Environment,
     forms, mail_links, measure,
     mount::Mounts,
@@ -215,6 +216,8 @@ impl Edge {
             Route::Peer(endpoint) => return self.scripted(parts, &head, endpoint, body).await,
             Route::Watch => self.watch(parts, &head).await,
             Route::Search => self.search(parts, &head).await,
+            Route::Unread => self.unread(parts, &head).await,
+            Route::Revise => return self.revise(parts, &head, body).await,
             Route::Upload => return self.upload(parts, &head, body).await,
             Route::Plugin if self.config.plugins => return self.plugin(parts, &head, body).await,
             Route::ImageExists => uploads::exists(parts),
@@ -356,6 +359,38 @@ impl Edge {
         answer
     }
 
+    async fn unread(&self, parts: &Parts, head: &Head<'_>) -> Answer {
+        let Some(forums) = &self.mounts.forums else { return answer::no_such_script() };
+        let mut answer = match (self.slots.take(Wanted::Look), self.reader(parts, head)) {
+            (Some(_slot), Ok(reader)) => {
+                conversation::unread(&**forums, reader.call, self.config.read_within).await
+            }
+            (None, _) => answer::crowded(),
+            (_, Err(refusal)) => answer::refused(refusal),
+        };
+        answer::show_to_all_sites(answer.headers_mut());
+        answer
+    }
+
+    async fn revise(&self, parts: &Parts, head: &Head<'_>, body: Incoming) -> Answered {
+        let (label, mut unread) = (route::label(head.route), Some(body));
+        let Some(forums) = &self.mounts.forums else {
+            return simple(answer::no_such_script(), label, unread);
+        };
+        let (form, _slot) = match self.asked(parts, head, &mut unread, Wanted::Change).await {
+            Ok(asked) => asked,
+            Err(answer) => return simple(answer, label, unread),
+        };
+        let answer = match shim::parse(parts, head, Endpoint::HideMessage, form.bytes.clone(), &*self.env) {
+            Ok(Parsed::Call(call)) if parts.method == Method::POST => {
+                conversation::revise(&**forums, call.call, self.config.write_within).await
+            }
+            Ok(_) => conversation::incomplete(),
+            Err(refusal) => answer::refused(refusal),
+        };
+        simple(answer, label, unread)
+    }
+
     /// Who wants to read which forum, where it is no script of AtomJump's that answers.
     fn reader(&self, parts: &Parts, head: &Head<'_>) -> Result<Call, Refusal> {
         if parts.method != Method::GET {
@@ -442,6 +477,12 @@ impl Edge {
                 let made = match reply.names_pictures && made.jsonp {
                     true => assist::answer_with_hashes(made.naming(&reply.named), &*self.gateway),
                     false => made,
+                };
+                let made = match reply.endpoint {
+                    Endpoint::ChatPage => {
+                        assets::link_versions(made.naming(&reply.named), self.mounts.assist.is_some())
+                    }
+                    _ => made,
                 };
                 let mut answer = answer::of_call(reply, made, now);
                 if self.mounts.assist.is_some() {

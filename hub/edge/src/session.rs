@@ -140,7 +140,7 @@ fn mint(env: &dyn Environment) -> String {
 
 /// What a `Set-Cookie` says more. By HTTPS: never to send it in plain text; and those that name a session are sent from a chat inside another
 /// site's page, too, apart for each such site, and are shown to no script. In plain text browsers do not tell a hub which site's page asks:
-/// there they are sent from this site's pages only, and with links to it. The chat page does without them (`front/chat/hub.js`).
+/// there they are sent from this site's pages only, and with links to it. The chat page does without them (`chat/state/api.js`).
 pub fn attributes(set_cookie: &[u8], by_https: bool) -> &'static [u8] {
     let is_session = set_cookie.starts_with(b"PHPSESSID=");
     let is_next = set_cookie.starts_with(NEXT_COOKIE.as_bytes());

@@ -29,6 +29,7 @@ use tokio::{task::spawn_blocking, time::sleep};
 use super::{
     answer::{self, Answer, in_time},
     answer_body::AnswerBody,
+    assets::{self, asset},
     config::HttpConfig,
     file_cache::FileCache,
     files::{self, File},
@@ -40,84 +41,6 @@ use super::{
     uploads,
 };
 use crate::gateway::{CallError, Gateway, Published};
-
-/// One file, so that a browser never runs parts of two versions. Each part adds to what the first one begins.
-const CHAT_SCRIPT: &str = concat!(
-    include_str!("../../web/front/chat/page.js"),
-    include_str!("../../web/front/chat/store.js"),
-    include_str!("../../web/front/chat/hub.js"),
-    include_str!("../../web/front/chat/clean.js"),
-    include_str!("../../web/front/chat/times.js"),
-    include_str!("../../web/front/chat/list.js"),
-    include_str!("../../web/front/chat/place.js"),
-    include_str!("../../web/front/chat/connection.js"),
-    include_str!("../../web/front/chat/watch.js"),
-    include_str!("../../web/front/chat/feed.js"),
-    include_str!("../../web/front/chat/typing.js"),
-    include_str!("../../web/front/chat/outbox.js"),
-    include_str!("../../web/front/chat/composer.js"),
-    include_str!("../../web/front/chat/pictures.js"),
-    include_str!("../../web/front/chat/settings.js"),
-    include_str!("../../web/front/chat/colleagues.js"),
-    include_str!("../../web/front/chat/panels.js"),
-    include_str!("../../web/front/chat/takeaway.js"),
-    include_str!("../../web/front/chat/search.js"),
-    include_str!("../../web/front/chat/moving.js"),
-    include_str!("../../web/front/chat/start.js")
-);
-
-const CHAT_STYLE: &str =
-    concat!(include_str!("../../web/front/chat.css"), include_str!("../../web/front/settings.css"));
-
-const FAVICON: &[u8] = include_bytes!("../../web/favicon.svg");
-
-/// Files compiled in: path, content.
-const ASSETS: [(&str, &[u8]); 11] = [
-    ("/front/chat.js", CHAT_SCRIPT.as_bytes()),
-    ("/front/chat.css", CHAT_STYLE.as_bytes()),
-    ("/front/close.js", include_bytes!("../../web/front/close.js")),
-    ("/front/site.css", include_bytes!("../../web/front/site.css")),
-    ("/front/embed-page.js", include_bytes!("../../web/front/embed-page.js")),
-    ("/embed.js", include_bytes!("../../web/embed.js")),
-    ("/front/realtime.js", include_bytes!("../../web/front/realtime.js")),
-    ("/front/realtime.css", include_bytes!("../../web/front/realtime.css")),
-    ("/front/multi.js", include_bytes!("../../web/front/multi.js")),
-    ("/favicon.svg", FAVICON),
-    ("/favicon.ico", FAVICON),
-];
-
-/// What goes after [`CHAT_SCRIPT`] where browsers pass pictures to one another.
-const CHAT_ASSIST: &str = include_str!("../../web/front/chat/assist.js");
-
-/// Files that only such hubs have.
-const ASSIST_ASSETS: [(&str, &[u8]); 26] = [
-    ("/assist/allowance.js", include_bytes!("../../web/assist/allowance.js")),
-    ("/assist/backoff.js", include_bytes!("../../web/assist/backoff.js")),
-    ("/assist/bytes.js", include_bytes!("../../web/assist/bytes.js")),
-    ("/assist/client.js", include_bytes!("../../web/assist/client.js")),
-    ("/assist/conditions.js", include_bytes!("../../web/assist/conditions.js")),
-    ("/assist/crowd.js", include_bytes!("../../web/assist/crowd.js")),
-    ("/assist/films.js", include_bytes!("../../web/assist/films.js")),
-    ("/assist/hash.js", include_bytes!("../../web/assist/hash.js")),
-    ("/assist/link.js", include_bytes!("../../web/assist/link.js")),
-    ("/assist/packing.js", include_bytes!("../../web/assist/packing.js")),
-    ("/assist/peer.js", include_bytes!("../../web/assist/peer.js")),
-    ("/assist/pieces.js", include_bytes!("../../web/assist/pieces.js")),
-    ("/assist/player.html", include_bytes!("../../web/assist/player.html")),
-    ("/assist/player.js", include_bytes!("../../web/assist/player.js")),
-    ("/assist/protobuf.js", include_bytes!("../../web/assist/protobuf.js")),
-    ("/assist/shares.js", include_bytes!("../../web/assist/shares.js")),
-    ("/assist/signalling.js", include_bytes!("../../web/assist/signalling.js")),
-    ("/assist/slices.js", include_bytes!("../../web/assist/slices.js")),
-    ("/assist/sources.js", include_bytes!("../../web/assist/sources.js")),
-    ("/assist/store.js", include_bytes!("../../web/assist/store.js")),
-    ("/assist/tally.js", include_bytes!("../../web/assist/tally.js")),
-    ("/assist/tasks.js", include_bytes!("../../web/assist/tasks.js")),
-    ("/assist/words.js", include_bytes!("../../web/assist/words.js")),
-    ("/assist/work.js", include_bytes!("../../web/assist/work.js")),
-    ("/assist/worker.js", include_bytes!("../../web/assist/worker.js")),
-    ("/assist/workers.js", include_bytes!("../../web/assist/workers.js")),
-];
 
 /// What peers are asked for by one address, of which a token is so many bytes: 256 MiB at once, and then as much as a good line takes.
 /// Volunteers' lines are slow, and whoever asks may hang up without having read any of it.
@@ -133,7 +56,7 @@ type Flight = Shared<BoxFuture<'static, Result<Bytes, CallError>>>;
 
 /// Serves files.
 pub struct Statics {
-    assets: Vec<(&'static str, File)>,
+    assists: bool,
     dir: Option<StaticDir>,
     cache: Mutex<FileCache>,
     fetched: Buckets<IpAddr>,
@@ -163,7 +86,7 @@ impl Statics {
     pub fn new(config: &HttpConfig, gateway: Arc<dyn Gateway>, assists: bool) -> io::Result<Self> {
         let open = |root| StaticDir::open(root, config.static_file_bytes_max);
         Ok(Self {
-            assets: assets(assists),
+            assists,
             dir: config.static_dir.as_deref().map(open).transpose()?,
             cache: Mutex::new(FileCache::new(config.static_cache_bytes_max)),
             fetched: Buckets::new(ADDRESSES_MAX),
@@ -180,8 +103,8 @@ impl Statics {
         let Some(path) = head.place.decoded.as_deref().filter(|path| static_dir::is_clean(path)) else {
             return not_found();
         };
-        if let Some((_, file)) = self.assets.iter().find(|(name, _)| *name == path) {
-            return file.answer(&parts.headers);
+        if let Some(own) = assets::find(path, self.assists) {
+            return own.answer(parts);
         }
         if let Some(file) = self.operators(path).await {
             return file.answer(&parts.headers);
@@ -361,18 +284,7 @@ pub fn is_hubs_own(path: &str) -> bool {
     place.api
         || path == mount::DEVICES
         || place.route(false) != Route::File
-        || ASSETS.iter().chain(&ASSIST_ASSETS).any(|(name, _)| *name == path)
-}
-
-fn assets(assists: bool) -> Vec<(&'static str, File)> {
-    let usual = ASSETS.into_iter().map(|(path, body)| (path, asset(path, Bytes::from_static(body))));
-    if !assists {
-        return usual.collect();
-    }
-    let more = ASSIST_ASSETS.into_iter().map(|(path, body)| (path, asset(path, Bytes::from_static(body))));
-    let chat = ("/front/chat.js", asset("/front/chat.js", [CHAT_SCRIPT, CHAT_ASSIST].concat().into()));
-    // The first of a name is served.
-    std::iter::once(chat).chain(usual).chain(more).collect()
+        || assets::find(path, true).is_some()
 }
 
 /// All but the bytes.
@@ -391,19 +303,6 @@ fn published_file(found: &Published) -> File {
     }
 }
 
-/// A file of our own. A drawing may be asked for by the name of another kind, such as `/favicon.ico`: browsers go by the type.
-pub fn asset(path: &str, body: Bytes) -> File {
-    let path = if body.starts_with(b"<svg") { "/drawing.svg" } else { path };
-    File {
-        content_type: files::type_of(path),
-        etag: files::etag_of(&body),
-        body,
-        last_modified: None,
-        cache_control: HeaderValue::from_static("public, max-age=60"),
-        inert: false,
-    }
-}
-
 fn not_found() -> Answer {
     let page = Bytes::from_static(include_bytes!("../../web/404.html"));
     let mut answer = answer::with_body(StatusCode::NOT_FOUND, answer::HTML, page);
@@ -414,17 +313,6 @@ fn not_found() -> Answer {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn every_module_that_another_one_loads_is_served() {
-        for (name, body) in ASSIST_ASSETS {
-            let text = std::str::from_utf8(body).unwrap();
-            for module in text.split('\'').filter(|quoted| quoted.ends_with(".js")) {
-                let path = format!("/assist/{}", module.trim_start_matches("./"));
-                assert!(ASSIST_ASSETS.iter().any(|(served, _)| *served == path), "{name} loads {module}");
-            }
-        }
-    }
 
     #[test]
     fn what_hubs_answer_by_themselves_cannot_be_published() {

@@ -188,6 +188,23 @@ pub enum ForumError {
     Unserved(#[from] CallError),
 }
 
+/// Why a message is not edited, or its reactions do not change.
+#[derive(Debug, thiserror::Error)]
+pub enum ReviseError {
+    /// The change itself is refused.
+    #[error(transparent)]
+    Refused(#[from] loop_atomjump::RevisionError),
+    /// As for any call in a forum.
+    #[error(transparent)]
+    Forum(ForumError),
+}
+
+impl From<CallError> for ReviseError {
+    fn from(error: CallError) -> Self {
+        Self::Forum(error.into())
+    }
+}
+
 /// Why a picture is not taken.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UploadError {
@@ -319,6 +336,27 @@ pub trait Forums: Send + Sync + 'static {
         after: Option<v1::Bookmark>,
         within: Duration,
     ) -> BoxFuture<'_, Result<Followed, ForumError>>;
+
+    /// Edits a message, or changes a reaction to it. The call is that of its removal.
+    fn revise(
+        &self,
+        _call: ClientCall,
+        _change: (MessageId, loop_atomjump::Revision),
+        _within: Duration,
+    ) -> BoxFuture<'_, Result<(), ReviseError>> {
+        Box::pin(async { Err(CallError::Upgrading.into()) })
+    }
+
+    /// Counts the messages behind `marker` that the session with the key `reader` has not written.
+    fn unread(
+        &self,
+        _call: ClientCall,
+        _reader: String,
+        _marker: (u64, u32),
+        _within: Duration,
+    ) -> BoxFuture<'_, Result<loop_atomjump::Unread, CallError>> {
+        Box::pin(async { Err(CallError::Upgrading) })
+    }
 
     /// The same as [`Gateway::account`] does for whoever logs in or gives a forum's password.
     fn log_in(&self, call: ClientCall, next: String, within: Duration) -> BoxFuture<'_, Identified<Outcome>>;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use loop_atomjump::options::Outcome;
-use loop_hub_edge::gateway::{ClientCall, Followed, ForumError, Forums, Identified};
+use loop_atomjump::{Revision, Unread, options::Outcome};
+use loop_hub_edge::gateway::{CallError, ClientCall, Followed, ForumError, Forums, Identified, ReviseError};
 use loop_proto::{ids::MessageId, v1};
 use tokio::time::Instant;
 
@@ -50,6 +50,35 @@ impl Forums for HubGateway {
         Box::pin(async move {
             self.limits.read(&call)?;
             self.calls.clone().follow(call, after, Instant::now() + within).await
+        })
+    }
+
+    fn revise(
+        &self,
+        call: ClientCall,
+        change: (MessageId, Revision),
+        within: Duration,
+    ) -> BoxFuture<'_, Result<(), ReviseError>> {
+        Box::pin(async move {
+            self.limits.write(&call)?;
+            self.calls.revise(call, change, Instant::now() + within).await
+        })
+    }
+
+    fn unread(
+        &self,
+        call: ClientCall,
+        reader: String,
+        marker: (u64, u32),
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Unread, CallError>> {
+        Box::pin(async move {
+            // The caller pays, not `reader`: else whoever knows a session's key could use up its reads.
+            self.limits.read(&call)?;
+            let request = v1::ClientRequest { session_id: reader, ..call.request.clone() };
+            let counted = ClientCall { request, ..call.clone() };
+            let may_ask = move || self.limits.read_of_peers(&call).is_ok();
+            self.calls.unread(counted, marker, may_ask, Instant::now() + within).await
         })
     }
 

@@ -39,9 +39,10 @@
     const { value: color, defaultValue: usual } = byId('color');
     const asked = {
       forum: byId('forum').value.trim(), title: byId('title').value.trim(), color: color === usual ? '' : color, position: byId('position').value,
+      theme: byId('theme').value,
     };
     const given = Object.entries(asked).filter(([, value]) => value);
-    return byId('open').checked ? [...given, ['open', '']] : given;
+    return [...given, ...['per-page', 'open'].filter((name) => byId(name).checked).map((name) => [name, ''])];
   }
 
   function write() {
@@ -59,7 +60,7 @@
     }
     shown = document.createElement('script');
     shown.src = '/embed.js';
-    attributes().forEach(([name, value]) => { shown.dataset[name] = value; });
+    attributes().forEach(([name, value]) => shown.setAttribute(`data-${name}`, value));
     if (shown.dataset.forum) {
       document.body.append(shown);
     }

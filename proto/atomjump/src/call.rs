@@ -65,6 +65,11 @@ impl Call {
         self.request.now_s = now.seconds();
     }
 
+    /// Whether a page of older messages begins with the one that it names, as for a quote.
+    pub fn is_inclusive(&self) -> bool {
+        self.request.params.non_empty("inclusive").is_some()
+    }
+
     /// The same call for the forum's page, which is told whether browsers that show it are introduced to one another.
     pub fn set_assisted(&mut self, is_assisted: bool) {
         self.is_assisted = is_assisted;

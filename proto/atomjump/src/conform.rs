@@ -10,6 +10,7 @@ use loop_proto::{
 };
 
 use crate::{
+    annotations::Annotations,
     call::Call,
     endpoints::{
         hide,
@@ -264,7 +265,10 @@ fn check_message(
     for marker in names {
         let mut expected = draft.message(id, group, &marker);
         let texts = (std::mem::take(&mut expected.text), std::mem::take(&mut expected.html));
-        if (&texts.0, &texts.1) != (&message.text, &message.html) {
+        // A peer that knows no replies leaves the annotation out, and the hub completes it.
+        if texts.0 != message.text
+            || texts.1 != message.html && Annotations::split(&texts.1).0 != message.html
+        {
             continue;
         }
         wrong = Rule::Columns;

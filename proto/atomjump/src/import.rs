@@ -8,6 +8,7 @@ use loop_proto::{
 };
 
 use crate::{
+    annotations::Annotations,
     escape,
     markup::is_harmless,
     new_rows,
@@ -131,7 +132,7 @@ impl Raised {
                 Kind::MessageStored(v1::MessageStored {
                     id: raise(row.id, self.had.message_first..=self.had.message_last, self.messages)?,
                     forum_id: forum.get(),
-                    html: self.markup(row.html),
+                    html: self.annotated(&row.html),
                     // Hubs take a row of the future for a lie.
                     shouted_at_s: row.shouted_at_s.min(now_s),
                     author_id: self.somebody(row.author_id)?,
@@ -172,6 +173,19 @@ impl Raised {
             Some(id) => self.user(id).map(Some),
             None => Some(None),
         }
+    }
+
+    /// The markup with the numbers of here. A reply or reaction that names nothing which comes along is left out.
+    fn annotated(&self, html: &str) -> String {
+        let (body, mut annotations) = Annotations::split(html);
+        let messages = self.had.message_first..=self.had.message_last;
+        annotations.reply = annotations
+            .reply
+            .and_then(|reply| Some(reply.renumbered(raise(reply.id, messages, self.messages)?)));
+        for reaction in &mut annotations.reactions {
+            reaction.user_ids = reaction.user_ids.iter().filter_map(|user| self.user(*user)).collect();
+        }
+        annotations.join(self.markup(body.to_owned()))
     }
 
     /// Whoever clicks on an author's name writes to the number that stands there. One of nobody who comes along is taken out: here it
@@ -243,6 +257,17 @@ mod tests {
             taken(v1::MessageStored { author_id: Some(0), ..written() }, 100).unwrap().author_id,
             None
         );
+    }
+
+    #[test]
+    fn replies_and_reactions_follow_the_new_numbers() {
+        let annotated = |id, user_ids| {
+            let reactions = vec![v1::Reaction { emoji: "👍".into(), user_ids }];
+            Annotations { reply: Some(crate::annotations::Reply::new(id, "")), is_edited: true, reactions }
+                .join("hi".into())
+        };
+        let raised = Raised { messages: 10_000, users: 100, had: HAD, ..Raised::default() };
+        assert_eq!(raised.annotated(&annotated(2867, vec![414, 9999])), annotated(12_867, vec![514]));
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! machine executes what another renders, and a third checks. Owns AtomJump's behaviour; never knows where rows are
 //! kept, who holds a forum, or how bytes travel.
 
+mod annotations;
 mod call;
 mod completion;
 mod conform;
@@ -29,6 +30,7 @@ mod pictures;
 mod render;
 mod request;
 mod restored;
+mod revision;
 mod session;
 mod shown;
 mod text;
@@ -50,6 +52,7 @@ pub use endpoints::{
         CHECKSUM, DEGREES_CHARS_MAX, MESSAGE_CHARS_KEPT, NAME_CHARS_MAX, clean_name, is_to_group,
         made_up_name, repeated_since, says_nothing,
     },
+    unread::{Unread, UnreadCounter},
     watch::render_change,
 };
 pub use execute::{execute, execute_refused};
@@ -61,8 +64,9 @@ pub use markup::is_harmless;
 pub use name_holders::{NAME_HOLDERS_MAX, NameHolders};
 pub use pictures::{end_with_pictures, name_pictures};
 pub use render::{render, render_plain};
-pub use request::{fake_ip, is_read_of_writes, is_robot, language_of, message_id, records};
+pub use request::{fake_ip, is_read_of_writes, is_robot, language_of, message_id, records, words_of};
 pub use restored::restored;
+pub use revision::{Reviser, Revision, RevisionError};
 pub use session::{Role, Session};
 pub use shown::{Changed, KeptChange, Shown};
 pub use text::Rules as TextRules;

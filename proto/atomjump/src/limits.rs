@@ -34,6 +34,19 @@ pub enum FieldError {
     Address,
 }
 
+/// Checks the text of a new or an edited message.
+pub(crate) fn check_message(text: &str) -> Result<(), FieldError> {
+    match text.chars().count() {
+        ..=MESSAGE_CHARS_KEPT => Ok(()),
+        length => Err(FieldError::TooLong {
+            field: "message",
+            length,
+            unit: "characters",
+            limit: MESSAGE_CHARS_KEPT,
+        }),
+    }
+}
+
 /// Checks the fields that a request to this endpoint would have stored.
 pub fn check_fields(endpoint: Endpoint, params: &Params) -> Result<(), FieldError> {
     let text = |name| params.text(name).unwrap_or_default();
@@ -52,7 +65,7 @@ pub fn check_fields(endpoint: Endpoint, params: &Params) -> Result<(), FieldErro
             )?;
             // What is being typed is not stored.
             let is_typing = params.get("typing") == Some(b"on");
-            if is_typing { Ok(()) } else { chars("message", &text("message"), MESSAGE_CHARS_KEPT) }
+            if is_typing { Ok(()) } else { check_message(&text("message")) }
         }
         Endpoint::Confirm => {
             chars("name", &text("your-name-opt"), NAME_CHARS_MAX)?;

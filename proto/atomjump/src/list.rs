@@ -22,6 +22,8 @@ pub enum Dialect {
     Php,
     /// loop-server-fast.
     Fast,
+    /// The chat page's: as PHP's, with each message's time, and without annotations in its markup.
+    Dated,
 }
 
 /// What a list is made by, beside its rows, its reader and the time.
@@ -39,7 +41,7 @@ impl ListForm {
     /// What is said of a message that was written so many seconds ago.
     fn ago(self, passed_s: u64) -> (u64, &'static str, &'static str) {
         match self.dialect {
-            Dialect::Php => ago::php(passed_s, self.language),
+            Dialect::Php | Dialect::Dated => ago::php(passed_s, self.language),
             Dialect::Fast => ago::fast(passed_s, self.language),
         }
     }

@@ -24,8 +24,8 @@ pub fn render_plain(call: &Call) -> Option<Answer> {
         Endpoint::Shout if !request.is_remote_app() => Some(Answer::empty()),
         Endpoint::MessageButtons => Some(message_buttons::answer()),
         // Hubs that send mail answer by themselves.
-        Endpoint::ClearPass => Some(Answer::html(request.page_language().words().say("no-mail").to_owned())),
-        Endpoint::ClearPassPhone => Some(options::say(request.page_language().words().say("no-mail"))),
+        Endpoint::ClearPass => Some(Answer::html(request.page_words().say("no-mail").to_owned())),
+        Endpoint::ClearPassPhone => Some(options::say(request.page_words().say("no-mail"))),
         // Hubs answer these by themselves; what is left to say is nothing.
         Endpoint::Confirm | Endpoint::Logout | Endpoint::Session => Some(Answer::empty()),
         Endpoint::Unspecified => Some(Answer::refused(404, "There is no such page.")),

@@ -7,7 +7,11 @@ use loop_proto::{
     v1,
 };
 
-use crate::{json, language::Language, text::Rules};
+use crate::{
+    json,
+    language::{Language, Words},
+    text::Rules,
+};
 
 /// Longest address of ourselves that is written into links, bytes.
 const BASE_URL_BYTES_MAX: usize = 256;
@@ -16,7 +20,7 @@ const BASE_URL_BYTES_MAX: usize = 256;
 const NOBODYS_ADDRESS: &str = "192.0.0.0";
 
 /// What is read of a message and of a removal: by whoever carries it out, checks or answers it, and tells others of it by mail.
-const READ_OF_WRITES: [&[u8]; 18] = [
+const READ_OF_WRITES: [&[u8]; 20] = [
     b"callback",
     b"clientremoteurl",
     b"cs",
@@ -29,6 +33,8 @@ const READ_OF_WRITES: [&[u8]; 18] = [
     b"msg_id",
     b"passcode",
     b"remoteapp",
+    b"reply_name",
+    b"reply_to",
     b"shout_id",
     b"typing",
     b"uniqueFeedbackId",
@@ -87,8 +93,8 @@ impl Request {
         Language::of(self.cookie("lang").as_deref())
     }
 
-    /// The language of pages.
-    pub fn page_language(&self) -> Language {
+    /// The texts of pages.
+    pub fn page_words(&self) -> &'static Words {
         spoken(&self.params, &self.cookies, &self.accepted_languages)
     }
 
@@ -116,13 +122,18 @@ pub fn records(params: &Params) -> i64 {
 
 /// In which language whoever has sent this is answered, with these parameters.
 pub fn language_of(request: &v1::ClientRequest, params: &Params) -> Language {
+    Language::chosen(Some(words_of(request, params).code()), None, None)
+}
+
+/// The same among all languages that have a catalogue.
+pub fn words_of(request: &v1::ClientRequest, params: &Params) -> &'static Words {
     let sent = |name| header(request, name).map_or(&[][..], |value| &value[..]);
     spoken(params, sent("cookie"), sent("accept-language"))
 }
 
-fn spoken(params: &Params, cookies: &[u8], accepted: &[u8]) -> Language {
+fn spoken(params: &Params, cookies: &[u8], accepted: &[u8]) -> &'static Words {
     let (named, kept) = (params.text("lang"), cookie(cookies, "lang"));
-    Language::chosen(named.as_deref(), kept.as_deref(), std::str::from_utf8(accepted).ok())
+    Words::chosen(named.as_deref(), kept.as_deref(), std::str::from_utf8(accepted).ok())
 }
 
 fn cookie(cookies: &[u8], name: &str) -> Option<String> {
@@ -220,7 +231,7 @@ mod tests {
         let request = request("records=2", &[("cookie", "PHPSESSID=x; lang=es; email=a%40b.c")]);
         assert_eq!(request.cookie("email").as_deref(), Some("a@b.c"));
         assert_eq!(request.cookie("mail"), None);
-        assert_eq!((request.language(), request.page_language()), (Language::Spanish, Language::Spanish));
+        assert_eq!((request.language(), request.page_words().code()), (Language::Spanish, "es"));
         assert_eq!(
             (request.ip.as_str(), request.base_url.as_str(), request.records()),
             ("192.101.57.107", "http://h/api", 2)

@@ -136,7 +136,7 @@ export class Forum {
   }
 
   #fields(more) {
-    return new URLSearchParams({ passcode: this.#name, ses: this.session, lang: 'en', ...more });
+    return new URLSearchParams({ passcode: this.#name, ses: this.session, lang: 'en', dated: '1', ...more });
   }
 
   async #arrive() {

@@ -30,6 +30,8 @@ pub struct Account {
     pub is_confirmed: bool,
     /// What they are called wherever it is logged in; empty: nobody has logged in since that is noted.
     pub name: String,
+    /// The code of the language in which they last logged in; empty: unknown.
+    pub language: String,
 }
 
 impl Keyed for EmailKey {

@@ -28,7 +28,7 @@ pub use aside::{ForumAside, KeepAside};
 pub use gaps::{NoteRepair, REPAIRED_MAX, RepairMessages};
 pub use import::{SetIdsApart, StoreRows, StoreSessions};
 pub use replicas::{AnswerInvitation, CloseInvitation, InvitePeer, RemoveReplica};
-pub use tasks::{AnswerTask, AppendTask, DraftTask, RECEIPT_TEXT_BYTES_MAX};
+pub use tasks::{AnswerTask, AppendTask, DraftTask, RECEIPT_TEXT_BYTES_MAX, ReviseMessage};
 
 use super::{
     content::{ContentFile, HoldContent},
@@ -118,6 +118,7 @@ pub enum Command {
     RedeemHubCode { code: CodeHash, claimant: [u8; 32] },
     RestoreUploads(BTreeMap<UploadName, Upload>),
     DraftTask(Box<DraftTask>),
+    ReviseMessage(Box<ReviseMessage>),
 }
 
 /// Gives a forum its id, its replicas and its row.
@@ -188,6 +189,7 @@ impl TryFrom<v1::command::Body> for Command {
             Body::OpenForum(wire) => Self::OpenForum(wire.try_into()?),
             Body::AppendTask(wire) => Self::AppendTask(wire.try_into()?),
             Body::DraftTask(wire) => Self::DraftTask(Box::new((*wire).try_into()?)),
+            Body::ReviseMessage(wire) => Self::ReviseMessage(Box::new((*wire).try_into()?)),
             Body::AnswerTask(wire) => Self::AnswerTask(wire.try_into()?),
             Body::RegisterPeer(wire) => Self::RegisterPeer(wire.try_into()?),
             Body::MovePrimary(wire) => move_primary(&wire)?,

@@ -87,8 +87,10 @@ pub(super) const DESERTED_SHARE: u32 = 15;
 pub const COMPLETE_TEXT: u32 = 16;
 /// From here on a hub can propose a write together with its result.
 pub const DRAFTS: u32 = 17;
+/// From here on messages can be replies, be edited and have reactions, and an account has a language.
+pub const CONVERSATIONS: u32 = 18;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 17;
+pub const KNOWN: u32 = 18;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;
@@ -133,6 +135,8 @@ pub const fn needed(body: &Body) -> u32 {
     match body {
         Body::SetBounds(set) => of_bounds(set.bounds.as_slice()),
         Body::DraftTask(_) => DRAFTS,
+        Body::ReviseMessage(_) => CONVERSATIONS,
+        Body::LogIn(log_in) if !log_in.language.is_empty() => CONVERSATIONS,
         Body::RegisterAnchor(_) | Body::MakeHubCode(_) | Body::RedeemHubCode(_) => ANCHORS,
         Body::RestoreUploads(_) => LASTING_UPLOADS,
         Body::LogIn(log_in) if log_in.forum_id != 0 => FIRST_AUTHORS,

@@ -15,7 +15,7 @@ use super::unreadable::{Unreadable, at_most};
 /// Most mails that were asked for and wait.
 pub const ASKED_MAX: usize = 1024;
 /// Longest name of a language, bytes.
-const LANGUAGE_BYTES_MAX: usize = 8;
+pub(super) const LANGUAGE_BYTES_MAX: usize = 8;
 
 /// A mail that somebody asks for.
 #[derive(Clone, PartialEq, Eq)]

@@ -14,6 +14,7 @@ use loop_local::{LocalConfig, Member};
 use loop_raft_store::machine::level;
 use loop_sim_tests::{
     client::{Commit, Visitor, sid},
+    conversation::{check_conversation, converse},
     expect::{ensure, eventually, unique},
     hubctl::ask,
     operator, oracle,
@@ -71,6 +72,8 @@ async fn main() -> Result<()> {
     for (forum, texts) in &written {
         check_all(&system.hub(1), forum, texts).await?;
         operator::verify(&system, forum).await?;
+        check_conversation(&system.hub(2), &format!("{forum}_talk")).await?;
+        operator::verify(&system, &format!("{forum}_talk")).await?;
     }
     let promises = writing.finish().await?;
     oracle::check(&system, &load, &promises).await?;
@@ -87,6 +90,7 @@ async fn write_by_new_rules(system: &System, seed: u64) -> Result<(String, Vec<S
     check_all(&system.hub(2), &forum, &texts).await?;
     operator::verify(system, &forum).await?;
     write_alike_at_once(&system.hub(0)).await?;
+    converse([&system.hub(0), &system.hub(1)], &format!("{forum}_talk")).await?;
     for peer in system.admin()?.peers().await? {
         anyhow::ensure!(peer.breaches == 0 && peer.suspended_ms == 0, "a peer was blamed: {peer:?}");
     }

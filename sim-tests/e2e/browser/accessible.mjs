@@ -1,7 +1,8 @@
-// Pages that people use who hear them, or who use no mouse: no serious fault is found in them, light or dark, on a phone or not.
+// Pages that people use who hear them, or who use no mouse: no fault is found in them, light or dark, on a phone or not.
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
+import { act } from './conversation.mjs';
 import { hubs, operators, TOKEN } from './people.mjs';
 
 const axe = await readFile(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
@@ -23,8 +24,7 @@ async function faults({ page }) {
       await frame.evaluate(axe);
     }
     const { violations } = await frame.evaluate(() => window.axe.run({ iframes: false, resultTypes: ['violations'] }));
-    const serious = violations.filter(({ impact }) => ['serious', 'critical'].includes(impact));
-    found.push(...serious.map(({ id, nodes }) => `${id}: ${nodes.map(({ html, failureSummary }) => html + failureSummary).join('\n')}`));
+    found.push(...violations.map(({ id, nodes }) => `${id}: ${nodes.map(({ html, failureSummary }) => html + failureSummary).join('\n')}`));
   }
   return found;
 }
@@ -44,22 +44,33 @@ export default async (person, { forum }) => {
   await ben.say('hello http://elsewhere.example/cat.jpg and http://elsewhere.example/');
   await ben.sees('hello');
   await ann.open(1);
-  await ann.say('some words');
+  await ann.saysAll(['the first of two', 'some words']);
   await ben.sees('some words');
   await ben.item('some words').locator('.author').click();
   await ben.say('only for you');
   await ann.sees('only for you');
+  await act(ann, 'hello', 'react');
+  await ann.page.keyboard.press('Enter');
+  await ann.item('hello').locator('.reaction').waitFor();
+  await act(ann, 'hello', 'reply');
+  await ann.say('**a** `reply`');
+  await ann.place.locator('.quote').hover();
   await isFaultless(ann, 'the chat');
   const overflow = await ann.page.evaluate(() => document.documentElement.scrollWidth - window.innerWidth);
   assert.ok(overflow <= 0, 'nothing stands over the edge of a phone');
 
   // Without a mouse: from the field to the name of who has written, and back with an answer.
   await ann.place.locator('#message').focus();
-  const isOnName = () => ann.page.evaluate(() => document.activeElement.classList.contains('author'));
-  for (let presses = 0; presses < 12 && !(await isOnName()); presses += 1) {
+  const focused = () => ann.page.evaluate(() => document.activeElement.id);
+  const stops = [];
+  while (stops.length < 8 && stops.at(-1) !== 'settings-open') {
     await ann.page.keyboard.press('Shift+Tab');
+    stops.push(await focused());
   }
-  await ann.page.keyboard.press('Enter');
+  assert.deepEqual(stops, ['emojis-open', 'picture-add', 'scroller', 'settings-open'], 'the list is one tab stop');
+  for (const key of ['Tab', 'ArrowUp', 'ArrowUp', 'ArrowRight', 'Enter']) {
+    await ann.page.keyboard.press(key);
+  }
   await ann.place.locator('#whisper-banner').waitFor();
   await ann.page.keyboard.insertText('by keys alone');
   await ann.page.keyboard.press('Enter');
@@ -87,7 +98,7 @@ export default async (person, { forum }) => {
   for (const way of [WIDE, PHONE]) {
     await looks(ann, way);
     await ann.page.goto(`${hubs[0]}/`);
-    await ann.page.locator('.opener').waitFor();
+    await ann.page.locator('.opener').waitFor({ state: 'attached' });
     await isFaultless(ann, 'the front page', [way]);
   }
 

@@ -53,8 +53,8 @@ export default async (person, { email }) => {
   await ben.say('who am I');
   await home.sees('who am I');
   const seen = await home.item('who am I').locator('.author').innerText();
-  assert.match(seen, /^Anon \d\d$/);
-  assert.equal(await who.textContent(), seen);
+  assert.match(seen, /^Anon \d+$/);
+  await who.filter({ hasText: new RegExp(`^${seen}$`) }).waitFor({ state: 'attached' });
   await ben.isCalled('Ben');
   await ben.say('now I know');
   await home.sees('now I know');

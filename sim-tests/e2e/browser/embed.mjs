@@ -2,16 +2,14 @@
 import assert from 'node:assert/strict';
 import { hubs } from './people.mjs';
 
-const SITE = 'http://site.example/shop';
 const line = (name, more = '') => `<script src="${hubs[0]}/embed.js" data-forum="${name}" ${more} async></script>`;
 
 export default async (person, { forum }) => {
   const [ann, ben] = [await person('Ann'), await person('Ben')];
-  const page = `<!doctype html><html lang="en"><title>Shop</title><style>button, section { display: none }</style><h1>Shop</h1>
+  const page = `<html lang="en"><title>Shop</title><style>button, section { display: none }</style><h1>Shop</h1>
     <script>window.before = Object.getOwnPropertyNames(window).length;</script>
     ${line(forum, 'data-title="Ask us"').repeat(2)}${line(`${forum}_2`, 'data-position="bottom-left" data-open')}`;
-  await ann.page.route('http://site.example/**', (route) => route.fulfill({ contentType: 'text/html', body: page }));
-  await ann.page.goto(SITE);
+  await ann.visits(page);
   const chats = ann.page.locator('[data-loop-chat]');
   await chats.nth(1).waitFor({ state: 'attached' });
   await ann.page.waitForLoadState('load');
@@ -22,7 +20,7 @@ export default async (person, { forum }) => {
   await mine.locator('.opener').click();
   ann.place = mine.frameLocator('iframe');
   await ann.settled();
-  assert.equal(await mine.locator('h2').innerText(), 'Ask us');
+  assert.equal(await ann.place.locator('#title').innerText(), 'Ask us');
   // Whoever opens it can write at once.
   await ann.place.locator('#message:focus').waitFor();
   await ann.page.keyboard.insertText('from the shop');

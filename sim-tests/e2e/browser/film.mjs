@@ -47,7 +47,7 @@ const gets = ({ page }) => page.evaluate(async ([path, most]) => {
   const [{ Client }, { LIST, Pieces }, { randomName }] = await Promise.all(
     ['client', 'pieces', 'hash'].map((name) => import(`/assist/${name}.js`)),
   );
-  const address = new URL(`/assist?${new URLSearchParams({ passcode: window.loopChat.page.forum })}`, document.baseURI);
+  const address = new URL(`/assist?${new URLSearchParams({ passcode: document.getElementById('passcode-hidden').value })}`, document.baseURI);
   const client = new Client(() => address.href.replace('http', 'ws'), randomName());
   const names = await (await fetch(`/assist/names?paths=${path}${LIST}`)).json();
   const film = await Pieces.open(client, new URL(path, document.baseURI).href, names[path + LIST]);

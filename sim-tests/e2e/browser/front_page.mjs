@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { hubs } from './people.mjs';
 
 async function openChat(someone) {
-  await someone.page.locator('.opener').waitFor();
+  await someone.page.locator('.opener').waitFor({ state: 'attached' });
   if ((await someone.page.locator('iframe').count()) === 0) {
     await someone.page.locator('.opener').click();
   }
@@ -30,8 +30,7 @@ export default async (person) => {
     await ben.sees(words);
   }
 
-  await ann.page.locator('.close').click();
-  await ann.page.locator('iframe').waitFor({ state: 'detached' });
+  await ann.closesChat();
   await openChat(ann);
   await ann.sees(words);
   // The key is pressed in the frame, which tells the page around it.

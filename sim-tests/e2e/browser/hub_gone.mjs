@@ -2,6 +2,7 @@
 // does Cleo's, with the picture that she shares: her message waits for it. Olga, who runs the hubs, moves their forum before, by the page
 // for operators, and sees there what happens as it does.
 import assert from 'node:assert/strict';
+import { converse } from './conversation.mjs';
 import { hubs, PATIENCE, please } from './people.mjs';
 
 const moves = ({ page }) => page.waitForURL((url) => hubs.slice(1).includes(url.origin), { timeout: 2 * PATIENCE });
@@ -56,6 +57,13 @@ export default async (person) => {
   await ann.say('all is well');
   await ben.sees('all is well');
 
+  // Dora has closed the chat, whose button goes on counting through another hub.
+  const dora = await person('Dora');
+  await dora.visits(`<script src="${hubs[0]}/embed.js" data-forum="${dora.forum}" async></script>`);
+  await dora.opensChat();
+  await dora.page.waitForFunction(() => Object.values(localStorage).some((marker) => JSON.parse(marker).hubs.length > 1));
+  await dora.closesChat();
+
   const olga = await person('Olga');
   await olga.looksAfterHubs();
   const gone = olga.page.locator('#hubs tbody tr').filter({ hasText: /^h1 / });
@@ -75,6 +83,9 @@ export default async (person) => {
   await ben.sees('still typing');
   const names = await ben.place.locator('.author').allTextContents();
   assert.deepEqual(new Set(names), new Set(['Ann of the first hub']));
+
+  await converse(ann, ben, 1);
+  await dora.page.locator('.badge').filter({ hasText: /^4$/ }).waitFor();
 
   await cleo.place.locator('#pictures img').waitFor({ timeout: 2 * PATIENCE });
   await cleo.place.locator('#send').click();

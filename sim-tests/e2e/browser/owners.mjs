@@ -29,7 +29,10 @@ export default async (person, { email }) => {
   // What others write in her forum she deletes; they delete their own.
   await ben.say('buy my pills');
   await cleo.sees('buy my pills');
-  assert.equal(await cleo.item('buy my pills').locator('.delete').count(), 0);
+  await cleo.item('buy my pills').hover();
+  await cleo.item('buy my pills').locator('.reply').waitFor();
+  assert.equal(await cleo.item('buy my pills').locator('.delete').isVisible(), false);
+  await ann.item('buy my pills').hover();
   const button = ann.item('buy my pills').locator('.delete');
   // Asked whether she means it, she has some seconds for a second press.
   await button.dblclick();
@@ -42,6 +45,7 @@ export default async (person, { email }) => {
   await ben.place.locator('#message').fill('x'.repeat(4001));
   await ben.place.locator('#left.refusal').waitFor();
   assert.ok(await ben.place.locator('#send').isDisabled());
+  await ben.place.locator('#too-long').filter({ hasText: 'too many: 1' }).waitFor({ state: 'attached' });
   await ben.place.locator('#message').fill('');
 
   await ben.say('sum;=1+1, @A1');
@@ -60,6 +64,10 @@ export default async (person, { email }) => {
   await cleo.logIn(email('cleo'), 'a long password of hers');
   await cleo.say('I can help');
   await ann.sees('I can help');
+  // She is told if the hub does not say who does so now.
+  await ann.page.route('**/confirm.php', (route) => route.fulfill({ status: 503, contentType: 'text/plain', body: 'busy' }), { times: 1 });
+  await ann.item('I can help').locator('.author').click();
+  await ann.place.locator('#colleague [role=status]').filter({ hasText: 'busy' }).waitFor();
   await ann.item('I can help').locator('.author').click();
   const colleague = ann.place.locator('#colleague button');
   await colleague.click();

@@ -2,10 +2,13 @@
 // `person`, with whom people come, and the names of its own.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { createServer } from 'node:http';
 import { createInterface } from 'node:readline';
-import { chromium } from 'playwright-core';
+import { chromium, firefox } from 'playwright-core';
 
 const CHROMIUM = process.env.CHROMIUM || '/usr/bin/chromium';
+// Names the program, for `make browsers`. It is driven by WebDriver BiDi, so any build will do.
+const { FIREFOX } = process.env;
 const FLAGS = [
   '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking',
   '--disable-component-update', '--disable-sync', '--disable-dev-shm-usage',
@@ -29,6 +32,13 @@ export const TOKEN = '0123456789-operators-of-tests';
 // What the forums' names begin with.
 const FORUMS = process.env.LOOP_FORUM || '';
 
+// Pages that embed the chat, by their paths. To browsers, `localhost` is another site than the hubs' address.
+const sitePages = new Map();
+const site = createServer(({ url }, response) => {
+  const { html, headers } = sitePages.get(url) ?? {};
+  response.writeHead(html ? 200 : 404, { 'content-type': 'text/html; charset=utf-8', ...headers }).end(html);
+}).listen(0, '127.0.0.1').unref();
+
 let answers = null; // of whoever runs the stories
 let hasFailed = false; // one of them: the others end with the browser, and that is no news
 
@@ -45,7 +55,9 @@ export async function please(wish) {
  */
 export async function tellAll(steps) {
   assert.ok(hubs.length >= 3 && FORUMS, 'LOOP_HUBS names three hubs and LOOP_FORUM a forum');
-  const browser = await chromium.launch({ executablePath: CHROMIUM, args: FLAGS, headless: true });
+  const browser = FIREFOX
+    ? await firefox.launch({ channel: 'moz-firefox', executablePath: FIREFOX })
+    : await chromium.launch({ executablePath: CHROMIUM, args: FLAGS, headless: true });
   const free = []; // people who have gone, for the next ones
   try {
     for (const names of steps) {
@@ -106,7 +118,7 @@ async function tell(name, browser, free) {
 export class Person {
   static async come(browser) {
     // Browsers pass pictures to one another on this machine only where a page may use the microphone: else they do not tell its address.
-    const context = await browser.newContext({ reducedMotion: 'reduce', permissions: ['microphone', 'camera'] });
+    const context = await browser.newContext(FIREFOX ? {} : { reducedMotion: 'reduce', permissions: ['microphone', 'camera'] });
     const page = await context.newPage();
     page.setDefaultTimeout(PATIENCE);
     const someone = new Person(page);
@@ -161,6 +173,25 @@ export class Person {
   async open(hub) {
     await this.page.goto(this.address(hub));
     await this.settled();
+  }
+
+  /** Opens a page of another site. */
+  async visits(body, headers = {}) {
+    const path = `/page-${sitePages.size}`;
+    sitePages.set(path, { html: `<!doctype html>${body}`, headers });
+    await this.page.goto(`http://localhost:${site.address().port}${path}`);
+  }
+
+  /** Opens the widget of that page. */
+  async opensChat() {
+    await this.page.locator('.opener').click();
+    this.place = this.page.frameLocator('iframe');
+    await this.settled();
+  }
+
+  async closesChat() {
+    await this.place.locator('#close').click();
+    await this.page.locator('iframe').waitFor({ state: 'detached' });
   }
 
   /** Says who they are in the settings. The hub may make an account of it. */

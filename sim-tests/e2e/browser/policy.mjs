@@ -35,7 +35,7 @@ export default async (person) => {
   await ann.place.locator('#settings[open]').waitFor();
   await presses('toggle', '');
   await presses('emojis', 'emojis');
-  await ann.place.locator('.emoji').filter({ hasText: '👍' }).click();
+  await ann.place.locator('#emojis .emoji').filter({ hasText: '👍' }).click();
   assert.equal(await ann.place.locator('#message').inputValue(), '👍');
   await presses('upload', 'upload');
   const choosing = ann.page.waitForEvent('filechooser');

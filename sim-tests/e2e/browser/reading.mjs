@@ -23,7 +23,7 @@ export default async (person) => {
   await ann.place.locator('#found > li').first().waitFor({ state: 'detached' });
   await ann.place.locator('#search-close').click();
 
-  const top = (words) => ann.item(words).first().evaluate((item) => item.getBoundingClientRect().top);
+  const top = (words) => ann.item(words).first().locator('.words').evaluate((item) => item.getBoundingClientRect().top);
   const scroller = ann.place.locator('#scroller');
   await scroller.evaluate((element) => { element.scrollTop = 0; });
   const oldest = (await ann.place.locator('#messages .words').first().innerText()).trim();

@@ -1,15 +1,8 @@
 // Takes the README's picture: `make screenshot`, or `node screenshot.mjs PROGRAMS PICTURE.png`.
 //
 // Starts a real hub and peer, lets three people talk in the chat of an example site, and photographs that page.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { chromium } from 'playwright-core';
+import { withHubAndBrowser } from './local.mjs';
 
-/** @import { Readable } from 'node:stream' */
 /** @import { Browser, FrameLocator, Page } from 'playwright-core' */
 /** @typedef {{ page: Page, chat: FrameLocator }} Visitor */
 
@@ -18,8 +11,8 @@ const VIEWPORT = { width: 1000, height: 620 };
 /** The picture shows the page of the first speaker. */
 const CONVERSATION = [
   ['Maya', 'Are we open on Saturday? I have tomato seedlings to give away.'],
-  ['Tom', 'Yes, from ten. Save me two!'],
-  ['Priya', 'I will bring the cake.'],
+  ['Tom', 'Yes, from **ten**. Save me two!'],
+  ['Priya', 'I will bring the cake, @Maya.'],
   ['Maya', 'Perfect, see you there.'],
 ];
 
@@ -45,23 +38,6 @@ const examplePage = (hub) => `<!doctype html>
   <article><b>Compost for beginners</b>Wednesday at 18:00, behind the shed</article>
 </main>
 <script src="${hub}/embed.js" data-forum="mill-lane-garden" data-title="Garden chat" data-color="#1f7a4d" async></script>`;
-
-/**
- * Waits until `loop-local` serves, and returns its hub's address.
- * @param {Readable} output
- */
-async function hubAddress(output) {
-  for await (const line of createInterface({ input: output })) {
-    const address = /^Open (http:\S+)\//.exec(line)?.[1];
-    if (address) {
-      return address;
-    }
-    if (line.includes('Ctrl-C stops')) {
-      throw new Error(line);
-    }
-  }
-  throw new Error('loop-local ended before it served');
-}
 
 /**
  * Opens the example site in a browser context of its own, and enters a name in the chat.
@@ -102,7 +78,14 @@ async function photograph(browser, hub, picture) {
       await chat.locator('#messages > li[data-id]').filter({ hasText: text }).waitFor();
     }
   }
-  const [first] = visitors.values();
+  const [first, ...others] = visitors.values();
+  for (const { chat } of [first, others[0]]) {
+    await chat.getByText('the cake').hover();
+    await chat.locator('#actions .react').click();
+    await chat.locator('#picker [value="🎉"]').click();
+  }
+  await first.chat.locator('.reaction').filter({ hasText: '2' }).waitFor();
+  await first.chat.locator('#message').focus();
   await first.page.mouse.move(0, 0);
   await first.page.screenshot({ path: picture });
 }
@@ -111,21 +94,4 @@ const [programs, picture] = process.argv.slice(2);
 if (!programs || !picture) {
   throw new Error('usage: node screenshot.mjs PROGRAMS PICTURE.png');
 }
-const data = await mkdtemp(join(tmpdir(), 'loop-screenshot-'));
-const flags = ['--hubs', '1', '--peers', '1', '--http-port', '0', '--grpc-port', '0', '--data-dir', data];
-const system = spawn(join(programs, 'loop-local'), flags, { stdio: ['ignore', 'pipe', 'inherit'] });
-const ended = once(system, 'exit');
-try {
-  const hub = await hubAddress(system.stdout);
-  const executablePath = process.env.CHROMIUM ?? '/usr/bin/chromium';
-  const browser = await chromium.launch({ executablePath, args: ['--disable-features=LocalNetworkAccessChecks'] });
-  try {
-    await photograph(browser, hub, picture);
-  } finally {
-    await browser.close();
-  }
-} finally {
-  system.kill('SIGINT');
-  await ended;
-  await rm(data, { recursive: true });
-}
+await withHubAndBrowser(programs, (hub, browser) => photograph(browser, hub, picture));

@@ -4,6 +4,7 @@ pub mod anonymous;
 pub mod browser;
 pub mod bystander;
 pub mod churn;
+pub mod conversation;
 pub mod copies;
 pub mod described;
 pub mod drill;

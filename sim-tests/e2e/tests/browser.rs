@@ -1,7 +1,7 @@
 //! The chat in a real browser: people on different hubs of one system, each story in a forum of its own. What a story proves stands at
 //! the head of its script.
 
-use std::fs;
+use std::{env, fs, time::Duration};
 
 use anyhow::{Result, bail, ensure};
 use loop_local::Who;
@@ -23,7 +23,7 @@ use crate::{
 
 /// Those that take longest begin first. Alone are told where it is measured how soon a message is seen, and where hubs are killed.
 const STORIES: [&str; 5] = [
-    "accessible,account,front_page,owners,embed,typing,whisper,drafts,forum_password,picture,reading,policy",
+    "unread,accessible,widget,account,conversation,input,front_page,owners,embed,typing,whisper,drafts,forum_password,picture,reading,policy",
     "post_and_read",
     "all_hubs_away",
     "deserted",
@@ -36,6 +36,9 @@ async fn people_chat_through_every_hub_and_go_on_when_theirs_is_gone() -> Result
         // There is a peer left to which a forum can be moved. Both copies are kept for so long that the move is seen, however slow a page is.
         let moves = ["--replicas", "2", "--balance", "false", "--copy-grace-s", "60"];
         config.hub_args.extend(moves.map(str::to_owned));
+        // `make browsers` sets it.
+        config.hub_rtt =
+            Duration::from_millis(env::var("HUB_RTT_MS").map_or(0, |ms| ms.parse().expect("a number")));
     })
     .await?;
     // Whoever opens a forum without an account before that never owns it.

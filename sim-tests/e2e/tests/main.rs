@@ -11,6 +11,7 @@ mod backups;
 mod balance;
 mod browser;
 mod closing;
+mod conversations;
 mod distance;
 mod downloads;
 mod gaps;

@@ -3,7 +3,7 @@
 //! Whether an address has an account is told to nobody but whoever reads its mail.
 
 use futures::future::BoxFuture;
-use loop_atomjump::{Answer, language_of, normalize, options};
+use loop_atomjump::{Answer, normalize, options, words_of};
 use loop_hub_gateway::{CallError, ClientCall, FollowedLink, LinkKind, LinkOutcome};
 use loop_proto::{
     ids::{EmailKey, ForumId},
@@ -27,7 +27,7 @@ impl Accounts {
 
     /// Answers `clear-pass.php` and its other form: somebody has forgotten a password. Of whoever is logged in the address is known.
     pub async fn forgotten(&self, call: &ClientCall, deadline: Instant) -> Result<Answer, CallError> {
-        let words = language_of(&call.request, &call.params).words();
+        let words = words_of(&call.request, &call.params);
         let answer = |text: &str| match call.request.endpoint() {
             Endpoint::ClearPass => Answer::html(text.to_owned()),
             _ => options::say(text),

@@ -247,6 +247,7 @@ impl Accounts {
             next_session_id: visit.next.clone().unwrap_or_default(),
             forum_id: visit.forum.filter(|_| all_know(level::FIRST_AUTHORS)).map_or(0, ForumId::get),
             name: name.cloned().unwrap_or_default(),
+            language: if all_know(level::CONVERSATIONS) { visit.language.into() } else { String::new() },
         };
         let v1::SessionUser { user_id: user } = self.propose(log_in, visit.deadline).await?;
         visit.go_on();

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use loop_atomjump::language_of;
+use loop_atomjump::words_of;
 use loop_hub_gateway::ClientCall;
 use loop_proto::ids::ForumId;
 use tokio::time::Instant;
@@ -29,7 +29,7 @@ impl Visit {
     /// That of a call, in no forum yet.
     pub fn of(call: &ClientCall, next: String, deadline: Instant) -> Self {
         let (session_id, from) = (call.request.session_id.clone(), call.from);
-        let language = language_of(&call.request, &call.params).words().say("code");
+        let language = words_of(&call.request, &call.params).code();
         Self { session_id, next: Some(next), has_gone_on: false, from, language, forum: None, deadline }
     }
 

@@ -84,6 +84,7 @@ impl Calls {
             Some(id) => self.windows.position(forum, id.get(), deadline).await?,
             None => None,
         };
+        let before = before.map(|(at_s, id)| (at_s, id.saturating_add(asked.is_inclusive().into())));
         let begin = |session: Session<'_>, view: &HubView<'_>| {
             if session.is_shut_out_of(view.forum()) {
                 return Ok::<_, Missing>(None);

@@ -268,7 +268,7 @@ impl Calls {
 
     /// The request as it goes into the log. That the forum's owner removes a message, or writes where perhaps not everybody may, is the hubs'
     /// to say: volunteers know no accounts. No page of another site does it by an owner's cookie.
-    fn request_in<'a>(&self, forum: ForumId, call: &'a ClientCall) -> Cow<'a, v1::ClientRequest> {
+    pub(super) fn request_in<'a>(&self, forum: ForumId, call: &'a ClientCall) -> Cow<'a, v1::ClientRequest> {
         let request = &call.request;
         let is_owners = |state: &HubState| {
             let session = state.session(&request.session_id).map(Arc::as_ref);
@@ -316,6 +316,10 @@ enum Appending {
 
 /// The newest rules that all hubs know. The earlier ones cut a message, so one that the chat page of those hubs would not send waits.
 fn text_rules(agreed_level: u32, call: &ClientCall) -> Result<u32, CallError> {
+    // A hub that knows no replies would take a peer's annotation for a lie.
+    if agreed_level < level::CONVERSATIONS && call.params.non_empty("reply_to").is_some() {
+        return Err(CallError::Upgrading);
+    }
     if agreed_level >= level::COMPLETE_TEXT {
         return Ok(TextRules::NEWEST);
     }

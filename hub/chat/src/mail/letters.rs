@@ -13,7 +13,7 @@ use lettre::{
         header::{HeaderName, HeaderValue},
     },
 };
-use loop_atomjump::Language;
+use loop_atomjump::Words;
 use loop_net::io::Io;
 use loop_proto::ids::{EmailKey, HubTime};
 use loop_raft_store::machine::Account;
@@ -25,9 +25,9 @@ use crate::accounts::{Allows, Links};
 #[derive(Clone)]
 pub enum About {
     /// A new password, for whoever has forgotten one.
-    Password(Language),
+    Password(&'static Words),
     /// Whether an account is of whoever reads the mail of its address.
-    Address(Language),
+    Address(&'static Words),
     /// Something was written.
     Message(Arc<Notice>),
 }
@@ -58,8 +58,8 @@ pub struct Notice {
     pub text: Option<String>,
     /// Where the forum is; `None`: nobody knows its name any more.
     pub link: Option<String>,
-    /// The language of whoever has written it.
-    pub language: Language,
+    /// The language of whoever has written it, for readers whose own is not known.
+    pub language: &'static Words,
 }
 
 /// Writes mails.
@@ -77,18 +77,19 @@ impl Letters {
     pub fn write(&self, about: &About, account: &Account, now: HubTime) -> Option<Message> {
         let link = |allows| self.links.make(allows, EmailKey::of(&account.email), &account.password, now);
         match about {
-            About::Password(language) => {
-                let (words, link) = (language.words(), link(Allows::NewPassword));
+            About::Password(words) => {
+                let link = link(Allows::NewPassword);
                 let text = [words.say("mail-password-text"), &link, words.say("mail-ignore")];
                 self.form(account, words.say("mail-password"), &text, None, now)
             }
-            About::Address(language) => {
-                let (words, link) = (language.words(), link(Allows::ConfirmAddress));
+            About::Address(words) => {
+                let link = link(Allows::ConfirmAddress);
                 let text = [words.say("mail-address-text"), &link, words.say("mail-ignore")];
                 self.form(account, words.say("mail-address"), &text, None, now)
             }
             About::Message(notice) => {
-                let (words, end) = (notice.language.words(), link(Allows::Unsubscribe(notice.said.forum)));
+                let words = Words::of(&account.language).unwrap_or(notice.language);
+                let end = link(Allows::Unsubscribe(notice.said.forum));
                 let (shown, hidden) = match notice.said.to {
                     Audience::Forum => ("mail-message-text", "mail-message-hidden"),
                     Audience::User(_) => ("mail-private-text", "mail-private-hidden"),
@@ -169,6 +170,7 @@ mod tests {
             opened_at: HubTime(0),
             is_confirmed: true,
             name: String::new(),
+            language: if email.ends_with(".de") { "de".into() } else { String::new() },
         };
         let said = |to| {
             let (forum, task) = (ForumId::new(7).unwrap(), TaskId::new(4).unwrap());
@@ -181,7 +183,7 @@ mod tests {
                 author: "Bob".into(),
                 text: text.map(ToOwned::to_owned),
                 link: Some("https://chat.example/search-secure.php?uniqueFeedbackId=tea".into()),
-                language: Language::English,
+                language: Words::or_english("en"),
             }))
         };
         let notice = |text| notice_to(Audience::Forum, text);
@@ -196,6 +198,7 @@ mod tests {
             assert!(mail.contains(part), "{part}: {mail}");
         }
         assert!(!mail.contains("\r\nBcc:"), "{mail}");
+        assert!(written(&notice(None), "ann@x.de").unwrap().contains("Subject: Neues in Tea"));
         assert!(!written(&notice(None), "ann@x.org").unwrap().contains("Hello"));
         let private = notice_to(Audience::User(3), Some("Hello"));
         assert!(written(&private, "ann@x.org").unwrap().contains("Bob has written to you privately:"));

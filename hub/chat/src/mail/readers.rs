@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use loop_atomjump::{ForumWindow, Language, language_of};
+use loop_atomjump::{ForumWindow, Words, words_of};
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_gateway::CallError;
 use loop_proto::{
@@ -98,7 +98,7 @@ impl Readers {
         });
         let (name, language) = self.place(said.task);
         let author = match message.author_name.as_str() {
-            "" => language.words().say("nobody"),
+            "" => language.say("nobody"),
             name => name,
         };
         // AtomJump puts the name in front of what is said.
@@ -121,7 +121,7 @@ impl Readers {
     }
 
     /// The forum's name, and the language of whoever has sent this. Both are known for as long as the log has the task.
-    fn place(&self, task: TaskId) -> (Option<Vec<u8>>, Language) {
+    fn place(&self, task: TaskId) -> (Option<Vec<u8>>, &'static Words) {
         let record = self.log.read(|state| state.record(task).cloned());
         let task = record.as_deref().and_then(Record::task);
         let request = task.and_then(|task| v1::ClientRequest::decode(task.request.clone()).ok());
@@ -131,10 +131,10 @@ impl Readers {
         let Some((request, params)) =
             request.and_then(|request| read(&request).map(|params| (request, params)))
         else {
-            return (None, Language::English);
+            return (None, Words::or_english(""));
         };
         let name = params.non_empty("passcode").or_else(|| params.non_empty("uniqueFeedbackId"));
-        (name.map(<[u8]>::to_vec), language_of(&request, &params))
+        (name.map(<[u8]>::to_vec), words_of(&request, &params))
     }
 }
 

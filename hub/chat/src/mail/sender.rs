@@ -4,7 +4,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use lettre::Message;
-use loop_atomjump::Language;
+use loop_atomjump::Words;
 use loop_hub_consensus::{
     log::{AgreedLog, PROPOSE_WITHIN, ProposeError},
     raft::HubRaftNode,
@@ -395,7 +395,7 @@ impl Desk {
 }
 
 fn about(asked: &AskedMail) -> About {
-    let language = Language::of(Some(asked.mail.language.as_str()));
+    let language = Words::or_english(&asked.mail.language);
     match asked.mail.kind {
         MailKind::Address => About::Address(language),
         MailKind::Password | MailKind::Unspecified => About::Password(language),

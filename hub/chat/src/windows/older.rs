@@ -101,6 +101,21 @@ impl Windows {
         Ok((page.messages, page.is_complete))
     }
 
+    /// One message: from the window, or else from a replica.
+    pub async fn find_message(
+        &self,
+        forum: ForumId,
+        id: u32,
+        deadline: Instant,
+    ) -> Result<Option<v1::MessageStored>, CallError> {
+        let slot = self.cache.table.lock().get(forum);
+        if let Some((row, _)) = slot.and_then(|slot| slot.message(id)) {
+            return Ok(Some(row.message.clone()));
+        }
+        let (_, page) = self.page(forum, Which::Above(id.saturating_sub(1)), 1, deadline).await?;
+        Ok(page.messages.into_iter().find(|message| message.id == id))
+    }
+
     /// The same as this peer's copy has them, also an outdated one. They are compared with nothing and not made harmless, so
     /// they are not for readers.
     pub(super) async fn page_above(

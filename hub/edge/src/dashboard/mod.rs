@@ -36,12 +36,11 @@ use self::{door::Door, newest::Newest, orders::Order};
 pub use crate::gateway::desk::{Desk, NoOperator};
 use crate::{
     answer::{self, Answer},
-    base_url,
+    assets, base_url,
     body::{Bodies, waits_for_continue},
     environment::Environment,
     sender,
     shim::{self, Refusal},
-    statics,
 };
 
 /// A form with a token or a forum's name, or an order with as many steps of a plan as are shown.
@@ -127,9 +126,9 @@ impl Dashboard {
         let path = parts.uri.path();
         // Whoever is to log in sees these two.
         match path {
-            "/style.css" => return statics::asset(path, Bytes::from_static(STYLE)).answer(&parts.headers),
+            "/style.css" => return assets::asset(path, Bytes::from_static(STYLE)).answer(&parts.headers),
             "/favicon.svg" | "/favicon.ico" => {
-                return statics::asset(path, Bytes::from_static(FAVICON)).answer(&parts.headers);
+                return assets::asset(path, Bytes::from_static(FAVICON)).answer(&parts.headers);
             }
             _ => {}
         }
@@ -141,9 +140,7 @@ impl Dashboard {
                 let log_out = if self.door.is_some() { LOG_OUT } else { "" };
                 page(StatusCode::OK, PAGE.replace("{{log_out}}", log_out))
             }
-            "/script.js" => {
-                statics::asset(path, Bytes::from_static(SCRIPT.as_bytes())).answer(&parts.headers)
-            }
+            "/script.js" => assets::asset(path, Bytes::from_static(SCRIPT.as_bytes())).answer(&parts.headers),
             "/api/summary" => answer::json(StatusCode::OK, self.newest.get(&*self.desk).await),
             "/api/live" => self.live(parts),
             "/api/forums" => self.forums(parts).await,

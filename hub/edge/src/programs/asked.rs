@@ -103,7 +103,12 @@ impl Caller {
     }
 
     /// A call to write a message.
-    pub fn posts(&self, asked: &v1::PostRequest, env: &dyn Environment) -> Result<Call, Status> {
+    pub fn posts(
+        &self,
+        asked: &v1::PostRequest,
+        reply: Option<(MessageId, &str)>,
+        env: &dyn Environment,
+    ) -> Result<Call, Status> {
         let v1::PostRequest { forum, text, request_id, author, whisper_to } = asked;
         if !(1..=REQUEST_ID_CHARS_MAX).contains(&request_id.chars().count()) {
             return Err(Status::invalid_argument(format!(
@@ -113,8 +118,11 @@ impl Caller {
         // AtomJump's page encodes a name twice, and reads an address and a user for a whisper.
         let author = percent_encode(author.as_bytes(), NON_ALPHANUMERIC).to_string();
         let whisper_to = UserId::new(*whisper_to).map_or(String::new(), |user| format!(":{}", user.get()));
+        let (reply_to, reply_name) = reply.map(|(id, name)| (id.get().to_string(), name)).unwrap_or_default();
         let asked = [
             ("cs", CHECKSUM),
+            ("reply_to", reply_to.as_bytes()),
+            ("reply_name", reply_name.as_bytes()),
             ("msg_id", request_id.as_bytes()),
             ("message", text.as_bytes()),
             ("your_name", author.as_bytes()),
@@ -130,7 +138,7 @@ impl Caller {
     /// A call to delete a message.
     pub fn hides(&self, asked: &v1::HideRequest, env: &dyn Environment) -> Result<Call, Status> {
         let Some(id) = MessageId::new(asked.id) else {
-            return Err(Status::invalid_argument("id must name the message to delete"));
+            return Err(Status::invalid_argument("id must name the message"));
         };
         let id = id.get().to_string();
         let asked = [("passcode", in_bounds(&asked.forum)?), ("mid", id.as_bytes())];

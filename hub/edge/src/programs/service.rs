@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::stream::BoxStream;
-use loop_atomjump::options::Outcome;
+use loop_atomjump::{Revision, options::Outcome};
 use loop_proto::{
     ids::MessageId,
     php_params::Params,
@@ -66,6 +66,33 @@ impl ForumRpc {
         Self { forums, env, watching, read_within, write_within }
     }
 
+    async fn write<T: Sync>(
+        &self,
+        request: &Request<T>,
+        post: &v1::PostRequest,
+        reply: Option<(MessageId, &str)>,
+    ) -> Result<Response<v1::PostReply>, Status> {
+        let within = asked::within(request.metadata(), self.write_within);
+        let call = Caller::with_session(request)?.posts(post, reply, &*self.env)?;
+        let id = served(within, CallError::Indeterminate, self.forums.post(call.call, within)).await?;
+        Ok(Response::new(v1::PostReply { id: id.get() }))
+    }
+
+    async fn revise<T: Sync>(
+        &self,
+        request: &Request<T>,
+        (forum, id): (&str, u32),
+        revision: Revision,
+    ) -> Result<(), Status> {
+        let within = asked::within(request.metadata(), self.write_within);
+        let named = v1::HideRequest { forum: forum.to_owned(), id };
+        let call = Caller::with_session(request)?.hides(&named, &*self.env)?;
+        let id = MessageId::new(id).expect("`hides` has checked it");
+        let revised =
+            in_time(self.forums.revise(call.call, (id, revision), within), within, CallError::Indeterminate);
+        revised.await.map_err(|error| status::not_revised(&error))
+    }
+
     /// The service, to be served.
     pub fn server(self) -> ForumServer {
         ForumServiceServer::new(self).max_decoding_message_size(REQUEST_BYTES_MAX)
@@ -121,11 +148,15 @@ impl ForumService for ForumRpc {
     }
 
     async fn post(&self, request: Request<v1::PostRequest>) -> Result<Response<v1::PostReply>, Status> {
-        let within = asked::within(request.metadata(), self.write_within);
-        let call = Caller::with_session(&request)?.posts(request.get_ref(), &*self.env)?;
-        let posted = self.forums.post(call.call, within);
-        let id = served(within, CallError::Indeterminate, posted).await?;
-        Ok(Response::new(v1::PostReply { id: id.get() }))
+        self.write(&request, request.get_ref(), None).await
+    }
+
+    async fn reply(&self, request: Request<v1::ReplyRequest>) -> Result<Response<v1::PostReply>, Status> {
+        let v1::ReplyRequest { post: Some(post), reply_to: reply_to @ 1.., reply_name } = request.get_ref()
+        else {
+            return Err(Status::invalid_argument("a reply needs post and reply_to"));
+        };
+        self.write(&request, post, MessageId::new(*reply_to).zip(Some(reply_name.as_str()))).await
     }
 
     async fn hide(&self, request: Request<v1::HideRequest>) -> Result<Response<v1::HideReply>, Status> {
@@ -133,6 +164,18 @@ impl ForumService for ForumRpc {
         let call = Caller::with_session(&request)?.hides(request.get_ref(), &*self.env)?;
         served(within, CallError::Indeterminate, self.forums.hide(call.call, within)).await?;
         Ok(Response::new(v1::HideReply {}))
+    }
+
+    async fn edit(&self, request: Request<v1::EditRequest>) -> Result<Response<v1::EditReply>, Status> {
+        let v1::EditRequest { forum, id, text } = request.get_ref();
+        self.revise(&request, (forum, *id), Revision::Edit(text.clone())).await?;
+        Ok(Response::new(v1::EditReply {}))
+    }
+
+    async fn react(&self, request: Request<v1::ReactRequest>) -> Result<Response<v1::ReactReply>, Status> {
+        let v1::ReactRequest { forum, id, emoji, remove } = request.get_ref();
+        self.revise(&request, (forum, *id), Revision::React { emoji: emoji.clone(), is_on: !remove }).await?;
+        Ok(Response::new(v1::ReactReply {}))
     }
 
     async fn read(&self, request: Request<v1::ReadRequest>) -> Result<Response<v1::ReadReply>, Status> {

@@ -1,10 +1,11 @@
 //! Why a program is not served, as gRPC says it, and when it is worth another try.
 
 use http::Response;
+use loop_atomjump::RevisionError;
 use loop_proto::refusal;
 use tonic::{Code, Status, metadata::MetadataMap};
 
-use crate::gateway::{CallError, ForumError};
+use crate::gateway::{CallError, ForumError, ReviseError};
 
 /// When to try again, milliseconds. Clients that retry by themselves keep to it.
 const RETRY: &str = "grpc-retry-pushback-ms";
@@ -17,6 +18,21 @@ pub fn refused(error: &ForumError) -> Status {
         ForumError::Unserved(error) => return unserved(error),
     };
     told(Code::PermissionDenied, error.to_string(), reason, None)
+}
+
+/// That of an edit or a reaction.
+pub fn not_revised(error: &ReviseError) -> Status {
+    let code = match error {
+        ReviseError::Forum(error) => return refused(error),
+        ReviseError::Refused(RevisionError::Field(_) | RevisionError::Empty | RevisionError::NoEmoji) => {
+            Code::InvalidArgument
+        }
+        ReviseError::Refused(RevisionError::NotFound) => Code::NotFound,
+        ReviseError::Refused(RevisionError::NotAuthor | RevisionError::Full | RevisionError::Unverified) => {
+            Code::FailedPrecondition
+        }
+    };
+    Status::new(code, error.to_string())
 }
 
 /// That of any call.

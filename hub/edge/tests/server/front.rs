@@ -6,63 +6,20 @@ fn tell(story: &str) {
     let story = Path::new(env!("CARGO_MANIFEST_DIR")).join("../web/tests").join(story);
     let told = Command::new("node").arg(story).output();
     let told = told.expect("node does not start: run scripts/install-tools.sh");
-    assert!(told.status.success(), "{}", String::from_utf8_lossy(&told.stderr));
+    assert!(told.status.success(), "{}", String::from_utf8_lossy(&[told.stdout, told.stderr].concat()));
 }
 
 #[test]
-fn a_hub_that_was_started_again_is_watched_again_soon() {
-    tell("watch.mjs");
+fn unit_tests_of_the_chat_page_pass() {
+    for unit in ["core", "failover", "feed", "format", "sending", "sharing"] {
+        tell(&format!("chat/{unit}.test.mjs"));
+    }
 }
 
 // Shows fugitive 10.
 #[test]
 fn operators_are_told_what_happens_and_how_much_there_is_to_do() {
     tell("dashboard.mjs");
-}
-
-#[test]
-fn all_pages_of_a_browser_go_on_with_the_session_that_a_log_in_gives() {
-    tell("session.mjs");
-}
-
-#[test]
-fn a_new_message_costs_no_more_in_a_long_list_and_what_was_typed_for_long_stands_at_its_end() {
-    tell("list.mjs");
-}
-
-#[test]
-fn whoever_deletes_a_message_is_told_if_the_hub_refuses() {
-    tell("deleting.mjs");
-}
-
-#[test]
-fn older_messages_are_on_their_way_or_said_to_be_elsewhere_and_new_ones_are_pushed_after_a_sleep_too() {
-    tell("feed.mjs");
-}
-
-#[test]
-fn a_page_stays_with_its_hub_where_only_the_line_was_gone() {
-    tell("moving.mjs");
-}
-
-#[test]
-fn what_looks_like_an_uploaded_picture_is_loaded_from_the_pages_own_hub_and_nowhere_else() {
-    tell("clean.mjs");
-}
-
-#[test]
-fn what_is_one_message_too_many_is_said_to_wait_and_sent_then() {
-    tell("outbox.mjs");
-}
-
-#[test]
-fn whoever_does_not_see_that_a_message_is_too_long_is_told_so() {
-    tell("composer.mjs");
-}
-
-#[test]
-fn an_owner_sees_why_the_hub_does_not_say_who_reads_what_is_for_the_owners() {
-    tell("colleagues.mjs");
 }
 
 // Shows fugitive 05, 06, 08, 09, 36, 37, 42, 45, 58, 65, 66, 70, 72, 73, 74.
@@ -121,14 +78,4 @@ fn what_a_page_shows_is_kept_for_others_though_nobody_asks_for_it() {
 #[test]
 fn whoever_lies_or_keeps_one_waiting_is_asked_no_more_and_the_hub_is() {
     tell("sources.mjs");
-}
-
-#[test]
-fn only_where_its_owner_wants_it_a_forums_films_come_from_others_by_the_names_that_hubs_know() {
-    tell("assisted_page.mjs");
-}
-
-#[test]
-fn a_page_that_is_open_for_long_knows_the_hashes_of_the_newest_pictures_only_and_asks_for_others_again() {
-    tell("named_pictures.mjs");
 }

@@ -5,6 +5,23 @@ import { button, device, field, h, linked, replace } from './dom.js';
 // What a device tells of a conversation at once.
 const ENTRIES = 200;
 
+// Kept in the browser, so that what arrives while the page is closed is unread.
+function loadSeen(own) {
+  try {
+    return new Map(JSON.parse(localStorage.getItem(`seen/${own}`)));
+  } catch {
+    return new Map();
+  }
+}
+
+function storeSeen(own, seen) {
+  try {
+    localStorage.setItem(`seen/${own}`, JSON.stringify([...seen]));
+  } catch {
+    // Without storage, the marks last as long as the page.
+  }
+}
+
 // `refresh` shows the whole page anew.
 export function talk(refresh) {
   let state;
@@ -13,7 +30,7 @@ export function talk(refresh) {
   let first = null; // of what is shown
   let shown = null; // room and part
   let asked = 0; // how often it was asked what was said: an earlier answer may come later
-  let seen = null; // the newest entry of each conversation that was looked at, or was there when the page was opened
+  let seen = null; // the newest entry of each conversation that was looked at in this browser
   const rooms = h('ul', { className: 'list' });
   const past = h('ul', { className: 'list' });
   const archive = h('details', {}, h('summary', {}, 'Archive'), past);
@@ -156,9 +173,9 @@ export function talk(refresh) {
   // Whether others have written where nobody has looked since.
   const news = (next, isShown) => {
     state = next;
-    seen ??= new Map(state.rooms.map((room) => [room.id, last(room)]));
+    seen ??= loadSeen(state.id);
     const room = state.rooms.find(({ id }) => id === open);
-    if (room && isShown && !document.hidden) seen.set(open, last(room));
+    if (room && isShown && !document.hidden) storeSeen(state.id, seen.set(open, last(room)));
     return state.rooms.some(isNew);
   };
   const chat = async (id) => {

@@ -3,7 +3,7 @@
 //! Owns our page's markup, which is our own; scripts find in it the variables, ids and field names AtomJump's page has. Its texts are
 //! those of the reader's language. Every value from outside is escaped for the place it stands in. Changes nothing: neither forum nor
 //! session. No script stands in it: hubs send it with a policy under which none would run. What scripts find as global variables is
-//! data that the page's own script file (`hub/web/front/chat/page.js`) reads.
+//! data that `hub/web/chat/state/page.js` reads.
 
 use super::Answer;
 use crate::{
@@ -22,6 +22,9 @@ const FORM: &str = include_str!("chat_form.html");
 /// What asks for the forum's password, where it is missing. The page goes on by itself when it is right.
 const LOCK: &str = include_str!("chat_lock.html");
 
+/// What the names of texts begin with that the page's script never shows.
+const OTHER_PAGES: [&str; 3] = ["aj-", "link-", "mail-"];
+
 /// After it stands the session id. No value from outside can look like it: their quotes are escaped.
 const SESSION_FIELD: &str = r#"name="ses" id="ses" value=""#;
 
@@ -39,7 +42,7 @@ pub fn answer(call: &Call, session: Session<'_>, view: &impl ReadView) -> Answer
     let server = server_url(request);
     let passcode = attr(&forum_name);
     let your_name = attr(&request.cookie("your_name").unwrap_or_default());
-    let words = request.page_language().words();
+    let words = request.page_words();
 
     let form = fill(
         FORM,
@@ -61,6 +64,9 @@ pub fn answer(call: &Call, session: Session<'_>, view: &impl ReadView) -> Answer
         script_json(host_of(&server)),
     );
     let lock = if granted { String::new() } else { fill(LOCK, words, &[("passcode", &passcode)]) };
+    let theme =
+        ["light", "dark"].into_iter().find(|theme| request.params.get("theme") == Some(theme.as_bytes()));
+    let theme = theme.unwrap_or("auto");
     let page = fill(
         PAGE,
         words,
@@ -72,10 +78,10 @@ pub fn answer(call: &Call, session: Session<'_>, view: &impl ReadView) -> Answer
             ("body_class", if granted { "" } else { r#" class="locked""# }),
             ("lock", &lock),
             ("composer", &form),
-            ("your_name", &your_name),
             ("passcode", &passcode),
             ("title", &script_json(title)),
-            ("units", &request.language().units()),
+            ("theme", theme),
+            ("texts", &words.json(|name| !OTHER_PAGES.iter().any(|prefix| name.starts_with(prefix)))),
         ],
     );
     let session_at = page.find(SESSION_FIELD).map(|at| at + SESSION_FIELD.len());

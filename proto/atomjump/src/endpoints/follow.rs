@@ -34,8 +34,8 @@ type Key = (u64, u32);
 pub struct Followed {
     /// `None`: it wants to know what is said from now on.
     bookmark: Option<v1::Bookmark>,
-    /// The messages that were there the last time, newest first; `None`: nobody has looked yet.
-    listed: Option<Vec<Key>>,
+    /// The messages that were there the last time, newest first, with a hash of each; `None`: nobody has looked yet.
+    listed: Option<Vec<(Key, u64)>>,
     is_behind: bool,
 }
 
@@ -82,6 +82,7 @@ impl Followed {
 /// A message that is there. What it says is kept as long as it is to be told.
 struct Seen {
     key: Key,
+    content: u64,
     news: Option<v1::ForumMessage>,
 }
 
@@ -90,6 +91,8 @@ struct Seen {
 struct Look {
     /// Newest first.
     seen: Vec<Seen>,
+    /// Those that were listed with another content.
+    changed: Vec<v1::ForumMessage>,
     /// It has come to what was told before.
     is_past: bool,
     /// There are no older ones.
@@ -121,14 +124,19 @@ impl Look {
         let key = row.key();
         self.is_past |= before.reaches(key);
         let news = before.lacks(key, self.is_past).then(|| value(&row.message, viewer));
-        self.seen.push(Seen { key, news });
+        let content = row.content();
+        let is_changed = |(listed, had): &(Key, u64)| *listed == key && *had != content;
+        if news.is_none() && before.listed.iter().flatten().any(is_changed) {
+            self.changed.push(value(&row.message, viewer));
+        }
+        self.seen.push(Seen { key, content, news });
     }
 
     /// Those that were listed and are gone.
-    fn gone(&self, listed: &[Key]) -> Vec<u32> {
+    fn gone(&self, listed: &[(Key, u64)]) -> Vec<u32> {
         let is_in_reach = |key: &Key| self.is_whole || self.seen.last().is_some_and(|last| *key > last.key);
         let is_there = |key: &Key| self.seen.iter().any(|seen| seen.key == *key);
-        let gone = listed.iter().filter(|key| is_in_reach(key) && !is_there(key));
+        let gone = listed.iter().map(|(key, _)| key).filter(|key| is_in_reach(key) && !is_there(key));
         gone.map(|(_, id)| *id).collect()
     }
 
@@ -165,11 +173,13 @@ pub fn follow<V: ReadView>(
     let hidden = look.gone(before.listed.as_deref().unwrap_or_default());
     let oldest_first = look.seen.iter_mut().rev().filter_map(|seen| seen.news.take());
     let messages: Vec<_> = oldest_first.take(EVENT_MAX).collect();
-    let is_due = before.listed.is_none() || gap || !hidden.is_empty() || !messages.is_empty();
+    let changed = std::mem::take(&mut look.changed);
+    let is_due =
+        before.listed.is_none() || gap || !changed.is_empty() || !hidden.is_empty() || !messages.is_empty();
     let bookmark = Some(look.bookmark(before.second(), call.request.now_s));
-    let listed = Some(look.seen.iter().take(LOOKED_AT[0]).map(|seen| seen.key).collect());
+    let listed = Some(look.seen.iter().take(LOOKED_AT[0]).map(|seen| (seen.key, seen.content)).collect());
     let is_behind = look.seen.iter().any(|seen| seen.news.is_some());
-    let event = is_due.then(|| v1::WatchEvent { messages, hidden, bookmark: bookmark.clone(), gap });
+    let event = is_due.then(|| v1::WatchEvent { messages, hidden, bookmark: bookmark.clone(), gap, changed });
     Ok((Followed { bookmark, listed, is_behind }, event))
 }
 

@@ -14,6 +14,7 @@ pub mod options;
 pub mod said;
 pub mod search;
 pub mod shout;
+pub mod unread;
 pub mod watch;
 
 use bytes::Bytes;

@@ -9,6 +9,7 @@ use loop_proto::{
 
 use super::{Answer, search};
 use crate::{
+    annotations::Annotations,
     call::Call,
     request::{Request, message_id},
     session::Session,
@@ -16,13 +17,14 @@ use crate::{
 };
 
 /// Whether somebody has said it. What is still being typed is not said yet.
-pub(super) fn is_said(message: &v1::MessageStored) -> bool {
+pub(crate) fn is_said(message: &v1::MessageStored) -> bool {
     message.active && message.status() != MessageStatus::Typing
 }
 
 /// The message as `viewer`, who may see it, is told of it.
 pub(super) fn value(message: &v1::MessageStored, viewer: &Viewer<'_>) -> v1::ForumMessage {
     let (author, text) = author_and_text(message);
+    let Annotations { reply, is_edited, reactions } = Annotations::split(&message.html).1;
     v1::ForumMessage {
         id: message.id,
         said_at_s: message.shouted_at_s,
@@ -31,11 +33,14 @@ pub(super) fn value(message: &v1::MessageStored, viewer: &Viewer<'_>) -> v1::For
         text: text.to_owned(),
         whisper: viewer.is_whisper(message),
         own: viewer.is_own(message),
+        reply_to: reply.map_or(0, |reply| reply.id),
+        edited: is_edited,
+        reactions,
     }
 }
 
 /// Both are kept as one text, `Ann: hello`. A name may have a colon in it, and what tells its bearer from others of that name behind it.
-pub(super) fn author_and_text(message: &v1::MessageStored) -> (&str, &str) {
+pub(crate) fn author_and_text(message: &v1::MessageStored) -> (&str, &str) {
     let (name, text) = (message.author_name.as_str(), message.text.as_str());
     let from = if text.starts_with(name) { name.len() } else { 0 };
     match text[from..].find(": ") {

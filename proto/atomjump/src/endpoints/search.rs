@@ -5,6 +5,7 @@ use loop_proto::v1;
 
 use super::{Answer, FAST_HTML, HTML};
 use crate::{
+    annotations::Annotations,
     json,
     language::Language,
     list::{Age, Dialect, KeptList, ListForm},
@@ -42,6 +43,11 @@ pub fn limit(records: i64) -> usize {
     asked.min(rows)
 }
 
+/// PHP's list, or the chat page's if the request asks for it.
+pub(super) fn dialect(request: &Request) -> Dialect {
+    if request.params.non_empty("dated").is_some() { Dialect::Dated } else { Dialect::Php }
+}
+
 /// PHP's answer, `{"title":…,"res":[…],"ses":…,"sid":…,"lid":…}`, as its readers call it.
 pub fn php<V: ReadView>(
     request: &Request,
@@ -57,7 +63,7 @@ pub fn php<V: ReadView>(
         json::php_string(&mut out, title);
         out.push(b',');
     }
-    let form = ListForm { limit: limit(records), dialect: Dialect::Php, language: request.language() };
+    let form = ListForm { limit: limit(records), dialect: dialect(request), language: request.language() };
     let list = write_list(&mut out, request, session, view, form)?;
     let session_at = write_session(&mut out);
     if let Some(sid) = extra.sid_json {
@@ -97,7 +103,7 @@ pub(super) fn part(
     viewer: Option<Viewer<'_>>,
     messages: Vec<v1::MessageStored>,
 ) -> Answer {
-    let form = ListForm { limit: messages.len(), dialect: Dialect::Php, language: request.language() };
+    let form = ListForm { limit: messages.len(), dialect: dialect(request), language: request.language() };
     let mut out = b"{\"res\":[".to_vec();
     if let Some(viewer) = viewer {
         for (at, message) in messages.into_iter().enumerate() {
@@ -120,7 +126,7 @@ pub(super) fn write_session(out: &mut Vec<u8>) -> Option<usize> {
 }
 
 /// Who reads, if they may read the forum. The whispers to its group are its subscribers'.
-pub(super) fn reader<'a, V: ReadView>(
+pub(crate) fn reader<'a, V: ReadView>(
     request: &'a Request,
     session: Session<'_>,
     view: &V,
@@ -174,12 +180,24 @@ pub(super) fn write_element(
     form: ListForm,
 ) -> Age {
     let (id, html) = (u64::from(row.message.id), &row.message.html);
+    let (body, annotations) = Annotations::split(html);
     match form.dialect {
+        Dialect::Dated => {
+            out.extend_from_slice(b"{\"id\":\"");
+            json::number(out, id);
+            out.extend_from_slice(b"\",\"text\":");
+            json::php_string(out, body);
+            annotations.write_json(out);
+            out.extend_from_slice(b",\"at\":");
+            json::number(out, row.message.shouted_at_s);
+            out.extend_from_slice(b",\"ago\":\"");
+        }
         Dialect::Php => {
             out.extend_from_slice(b"{\"id\":\"");
             json::number(out, id);
             out.extend_from_slice(b"\",\"text\":");
             json::php_string(out, html);
+            annotations.write_json(out);
             out.extend_from_slice(b",\"lat\":null,\"lon\":null,\"dist\":null,\"ago\":\"");
         }
         Dialect::Fast => {

@@ -10,6 +10,7 @@ use loop_proto::{
 };
 
 use crate::{
+    annotations::{Annotations, Reply},
     call::Call,
     executed::{Executed, lid, status},
     new_rows, peano,
@@ -203,7 +204,17 @@ impl<'a> Draft<'a> {
         let pays = self.rules == Rules::WithoutTags || request.has_payment_page;
         let links = Links { base_url: &request.base_url, user: self.user, message, pays };
         let shouted = text::shouted(author, &self.body, links, self.rules);
-        v1::MessageStored { text: shouted.text, html: shouted.html, ..self.row(id, group) }
+        let html = Annotations { reply: self.reply(), ..Default::default() }.join(shouted.html);
+        v1::MessageStored { text: shouted.text, html, ..self.row(id, group) }
+    }
+
+    /// The message that it answers. Nothing of that is stored, so a quote goes when its original is deleted.
+    fn reply(&self) -> Option<Reply> {
+        let params = &self.call.request.params;
+        let id = message_id(params.get("reply_to"))
+            .filter(|_| self.rules == Rules::Complete && !self.is_typing)?;
+        let name = clean_name(&params.text("reply_name").unwrap_or_default());
+        Some(Reply::new(id.get(), text::cut_bytes(&name, USERNAME_BYTES_MAX)))
     }
 
     /// The same without its text.

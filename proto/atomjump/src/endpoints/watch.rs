@@ -6,7 +6,7 @@ use super::search;
 use crate::{
     call::Call,
     json,
-    list::{Dialect, ListForm},
+    list::ListForm,
     session::Session,
     shown::{Changed, Entry, KeptChange, Shown},
     view::{ReadView, Row, Viewer},
@@ -35,7 +35,7 @@ pub fn render_change<V: ReadView>(
     let Some(viewer) = search::reader(request, session, view).filter(|_| limit > 0) else {
         return Ok(told(Vec::new(), &[], before));
     };
-    let form = ListForm { limit, dialect: Dialect::Php, language: request.language() };
+    let form = ListForm { limit, dialect: search::dialect(request), language: request.language() };
     if let Some(kept) = view.kept_change(form, request.now_s, before) {
         return Ok(kept);
     }

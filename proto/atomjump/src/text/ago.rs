@@ -24,11 +24,6 @@ impl Language {
         }
     }
 
-    /// Each unit's singular and plural, for whoever reads them.
-    pub(crate) fn units(self) -> String {
-        (0..UNITS).flat_map(|unit| self.unit(unit)).collect::<Vec<_>>().join(" ")
-    }
-
     /// A unit's singular and plural.
     fn unit(self, unit: usize) -> [&'static str; 2] {
         const ENGLISH: [[&str; 2]; UNITS] = [

@@ -60,14 +60,22 @@ class Forum:
         self.session = session
         self.session = session or self._ask("OpenSession", pb.OpenSessionRequest()).session
 
-    def post(self, text: str, author: str = "", request_id: str = "", whisper_to: int = 0) -> int:
+    def post(self, text: str, author: str = "", request_id: str = "", whisper_to: int = 0, reply_to: int = 0) -> int:
         """
         Says something, and gives the message's number. It is tried until a hub has it, and written once: what this session sends again
         with the same `request_id` and text within 15 minutes is the same message.
         """
         request_id = request_id or uuid.uuid4().hex
         asked = pb.PostRequest(forum=self.name, text=text, request_id=request_id, author=author, whisper_to=whisper_to)
-        return self._ask("Post", asked).id
+        return (self._ask("Reply", pb.ReplyRequest(post=asked, reply_to=reply_to)) if reply_to else self._ask("Post", asked)).id
+
+    def edit(self, message_id: int, text: str) -> None:
+        """Replaces the text of a message of one's own."""
+        self._ask("Edit", pb.EditRequest(forum=self.name, id=message_id, text=text))
+
+    def react(self, message_id: int, emoji: str, remove: bool = False) -> None:
+        """Adds a reaction to a message, or takes it back."""
+        self._ask("React", pb.ReactRequest(forum=self.name, id=message_id, emoji=emoji, remove=remove))
 
     def hide(self, message_id: int) -> None:
         """Deletes a message of one's own."""

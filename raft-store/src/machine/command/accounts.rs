@@ -30,6 +30,8 @@ pub struct LogIn {
     pub forum: Option<ForumId>,
     /// What the account is called from here on; empty: as it is.
     pub name: String,
+    /// The language of its mails from here on; empty: as it is.
+    pub language: String,
 }
 
 /// Gives an account another password.
@@ -113,7 +115,9 @@ impl TryFrom<v1::LogIn> for LogIn {
 
     fn try_from(wire: v1::LogIn) -> Result<Self, Unreadable> {
         at_most("name", wire.name.chars().count(), NAME_CHARS_MAX)?;
+        at_most("language", wire.language.len(), super::super::mail::LANGUAGE_BYTES_MAX)?;
         Ok(Self {
+            language: wire.language,
             session: session(&wire.session_id)?,
             email: address(wire.email)?,
             password: hash(wire.password)?,

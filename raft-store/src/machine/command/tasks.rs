@@ -95,6 +95,37 @@ impl TryFrom<v1::AnswerTask> for AnswerTask {
     }
 }
 
+/// Another version of a finished message.
+#[derive(Clone)]
+pub struct ReviseMessage {
+    /// Its forum.
+    pub forum: ForumId,
+    /// Its id.
+    pub id: MessageId,
+    /// The new row.
+    pub message: v1::MessageStored,
+    /// The hash of the row that it was made of.
+    pub fingerprint: u32,
+    /// The pictures whose addresses are in what it says.
+    pub uploads: BTreeSet<UploadName>,
+}
+
+impl TryFrom<v1::ReviseMessage> for ReviseMessage {
+    type Error = Unreadable;
+
+    fn try_from(wire: v1::ReviseMessage) -> Result<Self, Unreadable> {
+        let message = wire.message.unwrap_or_default();
+        at_most("message", prost::Message::encoded_len(&message), loop_atomjump::ROW_BYTES_MAX)?;
+        Ok(Self {
+            forum: forum(message.forum_id)?,
+            id: MessageId::new(message.id).ok_or(Unreadable::ZeroId("id"))?,
+            message,
+            fingerprint: wire.fingerprint,
+            uploads: wire.uploads.iter().take(NAMED_MAX).map(UploadName::of_wire).collect(),
+        })
+    }
+}
+
 /// A task with the answer that the hub which received it has drafted.
 #[derive(Clone)]
 pub struct DraftTask {

@@ -28,7 +28,7 @@ use super::{
 
 /// Asked again, it is as it was: the account is there with this very password.
 pub(super) fn log_in(state: &HubState, command: LogIn) -> Decided {
-    let LogIn { session, email, password, opens, next, forum, name } = command;
+    let LogIn { session, email, password, opens, next, forum, name, language } = command;
     check_room_for_work(state)?;
     let session = where_it_is(state, session, next);
     // Whoever gives their account another name has not said its password again: that is for a session that is logged in to it still.
@@ -57,11 +57,26 @@ pub(super) fn log_in(state: &HubState, command: LogIn) -> Decided {
             };
             let (user, email) = (begun.record.user_id, email.clone());
             let opened_at = if state.level >= level::ACCOUNT_DATES { state.now } else { HubTime::default() };
-            let name = String::new();
-            (begun, Account { email, user, password, passwords: 0, opened_at, is_confirmed: false, name })
+            let (name, language) = Default::default();
+            (
+                begun,
+                Account {
+                    email,
+                    user,
+                    password,
+                    passwords: 0,
+                    opened_at,
+                    is_confirmed: false,
+                    name,
+                    language,
+                },
+            )
         }
         _ => return Err(wrong_password()),
     };
+    if !language.is_empty() {
+        account.language = language;
+    }
     let user = account.user;
     // Who has opened a forum, and has an account already, logs in to it there.
     let is_opener =
@@ -132,7 +147,16 @@ pub(super) fn open_account(state: &HubState, command: OpenAccount) -> Decided {
         return Err(full(state.bounds.accounts_max));
     }
     let (opened_at, name) = (state.now, String::new());
-    let account = Account { email, user, password, passwords: 0, opened_at, is_confirmed, name };
+    let account = Account {
+        email,
+        user,
+        password,
+        passwords: 0,
+        opened_at,
+        is_confirmed,
+        name,
+        language: String::new(),
+    };
     Ok(Decision::done(vec![Change::AccountStored(account)]))
 }
 

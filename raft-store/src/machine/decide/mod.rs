@@ -17,6 +17,7 @@ mod mail;
 mod peers;
 mod replica_set;
 mod replicas;
+mod revisions;
 mod session;
 mod settings;
 mod tasks;
@@ -42,6 +43,8 @@ use super::{
 /// How much of what has lapsed one command clears away, so that no command pays for a quiet night before it.
 const LAPSED_PER_APPLY_MAX: usize = 8;
 
+use tasks::trim_tasks;
+
 /// Decides one command.
 pub(super) fn decide(state: &HubState, stamped: Stamped) -> Decided {
     let request = stamped.request;
@@ -49,14 +52,13 @@ pub(super) fn decide(state: &HubState, stamped: Stamped) -> Decided {
         Command::OpenForum(command) => forums::open_forum(state, &command),
         Command::AppendTask(command) => tasks::append_task(state, request, command),
         Command::DraftTask(command) => drafts::draft_task(state, request, *command),
+        Command::ReviseMessage(command) => revisions::revise_message(state, *command),
         Command::AnswerTask(command) => answers::answer_task(state, request, command),
         Command::RegisterPeer(command) => peers::register_peer(state, command),
         Command::MovePrimary { forum, to, expected_epoch } => {
             forums::move_primary(state, request, forum, to, expected_epoch)
         }
-        Command::TrimTasks { through, durable_watermark: mark } => {
-            Ok(tasks::trim_tasks(state, through, mark))
-        }
+        Command::TrimTasks { through, durable_watermark } => trim_tasks(state, through, durable_watermark),
         Command::InvitePeer(command) => invitations::invite_peer(state, request, &command),
         Command::AnswerInvitation(command) => invitations::answer_invitation(state, &command),
         Command::SeedReplica { forum, invitation, peer, cursor } => {

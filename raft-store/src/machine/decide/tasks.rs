@@ -143,7 +143,7 @@ fn check_task_bounds(state: &HubState, forum: &Forum, request_bytes: u64) -> Res
 
 /// The answer says how far it came; whoever wants more asks again. `through` is the leader's own judgement;
 /// `durable_watermark` is what the budget may take without asking.
-pub(super) fn trim_tasks(state: &HubState, through: u64, durable_watermark: u64) -> Decision {
+pub(super) fn trim_tasks(state: &HubState, through: u64, durable_watermark: u64) -> Decided {
     let reach = state.trimmed_through().saturating_add(TRIM_PER_APPLY_MAX).min(state.newest());
     let through = through.clamp(state.trimmed_through(), reach);
     let durable_watermark = durable_watermark.min(state.newest());
@@ -154,5 +154,5 @@ pub(super) fn trim_tasks(state: &HubState, through: u64, durable_watermark: u64)
     if durable_watermark > state.durable_watermark {
         changes.push(Change::DurableWatermarkRaised(durable_watermark));
     }
-    Decision { answer: Kind::TasksTrimmed(v1::TasksTrimmed { through }), changes }
+    Ok(Decision { answer: Kind::TasksTrimmed(v1::TasksTrimmed { through }), changes })
 }

@@ -304,7 +304,8 @@ fn gap_frame(gap: &Gap) -> GapFrame {
 }
 
 fn account_frame(account: &Account) -> AccountFrame {
-    let Account { email, user, password, passwords, opened_at, is_confirmed, name } = account.clone();
+    let Account { email, user, password, passwords, opened_at, is_confirmed, name, language } =
+        account.clone();
     AccountFrame {
         email,
         user,
@@ -313,6 +314,7 @@ fn account_frame(account: &Account) -> AccountFrame {
         opened_at_ms: opened_at.0,
         confirmed: is_confirmed,
         name,
+        language,
     }
 }
 

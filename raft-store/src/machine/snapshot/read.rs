@@ -136,6 +136,7 @@ fn read_accounts(frames: &mut Reader<'_>, count: u64, state: &mut HubState) -> R
             opened_at: HubTime(frame.opened_at_ms),
             is_confirmed: frame.confirmed,
             name: frame.name,
+            language: frame.language,
         });
     }
     if state.accounts.len() as u64 != count {

@@ -521,6 +521,8 @@ pub(super) struct AccountFrame {
     pub confirmed: bool,
     #[prost(string, tag = "7")]
     pub name: String,
+    #[prost(string, tag = "8")]
+    pub language: String,
 }
 
 /// So many records of the forum follow.

@@ -1,0 +1,99 @@
+// What the widget and the chat cost a browser: `node chat_page.mjs PROGRAMS`. Bytes, layout shift, round trips, and long tasks.
+import { withHubAndBrowser } from '../../sim-tests/e2e/browser/local.mjs';
+
+/** @import { Browser, Page } from '../../sim-tests/e2e/browser/local.mjs' */
+
+const FORUM = 'long';
+const MESSAGES = 5000;
+const WRITERS = 10;
+/** So long that the browser's own work does not count as another round trip. */
+const RTT_MS = 1000;
+
+/** @param {string} hub */
+async function fill(hub) {
+  await Promise.all(Array.from({ length: WRITERS }, async (_, writer) => {
+    for (let number = writer; number < MESSAGES; number += WRITERS) {
+      const message = `Message ${number} with **bold** text and a link, https://example.org/${number} ${'and more words '.repeat(number % 7)}`;
+      const fields = { passcode: FORUM, ses: `writer${writer}`, your_name: `Writer ${writer}`, msg_id: `${number + 1}`, message };
+      const body = new URLSearchParams({ action: 'ssshout', remoteapp: 'true', cs: '21633478', typing: 'off', ...fields });
+      const answer = await fetch(`${hub}/index.php`, { method: 'POST', body });
+      if (!(await answer.text()).includes('"sid"')) {
+        throw new Error(`message ${number} was not stored: ${answer.status}`);
+      }
+    }
+  }));
+}
+
+/**
+ * Performance entries of a type since the page has loaded.
+ * @param {Page} page
+ * @param {string} type
+ * @returns {Promise<{ startTime: number, duration: number, value: number }[]>}
+ */
+const entries = (page, type) => page.evaluate((wanted) => {
+  const observer = new PerformanceObserver(() => {});
+  observer.observe({ type: wanted, buffered: true });
+  return observer.takeRecords().map((entry) => entry.toJSON());
+}, type);
+
+/**
+ * @param {Browser} browser
+ * @param {string} hub
+ */
+async function measureLoading(browser, hub) {
+  const page = await browser.newPage();
+  /** @type {Promise<number>[]} */
+  const sizes = [];
+  page.on('requestfinished', (request) => request.url().endsWith('/host') || sizes.push(request.sizes().then((size) => size.responseBodySize)));
+  const transferred = async () => {
+    const all = await Promise.all(sizes.splice(0));
+    return `${all.reduce((sum, size) => sum + size, 0)} bytes in ${all.length} requests`;
+  };
+  const body = `<!doctype html><link rel="icon" href="data:,"><p>${'Text. '.repeat(500)}</p><script src="embed.js" data-forum="${FORUM}" async></script>`;
+  await page.route('**/*', (route) => (route.request().url().endsWith('/host')
+    ? route.fulfill({ contentType: 'text/html', body })
+    : setTimeout(() => route.continue().catch(() => {}), RTT_MS)));
+  await page.goto(`${hub}/host`, { waitUntil: 'networkidle' });
+  const shift = (await entries(page, 'layout-shift')).reduce((sum, { value }) => sum + value, 0);
+  console.log(`closed widget: ${await transferred()}, layout shift ${shift}`);
+
+  const loaded = page.waitForResponse(/search-secure/).then(() => performance.now());
+  await page.locator('.opener').click();
+  await page.frameLocator('iframe').locator('#messages .message').first().waitFor();
+  const roundTrips = (performance.now() - await loaded) / RTT_MS;
+  console.log(`open chat: ${await transferred()}, first messages ${roundTrips.toFixed(1)} round trips after its page`);
+  await page.close();
+}
+
+/**
+ * @param {Browser} browser
+ * @param {string} hub
+ */
+async function measureScrolling(browser, hub) {
+  const page = await browser.newPage({ viewport: { width: 400, height: 680 } });
+  await page.goto(`${hub}/search-secure.php?uniqueFeedbackId=${FORUM}`);
+  for (let shown = 26; shown < MESSAGES; shown += 500) {
+    await page.locator('#more:not([aria-busy])').dispatchEvent('click');
+    await page.waitForFunction((count) => document.querySelectorAll('#messages > li').length >= count, Math.min(shown + 500, MESSAGES), { polling: 200 });
+  }
+  const start = await page.evaluate(() => performance.now());
+  const { frames, ms } = await page.locator('#scroller').evaluate(async (scroller) => {
+    const begun = performance.now();
+    let count = 0;
+    for (scroller.scrollTop = 0; scroller.scrollTop + scroller.clientHeight < scroller.scrollHeight - 1; count += 1) {
+      scroller.scrollTop += scroller.clientHeight;
+      await new Promise(requestAnimationFrame);
+    }
+    return { frames: count, ms: performance.now() - begun };
+  });
+  const tasks = await entries(page, 'longtask');
+  const summary = (/** @type {typeof tasks} */ some) => `${some.length} tasks above 50 ms${some.length ? `, the longest ${Math.max(...some.map((one) => one.duration))} ms` : ''}`;
+  console.log(`loading ${MESSAGES} messages: ${summary(tasks.filter((task) => task.startTime < start))}`);
+  console.log(`scrolling through them, a screen a frame: ${summary(tasks.filter((task) => task.startTime >= start))}; ${(ms / frames).toFixed(1)} ms a frame`);
+}
+
+await withHubAndBrowser(process.argv[2], async (hub, browser) => {
+  await fill(hub);
+  await measureLoading(browser, hub);
+  await measureScrolling(browser, hub);
+});

@@ -1,0 +1,110 @@
+//! Edits and reactions: reads the message, changes it, and proposes the result against the fingerprint of what was read.
+
+use futures::future::BoxFuture;
+use loop_atomjump::{Reviser, Revision, RevisionError, Session};
+use loop_hub_consensus::log::ProposeError;
+use loop_hub_gateway::{CallError, ClientCall, ForumError, ReviseError};
+use loop_proto::{
+    ids::{ForumId, MessageId},
+    uploads::UploadName,
+    v1::{self, RejectionCode, command::Body},
+};
+use loop_raft_store::machine::{HubState, level};
+use tokio::time::Instant;
+
+use super::{
+    parts::{Calls, decoded},
+    refused::not_agreed,
+};
+use crate::windows::{HubView, Missing};
+
+impl Calls {
+    /// Changes a message. `call` is that of a removal, for its session and forum.
+    pub fn revise(
+        &self,
+        mut call: ClientCall,
+        (id, revision): (MessageId, Revision),
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<(), ReviseError>> {
+        Box::pin(async move {
+            revision.check()?;
+            self.check_room(&call)?;
+            self.log.fresh(deadline).await.map_err(CallError::from)?;
+            if self.log.read(HubState::level) < level::CONVERSATIONS {
+                return Err(CallError::Upgrading.into());
+            }
+            let forum = self.forum_of(&call).ok_or(RevisionError::NotFound)?;
+            let mut asked = decoded(&mut call);
+            asked.set_place(Some(forum), self.log.now());
+            if matches!(revision, Revision::React { .. }) {
+                self.ensure_user(&mut call, deadline).await?;
+            }
+            let is_owner = self.request_in(forum, &call).moderates;
+            let reviser = |session: Session<'_>, view: &HubView<'_>| {
+                Ok::<_, Missing>(Reviser::of(&asked, session, view, is_owner))
+            };
+            let reviser =
+                self.look(&call.request.session_id, call.from, Some(forum), deadline, reviser).await?;
+            let reviser = reviser.ok_or(ReviseError::Forum(ForumError::ShutOut))?;
+            self.revise_until_agreed(&reviser, (forum, id), &revision, deadline).await
+        })
+    }
+
+    /// A reaction names its user, and a session gets one with its first task. This task changes nothing else.
+    async fn ensure_user(&self, call: &mut ClientCall, deadline: Instant) -> Result<(), CallError> {
+        if self.log.read(|state| state.session(&call.request.session_id).is_some()) {
+            return Ok(());
+        }
+        (call.request.query, call.request.form) = Default::default();
+        self.commit(call, &Default::default(), false, deadline).await.map(drop)
+    }
+
+    async fn revise_until_agreed(
+        &self,
+        reviser: &Reviser<'_>,
+        (forum, id): (ForumId, MessageId),
+        revision: &Revision,
+        deadline: Instant,
+    ) -> Result<(), ReviseError> {
+        let uploads: Vec<_> = match revision {
+            Revision::Edit(text) => UploadName::all_in(text).iter().map(|name| name.to_wire()).collect(),
+            Revision::React { .. } => Vec::new(),
+        };
+        let mut unverified = None;
+        while Instant::now() < deadline {
+            let row =
+                self.windows.find_message(forum, id.get(), deadline).await?.ok_or(RevisionError::NotFound)?;
+            let Some(message) = reviser.revise(&row, revision)? else { return Ok(()) };
+            let known =
+                self.log.read(|state| state.known_messages(forum)).ok_or(RevisionError::Unverified)?;
+            let (read, current) =
+                (known.fingerprint(&row), known.with_ids(id.get()..=id.get()).next().copied());
+            if current == Some(read) {
+                let revise = v1::ReviseMessage {
+                    message: Some(message),
+                    fingerprint: read.hash,
+                    uploads: uploads.clone(),
+                };
+                let within = deadline.saturating_duration_since(Instant::now());
+                match self.log.propose(Body::ReviseMessage(Box::new(revise)), within).await {
+                    Ok(()) => return Ok(()),
+                    // Somebody else has changed it first.
+                    Err(ProposeError::Rejected(no)) if no.code() == RejectionCode::NotCaughtUp => {}
+                    Err(error) => return Err(not_revised(&error).into()),
+                }
+            // The log is a moment ahead of the rows, so only the same difference twice is a wrong row.
+            } else if unverified.replace((read, current)) == Some((read, current)) {
+                return Err(RevisionError::Unverified.into());
+            }
+            self.log.fresh(deadline).await.map_err(CallError::from)?;
+        }
+        Err(CallError::Overloaded.into())
+    }
+}
+
+fn not_revised(error: &ProposeError) -> CallError {
+    not_agreed(error, |rejection| match rejection.code() {
+        RejectionCode::Full => CallError::Full("too many messages wait for a peer"),
+        _ => CallError::Overloaded,
+    })
+}

@@ -1,0 +1,24 @@
+//! Lists the modules of the chat page, for `src/assets.rs`.
+
+use std::{env, fmt::Write, fs, path::Path};
+
+#[expect(clippy::disallowed_methods, reason = "cargo speaks to build scripts through the environment")]
+fn main() -> Result<(), Box<dyn std::error::Error>> {
+    println!("cargo::rerun-if-changed=../web/chat");
+    let mut paths = Vec::new();
+    for folder in ["", "core/", "state/", "view/"] {
+        for entry in fs::read_dir(format!("../web/chat/{folder}"))? {
+            paths.push(format!("{folder}{}", entry?.file_name().to_string_lossy()));
+        }
+    }
+    paths.retain(|path| Path::new(path).extension().is_some_and(|extension| extension == "js"));
+    paths.sort();
+    let mut list = String::new();
+    for path in paths {
+        writeln!(
+            list,
+            r#"("{path}", include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../web/chat/{path}"))),"#
+        )?;
+    }
+    Ok(fs::write(Path::new(&env::var("OUT_DIR")?).join("chat_modules.rs"), format!("[{list}]"))?)
+}

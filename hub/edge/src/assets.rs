@@ -1,0 +1,239 @@
+//! The files that are compiled into a hub, ready to be served: linked, compressed, and cached for good under their version.
+
+use std::{collections::BTreeMap, io::Write, sync::LazyLock};
+
+use bytes::Bytes;
+use flate2::{Compression, write::GzEncoder};
+use http::{
+    HeaderMap, HeaderValue,
+    header::{ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, RANGE, VARY},
+    request::Parts,
+};
+use loop_atomjump::Words;
+
+use crate::{
+    answer::{self, Answer},
+    files::{self, File},
+    linker,
+};
+
+/// The modules in `hub/web/chat`, by their paths there; `build.rs` lists them.
+const CHAT_MODULES: &[(&str, &str)] = &include!(concat!(env!("OUT_DIR"), "/chat_modules.rs"));
+const CHAT_SCRIPT: &str = "/front/chat.js";
+const CHAT_STYLE: &str = "/front/chat.css";
+const STYLES: [&str; 4] = [
+    include_str!("../../web/chat/style/page.css"),
+    include_str!("../../web/chat/style/messages.css"),
+    include_str!("../../web/chat/style/composer.css"),
+    include_str!("../../web/chat/style/dialogs.css"),
+];
+/// What the widget says outside its frame.
+const WIDGET_TEXTS: [&str; 5] = ["direction", "chat", "close-chat", "unread", "for-you"];
+
+const FAVICON: &[u8] = include_bytes!("../../web/favicon.svg");
+
+/// Files compiled in: path, content.
+const ASSETS: [(&str, &[u8]); 9] = [
+    ("/front/close.js", include_bytes!("../../web/front/close.js")),
+    ("/front/site.css", include_bytes!("../../web/front/site.css")),
+    ("/front/embed-page.js", include_bytes!("../../web/front/embed-page.js")),
+    ("/embed.d.ts", include_bytes!("../../web/widget/embed.d.ts")),
+    ("/front/realtime.js", include_bytes!("../../web/front/realtime.js")),
+    ("/front/realtime.css", include_bytes!("../../web/front/realtime.css")),
+    ("/front/multi.js", include_bytes!("../../web/front/multi.js")),
+    ("/favicon.svg", FAVICON),
+    ("/favicon.ico", FAVICON),
+];
+
+/// Files that only those hubs have on which browsers pass pictures to one another.
+const ASSIST_ASSETS: [(&str, &[u8]); 26] = [
+    ("/assist/allowance.js", include_bytes!("../../web/assist/allowance.js")),
+    ("/assist/backoff.js", include_bytes!("../../web/assist/backoff.js")),
+    ("/assist/bytes.js", include_bytes!("../../web/assist/bytes.js")),
+    ("/assist/client.js", include_bytes!("../../web/assist/client.js")),
+    ("/assist/conditions.js", include_bytes!("../../web/assist/conditions.js")),
+    ("/assist/crowd.js", include_bytes!("../../web/assist/crowd.js")),
+    ("/assist/films.js", include_bytes!("../../web/assist/films.js")),
+    ("/assist/hash.js", include_bytes!("../../web/assist/hash.js")),
+    ("/assist/link.js", include_bytes!("../../web/assist/link.js")),
+    ("/assist/packing.js", include_bytes!("../../web/assist/packing.js")),
+    ("/assist/peer.js", include_bytes!("../../web/assist/peer.js")),
+    ("/assist/pieces.js", include_bytes!("../../web/assist/pieces.js")),
+    ("/assist/player.html", include_bytes!("../../web/assist/player.html")),
+    ("/assist/player.js", include_bytes!("../../web/assist/player.js")),
+    ("/assist/protobuf.js", include_bytes!("../../web/assist/protobuf.js")),
+    ("/assist/shares.js", include_bytes!("../../web/assist/shares.js")),
+    ("/assist/signalling.js", include_bytes!("../../web/assist/signalling.js")),
+    ("/assist/slices.js", include_bytes!("../../web/assist/slices.js")),
+    ("/assist/sources.js", include_bytes!("../../web/assist/sources.js")),
+    ("/assist/store.js", include_bytes!("../../web/assist/store.js")),
+    ("/assist/tally.js", include_bytes!("../../web/assist/tally.js")),
+    ("/assist/tasks.js", include_bytes!("../../web/assist/tasks.js")),
+    ("/assist/words.js", include_bytes!("../../web/assist/words.js")),
+    ("/assist/work.js", include_bytes!("../../web/assist/work.js")),
+    ("/assist/worker.js", include_bytes!("../../web/assist/worker.js")),
+    ("/assist/workers.js", include_bytes!("../../web/assist/workers.js")),
+];
+
+type Assets = BTreeMap<&'static str, Asset>;
+
+static USUAL: LazyLock<Assets> = LazyLock::new(|| {
+    let made = [
+        (CHAT_SCRIPT, linker::link(CHAT_MODULES, &["main.js"])),
+        (CHAT_STYLE, linker::strip(&STYLES.concat())),
+        ("/embed.js", widget()),
+    ];
+    let made = made.into_iter().map(|(path, text)| (path, text.into()));
+    prepare(made.chain(ASSETS.map(|(path, body)| (path, Bytes::from_static(body)))))
+});
+
+static ASSISTED: LazyLock<Assets> = LazyLock::new(|| {
+    let chat = (CHAT_SCRIPT, linker::link(CHAT_MODULES, &["sharing.js", "main.js"]).into());
+    prepare(ASSIST_ASSETS.map(|(path, body)| (path, Bytes::from_static(body))).into_iter().chain([chat]))
+});
+
+/// One of these files.
+pub struct Asset {
+    plain: File,
+    gzip: File,
+}
+
+impl Asset {
+    /// The answer to a GET or HEAD of it.
+    pub fn answer(&self, request: &Parts) -> Answer {
+        let is_gzip = accepts_gzip(&request.headers) && !request.headers.contains_key(RANGE);
+        let mut answer = if is_gzip { &self.gzip } else { &self.plain }.answer(&request.headers);
+        let headers = answer.headers_mut();
+        headers.insert(VARY, HeaderValue::from_static("accept-encoding"));
+        headers.extend(is_gzip.then_some((CONTENT_ENCODING, HeaderValue::from_static("gzip"))));
+        if let Some(version) = request.uri.query().and_then(|query| query.strip_prefix("v=")) {
+            // During an upgrade, a balancer may send the request to another hub than the page came from.
+            let kept =
+                if version == self.version() { "public, max-age=31536000, immutable" } else { "no-store" };
+            headers.insert(CACHE_CONTROL, HeaderValue::from_static(kept));
+        }
+        answer::allow_isolated_embedders(headers);
+        answer
+    }
+
+    /// A hash of its content.
+    fn version(&self) -> &str {
+        self.plain.etag.to_str().unwrap_or_default().trim_matches('"')
+    }
+}
+
+/// The file at a path. `assists`: browsers pass pictures to one another.
+pub fn find(path: &str, assists: bool) -> Option<&'static Asset> {
+    assists.then(|| ASSISTED.get(path)).flatten().or_else(|| USUAL.get(path))
+}
+
+/// Adds their versions to the addresses of the chat page's script and style. Values in the page have their quotes escaped.
+pub fn link_versions(mut page: loop_atomjump::Answer, assists: bool) -> loop_atomjump::Answer {
+    let mut text = String::from_utf8_lossy(&page.body).into_owned();
+    for path in [CHAT_SCRIPT, CHAT_STYLE] {
+        let (relative, version) = (&path[1..], find(path, assists).map_or("", Asset::version));
+        text = text.replacen(&format!("=\"{relative}\""), &format!("=\"{relative}?v={version}\""), 1);
+    }
+    page.body = text.into_bytes();
+    page
+}
+
+/// The widget, with its texts in every language.
+fn widget() -> String {
+    let of =
+        |words: &Words| format!("{}:{:?}", words.code(), WIDGET_TEXTS.map(|name| words.say(name)).join("|"));
+    let texts = Words::all().iter().map(of).collect::<Vec<_>>().join(",");
+    let modules = [
+        ("main.js", include_str!("../../web/widget/main.js")),
+        ("chat.js", include_str!("../../web/widget/chat.js")),
+        ("badge.js", include_str!("../../web/widget/badge.js")),
+        ("view.js", include_str!("../../web/widget/view.js")),
+    ];
+    format!(
+        "(()=>{{'use strict';\n{}}})();\n",
+        linker::link(&modules, &["main.js"]).replacen("{ en: 'TEXTS' }", &format!("{{{texts}}}"), 1)
+    )
+}
+
+fn prepare(files: impl Iterator<Item = (&'static str, Bytes)>) -> Assets {
+    let prepared = |(path, body): (&'static str, Bytes)| {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
+        let gzip: Bytes =
+            encoder.write_all(&body).and_then(|()| encoder.finish()).expect("it writes to memory").into();
+        let plain = asset(path, body);
+        (path, Asset { gzip: File { etag: files::etag_of(&gzip), body: gzip, ..plain.clone() }, plain })
+    };
+    files.map(prepared).collect()
+}
+
+fn accepts_gzip(request: &HeaderMap) -> bool {
+    let codings = request.get(ACCEPT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    codings.split(',').any(|coding| {
+        let (name, weight) = coding.split_once(";").unwrap_or((coding, "q=1"));
+        name.trim() == "gzip"
+            && weight.trim().strip_prefix("q=").and_then(|weight| weight.parse().ok()) > Some(0.0)
+    })
+}
+
+/// A file of our own. A drawing may be asked for by the name of another kind, such as `/favicon.ico`: browsers go by the type.
+pub fn asset(path: &str, body: Bytes) -> File {
+    let path = if body.starts_with(b"<svg") { "/drawing.svg" } else { path };
+    File {
+        content_type: files::type_of(path),
+        etag: files::etag_of(&body),
+        body,
+        last_modified: None,
+        cache_control: HeaderValue::from_static("public, max-age=60"),
+        inert: false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn get(uri: &str, encoding: &str) -> HeaderMap {
+        let (request, ()) =
+            http::Request::get(uri).header(ACCEPT_ENCODING, encoding).body(()).unwrap().into_parts();
+        find(request.uri.path(), false).unwrap().answer(&request).headers().clone()
+    }
+
+    #[test]
+    fn every_module_that_another_one_loads_is_served() {
+        for (name, body) in ASSIST_ASSETS {
+            let text = std::str::from_utf8(body).unwrap();
+            for module in text.split('\'').filter(|quoted| quoted.ends_with(".js")) {
+                let path = format!("/assist/{}", module.trim_start_matches("./"));
+                assert!(ASSIST_ASSETS.iter().any(|(served, _)| *served == path), "{name} loads {module}");
+            }
+        }
+    }
+
+    #[test]
+    fn only_the_current_version_is_cached_for_good() {
+        let version = find(CHAT_SCRIPT, false).unwrap().version();
+        assert!(
+            get(&format!("{CHAT_SCRIPT}?v={version}"), "")[CACHE_CONTROL]
+                .to_str()
+                .unwrap()
+                .ends_with("immutable")
+        );
+        assert_eq!(get(&format!("{CHAT_SCRIPT}?v=other"), "")[CACHE_CONTROL], "no-store");
+        assert_ne!(find(CHAT_SCRIPT, true).unwrap().version(), version);
+    }
+
+    #[test]
+    fn gzip_goes_only_to_clients_that_accept_it() {
+        for (accepted, is_gzip) in
+            [("gzip, br", true), ("br, gzip;q=0.5", true), ("gzip;q=0", false), ("", false)]
+        {
+            assert_eq!(get("/embed.js", accepted).contains_key(CONTENT_ENCODING), is_gzip, "{accepted}");
+        }
+    }
+
+    #[test]
+    fn closed_widget_fits_its_budget() {
+        let bytes = find("/embed.js", false).unwrap().gzip.body.len();
+        assert!(bytes <= 5000, "{bytes}");
+    }
+}

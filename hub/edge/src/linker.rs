@@ -1,0 +1,130 @@
+//! Joins ES modules into one script, so that a page loads in one round trip and `cargo` alone builds a hub.
+//!
+//! It knows two forms: `import { a, b } from './x.js';` and `export` before a `const`, `function` or `class`, both at the start of a
+//! line. Each module keeps a scope of its own. The sources are ours, so anything else is a panic that the first test shows.
+
+use std::fmt::Write;
+
+/// The `entries` and all that they import, each module behind its imports.
+pub fn link(modules: &[(&str, &str)], entries: &[&str]) -> String {
+    let mut linker = Linker { modules, linked: Vec::new(), importers: Vec::new(), script: String::new() };
+    for entry in entries {
+        linker.add(entry);
+    }
+    linker.script
+}
+
+/// Drops indentation, empty lines, and comments that have their lines to themselves.
+pub fn strip(source: &str) -> String {
+    let (mut stripped, mut is_in_comment) = (String::new(), false);
+    for line in source.lines().map(str::trim) {
+        let opens = line.starts_with("/*") && line.find("*/").is_none_or(|end| end + 2 == line.len());
+        if is_in_comment || opens {
+            is_in_comment = !line.ends_with("*/");
+        } else if !line.is_empty() && !line.starts_with("//") {
+            stripped.extend([line, "\n"]);
+        }
+    }
+    stripped
+}
+
+struct Linker<'a> {
+    modules: &'a [(&'a str, &'a str)],
+    /// The paths of the modules in `script`; a module's constant is named after its position here.
+    linked: Vec<String>,
+    importers: Vec<String>,
+    script: String,
+}
+
+impl Linker<'_> {
+    /// Returns the module's number.
+    fn add(&mut self, path: &str) -> usize {
+        if let Some(number) = self.linked.iter().position(|linked| linked == path) {
+            return number;
+        }
+        assert!(
+            !self.importers.iter().any(|importer| importer == path),
+            "{path} imports itself: {:?}",
+            self.importers
+        );
+        let found = self.modules.iter().find(|(name, _)| *name == path);
+        let (_, source) = found
+            .unwrap_or_else(|| panic!("{:?} imports {path}, which does not exist", self.importers.last()));
+        self.importers.push(path.to_owned());
+        let (mut body, mut exports) = (String::new(), Vec::new());
+        // Writing to a string cannot fail.
+        for line in strip(source).lines() {
+            if let Some(import) = line.strip_prefix("import ") {
+                let parts = import.strip_suffix("';").and_then(|import| import.split_once(" from '"));
+                let (names, from) =
+                    parts.filter(|(names, _)| names.starts_with('{') && !names.contains(" as ")).expect(line);
+                let _ = writeln!(body, "const {names} = module{};", self.add(&resolve(path, from)));
+            } else if let Some(declaration) = line.strip_prefix("export ") {
+                exports.push(declared_name(declaration).expect(line).to_owned());
+                let _ = writeln!(body, "{declaration}");
+            } else {
+                let _ = writeln!(body, "{line}");
+            }
+        }
+        let number = self.linked.len();
+        self.linked.extend(self.importers.pop());
+        let _ = writeln!(
+            self.script,
+            "const module{number} = (() => {{\n{body}return {{ {} }};\n}})();",
+            exports.join(", ")
+        );
+        number
+    }
+}
+
+/// `let` is not among the keywords, because importers would not see a later value.
+fn declared_name(declaration: &str) -> Option<&str> {
+    let keywords = ["const ", "function ", "async function ", "class "];
+    let rest = keywords.into_iter().find_map(|keyword| declaration.strip_prefix(keyword))?;
+    rest.split(|c: char| !c.is_alphanumeric() && c != '_').next().filter(|name| !name.is_empty())
+}
+
+fn resolve(importer: &str, relative: &str) -> String {
+    let mut path: Vec<&str> = importer.split('/').collect();
+    path.pop();
+    for part in relative.split('/') {
+        match part {
+            "." => {}
+            ".." => drop(path.pop()),
+            name => path.push(name),
+        }
+    }
+    path.join("/")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_module_is_linked_once_behind_its_imports() {
+        let modules = [
+            ("main.js", "import { a } from './x/a.js';\nimport { B } from './b.js';\na(B);"),
+            ("x/a.js", "// Why.\nimport { B } from '../b.js';\n\n/**\n * What.\n */\nexport function a() {}"),
+            ("b.js", "export class B {}"),
+        ];
+        let expected = "const module0 = (() => {\nclass B {}\nreturn { B };\n})();\n\
+            const module1 = (() => {\nconst { B } = module0;\nfunction a() {}\nreturn { a };\n})();\n\
+            const module2 = (() => {\nconst { a } = module1;\nconst { B } = module0;\na(B);\nreturn {  };\n})();\n";
+        assert_eq!(link(&modules, &["main.js"]), expected);
+    }
+
+    #[test]
+    fn code_behind_a_comment_stays() {
+        assert_eq!(
+            strip("  /** @type {A} */ (a).b();\n  /* c */\n* { d }"),
+            "/** @type {A} */ (a).b();\n* { d }\n"
+        );
+    }
+
+    #[test]
+    #[should_panic(expected = "imports itself")]
+    fn cycle_is_refused() {
+        link(&[("a.js", "import { b } from './b.js';"), ("b.js", "import { a } from './a.js';")], &["a.js"]);
+    }
+}

@@ -1,0 +1,60 @@
+// Starts the chat page. `core` is pure, `state` talks to the hub and to storage, and `view` shows the state; each imports only what precedes it here.
+
+import { account } from './state/account.js';
+import { connection } from './state/connection.js';
+import { failover } from './state/failover.js';
+import { feed } from './state/feed.js';
+import { connectWidget } from './state/host.js';
+import { outbox } from './state/outbox.js';
+import { page } from './state/page.js';
+import { stream } from './state/stream.js';
+import { typing } from './state/typing.js';
+import { unread } from './state/unread.js';
+import { startActions } from './view/actions.js';
+import { attachments } from './view/attachments.js';
+import { composer } from './view/composer.js';
+import { startFrame } from './view/frame.js';
+import { startPanels } from './view/panels.js';
+import { drawPending } from './view/pending.js';
+import { startSearch } from './view/search.js';
+import { startSettings } from './view/settings.js';
+
+async function start() {
+  startFrame();
+  if (page.options.has('widget')) {
+    connectWidget();
+  }
+  const brought = await failover.arrive();
+  account.restore();
+  unread.reload();
+  composer.start(brought?.draft);
+  attachments.unpack(brought?.pictures ?? []);
+  outbox.start(brought?.waiting ?? []);
+  drawPending();
+  startActions();
+  startPanels();
+  startSearch();
+  startSettings();
+  account.refresh();
+
+  connection.failed.on(() => failover.consider(async () => ({ pictures: await attachments.pack(), draft: composer.draft(), waiting: outbox.pack() })));
+  // A page that has loaded while the forum's peers were away does not know yet whether it has a password.
+  connection.restored.on(() => account.standing || account.refresh());
+  feed.emptied.on(account.refresh);
+  // A first message makes the visitor a user, and perhaps the owner of a new forum.
+  let hasWritten = false;
+  outbox.confirmed.on(() => {
+    if (!hasWritten || !account.user) {
+      account.refresh();
+    }
+    hasWritten = true;
+  });
+  window.addEventListener('pagehide', () => {
+    stream.close();
+    composer.save();
+    outbox.leave();
+    typing.leave();
+  });
+}
+
+start();

@@ -1,0 +1,166 @@
+// Loads pictures, films and pages of a search from other readers of the forum, where that is sooner than from the hub.
+//
+// Only hubs that introduce browsers link it into the page. In forums that do not want it, and browsers that cannot, all comes from the hub.
+
+import { get, listOptions, received, session } from './state/api.js';
+import { page, withoutFolder } from './state/page.js';
+import { store } from './state/storage.js';
+import { byId, h } from './view/dom.js';
+import { media, playerClass, playerIn } from './view/media.js';
+
+/** @typedef {import('./view/media.js').Resource} Resource */
+
+/** What is so far from the view is loaded. */
+const NEAR = '800px';
+/** Pictures that a hub names in one answer. */
+const NAMED_MAX = 32;
+/** Pictures whose hashes the page remembers; the hub names others again. */
+const REMEMBERED = 1000;
+/** `client.js` and all that it imports, so that browsers fetch them at once. */
+const MODULES = [
+  'allowance', 'backoff', 'bytes', 'client', 'conditions', 'crowd', 'hash', 'link', 'packing', 'peer', 'protobuf', 'shares', 'signalling',
+  'slices', 'sources', 'store', 'tally', 'tasks', 'words', 'work', 'workers',
+];
+
+const fromHub = { ...media };
+/** @type {WeakMap<Element, Resource & { url: string }>} */
+const resources = new WeakMap();
+/** @type {Map<string, Resource>} By path, the latest last. */
+const named = new Map();
+/** @type {{ image: HTMLImageElement, url: URL }[]} */
+const unnamed = [];
+/** @type {Promise<any> | undefined} It has no types, and is `null` if it cannot start. */
+let client;
+/** @type {Promise<any> | undefined} */
+let films;
+
+function address() {
+  const url = new URL(`assist?${new URLSearchParams({ passcode: page.forum, sessionId: session() })}`, window.location.href);
+  return url.href.replace('http', 'ws');
+}
+
+async function connect() {
+  document.head.append(...MODULES.map((name) => h('link', { rel: 'modulepreload', href: `assist/${name}.js` })));
+  const [{ Client }, { hashOf, randomName }] = await Promise.all([import('../assist/client.js'), import('../assist/hash.js')]);
+  // Pages of one browser are one device. In another forum it is another, so that nobody is followed from one to the next.
+  const secret = store.get('device') || randomName();
+  store.set('device', secret);
+  return new Client(address, await hashOf(new TextEncoder().encode(`${secret} ${page.forum}`)));
+}
+
+/** Only once there is something to load: a forum may have no picture. */
+const started = () => (client ??= connect().catch(() => null));
+
+/** @param {HTMLImageElement} image */
+async function load(image) {
+  const [resource, sharing] = [resources.get(image), await started()];
+  if (!sharing) {
+    fromHub.showPicture(image, new URL(resource?.url ?? ''));
+    return;
+  }
+  try {
+    const url = URL.createObjectURL(new Blob([await sharing.get(resource)], { type: 'image/jpeg' }));
+    ['load', 'error'].forEach((type) => image.addEventListener(type, () => URL.revokeObjectURL(url), { once: true }));
+    image.src = url;
+  } catch {
+    image.dispatchEvent(new Event('error'));
+  }
+}
+
+/** @type {IntersectionObserverCallback} */
+function approach(entries, observer) {
+  for (const { target, isIntersecting } of entries) {
+    if (isIntersecting) {
+      observer.unobserve(target);
+      load(/** @type {HTMLImageElement} */ (target));
+    } else {
+      started().then((sharing) => sharing?.prepare(resources.get(target)));
+    }
+  }
+}
+
+/**
+ * As hubs know it: decoded, and without the prefix that AtomJump's own server has.
+ * @param {URL} url
+ */
+function pathOf({ pathname }) {
+  const path = withoutFolder(pathname).replace(/^\/api(?=\/)/, '');
+  try {
+    return decodeURIComponent(path);
+  } catch {
+    return path;
+  }
+}
+
+/** @param {Record<string, Resource> | undefined} hashes */
+function remember(hashes = {}) {
+  for (const [path, resource] of Object.entries(hashes)) {
+    named.delete(path);
+    named.set(path, resource);
+  }
+  [...named.keys()].slice(0, -REMEMBERED).forEach((path) => named.delete(path));
+}
+
+/** @param {string[]} paths */
+const namesOf = async (paths) => (await get('assist/names', [['paths', paths.join(',')]])).value ?? {};
+
+/** @param {{ root: Element, observer: IntersectionObserver }[]} views */
+async function nameWaiting(views) {
+  const asked = unnamed.splice(0, NAMED_MAX);
+  if (unnamed.length) {
+    setTimeout(nameWaiting, 0, views);
+  }
+  const paths = new Set(asked.map(({ url }) => pathOf(url)).filter((path) => !named.has(path)));
+  remember(paths.size ? await namesOf([...paths]) : {});
+  for (const { image, url } of asked) {
+    const resource = named.get(pathOf(url));
+    if (resource) {
+      resources.set(image, { ...resource, url: url.href });
+      (views.find(({ root }) => root.contains(image)) ?? views[0]).observer.observe(image);
+    } else {
+      fromHub.showPicture(image, url);
+    }
+  }
+}
+
+/**
+ * What people have said leaves nothing on the disk of whoever has searched for it.
+ * @param {import('./state/api.js').Fields} fields
+ * @param {Resource} known
+ */
+const pageOf = (fields, known) => ({ ...known, url: new URL(`search?${new URLSearchParams(fields)}`, window.location.href).href, isBrief: true });
+
+function install() {
+  const views = ['scroller', 'search'].map(byId).map((root) => ({ root, observer: new IntersectionObserver(approach, { root, rootMargin: NEAR }) }));
+  listOptions.set('img_hash', '1');
+  received.on((value) => remember(value?.img_hash));
+
+  media.showPicture = (image, url) => {
+    started();
+    if (unnamed.push({ image, url }) === 1) {
+      setTimeout(nameWaiting, 0, views);
+    }
+  };
+  media.search = async (fields, known) => {
+    const bytes = known && await (await started())?.get(pageOf(fields, known)).catch(() => null);
+    if (!bytes) {
+      // Somebody may have written or deleted something since, and then it is another page.
+      return fromHub.search(fields);
+    }
+    const value = JSON.parse(new TextDecoder().decode(bytes));
+    remember(value.img_hash);
+    return { status: 200, value, sentence: '', waitSeconds: 0 };
+  };
+  media.expectSearch = async (fields, known) => (await started())?.expect(pageOf(fields, known));
+  media.player = (url) => {
+    const frame = h('iframe', { className: playerClass(url), title: url.pathname.split('/').pop(), allowFullscreen: true, loading: 'lazy' });
+    films ??= Promise.all([import('../assist/films.js'), started()]).then(([{ Films }, sharing]) => new Films(sharing, { pathOf, namesOf }));
+    films.then((all) => all.show(frame, (/** @type {Document} */ owner) => playerIn(owner, url)), () => frame.replaceWith(fromHub.player(url)));
+    return frame;
+  };
+}
+
+// Without an encrypted page, browsers compute no hashes.
+if (page.isAssisted && window.isSecureContext && window.RTCPeerConnection) {
+  install();
+}

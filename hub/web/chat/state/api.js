@@ -1,0 +1,121 @@
+// Requests to the hub that served this page, and the session in which they are made.
+
+import { Signal } from '../core/signal.js';
+import { field, page, text } from './page.js';
+import { store } from './storage.js';
+
+/**
+ * @typedef {[string, string][]} Fields
+ * @typedef {object} Answer
+ * @property {number} status 0: there was none.
+ * @property {any} value Its JSON, or `null`.
+ * @property {string} sentence What the hub says of a refusal.
+ * @property {number} waitSeconds When it wants to be asked again.
+ */
+
+/** A hub answers a write within half of this. */
+const TIMEOUT_MS = 20_000;
+const COOKIE_SECONDS = 3 * 365 * 86_400;
+const SESSION = /^[A-Za-z0-9,-]{1,32}$/;
+
+/** Parameters for every request that is answered with a list. They are in the address, so a resent form stays as it was. */
+export const listOptions = new URLSearchParams({ dated: '1' });
+/** @type {Signal<any>} The JSON of each answer and event. */
+export const received = new Signal();
+
+/**
+ * For the page's next load; the hub reads it.
+ * @param {string} name
+ * @param {string} value
+ */
+export function setCookie(name, value) {
+  document.cookie = `${name}=${encodeURIComponent(value)}; path=/; max-age=${COOKIE_SECONDS}`;
+}
+
+export const session = () => field('ses').value;
+
+/** @param {string | null} id */
+export function setSession(id) {
+  if (id && SESSION.test(id) && (id !== session() || id !== store.get('session'))) {
+    field('ses').value = id;
+    setCookie('ses', id);
+    store.set('session', id);
+  }
+}
+
+/**
+ * What each request about oneself or the forum says.
+ * @returns {Fields}
+ */
+export const identity = () => [['passcode', page.forum], ['ses', session()]];
+
+/** @param {string} body */
+function valueOf(body) {
+  try {
+    // AtomJump's envelope, without a callback's name.
+    return JSON.parse(body.replace(/^\((.*)\)$/s, '$1'));
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * Never rejects.
+ * @param {string} url
+ * @param {RequestInit} [options]
+ * @returns {Promise<Answer>}
+ */
+async function request(url, options) {
+  try {
+    const response = await fetch(url, { cache: 'no-store', signal: AbortSignal.timeout?.(TIMEOUT_MS), ...options });
+    // Whoever gives a password goes on under a new id.
+    setSession(response.headers.get('loop-session'));
+    const body = (await response.text()).trim();
+    const value = response.ok ? valueOf(body) : null;
+    received.emit(value);
+    return {
+      // A page in place of JSON comes from a network that wants a login.
+      status: response.ok && body && value === null ? 0 : response.status,
+      value,
+      sentence: !response.ok && response.headers.get('content-type')?.startsWith('text/plain') ? body.slice(0, 300) : '',
+      waitSeconds: Number(response.headers.get('retry-after')) || 0,
+    };
+  } catch {
+    return { status: 0, value: null, sentence: '', waitSeconds: 0 };
+  }
+}
+
+/**
+ * @param {string} path
+ * @param {Fields} fields
+ */
+export const get = (path, fields) => request(`${path}?${new URLSearchParams(fields)}`);
+
+/**
+ * @param {string} path
+ * @param {Fields} fields
+ * @param {RequestInit} [options]
+ */
+export const post = (path, fields, options) => request(path, { method: 'POST', body: new URLSearchParams(fields), ...options });
+
+/**
+ * The name of the text for an answer that served nothing. The hub's own sentences are in English only.
+ * @param {Pick<Answer, 'sentence'>} answer
+ */
+export const outageOf = (answer) => (/no peer that holds|when a peer returns/.test(answer.sentence) ? 'deserted' : 'unserved');
+
+/**
+ * What to tell somebody whose request has failed.
+ * @param {Omit<Answer, 'value'>} answer
+ */
+export function refusalOf(answer) {
+  if (answer.status === 429) {
+    return text('too-many-tries', answer.waitSeconds || 10);
+  }
+  return outageOf(answer) === 'deserted' ? text('deserted') : answer.sentence || text(answer.status ? 'unserved' : 'offline');
+}
+
+// In other sites' pages many browsers keep no cookies, so the stored session is the same person there.
+setSession(/(?:^|; )ses=([^;]+)/.exec(document.cookie)?.[1] || store.get('session') || session());
+// Another page of this browser has logged in.
+window.addEventListener('storage', () => setSession(store.get('session')));

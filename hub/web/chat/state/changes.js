@@ -1,0 +1,64 @@
+// Edits, reactions and deletions. Each can be repeated without harm, so it is tried again while the hub is busy or away.
+
+import { isRetryable, nextPause } from '../core/retry.js';
+import { withCrLf } from '../core/text.js';
+import { account } from './account.js';
+import { identity, post, refusalOf } from './api.js';
+import { connection } from './connection.js';
+import { feed } from './feed.js';
+
+/** @typedef {import('../core/timeline.js').Message} Message */
+
+const ATTEMPTS_MAX = 4;
+
+/** The last change of each message, which the next one waits for: else a reaction and its removal could swap. */
+const queues = /** @type {Map<number, Promise<string>>} */ (new Map());
+
+/**
+ * @param {string} path
+ * @param {Message} message
+ * @param {import('./api.js').Fields} fields
+ */
+async function attempt(path, message, fields) {
+  for (let attempts = 1, pauseMs = 0; ; attempts += 1) {
+    const answer = await post(path, [['mid', String(message.id)], ...fields, ...identity()]);
+    connection.note(answer);
+    if (answer.status === 200) {
+      // A first reaction makes the visitor a user.
+      await Promise.all([feed.refresh(message, 1), account.user || account.refresh()]);
+      return '';
+    }
+    if (!isRetryable(answer.status) || (attempts >= ATTEMPTS_MAX && answer.status !== 429)) {
+      return refusalOf(answer);
+    }
+    pauseMs = nextPause(pauseMs, answer.waitSeconds);
+    await new Promise((resolve) => { setTimeout(resolve, pauseMs); });
+  }
+}
+
+/**
+ * Resolves with an error's text, or an empty one.
+ * @param {Parameters<typeof attempt>} change
+ */
+function enqueue(...change) {
+  const { id } = change[1];
+  const done = (queues.get(id) ?? Promise.resolve('')).then(() => attempt(...change));
+  queues.set(id, done);
+  return done.finally(() => queues.get(id) === done && queues.delete(id));
+}
+
+/**
+ * @param {Message} message
+ * @param {string} words
+ */
+export const edit = (message, words) => enqueue('revise', message, [['message', withCrLf(words)]]);
+
+/**
+ * @param {Message} message
+ * @param {string} emoji
+ * @param {boolean} isOn
+ */
+export const react = (message, emoji, isOn) => enqueue('revise', message, [['emoji', emoji], ['remove', isOn ? '' : '1']]);
+
+/** @param {Message} message */
+export const remove = (message) => enqueue('de.php', message, []);

@@ -1,0 +1,37 @@
+// Keeps what is being written. Each page has its own draft, so that no page overwrites or removes another's.
+
+import { forumStore, uniqueNumber } from './storage.js';
+
+/**
+ * @typedef {object} Draft Earlier pages have stored the first three fields, under the name `draft`.
+ * @property {string} text
+ * @property {{ address: string, name: string } | null} whisperTo
+ * @property {string[]} pictures Their addresses.
+ * @property {{ id: number, name: string, excerpt: string } | null} [replyTo]
+ * @property {number} [savedAt]
+ */
+
+let name = 'draft';
+/** What was stored under that name when this page last looked. */
+let seen = 'null';
+
+/**
+ * The draft that was saved last, which this page goes on with.
+ * @returns {Draft | null}
+ */
+export function loadDraft() {
+  const age = (/** @type {string} */ key) => -(forumStore.get(key)?.savedAt ?? 0);
+  name = forumStore.names(/^draft(\/\d+)?$/).sort((one, other) => age(one) - age(other))[0] ?? name;
+  const draft = forumStore.get(name);
+  seen = JSON.stringify({ ...draft, savedAt: 0 });
+  return draft;
+}
+
+/** @param {Draft | null} draft */
+export function saveDraft(draft) {
+  if (JSON.stringify({ ...forumStore.get(name), savedAt: 0 }) !== seen) {
+    name = `draft/${uniqueNumber()}`;
+  }
+  forumStore.set(name, draft && { ...draft, savedAt: Date.now() });
+  seen = JSON.stringify({ ...draft, savedAt: 0 });
+}

@@ -1,0 +1,121 @@
+// When the hub that served this page is gone, opens the same page on another one, with all that was not sent yet.
+//
+// Storage belongs to one address, so that travels behind the `#`, which no server sees. It is taken only from the page of a known hub:
+// a link in somebody's mail must not write in one's name.
+
+import { get, session, setSession } from './api.js';
+import { connection } from './connection.js';
+import { feed } from './feed.js';
+import { withoutFolder } from './page.js';
+import { forumStore, store } from './storage.js';
+
+/**
+ * @typedef {object} Unsent
+ * @property {import('./drafts.js').Draft | null} draft
+ * @property {import('../core/retry.js').Pending[]} waiting
+ * @property {string[]} [pictures] Those that no hub has yet, as data URLs.
+ */
+
+/** A hub that is restarted is back by then. */
+const LEAVE_AFTER_MS = 8000;
+const REACHED_WITHIN_MS = 4000;
+const MARK = '#goes-on=';
+
+let isLooking = false;
+/** Since any hub has answered. */
+let moves = 0;
+
+/**
+ * The page's policy lets it load pictures from elsewhere, and nothing more.
+ * @param {string} hub
+ * @returns {Promise<boolean>}
+ */
+function isReached(hub) {
+  return new Promise((resolve) => {
+    setTimeout(resolve, REACHED_WITHIN_MS, false);
+    const onload = () => resolve(true);
+    Object.assign(new Image(), { onload, onerror: () => resolve(false), referrerPolicy: 'no-referrer', src: `${hub}/favicon.svg?at=${Date.now()}` });
+  });
+}
+
+/** It may have been the visitor's line that was gone, and not the hub. */
+async function isBack() {
+  await Promise.race([feed.read(), new Promise((resolve) => { setTimeout(resolve, REACHED_WITHIN_MS); })]);
+  return connection.state === 'connected';
+}
+
+/** @returns {Promise<string[]>} */
+async function learnHubs() {
+  const { value } = await get('hubs.json', []);
+  const listed = Array.isArray(value) ? value : failover.hubs;
+  // A page that came encrypted shows nothing that does not.
+  failover.hubs = listed.filter((hub, at) => at === 0 || window.location.protocol === 'http:' || hub.startsWith('https:'));
+  return listed;
+}
+
+export const failover = {
+  /** @type {string[]} Their addresses, this one's first. */
+  hubs: [],
+
+  /**
+   * Moves if the trouble has lasted, and another hub is there.
+   * @param {() => Promise<Unsent>} pack
+   */
+  async consider(pack) {
+    // Where all hubs are in the same trouble, the page does not wander for ever at the same pace.
+    if (isLooking || connection.troubleMs() < LEAVE_AFTER_MS * 2 ** Math.min(moves, 5)) {
+      return;
+    }
+    isLooking = true;
+    // Not all pages of a lost hub to the same one.
+    for (const hub of failover.hubs.slice(1).sort(() => Math.random() - 0.5)) {
+      if (await isReached(hub)) {
+        if (await isBack()) {
+          break;
+        }
+        connection.set('moving');
+        const [read, readPlace] = [forumStore.get('read'), forumStore.get('read-place')];
+        const state = { ...await pack(), session: session(), name: store.get('name'), read, readPlace, moves: moves + 1 };
+        const { pathname, search } = window.location;
+        window.location.replace(hub + withoutFolder(pathname) + search + MARK + encodeURIComponent(JSON.stringify(state)));
+        return;
+      }
+    }
+    isLooking = false;
+  },
+
+  /**
+   * What the page before this one has brought along, if there was one.
+   * @returns {Promise<Unsent | null>}
+   */
+  async arrive() {
+    const { hash, pathname, search } = window.location;
+    const listed = learnHubs();
+    if (!hash.startsWith(MARK)) {
+      return null;
+    }
+    window.history.replaceState(null, '', pathname + search);
+    try {
+      const state = JSON.parse(decodeURIComponent(hash.slice(MARK.length)));
+      if (!(await listed).some((hub) => new URL(hub).origin === new URL(document.referrer).origin)) {
+        return null;
+      }
+      moves = state.moves;
+      setSession(state.session);
+      store.set('name', state.name);
+      forumStore.set('read', state.read ?? null);
+      forumStore.set('read-place', state.readPlace ?? null);
+      return state;
+    } catch {
+      // The address was cut on its way, or no page has sent it.
+      return null;
+    }
+  },
+};
+
+connection.restored.on(() => {
+  if (moves || feed.isLoaded || !failover.hubs.length) {
+    learnHubs();
+  }
+  moves = 0;
+});

@@ -1,0 +1,43 @@
+// Tells the widget around this page what its badge and its events need.
+
+import { format, plainText } from '../core/format.js';
+import { displayName } from '../core/people.js';
+import { account } from './account.js';
+import { session } from './api.js';
+import { failover } from './failover.js';
+import { feed } from './feed.js';
+import { page, tellParent, text } from './page.js';
+import { unread } from './unread.js';
+
+let told = '';
+let identified = '';
+
+function tellUnread() {
+  if (feed.isLoaded && identified !== session()) {
+    identified = session();
+    unread.identify();
+  }
+  const { marker, reader } = unread;
+  const news = { unread: { count: unread.count(), isForYou: unread.messages.some(account.isAddressed) }, marker, reader, hubs: failover.hubs };
+  if (JSON.stringify(news) !== told) {
+    told = JSON.stringify(news);
+    tellParent(news);
+  }
+}
+
+/**
+ * Any site can frame any forum, so it is told only the texts that everybody can read.
+ * @param {import('../core/timeline.js').Message} message
+ */
+function tellMessage(message) {
+  const isPublic = !message.isPrivate && account.standing?.protected === false;
+  const author = message.author ? displayName(message.author, text('nobody')) : '';
+  const content = isPublic ? { author, text: plainText(format(message.tokens), text('picture')) } : {};
+  tellParent({ message: { id: message.id, isOwn: account.wrote(message), isPrivate: message.isPrivate, ...content } });
+}
+
+export function connectWidget() {
+  unread.changed.on(tellUnread);
+  feed.changed.on((arrived) => arrived.forEach(tellMessage));
+  tellParent({ ready: page.forum });
+}

@@ -1,0 +1,161 @@
+// Messages on their way. Each is stored until a hub has confirmed it, and is sent in order and with the same number, so that it arrives once.
+
+import { isRetryable, mayDouble, nextPause, restore } from '../core/retry.js';
+import { Signal } from '../core/signal.js';
+import { account } from './account.js';
+import { listOptions, post, refusalOf, session } from './api.js';
+import { connection } from './connection.js';
+import { feed, timeline } from './feed.js';
+import { text } from './page.js';
+import { forumStore } from './storage.js';
+
+/** @typedef {import('../core/retry.js').Pending} Pending */
+
+const MESSAGES_MAX = 50;
+/** A confirmed message that is not in the timeline by then is shown no longer. */
+const SHOWN_MS = 3000;
+
+/** @type {Pending[]} */
+let messages = [];
+let isSending = false;
+let pauseMs = 0;
+let timer = 0;
+
+/** @param {Pending} message */
+const save = (message) => forumStore.set(`waiting/${message.number}`, message.isDone ? null : message);
+
+/**
+ * @param {Pending} message
+ * @returns {import('./api.js').Fields}
+ */
+const fieldsOf = (message) => message.fields.map(([name, value]) => [name, name === 'shout_id' ? message.sid : value]);
+
+/**
+ * Resolves with whether the next message may go.
+ * @param {Pending} message
+ */
+async function send(message) {
+  if (mayDouble(message, Date.now())) {
+    message.refusal = text('perhaps-sent');
+    return true;
+  }
+  const [request, triedBefore] = [feed.nextRequest(), message.triedAt];
+  if (!triedBefore) {
+    // Later attempts keep this session, or the hub would not recognise them.
+    message.fields = message.fields.map(([name, value]) => [name, name === 'ses' ? session() : value]);
+  }
+  message.triedAt ||= Date.now();
+  save(message);
+  const answer = await post(`index.php?${listOptions}`, fieldsOf(message), { keepalive: true });
+  connection.note(answer);
+  if (answer.value?.sid !== undefined) {
+    Object.assign(message, { isDone: true, hasFailed: false, heldFor: 0, sid: String(answer.value.sid || message.sid) });
+    pauseMs = 0;
+    save(message);
+    account.noteWritten(message.sid);
+    feed.take(request, answer.value);
+    feed.noteWritten(message.sid);
+    setTimeout(outbox.discard, SHOWN_MS, message);
+    outbox.confirmed.emit();
+    return true;
+  }
+  if (!messages.includes(message)) {
+    return true;
+  }
+  if (answer.status === 429 || answer.status === 503) {
+    // Refused before anything was written.
+    message.triedAt = triedBefore;
+  }
+  message.heldFor = answer.status === 429 ? answer.waitSeconds : 0;
+  if (isRetryable(answer.status)) {
+    message.hasFailed = true;
+    pauseMs = 1000 * message.heldFor || nextPause(pauseMs, answer.waitSeconds);
+    connection.failed.emit();
+    return false;
+  }
+  message.refusal = answer.value ? text('may-not-write') : refusalOf(answer);
+  save(message);
+  return true;
+}
+
+async function flush() {
+  clearTimeout(timer);
+  outbox.changed.emit();
+  if (isSending) {
+    return;
+  }
+  isSending = true;
+  const next = () => messages.find((message) => !message.isDone && !message.refusal);
+  for (let message = next(); message; message = next()) {
+    const goesOn = await send(message);
+    outbox.changed.emit();
+    if (!goesOn) {
+      timer = window.setTimeout(flush, pauseMs);
+      break;
+    }
+  }
+  isSending = false;
+}
+
+export const outbox = {
+  changed: new Signal(),
+  confirmed: new Signal(),
+
+  isFull: () => messages.filter((message) => !message.isDone).length >= MESSAGES_MAX,
+
+  /** Those that the timeline does not show. A message may be pushed before its author is answered. */
+  unseen() {
+    const isShown = (/** @type {Pending} */ message) => timeline.byId.get(Number(message.sid))?.isTyping === false;
+    messages = messages.filter((message) => !(message.isDone && isShown(message)));
+    return messages.filter((message) => !isShown(message));
+  },
+
+  /** @param {Pick<Pending, 'number' | 'sid' | 'words' | 'isPrivate' | 'fields'>} message */
+  add(message) {
+    const pending = { ...message, writtenAt: Date.now(), triedAt: 0, heldFor: 0, refusal: '', hasFailed: false, isDone: false };
+    messages.push(pending);
+    save(pending);
+    flush();
+  },
+
+  /** @param {Pending} message */
+  resend(message) {
+    save(Object.assign(message, { refusal: '', triedAt: 0 }));
+    flush();
+  },
+
+  /** @param {Pending} message */
+  discard(message) {
+    forumStore.set(`waiting/${message.number}`, null);
+    messages = messages.filter((one) => one !== message);
+    outbox.changed.emit();
+  },
+
+  /** What waits, to be taken to another hub. What stays here is sent again only if it is surely recognised. */
+  pack() {
+    const packed = messages.filter((message) => !message.isDone);
+    packed.forEach((message) => save({ ...message, triedAt: message.triedAt || Date.now(), hasLeft: true }));
+    return packed;
+  },
+
+  /** @param {Pending[]} brought From the page of another hub. */
+  start(brought) {
+    const names = forumStore.names(/^waiting\/\d+$/);
+    messages = restore(names.flatMap((name) => forumStore.get(name) ?? []), brought, Date.now());
+    names.forEach((name) => forumStore.set(name, null));
+    messages.forEach(save);
+    flush();
+  },
+
+  /** The page is left, and gets no more answers. What has arrived before is recognised by its number. */
+  leave() {
+    for (const message of messages.filter((one) => !one.isDone && !one.refusal && !mayDouble(one, Date.now()))) {
+      navigator.sendBeacon('index.php', new URLSearchParams(fieldsOf(message)));
+    }
+  },
+};
+
+connection.restored.on(() => {
+  pauseMs = 0;
+  flush();
+});

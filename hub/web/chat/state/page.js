@@ -1,0 +1,91 @@
+// What the hub has written into the page: its forum, its texts, and the form that AtomJump's scripts know.
+
+/**
+ * @typedef {object} Variables
+ * @property {{ uniqueFeedbackId: string, myMachineUser: string }} ajFeedback
+ * @property {string} var_title
+ * @property {boolean} granted
+ * @property {boolean} hasOwners
+ * @property {boolean} isAssisted
+ * @property {Record<string, string>} texts
+ */
+
+/** @type {Variables} */
+const variables = JSON.parse(document.getElementById('page-variables')?.textContent ?? '');
+
+export const form = /** @type {HTMLFormElement} */ (document.getElementById('shout-form'));
+
+export const page = {
+  forum: variables.ajFeedback.uniqueFeedbackId,
+  site: variables.ajFeedback.myMachineUser,
+  title: variables.var_title,
+  isLocked: !variables.granted,
+  hasOwners: variables.hasOwners,
+  isAssisted: variables.isAssisted,
+  isFramed: window.parent !== window,
+  language: variables.texts.code,
+  options: new URLSearchParams(window.location.search),
+};
+
+/** @param {string} name */
+export const field = (name) => /** @type {HTMLInputElement} */ (form.elements.namedItem(name));
+
+/**
+ * The form's fields, some with other values.
+ * @param {Record<string, string>} values
+ * @returns {[string, string][]}
+ */
+export function formFields(values) {
+  const all = { ...Object.fromEntries(new FormData(form)), whisper_site: page.site || 'site', lang: page.language, ...values };
+  return Object.entries(all).map(([name, value]) => [name, String(value)]);
+}
+
+/**
+ * The page's text of that name, with `{}` replaced.
+ * @param {string} name
+ * @param {string | number} [value]
+ */
+export const text = (name, value = '') => variables.texts[name].replace('{}', () => String(value));
+
+/** @type {Map<string, string>} */
+const references = new Map();
+
+/**
+ * Replaces character references. Imported messages may have any that HTML knows.
+ * @param {string} markup
+ */
+export function decode(markup) {
+  return markup.replace(/&#?\w+;/g, (reference) => {
+    const known = references.get(reference) ?? new DOMParser().parseFromString(`<pre>.${reference}`, 'text/html').body.textContent?.slice(1) ?? '';
+    references.set(reference, known);
+    return known;
+  });
+}
+
+/**
+ * A path as hubs know it: without the folder under which a proxy shows this one.
+ * @param {string} path
+ */
+export function withoutFolder(path) {
+  const folder = window.location.pathname.replace(/(\/api)?\/[^/]*$/, '');
+  return path.startsWith(`${folder}/`) ? path.slice(folder.length) : path;
+}
+
+/**
+ * The same file on the hub that served this page: the one that took it may be gone.
+ * @param {string} address
+ */
+export function onThisHub(address) {
+  // By itself, a path that begins with `//` names another host.
+  return new URL(window.location.origin + new URL(address, window.location.href).pathname);
+}
+
+/**
+ * Tells the page around this one. That may be any site, so it learns nothing that lets it read or write for the visitor.
+ * @param {object} news
+ */
+export function tellParent(news) {
+  if (page.isFramed) {
+    window.parent.postMessage(news, '*');
+  }
+}

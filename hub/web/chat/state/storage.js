@@ -1,0 +1,71 @@
+// What this browser keeps: drafts, waiting messages, the read marker and the session. Never a password.
+//
+// Without storage, as in some private windows, values last as long as the page.
+
+import { page } from './page.js';
+
+const PREFIX = 'loop-chat/';
+/** @type {Map<string, string>} */
+const inMemory = new Map();
+
+class Store {
+  /** @param {string} prefix */
+  constructor(prefix) {
+    this.prefix = prefix;
+  }
+
+  /**
+   * @param {string} name
+   * @returns {any} `null` if there is none.
+   */
+  get(name) {
+    try {
+      return JSON.parse(inMemory.get(this.prefix + name) ?? window.localStorage.getItem(this.prefix + name) ?? 'null');
+    } catch {
+      return null;
+    }
+  }
+
+  /**
+   * @param {string} name
+   * @param {unknown} value `null` removes it.
+   */
+  set(name, value) {
+    const key = this.prefix + name;
+    inMemory.delete(key);
+    try {
+      if (value === null) {
+        window.localStorage.removeItem(key);
+      } else {
+        window.localStorage.setItem(key, JSON.stringify(value));
+      }
+    } catch {
+      if (value !== null) {
+        inMemory.set(key, JSON.stringify(value));
+      }
+    }
+  }
+
+  /**
+   * The names that match.
+   * @param {RegExp} pattern
+   */
+  names(pattern) {
+    const keys = [...inMemory.keys()];
+    try {
+      keys.push(...Object.keys(window.localStorage));
+    } catch {
+      // There is no storage.
+    }
+    return keys.filter((key) => key.startsWith(this.prefix)).map((key) => key.slice(this.prefix.length)).filter((name) => pattern.test(name));
+  }
+}
+
+export const store = new Store(PREFIX);
+export const forumStore = new Store(`${PREFIX}${page.forum}/`);
+
+/** Decimal digits that no other message, draft or page has. */
+export function uniqueNumber() {
+  const [high, low] = window.crypto.getRandomValues(new Uint32Array(2));
+  return String((high % 2 ** 21) * 2 ** 32 + low);
+}

@@ -1,0 +1,100 @@
+// The read marker, and the messages of others behind it.
+
+import { Signal } from '../core/signal.js';
+import { compare, START } from '../core/timeline.js';
+import { account } from './account.js';
+import { get, identity } from './api.js';
+import { feed, timeline } from './feed.js';
+import { forumStore } from './storage.js';
+
+/**
+ * @typedef {import('../core/timeline.js').Place} Place
+ * @typedef {import('../core/timeline.js').Message} Message
+ */
+
+/** The marker for which the hub has been asked to count. */
+let counted = /** @type {Place | null} */ (null);
+/** Unread messages above those that the timeline has room for. */
+let above = 0;
+
+/** Earlier pages stored only the id, whose time the timeline tells. */
+function storedMarker() {
+  const [id, place] = [Number(forumStore.get('read')), forumStore.get('read-place')];
+  return place && (place.id === id || !id) ? /** @type {Place} */ (place) : id ? { at: -1, id } : null;
+}
+
+/** @param {Place} marker */
+async function countAbove(marker) {
+  counted = marker;
+  const { value } = await get('unread', [...identity(), ['after', String(marker.id)], ['at', String(marker.at)]]);
+  if (value) {
+    const isAbove = unread.marker === marker && !feed.gap && feed.hasOlder && timeline.indexAfter(marker) === 0;
+    unread.reader = value.reader;
+    above = isAbove ? Math.max(0, value.count - unread.messages.length) : 0;
+    unread.changed.emit();
+  }
+}
+
+export const unread = {
+  changed: new Signal(),
+  /** The last message that was read; `null` before the first visit. */
+  marker: storedMarker(),
+  /** @type {Message[]} */
+  messages: [],
+  /** With this key the page around a closed chat can count. */
+  reader: '',
+
+  count: () => unread.messages.length + above,
+
+  /** Takes up the marker that another page has stored, if it is further. */
+  reload() {
+    const stored = storedMarker();
+    if (stored && (!unread.marker || compare(stored, unread.marker) > 0)) {
+      unread.marker = stored;
+      unread.update();
+    }
+  },
+
+  update() {
+    if (!feed.isLoaded) {
+      return;
+    }
+    const { marker } = unread;
+    if (!marker || marker.at < 0) {
+      const last = timeline.messages.findLast((one) => !one.isTyping && (!marker || one.id <= marker.id));
+      unread.marker = { at: last?.at ?? START.at, id: last?.id ?? START.id };
+      unread.store();
+    }
+    const place = unread.marker ?? START;
+    unread.messages = timeline.messages.slice(timeline.indexAfter(place)).filter((one) => !one.isTyping && !account.wrote(one));
+    if (counted !== place && !feed.gap && feed.hasOlder && timeline.indexAfter(place) === 0) {
+      countAbove(place);
+    }
+    unread.changed.emit();
+  },
+
+  store() {
+    forumStore.set('read', unread.marker?.id ? String(unread.marker.id) : null);
+    forumStore.set('read-place', unread.marker);
+  },
+
+  /**
+   * Nothing counts as read while messages before it are still missing.
+   * @param {Message | undefined} message
+   */
+  markThrough(message) {
+    if (message && !feed.gap && compare(message, unread.marker ?? START) > 0) {
+      unread.marker = { at: message.at, id: message.id };
+      above = 0;
+      unread.store();
+      unread.update();
+    }
+  },
+
+  /** Asks for `reader`, which changes with the session. */
+  identify: () => unread.marker && countAbove(unread.marker),
+};
+
+feed.changed.on(unread.update);
+account.changed.on(unread.update);
+window.addEventListener('storage', ({ key }) => key?.endsWith('/read-place') && unread.reload());

@@ -1,0 +1,178 @@
+// What a reader does with a message, by pointer or keyboard. One toolbar moves to the message in question.
+
+import { account } from '../state/account.js';
+import { react, remove } from '../state/changes.js';
+import { text } from '../state/page.js';
+import { composer } from './composer.js';
+import { button, byId, h, stepOf } from './dom.js';
+import { CONTROLS, list } from './list.js';
+import { nameOf } from './message.js';
+import { goTo } from './reading.js';
+import { scroll } from './scroll.js';
+
+/** @typedef {import('../core/timeline.js').Message} Message */
+
+const QUICK = ['👍', '❤️', '😂', '🎉', '😮', '😢'];
+/** A second press within this time confirms a deletion. */
+const CONFIRM_MS = 4000;
+
+const scroller = byId('scroller');
+const toolbar = byId('actions');
+const [picker, reactButton, replyButton, editButton, deleteButton] = /** @type {HTMLElement[]} */ ([...toolbar.children]);
+let timer = 0;
+
+/**
+ * Shows why a change has failed, below its message.
+ * @param {Message} message
+ * @param {string} error Empty: it has not.
+ */
+function report(message, error) {
+  const item = list.elementOf(message.id);
+  item?.classList.remove('busy');
+  item?.querySelector('.refusal')?.remove();
+  if (error && item) {
+    item.appendChild(h('p', { className: 'refusal' }, error)).setAttribute('role', 'alert');
+  }
+}
+
+/**
+ * @param {Message} message
+ * @param {() => Promise<string>} change
+ */
+async function perform(message, change) {
+  list.elementOf(message.id)?.classList.add('busy');
+  report(message, await change());
+}
+
+/**
+ * @param {Message} message
+ * @param {string} emoji
+ */
+function toggleReaction(message, emoji) {
+  const isOn = message.reactions.some((reaction) => reaction.emoji === emoji && reaction.users.includes(account.user));
+  perform(message, () => react(message, emoji, !isOn));
+}
+
+/** @param {boolean} isAsked */
+function askDeletion(isAsked) {
+  clearTimeout(timer);
+  deleteButton.classList.toggle('asked', isAsked);
+  deleteButton.setAttribute('aria-label', text(isAsked ? 'delete-really' : 'delete'));
+  timer = isAsked ? window.setTimeout(askDeletion, CONFIRM_MS, false) : 0;
+}
+
+/** @param {boolean} isOpen */
+function showPicker(isOpen) {
+  picker.hidden = !isOpen;
+  reactButton.setAttribute('aria-expanded', String(isOpen));
+}
+
+/** @param {Event} event */
+function attach({ target }) {
+  const message = list.messageAt(target);
+  const item = message && list.elementOf(message.id);
+  if (!item || item === toolbar.parentElement) {
+    return;
+  }
+  const isOwn = account.wrote(message);
+  reactButton.hidden = message.isTyping;
+  replyButton.hidden = message.isTyping || !account.mayWrite();
+  editButton.hidden = replyButton.hidden || !isOwn;
+  deleteButton.hidden = !(account.standing?.owner || (isOwn && !message.isTyping));
+  showPicker(false);
+  askDeletion(false);
+  toolbar.hidden = reactButton.hidden && deleteButton.hidden;
+  item.append(toolbar);
+}
+
+/** @param {MouseEvent} event */
+async function click({ target }) {
+  const message = list.messageAt(target);
+  const control = target instanceof Element ? target.closest('button') : null;
+  if (!message || !control) {
+    return;
+  }
+  if (control.matches('.author') && message.author) {
+    composer.whisper({ address: message.author.address, name: nameOf(message.author) });
+  } else if (control.matches('.quote')) {
+    report(message, await goTo(message.replyTo) ? '' : text('quote-missing'));
+  } else if (control.matches('.reaction, .emoji')) {
+    list.elementOf(message.id)?.focus({ preventScroll: true });
+    showPicker(false);
+    toggleReaction(message, control.value);
+  } else if (control === reactButton) {
+    showPicker(Boolean(picker.hidden));
+    picker.querySelector('button')?.focus();
+  } else if (control === replyButton) {
+    composer.reply(message);
+  } else if (control === editButton) {
+    composer.edit(message);
+  } else if (control === deleteButton) {
+    const isConfirmed = control.matches('.asked');
+    askDeletion(!isConfirmed);
+    if (isConfirmed) {
+      scroller.focus({ preventScroll: true });
+      perform(message, () => remove(message));
+    }
+  }
+}
+
+/**
+ * Up and down lead through the messages, left and right through the controls of one.
+ * @param {KeyboardEvent} event
+ * @returns {Element | null | undefined}
+ */
+function nextFocus({ key, target }) {
+  const item = list.elementOf(list.messageAt(target)?.id ?? 0);
+  const messages = byId('messages');
+  if (!item) {
+    const isEntering = target === scroller && ['ArrowUp', 'ArrowDown', 'Enter'].includes(key);
+    return isEntering ? scroll.itemAt('bottom') ?? messages.lastElementChild : null;
+  }
+  const controls = [...item.querySelectorAll(CONTROLS)].filter((control) => !control.closest('[hidden]'));
+  const step = target instanceof HTMLMediaElement ? 0 : stepOf(key) || Number(key === 'Enter' && target === item);
+  if (step) {
+    const at = controls.indexOf(/** @type {Element} */ (target));
+    return controls.at(at < 0 ? Math.min(0, step) : (at + step) % controls.length);
+  }
+  /** @type {Record<string, Element | null>} */
+  const moves = {
+    ArrowUp: item.previousElementSibling, ArrowDown: item.nextElementSibling, Home: messages.firstElementChild, End: messages.lastElementChild,
+    Escape: target === item ? null : item,
+  };
+  return moves[key];
+}
+
+export function startActions() {
+  picker.append(...QUICK.map((emoji) => Object.assign(button('emoji', () => {}, emoji), { value: emoji, tabIndex: -1 })));
+  scroller.addEventListener('click', click);
+  scroller.addEventListener('pointerover', (event) => picker.hidden && attach(event));
+  scroller.addEventListener('focusin', (event) => {
+    attach(event);
+    // Shift+Tab in a message leaves the list.
+    scroller.tabIndex = list.messageAt(event.target) ? -1 : 0;
+  });
+  scroller.addEventListener('focusout', ({ relatedTarget }) => {
+    scroller.tabIndex = 0;
+    showPicker(!picker.hidden && relatedTarget instanceof Node && toolbar.contains(relatedTarget));
+  });
+  scroller.addEventListener('keydown', (event) => {
+    // A pointer that rests on the list takes the toolbar to whatever scrolls under it.
+    attach(event);
+    const next = nextFocus(event);
+    if (next instanceof HTMLElement) {
+      event.preventDefault();
+      next.focus();
+    }
+  });
+  // Some browsers give a pressed button no focus, which would close the picker under the pointer.
+  toolbar.addEventListener('mousedown', (event) => event.preventDefault());
+  // The visitor's rights may have changed.
+  account.changed.on(() => {
+    const target = toolbar.parentElement;
+    if (!toolbar.contains(document.activeElement)) {
+      toolbar.remove();
+      attach(/** @type {Event} */ ({ target }));
+    }
+  });
+}

@@ -1,0 +1,271 @@
+// The message field, with what belongs to the message: its recipient, the message that it answers or replaces, and its pictures.
+//
+// All of that is kept as a draft, so that what was meant for one person is not sent to all after a reload.
+
+import { handleOf } from '../core/people.js';
+import { compose, lengthOf, withCrLf } from '../core/text.js';
+import { account } from '../state/account.js';
+import { edit } from '../state/changes.js';
+import { loadDraft, saveDraft } from '../state/drafts.js';
+import { timeline } from '../state/feed.js';
+import { outbox } from '../state/outbox.js';
+import { field, form, formFields, page, text } from '../state/page.js';
+import { typing } from '../state/typing.js';
+import { attachments } from './attachments.js';
+import { offerColleague } from './colleagues.js';
+import { byId, inputById, isTouch, say } from './dom.js';
+import { excerptOf } from './list.js';
+import { closeMentions, mentionKey } from './mentions.js';
+import { nameOf } from './message.js';
+import { catchUp } from './reading.js';
+
+/**
+ * @typedef {import('../state/drafts.js').Draft} Draft
+ * @typedef {import('../core/timeline.js').Message} Message
+ * @typedef {{ message: Message, draft: Draft | null }} Editing The draft waits while a message is edited.
+ */
+
+/** From so many characters before the limit on, they are counted. */
+const FEW_LEFT = 60;
+const RESTED_MS = 300;
+
+const entry = inputById('message');
+const send = inputById('send');
+const notice = byId('composer-said');
+const limit = Number(entry.dataset.limit);
+/** Whoever is written to under the site's own address is whoever subscribes to the forum. */
+const owners = { address: page.site || 'site', name: text('owners') };
+
+/** @type {Draft['whisperTo']} */
+let whisperTo = null;
+/** @type {Draft['replyTo']} */
+let replyTo = null;
+/** @type {Editing | null} */
+let editing = null;
+/** Enter was pressed while a picture was on its way. */
+let isQueued = false;
+let timer = 0;
+
+const words = () => compose(entry.value, attachments.urls());
+/** The field takes any length, so that nothing pasted is cut. */
+const room = () => limit - lengthOf(words());
+
+/** @returns {Draft | null} */
+function draft() {
+  const pictures = attachments.urls();
+  const own = entry.value || whisperTo || replyTo || pictures.length ? { text: entry.value, whisperTo, pictures, replyTo } : null;
+  return editing ? editing.draft : own;
+}
+
+function rested() {
+  saveDraft(draft());
+  // Not with each key: nobody would hear it to its end.
+  byId('too-long').textContent = room() < 0 ? text('too-long', -room()) : '';
+}
+
+function changed() {
+  say(byId('left'), room() < FEW_LEFT ? String(room()) : '', room() < 0);
+  entry.style.height = 'auto';
+  entry.style.height = `${entry.scrollHeight + entry.offsetHeight - entry.clientHeight}px`;
+  send.disabled = attachments.isBusy() || room() < 0;
+  clearTimeout(timer);
+  timer = window.setTimeout(rested, RESTED_MS);
+}
+
+function showContext() {
+  field('whisper_to').value = whisperTo?.address ?? '';
+  byId('whisper-text').textContent = whisperTo ? text('private-to', whisperTo.name) : '';
+  byId('whisper-banner').hidden = !whisperTo;
+  byId('audience').hidden = Boolean(whisperTo || replyTo || editing) || !page.hasOwners;
+  byId('context').hidden = !(replyTo || editing);
+  byId('context-text').textContent = editing ? text('editing') : `${text('replying-to', replyTo?.name.replace(/^Anon(?= \d)/, text('nobody')))}: ${replyTo?.excerpt}`;
+  document.body.classList.toggle('whispering', Boolean(whisperTo));
+  send.title = text(editing ? 'save' : whisperTo ? 'send-privately' : 'send');
+  send.setAttribute('aria-label', send.title);
+  offerColleague(whisperTo);
+  changed();
+}
+
+/** @param {Draft | null} kept */
+function show(kept) {
+  entry.value = kept?.text ?? '';
+  [whisperTo, replyTo, editing, isQueued] = [kept?.whisperTo ?? null, kept?.replyTo ?? null, null, false];
+  attachments.set(kept?.pictures ?? []);
+  showContext();
+}
+
+/** @param {Editing} edited */
+async function saveEdit(edited) {
+  entry.readOnly = true;
+  say(notice, text('saving'));
+  const error = await edit(edited.message, words());
+  entry.readOnly = false;
+  say(notice, error, true);
+  // After an error the text stays in the field.
+  if (!error && editing === edited) {
+    show(edited.draft);
+  }
+}
+
+function commit() {
+  closeMentions();
+  rested();
+  isQueued = attachments.isBusy();
+  if (isQueued) {
+    say(notice, text('sends-after-upload'));
+  } else if (room() < 0) {
+    say(notice, text('too-long', -room()), true);
+  } else if (entry.readOnly || !words().trim()) {
+    // There is nothing to send.
+  } else if (editing) {
+    saveEdit(editing);
+  } else if (outbox.isFull()) {
+    say(notice, text('outbox-full'), true);
+  } else {
+    // The recipient is fixed now, and must not change while the message is on its way.
+    const { number, sid } = typing.finish();
+    const reply = replyTo && { reply_to: String(replyTo.id), reply_name: replyTo.name };
+    const fields = formFields({ typing: 'off', msg_id: number, message: withCrLf(words()), ...reply });
+    outbox.add({ number, sid, words: words(), isPrivate: Boolean(whisperTo), fields });
+    say(notice, '');
+    show({ text: '', whisperTo, pictures: [] });
+    saveDraft(draft());
+    catchUp();
+  }
+}
+
+/** Ends an edit or a reply. */
+function cancel() {
+  show(editing ? editing.draft : { text: entry.value, whisperTo, pictures: attachments.urls() });
+  entry.focus();
+}
+
+export const composer = {
+  draft,
+  save: () => saveDraft(draft()),
+
+  /** @param {Draft | null | undefined} brought From the page of another hub. */
+  start(brought) {
+    const stored = loadDraft();
+    show(brought ?? stored);
+  },
+
+  /**
+   * From here on messages are for one person, or with `null` for all.
+   * @param {Draft['whisperTo']} recipient
+   */
+  whisper(recipient) {
+    if (editing) {
+      cancel();
+    }
+    // A notice that somebody types is for the earlier recipient.
+    typing.pause();
+    whisperTo = recipient;
+    showContext();
+    composer.save();
+    entry.focus();
+  },
+
+  /** @param {Message} message */
+  reply(message) {
+    const { author } = message;
+    // The answer to a private message is private.
+    const isToAuthor = message.isPrivate && author && !account.wrote(message);
+    composer.whisper(isToAuthor ? { address: author.address, name: nameOf(author) } : (editing?.draft ?? { whisperTo }).whisperTo);
+    replyTo = { id: message.id, name: author ? handleOf(author) : '', excerpt: excerptOf(message) };
+    showContext();
+  },
+
+  /** @param {Message} message */
+  edit(message) {
+    if (attachments.isBusy()) {
+      say(notice, text('uploading'));
+      return;
+    }
+    const waiting = draft();
+    typing.pause();
+    show({ text: message.source, whisperTo: null, pictures: [] });
+    editing = { message, draft: waiting };
+    showContext();
+    entry.focus();
+    entry.setSelectionRange(entry.value.length, entry.value.length);
+  },
+
+  /** @param {string} sentence An error that belongs to no other place. */
+  complain: (sentence) => say(notice, sentence, true),
+};
+
+form.addEventListener('submit', (event) => {
+  event.preventDefault();
+  commit();
+  entry.focus();
+});
+entry.addEventListener('input', () => {
+  if (entry.value && !editing) {
+    typing.continue();
+  } else {
+    typing.pause();
+  }
+  if (notice.classList.contains('refusal')) {
+    say(notice, '');
+  }
+  changed();
+});
+entry.addEventListener('keydown', (event) => {
+  const own = event.key === 'ArrowUp' && !entry.value && timeline.messages.findLast((one) => !one.isTyping && account.wrote(one));
+  if (mentionKey(event)) {
+    // The list of names has taken it.
+  } else if (event.key === 'Enter' && !event.shiftKey && (!isTouch() || event.ctrlKey || event.metaKey)) {
+    commit();
+  } else if (event.key === 'Escape' && (editing || replyTo)) {
+    cancel();
+  } else if (own) {
+    composer.edit(own);
+  } else {
+    return;
+  }
+  event.preventDefault();
+});
+entry.enterKeyHint = isTouch() ? 'enter' : 'send';
+
+// Spreadsheets and word processors add a picture of the copied text; file managers add the names of the copied files.
+entry.addEventListener('paste', (event) => {
+  const files = [...event.clipboardData?.files ?? []];
+  const pasted = event.clipboardData?.getData('text/plain').trim() ?? '';
+  const isOfFiles = pasted.split(/[\r\n]+/).every((line) => files.some(({ name }) => line.endsWith(name)));
+  if (files.length && (!pasted || isOfFiles)) {
+    event.preventDefault();
+    attachments.add(files);
+  }
+});
+for (const type of /** @type {const} */ (['dragover', 'drop'])) {
+  document.addEventListener(type, (event) => {
+    if (event.dataTransfer?.types.includes('Files')) {
+      event.preventDefault();
+      attachments.add(type === 'drop' && form.offsetParent ? event.dataTransfer.files : []);
+    }
+  });
+}
+const chooser = inputById('picture-file');
+byId('picture-add').addEventListener('click', () => chooser.click());
+chooser.addEventListener('change', () => {
+  attachments.add([...chooser.files ?? []]);
+  chooser.value = '';
+});
+
+attachments.changed.on(() => {
+  changed();
+  if (isQueued && !attachments.isBusy()) {
+    commit();
+  }
+});
+attachments.noted.on((sentence) => say(notice, sentence));
+attachments.refused.on((sentence) => {
+  // The message is not sent without its picture.
+  isQueued = false;
+  say(notice, sentence, true);
+});
+
+byId('to-owners').addEventListener('click', () => composer.whisper(owners));
+byId('whisper-cancel').addEventListener('click', () => composer.whisper(null));
+byId('context-cancel').addEventListener('click', cancel);

@@ -1,0 +1,60 @@
+// Makes and finds elements. Text only ever enters the page as text.
+
+/** @param {string} id */
+export const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
+/** @param {string} id */
+export const inputById = (id) => /** @type {HTMLInputElement} */ (document.getElementById(id));
+/** @param {string} id */
+export const dialogById = (id) => /** @type {HTMLDialogElement} */ (document.getElementById(id));
+
+/**
+ * @template {keyof HTMLElementTagNameMap} K
+ * @param {K} tag
+ * @param {Partial<HTMLElementTagNameMap[K]>} properties
+ * @param {...(Node | string)} children
+ * @returns {HTMLElementTagNameMap[K]}
+ */
+export function h(tag, properties, ...children) {
+  const element = Object.assign(document.createElement(tag), properties);
+  element.append(...children);
+  return element;
+}
+
+/**
+ * @param {string} className
+ * @param {() => unknown} onclick
+ * @param {...(Node | string)} children
+ */
+export const button = (className, onclick, ...children) => h('button', { type: 'button', className, onclick }, ...children);
+
+/**
+ * One of the page's symbols.
+ * @param {string} name
+ */
+export function icon(name) {
+  const [svg, use] = ['svg', 'use'].map((tag) => document.createElementNS('http://www.w3.org/2000/svg', tag));
+  svg.setAttribute('aria-hidden', 'true');
+  use.setAttribute('href', `#icon-${name}`);
+  svg.append(use);
+  return svg;
+}
+
+/**
+ * Shows a sentence in a line for them.
+ * @param {HTMLElement} line
+ * @param {string} sentence
+ * @param {boolean} [isError]
+ */
+export function say(line, sentence, isError = false) {
+  line.textContent = sentence;
+  line.classList.toggle('refusal', isError);
+}
+
+/** Whether the keyboard is on the screen, where it hides the messages and has no Shift+Enter. */
+export const isTouch = () => window.matchMedia('(hover: none) and (pointer: coarse)').matches;
+
+/**
+ * The step of an arrow key along a line of text.
+ * @param {string} key
+ */
+export const stepOf = (key) => (Number(key === 'ArrowRight') - Number(key === 'ArrowLeft')) * (document.dir === 'rtl' ? -1 : 1);

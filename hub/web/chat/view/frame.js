@@ -1,0 +1,60 @@
+// What surrounds the messages: title, colours, the state of the connection, and the keys of the whole page.
+
+import { connection } from '../state/connection.js';
+import { feed } from '../state/feed.js';
+import { page, tellParent, text } from '../state/page.js';
+import { stream } from '../state/stream.js';
+import { byId, isTouch } from './dom.js';
+
+/** The `keyCode` of a key that belongs to an input method. Safari says no more than this of the Enter that confirms a word. */
+const INPUT_METHOD = 229;
+
+/** @param {string} title */
+export function showTitle(title) {
+  page.title = title;
+  byId('title').textContent = page.options.get('title') || title || text('chat');
+  // AtomJump's front end puts it into somebody's page as markup.
+  if (title) {
+    tellParent({ title: title.replace(/<(?=[a-z!?/])/gi, '') });
+  }
+}
+
+function showConnection() {
+  const { state } = connection;
+  Object.assign(byId('connection'), { title: text(state) }).dataset.state = state;
+  byId('status').textContent = state === 'connected' ? '' : text(state);
+}
+
+export function startFrame() {
+  const { classList, style } = document.documentElement;
+  const [color, widget] = [page.options.get('color') ?? '', page.options.get('widget')];
+  // Around any other frame, the title is the embedding page's.
+  classList.toggle('framed', page.isFramed && !widget);
+  classList.toggle('keyed', page.options.has('cssFeedback'));
+  if (/^[0-9a-f]{6}$/i.test(color) && CSS.supports('color: oklch(from red l c h)')) {
+    style.setProperty('--own', `#${color}`);
+    classList.add('coloured');
+  }
+  byId('close').hidden = widget !== 'popup';
+  byId('close').addEventListener('click', () => tellParent({ close: true }));
+  showTitle(page.title);
+  feed.titled.on(showTitle);
+  connection.changed.on(showConnection);
+  stream.company.on((pages) => {
+    byId('company').textContent = pages > 1 ? text('company', pages < 100 ? pages : '100+') : '';
+  });
+
+  window.addEventListener('keydown', (event) => {
+    if (event.isComposing || event.keyCode === INPUT_METHOD) {
+      event.stopPropagation();
+    }
+  }, { capture: true });
+  document.addEventListener('keydown', (event) => {
+    if (event.key === 'Escape' && !event.defaultPrevented && !document.querySelector('dialog[open]')) {
+      tellParent({ close: true });
+    }
+  });
+  // Whoever has opened the pop-up can write at once.
+  const focusField = () => document.activeElement === document.body && !isTouch() && byId(page.isLocked ? 'forumpass' : 'message').focus();
+  window.addEventListener('focus', focusField, { once: true });
+}

@@ -1,0 +1,51 @@
+// The visitor's messages that no hub has confirmed yet, below the others.
+
+import { account } from '../state/account.js';
+import { feed, timeline } from '../state/feed.js';
+import { outbox } from '../state/outbox.js';
+import { text } from '../state/page.js';
+import { button, byId, h } from './dom.js';
+import { avatar, nameOf, privateLabel, renderWords } from './message.js';
+
+/** @typedef {import('../core/retry.js').Pending} Pending */
+
+const box = byId('waiting');
+let drawn = '';
+
+/** @param {Pending} message */
+function renderState(message) {
+  const progress = message.heldFor ? text('too-fast', message.heldFor) : text(message.hasFailed ? 'waiting' : 'sending');
+  const line = h('div', { className: 'meta' }, h('span', { className: message.refusal ? 'refusal' : '' }, message.refusal || progress));
+  if (message.refusal) {
+    line.append(button('send-again', () => outbox.resend(message), text('send-again')));
+  }
+  if (message.refusal || message.hasFailed) {
+    line.append(button('delete', () => outbox.discard(message), text('delete')));
+  }
+  return line;
+}
+
+/**
+ * @param {Pending} message
+ * @param {number} index
+ */
+function render(message, index) {
+  const last = timeline.messages.findLast((one) => !one.isTyping);
+  const goesOn = !message.isPrivate && (index > 0 || (last && !last.isPrivate && account.wrote(last)));
+  const by = h('div', { className: 'by' }, h('b', {}, nameOf(account.self())), ...(message.isPrivate ? [privateLabel()] : []));
+  const className = `message mine${message.isPrivate ? ' whisper' : ''}${goesOn ? ' goes-on' : ''}`;
+  return h('li', { className }, avatar(account.self()), by, renderWords([{ kind: 'text', text: message.words }]), renderState(message));
+}
+
+export function drawPending() {
+  const messages = outbox.unseen();
+  const look = JSON.stringify(messages.map(({ number, hasFailed, heldFor, refusal }) => [number, hasFailed, heldFor, refusal]));
+  if (look !== drawn) {
+    drawn = look;
+    box.replaceChildren(...messages.map(render));
+    box.hidden = messages.length === 0;
+  }
+}
+
+outbox.changed.on(drawPending);
+feed.changed.on(drawPending);

@@ -1,0 +1,162 @@
+// What is unread: the line above it, the buttons that lead there, and what is read out. Also the way to older messages.
+
+import { account } from '../state/account.js';
+import { feed, timeline } from '../state/feed.js';
+import { page, text } from '../state/page.js';
+import { unread } from '../state/unread.js';
+import { byId } from './dom.js';
+import { excerptOf, list } from './list.js';
+import { nameOf } from './message.js';
+import { scroll } from './scroll.js';
+
+/** @typedef {import('../core/timeline.js').Message} Message */
+
+/** Somebody who listens is not talked over by a busy forum. */
+const ANNOUNCE_EVERY_MS = 5000;
+
+const [newest, forYou, more] = ['newest', 'for-you', 'more'].map(byId);
+const title = document.title;
+
+/** The message above which the line is. */
+let line = 0;
+/** The line stays after its messages are read, until there are new ones that the reader has not seen arrive. */
+let isLineOld = true;
+let isOpening = true;
+/** Messages for the visitor to which the button has led. */
+const visited = new Set();
+/** @type {Message[]} */
+let unheard = [];
+let announcer = 0;
+
+const isWatching = () => scroll.isAtEnd && document.visibilityState === 'visible';
+const addressed = () => unread.messages.filter((message) => account.isAddressed(message) && !visited.has(message.id));
+
+function showCounts() {
+  const [count, forVisitor] = [unread.count(), addressed().length];
+  newest.hidden = scroll.isAtEnd || !(count || scroll.isFar());
+  newest.textContent = count ? text(count === 1 ? 'one-new' : 'many-new', count) : text('to-newest');
+  forYou.hidden = scroll.isAtEnd || !forVisitor;
+  forYou.textContent = text('for-you', forVisitor);
+  if (!page.isFramed) {
+    document.title = count ? `(${count}${forVisitor ? ' @' : ''}) ${title}` : title;
+  }
+}
+
+/** @param {number} id */
+function drawLine(id) {
+  const [before, item] = [list.elementOf(line), list.elementOf(id)];
+  line = id;
+  if (before !== item || (item && !item.dataset.line)) {
+    scroll.keep(() => {
+      before?.removeAttribute('data-line');
+      item?.setAttribute('data-line', text('new'));
+    });
+  }
+}
+
+function update() {
+  if (!feed.isLoaded || !list.isDrawn || (isOpening && feed.gap)) {
+    return;
+  }
+  const [first] = unread.messages;
+  const isNews = first && isLineOld && (isOpening || !isWatching());
+  drawLine(isNews ? first.id : line);
+  isLineOld &&= !isNews;
+  const item = list.elementOf(line);
+  if (isOpening && item) {
+    scroll.to(item);
+  }
+  isOpening = false;
+  if (isWatching() && !feed.gap) {
+    unread.markThrough(timeline.messages.findLast((message) => !message.isTyping));
+    isLineOld = true;
+  }
+  showCounts();
+}
+
+function announce() {
+  if (unheard.length) {
+    const [first] = unheard;
+    byId('news').textContent = unheard.length === 1 ? `${nameOf(first.author)}: ${excerptOf(first)}` : text('many-new', unheard.length);
+  }
+  announcer = unheard.length ? window.setTimeout(announce, ANNOUNCE_EVERY_MS) : 0;
+  unheard = [];
+}
+
+/**
+ * Goes to a message, and loads older ones until it is there. Resolves with whether it was found.
+ * @param {number} id
+ */
+export async function goTo(id) {
+  const target = timeline.byId.get(id) ?? await feed.find(id);
+  while (target && !timeline.byId.has(id) && timeline.indexAfter(target) === 0 && await feed.readOlder());
+  while (!list.isDrawn) {
+    await new Promise((resolve) => { setTimeout(resolve, 50); });
+  }
+  const item = list.elementOf(id);
+  if (item) {
+    scroll.to(item);
+    item.focus({ preventScroll: true });
+    item.animate({ backgroundColor: ['var(--flash)', 'var(--flash)', 'transparent'] }, 2000);
+    update();
+  }
+  return Boolean(item);
+}
+
+/** Whoever writes has read all before. */
+export function catchUp() {
+  drawLine(0);
+  scroll.toEnd();
+  update();
+}
+
+function showOlder() {
+  more.hidden = !feed.hasOlder || !feed.hasRoom();
+  byId('older').hidden = !feed.hasOlder || feed.hasRoom();
+}
+
+list.drawn.on(() => {
+  scroll.keep(showOlder);
+  update();
+});
+unread.changed.on(showCounts);
+document.addEventListener('visibilitychange', update);
+scroll.moved.on(() => {
+  const last = list.messageAt(scroll.itemAt('bottom')?.previousElementSibling);
+  // Passing a message that is for the visitor does not count as reading it.
+  const [waiting] = addressed();
+  const isPassed = waiting && last && timeline.indexAfter(waiting) < timeline.indexAfter(list.messageAt(scroll.itemAt('top')) ?? last);
+  if (waiting && last && !isPassed && timeline.indexAfter(waiting) <= timeline.indexAfter(last)) {
+    visited.add(waiting.id);
+  }
+  if (!isOpening && !isPassed && !last?.isTyping) {
+    unread.markThrough(last);
+  }
+  update();
+});
+feed.changed.on((arrived) => {
+  unheard.push(...arrived.filter((message) => !account.wrote(message)));
+  announcer ||= window.setTimeout(announce);
+});
+
+newest.addEventListener('click', () => {
+  byId('scroller').focus({ preventScroll: true });
+  scroll.toEnd();
+  update();
+});
+forYou.addEventListener('click', () => {
+  const [{ id }] = addressed();
+  visited.add(id);
+  goTo(id);
+});
+more.addEventListener('click', async () => {
+  if (more.getAttribute('aria-busy') !== 'true') {
+    more.setAttribute('aria-busy', 'true');
+    more.textContent = text('saving');
+    scroll.isAtEnd = false;
+    await feed.readOlder();
+    more.textContent = text('show-older');
+    more.removeAttribute('aria-busy');
+    scroll.isAtEnd = scroll.distance() < 2;
+  }
+});

@@ -1,0 +1,76 @@
+// Searches all messages of the forum. With every third page the hub tells the hashes of the next two, so that other readers can send them.
+
+import { messageOf } from '../core/timeline.js';
+import { identity, refusalOf } from '../state/api.js';
+import { decode, page, text } from '../state/page.js';
+import { byId, dialogById, h, inputById, say } from './dom.js';
+import { media } from './media.js';
+import { avatar, nameOf, privateLabel, renderTime, renderWords } from './message.js';
+
+const dialog = dialogById('search');
+const [words, more] = ['search-words', 'search-more'].map(inputById);
+const [said, found] = ['search-said', 'found'].map(byId);
+const dates = new Intl.DateTimeFormat(page.language, { dateStyle: 'medium', timeStyle: 'short' });
+
+/** @param {string} sought */
+const newSearch = (sought) => ({ sought, pages: 0, mayLack: false, expected: /** @type {import('./media.js').Resource[]} */ ([]) });
+let current = newSearch('');
+
+/** @param {import('../core/timeline.js').Sent} sent */
+function render(sent) {
+  const { author, tokens, isPrivate, at } = messageOf(sent, decode);
+  const by = h('div', { className: 'by' }, h('b', {}, nameOf(author)), ...(isPrivate ? [privateLabel()] : []), renderTime(at, dates));
+  return h('li', { className: isPrivate ? 'message whisper' : 'message' }, avatar(author), by, renderWords(tokens));
+}
+
+/** @returns {import('../state/api.js').Fields} */
+const nextFields = () => [['q', current.sought], ['page', String(current.pages + 1)], ...identity()];
+
+async function showNext() {
+  const search = current;
+  more.disabled = true;
+  say(said, text('saving'));
+  const answer = await media.search(nextFields(), search.expected[0]);
+  if (search !== current) {
+    return;
+  }
+  more.disabled = false;
+  if (!answer.value) {
+    say(said, refusalOf(answer), true);
+    return;
+  }
+  const { res, next = search.expected.slice(1), unsearched, more: hasMore } = answer.value;
+  Object.assign(search, { pages: search.pages + 1, expected: next, mayLack: search.mayLack || unsearched });
+  found.append(...res.map(render));
+  more.hidden = !hasMore;
+  const count = found.childElementCount;
+  const sentence = count ? text('found', hasMore ? `${count}+` : count) : text('nothing-found');
+  say(said, search.mayLack ? `${sentence} ${text('older-unsearched')}` : sentence);
+  if (hasMore && next.length) {
+    media.expectSearch(nextFields(), next[0]);
+  }
+}
+
+function reset() {
+  current = newSearch(words.value.trim());
+  found.replaceChildren();
+  more.hidden = true;
+  say(said, '');
+}
+
+export function startSearch() {
+  byId('search-form').addEventListener('submit', (event) => {
+    event.preventDefault();
+    reset();
+    showNext();
+  });
+  // Escape empties the field before it closes the dialog.
+  words.addEventListener('input', () => words.value || reset());
+  more.addEventListener('click', showNext);
+  byId('search-open').addEventListener('click', () => {
+    dialog.showModal();
+    words.focus();
+    words.select();
+  });
+  byId('search-close').addEventListener('click', () => dialog.close());
+}

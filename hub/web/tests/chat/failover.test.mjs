@@ -1,0 +1,40 @@
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import { advance, hub } from './browser.mjs';
+
+const { connection } = await import('../../chat/state/connection.js');
+const { failover } = await import('../../chat/state/failover.js');
+const { feed } = await import('../../chat/state/feed.js');
+
+const HUBS = ['http://hub', 'http://gone', 'http://other'];
+const serve = ({ path }) => ({ value: path === 'hubs.json' ? HUBS : { res: [] } });
+const pack = async () => ({ draft: { text: 'typed' }, waiting: [] });
+
+async function loseHub() {
+  hub.answer = () => undefined;
+  await advance(10_000);
+  assert.equal(connection.state, 'offline');
+}
+
+test('a page stays with its hub if only the line was gone', async () => {
+  Object.assign(hub, { answer: serve, reachable: [HUBS[2]] });
+  await failover.arrive();
+  feed.start(null);
+  await advance(0);
+  await loseHub();
+  hub.answer = serve;
+  await failover.consider(pack);
+  assert.equal(window.location.replaced, undefined);
+});
+
+test('a page goes on through a hub that answers, with what was not sent', async () => {
+  await loseHub();
+  await failover.consider(pack);
+  const { origin, hash } = new URL(window.location.replaced);
+  window.location.hash = hash;
+  hub.answer = serve;
+  document.referrer = 'http://hub/';
+  assert.deepEqual([origin, (await failover.arrive()).draft], [HUBS[2], { text: 'typed' }]);
+  document.referrer = 'http://mail.example/';
+  assert.equal(await failover.arrive(), null, 'only a hub is believed');
+});

@@ -1,0 +1,51 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import test from 'node:test';
+import { advance, hub } from './browser.mjs';
+
+const links = [];
+const observed = [];
+Object.assign(window, { isSecureContext: true, RTCPeerConnection: class {} });
+// A page that nobody looks at seeks no other readers.
+Object.assign(document, { visibilityState: 'hidden', createElement: () => ({ append() {} }), head: { append: (...all) => links.push(...all) } });
+globalThis.IntersectionObserver = class {
+  observe = (image) => observed.push(image);
+};
+await import('../../chat/sharing.js');
+const { listOptions, received } = await import('../../chat/state/api.js');
+const { media } = await import('../../chat/view/media.js');
+
+hub.answer = ({ paths }) => ({ value: Object.fromEntries(paths.split(',').map((path) => [path, { hash: path, size: 1 }])) });
+
+async function pathsAskedFor(url) {
+  hub.requests.length = 0;
+  const image = {};
+  media.showPicture(image, new URL(url, 'http://hub/'));
+  await advance(0);
+  assert.equal(observed.at(-1), image);
+  return hub.requests.map(({ paths }) => paths);
+}
+
+function addModules(url, all = new Set()) {
+  if (!all.has(url.href)) {
+    all.add(url.href);
+    [...readFileSync(url, 'utf8').matchAll(/(?:from|import) '(.+)'/g)].forEach(([, name]) => addModules(new URL(name, url), all));
+  }
+  return all;
+}
+
+test('the client and all that it imports are fetched at once, with the first picture', async () => {
+  assert.deepEqual([listOptions.get('img_hash'), links], ['1', []]);
+  assert.deepEqual(await pathsAskedFor('/api/films/my%20talk.jpg'), ['/films/my talk.jpg'], 'by the name that hubs know');
+  const web = new URL('../../', import.meta.url);
+  assert.deepEqual(links.map(({ href }) => new URL(href, web).href).sort(), [...addModules(new URL('assist/client.js', web))].sort());
+});
+
+test('only the newest hashes are remembered, and the hub is asked for others again', async () => {
+  const pathOf = (number) => `/images/${number}.jpg`;
+  for (let number = 1; number <= 3000; number += 1) {
+    received.emit({ img_hash: Object.fromEntries([0, number].map((one) => [pathOf(one), { hash: `${one}`, size: 1 }])) });
+  }
+  assert.deepEqual([await pathsAskedFor(pathOf(0)), await pathsAskedFor(pathOf(3000))], [[], []]);
+  assert.deepEqual(await pathsAskedFor(pathOf(1)), [pathOf(1)]);
+});

@@ -1,0 +1,96 @@
+// A chat on anybody's page: `<script src="https://hub.example/embed.js" data-forum="my-site" async></script>`.
+//
+// The page's lines say which chats there are, at any time: routers add and remove them, often without running them. So the first line
+// that runs watches the page for all. It leaves no global name, and reads no cookie.
+
+import { createChat } from './chat.js';
+
+const SHARED = Symbol.for('loop-chat');
+/** A router removes the old page before it adds the next, and an open chat outlasts that. */
+const SETTLE_MS = 100;
+
+/**
+ * The forum of a line. With `data-per-page`, each page has its own.
+ * @param {DOMStringMap} options
+ */
+function forumOf({ forum = '', perPage }) {
+  const canonical = /** @type {HTMLLinkElement | null} */ (document.querySelector('link[rel=canonical][href]'));
+  const { pathname, search } = canonical ? new URL(canonical.href) : { pathname: location.pathname, search: '' };
+  return perPage === undefined ? forum : forum + (pathname.replace(/\/(index\.\w+)?$/, '') || '/') + search;
+}
+
+function watchPage() {
+  /** Only addresses that have run this script are hubs. */
+  const sources = new Set();
+  /** @type {Map<string, ReturnType<typeof createChat> & { line: HTMLScriptElement, forum: string, hubs: string[], target: Element | null, looks: string }>} */
+  const chats = new Map();
+  let mark = '';
+  let timer = 0;
+
+  function markTitle() {
+    const shown = [...chats.values()].filter(({ host }) => host.isConnected).map(({ api }) => api.unread);
+    const count = shown.reduce((sum, unread) => sum + unread.count, 0);
+    const title = mark && document.title.startsWith(mark) ? document.title.slice(mark.length).trimStart() : document.title;
+    mark = count ? `(${count}${shown.some((unread) => unread.isForYou) ? ' @' : ''})` : '';
+    if (document.title !== `${mark} ${title}`.trim()) {
+      document.title = `${mark} ${title}`.trim();
+    }
+  }
+
+  function sync() {
+    timer = 0;
+    const present = new Set();
+    for (const line of /** @type {NodeListOf<HTMLScriptElement>} */ (document.querySelectorAll('script[data-forum]'))) {
+      const options = line.dataset;
+      const [key, forum] = [`${options.forum} ${options.perPage} ${options.target}`, forumOf(options)];
+      const target = options.target && sources.has(line.src) ? document.querySelector(options.target) : null;
+      if (!sources.has(line.src) || !options.forum || (options.target && !target)) {
+        continue;
+      }
+      let chat = chats.get(key);
+      const looks = JSON.stringify({ ...options });
+      const hub = new URL('.', line.src).href.slice(0, -1);
+      // A chat that was destroyed stays away as long as its line is the same.
+      const isGone = chat && (chat.target !== target || (!chat.line.isConnected && (!chat.host.isConnected || chat.looks !== looks)));
+      if (!chat || isGone) {
+        chat?.api.destroy();
+        // A router's cache has copied the element, and not its shadow tree.
+        target?.querySelector('[data-loop-chat]')?.remove();
+        const hubs = [hub];
+        chats.set(key, chat = { ...createChat(options, forum, target, hubs, markTitle), line, forum, hubs, target, looks });
+        line.loopChat = chat.api;
+        document.dispatchEvent(new CustomEvent('loopchat:ready', { detail: chat.api }));
+      }
+      if (!present.has(key) && chat.forum !== forum) {
+        chat.api.setForum(chat.forum = forum);
+      }
+      chat.hubs.push(...(chat.hubs.includes(hub) ? [] : [hub]));
+      chat.line = chat.line.isConnected ? chat.line : line;
+      line.loopChat = chat.api;
+      present.add(key);
+    }
+    chats.forEach(({ api }, key) => present.has(key) || (chats.delete(key) && api.destroy()));
+    markTitle();
+  }
+
+  const later = () => { timer ||= window.setTimeout(sync, SETTLE_MS); };
+  new MutationObserver(later).observe(document, { childList: true, subtree: true });
+  window.addEventListener('popstate', later);
+  return (/** @type {string} */ source) => {
+    sources.add(source);
+    // The page's own scripts, and an element to fill, may come behind the line.
+    if (document.readyState === 'loading') {
+      document.addEventListener('DOMContentLoaded', sync);
+    } else {
+      sync();
+    }
+  };
+}
+
+const line = /** @type {HTMLScriptElement | null} */ (document.currentScript);
+if (line?.dataset.forum) {
+  const shared = /** @type {Document & { [SHARED]?: (source: string) => void }} */ (document);
+  (shared[SHARED] ??= watchPage())(line.src);
+} else {
+  console.error('embed.js: data-forum must name the forum');
+}

@@ -1,0 +1,42 @@
+//! Edits and reactions: replaces a message if its fingerprint is that of the row which the hub has read.
+//!
+//! One comparison rules out both a concurrent change and a row from a lying peer. Replicas of every release store such facts.
+
+use loop_proto::v1::{self, MessageStatus, RejectionCode, fact::Kind};
+
+use super::{
+    super::{
+        command::ReviseMessage,
+        evolve::Change,
+        record::{FactsBody, Record, RecordBody},
+        state::HubState,
+    },
+    aside::check_room_aside,
+    decision::{Decided, Decision, check_room_for_work, known_forum, next_record, rejection},
+    uploads,
+};
+
+/// Stands for the hash of the author's name. A revision changes nobody's rank among the holders of a name, so it must match none.
+const NO_NAME: u64 = u64::MAX;
+
+pub(super) fn revise_message(state: &HubState, command: ReviseMessage) -> Decided {
+    let ReviseMessage { forum, id, message, fingerprint, uploads } = command;
+    let forum = known_forum(state, forum)?;
+    if !message.active || message.status() != MessageStatus::Final {
+        return Err(rejection(RejectionCode::Malformed, 0, 0));
+    }
+    check_room_for_work(state)?;
+    check_room_aside(state, forum.id)?;
+    let known = state.known_messages(forum.id);
+    let before = known.as_ref().and_then(|known| known.with_ids(id.get()..=id.get()).next());
+    if !before.is_some_and(|before| before.hash == fingerprint && before.place().0 == message.shouted_at_s) {
+        return Err(rejection(RejectionCode::NotCaughtUp, 0, forum.newest_record));
+    }
+    let facts = v1::Facts { facts: vec![v1::Fact { kind: Some(Kind::MessageStored(message)) }] };
+    let body = RecordBody::Facts(FactsBody::with(forum.epoch, &facts));
+    let record = Record::new(next_record(state, 0)?, state.now, Some(forum.id), body);
+    let mut changes =
+        vec![Change::FactsAppended { record, facts: facts.facts, proposal: None, name: NO_NAME }];
+    changes.extend(uploads::named_by(state, id, forum.id, &uploads));
+    Ok(Decision::done(changes))
+}

@@ -1,0 +1,56 @@
+// A hub with a peer, and a browser, for scripts that are no tests: the README's picture, and the chat page's benchmark.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { chromium } from 'playwright-core';
+
+/**
+ * @import { Readable } from 'node:stream'
+ * @typedef {import('playwright-core').Browser} Browser
+ * @typedef {import('playwright-core').Page} Page
+ */
+
+/**
+ * Waits until `loop-local` serves, and returns its hub's address.
+ * @param {Readable} output
+ */
+async function hubAddress(output) {
+  for await (const line of createInterface({ input: output })) {
+    const address = /^Open (http:\S+)\//.exec(line)?.[1];
+    if (address) {
+      return address;
+    }
+    if (line.includes('Ctrl-C stops')) {
+      throw new Error(line);
+    }
+  }
+  throw new Error('loop-local ended before it served');
+}
+
+/**
+ * @param {string} programs The folder with `loop-local`.
+ * @param {(hub: string, browser: Browser) => Promise<void>} use
+ */
+export async function withHubAndBrowser(programs, use) {
+  const data = await mkdtemp(join(tmpdir(), 'loop-browser-'));
+  const flags = ['--hubs', '1', '--peers', '1', '--http-port', '0', '--grpc-port', '0', '--data-dir', data];
+  const system = spawn(join(programs, 'loop-local'), flags, { stdio: ['ignore', 'pipe', 'inherit'] });
+  const ended = once(system, 'exit');
+  try {
+    const hub = await hubAddress(system.stdout);
+    const executablePath = process.env.CHROMIUM ?? '/usr/bin/chromium';
+    const browser = await chromium.launch({ executablePath, args: ['--disable-features=LocalNetworkAccessChecks'] });
+    try {
+      await use(hub, browser);
+    } finally {
+      await browser.close();
+    }
+  } finally {
+    system.kill('SIGINT');
+    await ended;
+    await rm(data, { recursive: true });
+  }
+}

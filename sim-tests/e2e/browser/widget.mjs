@@ -1,0 +1,97 @@
+// The widget on pages of many kinds, and what developers can do with it.
+import assert from 'node:assert/strict';
+import { hubs } from './people.mjs';
+
+const WINDOWS = 7;
+
+const line = (forum, more = '', hub = hubs[0]) => `<script src="${hub}/embed.js" data-forum="${forum}" ${more} async></script>`;
+
+/** Small type, right-to-left, isolated, and in another language. */
+async function foreignPage(ann, forum) {
+  const page = `<html dir="rtl" lang="de" style="font-size: 10px">${line(forum, 'data-position="bottom-right" data-theme="dark"')}`;
+  await ann.visits(page, { 'cross-origin-embedder-policy': 'require-corp' });
+  await ann.opensChat();
+  const { x, width } = await ann.page.locator('section').boundingBox();
+  assert.deepEqual([x + width, width], [ann.page.viewportSize().width - 16, 400]);
+  assert.equal(await ann.place.locator('#message').getAttribute('placeholder'), 'Nachricht schreiben');
+  assert.equal(await ann.place.locator('html').evaluate((html) => getComputedStyle(html).colorScheme), 'dark');
+}
+
+async function inline(ann, forum) {
+  await ann.visits(`<div id="comments" style="width: 600px; height: 500px"></div>${line(forum, 'data-target="#comments" data-lang="ar"')}`);
+  ann.place = ann.page.frameLocator('iframe');
+  await ann.settled();
+  const { width, height } = await ann.page.locator('section').boundingBox();
+  assert.deepEqual([width, height, await ann.place.locator('#close').isVisible()], [600, 500, false]);
+  const [send, entry] = await Promise.all(['#send', '#message'].map((control) => ann.place.locator(control).boundingBox()));
+  assert.ok(send.x < entry.x, 'the layout is mirrored');
+}
+
+/** A router replaces the body, with a copy of the line that does not run. */
+async function router(ann, forum) {
+  await ann.visits(`<body>${line(forum)}${line(`${forum}:`, 'data-per-page data-position="bottom-left"')}`);
+  const navigate = (path, keepsLines) => ann.page.evaluate(([to, keeps]) => {
+    window.lines ??= document.body.innerHTML;
+    history.pushState(null, '', to);
+    document.body.replaceWith(Object.assign(document.createElement('body'), { innerHTML: keeps ? window.lines : '' }));
+  }, [path, keepsLines]);
+  await ann.page.locator('[data-loop-chat=bottom-right] .opener').click();
+  ann.place = ann.page.frameLocator('iframe');
+  await ann.place.locator('#message').evaluate((entry) => { entry.dataset.mark = 'same'; });
+  await navigate('/blog/first/?utm_source=mail', true);
+  await ann.page.locator(`[data-forum="${forum}:/blog/first"] .opener`).waitFor();
+  assert.equal(await ann.place.locator('#message').getAttribute('data-mark'), 'same', 'an open chat stays');
+  await navigate('/imprint', false);
+  await ann.page.locator('[data-loop-chat]').first().waitFor({ state: 'detached' });
+  await navigate('/shop', true);
+  await ann.page.locator(`[data-forum="${forum}:/shop"] .opener`).waitFor();
+}
+
+async function api(ann, ben, forum) {
+  const listener = `<script>document.addEventListener('loopchat:ready', ({ detail }) => {
+    Object.assign(window, { chat: detail, heard: [] });
+    ['unread', 'message'].forEach((type) => chat.addEventListener(type, (event) => heard.push(event.detail)));
+    chat.open();
+  });</script>`;
+  // The first line's hub is gone.
+  await ann.visits(listener + line(`${forum}_first`, '', '/gone') + line(`${forum}_first`));
+  ann.place = ann.page.frameLocator('iframe');
+  await ann.settled();
+  await ann.page.evaluate((name) => window.chat.setForum(name), forum);
+  await ann.sees('already there');
+  await ann.place.locator('#company').filter({ hasText: 'here now' }).waitFor();
+  await ben.say('**news** for the page');
+  await ann.page.waitForFunction(() => window.heard.some(({ text, isOwn }) => text === 'news for the page' && !isOwn));
+  await ann.page.evaluate(() => window.chat.close());
+  await ben.say('while it is closed');
+  await ann.page.waitForFunction(() => window.heard.at(-1).count === 1 && !window.chat.isOpen);
+  await ann.page.evaluate(() => window.chat.destroy());
+  assert.deepEqual([await ann.page.locator('[data-loop-chat]').count(), await ann.page.title()], [0, '']);
+}
+
+/** Over HTTP/1.1, a browser has six connections to a hub. */
+async function windows(ben) {
+  const pages = [];
+  for (let opened = 1; opened < WINDOWS; opened += 1) {
+    pages.push(await ben.page.context().newPage());
+    await pages.at(-1).goto(ben.address(2));
+    await pages.at(-1).locator('#messages > li').first().waitFor();
+  }
+  await ben.say('to all windows');
+  for (const page of pages) {
+    await page.locator('#messages').getByText('to all windows').waitFor();
+    await page.close();
+  }
+}
+
+export default async (person, { forum }) => {
+  const [ann, ben] = [await person('Ann'), await person('Ben')];
+  await ben.open(2);
+  await ben.say('already there');
+  await ben.sees('already there');
+  await foreignPage(ann, forum);
+  await inline(ann, forum);
+  await router(ann, forum);
+  await api(ann, ben, forum);
+  await windows(ben);
+};
