@@ -46,7 +46,7 @@ export default async (person, { forum }) => {
   await ann.open(1);
   await ann.saysAll(['the first of two', 'some words']);
   await ben.sees('some words');
-  await ben.item('some words').locator('.author').click();
+  await ben.item('the first of two').locator('.author').click();
   await ben.say('only for you');
   await ann.sees('only for you');
   await act(ann, 'hello', 'react');

@@ -122,7 +122,8 @@ export class Person {
     const page = await context.newPage();
     page.setDefaultTimeout(PATIENCE);
     const someone = new Person(page);
-    page.on('pageerror', (error) => someone.troubles.push(`error: ${error.message}`));
+    // Firefox reports as an error that it keeps no cookie for a frame of another site.
+    page.on('pageerror', ({ message }) => /^Cookie .* cross-site context/.test(message) || someone.troubles.push(`error: ${message}`));
     // What a page's own policy forbids is a trouble wherever it happens: in the pop-up's frame, too.
     page.on('console', (message) => {
       if (/Content[ -]Security[ -]Policy/i.test(message.text())) {
@@ -251,7 +252,8 @@ export class Person {
 
   /** Types a message and presses Enter. Resolves with the time of the key, in milliseconds. */
   async say(text) {
-    await this.place.locator('#message').fill(text);
+    // Firefox's driver would press Enter for each line break.
+    await this.place.locator('#message').evaluate((entry, value) => Object.assign(entry, { value }).dispatchEvent(new Event('input')), text);
     const now = performance.now();
     await this.place.locator('#message').press('Enter');
     return now;

@@ -13,7 +13,10 @@ import { forumStore, uniqueNumber } from './storage.js';
 
 let name = 'draft';
 /** What was stored under that name when this page last looked. */
-let seen = 'null';
+let seen = '';
+
+/** @param {Draft | null} draft */
+const contentOf = (draft) => JSON.stringify({ ...draft, savedAt: 0 });
 
 /**
  * The draft that was saved last, which this page goes on with.
@@ -23,15 +26,18 @@ export function loadDraft() {
   const age = (/** @type {string} */ key) => -(forumStore.get(key)?.savedAt ?? 0);
   name = forumStore.names(/^draft(\/\d+)?$/).sort((one, other) => age(one) - age(other))[0] ?? name;
   const draft = forumStore.get(name);
-  seen = JSON.stringify({ ...draft, savedAt: 0 });
+  seen = contentOf(draft);
   return draft;
 }
 
 /** @param {Draft | null} draft */
 export function saveDraft(draft) {
-  if (JSON.stringify({ ...forumStore.get(name), savedAt: 0 }) !== seen) {
+  if (contentOf(draft) === seen) {
+    return;
+  }
+  if (contentOf(forumStore.get(name)) !== seen) {
     name = `draft/${uniqueNumber()}`;
   }
   forumStore.set(name, draft && { ...draft, savedAt: Date.now() });
-  seen = JSON.stringify({ ...draft, savedAt: 0 });
+  seen = contentOf(draft);
 }

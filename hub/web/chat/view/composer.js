@@ -72,13 +72,20 @@ function changed() {
   timer = window.setTimeout(rested, RESTED_MS);
 }
 
+/**
+ * Keeps the direction of a text from that of the sentence around it.
+ * @param {string} [part]
+ */
+const isolated = (part) => `\u2068${part}\u2069`;
+
 function showContext() {
+  const answered = replyTo?.name.replace(/^Anon(?= \d)/, text('nobody'));
   field('whisper_to').value = whisperTo?.address ?? '';
   byId('whisper-text').textContent = whisperTo ? text('private-to', whisperTo.name) : '';
   byId('whisper-banner').hidden = !whisperTo;
   byId('audience').hidden = Boolean(whisperTo || replyTo || editing) || !page.hasOwners;
   byId('context').hidden = !(replyTo || editing);
-  byId('context-text').textContent = editing ? text('editing') : `${text('replying-to', replyTo?.name.replace(/^Anon(?= \d)/, text('nobody')))}: ${replyTo?.excerpt}`;
+  byId('context-text').textContent = editing ? text('editing') : `${text('replying-to', isolated(answered))}: ${isolated(replyTo?.excerpt)}`;
   document.body.classList.toggle('whispering', Boolean(whisperTo));
   send.title = text(editing ? 'save' : whisperTo ? 'send-privately' : 'send');
   send.setAttribute('aria-label', send.title);

@@ -44,7 +44,8 @@ const dayOf = (at) => new Date(1000 * at).setHours(0, 0, 0, 0);
 /** @param {number} at */
 function dayLabel(at) {
   const days = Math.round((dayOf(at) - dayOf(Date.now() / 1000)) / 86_400_000);
-  return days === 0 || days === -1 ? recent.format(days, 'day') : calendar.format(Math.min(1000 * at, 2e14));
+  const label = days === 0 || days === -1 ? recent.format(days, 'day') : calendar.format(Math.min(1000 * at, 2e14));
+  return label[0].toUpperCase() + label.slice(1);
 }
 
 /** @param {Message} message */

@@ -18,7 +18,8 @@ let current = newSearch('');
 
 /** @param {import('../core/timeline.js').Sent} sent */
 function render(sent) {
-  const { author, tokens, isPrivate, at } = messageOf(sent, decode);
+  // Results end with their annotations in English words, for other front ends.
+  const { author, tokens, isPrivate, at } = messageOf({ ...sent, text: sent.text.split(" <em title='")[0] }, decode);
   const by = h('div', { className: 'by' }, h('b', {}, nameOf(author)), ...(isPrivate ? [privateLabel()] : []), renderTime(at, dates));
   return h('li', { className: isPrivate ? 'message whisper' : 'message' }, avatar(author), by, renderWords(tokens));
 }
