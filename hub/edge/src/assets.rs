@@ -27,8 +27,6 @@ const STYLES: [&str; 4] = [
     include_str!("../../web/chat/style/composer.css"),
     include_str!("../../web/chat/style/dialogs.css"),
 ];
-/// What the widget says outside its frame.
-const WIDGET_TEXTS: [&str; 5] = ["direction", "chat", "close-chat", "unread", "for-you"];
 
 const FAVICON: &[u8] = include_bytes!("../../web/favicon.svg");
 
@@ -138,10 +136,9 @@ pub fn link_versions(mut page: loop_atomjump::Answer, assists: bool) -> loop_ato
     page
 }
 
-/// The widget, with its texts in every language.
+/// The widget, with its label in every language.
 fn widget() -> String {
-    let of =
-        |words: &Words| format!("{}:{:?}", words.code(), WIDGET_TEXTS.map(|name| words.say(name)).join("|"));
+    let of = |words: &Words| format!("{}:{:?}", words.code(), words.say("chat"));
     let texts = Words::all().iter().map(of).collect::<Vec<_>>().join(",");
     let modules = [
         ("main.js", include_str!("../../web/widget/main.js")),
@@ -149,10 +146,8 @@ fn widget() -> String {
         ("badge.js", include_str!("../../web/widget/badge.js")),
         ("view.js", include_str!("../../web/widget/view.js")),
     ];
-    format!(
-        "(()=>{{'use strict';\n{}}})();\n",
-        linker::link(&modules, &["main.js"]).replacen("{ en: 'TEXTS' }", &format!("{{{texts}}}"), 1)
-    )
+    let script = linker::link(&modules, &["main.js"]).replacen("{ en: 'TEXTS' }", &format!("{{{texts}}}"), 1);
+    format!("(()=>{{'use strict';{}}})();\n", linker::compact(&script))
 }
 
 fn prepare(files: impl Iterator<Item = (&'static str, Bytes)>) -> Assets {

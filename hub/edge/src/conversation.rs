@@ -15,7 +15,7 @@ use crate::{
 pub async fn revise(forums: &dyn Forums, call: ClientCall, within: Duration) -> Answer {
     // A cookie alone would let any page make its visitors' browsers do this.
     if call.is_foreign {
-        return answer::refused(crate::shim::Refusal::Foreign);
+        return answer::sentence(StatusCode::FORBIDDEN, "name your session in the field ses");
     }
     let params = &call.params;
     let revision = match (params.text("message"), params.text("emoji")) {

@@ -28,6 +28,32 @@ pub fn strip(source: &str) -> String {
     stripped
 }
 
+/// Also drops type casts, and spaces beside punctuation. Only for scripts without nested templates, and without spaces or quotes in
+/// their regular expressions.
+pub fn compact(mut script: &str) -> String {
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    let mut compacted = String::new();
+    while let Some(first) = script.chars().next() {
+        let rest = &script[first.len_utf8()..];
+        script = match first {
+            '/' if rest.starts_with('*') => rest.split_once("*/").expect("a comment ends").1,
+            '\'' | '"' | '`' => {
+                let (quoted, rest) = rest.split_once(first).expect("a string ends");
+                compacted.push(first);
+                compacted.extend(quoted.lines());
+                compacted.push(first);
+                rest
+            }
+            ' ' | '\n' if !(compacted.ends_with(is_word) && rest.starts_with(is_word)) => rest,
+            _ => {
+                compacted.push(first);
+                rest
+            }
+        };
+    }
+    compacted
+}
+
 struct Linker<'a> {
     modules: &'a [(&'a str, &'a str)],
     /// The paths of the modules in `script`; a module's constant is named after its position here.
@@ -119,6 +145,14 @@ mod tests {
         assert_eq!(
             strip("  /** @type {A} */ (a).b();\n  /* c */\n* { d }"),
             "/** @type {A} */ (a).b();\n* { d }\n"
+        );
+    }
+
+    #[test]
+    fn compacting_leaves_strings_and_words_apart() {
+        assert_eq!(
+            compact("const a = /** @type {A} */ (b) ?? 'c, d';\nreturn `e ${f}`;"),
+            "const a=(b)??'c, d';return`e ${f}`;"
         );
     }
 

@@ -60,7 +60,9 @@ impl Forums for HubGateway {
         within: Duration,
     ) -> BoxFuture<'_, Result<(), ReviseError>> {
         Box::pin(async move {
-            self.limits.write(&call)?;
+            // It writes the whole message again, which a peer may have to send first.
+            self.limits.write(&ClientCall { creates_message: true, ..call.clone() })?;
+            self.limits.read_of_peers(&call)?;
             self.calls.revise(call, change, Instant::now() + within).await
         })
     }

@@ -6,6 +6,8 @@
  * @property {number} at
  * @property {number} after
  * @property {string[]} hubs
+ * @property {string} words The page's text for a count.
+ * @property {boolean} [hasMore]
  * @property {number} [count] Messages that were counted up to the marker, so that a large count costs the hub only once.
  * @property {boolean} [isForYou]
  */
@@ -13,41 +15,46 @@
 const FOLD_AT = 100;
 
 /**
- * @param {string} forum
- * @param {Marker} [marker] Stores this one.
- * @returns {Marker | null}
+ * What the page's storage has under a name; without storage, only what is given.
+ * @template T
+ * @param {string} name
+ * @param {T} [value] Stores this.
+ * @returns {T | undefined}
  */
-export function markerOf(forum, marker) {
-  const key = `loop-widget/${forum}`;
+export function stored(name, value) {
+  const key = `loop-widget${name}`;
   try {
-    if (marker) {
-      localStorage.setItem(key, JSON.stringify(marker));
+    if (value) {
+      localStorage[key] = JSON.stringify(value);
     }
-    return JSON.parse(localStorage.getItem(key) ?? 'null');
+    return JSON.parse(localStorage[key]);
   } catch {
-    return marker ?? null;
+    return value;
   }
 }
+
+/** @type {(forum: string, marker?: Marker) => Marker | undefined} */
+export const markerOf = (forum, marker) => stored(`/${forum}`, marker);
 
 /**
  * Polls every few seconds at first, and every half minute on a page that has been open for long.
  * @param {string} forum
- * @param {Marker | null} fallback For browsers without storage.
+ * @param {Marker | undefined} fallback For browsers without storage.
  * @param {(unread: import('./embed.js').Unread) => void} show
  * @param {AbortSignal} signal
  */
 export async function poll(forum, fallback, show, signal) {
   const since = Date.now();
   for (let failures = 0, marker; !signal.aborted && (marker = markerOf(forum) ?? fallback);) {
-    const { reader, at, after, hubs, count = 0, isForYou = false } = marker;
+    const { reader, at, after, hubs, count = 0, isForYou, hasMore } = marker;
     try {
       const query = new URLSearchParams({ passcode: forum, reader, at: `${at}`, after: `${after}` });
       const answer = await (await fetch(`${hubs[failures % hubs.length]}/unread?${query}`, { credentials: 'omit', signal })).json();
-      const unread = { count: count + answer.count, isForYou: isForYou || answer.for_reader > 0 };
-      if (answer.count >= FOLD_AT && !answer.more) {
+      const unread = { count: count + answer.count, isForYou: isForYou || answer.for_reader > 0, hasMore: hasMore || answer.more };
+      if (answer.count >= FOLD_AT) {
         fallback = markerOf(forum, { ...marker, ...unread, at: answer.at, after: answer.after });
       }
-      show({ ...unread, hasMore: answer.more });
+      show(unread);
     } catch {
       failures += 1;
     }

@@ -1,6 +1,6 @@
 // One chat on a page: its frame, which exists only while it is open, and its API.
 
-import { markerOf, poll } from './badge.js';
+import { markerOf, poll, stored } from './badge.js';
 import { createView, h, MARK } from './view.js';
 
 /** A frame that has not started by then is tried on another hub. */
@@ -15,19 +15,20 @@ const READY_WITHIN_MS = 6000;
  */
 export function createChat(options, forum, target, hubs, changed) {
   const view = createView(options, target);
-  const { host, opener, closer, panel } = view;
+  const { host, opener, panel } = view;
   /** @type {HTMLIFrameElement | null} */
   let frame = null;
   let marker = markerOf(forum);
   /** @type {import('./embed.js').Unread} */
   let unread = { count: 0, isForYou: false };
   let polling = new AbortController();
+  /** Negative once the frame has answered. */
   let timer = 0;
 
   /** @param {typeof unread} next */
   function show(next) {
     const isNew = next.count !== unread.count || next.isForYou !== unread.isForYou;
-    view.showUnread(unread = next);
+    view.showUnread(unread = next, marker?.words);
     if (isNew) {
       changed();
       api.dispatchEvent(new CustomEvent('unread', { detail: unread }));
@@ -39,21 +40,40 @@ export function createChat(options, forum, target, hubs, changed) {
    * @param {boolean} [takesFocus]
    */
   function load(attempt, takesFocus) {
-    const all = [...new Set([...hubs, ...marker?.hubs ?? []])];
+    // Each hub's address has its own session and drafts, so of several lines the same one is used each time, whichever runs first.
+    const home = [...document.scripts].some(({ src }) => src === `${stored('')}/embed.js`) ? stored('') : stored('', hubs[0]);
+    const all = [...new Set([home ?? hubs[0], ...hubs, ...marker?.hubs ?? []])];
     const server = all[attempt % all.length];
     // What stands behind the `?` of somebody's page may be nobody else's business.
     const query = { uniqueFeedbackId: forum, server, clientremoteurl: location.origin + location.pathname, widget: target ? 'inline' : 'popup' };
     const src = `${server}/search-secure.php?${new URLSearchParams({ ...query, ...view.parameters })}`;
     const next = /** @type {HTMLIFrameElement} */ (h('iframe', { title: view.label, loading: target ? 'lazy' : 'eager', src, allow: 'fullscreen' }));
     unload();
-    next.onload = () => takesFocus && next.focus();
+    const retry = () => { timer = window.setTimeout(load, READY_WITHIN_MS * (attempt + 1), attempt + 1, takesFocus); };
+    // A lazy frame may wait for long before it loads.
+    let isWatched = !target;
+    next.onload = () => {
+      if (takesFocus) {
+        next.focus();
+      }
+      if (!isWatched && timer >= 0) {
+        retry();
+      }
+      isWatched = true;
+      // Until the page says that it has a button of its own: it may show an error, or be of an earlier release.
+      opener.hidden = Boolean(target);
+      next.contentWindow?.postMessage('loaded', '*');
+    };
     panel.prepend(frame = next);
-    [panel.hidden, opener.hidden, closer.hidden] = [false, true, Boolean(target)];
-    timer = target ? 0 : window.setTimeout(load, READY_WITHIN_MS * (attempt + 1), attempt + 1, takesFocus);
+    panel.hidden = false;
+    if (isWatched) {
+      retry();
+    }
   }
 
   function unload() {
     clearTimeout(timer);
+    timer = 0;
     polling.abort();
     frame?.remove();
     frame = null;
@@ -66,29 +86,24 @@ export function createChat(options, forum, target, hubs, changed) {
     poll(forum, marker, show, polling.signal);
   }
 
-  function leave() {
-    if (!target) {
-      api.close();
-      opener.focus();
-    }
-  }
-
   /** @param {MessageEvent} event */
   function hear({ source, data }) {
     if (!frame || source !== frame.contentWindow || !data) {
       return;
     }
+    clearTimeout(timer);
+    timer = -1;
     if (data.ready) {
-      clearTimeout(timer);
-      closer.hidden = true;
-    } else if (data.close) {
-      leave();
+      opener.hidden = true;
+    } else if (data.close && !target) {
+      rest();
+      opener.focus();
     } else if (data.message) {
       api.dispatchEvent(new CustomEvent('message', { detail: data.message }));
     } else if (data.unread) {
       // The visitor may close the chat before the frame has its key.
       const reader = data.reader || marker?.reader;
-      marker = reader && data.marker ? markerOf(forum, { reader, at: data.marker.at, after: data.marker.id, hubs: [...new Set([...hubs, ...data.hubs])] }) : marker;
+      marker = reader && data.marker ? markerOf(forum, { ...data.marker, reader, hubs: [...new Set([...hubs, ...data.hubs])] }) : marker;
       show(data.unread);
     }
   }
@@ -123,9 +138,7 @@ export function createChat(options, forum, target, hubs, changed) {
   host.dataset.forum = forum;
   // Another chat opens in this corner.
   host.addEventListener(MARK, () => target || api.close());
-  opener.onclick = api.open;
-  closer.onclick = leave;
-  panel.onkeydown = ({ key }) => key === 'Escape' && leave();
+  opener.onclick = () => (frame ? api.close() : api.open());
   window.addEventListener('message', hear);
   view.showUnread(unread);
   // A column of text, and the chat beside it.

@@ -16,7 +16,7 @@ const SETTLE_MS = 100;
 function forumOf({ forum = '', perPage }) {
   const canonical = /** @type {HTMLLinkElement | null} */ (document.querySelector('link[rel=canonical][href]'));
   const { pathname, search } = canonical ? new URL(canonical.href) : { pathname: location.pathname, search: '' };
-  return perPage === undefined ? forum : forum + (pathname.replace(/\/(index\.\w+)?$/, '') || '/') + search;
+  return (perPage ?? 'false') === 'false' ? forum : forum + (pathname.replace(/\/(index\.\w+)?$/, '') || '/') + search;
 }
 
 function watchPage() {

@@ -1,37 +1,36 @@
 // The widget's elements, in a shadow tree that the page's styles do not reach. Sizes are in pixels and sides are physical, because
 // the page's font size and direction would reach it.
 
-/** @type {Record<string, string>} The hub puts in its languages: direction, then four texts. */
+/** @type {Record<string, string>} The hub puts in its languages, with their words for a chat. */
 const LANGUAGES = { en: 'TEXTS' };
 const CORNERS = ['bottom-right', 'bottom-left', 'top-right', 'top-left'];
 export const MARK = 'data-loop-chat';
 
-const DARK = '--accent:#74b0ff;--on:#08111f;--back:#0f141b;--line:#353c46;color:#e8edf3;color-scheme:dark';
+const DARK = '--accent:#74b0ff;--on:#08111f;--back:#0f141b;--line:#353c46;color-scheme:dark';
 const STYLE = `
   :host{all:initial}
   *{box-sizing:border-box}
   [hidden]{display:none!important}
-  .all{position:fixed;z-index:2147483000;bottom:16px;right:var(--x);font:16px/1.4 system-ui,sans-serif;color:#1f2328;
+  .all{position:fixed;z-index:2147483000;display:grid;bottom:16px;right:var(--x);
   --x:calc(16px + var(--place)*68px);--accent:#0b62d6;--on:#fff;--back:#fff;--line:#d5dae1;color-scheme:light}
+  .all>*{grid-area:1/1;position:relative}
   .top{top:16px;bottom:auto}
   .left{left:var(--x);right:auto}
   .dark{${DARK}}
   @media(prefers-color-scheme:dark){.auto{${DARK}}}
   .all.coloured{--accent:var(--own);--on:color(from var(--own) xyz calc((.18 - y)*999) calc((.18 - y)*999) calc((.18 - y)*999))}
-  button{display:grid;place-items:center;padding:0;border:0;font:inherit;cursor:pointer}
   :focus-visible{outline:3px solid var(--accent);outline-offset:2px}
-  .opener{width:56px;height:56px;border-radius:50%;color:var(--on);background:var(--accent);box-shadow:0 4px 16px #0005}
-  svg{width:28px;fill:none;stroke:currentColor;stroke-width:1.8;stroke-linejoin:round}
+  .opener{place-self:end;width:56px;height:56px;padding:14px;border:0;border-radius:50%;cursor:pointer;color:var(--on);background:var(--accent);box-shadow:0 4px 16px #0005}
+  svg{fill:none;stroke:currentColor;stroke-width:1.8;stroke-linejoin:round}
   .badge{position:absolute;top:-6px;right:-6px;min-width:24px;padding:0 6px;border:2px solid var(--back);border-radius:12px;
   font:700 12px/20px system-ui,sans-serif;white-space:nowrap;background:#59636e;color:#fff}
   .for-you{background:#c5221f}
-  section{position:relative;width:min(400px,100vw - 16px - var(--x));height:min(680px,100vh - 32px);overflow:hidden;
+  section{width:min(400px,100vw - 16px - var(--x));height:min(680px,100vh - 32px);overflow:hidden;
   border:1px solid var(--line);border-radius:16px;background:var(--back);box-shadow:0 8px 40px #0004}
-  .close{position:absolute;top:6px;inset-inline-end:6px;width:40px;height:40px;font-size:24px;color:inherit;background:none}
   iframe{display:block;width:100%;height:100%;border:0}
-  @media(max-width:512px),(max-height:480px){section{position:fixed;inset:0;width:auto;height:auto;border:0;border-radius:0}}
+  @media(max-width:512px),(max-height:480px){.all section{position:fixed;inset:0;width:auto;height:auto;border:0;border-radius:0}}
   .inline{position:static;height:100%}
-  .inline section{position:relative;width:auto;height:100%;min-height:inherit;border-radius:8px;box-shadow:none}
+  .inline section{position:relative;width:auto;height:100%;border-radius:8px;box-shadow:none}
 `;
 
 /**
@@ -53,20 +52,17 @@ export function h(tag, attributes, ...children) {
 export function createView(options, target) {
   const wanted = [options.lang, document.documentElement.lang, ...navigator.languages];
   const lang = wanted.map((tag) => tag?.toLowerCase().split(/[-_]/)[0] ?? '').find((code) => Object.hasOwn(LANGUAGES, code)) ?? 'en';
-  const [dir, chat, close, unread, forYou] = LANGUAGES[lang].split('|');
   const corner = target ? 'inline' : CORNERS.find((one) => one === options.position) ?? CORNERS[0];
   const theme = ['light', 'dark'].find((one) => one === options.theme) ?? 'auto';
   const color = /^#[0-9a-f]{6}$/i.test(options.color ?? '') && CSS.supports('color:oklch(from red l c h)') ? options.color ?? '' : '';
   // The forum's own name may be for nobody to read.
-  const label = options.title ? `${chat}: ${options.title}` : chat;
+  const label = LANGUAGES[lang] + (options.title ? `: ${options.title}` : '');
 
   const badge = h('span', { class: 'badge', hidden: '', dir: 'ltr' });
   const bubble = h('path', { d: 'M5 4h14a2 2 0 0 1 2 2v9a2 2 0 0 1-2 2h-7l-5 4v-4H5a2 2 0 0 1-2-2V6a2 2 0 0 1 2-2Z' });
   const opener = h('button', { class: 'opener', title: label, 'aria-haspopup': 'dialog' }, h('svg', { viewBox: '0 0 24 24', 'aria-hidden': 'true' }, bubble), badge);
-  // Only until the frame shows its own.
-  const closer = h('button', { class: 'close', 'aria-label': close }, '×');
-  const panel = h('section', { role: target ? 'region' : 'dialog', 'aria-label': label, hidden: '' }, closer);
-  const all = h('div', { class: `all ${corner.replace('-', ' ')} ${theme}${color && ' coloured'}`, lang, dir }, panel, opener);
+  const panel = h('section', { role: target ? 'region' : 'dialog', 'aria-label': label, hidden: '' });
+  const all = h('div', { class: `all ${corner.replace('-', ' ')} ${theme}${color && ' coloured'}`, lang }, panel, opener);
   all.style.setProperty('--place', `${document.querySelectorAll(`[${MARK}=${corner}]`).length}`);
   all.style.setProperty('--own', color);
   const host = h('div', { [MARK]: corner });
@@ -87,11 +83,15 @@ export function createView(options, target) {
   // Outside the body, which routers replace.
   (target ?? document.documentElement).append(host);
 
-  /** @param {import('./embed.js').Unread} state */
-  function showUnread({ count, isForYou, hasMore }) {
-    Object.assign(badge, { hidden: !count, textContent: `${isForYou ? '@ ' : ''}${count}${hasMore ? '+' : ''}` }).classList.toggle('for-you', isForYou);
-    opener.setAttribute('aria-label', [label, count && unread.replace('{}', `${count}`), isForYou && forYou.replace('{}', '@')].filter(Boolean).join(', '));
+  /**
+   * @param {import('./embed.js').Unread} state
+   * @param {string} [words] What to say of unread messages, in the frame's language.
+   */
+  function showUnread({ count, isForYou, hasMore }, words = '{}') {
+    const shown = `${isForYou ? '@ ' : ''}${count}${hasMore ? '+' : ''}`;
+    Object.assign(badge, { hidden: !count, textContent: shown }).classList.toggle('for-you', isForYou);
+    opener.setAttribute('aria-label', count ? `${label}, ${words.replace('{}', shown)}` : label);
   }
 
-  return { host, opener, closer, panel, label, showUnread, parameters: { lang, theme, color: color.slice(1), title: options.title ?? '' } };
+  return { host, opener, panel, label, showUnread, parameters: { lang, theme, color: color.slice(1), title: options.title ?? '' } };
 }

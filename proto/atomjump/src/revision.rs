@@ -136,7 +136,9 @@ impl<'a> Reviser<'a> {
         let user = self.viewer.user.ok_or(RevisionError::NotFound)?;
         let (body, mut annotations) = Annotations::split(&row.html);
         let reactions = &mut annotations.reactions;
-        match reactions.iter_mut().find(|reaction| reaction.emoji == emoji) {
+        // Keyboards differ in whether they add the selector for a coloured glyph.
+        let plain = |emoji: &str| emoji.replace('\u{fe0f}', "");
+        match reactions.iter_mut().find(|reaction| plain(&reaction.emoji) == plain(emoji)) {
             Some(reaction) if !is_on => reaction.user_ids.retain(|other| *other != user),
             Some(reaction) if !reaction.user_ids.contains(&user) => reaction.user_ids.push(user),
             None if is_on => reactions.push(v1::Reaction { emoji: emoji.to_owned(), user_ids: vec![user] }),
@@ -192,7 +194,7 @@ mod tests {
     #[test]
     fn reaction_is_idempotent_and_leaves_no_trace_when_taken_back() {
         let liked = revise(8, &row(), &react("👍", true)).unwrap().unwrap();
-        assert_eq!(revise(8, &liked, &react("👍", true)), Ok(None));
+        assert_eq!(revise(8, &liked, &react("👍\u{fe0f}", true)), Ok(None));
         assert_eq!(revise(9, &liked, &react("👍", false)), Ok(None));
         assert_eq!(revise(8, &liked, &react("👍", false)), Ok(Some(row())));
     }

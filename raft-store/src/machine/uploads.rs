@@ -89,6 +89,8 @@ pub(super) enum UploadStep {
     Named(UploadName, ForumId),
     /// That message names it.
     NamedBy(UploadName, MessageId, ForumId),
+    /// That message was edited, and names it no more.
+    Unnamed(UploadName, MessageId),
     /// A message names it whose forum cannot be noted.
     Pinned(UploadName),
     /// Other peers are counted on for it in this size.
@@ -180,6 +182,10 @@ impl Uploads {
             UploadStep::NamedBy(name, message, forum) => {
                 self.edit(name, |upload| upload.messages.extend([(message, forum)]));
             }
+            UploadStep::Unnamed(name, message) => {
+                self.edit(name, |upload| upload.messages.retain(|id, _| *id != message));
+                self.drop_unnamed(vec![name]);
+            }
             UploadStep::Pinned(name) => self.edit(name, |upload| upload.is_pinned = true),
             UploadStep::Held(name, variant, holders) => self.edit(name, |upload| match variant {
                 Variant::Small => upload.small.holders = holders,
@@ -246,6 +252,11 @@ impl Uploads {
         self.drop_unnamed(named);
     }
 
+    /// The pictures that a message names.
+    pub(super) fn of_message(&self, message: MessageId) -> impl Iterator<Item = UploadName> {
+        self.0.by_message.range((message, FIRST)..=(message, LAST)).map(|(_, name)| *name)
+    }
+
     /// Lets pictures go that only this message of the forum has named: it was deleted.
     pub(super) fn delete_message(&mut self, message: MessageId, forum: ForumId) {
         let named = self.lapse_message(message, forum);
@@ -254,11 +265,10 @@ impl Uploads {
 
     /// The message names no picture any more. Those it has named may still be named by another one within their time.
     pub(super) fn lapse_message(&mut self, message: MessageId, forum: ForumId) -> Vec<UploadName> {
-        let of_message = self.0.by_message.range((message, FIRST)..=(message, LAST)).map(|(_, name)| *name);
         let is_there = |name: &UploadName| {
             self.0.by_name.get(name).is_some_and(|upload| upload.messages.get(&message) == Some(&forum))
         };
-        let named: Vec<UploadName> = of_message.filter(is_there).collect();
+        let named: Vec<UploadName> = self.of_message(message).filter(is_there).collect();
         for name in &named {
             self.edit(*name, |upload| upload.messages.retain(|id, _| *id != message));
         }

@@ -32,7 +32,10 @@ export async function converse(ann, ben, round) {
   await ann.sees(answer);
   await ann.place.locator('#message').press('ArrowUp');
   assert.equal(await ann.place.locator('#message').inputValue(), `${answer} with a tpyo`);
-  await ann.say(`${answer} with a correction`);
+  await ann.fills(`${answer} with a correction`);
+  await ann.page.reload();
+  await ann.place.locator('#context').filter({ hasText: 'Editing' }).waitFor();
+  await ann.place.locator('#message').press('Enter');
   await ben.item(`${answer} with a correction`).locator('.edited').waitFor();
   assert.equal(await ben.item(answer).locator('.quote').count(), 1, 'it is still a reply');
   await ben.item(answer).hover();
@@ -46,6 +49,20 @@ async function mention(ann, ben) {
   assert.equal(await ben.place.locator('#message').inputValue(), 'thanks @Ann Lee ');
   await ben.place.locator('#message').press('Enter');
   assert.equal(await ann.place.locator('.for-you .mention').innerText(), '@Ann Lee');
+}
+
+/** A reply to a private message is private, or else no reply. */
+async function replyPrivately(ann, ben) {
+  await ben.item('answer 1').locator('.author').click();
+  await ben.say('between us');
+  await ben.item('between us').hover();
+  await ben.item('between us').locator('.edit').waitFor();
+  assert.equal(await ben.item('between us').locator('.reply').isVisible(), false);
+  await ben.place.locator('#whisper-cancel').click();
+  await act(ann, 'between us', 'reply');
+  await ann.place.locator('#context').waitFor();
+  await ann.place.locator('#whisper-cancel').click();
+  await ann.place.locator('#context').waitFor({ state: 'hidden' });
 }
 
 /** The hub's answer is held back, so the message can only have come from the page itself. */
@@ -66,6 +83,7 @@ export default async (person) => {
   await ann.isCalled('Ann Lee');
   await converse(ann, ben, 1);
   await mention(ann, ben);
+  await replyPrivately(ann, ben);
   await sendSlowly(ann);
 
   // A quote leads to an original that the page has not loaded, and tells when that is deleted.

@@ -22,9 +22,9 @@ export default async (person, { forum }) => {
   await ann.settled();
   assert.equal(await ann.place.locator('#title').innerText(), 'Ask us');
   // Whoever opens it can write at once.
-  await ann.place.locator('#message:focus').waitFor();
-  await ann.page.keyboard.insertText('from the shop');
-  await ann.page.keyboard.press('Enter');
+  const frame = await (await mine.locator('iframe').elementHandle()).contentFrame();
+  await frame.waitForFunction(() => document.activeElement.id === 'message');
+  await ann.say('from the shop');
   await ann.sees('from the shop');
   await ben.open(2);
   await ben.sees('from the shop');

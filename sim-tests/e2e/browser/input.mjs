@@ -40,7 +40,7 @@ async function keys(ann, ben) {
   });
   assert.deepEqual([isTaken, await ann.place.locator('#pictures li').count()], [true, 0], 'cells of a spreadsheet are pasted as text');
 
-  await entry.fill('x'.repeat(4002));
+  await ann.fills('x'.repeat(4002));
   await entry.press('Enter');
   await ann.place.locator('#composer-said').filter({ hasText: 'too many: 2' }).waitFor();
   assert.equal((await entry.inputValue()).length, 4002);
@@ -85,6 +85,7 @@ async function tabs(ann) {
   await other.goto(ann.address(1));
   await other.locator('#message').fill('a draft');
   await other.goto('about:blank');
+  await ann.page.waitForFunction(() => JSON.stringify(localStorage).includes('a draft'));
   await other.close();
   await ann.open(1);
   assert.equal(await ann.place.locator('#message').inputValue(), 'a draft');

@@ -2,8 +2,21 @@
 // lets her. Ann deletes what does not belong there, and ends the discussion.
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
+import { FIREFOX } from './people.mjs';
 
 const CODE = 'if a<b and c>d then Vec<String>';
+
+async function downloaded({ page }) {
+  // Firefox's driver does not report downloads, so there the file is read before it is saved.
+  await page.evaluate(() => {
+    const real = URL.createObjectURL;
+    URL.createObjectURL = (blob) => real(window.saved = blob);
+  });
+  const coming = FIREFOX ? page.waitForFunction(() => window.saved) : page.waitForEvent('download');
+  await page.locator('#download').click();
+  const file = await coming;
+  return FIREFOX ? file.evaluate((blob) => blob.text()) : readFile(await file.path(), 'utf8');
+}
 
 export default async (person, { email }) => {
   const [ann, ben, cleo] = [await person('Ann'), await person('Ben'), await person('Cleo')];
@@ -42,7 +55,7 @@ export default async (person, { email }) => {
   await ben.say('the last word'.padStart(4000, 'a<b é '));
   await cleo.sees('the last word');
   // More is not cut, and not sent.
-  await ben.place.locator('#message').fill('x'.repeat(4001));
+  await ben.fills('x'.repeat(4001));
   await ben.place.locator('#left.refusal').waitFor();
   assert.ok(await ben.place.locator('#send').isDisabled());
   await ben.place.locator('#too-long').filter({ hasText: 'too many: 1' }).waitFor({ state: 'attached' });
@@ -53,9 +66,7 @@ export default async (person, { email }) => {
 
   // Each takes along what they may read.
   await cleo.place.locator('#settings-open').click();
-  const coming = cleo.page.waitForEvent('download');
-  await cleo.place.locator('#download').click();
-  const file = await readFile(await (await coming).path(), 'utf8');
+  const file = await downloaded(cleo);
   const hasAll = [CODE, 'welcome', 'the last word', "sum;'=1+1, '@A1"].every((words) => file.includes(words));
   assert.ok(hasAll && !file.includes('for the owners'), file);
   await cleo.place.locator('#settings-close').click();

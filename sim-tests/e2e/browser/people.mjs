@@ -8,7 +8,9 @@ import { chromium, firefox } from 'playwright-core';
 
 const CHROMIUM = process.env.CHROMIUM || '/usr/bin/chromium';
 // Names the program, for `make browsers`. It is driven by WebDriver BiDi, so any build will do.
-const { FIREFOX } = process.env;
+export const { FIREFOX } = process.env;
+// Its driver's keys and clicks do not reach a frame in another process.
+const PREFERENCES = { 'fission.webContentIsolationStrategy': 0 };
 const FLAGS = [
   '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking',
   '--disable-component-update', '--disable-sync', '--disable-dev-shm-usage',
@@ -56,7 +58,7 @@ export async function please(wish) {
 export async function tellAll(steps) {
   assert.ok(hubs.length >= 3 && FORUMS, 'LOOP_HUBS names three hubs and LOOP_FORUM a forum');
   const browser = FIREFOX
-    ? await firefox.launch({ channel: 'moz-firefox', executablePath: FIREFOX })
+    ? await firefox.launch({ channel: 'moz-firefox', executablePath: FIREFOX, firefoxUserPrefs: PREFERENCES })
     : await chromium.launch({ executablePath: CHROMIUM, args: FLAGS, headless: true });
   const free = []; // people who have gone, for the next ones
   try {
@@ -122,8 +124,12 @@ export class Person {
     const page = await context.newPage();
     page.setDefaultTimeout(PATIENCE);
     const someone = new Person(page);
-    // Firefox reports as an error that it keeps no cookie for a frame of another site.
-    page.on('pageerror', ({ message }) => /^Cookie .* cross-site context/.test(message) || someone.troubles.push(`error: ${message}`));
+    page.on('pageerror', ({ message }) => {
+      // Firefox reports as errors what a policy forbids, and that it keeps no cookie for a frame of another site.
+      if (!/^Cookie .* cross-site context/.test(message)) {
+        someone.troubles.push(`${message.includes('violates the following directive') ? 'policy' : 'error'}: ${message}`);
+      }
+    });
     // What a page's own policy forbids is a trouble wherever it happens: in the pop-up's frame, too.
     page.on('console', (message) => {
       if (/Content[ -]Security[ -]Policy/i.test(message.text())) {
@@ -250,10 +256,14 @@ export class Person {
     await entry.press(text.at(-1));
   }
 
+  /** Puts a text into the field at once. Firefox's driver would press each key, and Enter for each line break. */
+  async fills(text) {
+    await this.place.locator('#message').evaluate((entry, value) => Object.assign(entry, { value }).dispatchEvent(new Event('input')), text);
+  }
+
   /** Types a message and presses Enter. Resolves with the time of the key, in milliseconds. */
   async say(text) {
-    // Firefox's driver would press Enter for each line break.
-    await this.place.locator('#message').evaluate((entry, value) => Object.assign(entry, { value }).dispatchEvent(new Event('input')), text);
+    await this.fills(text);
     const now = performance.now();
     await this.place.locator('#message').press('Enter');
     return now;
@@ -286,7 +296,7 @@ export class Person {
       const blob = await new Promise((resolve) => canvas.toBlob(resolve, 'image/jpeg'));
       const clipboardData = new DataTransfer();
       clipboardData.items.add(new File([blob], 'holiday.jpg', { type: 'image/jpeg' }));
-      entry.dispatchEvent(new ClipboardEvent('paste', { clipboardData, bubbles: true, cancelable: true }));
+      entry.dispatchEvent(Object.assign(new Event('paste', { bubbles: true, cancelable: true }), { clipboardData }));
     }, [width, height]);
   }
 

@@ -69,6 +69,21 @@ async function api(ann, ben, forum) {
   assert.deepEqual([await ann.page.locator('[data-loop-chat]').count(), await ann.page.title()], [0, '']);
 }
 
+/** Of several lines, the visitor stays with one hub, which has their session. The button closes a frame that shows an error. */
+async function lines(ann, forum) {
+  const used = new Set();
+  for (const order of [[0, 2], [2, 0]]) {
+    await ann.visits(order.map((hub) => line(forum, '', hubs[hub]).replace(' async', '')).join(''));
+    await ann.opensChat();
+    used.add(new URL(await ann.page.locator('iframe').getAttribute('src')).origin);
+  }
+  assert.equal(used.size, 1);
+  await ann.page.locator('.opener').waitFor({ state: 'hidden' });
+  await ann.place.locator('html').evaluate(() => { setTimeout(() => location.replace('/no-such-page')); });
+  await ann.page.locator('.opener').click();
+  await ann.page.locator('iframe').waitFor({ state: 'detached' });
+}
+
 /** Over HTTP/1.1, a browser has six connections to a hub. */
 async function windows(ben) {
   const pages = [];
@@ -93,5 +108,6 @@ export default async (person, { forum }) => {
   await inline(ann, forum);
   await router(ann, forum);
   await api(ann, ben, forum);
+  await lines(ann, forum);
   await windows(ben);
 };

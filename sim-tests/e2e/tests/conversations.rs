@@ -9,6 +9,7 @@ use loop_sim_tests::{
     client::{client, query},
     conversation::{Speaker, check_conversation, converse},
     expect::{ensure, eventually},
+    images::{photo, upload},
     installation::{Installation, PATIENCE},
     operator, replica,
     system::System,
@@ -73,6 +74,22 @@ async fn revisions_are_watched_and_refused_with_their_reasons() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn picture_stays_through_reactions_and_goes_when_it_is_edited_out() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let (ann, file) = (Speaker::arrive(&hub.url, "ajps_talk").await?, photo(80, 60)?);
+    ann.post("Ann", "hello", 0).await?;
+    let address = eventually("uploaded", PATIENCE, || upload(&hub.url, &ann.session, &file)).await;
+    let status = async || anyhow::Ok(client(PATIENCE).get(&address).send().await?.status());
+    let id = ann.post("Ann", &format!("look {address}"), 0).await?;
+    ann.react(id, "👍", false).await?;
+    ann.edit(id, &format!("look here {address}")).await?;
+    assert_eq!(status().await?, 200);
+    ann.edit(id, "that was the wrong one").await?;
+    assert_eq!(status().await?, 404);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn reader_key_counts_unread_messages_and_reads_none() -> Result<()> {
     let hub = Installation::standalone().await?;
     let arrive = || Speaker::arrive(&hub.url, "ajps_talk");
@@ -84,7 +101,7 @@ async fn reader_key_counts_unread_messages_and_reads_none() -> Result<()> {
     }
     ben.post("Ben", "psst", marker.author_id).await?;
     ben.post("Ben", "are you there, @ann?", 0).await?;
-    ben.reply("Ben", "hello too", (marker.id, "Ann")).await?;
+    ben.reply("Ben", "hello too", (marker.id, "")).await?;
     ann.post("Ann", "her own", 0).await?;
 
     let get = async |path: &str, who: (&str, &str)| -> Result<String> {

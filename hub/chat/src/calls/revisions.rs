@@ -1,7 +1,7 @@
 //! Edits and reactions: reads the message, changes it, and proposes the result against the fingerprint of what was read.
 
 use futures::future::BoxFuture;
-use loop_atomjump::{Reviser, Revision, RevisionError, Session};
+use loop_atomjump::{Reviser, Revision, RevisionError, Session, restored};
 use loop_hub_consensus::log::ProposeError;
 use loop_hub_gateway::{CallError, ClientCall, ForumError, ReviseError};
 use loop_proto::{
@@ -81,7 +81,9 @@ impl Calls {
                 (known.fingerprint(&row), known.with_ids(id.get()..=id.get()).next().copied());
             if current == Some(read) {
                 let revise = v1::ReviseMessage {
-                    message: Some(message),
+                    // Fingerprints cover only what readers are shown.
+                    message: Some(restored(message)),
+                    is_edit: matches!(revision, Revision::Edit(_)),
                     fingerprint: read.hash,
                     uploads: uploads.clone(),
                 };

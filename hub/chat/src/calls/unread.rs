@@ -26,6 +26,7 @@ impl Calls {
             let begin = |session: Session<'_>, view: &HubView<'_>| {
                 let begun = UnreadCounter::begin(&asked, session, view, marker).zip(view.window);
                 Ok::<_, Missing>(begun.map(|(mut counter, window)| {
+                    counter.recognise(window.active_before(None));
                     for message in window.active_before(None) {
                         counter.take(message);
                         if counter.is_over() {

@@ -26,12 +26,15 @@ pub(super) fn complete(
     facts: &[v1::Fact],
     receipt: &v1::Receipt,
 ) -> Completion {
-    if connection.capabilities.contains(&v1::Capability::CompleteText) {
-        return Completion::Unchanged;
-    }
     let ([v1::Fact { kind: Some(fact) }], Some(task), Some(forum)) = (facts, open.task(), open.forum) else {
         return Completion::Unchanged;
     };
+    // The checks let a reply pass without its annotation, so every stored message is looked at.
+    if connection.capabilities.contains(&v1::Capability::CompleteText)
+        && !matches!(fact, Kind::MessageStored(_))
+    {
+        return Completion::Unchanged;
+    }
     let (group, oldest) = cx.log.read(|state| {
         state.forum(forum).map_or((None, None), |forum| (forum.access.group_user, forum.oldest_open_task()))
     });

@@ -119,3 +119,13 @@ export function sourceOf(token) {
   }
   return token.text;
 }
+
+/**
+ * What was typed to get a message, and the uploaded pictures that it ends with.
+ * @param {Token[]} tokens
+ */
+export function decompose(tokens) {
+  const isAttached = (/** @type {Token} */ token) => token.kind === 'picture' && isUploaded(token.src);
+  const end = tokens.findLastIndex((token) => !isAttached(token) && sourceOf(token).trim()) + 1;
+  return { text: tokens.slice(0, end).map(sourceOf).join('').trimEnd(), pictures: tokens.slice(end).filter(isAttached).map(sourceOf) };
+}

@@ -46,7 +46,7 @@ export const hueOf = (user) => Math.round((user * 137.508) % 360);
  */
 export function mentions(text, name) {
   const pieces = text.toLowerCase().split(`@${name.toLowerCase()}`);
-  return pieces.some((piece, at) => at > 0 && !IN_WORD.test(pieces[at - 1].slice(-1)) && !IN_WORD.test(piece.charAt(0)));
+  return pieces.some((piece, at) => at > 0 && !IN_WORD.test(pieces[at - 1].slice(-1)) && !IN_WORD.test(piece.charAt(0)) && !/^ [➁-➈]/.test(piece));
 }
 
 /**

@@ -3,7 +3,7 @@
 import { handleOf, isMadeUp, mentions } from '../core/people.js';
 import { Signal } from '../core/signal.js';
 import { get, identity, post, refusalOf, session, setCookie } from './api.js';
-import { timeline } from './feed.js';
+import { feed, timeline } from './feed.js';
 import { field, page, text } from './page.js';
 import { store } from './storage.js';
 
@@ -27,6 +27,8 @@ import { store } from './storage.js';
 
 /** The ids of messages that this page has written. */
 const written = new Set();
+/** The name on the visitor's last message, with the mark that tells them from others of that name. */
+let shownName = '';
 let requests = 0;
 let shownRequest = 0;
 
@@ -82,7 +84,7 @@ export const account = {
    */
   isAddressed(message) {
     const original = timeline.byId.get(message.replyTo);
-    const handles = [account.name, account.user ? handleOf({ shown: 'Anon 0', user: account.user }) : ''].filter(Boolean);
+    const handles = [shownName.startsWith(account.name) && account.name ? shownName : account.name, account.user ? handleOf({ shown: 'Anon 0', user: account.user }) : ''].filter(Boolean);
     const isNamed = message.source.includes('@') && handles.some((handle) => mentions(message.source, handle));
     return !account.wrote(message) && (message.isPrivate || isNamed || Boolean(original && account.wrote(original)));
   },
@@ -135,3 +137,5 @@ export const account = {
     return '';
   },
 };
+
+feed.changed.on(() => { shownName = timeline.messages.findLast(account.wrote)?.author?.shown ?? ''; });

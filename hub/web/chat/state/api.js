@@ -104,6 +104,9 @@ export const post = (path, fields, options) => request(path, { method: 'POST', b
  */
 export const outageOf = (answer) => (/no peer that holds|when a peer returns/.test(answer.sentence) ? 'deserted' : 'unserved');
 
+/** @param {Answer} answer */
+export const isAfterUpgrade = (answer) => answer.sentence.includes('have been upgraded');
+
 /**
  * What to tell somebody whose request has failed.
  * @param {Omit<Answer, 'value'>} answer

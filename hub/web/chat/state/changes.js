@@ -7,7 +7,7 @@ import { identity, post, refusalOf } from './api.js';
 import { connection } from './connection.js';
 import { feed } from './feed.js';
 
-/** @typedef {import('../core/timeline.js').Message} Message */
+/** @typedef {import('../core/timeline.js').Place} Message Its place is enough. */
 
 const ATTEMPTS_MAX = 4;
 
@@ -25,7 +25,7 @@ async function attempt(path, message, fields) {
     connection.note(answer);
     if (answer.status === 200) {
       // A first reaction makes the visitor a user.
-      await Promise.all([feed.refresh(message, 1), account.user || account.refresh()]);
+      await Promise.all([feed.refresh(message, message), feed.read(), account.user || account.refresh()]);
       return '';
     }
     if (!isRetryable(answer.status) || (attempts >= ATTEMPTS_MAX && answer.status !== 429)) {

@@ -1,7 +1,7 @@
 // Whether the hub answers, as far as its last answers tell.
 
 import { Signal } from '../core/signal.js';
-import { outageOf } from './api.js';
+import { isAfterUpgrade, outageOf } from './api.js';
 
 /** @typedef {'connecting' | 'connected' | 'slow' | 'offline' | 'unserved' | 'deserted' | 'moving'} ConnectionState */
 
@@ -37,6 +37,6 @@ export const connection = {
    * @param {import('./api.js').Answer} answer
    */
   note(answer) {
-    connection.set(answer.status >= 500 ? outageOf(answer) : answer.status ? 'connected' : 'offline');
+    connection.set(answer.status >= 500 && !isAfterUpgrade(answer) ? outageOf(answer) : answer.status ? 'connected' : 'offline');
   },
 };

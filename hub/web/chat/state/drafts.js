@@ -7,7 +7,8 @@ import { forumStore, uniqueNumber } from './storage.js';
  * @property {string} text
  * @property {{ address: string, name: string } | null} whisperTo
  * @property {string[]} pictures Their addresses.
- * @property {{ id: number, name: string, excerpt: string } | null} [replyTo]
+ * @property {{ id: number, name: string, excerpt: string, isPrivate: boolean } | null} [replyTo]
+ * @property {{ message: import('../core/timeline.js').Place, text: string, pictures: string[] }} [edit] The rest waits while a message is edited.
  * @property {number} [savedAt]
  */
 

@@ -38,6 +38,9 @@ function isReached(hub) {
   });
 }
 
+/** @param {string} url */
+const originOf = (url) => new URL(url).origin.replace(/\/\/localhost(?=:|$)/, '//127.0.0.1');
+
 /** It may have been the visitor's line that was gone, and not the hub. */
 async function isBack() {
   await Promise.race([feed.read(), new Promise((resolve) => { setTimeout(resolve, REACHED_WITHIN_MS); })]);
@@ -97,7 +100,7 @@ export const failover = {
     window.history.replaceState(null, '', pathname + search);
     try {
       const state = JSON.parse(decodeURIComponent(hash.slice(MARK.length)));
-      if (!(await listed).some((hub) => new URL(hub).origin === new URL(document.referrer).origin)) {
+      if (!(await listed).some((hub) => originOf(hub) === originOf(document.referrer))) {
         return null;
       }
       moves = state.moves;

@@ -18,6 +18,8 @@ const POLL_HIDDEN_MS = 5000;
 /** With a stream, only to notice a hub that is gone. */
 const POLL_STREAMING_MS = 30_000;
 const SLOW_MS = 3000;
+/** A hub that stands still keeps its connections open, so no request to it fails for long. */
+const SILENT_MS = 11_500;
 /** An answer may come so much later than that to a message which was written after it. */
 const OVERTAKEN_MS = 1000;
 const READS_MAX = 2;
@@ -204,10 +206,11 @@ export const feed = {
     }
     const [request, asker] = [feed.nextRequest(), session()];
     const late = setTimeout(() => connection.state === 'connected' && connection.set('slow'), SLOW_MS);
+    const silent = setTimeout(() => connection.failed.emit(), SILENT_MS);
     reads += 1;
     const answer = await get('search-chat.php', fieldsOf(NEWEST));
     reads -= 1;
-    clearTimeout(late);
+    [late, silent].forEach(clearTimeout);
     failures = answer.value ? 0 : failures + 1;
     connection.note(answer);
     if (answer.value) {
@@ -232,15 +235,15 @@ export const feed = {
   },
 
   /**
-   * Reads the messages up to one again. Only the newest are pushed, so older ones may have changed unnoticed.
+   * Reads a range of messages again, as far as they are not among the newest: only those are pushed.
+   * @param {Place} first
    * @param {Place} last
-   * @param {number} count
    */
-  async refresh(last, count) {
-    const next = timeline.messages.slice(timeline.indexAfter(last)).find((one) => !one.isTyping);
-    if (!next || timeline.messages.length - timeline.indexAfter(last) + count <= NEWEST) {
-      await feed.read();
-    } else if (await readBefore(next, Math.max(0, Math.min(count, timeline.indexAfter(last)) - 1))) {
+  async refresh(first, last) {
+    const start = Math.max(0, timeline.indexAfter(first) - 1);
+    const end = Math.min(timeline.indexAfter(last), timeline.messages.length - NEWEST - 1);
+    const next = start < end && timeline.messages.slice(end).find((one) => !one.isTyping);
+    if (next && await readBefore(next, timeline.indexAfter(next) - start - 2)) {
       announce([]);
     }
   },

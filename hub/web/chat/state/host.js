@@ -13,11 +13,16 @@ let told = '';
 let identified = '';
 
 function tellUnread() {
-  if (feed.isLoaded && identified !== session()) {
+  // Until then the count is unknown, and not zero.
+  if (!feed.isLoaded) {
+    return;
+  }
+  if (identified !== session()) {
     identified = session();
     unread.identify();
   }
-  const { marker, reader } = unread;
+  const { reader } = unread;
+  const marker = unread.marker && { at: unread.marker.at, after: unread.marker.id, words: text('unread') };
   const news = { unread: { count: unread.count(), isForYou: unread.messages.some(account.isAddressed) }, marker, reader, hubs: failover.hubs };
   if (JSON.stringify(news) !== told) {
     told = JSON.stringify(news);
@@ -39,5 +44,6 @@ function tellMessage(message) {
 export function connectWidget() {
   unread.changed.on(tellUnread);
   feed.changed.on((arrived) => arrived.forEach(tellMessage));
-  tellParent({ ready: page.forum });
+  window.addEventListener('message', ({ data }) => data === 'loaded' && tellParent({ ready: true }));
+  tellParent({ ready: true });
 }

@@ -3,7 +3,7 @@
 import { isRetryable, mayDouble, nextPause, restore } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
 import { account } from './account.js';
-import { listOptions, post, refusalOf, session } from './api.js';
+import { isAfterUpgrade, listOptions, post, refusalOf, session } from './api.js';
 import { connection } from './connection.js';
 import { feed, timeline } from './feed.js';
 import { text } from './page.js';
@@ -14,6 +14,8 @@ import { forumStore } from './storage.js';
 const MESSAGES_MAX = 50;
 /** A confirmed message that is not in the timeline by then is shown no longer. */
 const SHOWN_MS = 3000;
+/** Then a read shows whether the hub answers at all. */
+const LATE_MS = 2000;
 
 /** @type {Pending[]} */
 let messages = [];
@@ -46,7 +48,9 @@ async function send(message) {
   }
   message.triedAt ||= Date.now();
   save(message);
+  const late = setTimeout(feed.read, LATE_MS);
   const answer = await post(`index.php?${listOptions}`, fieldsOf(message), { keepalive: true });
+  clearTimeout(late);
   connection.note(answer);
   if (answer.value?.sid !== undefined) {
     Object.assign(message, { isDone: true, hasFailed: false, heldFor: 0, sid: String(answer.value.sid || message.sid) });
@@ -67,7 +71,8 @@ async function send(message) {
     message.triedAt = triedBefore;
   }
   message.heldFor = answer.status === 429 ? answer.waitSeconds : 0;
-  if (isRetryable(answer.status)) {
+  // An upgrade may take days, and other messages need not wait for it.
+  if (isRetryable(answer.status) && !isAfterUpgrade(answer)) {
     message.hasFailed = true;
     pauseMs = 1000 * message.heldFor || nextPause(pauseMs, answer.waitSeconds);
     connection.failed.emit();

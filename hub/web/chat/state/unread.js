@@ -17,7 +17,7 @@ let counted = /** @type {Place | null} */ (null);
 /** Unread messages above those that the timeline has room for. */
 let above = 0;
 
-/** Earlier pages stored only the id, whose time the timeline tells. */
+/** Earlier pages stored only the id, whose time the hub tells. */
 function storedMarker() {
   const [id, place] = [Number(forumStore.get('read')), forumStore.get('read-place')];
   return place && (place.id === id || !id) ? /** @type {Place} */ (place) : id ? { at: -1, id } : null;
@@ -55,6 +55,15 @@ export const unread = {
     }
   },
 
+  /** Starts the feed, which loads all behind the marker. */
+  async start() {
+    const read = unread.marker && unread.marker.at < 0 && await feed.find(unread.marker.id);
+    if (read) {
+      unread.marker = { at: read.at, id: read.id };
+    }
+    feed.start(unread.marker && unread.marker.at >= 0 ? unread.marker : null);
+  },
+
   update() {
     if (!feed.isLoaded) {
       return;
@@ -62,7 +71,9 @@ export const unread = {
     const { marker } = unread;
     if (!marker || marker.at < 0) {
       const last = timeline.messages.findLast((one) => !one.isTyping && (!marker || one.id <= marker.id));
-      unread.marker = { at: last?.at ?? START.at, id: last?.id ?? START.id };
+      // If the message that was read last is gone, what is loaded counts as unread.
+      const before = marker && feed.hasOlder ? { at: timeline.messages[0].at - 1, id: marker.id } : START;
+      unread.marker = last ? { at: last.at, id: last.id } : before;
       unread.store();
     }
     const place = unread.marker ?? START;

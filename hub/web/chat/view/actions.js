@@ -76,8 +76,10 @@ function attach({ target }) {
   }
   const isOwn = account.wrote(message);
   reactButton.hidden = message.isTyping;
-  replyButton.hidden = message.isTyping || !account.mayWrite();
-  editButton.hidden = replyButton.hidden || !isOwn;
+  const mayWrite = !message.isTyping && account.mayWrite();
+  // The page does not know whom its own private message was for, so a reply could reach others.
+  replyButton.hidden = !mayWrite || (message.isPrivate && (isOwn || !message.author));
+  editButton.hidden = !mayWrite || !isOwn;
   deleteButton.hidden = !(account.standing?.owner || (isOwn && !message.isTyping));
   showPicker(false);
   askDeletion(false);

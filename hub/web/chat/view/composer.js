@@ -2,6 +2,7 @@
 //
 // All of that is kept as a draft, so that what was meant for one person is not sent to all after a reload.
 
+import { decompose } from '../core/markup.js';
 import { handleOf } from '../core/people.js';
 import { compose, lengthOf, withCrLf } from '../core/text.js';
 import { account } from '../state/account.js';
@@ -22,7 +23,7 @@ import { catchUp } from './reading.js';
 /**
  * @typedef {import('../state/drafts.js').Draft} Draft
  * @typedef {import('../core/timeline.js').Message} Message
- * @typedef {{ message: Message, draft: Draft | null }} Editing The draft waits while a message is edited.
+ * @typedef {{ message: import('../core/timeline.js').Place, draft: Draft | null }} Editing The draft waits while a message is edited.
  */
 
 /** From so many characters before the limit on, they are counted. */
@@ -50,11 +51,13 @@ const words = () => compose(entry.value, attachments.urls());
 /** The field takes any length, so that nothing pasted is cut. */
 const room = () => limit - lengthOf(words());
 
+const isInCodeBlock = () => /^```/m.test(entry.value) && entry.value.split('```').length % 2 === 0;
+
 /** @returns {Draft | null} */
 function draft() {
   const pictures = attachments.urls();
   const own = entry.value || whisperTo || replyTo || pictures.length ? { text: entry.value, whisperTo, pictures, replyTo } : null;
-  return editing ? editing.draft : own;
+  return editing ? { text: '', whisperTo: null, pictures: [], ...editing.draft, edit: { message: editing.message, text: entry.value, pictures } } : own;
 }
 
 function rested() {
@@ -95,9 +98,11 @@ function showContext() {
 
 /** @param {Draft | null} kept */
 function show(kept) {
-  entry.value = kept?.text ?? '';
-  [whisperTo, replyTo, editing, isQueued] = [kept?.whisperTo ?? null, kept?.replyTo ?? null, null, false];
-  attachments.set(kept?.pictures ?? []);
+  const { edit: begun, ...waiting } = kept ?? { text: '', whisperTo: null, pictures: [] };
+  entry.value = (begun ?? waiting).text;
+  [whisperTo, replyTo] = begun ? [null, null] : [waiting.whisperTo, waiting.replyTo];
+  [editing, isQueued] = [begun ? { message: begun.message, draft: waiting } : null, false];
+  attachments.set((begun ?? waiting).pictures);
   showContext();
 }
 
@@ -122,7 +127,7 @@ function commit() {
     say(notice, text('sends-after-upload'));
   } else if (room() < 0) {
     say(notice, text('too-long', -room()), true);
-  } else if (entry.readOnly || !words().trim()) {
+  } else if (entry.readOnly || !(editing || words().trim())) {
     // There is nothing to send.
   } else if (editing) {
     saveEdit(editing);
@@ -167,6 +172,8 @@ export const composer = {
     }
     // A notice that somebody types is for the earlier recipient.
     typing.pause();
+    // Others must not learn of a private message by a reply to it.
+    replyTo = replyTo?.isPrivate && recipient?.address !== whisperTo?.address ? null : replyTo;
     whisperTo = recipient;
     showContext();
     composer.save();
@@ -177,9 +184,9 @@ export const composer = {
   reply(message) {
     const { author } = message;
     // The answer to a private message is private.
-    const isToAuthor = message.isPrivate && author && !account.wrote(message);
+    const isToAuthor = message.isPrivate && author;
     composer.whisper(isToAuthor ? { address: author.address, name: nameOf(author) } : (editing?.draft ?? { whisperTo }).whisperTo);
-    replyTo = { id: message.id, name: author ? handleOf(author) : '', excerpt: excerptOf(message) };
+    replyTo = { id: message.id, name: author ? handleOf(author) : '', excerpt: excerptOf(message), isPrivate: message.isPrivate };
     showContext();
   },
 
@@ -189,11 +196,8 @@ export const composer = {
       say(notice, text('uploading'));
       return;
     }
-    const waiting = draft();
     typing.pause();
-    show({ text: message.source, whisperTo: null, pictures: [] });
-    editing = { message, draft: waiting };
-    showContext();
+    show({ text: '', whisperTo: null, pictures: [], ...draft(), edit: { message: { id: message.id, at: message.at }, ...decompose(message.tokens) } });
     entry.focus();
     entry.setSelectionRange(entry.value.length, entry.value.length);
   },
@@ -222,7 +226,7 @@ entry.addEventListener('keydown', (event) => {
   const own = event.key === 'ArrowUp' && !entry.value && timeline.messages.findLast((one) => !one.isTyping && account.wrote(one));
   if (mentionKey(event)) {
     // The list of names has taken it.
-  } else if (event.key === 'Enter' && !event.shiftKey && (!isTouch() || event.ctrlKey || event.metaKey)) {
+  } else if (event.key === 'Enter' && !event.shiftKey && (!(isTouch() || isInCodeBlock()) || event.ctrlKey || event.metaKey)) {
     commit();
   } else if (event.key === 'Escape' && (editing || replyTo)) {
     cancel();

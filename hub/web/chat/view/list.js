@@ -249,12 +249,12 @@ setInterval(() => {
     rows.forEach((row) => delete row.before);
   }
   list.draw();
-  const [first, last] = [list.messageAt(scroll.itemAt('top')), list.messageAt(scroll.itemAt('bottom'))];
+  const [first, last] = [list.messageAt(scroll.itemAt('top')), list.messageAt(scroll.itemAt('bottom')) ?? timeline.messages.at(-1)];
   if (document.visibilityState !== 'visible') {
     return;
   }
   findOriginals(true);
-  if (first && last && !scroll.isAtEnd) {
-    feed.refresh(last, timeline.indexAfter(last) - timeline.indexAfter(first) + 1);
+  if (first && last) {
+    feed.refresh(first, last);
   }
 }, CHECK_EVERY_MS);

@@ -11,7 +11,7 @@ import { unread } from '../state/unread.js';
 import { button, byId, dialogById, inputById, say } from './dom.js';
 import { download } from './download.js';
 import { showTitle } from './frame.js';
-import { avatar, nameOf } from './message.js';
+import { nameOf } from './message.js';
 
 const RELOAD_EVERY_MS = 10_000;
 const PASSWORD_MIN = 8;
@@ -50,8 +50,7 @@ function follow(input, value) {
 function lock(isLocked) {
   document.body.classList.toggle('locked', isLocked);
   if (!isLocked) {
-    // Of a marker without a time, nobody knows how far back it is.
-    feed.start(unread.marker && unread.marker.at >= 0 ? unread.marker : null);
+    unread.start();
   }
 }
 
@@ -74,7 +73,6 @@ function followAccess() {
 function show() {
   const { standing } = account;
   byId('who').textContent = nameOf(account.self());
-  byId('own-avatar').replaceChildren(avatar(account.self()));
   yourName.placeholder = nameOf({ shown: 'Anon 0', user: account.user });
   follow(yourName, account.name);
   const maySubscribe = Boolean(standing?.subscribed || standing?.may_subscribe || standing?.must_confirm);

@@ -100,7 +100,7 @@ export const sent = (id, text = `number ${id}`, more = {}) => (
 );
 
 /** Answers reads of the list as a hub with these messages does. */
-export function listOf(messages, { before, records }) {
-  const end = before ? messages.findIndex(({ id }) => id === before) : messages.length;
+export function listOf(messages, { before, records, inclusive = 0 }) {
+  const end = before ? messages.findIndex(({ id }) => id === before) + Number(inclusive) : messages.length;
   return { value: { res: messages.slice(0, end).reverse().slice(0, Math.min(Number(records) + 1, 500)) } };
 }

@@ -13,7 +13,7 @@ test('two people with the same made-up name can be told apart', () => {
 });
 
 test('a mention is a whole name behind an at sign', () => {
-  assert.deepEqual(['hi @ann!', '@Anna', 'x@ann', '@Annさん'].map((text) => mentions(text, 'Ann')), [true, false, false, true]);
+  assert.deepEqual(['hi @ann!', '@Anna', 'x@ann', '@Annさん', '@Ann ➁'].map((text) => mentions(text, 'Ann')), [true, false, false, true, false]);
   const people = [{ shown: 'Zoë Lee', user: 1 }, { shown: 'Leo', user: 2 }, { shown: 'Cleo', user: 3 }];
   assert.deepEqual(completions('hi @le', people), { start: 3, found: people.slice(0, 2) });
   assert.deepEqual(completions('@zoe', people).found, people.slice(0, 1));

@@ -27,6 +27,18 @@ test('a page stays with its hub if only the line was gone', async () => {
   assert.equal(window.location.replaced, undefined);
 });
 
+test('a hub that stands still is noticed before its requests time out', async () => {
+  let [failures, resume] = [0, null];
+  connection.failed.on(() => { failures += 1; });
+  const resumed = new Promise((resolve) => { resume = resolve; });
+  hub.answer = (request) => resumed.then(() => serve(request));
+  feed.read();
+  await advance(12_000);
+  assert.ok(failures > 0 && connection.troubleMs() >= 8000 && connection.state === 'slow');
+  resume();
+  await advance(0);
+});
+
 test('a page goes on through a hub that answers, with what was not sent', async () => {
   await loseHub();
   await failover.consider(pack);

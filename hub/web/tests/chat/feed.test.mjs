@@ -3,7 +3,7 @@ import test from 'node:test';
 import { advance, hub, listOf, sent, storage } from './browser.mjs';
 
 // As the page of release 6f0cca18 has stored it.
-storage['loop-chat/f/read'] = '"590"';
+storage['loop-chat/f/read'] = '"560"';
 const { feed, timeline } = await import('../../chat/state/feed.js');
 const { unread } = await import('../../chat/state/unread.js');
 const { account } = await import('../../chat/state/account.js');
@@ -16,16 +16,20 @@ hub.answer = (request) => (request.path === 'unread' ? { value: { count: message
 
 test('the read marker of an earlier page is taken over', async () => {
   write(600);
-  feed.start(null);
+  await unread.start();
   await advance(0);
-  assert.deepEqual([ids(), feed.hasOlder, unread.count()], [range(575, 600), true, 10]);
+  assert.deepEqual([ids(), feed.hasOlder, unread.count()], [range(75, 600), true, 40]);
 });
 
 test('older messages come in pages, until there are none', async () => {
   await feed.readOlder();
-  assert.deepEqual([ids(), feed.hasOlder], [range(75, 600), true]);
-  await feed.readOlder();
   assert.deepEqual([ids(), feed.hasOlder], [range(1, 600), false]);
+});
+
+test('older messages in view are read again, also beside the newest', async () => {
+  messages[569] = sent(570, 'corrected', { edited: true });
+  await feed.refresh(timeline.byId.get(565), timeline.byId.get(600));
+  assert.deepEqual([timeline.byId.get(570).source, ids()], ['corrected', range(1, 600)]);
 });
 
 test('all that was written meanwhile is loaded and counted', async () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { format, plainText } from '../../chat/core/format.js';
-import { parseMarkup } from '../../chat/core/markup.js';
+import { decompose, parseMarkup } from '../../chat/core/markup.js';
 
 const decode = (text) => text.replaceAll('&lt;', '<').replaceAll('&quot;', '"').replaceAll('&amp;', '&');
 const show = (parts) => parts.map((part) => (part.children ? `${part.kind}(${show(part.children)})` : part.text ?? `${part.kind}(${part.href})`)).join('');
@@ -29,6 +29,11 @@ test('the author is read from the handler', () => {
   const { author, tokens } = parseMarkup('<a href=\'#\' onclick=\'whisper("1.2.3.4:56", "O\\x27Neil", true); return false;\'>O\'Neil</a>: hi', decode);
   assert.deepEqual(author, { address: '1.2.3.4:56', user: 56, name: "O'Neil", shown: "O'Neil" });
   assert.deepEqual(tokens, [{ kind: 'text', text: 'hi' }]);
+});
+
+test('a message is edited without the addresses of its pictures', () => {
+  const picture = 'http://hub/images/im/upl7-1.jpg';
+  assert.deepEqual(decompose(parseMarkup(`look <img src="${picture}"> `, decode).tokens), { text: 'look', pictures: [picture] });
 });
 
 const HOSTILE = [

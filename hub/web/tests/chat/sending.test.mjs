@@ -51,6 +51,14 @@ test('a refused message stays with the reason, and does not hold up the next', a
   assert.deepEqual([outbox.unseen().map(({ refusal }) => refusal), stored()], [['too long'], ['loop-chat/f/waiting/14']]);
 });
 
+test('a reply that hubs take only after an upgrade does not hold up the next message', async () => {
+  answers({ status: 503, value: 'this can be done once all hubs of this server have been upgraded' }, { value: { sid: '7' } });
+  ['16', '17'].forEach((number) => outbox.add(message(number)));
+  await advance(5000);
+  assert.deepEqual(hub.requests.map(({ msg_id: number }) => number), ['16', '17']);
+  assert.match(outbox.unseen().at(-1).refusal, /upgraded/);
+});
+
 test('a deletion is repeated while the hub is busy, and a refusal is told', async () => {
   for (const [last, error] of [[{ status: 403, value: 'not yours' }, 'not yours'], [{}, '']]) {
     answers({ status: 429, headers: { 'retry-after': '2' } }, undefined, last);

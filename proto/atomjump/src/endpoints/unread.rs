@@ -32,6 +32,8 @@ pub struct UnreadCounter<'a> {
     viewer: Viewer<'a>,
     /// What the reader is called, in lower case.
     names: Vec<String>,
+    /// Ids of the reader's own messages, as far as they are known.
+    own: Vec<u32>,
     marker: (u64, u32),
     looked_at: u32,
     /// The count so far.
@@ -51,7 +53,27 @@ impl<'a> UnreadCounter<'a> {
         let given = Some(session.name()).filter(|name| !name.is_empty() && !name.starts_with("Anon "));
         let names =
             given.map(str::to_lowercase).into_iter().chain(viewer.user.map(|user| format!("anon {user}")));
-        Some(Self { viewer, names: names.collect(), marker, looked_at: 0, unread: Unread::default() })
+        Some(Self {
+            viewer,
+            names: names.collect(),
+            own: Vec::new(),
+            marker,
+            looked_at: 0,
+            unread: Unread::default(),
+        })
+    }
+
+    /// Learns from the newest messages which are the reader's, and the mark that tells the reader from others of that name.
+    pub fn recognise<'m>(&mut self, newest_first: impl Iterator<Item = &'m v1::MessageStored>) {
+        for message in newest_first.filter(|message| self.viewer.is_own(message)) {
+            let shown = said::author_and_text(message).0.to_lowercase();
+            if let Some(name) =
+                self.names.first_mut().filter(|name| self.own.is_empty() && shown.starts_with(name.as_str()))
+            {
+                *name = shown;
+            }
+            self.own.push(message.id);
+        }
     }
 
     /// Whether no older message would be counted.
@@ -78,10 +100,11 @@ impl<'a> UnreadCounter<'a> {
 
     fn names_reader(&self, message: &v1::MessageStored) -> bool {
         let text = said::author_and_text(message).1.to_lowercase();
-        let answered = Annotations::split(&message.html).1.reply.map(|reply| reply.name.to_lowercase());
-        self.names
-            .iter()
-            .any(|name| mentions(&text, name) || answered.as_deref() == Some(&escape::attr(name)))
+        let reply = Annotations::split(&message.html).1.reply;
+        let answered = reply.as_ref().map(|reply| reply.name.to_lowercase());
+        let is_named =
+            |name: &String| mentions(&text, name) || answered.as_deref() == Some(&escape::attr(name));
+        reply.is_some_and(|reply| self.own.contains(&reply.id)) || self.names.iter().any(is_named)
     }
 }
 
@@ -90,7 +113,10 @@ fn mentions(text: &str, name: &str) -> bool {
     let is_in_word = |c: char| c.is_ascii_alphanumeric() || ('À'..='ӿ').contains(&c);
     let mention = format!("@{name}");
     text.match_indices(&mention).any(|(at, _)| {
-        !text[..at].ends_with(is_in_word) && !text[at + mention.len()..].starts_with(is_in_word)
+        let rest = &text[at + mention.len()..];
+        let is_namesake =
+            rest.strip_prefix(' ').is_some_and(|mark| mark.starts_with(|c| ('➁'..='➈').contains(&c)));
+        !text[..at].ends_with(is_in_word) && !rest.starts_with(is_in_word) && !is_namesake
     })
 }
 
@@ -103,7 +129,7 @@ mod tests {
         for text in ["@ann", "hi @ann, ok", "(@ann)", "你好@ann你好"] {
             assert!(mentions(text, "ann"), "{text}");
         }
-        for text in ["ann", "@anna", "@anné", "bob@ann.org"] {
+        for text in ["ann", "@anna", "@anné", "bob@ann.org", "@ann ➁"] {
             assert!(!mentions(text, "ann"), "{text}");
         }
     }

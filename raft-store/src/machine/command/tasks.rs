@@ -108,6 +108,8 @@ pub struct ReviseMessage {
     pub fingerprint: u32,
     /// The pictures whose addresses are in what it says.
     pub uploads: BTreeSet<UploadName>,
+    /// It no longer names other pictures than these.
+    pub is_edit: bool,
 }
 
 impl TryFrom<v1::ReviseMessage> for ReviseMessage {
@@ -121,6 +123,7 @@ impl TryFrom<v1::ReviseMessage> for ReviseMessage {
             id: MessageId::new(message.id).ok_or(Unreadable::ZeroId("id"))?,
             message,
             fingerprint: wire.fingerprint,
+            is_edit: wire.is_edit,
             uploads: wire.uploads.iter().take(NAMED_MAX).map(UploadName::of_wire).collect(),
         })
     }

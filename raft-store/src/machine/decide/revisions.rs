@@ -10,6 +10,7 @@ use super::{
         evolve::Change,
         record::{FactsBody, Record, RecordBody},
         state::HubState,
+        uploads::UploadStep,
     },
     aside::check_room_aside,
     decision::{Decided, Decision, check_room_for_work, known_forum, next_record, rejection},
@@ -20,7 +21,7 @@ use super::{
 const NO_NAME: u64 = u64::MAX;
 
 pub(super) fn revise_message(state: &HubState, command: ReviseMessage) -> Decided {
-    let ReviseMessage { forum, id, message, fingerprint, uploads } = command;
+    let ReviseMessage { forum, id, message, fingerprint, uploads, is_edit } = command;
     let forum = known_forum(state, forum)?;
     if !message.active || message.status() != MessageStatus::Final {
         return Err(rejection(RejectionCode::Malformed, 0, 0));
@@ -38,5 +39,7 @@ pub(super) fn revise_message(state: &HubState, command: ReviseMessage) -> Decide
     let mut changes =
         vec![Change::FactsAppended { record, facts: facts.facts, proposal: None, name: NO_NAME }];
     changes.extend(uploads::named_by(state, id, forum.id, &uploads));
+    let removed = state.uploads.of_message(id).filter(|name| is_edit && !uploads.contains(name));
+    changes.extend(removed.map(|name| Change::UploadStepped(UploadStep::Unnamed(name, id))));
     Ok(Decision::done(changes))
 }
