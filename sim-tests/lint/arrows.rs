@@ -140,6 +140,10 @@ fn impurities(source: &Source, found: &mut Vec<String>) {
         if word == "net" && tokens[at - 2].text == "core" {
             continue;
         }
+        // That is how a file of the build script is compiled in.
+        if word == "env" && at >= 6 && tokens[at - 6].text == "include" {
+            continue;
+        }
         // `process` and the like are also good names for fields: only a path (`std::process`) or a macro (`print!`) counts.
         let is_common =
             ["metrics", "random", "fs", "net", "env", "process", "thread", "print", "spawn"].contains(&word);

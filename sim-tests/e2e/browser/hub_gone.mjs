@@ -61,7 +61,7 @@ export default async (person) => {
   const dora = await person('Dora');
   await dora.visits(`<script src="${hubs[0]}/embed.js" data-forum="${dora.forum}" async></script>`);
   await dora.opensChat();
-  await dora.page.waitForFunction(() => Object.values(localStorage).some((marker) => JSON.parse(marker).hubs.length > 1));
+  await dora.page.waitForFunction(() => Object.values(localStorage).some((marker) => JSON.parse(marker).hubs?.length > 1));
   await dora.closesChat();
 
   const olga = await person('Olga');

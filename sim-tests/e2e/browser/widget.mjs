@@ -69,7 +69,7 @@ async function api(ann, ben, forum) {
   assert.deepEqual([await ann.page.locator('[data-loop-chat]').count(), await ann.page.title()], [0, '']);
 }
 
-/** Of several lines, the visitor stays with one hub, which has their session. The button closes a frame that shows an error. */
+/** Of several lines, the visitor stays with one hub, which has their session. The button closes a frame that shows anything else. */
 async function lines(ann, forum) {
   const used = new Set();
   for (const order of [[0, 2], [2, 0]]) {
@@ -79,7 +79,7 @@ async function lines(ann, forum) {
   }
   assert.equal(used.size, 1);
   await ann.page.locator('.opener').waitFor({ state: 'hidden' });
-  await ann.place.locator('html').evaluate(() => { setTimeout(() => location.replace('/no-such-page')); });
+  await ann.place.locator('html').evaluate(() => { setTimeout(() => location.replace('/favicon.svg')); });
   await ann.page.locator('.opener').click();
   await ann.page.locator('iframe').waitFor({ state: 'detached' });
 }

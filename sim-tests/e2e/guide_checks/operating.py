@@ -63,8 +63,9 @@ def read_over_http(guides: Guides, shell: Shell) -> None:
     page = "docs/sites/http-api.md"
     shell.run_all(guides.commands(page, "/api/watch"), {"watch": rf'data: {{"ids".*{MESSAGE}'}, endless="watch")
     shell.run(guides.one(page, "/api/unread"), r'"count":[1-9]')
-    shell.run_all(guides.commands(page, "/api/revise"))
-    shell.run('curl "$hub/search-chat.php?passcode=my-notes"', r'tea at four.*"edited":true,"reactions"')
+    # These share variables, so they run in one shell.
+    script = ["set -e", *guides.commands(page, "/api/revise"), 'curl "$hub/search-chat.php?passcode=my-notes"']
+    shell.run("\n".join(script), r'tea at four.*"edited":true,"reactions"')
     shell.run(guides.one(page, "/api/search"), rf'"page":1.*{MESSAGE}')
     shell.run(guides.one(page, "/download.php"))
     shell.run("cat *.csv", MESSAGE)

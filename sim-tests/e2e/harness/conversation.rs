@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use loop_proto::v1::{self, forum_service_client::ForumServiceClient};
 use tonic::{Request, transport::Channel};
 
-use crate::client::Visitor;
+use crate::{client::Visitor, expect::unique};
 
 /// A gRPC client with a session of its own, in one forum.
 #[derive(Clone)]
@@ -31,7 +31,7 @@ impl Speaker {
 
     fn message(&self, author: &str, text: &str) -> v1::PostRequest {
         let (forum, author, text) = (self.forum.clone(), author.to_owned(), text.to_owned());
-        v1::PostRequest { forum, request_id: text.clone(), text, author, whisper_to: 0 }
+        v1::PostRequest { forum, request_id: unique(""), text, author, whisper_to: 0 }
     }
 
     /// Returns the message's id. `whisper_to` is 0 for a public one.

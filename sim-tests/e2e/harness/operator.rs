@@ -32,7 +32,15 @@ pub async fn outsiders(system: &System, forum: &str) -> Result<Vec<Who>> {
 pub async fn start_move(system: &System, forum: &str, from: Who, to: Who) -> Result<u64> {
     let forum_id = system.forum(forum).await?.forum_id;
     let (from, to) = (peer_id(system, from).await?, peer_id(system, to).await?);
-    Ok(system.admin()?.move_forum(forum_id, from, to).await?)
+    let admin = system.admin()?;
+    // A peer that has just started is refused for a moment.
+    let moved = eventually("past probation", MOVE_WITHIN, || async {
+        match admin.move_forum(forum_id, from, to).await {
+            Err(error) if error.to_string().contains("is on probation") => Err(error),
+            moved => Ok(moved),
+        }
+    });
+    Ok(moved.await?)
 }
 
 /// The invitation as the hubs know it.

@@ -79,13 +79,14 @@ async fn picture_stays_through_reactions_and_goes_when_it_is_edited_out() -> Res
     let (ann, file) = (Speaker::arrive(&hub.url, "ajps_talk").await?, photo(80, 60)?);
     ann.post("Ann", "hello", 0).await?;
     let address = eventually("uploaded", PATIENCE, || upload(&hub.url, &ann.session, &file)).await;
-    let status = async || anyhow::Ok(client(PATIENCE).get(&address).send().await?.status());
+    let served =
+        async || anyhow::Ok(client(PATIENCE).get(&address).send().await?.headers()["content-type"].clone());
     let id = ann.post("Ann", &format!("look {address}"), 0).await?;
     ann.react(id, "👍", false).await?;
     ann.edit(id, &format!("look here {address}")).await?;
-    assert_eq!(status().await?, 200);
+    assert_eq!(served().await?, "image/jpeg");
     ann.edit(id, "that was the wrong one").await?;
-    assert_eq!(status().await?, 404);
+    assert_eq!(served().await?, "image/png", "the placeholder");
     Ok(())
 }
 
@@ -106,7 +107,8 @@ async fn reader_key_counts_unread_messages_and_reads_none() -> Result<()> {
 
     let get = async |path: &str, who: (&str, &str)| -> Result<String> {
         let (after, at) = (marker.id.to_string(), marker.said_at_s.to_string());
-        let fields = query(&[("passcode", "ajps_talk"), ("after", &after), ("at", &at), who]);
+        let fields =
+            query(&[("passcode", "ajps_talk"), ("after", &after), ("at", &at), ("records", "25"), who]);
         Ok(client(PATIENCE).get(format!("{}/{path}?{fields}", hub.url)).send().await?.text().await?)
     };
     let counted: Value = serde_json::from_str(&get("unread", ("ses", &ann.session)).await?)?;

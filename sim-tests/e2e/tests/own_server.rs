@@ -15,6 +15,7 @@ use loop_local::Who;
 use loop_proto::{ids::ForumKey, v1::InvitationStatus};
 use loop_sim_tests::{
     client::{Commit, Visitor, client},
+    conversation::Speaker,
     expect::{self, eventually, unique},
     operator, oracle,
     source::repository,
@@ -149,6 +150,11 @@ async fn a_forum_comes_to_a_volunteers_own_server_and_goes_and_nothing_is_lost_w
     let falls = each_part_falls(&mut system, &mut server, &forum, &mut kept);
     tell("PHP, database and peer fall in the middle of writing", falls).await;
     tell("a plugin's script answers a browser", a_plugins_script_answers(&system, &forum)).await;
+    tell(
+        "AtomJump's tables show a conversation in words",
+        its_tables_show_revisions(&system, &server, &forum),
+    )
+    .await;
     system.assert_nobody_fell();
     Ok(())
 }
@@ -183,6 +189,25 @@ async fn is_whole(system: &System, server: &OwnServer, forum: &str, kept: &[(Loa
     operator::verify(system, forum).await?;
     server.follows(system, forum).await;
     Ok(())
+}
+
+async fn its_tables_show_revisions(system: &System, server: &OwnServer, forum: &str) -> Result<()> {
+    let ann = Speaker::arrive(&system.hub(0), forum).await?;
+    let question = ann.post("Ann", "tea?", 0).await?;
+    let answer = ann.reply("Ann", "at fuor", (question, "Ann")).await?;
+    ann.edit(answer, "at four").await?;
+    ann.react(answer, "👍", false).await?;
+    let markup =
+        format!("SELECT HEX(var_shouted_processed) FROM tbl_ssshout WHERE int_ssshout_id = {answer}");
+    eventually("in AtomJump's tables", SOON, || async {
+        let hex = server.database.query(DATABASE, &markup);
+        let has = |words: &str| {
+            hex.contains(&words.bytes().map(|byte| format!("{byte:02X}")).collect::<Vec<_>>().concat())
+        };
+        expect::ensure(["at four", "↩ Ann", "(edited)", "&#128077; 1"].into_iter().all(has), || hex.clone())
+    })
+    .await;
+    operator::verify(system, forum).await
 }
 
 /// One that could not be asked in time is left alone for a while.

@@ -6,7 +6,7 @@ import { account } from './account.js';
 import { session } from './api.js';
 import { failover } from './failover.js';
 import { feed } from './feed.js';
-import { page, tellParent, text } from './page.js';
+import { tellParent, text } from './page.js';
 import { unread } from './unread.js';
 
 let told = '';

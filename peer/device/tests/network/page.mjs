@@ -35,6 +35,8 @@ const open = async (address) => {
     element: (text) => page.getByText(text).first().elementHandle(),
     greys: (text) => page.locator('li.away', { hasText: text }).waitFor(),
     lacks: (text) => page.getByRole('listitem').filter({ hasText: text }).waitFor({ state: 'hidden' }),
+    leave: () => page.goto('about:blank'),
+    comeBack: () => page.goto(address),
     upload: (path) => page.locator('#files').setInputFiles(path),
     unfold: (text) => page.locator('summary', { hasText: text }).press('Enter'),
   };
@@ -59,9 +61,11 @@ await bob.lacks('Carol');
 await bob.pressFor('Ann', 'Show e-mail');
 await bob.sees('Ann@example.org');
 await bob.pressFor('Ann', 'Chat');
+await ann.leave();
 await bob.say('Where does the sand go?');
 await bob.sees('· sent');
 
+await ann.comeBack();
 await ann.sees('new messages');
 await ann.press('Chats');
 await ann.press('Bob');

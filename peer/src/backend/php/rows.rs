@@ -66,6 +66,14 @@ pub fn of(kind: &Kind) -> Vec<Statement> {
     }
 }
 
+/// The tables would make a question mark of each reaction's emoji, so it is written as a character reference.
+fn with_readable_reactions(html: &str) -> String {
+    let (body, reactions) = html.split_at(html.find(" <em title='Reaction").unwrap_or(html.len()));
+    let escaped =
+        reactions.chars().map(|c| if c.len_utf8() < 4 { c.into() } else { format!("&#{};", u32::from(c)) });
+    std::iter::once(body.to_owned()).chain(escaped).collect()
+}
+
 /// Takes a message away.
 pub fn remove_message(id: u32, forum: u32) -> Statement {
     let sql = "DELETE FROM tbl_ssshout WHERE int_ssshout_id = ? AND int_layer_id = ?";
@@ -115,7 +123,7 @@ fn message(row: &v1::MessageStored) -> Statement {
         row.id.into(),
         row.forum_id.into(),
         row.text.as_str().into(),
-        row.html.as_str().into(),
+        with_readable_reactions(&row.html).into(),
         row.shouted_at_s.into(),
         active.into(),
         status.into(),
