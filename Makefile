@@ -182,6 +182,7 @@ bench: ## Compare the speed with the newest release, nginx, etcd, NATS, Node and
 	cargo bench --locked --package loop-benches --benches --features criterion -- \
 	    --warm-up-time 0.5 --measurement-time 1 --sample-size 20 --noplot; \
 	$(TARGET)/release/scale; \
+	$(TARGET)/release/scale --sites 100000; \
 	$(TARGET)/release/load suite --rounds $(ROUNDS); \
 	$(TARGET)/release/load php --rounds $(ROUNDS); \
 	$(TARGET)/release/load gap; \
@@ -197,6 +198,7 @@ bench: ## Compare the speed with the newest release, nginx, etcd, NATS, Node and
 	$(TARGET)/release/load overload; \
 	$(TARGET)/release/load drafts; \
 	node benches/node/chat_page.mjs $(TARGET)/release; \
+	node benches/node/sites.mjs $(TARGET)/release; \
 	$(TARGET)/release/load wan; \
 	$(TARGET)/release/load wan --hub-rtt-ms 30 --peer-rtt-ms 100 --rounds 1; \
 	$(MAKE) against ROUNDS=$(ROUNDS) ARGS="--forums 200 --workloads memory,writers,one-hub,one-writer,push,polls"

@@ -8,6 +8,7 @@ use std::{
 };
 
 use prost::Message;
+use tonic_prost_build::{Builder, FileDescriptorSet};
 
 /// Messages with sessions, passwords, join codes or names of forums in them: they cannot be printed.
 const SECRET: [&str; 14] = [
@@ -28,8 +29,17 @@ const SECRET: [&str; 14] = [
 ];
 
 /// Methods that a released service has gained. They get a default body, so that its implementations still compile.
-const ADDED_METHODS: [&str; 7] =
-    ["reply", "edit", "react", "list_titles", "make_hub_code", "list_images", "read_content"];
+const ADDED_METHODS: [&str; 9] = [
+    "reply",
+    "edit",
+    "react",
+    "manage_site",
+    "list_site_entries",
+    "list_titles",
+    "make_hub_code",
+    "list_images",
+    "read_content",
+];
 
 fn add_default_bodies(generated: &Path) -> Result<(), Box<dyn Error>> {
     let mut code = fs::read_to_string(generated)?;
@@ -42,6 +52,19 @@ fn add_default_bodies(generated: &Path) -> Result<(), Box<dyn Error>> {
     Ok(fs::write(generated, code)?)
 }
 
+/// Pages and hubctl use the messages of `sites.proto` as JSON.
+fn with_json(mut generator: Builder, descriptors: &FileDescriptorSet) -> Builder {
+    let file = descriptors.file.iter().filter(|file| file.name().ends_with("/sites.proto"));
+    for message in file.flat_map(|file| &file.message_type) {
+        let path = format!(".loop.p2p.v1.{}", message.name());
+        generator = generator
+            .type_attribute(&path, "#[derive(serde::Serialize, serde::Deserialize)]")
+            .message_attribute(&path, "#[serde(default, deny_unknown_fields)]")
+            .enum_attribute(&path, r#"#[serde(rename_all = "snake_case")]"#);
+    }
+    generator
+}
+
 #[expect(clippy::disallowed_methods, reason = "cargo speaks to build scripts through the environment")]
 fn main() -> Result<(), Box<dyn Error>> {
     let files = [
@@ -51,6 +74,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         "mail",
         "gaps",
         "drafts",
+        "sites",
+        "site_state",
         "import",
         "join",
         "logins",
@@ -74,6 +99,12 @@ fn main() -> Result<(), Box<dyn Error>> {
     let generator = generator
         .boxed(".loop.p2p.v1.Command.body.draft_task")
         .boxed(".loop.p2p.v1.Command.body.revise_message");
+    let generator = ["site", "forum", "held", "report", "private", "event"]
+        .iter()
+        .fold(generator, |generator, kind| generator.boxed(format!(".loop.p2p.v1.SiteEntry.value.{kind}")))
+        .boxed(".loop.p2p.v1.Command.body.screened_task")
+        .boxed(".loop.p2p.v1.Command.body.hold_message");
+    let generator = with_json(generator, &descriptors);
     generator.bytes(".").skip_debug(SECRET).compile_fds(descriptors)?;
     if grpc {
         add_default_bodies(&out.join("r#loop.p2p.v1.rs"))?;

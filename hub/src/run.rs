@@ -184,6 +184,7 @@ impl Parts {
             spawn(sizes::watch(self.env.clone(), self.log.clone(), self.held())),
             spawn(self.windows.cache.clone().tidy()),
             spawn(async move { health.run(down).await }),
+            spawn(self.sites().resume_purges(self.raft.clone())),
             spawn(leader::run(self.leader())),
             spawn(self.mesh.realtime.clone().tell_lists(self.shutdown.clone())),
             spawn(self.mesh.realtime.clone().take_care(self.shutdown.clone())),

@@ -102,6 +102,7 @@ const METRICS: &[(Kind, &str, &str)] = &[
         "loop_writes_not_drafted_total",
         "Writes that this hub received and left to a peer, by reason.",
     ),
+    (Counter, "loop_writes_denied_total", "Writes that a site has refused or held, by reason."),
     (
         Counter,
         "loop_windows_loaded_total",
@@ -216,6 +217,7 @@ pub fn describe() {
     }
     // An alert uses it, and Prometheus does not count the first value of a series as an increase.
     counter!("loop_peer_breaches_total").increment(0);
+    counter!("loop_writes_denied_total", "reason" => "HELD").increment(0);
     // The share of drafted writes needs both series.
     counter!("loop_writes_drafted_total").increment(0);
     counter!("loop_writes_not_drafted_total", "reason" => "conflict").increment(0);

@@ -144,6 +144,10 @@ breakages! {
     DraftPassesTasks = "draft-passes-tasks",
     /// A draft passes the tasks of absent peers, and what these have executed before it is still taken.
     DraftKeepsEpoch = "draft-keeps-epoch",
+    /// A banned person is admitted.
+    BanIgnored = "ban-ignored",
+    /// A deletion of all that somebody has written ends with the hub that has begun it.
+    PurgeNotResumed = "purge-not-resumed",
     /// A draft is taken although its session has changed since.
     DraftIgnoresSession = "draft-ignores-session",
     /// A draft is taken although its message has changed since.

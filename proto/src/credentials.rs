@@ -19,6 +19,11 @@ pub const VERSION: &str = "loop-version";
 /// The header in which a program says whose session it speaks for, and in which a browser's page is told its next one.
 pub const SESSION: &str = "loop-session";
 
+/// The header of a proof of work that a site asks for, and the one in which a program asks for it or gives its solution.
+pub const CHALLENGE: &str = "loop-challenge";
+/// See [`CHALLENGE`].
+pub const PROOF: &str = "loop-proof";
+
 /// The header in which an operator addresses a forum by its key, in place of its name. Only the operators' port reads it.
 pub const FORUM_KEY: &str = "loop-forum-key-bin";
 

@@ -19,6 +19,7 @@ pub mod rate_limit;
 pub mod refusal;
 pub mod session;
 pub mod shown;
+pub mod sites;
 pub mod time;
 pub mod uploads;
 pub mod words;

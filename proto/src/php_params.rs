@@ -93,6 +93,16 @@ impl Params {
         Ok(())
     }
 
+    /// Gives a parameter a value, whatever was sent for it.
+    pub fn set(&mut self, name: &str, value: &[u8]) {
+        let [name, value] = [name.as_bytes(), value].map(|bytes| {
+            let start = self.decoded.len();
+            self.decoded.extend_from_slice(bytes);
+            start..self.decoded.len()
+        });
+        self.entries.push(Entry { name, value, is_array: false });
+    }
+
     /// Forgets the parameters that `goes` picks by name and value, as if they had not been sent. Nothing is left of their values.
     pub fn forget(&mut self, goes: impl Fn(&[u8], &[u8]) -> bool) {
         let decoded = &mut self.decoded;

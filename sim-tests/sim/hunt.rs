@@ -18,6 +18,7 @@ pub const SEEDS_MAX: u64 = 200;
 const ANSWERED: &str = "answers are what was asked for";
 const ANSWERS: &str = "answers follow from their tasks";
 const COPIES: &[&str] = &["copies follow the log"];
+const LIAR_FIRST: &str = "a liar's copy is confirmed before an honest one";
 const DRAFTS: &[&str] = &["drafts equal executions"];
 const FORUMS: &str = "each forum is linearizable";
 const ONE_STATE: &[&str] = &["hubs hold one state", "one log"];
@@ -84,9 +85,8 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
         Breakage::RackDeadline => ("calm", &["not all well within 10s"]),
         Breakage::NoQuorumProbe => ("minority-leader", &["not another hub leads within 9s"]),
         Breakage::HealthByPing => ("silent-peer", &["health means progress"]),
-        Breakage::FirstDigestWins => {
-            ("no-confirmed-copy", &["a liar's copy is confirmed before an honest one"])
-        }
+        Breakage::FirstDigestWins => ("no-confirmed-copy", &[LIAR_FIRST]),
+        Breakage::BanIgnored | Breakage::PurgeNotResumed => ("troll", &[ANSWERED]),
         Breakage::DraftKeepsEpoch => ("night", DRAFTS),
         Breakage::DraftPassesTasks
         | Breakage::DraftIgnoresSession

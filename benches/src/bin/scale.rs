@@ -17,10 +17,17 @@ struct Args {
     /// Print a JSON object in place of the table
     #[arg(long)]
     json: bool,
+    /// In place of all that, measure what so many sites cost, each with ten bans
+    #[arg(long, conflicts_with = "json", value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    sites: Option<u32>,
 }
 
 fn main() -> ExitCode {
     let args = Args::parse();
+    if let Some(sites) = args.sites {
+        println!("{}", scale::sites::run(sites));
+        return ExitCode::SUCCESS;
+    }
     match scale::run(&args.options) {
         Ok(found) => {
             println!("{}", if args.json { found.json().to_string() } else { found.text() });

@@ -94,16 +94,16 @@ impl Group {
 
     /// Somebody writes into the forum of this number, from 0.
     pub fn write(&mut self, number: u32) -> Vec<Event> {
+        self.apply(Body::AppendTask(self.next_task(number)))
+    }
+
+    /// The task of that.
+    pub fn next_task(&self, number: u32) -> v1::AppendTask {
         let forum_id = Bounds::STANDARD.forum_id_first + number % self.forums;
         let who = self.commands.wrapping_mul(7_919) % u64::from(self.sessions.max(1));
         let session_id = session(u32::try_from(who).unwrap_or(0));
         let creates_message = true;
-        self.apply(Body::AppendTask(v1::AppendTask {
-            forum_id,
-            session_id,
-            creates_message,
-            ..Default::default()
-        }))
+        v1::AppendTask { forum_id, session_id, creates_message, ..Default::default() }
     }
 
     fn open_forum(&mut self, number: u32) -> u32 {
@@ -124,7 +124,8 @@ impl Group {
         }
     }
 
-    fn apply(&mut self, body: Body) -> Vec<Event> {
+    /// Applies a command that must not be refused.
+    pub fn apply(&mut self, body: Body) -> Vec<Event> {
         self.answer(body).1
     }
 

@@ -5,6 +5,7 @@
 
 mod duties;
 mod group;
+pub mod sites;
 mod writes;
 
 use std::{fmt::Write as _, time::Duration};

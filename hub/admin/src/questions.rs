@@ -241,6 +241,34 @@ impl Admin {
         all_pages(limit, page).await
     }
 
+    /// A request about a site, with an operator's rights.
+    pub async fn site(&self, request: v1::SiteRequest) -> Result<v1::SiteReply, AdminError> {
+        ask!(self, manage_site, request)
+    }
+
+    /// The table of sites in pieces, for a backup.
+    pub async fn site_entries(&self) -> Result<Vec<v1::SiteEntries>, AdminError> {
+        let mut pieces: Vec<v1::SiteEntries> = Vec::new();
+        loop {
+            let request = v1::ListSiteEntriesRequest {
+                after: pieces.last().and_then(|piece| piece.entries.last().cloned()),
+            };
+            let ask = |mut hub: Client, request| async move {
+                match hub.list_site_entries(request).await {
+                    // A hub that does not know sites is in a group without any.
+                    Err(status) if status.code() == tonic::Code::Unimplemented => {
+                        Ok(tonic::Response::new(Default::default()))
+                    }
+                    listed => listed,
+                }
+            };
+            match self.ask(request, ask).await? {
+                piece if piece.entries.is_empty() => return Ok(pieces),
+                piece => pieces.push(piece),
+            }
+        }
+    }
+
     /// All accounts and forums, with what only hubs know of them: whose forums are, and what passwords are compared with.
     pub async fn for_backup(&self) -> Result<(Vec<v1::AccountInfo>, Vec<v1::ForumInfo>), AdminError> {
         let for_backup = true;

@@ -1,4 +1,4 @@
-//! What visitors do: reading, writing, searching and watching forums, accounts, mail and uploads.
+//! What visitors do: reading, writing, searching and watching forums, accounts, sites, mail and uploads.
 //!
 //! Takes validated calls, so it knows nothing of HTTP.
 
@@ -7,5 +7,7 @@ pub mod applied;
 pub mod calls;
 pub mod config;
 pub mod mail;
+pub mod screening;
+pub mod sites;
 pub mod uploads;
 pub mod windows;

@@ -11,6 +11,7 @@ use super::{
     ids::ForumRef,
     invite::Invite,
     names::PeerRef,
+    site_args::SiteCommand,
     subcommands::{
         AccountCommand, AccountsCommand, BoundsCommand, ForumCommand, HubCommand, PeerCommand,
         ProjectionCommand, RealtimeCommand, StaticCommand,
@@ -263,6 +264,9 @@ pub enum Command {
     /// Give an account a new password, or delete it
     #[command(subcommand)]
     Account(AccountCommand),
+    /// Create and manage sites: their settings, moderators, bans and inboxes, and who may make them
+    #[command(subcommand)]
+    Site(SiteCommand),
     /// List accounts and the forums they own
     #[command(subcommand)]
     Accounts(AccountsCommand),

@@ -75,6 +75,7 @@ impl Backup<'_> {
         let (forums, _) = admin.forums(None, u32::MAX).await?;
         let mut view = self.copy_forums(admin, &forums, previous.as_ref().filter(|_| is_current)).await?;
         // After the copies: no forum is without a password or an image that it got meanwhile, and no number in them is above these.
+        let sites = patiently(async || admin.site_entries().await).await?;
         let (accounts, forums) = patiently(async || admin.for_backup().await).await?;
         view.ids = IdsView::from(patiently(async || admin.ids().await).await?);
         let published = patiently(async || FileBackup::published(admin, self.without_majority).await).await;
@@ -96,7 +97,7 @@ impl Backup<'_> {
         view.previous = previous.map(|previous| previous.dir.display().to_string());
         view.note_lacks();
         let concluded =
-            people(accounts, forums).and_then(|people| self.conclude(&view, &people, &index, sums));
+            people(accounts, forums, sites).and_then(|people| self.conclude(&view, &people, &index, sums));
         concluded.map_err(|error| unwritable(self.dir, &error))?;
         Ok(view)
     }
@@ -226,7 +227,11 @@ async fn patiently<T>(ask: impl AsyncFn() -> Result<T, AdminError>) -> Result<T,
 }
 
 /// What only hubs know of people, as the pieces by which they get it back.
-fn people(accounts: Vec<v1::AccountInfo>, forums: Vec<v1::ForumInfo>) -> io::Result<Vec<u8>> {
+fn people(
+    accounts: Vec<v1::AccountInfo>,
+    forums: Vec<v1::ForumInfo>,
+    sites: Vec<v1::SiteEntries>,
+) -> io::Result<Vec<u8>> {
     let mut parts = ImportWriter::new(Vec::new())?;
     let mut add = |part| parts.part(&v1::ImportPart { kind: Some(part) });
     for account in accounts {
@@ -245,6 +250,7 @@ fn people(accounts: Vec<v1::AccountInfo>, forums: Vec<v1::ForumInfo>) -> io::Res
             add(Part::Owner(owner))?;
         }
     }
+    sites.into_iter().try_for_each(|sites| add(Part::Sites(sites)).map(drop))?;
     parts.end()
 }
 

@@ -26,6 +26,8 @@ mod publish;
 mod restore;
 mod restore_files;
 mod run;
+mod site;
+mod site_args;
 mod subcommands;
 mod table;
 mod talk;

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use loop_admin::{Admin, AdminError};
 use loop_proto::{
     import_file::PEOPLE,
-    v1::{self, fact::Kind as Row, import_part::Kind as Part},
+    v1::{self, fact::Kind as Row, import_part::Kind as Part, site_entry::Value},
 };
 use prost::Message;
 use sha2::{Digest, Sha256};
@@ -150,6 +150,13 @@ impl Seen {
             match part {
                 Part::Head(head) => seen.message_last = head.message_last,
                 Part::Images(_) | Part::Peer(_) | Part::MigrationHead(_) | Part::Sessions(_) => {}
+                Part::Sites(sites) => {
+                    // The others expire, or go with forums that have nothing in them.
+                    let lasts = |entry: &&v1::SiteEntry| {
+                        matches!(entry.value, Some(Value::Site(_) | Value::Identity(_) | Value::Block(_)))
+                    };
+                    sites.entries.iter().filter(lasts).for_each(|entry| add(&mut seen.accounts, entry));
+                }
                 Part::Account(account) => add(&mut seen.accounts, &account),
                 Part::Forum(v1::ImportForum { key, row }) => {
                     let v1::ForumStored { id, access, title, password_hash, .. } = row.unwrap_or_default();

@@ -14,7 +14,11 @@ use http::{
     },
 };
 use loop_atomjump::download::{CSV, XLSX};
-use loop_proto::{credentials::SESSION, v1::Endpoint};
+use loop_proto::{
+    credentials::{CHALLENGE, SESSION},
+    sites::Denial,
+    v1::Endpoint,
+};
 use tokio::time::timeout;
 
 use super::{
@@ -61,7 +65,7 @@ const FORGOTTEN: [&str; 4] = [
 ];
 
 /// For the page inside AtomJump's pop-up. Messages hold pictures from anywhere, which people may ask to see; by loading one it also
-/// finds out which other hub is there when this one is gone. There is no `frame-ancestors`: the pop-up is a
+/// finds out which other hub is there when this one is gone. Only a site's origins add `frame-ancestors`: the pop-up is a
 /// frame in other people's pages, whichever they are, apps that open theirs from a file included, for which no list of
 /// ancestors holds. So whoever embeds it can lay things over it; what a click there can do is to write into that forum.
 const CHAT_PAGE: HeaderValue = HeaderValue::from_static(
@@ -201,6 +205,7 @@ pub fn crowded() -> Answer {
 /// again, and 504 where the outcome is open.
 pub fn unserved(error: &CallError) -> Answer {
     let status = match error {
+        CallError::Denied(denial) => return denied(denial),
         CallError::Overloaded
         | CallError::NoLeader
         | CallError::NoPeer
@@ -213,6 +218,24 @@ pub fn unserved(error: &CallError) -> Answer {
     };
     let mut answer = sentence(status, error.to_string());
     answer.headers_mut().insert(RETRY_AFTER, HeaderValue::from(error.retry_after_s()));
+    answer
+}
+
+/// The answer to a message that a site does not publish. Pages read the reason in a header, to say it in their language.
+fn denied(denial: &Denial) -> Answer {
+    let status = match denial {
+        Denial::Held => StatusCode::ACCEPTED,
+        Denial::SlowMode(_) => StatusCode::TOO_MANY_REQUESTS,
+        Denial::Pressure(_) => StatusCode::PRECONDITION_REQUIRED,
+        _ => StatusCode::FORBIDDEN,
+    };
+    let mut answer = sentence(status, denial.to_string());
+    let headers = answer.headers_mut();
+    headers.insert("loop-reason", HeaderValue::from_static(denial.reason()));
+    headers.extend(denial.retry_after_s().map(|seconds| (RETRY_AFTER, HeaderValue::from(seconds))));
+    if let Denial::Pressure(challenge) = denial {
+        insert(headers, HeaderName::from_static(CHALLENGE), challenge);
+    }
     answer
 }
 

@@ -6,13 +6,15 @@ use bytes::Bytes;
 use flate2::{Compression, write::GzEncoder};
 use http::{
     HeaderMap, HeaderValue,
-    header::{ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, RANGE, VARY},
+    header::{ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, COOKIE, RANGE, VARY},
     request::Parts,
 };
+use http_body_util::BodyExt;
 use loop_atomjump::Words;
 
 use crate::{
     answer::{self, Answer},
+    answer_body::AnswerBody,
     files::{self, File},
     linker,
 };
@@ -28,10 +30,19 @@ const STYLES: [&str; 4] = [
     include_str!("../../web/chat/style/dialogs.css"),
 ];
 
+const SITES_MODULES: [(&str, &str); 5] = [
+    ("main.js", include_str!("../../web/sites/main.js")),
+    ("api.js", include_str!("../../web/sites/api.js")),
+    ("dom.js", include_str!("../../web/sites/dom.js")),
+    ("lists.js", include_str!("../../web/sites/lists.js")),
+    ("settings.js", include_str!("../../web/sites/settings.js")),
+];
+
 const FAVICON: &[u8] = include_bytes!("../../web/favicon.svg");
 
 /// Files compiled in: path, content.
-const ASSETS: [(&str, &[u8]); 9] = [
+const ASSETS: [(&str, &[u8]); 10] = [
+    ("/front/sites.css", include_bytes!("../../web/sites/style.css")),
     ("/front/close.js", include_bytes!("../../web/front/close.js")),
     ("/front/site.css", include_bytes!("../../web/front/site.css")),
     ("/front/embed-page.js", include_bytes!("../../web/front/embed-page.js")),
@@ -80,6 +91,7 @@ static USUAL: LazyLock<Assets> = LazyLock::new(|| {
         (CHAT_SCRIPT, linker::link(CHAT_MODULES, &["main.js"])),
         (CHAT_STYLE, linker::strip(&STYLES.concat())),
         ("/embed.js", widget()),
+        ("/front/sites.js", linker::link(&SITES_MODULES, &["main.js"])),
     ];
     let made = made.into_iter().map(|(path, text)| (path, text.into()));
     prepare(made.chain(ASSETS.map(|(path, body)| (path, Bytes::from_static(body)))))
@@ -136,6 +148,24 @@ pub fn link_versions(mut page: loop_atomjump::Answer, assists: bool) -> loop_ato
     page
 }
 
+/// Compresses a chat page for a browser without cookies. Any other page holds a lasting secret beside what its address has said, which
+/// its compressed length would give away (BREACH); but that browser has the script already.
+pub async fn compress_first_visit(page: Answer, request: &Parts) -> Answer {
+    if request.headers.contains_key(COOKIE) || !accepts_gzip(&request.headers) || !page.status().is_success()
+    {
+        return page;
+    }
+    let (mut head, body) = page.into_parts();
+    let plain = body.collect().await.map(|body| body.to_bytes()).unwrap_or_default();
+    head.headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    Answer::from_parts(head, AnswerBody::whole(gzip(&plain, Compression::new(3))))
+}
+
+fn gzip(body: &[u8], level: Compression) -> Bytes {
+    let mut encoder = GzEncoder::new(Vec::new(), level);
+    encoder.write_all(body).and_then(|()| encoder.finish()).expect("it writes to memory").into()
+}
+
 /// The widget, with its label in every language.
 fn widget() -> String {
     let of = |words: &Words| format!("{}:{:?}", words.code(), words.say("chat"));
@@ -152,9 +182,7 @@ fn widget() -> String {
 
 fn prepare(files: impl Iterator<Item = (&'static str, Bytes)>) -> Assets {
     let prepared = |(path, body): (&'static str, Bytes)| {
-        let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
-        let gzip: Bytes =
-            encoder.write_all(&body).and_then(|()| encoder.finish()).expect("it writes to memory").into();
+        let gzip = gzip(&body, Compression::best());
         let plain = asset(path, body);
         (path, Asset { gzip: File { etag: files::etag_of(&gzip), body: gzip, ..plain.clone() }, plain })
     };

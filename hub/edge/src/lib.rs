@@ -45,6 +45,7 @@ mod server;
 mod service;
 mod session;
 pub mod shim;
+mod sites;
 mod slots;
 mod static_dir;
 mod statics;

@@ -38,6 +38,11 @@ pub fn embed(base_url: &str, hubs: &[String]) -> Answer {
     own_page(page, with_chat(&reachable(base_url, hubs)))
 }
 
+/// `/sites`: where owners make sites, and work through their inboxes.
+pub fn sites(base_url: &str, hubs: &[String]) -> Answer {
+    own_page(include_str!("../../web/sites/page.html").to_owned(), with_chat(&reachable(base_url, hubs)))
+}
+
 /// `hubs.json`: `["https://here", "https://there"]`, this hub first.
 pub fn hubs(base_url: &str, hubs: &[String]) -> Answer {
     let list = serde_json::Value::from(reachable(base_url, hubs));

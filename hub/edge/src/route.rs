@@ -30,6 +30,10 @@ pub enum Route {
     Revise,
     /// `unread`: how many messages a reader has not seen.
     Unread,
+    /// `site`: the requests of `sites.proto`, as JSON.
+    Site,
+    /// `/sites`: the page of sites' owners and moderators.
+    SitesPage,
     /// `upload-photo.php`.
     Upload,
     /// `image-exists.php`.
@@ -101,6 +105,8 @@ impl<'a> RequestPath<'a> {
             "/watch" => Route::Watch,
             "/search" => Route::Search,
             "/revise" => Route::Revise,
+            "/site" => Route::Site,
+            "/sites" if !self.api => Route::SitesPage,
             "/unread" => Route::Unread,
             "/download" => Route::Peer(Endpoint::Download),
             "/session" => Route::Peer(Endpoint::Session),
@@ -216,6 +222,8 @@ pub fn label(route: Route) -> &'static str {
         Route::Search => "search",
         Route::Revise => "revise",
         Route::Unread => "unread",
+        Route::Site => "site",
+        Route::SitesPage => "sites_page",
         Route::Upload => "upload",
         Route::ImageExists | Route::MissingImage => "image",
         Route::Front => "front",

@@ -2,7 +2,7 @@
 
 use http::{
     HeaderMap, HeaderValue,
-    header::{ORIGIN, REFERER},
+    header::{ORIGIN, REFERER, USER_AGENT},
 };
 pub use loop_net::forwarded::address;
 
@@ -13,6 +13,21 @@ pub fn is_own_page(headers: &HeaderMap, base_url: &str) -> bool {
         return matches!(site.as_bytes(), b"same-origin" | b"same-site");
     }
     headers.get(ORIGIN).or_else(|| headers.get(REFERER)).is_some_and(|page| is_own(page, base_url))
+}
+
+/// The origin of the page that has made a browser send this, or `null` if it hides it; `None` for this server's pages, and for programs.
+pub fn foreign_origin(headers: &HeaderMap, base_url: &str) -> Option<String> {
+    let (site, page) = (headers.get("sec-fetch-site"), headers.get(ORIGIN).or_else(|| headers.get(REFERER)));
+    if site.map_or_else(|| page.is_some_and(|page| is_own(page, base_url)), |site| site == "same-origin") {
+        return None;
+    }
+    let named = page
+        .and_then(|page| page.to_str().ok())
+        .and_then(|url| Some(format!("{}://{}", url.split_once("://")?.0, authority(url)?)));
+    // Without TLS, only its User-Agent tells a browser that sends no referrer from a program.
+    let is_browser = site.or(page).is_some()
+        || headers.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"));
+    named.or_else(|| is_browser.then(|| "null".to_owned()))
 }
 
 /// Whether this page, named by a header, is one of this server.

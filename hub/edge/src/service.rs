@@ -25,11 +25,12 @@ use super::{
     forms, mail_links, measure,
     mount::Mounts,
     pages, payment, plugins,
-    programs::{self, ForumRpc, ForumServer, Way},
+    programs::{self, ForumRpc, ForumServer, SiteServer, Way},
     readiness,
     route::{self, RequestPath, Route},
     sender,
     shim::{self, Call, Door, Head, Parsed, Refusal, ReplyContext, Rules},
+    sites,
     slots::{Slots, Wanted},
     statics::Statics,
     uploads::{self, Uploads},
@@ -49,7 +50,7 @@ pub struct Edge {
     uploads: Uploads,
     slots: Slots,
     watching: Watching,
-    forums: Option<ForumServer>,
+    forums: Option<(ForumServer, SiteServer)>,
     answers: measure::Answers,
 }
 
@@ -77,9 +78,12 @@ impl Edge {
             pays: config.payment_url.is_some(),
         };
         let watching = Watching::new(config.lasting_max, shutdown);
-        let served = |forums| ForumRpc::among(watching.clone(), forums, env.clone(), &config).server();
+        let served = |forums| ForumRpc::among(watching.clone(), forums, env.clone(), &config);
         Ok(Self {
-            forums: mounts.forums.clone().map(served),
+            forums: mounts
+                .forums
+                .as_ref()
+                .map(|forums| (served(forums.clone()).server(), served(forums.clone()).site_server())),
             rules,
             statics: Arc::new(Statics::new(&config, gateway.clone(), mounts.assist.is_some())?),
             bodies: Bodies::new(config.form_bytes_max, config.form_bytes_total_max, config.body_timeout),
@@ -136,7 +140,11 @@ impl Edge {
     }
 
     /// A program's call, which is bounded as a browser's form is.
-    async fn program(&self, forums: ForumServer, request: Request<Incoming>) -> Answer {
+    async fn program(
+        &self,
+        (forums, sites): (ForumServer, SiteServer),
+        request: Request<Incoming>,
+    ) -> Answer {
         if programs::reflection::is_path(request.uri().path()) {
             return match self.watching.enter(self.sender(&request)) {
                 Some(place) => programs::reflection::answer(request, place).await,
@@ -158,6 +166,9 @@ impl Edge {
             Err(error) => return programs::malformed(error),
         };
         match self.slots.take(Wanted::of_program(parts.uri.path())) {
+            Some(_slot) if parts.uri.path().starts_with(programs::web::SITES_PATH) => {
+                programs::answer(sites, parts, way, form.bytes.clone()).await
+            }
             Some(_slot) => programs::answer(forums, parts, way, form.bytes.clone()).await,
             None => programs::overloaded(),
         }
@@ -224,6 +235,11 @@ impl Edge {
             Route::MissingImage => uploads::missing(),
             Route::File => self.file(parts, &head).await,
             Route::Front => pages::front(&self.config, &head.base_url, &self.gateway.hub_http_addrs()),
+            Route::Site => return self.site(parts, &head, body).await,
+            Route::SitesPage => pages::sites(&head.base_url, &self.gateway.hub_http_addrs()),
+            Route::EmbedPage if parts.uri.query() != Some("forum") && self.gateway.has_sites() => {
+                pages::sites(&head.base_url, &self.gateway.hub_http_addrs())
+            }
             Route::EmbedPage => pages::embed(&head.base_url, &self.gateway.hub_http_addrs()),
             Route::Hubs => pages::hubs(&head.base_url, &self.gateway.hub_http_addrs()),
             Route::AssistNames if self.mounts.assist.is_some() => self.names(parts, &head).await,
@@ -236,12 +252,7 @@ impl Edge {
             Route::RealtimePage | Route::MultiPage => answer::no_such_script(),
             Route::Running => pages::running(&head.base_url, self.env.unix_seconds()),
             Route::InitSessions => self.init_sessions(parts),
-            Route::CheckStatus if self.gateway.health().ready => {
-                let mut answer = answer::with_body(StatusCode::OK, answer::HTML, "");
-                answer::session_headers(answer.headers_mut());
-                answer
-            }
-            Route::CheckStatus => answer::unserved_without_text(&CallError::NoPeer),
+            Route::CheckStatus => self.check_status(),
             Route::Feedback => answer::redirect("index.php"),
             Route::TypingCron => answer::with_body(StatusCode::OK, answer::HTML, ""),
             Route::Payment => payment::answer(self.config.payment_url.as_deref(), shim::query(parts)),
@@ -256,6 +267,32 @@ impl Edge {
             | Route::AssistNames => answer::no_such_script(),
         };
         simple(answer, label, Some(body))
+    }
+
+    fn check_status(&self) -> Answer {
+        if !self.gateway.health().ready {
+            return answer::unserved_without_text(&CallError::NoPeer);
+        }
+        let mut answer = answer::with_body(StatusCode::OK, answer::HTML, "");
+        answer::session_headers(answer.headers_mut());
+        answer
+    }
+
+    async fn site(&self, parts: &Parts, head: &Head<'_>, body: Incoming) -> Answered {
+        let label = route::label(head.route);
+        let Some(forums) = &self.mounts.forums else {
+            return simple(answer::no_such_script(), label, Some(body));
+        };
+        let read = self.bodies.read(body, head.from, waits_for_continue(&parts.headers)).await;
+        let answer = match (read, self.slots.take(Wanted::Change)) {
+            (Ok(json), Some(_slot)) => {
+                sites::answer(&**forums, (parts, head, &json.bytes), &*self.env, self.config.write_within)
+                    .await
+            }
+            (Ok(_), None) => answer::crowded(),
+            (Err(error), _) => answer::body_refused(error),
+        };
+        simple(answer, label, None)
     }
 
     async fn file(&self, parts: &Parts, head: &Head<'_>) -> Answer {
@@ -285,7 +322,14 @@ impl Edge {
             Ok(Parsed::Call(call)) => {
                 let label = route::label(Route::Peer(call.reply.endpoint));
                 let forum = call.call.forum;
-                Answered { answer: self.call(*call).await, label, forum, unread }
+                let is_page = call.reply.endpoint == Endpoint::ChatPage;
+                let framed = is_page.then(|| call.call.forum_name().unwrap_or_default().to_vec());
+                let mut answer = self.call(*call).await;
+                if let Some(name) = framed {
+                    sites::limit_framing(&mut answer, &self.gateway.framing_origins(&name));
+                    answer = assets::compress_first_visit(answer, parts).await;
+                }
+                Answered { answer, label, forum, unread }
             }
             Ok(Parsed::Nothing(call)) => {
                 simple(answer::nothing_removed(&call.reply, self.env.unix_seconds()), label, unread)

@@ -190,7 +190,7 @@ pub fn head<'a>(parts: &'a Parts, rules: &Rules) -> Result<Head<'a>, Refusal> {
 }
 
 fn needs_host(route: Route) -> bool {
-    matches!(route, Route::Peer(_) | Route::Watch | Route::EmbedPage | Route::Hubs)
+    matches!(route, Route::Peer(_) | Route::Watch | Route::EmbedPage | Route::Hubs | Route::Site)
 }
 
 /// What the URL says behind its `?`.
@@ -252,7 +252,7 @@ pub fn parse(
     let remote_app = params.get("remoteapp") == Some(b"true");
     let names_pictures = params.non_empty("img_hash").is_some();
     let named_message = message_id(params.get("shout_id")).filter(|_| shouts && !session.secret().is_empty());
-    let call = ClientCall {
+    let mut call = ClientCall {
         forum,
         request_id,
         from: head.from,
@@ -266,11 +266,10 @@ pub fn parse(
         request,
         params,
     };
-    let named = if endpoint == Endpoint::ChatPage {
-        session.on_page(&cookies)
-    } else {
-        session.secret().expose().to_owned()
-    };
+    if door == Door::Write {
+        call.note_client(sender::foreign_origin(&parts.headers, &head.base_url).as_deref(), !session.given);
+    }
+    let named = named_in_answer(endpoint, &session, &cookies);
     let reply = ReplyContext { endpoint, callback, session, named, remote_app, may_go_on, names_pictures };
     let call = Box::new(Call { call, door, reply });
     // A removal that removes nothing needs no peer to say so.
@@ -278,6 +277,14 @@ pub fn parse(
         return Ok(Parsed::Nothing(call));
     }
     Ok(Parsed::Call(call))
+}
+
+fn named_in_answer(endpoint: Endpoint, session: &Session, cookies: &Cookies<'_>) -> String {
+    if endpoint == Endpoint::ChatPage {
+        session.on_page(cookies)
+    } else {
+        session.secret().expose().to_owned()
+    }
 }
 
 fn query_of(parts: &Parts) -> &[u8] {

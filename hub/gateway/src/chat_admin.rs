@@ -4,10 +4,13 @@ use std::net::IpAddr;
 
 use futures::future::BoxFuture;
 use loop_net::buckets::Held;
-use loop_proto::ids::{ForumId, ForumKey};
+use loop_proto::{
+    ids::{ForumId, ForumKey},
+    v1,
+};
 use tokio::time::Instant;
 
-use crate::CallError;
+use crate::{CallError, SiteError};
 
 type Reply<'a, T> = BoxFuture<'a, Result<T, CallError>>;
 
@@ -23,6 +26,12 @@ pub trait ChatAdmin: Send + Sync {
     fn new_password(&self) -> Reply<'_, (String, String)>;
     /// The hash to store for a password of which another server kept `hash`.
     fn seal<'a>(&'a self, hash: &'a str) -> Reply<'a, String>;
+    /// Serves a request about a site, with an operator's rights.
+    fn site(
+        &self,
+        request: v1::SiteRequest,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>>;
     /// The clients that are rate-limited now, most often refused first.
     fn held_back(&self) -> Vec<HeldBack>;
 }

@@ -13,6 +13,7 @@ use loop_proto::{
     content::ContentHash,
     ids::{ForumKey, MessageId, RequestId},
     php_params::Params,
+    sites::Denial,
     v1,
 };
 
@@ -41,6 +42,94 @@ pub struct ClientCall {
     pub named_message: Option<MessageId>,
     /// With which row the forum is opened if nobody has opened it yet; `None`: it is not.
     pub opens: Option<Opening>,
+}
+
+/// The edge sets these two parameters of each write, over whatever the client has sent for them.
+const ORIGIN: &str = "loop-origin";
+const SESSIONLESS: &str = "loop-sessionless";
+
+impl ClientCall {
+    /// Notes what only HTTP's headers tell of a write. Parameters are not logged, so it reaches no peer.
+    pub fn note_client(&mut self, foreign_origin: Option<&str>, is_sessionless: bool) {
+        self.params.set(ORIGIN, foreign_origin.unwrap_or_default().as_bytes());
+        self.params.set(SESSIONLESS, if is_sessionless { b"1" } else { b"" });
+    }
+
+    /// The origin of the page that has made a browser send it, or `null`; `None` for this server's pages, and for programs.
+    pub fn foreign_origin(&self) -> Option<&str> {
+        self.params.non_empty(ORIGIN).map(|origin| std::str::from_utf8(origin).unwrap_or("null"))
+    }
+
+    /// Whether the client has named no session.
+    pub fn is_sessionless(&self) -> bool {
+        self.params.non_empty(SESSIONLESS).is_some()
+    }
+
+    /// The forum's name, unless an operator has addressed it by its key.
+    pub fn forum_name(&self) -> Option<&[u8]> {
+        let names =
+            ["passcode", "uniqueFeedbackId"].into_iter().filter_map(|field| self.params.non_empty(field));
+        names.into_iter().find(|name| Some(ForumKey::of_name(name)) == self.forum)
+    }
+}
+
+/// A request about a site, and who makes it.
+#[derive(Clone)]
+pub struct SiteCall {
+    /// What is asked.
+    pub request: v1::SiteRequest,
+    /// `None`: an operator.
+    pub visitor: Option<SiteVisitor>,
+    /// This hub's address, for the line to embed.
+    pub base_url: String,
+}
+
+/// A client that is no operator.
+#[derive(Clone)]
+pub struct SiteVisitor {
+    /// The key of its session.
+    pub session_id: String,
+    /// The key of a new session, for single sign-on. A reply's `session` is one of these two.
+    pub next_session_id: String,
+    /// Its address.
+    pub from: IpAddr,
+}
+
+/// Why a request about a site is refused.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SiteError {
+    /// A field is not as described.
+    #[error("{0}")]
+    Invalid(String),
+    /// It needs an account, or the token is not valid.
+    #[error("{0}")]
+    Unauthenticated(String),
+    /// The caller's role does not allow it.
+    #[error("{0}")]
+    Forbidden(&'static str),
+    /// What it names does not exist for the caller.
+    #[error("{0}")]
+    NotFound(&'static str),
+    /// It cannot be done as things are, such as at a limit.
+    #[error("{0}")]
+    Conflict(String),
+    /// It was not served.
+    #[error(transparent)]
+    Unserved(#[from] CallError),
+}
+
+impl SiteError {
+    /// Its status in gRPC.
+    pub const fn code(&self) -> tonic::Code {
+        match self {
+            Self::Invalid(_) => tonic::Code::InvalidArgument,
+            Self::Unauthenticated(_) => tonic::Code::Unauthenticated,
+            Self::Forbidden(_) => tonic::Code::PermissionDenied,
+            Self::NotFound(_) => tonic::Code::NotFound,
+            Self::Conflict(_) | Self::Unserved(CallError::Upgrading) => tonic::Code::FailedPrecondition,
+            Self::Unserved(_) => tonic::Code::Unavailable,
+        }
+    }
 }
 
 /// What a new forum's row is made of.
@@ -155,6 +244,9 @@ pub enum CallError {
     /// Nothing was done, and the text says when or how it can be.
     #[error("{0}")]
     NotNow(&'static str),
+    /// The forum's site does not publish it.
+    #[error(transparent)]
+    Denied(#[from] Denial),
 }
 
 impl CallError {
@@ -168,6 +260,10 @@ impl CallError {
             Self::DiskFull => 30,
             Self::Full(_) | Self::Upgrading => 60,
             Self::TooManyTries(seconds) | Self::TooFast(seconds) => *seconds,
+            Self::Denied(denial) => match denial.retry_after_s() {
+                Some(seconds) => seconds,
+                None => 60,
+            },
         }
     }
 }
@@ -305,6 +401,16 @@ pub trait Gateway: Send + Sync + 'static {
     /// Whether a read and a write would be served now, and what an operator must know. Sets the gauges that say the same.
     fn health(&self) -> v1::HealthReport;
 
+    /// The origins whose pages may frame the chat of a forum with this name; empty: all.
+    fn framing_origins(&self, _name: &[u8]) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Whether accounts can make sites.
+    fn has_sites(&self) -> bool {
+        false
+    }
+
     /// HTTP addresses of all hubs, this one first.
     fn hub_http_addrs(&self) -> Vec<String>;
 }
@@ -356,6 +462,11 @@ pub trait Forums: Send + Sync + 'static {
         _within: Duration,
     ) -> BoxFuture<'_, Result<loop_atomjump::Unread, CallError>> {
         Box::pin(async { Err(CallError::Upgrading) })
+    }
+
+    /// Serves a request about a site.
+    fn site(&self, _call: SiteCall, _within: Duration) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
+        Box::pin(async { Err(CallError::Upgrading.into()) })
     }
 
     /// The same as [`Gateway::account`] does for whoever logs in or gives a forum's password.

@@ -3,24 +3,33 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use loop_hub_chat::{accounts::Accounts, calls::limits::Limits, windows::Windows};
+use loop_hub_chat::{accounts::Accounts, calls::limits::Limits, sites::Sites};
 use loop_hub_edge::gateway::{
-    CallError,
+    CallError, SiteCall, SiteError,
     chat_admin::{Audience, ChatAdmin, HeldBack},
 };
-use loop_proto::ids::ForumId;
+use loop_proto::{ids::ForumId, v1};
 use tokio::time::Instant;
 
 /// The parts of the chat that operators use.
-pub struct HubChatAdmin(pub Arc<Accounts>, pub Arc<Windows>, pub Arc<Limits>);
+pub struct HubChatAdmin {
+    /// Passwords, and who writes where.
+    pub accounts: Arc<Accounts>,
+    /// Who is held back.
+    pub limits: Arc<Limits>,
+    /// Sites, and forums' rows.
+    pub sites: Sites,
+    /// This hub's address for browsers.
+    pub base_url: String,
+}
 
 impl ChatAdmin for HubChatAdmin {
     fn title(&self, forum: ForumId, deadline: Instant) -> BoxFuture<'_, Option<String>> {
-        Box::pin(self.1.title(forum, deadline))
+        Box::pin(self.sites.0.windows.title(forum, deadline))
     }
 
     fn audience(&self, forum: ForumId, deadline: Instant) -> BoxFuture<'_, Result<Audience, CallError>> {
-        Box::pin(self.0.audience_of(forum, deadline))
+        Box::pin(self.accounts.audience_of(forum, deadline))
     }
 
     fn set_read_only(
@@ -29,18 +38,22 @@ impl ChatAdmin for HubChatAdmin {
         is_on: bool,
         by: Instant,
     ) -> BoxFuture<'_, Result<(), CallError>> {
-        Box::pin(self.0.set_read_only(forum, is_on, by))
+        Box::pin(self.accounts.set_read_only(forum, is_on, by))
     }
 
     fn new_password(&self) -> BoxFuture<'_, Result<(String, String), CallError>> {
-        Box::pin(self.0.new_password())
+        Box::pin(self.accounts.new_password())
     }
 
     fn seal<'a>(&'a self, hash: &'a str) -> BoxFuture<'a, Result<String, CallError>> {
-        Box::pin(self.0.seal(hash))
+        Box::pin(self.accounts.seal(hash))
+    }
+
+    fn site(&self, request: v1::SiteRequest, by: Instant) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
+        self.sites.serve(SiteCall { request, visitor: None, base_url: self.base_url.clone() }, by)
     }
 
     fn held_back(&self) -> Vec<HeldBack> {
-        self.2.held_back()
+        self.limits.held_back()
     }
 }

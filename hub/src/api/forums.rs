@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use loop_atomjump::{Revision, Unread, options::Outcome};
-use loop_hub_edge::gateway::{CallError, ClientCall, Followed, ForumError, Forums, Identified, ReviseError};
+use loop_hub_chat::sites::Sites;
+use loop_hub_edge::gateway::{
+    CallError, ClientCall, Followed, ForumError, Forums, Identified, ReviseError, SiteCall, SiteError,
+};
 use loop_proto::{ids::MessageId, v1};
 use tokio::time::Instant;
 
@@ -81,6 +84,15 @@ impl Forums for HubGateway {
             let counted = ClientCall { request, ..call.clone() };
             let may_ask = move || self.limits.read_of_peers(&call).is_ok();
             self.calls.unread(counted, marker, may_ask, Instant::now() + within).await
+        })
+    }
+
+    fn site(&self, call: SiteCall, within: Duration) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
+        Box::pin(async move {
+            if let Some(visitor) = &call.visitor {
+                self.limits.site(&call.request, visitor)?;
+            }
+            Sites(self.calls.clone()).serve(call, Instant::now() + within).await
         })
     }
 

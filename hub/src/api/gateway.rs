@@ -8,6 +8,7 @@ use loop_atomjump::Answer;
 use loop_hub_chat::{
     accounts::Accounts,
     calls::{Calls, Plugins, limits::Limits},
+    sites::Sites,
     uploads::Uploads,
 };
 use loop_hub_consensus::log::AgreedLog;
@@ -193,6 +194,14 @@ impl Gateway for HubGateway {
 
     fn health(&self) -> v1::HealthReport {
         self.health.recent_report()
+    }
+
+    fn framing_origins(&self, name: &[u8]) -> Vec<String> {
+        Sites(self.calls.clone()).origins(name)
+    }
+
+    fn has_sites(&self) -> bool {
+        self.log.read(|state| state.sites().policy().is_some_and(|policy| policy.enabled))
     }
 
     fn hub_http_addrs(&self) -> Vec<String> {

@@ -8,6 +8,17 @@ use super::{HubConfig, LogEngineKind};
 use crate::placement::policy;
 
 impl HubConfig {
+    /// This hub's address for browsers, where no request tells it.
+    pub(crate) fn public_base_url(&self) -> String {
+        let address = self.origin.clone().unwrap_or_else(|| self.own_node().http_addr);
+        let scheme = if self.https.files.is_some() { "https" } else { "http" };
+        if address.contains("://") {
+            address.trim_end_matches('/').to_owned()
+        } else {
+            format!("{scheme}://{address}")
+        }
+    }
+
     pub(crate) fn consensus(&self) -> ConsensusConfig {
         ConsensusConfig {
             hub_id: self.hub_id,

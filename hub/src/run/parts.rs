@@ -6,6 +6,7 @@ use loop_assist::Hall;
 use loop_hub_chat::{
     applied::{Browsers, Counted, OnApplied},
     calls::{Calls, Plugins, WAITING_MAX, downloads::Downloads, limits::Limits, search_turns},
+    sites::Sites,
     uploads::Uploads,
     windows::{Opinions, WindowCache, Windows},
 };
@@ -207,7 +208,13 @@ impl Parts {
             traces: self.traces.clone(),
             downloads: Downloads::new(self.config.scripts.feed_delay),
             searches: search_turns(),
+            pressure: Default::default(),
         }
+    }
+
+    /// For operators and the leader's duties, which screen no visitor's message, and so need no share in this hub's counts.
+    pub(super) fn sites(&self) -> Sites {
+        Sites(Arc::new(self.calls()))
     }
 
     pub(super) fn gateway(&self) -> HubGateway {
@@ -305,11 +312,12 @@ impl Parts {
             log: self.log.clone(),
             mesh: self.mesh.clone(),
             health: self.health.clone(),
-            chat: Arc::new(HubChatAdmin(
-                self.people.accounts.clone(),
-                self.windows.clone(),
-                self.limits.clone(),
-            )),
+            chat: Arc::new(HubChatAdmin {
+                accounts: self.people.accounts.clone(),
+                limits: self.limits.clone(),
+                sites: self.sites(),
+                base_url: self.config.public_base_url(),
+            }),
             allowance: self.allowance.clone(),
             content: self.content.clone(),
             is_reserved_path: loop_hub_edge::is_hubs_own,

@@ -47,6 +47,7 @@ pub fn welcome(
          chat       {origin}/\n\
          dashboard  http://{operators}/ (log in with the token in {dir}/{ADMIN_TOKEN_FILE})\n\
          embed      <script src=\"{origin}/embed.js\" data-forum=\"my-site\" async></script>\n\
+         sites      {origin}/sites (a chat with an owner and moderators)\n\
          manage     hubctl --data-dir {dir} status\n"
     );
     Ok(Some(async move {

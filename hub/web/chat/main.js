@@ -7,6 +7,7 @@ import { feed } from './state/feed.js';
 import { connectWidget } from './state/host.js';
 import { outbox } from './state/outbox.js';
 import { page } from './state/page.js';
+import { site } from './state/site.js';
 import { stream } from './state/stream.js';
 import { typing } from './state/typing.js';
 import { unread } from './state/unread.js';
@@ -14,6 +15,7 @@ import { startActions } from './view/actions.js';
 import { attachments } from './view/attachments.js';
 import { composer } from './view/composer.js';
 import { startFrame } from './view/frame.js';
+import { startModeration } from './view/moderation.js';
 import { startPanels } from './view/panels.js';
 import { drawPending } from './view/pending.js';
 import { startSearch } from './view/search.js';
@@ -25,6 +27,7 @@ async function start() {
     connectWidget();
   }
   const brought = await failover.arrive();
+  await site.signIn();
   account.restore();
   unread.reload();
   composer.start(brought?.draft);
@@ -32,6 +35,7 @@ async function start() {
   outbox.start(brought?.waiting ?? []);
   drawPending();
   startActions();
+  startModeration();
   startPanels();
   startSearch();
   startSettings();

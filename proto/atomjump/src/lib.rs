@@ -47,10 +47,10 @@ pub use endpoints::{
     Answer, download, find,
     follow::{Followed, follow},
     options,
-    said::{Page, older},
+    said::{Page, author_and_text, older},
     shout::{
-        CHECKSUM, DEGREES_CHARS_MAX, MESSAGE_CHARS_KEPT, NAME_CHARS_MAX, clean_name, is_to_group,
-        made_up_name, repeated_since, says_nothing,
+        CHECKSUM, DEGREES_CHARS_MAX, MESSAGE_CHARS_KEPT, NAME_CHARS_MAX, chosen_name, clean_name,
+        is_to_group, made_up_name, repeated_since, says_nothing,
     },
     unread::{Unread, UnreadCounter},
     watch::render_change,
@@ -62,6 +62,7 @@ pub use limits::{FieldError, PASSWORD_BYTES_MAX, check_fields};
 pub use list::{KeptList, ListForm};
 pub use markup::is_harmless;
 pub use name_holders::{NAME_HOLDERS_MAX, NameHolders};
+pub use names::look as look_of_name;
 pub use pictures::{end_with_pictures, name_pictures};
 pub use render::{render, render_plain};
 pub use request::{fake_ip, is_read_of_writes, is_robot, language_of, message_id, records, words_of};
@@ -69,7 +70,7 @@ pub use restored::restored;
 pub use revision::{Reviser, Revision, RevisionError};
 pub use session::{Role, Session};
 pub use shown::{Changed, KeptChange, Shown};
-pub use text::Rules as TextRules;
+pub use text::{Rules as TextRules, has_link};
 pub use view::ROW_BYTES_MAX;
 pub use view::{ReadView, Row, Viewer, WriteView};
 pub use whole::Whole;

@@ -73,6 +73,10 @@ pub struct Bounds {
     pub published_files_max: u64,
     /// 1: hubs draft writes; 0: a peer executes each one.
     pub drafting: u64,
+    /// Most sites.
+    pub sites_max: u64,
+    /// Most bytes of all that belongs to sites.
+    pub sites_bytes_max: u64,
     /// The first message id given out.
     pub message_id_first: u32,
     /// The last message id that may be given out; `int_ssshout_id` is 32 bits wide.
@@ -146,6 +150,8 @@ impl Bounds {
         fingerprints_max: fingerprints::ALL_MAX as u64,
         published_files_max: FILES_MAX as u64,
         drafting: 1,
+        sites_max: 100_000,
+        sites_bytes_max: 1024 * MIB,
         message_id_first: 2867,
         message_id_max: u32::MAX,
         user_id_first: 414,

@@ -18,6 +18,7 @@ mod aside;
 mod gaps;
 mod import;
 mod replicas;
+mod sites;
 mod tasks;
 
 pub use super::unreadable::Unreadable;
@@ -28,6 +29,7 @@ pub use aside::{ForumAside, KeepAside};
 pub use gaps::{NoteRepair, REPAIRED_MAX, RepairMessages};
 pub use import::{SetIdsApart, StoreRows, StoreSessions};
 pub use replicas::{AnswerInvitation, CloseInvitation, InvitePeer, RemoveReplica};
+pub use sites::{SITE_BATCH_MAX, SiteCommand};
 pub use tasks::{AnswerTask, AppendTask, DraftTask, RECEIPT_TEXT_BYTES_MAX, ReviseMessage};
 
 use super::{
@@ -119,6 +121,7 @@ pub enum Command {
     RestoreUploads(BTreeMap<UploadName, Upload>),
     DraftTask(Box<DraftTask>),
     ReviseMessage(Box<ReviseMessage>),
+    Site(Box<SiteCommand>),
 }
 
 /// Gives a forum its id, its replicas and its row.
@@ -190,6 +193,11 @@ impl TryFrom<v1::command::Body> for Command {
             Body::AppendTask(wire) => Self::AppendTask(wire.try_into()?),
             Body::DraftTask(wire) => Self::DraftTask(Box::new((*wire).try_into()?)),
             Body::ReviseMessage(wire) => Self::ReviseMessage(Box::new((*wire).try_into()?)),
+            Body::ChangeSites(wire) => site(wire)?,
+            Body::ScreenedTask(wire) => site(*wire)?,
+            Body::HoldMessage(wire) => site(*wire)?,
+            Body::SignInUser(wire) => site(wire)?,
+            Body::RemoveMessages(wire) => site(wire)?,
             Body::AnswerTask(wire) => Self::AnswerTask(wire.try_into()?),
             Body::RegisterPeer(wire) => Self::RegisterPeer(wire.try_into()?),
             Body::MovePrimary(wire) => move_primary(&wire)?,
@@ -201,20 +209,14 @@ impl TryFrom<v1::command::Body> for Command {
             Body::CloseInvitation(wire) => Self::CloseInvitation(wire.try_into()?),
             Body::RemoveReplica(wire) => Self::RemoveReplica(wire.try_into()?),
             Body::RestartReplica(wire) => restart(&wire)?,
-            Body::SetForumReplicas(v1::SetForumReplicas { forum_id, replicas }) => {
-                Self::SetForumReplicas { forum: forum(forum_id)?, replicas }
-            }
-            Body::SetPeerState(wire) => {
-                Self::SetPeerState { peer: peer(wire.peer_id)?, state: state(wire.state())? }
-            }
+            Body::SetForumReplicas(wire) => set_replicas(wire)?,
+            Body::SetPeerState(wire) => set_peer_state(wire)?,
             Body::AuditForum(wire) => Self::AuditForum { forum: forum(wire.forum_id)? },
             Body::NoteBreach(wire) => Self::NoteBreach { peer: peer(wire.peer_id)?, rule: wire.rule },
             Body::TrustPeer(wire) => trust(wire)?,
             Body::NotePresence(wire) => Self::NotePresence(presence(wire)?),
             Body::ConfirmReplica(wire) => confirm(&wire)?,
-            Body::ReinstateReplica(wire) => {
-                Self::ReinstateReplica { forum: forum(wire.forum_id)?, peer: peer(wire.peer_id)? }
-            }
+            Body::ReinstateReplica(wire) => reinstate(wire)?,
             Body::CloseForum(wire) => Self::CloseForum { forum: forum(wire.forum_id)?, forced: wire.forced },
             Body::PublishContent(wire) => Self::PublishContent(files(&wire.entries)?),
             Body::RemoveContent(wire) => Self::RemoveContent(paths(wire.paths)?),
@@ -253,6 +255,22 @@ impl TryFrom<v1::command::Body> for Command {
             Body::RestoreUploads(wire) => restore_uploads(&wire)?,
         })
     }
+}
+
+fn site(wire: impl TryInto<SiteCommand, Error = Unreadable>) -> Result<Command, Unreadable> {
+    Ok(Command::Site(Box::new(wire.try_into()?)))
+}
+
+fn set_replicas(wire: v1::SetForumReplicas) -> Result<Command, Unreadable> {
+    Ok(Command::SetForumReplicas { forum: forum(wire.forum_id)?, replicas: wire.replicas })
+}
+
+fn set_peer_state(wire: v1::SetPeerState) -> Result<Command, Unreadable> {
+    Ok(Command::SetPeerState { peer: peer(wire.peer_id)?, state: state(wire.state())? })
+}
+
+fn reinstate(wire: v1::ReinstateReplica) -> Result<Command, Unreadable> {
+    Ok(Command::ReinstateReplica { forum: forum(wire.forum_id)?, peer: peer(wire.peer_id)? })
 }
 
 const fn trim(wire: &v1::TrimTasks) -> Command {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use loop_proto::{
     breakage::{self, Breakage},
     ids::{EmailKey, ForumId, HubTime, MessageId, PeerId, RequestId},
+    sites::Scope,
     v1,
 };
 use prost::Message;
@@ -30,6 +31,7 @@ use super::{
     record::{Assignment, FactsBody, Record, RecordBody, TaskBody},
     replica::Replica,
     sessions::{Session, SessionKey},
+    sites::{Entry, Key, Value},
     state::HubState,
     uploads::UploadStep,
 };
@@ -105,6 +107,10 @@ pub(super) enum Change {
     KeptAside { forum: ForumId, kept: Option<Kept> },
     /// A record joins the log that says once more what is kept of its forum.
     SaidAgain(Arc<Record>),
+    /// An entry of a site is new, or has changed.
+    SiteEntryStored(Arc<Entry>),
+    /// One is gone.
+    SiteEntryRemoved(Key),
     /// Other bounds.
     BoundsSet(Bounds),
     /// What a new group begins with has been said.
@@ -129,6 +135,8 @@ pub(super) struct Upkeep {
     pub uploads: usize,
     /// The unfinished messages that go, and the records that remove them.
     pub messages: Vec<(MessageId, Arc<Record>)>,
+    /// The entries of sites that have expired.
+    pub site_entries: Vec<Key>,
 }
 
 /// Longest step of the log's time that counts as time that has passed. More is a group without requests, where nothing is
@@ -186,15 +194,7 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         Change::AccountRemoved(account) => state.accounts.remove(&account),
         Change::ForumOwned { forum, owner } => set_owner(state, forum, owner),
         Change::AccessSet { forum, access } => set_access(state, forum, access),
-        Change::MessageStepped { forum, step } => {
-            let now = state.elapsed_time();
-            if let Some(was_open) = state.open_messages.step(forum, &step) {
-                state.forums.change(forum, now, |forum| forum.occupancy.follow(&step, was_open));
-            }
-            if let Step::Hidden(message) | Step::Removed(message) = step {
-                state.uploads.delete_message(message, forum);
-            }
-        }
+        Change::MessageStepped { forum, step } => step_message(state, forum, &step),
         Change::ProposalMade { proposal, made } => {
             state.receipts.remember(state.elapsed_time(), proposal, made)
         }
@@ -205,10 +205,22 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         Change::JoinCodeStepped(step) => state.join_codes.step(step),
         Change::KeptAside { forum, kept } => state.aside.set(forum, kept),
         Change::SaidAgain(record) => say_again(state, record, events),
+        Change::SiteEntryStored(entry) => state.sites.store(entry),
+        Change::SiteEntryRemoved(key) => state.sites.remove(&key),
         Change::BoundsSet(bounds) => state.bounds = bounds,
         Change::Founded => state.founded = true,
         Change::LevelRaised { to, proposal } => raise_level(state, to, proposal),
         Change::Trimmed { through } => trim(state, through, events),
+    }
+}
+
+fn step_message(state: &mut HubState, forum: ForumId, step: &Step) {
+    let now = state.elapsed_time();
+    if let Some(was_open) = state.open_messages.step(forum, step) {
+        state.forums.change(forum, now, |forum| forum.occupancy.follow(step, was_open));
+    }
+    if let Step::Hidden(message) | Step::Removed(message) = step {
+        state.uploads.delete_message(*message, forum);
     }
 }
 
@@ -254,6 +266,7 @@ pub(super) fn upkeep(state: &mut HubState, upkeep: Upkeep, events: &mut Vec<Even
     state.receipts.forget_answered(upkeep.receipts);
     state.receipts.forget_proposals(upkeep.proposals);
     state.uploads.forget(upkeep.uploads);
+    upkeep.site_entries.iter().for_each(|key| state.sites.remove(key));
     for (message, record) in upkeep.messages {
         let now = state.elapsed_time();
         if let Some(forum) = state.open_messages.lapse(message, now, &state.bounds) {
@@ -292,6 +305,11 @@ fn raise_level(state: &mut HubState, to: u32, proposal: RequestId) {
     }
     if state.level < level::DRAFTS && to >= level::DRAFTS {
         state.recent_changes = RecentChanges::after(state.newest());
+    }
+    // Only a new group skips all levels at once. In an upgraded one, the operator enables sites.
+    if state.level == level::FIRST && to >= level::SITES {
+        let policy = v1::SitePolicy { enabled: true, creators: "accounts".to_owned(), sites_only: false };
+        state.sites.store(Arc::new(Entry::of(Scope::GROUP, Value::Policy(policy))));
     }
     state.level = to;
 }
@@ -334,6 +352,7 @@ fn close(state: &mut HubState, record: Arc<Record>, id: ForumId, events: &mut Ve
         state.open_messages.lapse_all_of(id, now, &state.bounds);
     }
     state.uploads.close_forum(id);
+    state.sites.close_forum(forum.key);
     state.aside.set(id, None);
     state.fingerprints.forget(id);
     events.push(Event::ForumClosed(id));

@@ -33,6 +33,7 @@ impl HubState {
         self.accounts.check(self.next_user).map_err(BrokenInvariant)?;
         self.mail.check(self.elapsed_time(), self.newest()).map_err(BrokenInvariant)?;
         self.join_codes.check(self.now, |peer| self.peer(peer).is_some()).map_err(BrokenInvariant)?;
+        self.sites.check(|key| self.forum_by_key(key).is_some()).map_err(BrokenInvariant)?;
         self.check_messages().map_err(BrokenInvariant)?;
         self.invitations.check().map_err(BrokenInvariant)?;
         self.check_content().map_err(BrokenInvariant)?;

@@ -89,8 +89,10 @@ pub const COMPLETE_TEXT: u32 = 16;
 pub const DRAFTS: u32 = 17;
 /// From here on messages can be replies, be edited and have reactions, and an account has a language.
 pub const CONVERSATIONS: u32 = 18;
+/// From here on there are sites, and forums with an owner are moderated.
+pub const SITES: u32 = 19;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 18;
+pub const KNOWN: u32 = 19;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;
@@ -102,6 +104,7 @@ const DRAFTING_BOUND: u32 = 40;
 pub const fn of_bound(number: u32) -> u32 {
     match number {
         DRAFTING_BOUND => DRAFTS,
+        _ if number > DRAFTING_BOUND && Settable::is_known(number) => SITES,
         _ if number > EARLY_BOUNDS_LAST && Settable::is_known(number) => LASTING_UPLOADS,
         _ => BOUNDS,
     }
@@ -136,17 +139,15 @@ pub const fn needed(body: &Body) -> u32 {
         Body::SetBounds(set) => of_bounds(set.bounds.as_slice()),
         Body::DraftTask(_) => DRAFTS,
         Body::ReviseMessage(_) => CONVERSATIONS,
+        Body::ChangeSites(_) | Body::ScreenedTask(_) | Body::HoldMessage(_) => SITES,
+        Body::SignInUser(_) | Body::RemoveMessages(_) => SITES,
         Body::LogIn(log_in) if !log_in.language.is_empty() => CONVERSATIONS,
         Body::RegisterAnchor(_) | Body::MakeHubCode(_) | Body::RedeemHubCode(_) => ANCHORS,
         Body::RestoreUploads(_) => LASTING_UPLOADS,
         Body::LogIn(log_in) if log_in.forum_id != 0 => FIRST_AUTHORS,
         Body::LogIn(log_in) if !log_in.name.is_empty() => ACCOUNT_NAMES,
-        Body::LogIn(v1::LogIn { next_session_id, .. })
-        | Body::GrantForum(v1::GrantForum { next_session_id, .. })
-            if !next_session_id.is_empty() =>
-        {
-            NEXT_SESSIONS
-        }
+        Body::LogIn(log_in) if !log_in.next_session_id.is_empty() => NEXT_SESSIONS,
+        Body::GrantForum(grant) if !grant.next_session_id.is_empty() => NEXT_SESSIONS,
         // Hubs of before do not look at what was compared.
         Body::SetPassword(set) if !set.compared.is_empty() => PASSWORD_ROUNDS,
         Body::Subscribe(subscribe) if subscribe.user_id != 0 => MAIL,

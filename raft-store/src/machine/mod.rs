@@ -5,6 +5,7 @@
 //! same bytes on every hub.
 
 pub mod accounts;
+mod admission;
 pub mod aside;
 pub mod attendance;
 pub mod bounds;
@@ -34,9 +35,11 @@ pub mod receipts;
 mod recent_changes;
 pub mod record;
 pub mod replica;
+mod roles;
 pub mod sessions;
 pub mod settable;
 mod shared;
+pub mod sites;
 pub mod snapshot;
 pub mod state;
 pub mod tasks;

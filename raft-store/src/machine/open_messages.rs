@@ -98,6 +98,11 @@ impl OpenMessages {
         self.by_id.len()
     }
 
+    /// Whether an open task goes on with it.
+    pub fn is_awaited(&self, id: MessageId) -> bool {
+        self.awaited.contains_key(&id)
+    }
+
     pub fn contains(&self, id: MessageId) -> bool {
         self.by_id.get(&id).is_some()
     }

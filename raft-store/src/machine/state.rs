@@ -2,7 +2,6 @@
 
 use std::{fmt, sync::Arc};
 
-use loop_atomjump::Role;
 use loop_proto::{
     breakage::{self, Breakage},
     ids::{ForumId, ForumKey, HubTime, MessageId, PeerId, RequestId, TaskId},
@@ -29,7 +28,8 @@ use super::{
     recent_changes::RecentChanges,
     record::Record,
     replica::Replica,
-    sessions::{SessionKey, Sessions, Visitor},
+    sessions::{SessionKey, Sessions},
+    sites::Sites,
     tasks::Tasks,
     uploads::Uploads,
 };
@@ -64,6 +64,7 @@ pub struct HubState {
     pub(super) fingerprints: Fingerprints,
     pub(super) last_said: LastSaid,
     pub(super) recent_changes: RecentChanges,
+    pub(super) sites: Sites,
 }
 
 /// The ids given out next. One above the last when a number range is used up.
@@ -149,6 +150,7 @@ impl HubState {
             fingerprints: Fingerprints::default(),
             last_said: LastSaid::default(),
             recent_changes: RecentChanges::default(),
+            sites: Sites::default(),
         }
     }
 
@@ -481,7 +483,10 @@ impl HubState {
 
     /// The same with the account that it is logged in to, if it is to any. It is over once that has another password than then, or was
     /// deleted, also if there is a new one of its address.
-    fn logged_in_to(&self, id: &SessionKey) -> Option<(&Arc<v1::SessionRecord>, Option<&Account>)> {
+    pub(super) fn logged_in_to(
+        &self,
+        id: &SessionKey,
+    ) -> Option<(&Arc<v1::SessionRecord>, Option<&Account>)> {
         let session = self.sessions.get(id)?;
         if session.email.is_empty() {
             return Some((session, None));
@@ -489,38 +494,6 @@ impl HubState {
         let account = self.accounts.get(&session.email)?;
         let holds = account.user == session.user_id && account.passwords == session.password_round;
         holds.then_some((session, Some(account)))
-    }
-
-    /// Who shows this session id, and who they are to a forum, if they look at one.
-    pub fn visitor(&self, session_id: &str, forum: Option<ForumId>) -> Visitor {
-        let known = SessionKey::parse(session_id).and_then(|id| self.logged_in_to(&id));
-        let (session, account) = known.unzip();
-        let role = forum.map(|forum| self.role_of(session.map(Arc::as_ref), forum));
-        Visitor {
-            session: session.cloned(),
-            role: role.unwrap_or_default(),
-            is_confirmed: account.flatten().is_some_and(|account| account.is_confirmed),
-        }
-    }
-
-    /// The sessions of one portion, of [`super::sessions::PORTIONS`], that are logged in.
-    pub fn logged_in(&self, portion: usize) -> impl Iterator<Item = &v1::SessionRecord> {
-        self.sessions.of_portion(portion).filter(|session| !session.email.is_empty())
-    }
-
-    /// The accounts.
-    pub fn accounts(&self) -> &Accounts {
-        &self.accounts
-    }
-
-    /// Whether a session may not read a forum: it has a password that the session has not given.
-    pub fn is_shut_out(&self, session: Option<&v1::SessionRecord>, forum: ForumId) -> bool {
-        self.role_of(session, forum) == Role::ShutOut
-    }
-
-    /// Who a session is to a forum.
-    pub fn role_of(&self, session: Option<&v1::SessionRecord>, forum: ForumId) -> Role {
-        self.forum(forum).map_or(Role::default(), |forum| forum.access.role_of(forum.id, session))
     }
 
     /// Retained records above `after`, in order. Those at or below [`Self::trimmed_through`] are gone.

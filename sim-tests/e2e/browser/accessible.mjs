@@ -16,7 +16,7 @@ async function looks({ page }, [colorScheme, width, height]) {
   await page.setViewportSize({ width, height });
 }
 
-async function faults({ page }) {
+export async function faults({ page }) {
   // In every frame: a page's policy lets no other script in, the browser's driver is not asked.
   const found = [];
   for (const frame of page.frames()) {
@@ -91,7 +91,7 @@ export default async (person, { forum }) => {
   await ann.place.locator('#settings-open').click();
   await isFaultless(ann, 'the settings');
 
-  await ann.page.goto(`${hubs[0]}/embed`);
+  await ann.page.goto(`${hubs[0]}/embed?forum`);
   await ann.page.locator('.opener').waitFor();
   await isFaultless(ann, 'what makes a line for other pages');
   // Where there is room for both, the chat is open at first.

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 
 /** Presses a button of a message's toolbar. */
 export async function act(someone, words, action) {
+  await someone.comesToFront();
   await someone.item(words).hover();
   await someone.item(words).locator(`#actions .${action}`).click();
 }
@@ -25,11 +26,13 @@ export async function converse(ann, ben, round) {
 
   await act(ann, question, 'reply');
   await ann.say(`${answer} with a tpyo`);
+  await ben.comesToFront();
   await ben.item(answer).locator('.quote').filter({ hasText: question }).click();
   await ben.place.locator('#messages > li:focus strong').filter({ hasText: question }).waitFor();
   assert.match(await ben.item(answer).getAttribute('class'), /for-you/);
 
   await ann.sees(answer);
+  await ann.comesToFront();
   await ann.place.locator('#message').press('ArrowUp');
   assert.equal(await ann.place.locator('#message').inputValue(), `${answer} with a tpyo`);
   await ann.fills(`${answer} with a correction`);
@@ -93,6 +96,7 @@ export default async (person) => {
   await ann.say('you are welcome');
   await ann.sees('you are welcome');
   await ben.open(3);
+  await ben.comesToFront();
   await ben.item('you are welcome').locator('.quote').filter({ hasText: 'thanks' }).click();
   await ben.place.locator('#messages > li:focus').filter({ hasText: 'thanks' }).hover();
   await ben.place.locator('#actions .delete').dblclick();

@@ -69,7 +69,8 @@ export async function tellAll(steps) {
           await tell(left.shift(), browser, free);
         }
       };
-      await Promise.all([tellOn(), tellOn()]);
+      // In Firefox only one window has the focus.
+      await Promise.all(FIREFOX ? [tellOn()] : [tellOn(), tellOn()]);
     }
   } finally {
     answers?.close();
@@ -191,6 +192,7 @@ export class Person {
 
   /** Opens the widget of that page. */
   async opensChat() {
+    await this.comesToFront();
     await this.page.locator('.opener').click();
     this.place = this.page.frameLocator('iframe');
     await this.settled();
@@ -256,8 +258,16 @@ export class Person {
     await entry.press(text.at(-1));
   }
 
+  /** Chromium's driver lets every page believe that it has the focus. */
+  async comesToFront() {
+    if (FIREFOX) {
+      await this.page.bringToFront();
+    }
+  }
+
   /** Puts a text into the field at once. Firefox's driver would press each key, and Enter for each line break. */
   async fills(text) {
+    await this.comesToFront();
     await this.place.locator('#message').evaluate((entry, value) => Object.assign(entry, { value }).dispatchEvent(new Event('input')), text);
   }
 

@@ -75,7 +75,7 @@ async function photograph(browser, hub, picture) {
     await speaker.chat.locator('#message').fill(text);
     await speaker.chat.locator('#message').press('Enter');
     for (const { chat } of visitors.values()) {
-      await chat.locator('#messages > li[data-id]').filter({ hasText: text }).waitFor();
+      await chat.locator('#messages > li[data-id]').filter({ hasText: text.replaceAll('**', '') }).waitFor();
     }
   }
   const [first, ...others] = visitors.values();

@@ -18,6 +18,7 @@ pub mod operator;
 pub mod oracle;
 pub mod raw_http;
 pub mod resources;
+pub mod site;
 pub mod statements;
 pub mod stories;
 pub mod system;

@@ -40,6 +40,8 @@ mod projection;
 mod realtime;
 mod releases;
 mod secrets;
+mod site_roles;
+mod sites;
 mod standalone;
 mod static_files;
 mod traces;

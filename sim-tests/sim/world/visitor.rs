@@ -3,6 +3,7 @@
 
 mod canary;
 pub(super) mod contender;
+pub mod troll;
 
 use std::{io, time::Duration};
 
@@ -431,8 +432,14 @@ pub(super) fn look(html: &str) -> Look {
 
 /// One GET over a connection of its own.
 pub(super) async fn get(net: &Net, hub: &str, path: &str) -> io::Result<(u16, String)> {
+    let (status, _, body) = exchange(net, hub, &format!("GET {path}"), "\r\n").await?;
+    Ok((status, body))
+}
+
+/// The status, head and body of the answer. `rest` is further headers, an empty line, and the body.
+async fn exchange(net: &Net, hub: &str, request: &str, rest: &str) -> io::Result<(u16, String, String)> {
     let mut socket = net.dial(&format!("{hub}:{HTTP_PORT}")).await?;
-    let head = format!("GET {path} HTTP/1.1\r\nHost: {hub}:{HTTP_PORT}\r\nConnection: close\r\n\r\n");
+    let head = format!("{request} HTTP/1.1\r\nHost: {hub}:{HTTP_PORT}\r\nConnection: close\r\n{rest}");
     socket.write_all(head.as_bytes()).await?;
     let mut answer = Vec::new();
     (&mut socket).take(ANSWER_BYTES_MAX as u64).read_to_end(&mut answer).await?;
@@ -445,7 +452,7 @@ pub(super) async fn get(net: &Net, hub: &str, path: &str) -> io::Result<(u16, St
     if length.is_some_and(|length: usize| length != body.len()) {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
-    Ok((status.ok_or(io::ErrorKind::InvalidData)?, body.to_owned()))
+    Ok((status.ok_or(io::ErrorKind::InvalidData)?, head.to_owned(), body.to_owned()))
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use loop_atomjump::{Call, DraftRows, Fallback, draft};
 use loop_hub_consensus::log::ProposeError;
 use loop_proto::{
     ids::{ForumId, HubTime, RequestId},
-    v1::{self, fact::Kind},
+    v1::{self, fact::Kind, screened_task::Task},
 };
 use loop_raft_store::machine::Access;
 use metrics::counter;
@@ -23,21 +23,18 @@ impl Calls {
         &self,
         id: RequestId,
         forum: ForumId,
-        task: v1::AppendTask,
+        (task, sender): (v1::AppendTask, Option<v1::Sender>),
         request: &v1::ClientRequest,
         deadline: Instant,
     ) -> Result<v1::TaskAppended, ProposeError> {
-        let within = || deadline.saturating_duration_since(Instant::now());
         if self.log.read(|state| state.request(id).is_some()) {
-            return self.log.propose_as(id, task, within()).await;
+            return self.propose_task(id, Task::Append(task), sender, deadline).await;
         }
-        let (appended, fallback) = match self.draft_when_ready(forum, &task, request, deadline).await {
-            Ok(drafted) => {
-                let drafted = v1::DraftTask { task: Some(task), ..drafted };
-                (self.log.propose_as(id, drafted, within()).await?, Fallback::Conflict)
-            }
-            Err(fallback) => (self.log.propose_as(id, task, within()).await?, fallback),
+        let (task, fallback) = match self.draft_when_ready(forum, &task, request, deadline).await {
+            Ok(drafted) => (Task::Draft(v1::DraftTask { task: Some(task), ..drafted }), Fallback::Conflict),
+            Err(fallback) => (Task::Append(task), fallback),
         };
+        let appended = self.propose_task(id, task, sender, deadline).await?;
         match (appended.duplicate, &appended.receipt) {
             (true, _) => {}
             (false, Some(_)) => counter!("loop_writes_drafted_total").increment(1),
@@ -46,6 +43,23 @@ impl Calls {
             }
         }
         Ok(appended)
+    }
+
+    async fn propose_task(
+        &self,
+        id: RequestId,
+        task: Task,
+        sender: Option<v1::Sender>,
+        deadline: Instant,
+    ) -> Result<v1::TaskAppended, ProposeError> {
+        let within = deadline.saturating_duration_since(Instant::now());
+        match task {
+            task if sender.is_some() => {
+                self.log.propose_as(id, v1::ScreenedTask { sender, task: Some(task) }, within).await
+            }
+            Task::Append(task) => self.log.propose_as(id, task, within).await,
+            Task::Draft(task) => self.log.propose_as(id, task, within).await,
+        }
     }
 
     /// Waiting for open tasks lets a busy forum return to drafting: otherwise each write would find the one before it open.

@@ -6,14 +6,17 @@ use std::{cmp::Reverse, net::IpAddr, time::Duration};
 
 use loop_atomjump::records;
 use loop_hub_gateway::{
-    CallError, ClientCall,
+    CallError, ClientCall, SiteVisitor,
     chat_admin::{HeldBack, Who},
 };
 use loop_net::{
     buckets::{Buckets, Held, Pace, seconds},
     callers::counted,
 };
-use loop_proto::ids::ForumKey;
+use loop_proto::{
+    ids::ForumKey,
+    v1::{self, site_request::Action},
+};
 
 use crate::{
     config::{LimitsConfig, PerMinute},
@@ -86,6 +89,21 @@ impl Limits {
     /// Whether somebody from this address may ask for what is in no forum.
     pub fn look_up(&self, from: IpAddr) -> Result<(), CallError> {
         self.reads.take_of(OF_PEERS, self.reads.payers("", counted(from), None))
+    }
+
+    /// Whether a request about a site may be served. Those that store something for a visitor cost as much as a message.
+    pub fn site(&self, request: &v1::SiteRequest, visitor: &SiteVisitor) -> Result<(), CallError> {
+        let (limited, tokens) = match request.action {
+            Some(Action::Report(_) | Action::Block(_) | Action::Create(_) | Action::AddModerator(_)) => {
+                (&self.messages, MESSAGE)
+            }
+            Some(Action::SignIn(_)) => (&self.messages, 1),
+            Some(Action::ListInbox(_) | Action::ListForums(_) | Action::DeleteMessages(_)) => {
+                (&self.reads, OF_PEERS)
+            }
+            _ => (&self.reads, 1),
+        };
+        limited.take_of(tokens, limited.payers(&visitor.session_id, counted(visitor.from), None))
     }
 
     /// Who is held back, and was refused most often, first.

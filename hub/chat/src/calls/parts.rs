@@ -13,7 +13,7 @@ use loop_net::{traces::Traces, turns::Turns};
 use loop_proto::ids::{ForumId, HubTime};
 
 use super::{downloads::Downloads, waiters::Waiters, watchers::Watchers};
-use crate::{config::AssistedForums, windows::Windows};
+use crate::{config::AssistedForums, screening::Pressure, windows::Windows};
 
 /// Serves clients' calls.
 pub struct Calls {
@@ -39,6 +39,8 @@ pub struct Calls {
     pub downloads: Downloads,
     /// Turns of searches that keep replicas busy.
     pub searches: Turns,
+    /// Which sites are being flooded through this hub.
+    pub pressure: Pressure,
 }
 
 impl Calls {

@@ -5,6 +5,7 @@ use loop_atomjump::{Call, Page, ReadView, Session};
 use loop_hub_gateway::{CallError, ClientCall, ForumError};
 use loop_proto::{
     ids::{ForumId, MessageId},
+    sites::Denial,
     v1,
 };
 use tokio::time::Instant;
@@ -27,6 +28,7 @@ impl Calls {
                     Ok(id.ok_or(CallError::Indeterminate)?)
                 }
                 Committed::Nothing(_) => Err(ForumError::ShutOut),
+                Committed::Held => Err(CallError::from(Denial::Held).into()),
             }
         })
     }
@@ -36,7 +38,7 @@ impl Calls {
         Box::pin(async move {
             match self.execute(call, deadline).await? {
                 Committed::Nothing(Some(_)) => Err(ForumError::ShutOut),
-                Committed::Answered(..) | Committed::Nothing(None) => Ok(()),
+                Committed::Answered(..) | Committed::Nothing(None) | Committed::Held => Ok(()),
             }
         })
     }
@@ -65,7 +67,11 @@ impl Calls {
             match self.page(&call, &asked, forum, before, limit, deadline).await {
                 // In this moment: there is nothing in it any more.
                 Err(_) if self.log.read(|state| state.was_closed(forum)) => Ok(Vec::new()),
-                page => Ok(page?.ok_or(ForumError::ShutOut)?.values()),
+                page => {
+                    let mut messages = page?.ok_or(ForumError::ShutOut)?.values();
+                    self.add_roles(call.forum, &mut messages);
+                    Ok(messages)
+                }
             }
         })
     }

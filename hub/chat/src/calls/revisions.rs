@@ -16,7 +16,10 @@ use super::{
     parts::{Calls, decoded},
     refused::not_agreed,
 };
-use crate::windows::{HubView, Missing};
+use crate::{
+    screening,
+    windows::{HubView, Missing},
+};
 
 impl Calls {
     /// Changes a message. `call` is that of a removal, for its session and forum.
@@ -34,6 +37,10 @@ impl Calls {
                 return Err(CallError::Upgrading.into());
             }
             let forum = self.forum_of(&call).ok_or(RevisionError::NotFound)?;
+            let now = self.log.now();
+            self.log
+                .read(|state| screening::check_revision(state, &call, &revision, now))
+                .map_err(CallError::from)?;
             let mut asked = decoded(&mut call);
             asked.set_place(Some(forum), self.log.now());
             if matches!(revision, Revision::React { .. }) {

@@ -5,7 +5,7 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 use bytes::Bytes;
 use futures::{
     future::BoxFuture,
-    stream::{self, BoxStream, StreamExt},
+    stream::{self, BoxStream, StreamExt, TryStreamExt},
 };
 use loop_atomjump::{Call, Followed, ReadView, Session, Shown, follow, render_change};
 use loop_hub_consensus::log::Stale;
@@ -148,10 +148,16 @@ impl Calls {
         deadline: Instant,
     ) -> BoxFuture<'static, Result<gateway::Followed, ForumError>> {
         Box::pin(async move {
-            let (first, following) = self.news(call, Program(Followed::after(after)), None, deadline).await?;
+            let forum = call.forum;
+            let (first, following) =
+                self.clone().news(call, Program(Followed::after(after)), None, deadline).await?;
             let first = first.map(|(_, event)| event).transpose()?;
             let following = following.map(|(_, event)| event);
-            Ok(stream::iter(first).map(Ok).chain(following).boxed())
+            let with_roles = move |mut event: v1::WatchEvent| {
+                self.add_roles(forum, event.messages.iter_mut().chain(&mut event.changed));
+                event
+            };
+            Ok(stream::iter(first).map(Ok).chain(following).map_ok(with_roles).boxed())
         })
     }
 

@@ -3,13 +3,14 @@
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures::{future::BoxFuture, join};
-use loop_atomjump::{Answer, Call, Role, TextRules, new_rows, render_plain};
+use loop_atomjump::{Answer, Call, TextRules, new_rows};
 use loop_hub_consensus::log::ProposeError;
 use loop_hub_gateway::{CallError, ClientCall, Opening};
 use loop_net::traces::Span;
 use loop_proto::{
     ids::{ForumId, RequestId, TaskId},
     php_params,
+    sites::{Denial, Scope},
     uploads::UploadName,
     v1::{self, Endpoint, RejectionCode, command},
 };
@@ -22,6 +23,7 @@ use super::{
     refused::not_agreed,
     waiters::WaitHandle,
 };
+use crate::screening::Verdict;
 
 /// How long it is waited until a committed answer that could not be shown is tried again.
 const SHOW_AGAIN: Duration = Duration::from_millis(50);
@@ -29,15 +31,19 @@ const SHOW_AGAIN: Duration = Duration::from_millis(50);
 const DESERTED_CHECK: Duration = Duration::from_millis(250);
 /// How often a forum is looked for that is closed in the very moment somebody writes into it.
 const APPENDS_MAX: usize = 3;
+/// The status of a message that is held.
+const ACCEPTED: u32 = 202;
 /// Open tasks of one hub's browsers; more would only wait in line.
 pub const WAITING_MAX: usize = 8192;
 
 /// What became of a write.
-pub(super) enum Committed {
+pub(crate) enum Committed {
     /// What it changed is committed, and this is what its author is told.
     Answered(ForumId, v1::Receipt),
     /// There was nothing to change: nobody has opened the forum and the call opens none, or the forum's password was not given.
     Nothing(Option<ForumId>),
+    /// The message is kept until a moderator decides on it.
+    Held,
 }
 
 impl Calls {
@@ -60,13 +66,23 @@ impl Calls {
 
     async fn commit_and_show(&self, mut call: ClientCall, deadline: Instant) -> Result<Answer, CallError> {
         let pictures = pictures_in(&call);
+        let shows_forum =
+            call.request.endpoint() == Endpoint::Shout && call.params.get("remoteapp") == Some(b"true");
+        let committed = self.commit(&mut call, &pictures, shows_forum, deadline).await?;
+        let lid = call.params.text("msg_id");
         let mut asked = decoded(&mut call);
-        let shows_forum = render_plain(&asked).is_none();
-        match self.commit(&mut call, &pictures, shows_forum, deadline).await? {
+        match committed {
             Committed::Answered(forum, receipt) => {
                 self.show_committed(&call, &mut asked, forum, &receipt, deadline).await
             }
             Committed::Nothing(forum) => self.show(&call, &mut asked, forum, None, deadline).await,
+            Committed::Held => {
+                // AtomJump's pages take this as an answer, and do not send the message again.
+                let receipt = v1::Receipt { status: ACCEPTED, sid_json: Some("false".to_owned()), lid };
+                let shown =
+                    self.show(&call, &mut asked, self.forum_of(&call), Some(&receipt), deadline).await;
+                Ok(Answer { status: ACCEPTED, ..shown.map_err(|_| Denial::Held)? })
+            }
         }
     }
 
@@ -91,14 +107,42 @@ impl Calls {
         shows_forum: bool,
         deadline: Instant,
     ) -> Result<Committed, CallError> {
+        let committed = self.commit_as(call, None, pictures, shows_forum, deadline).await?;
+        if let (Committed::Answered(forum, _), Endpoint::HideMessage) = (&committed, call.request.endpoint())
+        {
+            Box::pin(self.log_deletion(*forum, call, deadline)).await;
+        }
+        Ok(committed)
+    }
+
+    /// Publishes a held message.
+    pub(crate) async fn commit_approved(
+        &self,
+        mut call: ClientCall,
+        sender: &v1::Sender,
+        deadline: Instant,
+    ) -> Result<Committed, CallError> {
+        let pictures = pictures_in(&call);
+        self.commit_as(&mut call, Some(sender), &pictures, false, deadline).await
+    }
+
+    async fn commit_as(
+        &self,
+        call: &mut ClientCall,
+        approved: Option<&v1::Sender>,
+        pictures: &BTreeSet<UploadName>,
+        shows_forum: bool,
+        deadline: Instant,
+    ) -> Result<Committed, CallError> {
         let agreed_level = self.log.read(HubState::level);
         // From that level on the log takes them from the message itself.
         let are_kept_apart = agreed_level < level::PICTURES_OF_MESSAGES;
         call.request.text_rules = text_rules(agreed_level, call)?;
         let mut place = self.waiters.register(call.request_id);
-        let (forum, appended) = match self.append_to_forum(call, pictures, deadline).await? {
+        let (forum, appended) = match self.append_to_forum(call, approved, pictures, deadline).await? {
             Appending::Appended(forum, appended) => (forum, appended),
             Appending::Nothing(forum) => return Ok(Committed::Nothing(forum)),
+            Appending::Held => return Ok(Committed::Held),
         };
         let task = TaskId::new(appended.task_id).ok_or(CallError::Indeterminate)?;
         let is_answered = appended.receipt.is_some();
@@ -161,40 +205,87 @@ impl Calls {
         }
     }
 
-    /// Appends the task to the call's forum. A forum that is closed in this very moment is looked for once more, and opened anew.
+    /// Appends the task to the call's forum. If the forum is closed or its site changes in this very moment, all is decided again.
     async fn append_to_forum(
         &self,
-        call: &ClientCall,
+        call: &mut ClientCall,
+        approved: Option<&v1::Sender>,
         pictures: &BTreeSet<UploadName>,
         deadline: Instant,
     ) -> Result<Appending, CallError> {
         for _ in 0..APPENDS_MAX {
-            let forum = if let Some(opening) = &call.opens {
-                self.open(call, opening, deadline).await?
-            } else {
+            if call.opens.is_none() {
                 self.log.fresh(deadline).await?;
-                match self.forum_of(call) {
-                    Some(forum) => forum,
-                    None => return Ok(Appending::Nothing(None)),
+            }
+            let known = self.forum_of(call);
+            if approved.is_none() && self.is_shut_out(call, known, deadline).await? {
+                return Ok(Appending::Nothing(known));
+            }
+            let (site, verdict) = self.screen(call, approved, deadline).await?;
+            let sender = match verdict {
+                Verdict::Publish(sender) => sender,
+                Verdict::Ignore => return Ok(Appending::Nothing(known)),
+                Verdict::Hold(hold) => {
+                    if !pictures.is_empty()
+                        && let Some(forum) = self.open_in(site, call, deadline).await?
+                    {
+                        self.keep_pictures(forum, pictures, deadline).await?;
+                    }
+                    match Box::pin(self.hold(call.request_id, hold, deadline)).await? {
+                        true => return Ok(Appending::Held),
+                        false => continue,
+                    }
                 }
             };
-            let session_id = &call.request.session_id;
-            let is_shut_out =
-                |state: &HubState| state.is_shut_out(state.session(session_id).map(Arc::as_ref), forum);
-            if self.log.read(is_shut_out) {
-                // The password may have been given a moment ago, through another hub.
-                self.log.fresh(deadline).await?;
-                if self.log.read(is_shut_out) {
-                    return Ok(Appending::Nothing(Some(forum)));
-                }
+            let Some(forum) = self.open_in(site, call, deadline).await? else {
+                return Ok(Appending::Nothing(None));
+            };
+            // Another hub has opened it before this one knew, so it may have a password or an owner.
+            if known.is_none() && approved.is_none() && self.is_shut_out(call, Some(forum), deadline).await? {
+                return Ok(Appending::Nothing(Some(forum)));
             }
-            if let Some(appended) = self.append(forum, call, pictures, deadline).await? {
+            if let Some(appended) = self.append(forum, call, sender, pictures, deadline).await? {
                 return Ok(Appending::Appended(forum, appended));
             }
-            // This hub may not know yet that the forum is closed.
+            // This hub may not know yet what has changed.
             self.log.fresh(deadline).await?;
         }
         Err(CallError::Overloaded)
+    }
+
+    async fn is_shut_out(
+        &self,
+        call: &ClientCall,
+        forum: Option<ForumId>,
+        deadline: Instant,
+    ) -> Result<bool, CallError> {
+        let session_id = &call.request.session_id;
+        let is_so = |state: &HubState| {
+            forum.is_some_and(|forum| state.is_shut_out(state.session(session_id).map(Arc::as_ref), forum))
+        };
+        if !self.log.read(is_so) {
+            return Ok(false);
+        }
+        // The password may have been given a moment ago, through another hub.
+        self.log.fresh(deadline).await?;
+        Ok(self.log.read(is_so))
+    }
+
+    /// The call's forum, opened if the call opens one, and entered in its site.
+    async fn open_in(
+        &self,
+        site: Option<Scope>,
+        call: &ClientCall,
+        deadline: Instant,
+    ) -> Result<Option<ForumId>, CallError> {
+        let Some(opening) = &call.opens else { return Ok(self.forum_of(call)) };
+        let forum = self.open(call, opening, site, deadline).await?;
+        if let Some((site, key)) = site.zip(call.forum)
+            && self.log.read(|state| state.sites().of_forum(key).is_none())
+        {
+            Box::pin(self.enter_in_site(site, key, &opening.name, deadline)).await?;
+        }
+        Ok(Some(forum))
     }
 
     /// It is committed: nobody may be told that nothing was written, and who can be shown it within the time is. A hub that has only
@@ -221,6 +312,7 @@ impl Calls {
         &self,
         call: &ClientCall,
         opening: &Opening,
+        site: Option<Scope>,
         deadline: Instant,
     ) -> Result<ForumId, CallError> {
         let key = call.forum.ok_or(CallError::Full("no forum"))?;
@@ -231,10 +323,13 @@ impl Calls {
         if replicas.is_empty() {
             return Err(CallError::NoPeer);
         }
+        let site_name =
+            self.log.read(|state| Some(state.sites().site(site?)?.settings.as_ref()?.name.clone()));
         let open = v1::OpenForum {
             key: key.0.to_vec().into(),
             replicas: replicas.iter().map(|peer| peer.get()).collect(),
-            title: new_rows::title(&opening.name),
+            title: site_name
+                .map_or_else(|| new_rows::title(&opening.name), |name| new_rows::clean_title(&name)),
             decays_at_s: new_rows::decay_time(&opening.general, self.log.now()),
         };
         let opened = self.log.propose(open, deadline.saturating_duration_since(Instant::now())).await;
@@ -242,11 +337,12 @@ impl Calls {
         ForumId::new(opened.forum_id).ok_or(CallError::Indeterminate)
     }
 
-    /// `None`: there is no such forum any more.
+    /// `None`: there is no such forum any more, or the log does not admit the sender.
     async fn append(
         &self,
         forum: ForumId,
         call: &ClientCall,
+        sender: Option<v1::Sender>,
         pictures: &BTreeSet<UploadName>,
         deadline: Instant,
     ) -> Result<Option<v1::TaskAppended>, CallError> {
@@ -259,25 +355,28 @@ impl Calls {
             named_message: call.named_message.map_or(0, |id| id.get()),
             uploads: pictures.iter().map(|name| name.to_wire()).collect(),
         };
-        match self.propose_write(call.request_id, forum, append, &request, deadline).await {
+        match self.propose_write(call.request_id, forum, (append, sender), &request, deadline).await {
             Ok(appended) => Ok(Some(appended)),
-            Err(ProposeError::Rejected(no)) if no.code() == RejectionCode::UnknownForum => Ok(None),
+            Err(ProposeError::Rejected(no))
+                if matches!(no.code(), RejectionCode::UnknownForum | RejectionCode::NotCaughtUp) =>
+            {
+                Ok(None)
+            }
             Err(error) => Err(not_appended(&error)),
         }
     }
 
-    /// The request as it goes into the log. That the forum's owner removes a message, or writes where perhaps not everybody may, is the hubs'
+    /// The request as it goes into the log. That an owner or a moderator removes a message, or writes where perhaps not everybody may, is the hubs'
     /// to say: volunteers know no accounts. No page of another site does it by an owner's cookie.
     pub(super) fn request_in<'a>(&self, forum: ForumId, call: &'a ClientCall) -> Cow<'a, v1::ClientRequest> {
         let request = &call.request;
         let is_owners = |state: &HubState| {
-            let session = state.session(&request.session_id).map(Arc::as_ref);
             let matters = match request.endpoint() {
                 Endpoint::HideMessage => true,
                 Endpoint::Shout => state.forum(forum).is_some_and(|forum| !forum.access.is_writable),
                 _ => false,
             };
-            matters && state.level() >= level::MODERATION && state.role_of(session, forum) == Role::Owner
+            matters && state.level() >= level::MODERATION && state.moderates(&request.session_id, forum)
         };
         if !call.is_foreign && self.log.read(is_owners) {
             return Cow::Owned(v1::ClientRequest { moderates: true, ..request.clone() });
@@ -312,6 +411,8 @@ enum Appending {
     Appended(ForumId, v1::TaskAppended),
     /// There is nothing to change: nobody has opened the forum and this call opens none, or the forum's password was not given.
     Nothing(Option<ForumId>),
+    /// It waits for approval.
+    Held,
 }
 
 /// The newest rules that all hubs know. The earlier ones cut a message, so one that the chat page of those hubs would not send waits.

@@ -46,6 +46,7 @@ outcomes! {
     MakeJoinCode => JoinCodeMade,
     RegisterAnchor => PeerRegistered,
     MakeHubCode => JoinCodeMade,
+    SignInUser => SessionUser,
 }
 
 impl Change for v1::DraftTask {
@@ -53,6 +54,18 @@ impl Change for v1::DraftTask {
 
     fn into_body(self) -> command::Body {
         command::Body::DraftTask(Box::new(self))
+    }
+
+    fn outcome(kind: outcome::Kind) -> Option<v1::TaskAppended> {
+        <v1::AppendTask as Change>::outcome(kind)
+    }
+}
+
+impl Change for v1::ScreenedTask {
+    type Outcome = v1::TaskAppended;
+
+    fn into_body(self) -> command::Body {
+        command::Body::ScreenedTask(Box::new(self))
     }
 
     fn outcome(kind: outcome::Kind) -> Option<v1::TaskAppended> {

@@ -109,8 +109,9 @@ impl LeaderIntake {
 
     /// A write is on its way into the log, if that is what the command is.
     fn traced(&self, command: Option<v1::Command>) -> Span {
-        let write =
-            command.filter(|command| matches!(command.body, Some(Body::AppendTask(_) | Body::DraftTask(_))));
+        let is_write =
+            |body: &Body| matches!(body, Body::AppendTask(_) | Body::DraftTask(_) | Body::ScreenedTask(_));
+        let write = command.filter(|command| command.body.as_ref().is_some_and(is_write));
         self.traces.begin("append", write.and_then(|write| RequestId::from_bytes(&write.request_id)))
     }
 

@@ -1,6 +1,6 @@
 //! The hubs' answers as an operator reads them: one shape each, printed as a table or as JSON.
 //!
-//! Never holds a forum's name or a session id: the hubs do not send them.
+//! Never holds a session id, or the name of a forum outside sites: the hubs do not send them.
 
 #[macro_use]
 mod mapping;
@@ -33,6 +33,7 @@ mod realtime;
 mod restored;
 mod said;
 mod shape;
+mod sites;
 mod storm;
 mod tasks;
 mod top;
@@ -67,6 +68,7 @@ pub use realtime::{RealtimeConnectionsView, RealtimeUsersView};
 pub use restored::{Compared, RestoredView};
 pub use said::SaidView;
 pub use shape::View;
+pub use sites::{SiteList, SiteView};
 pub use storm::StormView;
 pub use tasks::TasksView;
 pub use top::TopView;

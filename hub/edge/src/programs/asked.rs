@@ -6,11 +6,11 @@ use std::{
     time::Duration,
 };
 
-use http::{Method, Uri};
+use http::{HeaderValue, Method, Uri, header::ORIGIN};
 use loop_atomjump::CHECKSUM;
 use loop_net::callers::CameFrom;
 use loop_proto::{
-    credentials::{FORUM_KEY, SESSION},
+    credentials::{FORUM_KEY, PROOF, SESSION},
     ids::{ForumKey, MessageId, UserId, is_session_id},
     php_params,
     v1::{self, Endpoint},
@@ -54,6 +54,10 @@ pub struct Caller {
     session: String,
     /// Replaces the forum's name in reads and posts.
     forum_key: Option<ForumKey>,
+    /// The page that calls by gRPC-Web.
+    origin: Option<HeaderValue>,
+    /// As the parameter `proof`.
+    proof: Vec<u8>,
 }
 
 /// Interceptor that accepts a forum's key in place of its name. For the operators' port only: elsewhere the name is the permission.
@@ -83,7 +87,15 @@ impl Caller {
                 ));
             }
         };
-        Ok(Self { way, session, forum_key: request.extensions().get().copied() })
+        let value = |name| request.metadata().get(name).map(|value| value.as_bytes());
+        let origin = value("origin").and_then(|origin| HeaderValue::from_bytes(origin).ok());
+        let proof = value(PROOF).unwrap_or_default().to_vec();
+        Ok(Self { way, session, forum_key: request.extensions().get().copied(), origin, proof })
+    }
+
+    /// Its session's id, its address, and this hub's.
+    pub fn client(&self) -> (&[u8], IpAddr, String) {
+        (self.session.as_bytes(), self.way.from, self.way.base_url.clone())
     }
 
     /// The same, who must be somebody.
@@ -121,6 +133,7 @@ impl Caller {
         let (reply_to, reply_name) = reply.map(|(id, name)| (id.get().to_string(), name)).unwrap_or_default();
         let asked = [
             ("cs", CHECKSUM),
+            ("proof", &self.proof),
             ("reply_to", reply_to.as_bytes()),
             ("reply_name", reply_name.as_bytes()),
             ("msg_id", request_id.as_bytes()),
@@ -189,6 +202,7 @@ impl Caller {
     ) -> Result<Call, Status> {
         let (mut parts, ()) = http::Request::new(()).into_parts();
         (parts.method, parts.uri) = (Method::POST, Uri::from_static(SCRIPT));
+        parts.headers.extend(self.origin.clone().map(|origin| (ORIGIN, origin)));
         let Way { base_url, pays, from } = self.way.clone();
         let head =
             Head { place: RequestPath::of(SCRIPT), route: Route::Peer(endpoint), base_url, pays, from };

@@ -1,6 +1,6 @@
 //! The way of a gRPC call from an HTTP request to the service, and back.
 
-use std::fmt::Display;
+use std::{convert::Infallible, fmt::Display};
 
 use bytes::Bytes;
 use http::{Request, Response, Version, header::CONTENT_TYPE, request::Parts};
@@ -8,7 +8,7 @@ use http_body_util::Full;
 use tonic::{Status, body::Body};
 use tower::Service;
 
-use super::{asked::Way, service::ForumServer, status};
+use super::{asked::Way, status};
 use crate::{answer_body::AnswerBody, gateway::CallError};
 
 /// Whether somebody speaks gRPC, which is HTTP/2.
@@ -20,15 +20,15 @@ pub fn is_call<B>(request: &Request<B>) -> bool {
 }
 
 /// The answer to a call that has come whole, by this way.
-pub async fn answer(
-    mut forums: ForumServer,
+pub async fn answer<S: Service<Request<Full<Bytes>>, Response = Response<Body>, Error = Infallible>>(
+    mut service: S,
     mut parts: Parts,
     way: Way,
     message: Bytes,
 ) -> Response<AnswerBody> {
     parts.extensions.insert(way);
     let goes_on = parts.uri.path().ends_with("/Watch");
-    let Ok(answer) = forums.call(Request::from_parts(parts, Full::new(message))).await;
+    let Ok(answer) = service.call(Request::from_parts(parts, Full::new(message))).await;
     if goes_on {
         return answer.map(AnswerBody::from);
     }
@@ -48,7 +48,7 @@ pub fn overloaded() -> Response<AnswerBody> {
 
 /// The answer to a call of a service that this port does not have.
 pub fn unknown_service() -> Response<AnswerBody> {
-    refusal(Status::unimplemented("this port serves only loop.p2p.v1.ForumService"))
+    refusal(Status::unimplemented("this port serves only loop.p2p.v1.ForumService and SiteService"))
 }
 
 fn refusal(status: Status) -> Response<AnswerBody> {

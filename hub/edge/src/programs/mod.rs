@@ -15,5 +15,5 @@ pub mod web;
 
 pub use asked::{Way, accept_forum_key};
 pub use door::{answer, is_call, malformed, overloaded, unknown_service};
-pub use service::{ForumRpc, ForumServer};
+pub use service::{ForumRpc, ForumServer, SiteServer};
 pub use status::class;

@@ -1,4 +1,4 @@
-//! gRPC server reflection on the browsers' port, for tools such as grpcurl. It describes only `ForumService`.
+//! gRPC server reflection on the browsers' port, for tools such as grpcurl. It describes only the services of that port.
 //!
 //! A client keeps its request open while it reads answers, so the body cannot be collected first as for other
 //! calls. Instead, a call takes the place of a watcher, and its duration and size are limited.
@@ -28,7 +28,9 @@ const CALL_BYTES_MAX: usize = 16 * 1024;
 static SERVICES: LazyLock<Routes> = LazyLock::new(|| {
     const VALID: &str = "the build generates valid descriptors";
     let mut files = FileDescriptorSet::decode(v1::DESCRIPTORS).expect(VALID);
-    files.file.retain(|file| file.service.iter().any(|service| service.name() == "ForumService"));
+    files.file.retain(|file| {
+        file.service.iter().any(|service| ["ForumService", "SiteService"].contains(&service.name()))
+    });
     let builder = || Builder::configure().register_file_descriptor_set(files.clone());
     let current = builder().build_v1().expect(VALID).max_decoding_message_size(CALL_BYTES_MAX);
     let former = builder().build_v1alpha().expect(VALID).max_decoding_message_size(CALL_BYTES_MAX);

@@ -10,6 +10,7 @@ use loop_proto::{
     v1::{
         self, Endpoint,
         forum_service_server::{ForumService, ForumServiceServer},
+        site_service_server::{SiteService, SiteServiceServer},
     },
 };
 use tokio::time::timeout;
@@ -26,6 +27,7 @@ use crate::{
     environment::Environment,
     gateway::{CallError, ForumError, Forums, Identified},
     session::{Cookies, Session},
+    sites,
     watching::Watching,
 };
 
@@ -34,6 +36,9 @@ const REQUEST_BYTES_MAX: usize = 20 * 1024;
 
 /// The service, as a port serves it.
 pub type ForumServer = ForumServiceServer<ForumRpc>;
+
+/// The same for sites.
+pub type SiteServer = SiteServiceServer<ForumRpc>;
 
 /// Serves programs.
 pub struct ForumRpc {
@@ -93,6 +98,11 @@ impl ForumRpc {
         revised.await.map_err(|error| status::not_revised(&error))
     }
 
+    /// The service for sites.
+    pub(crate) fn site_server(self) -> SiteServer {
+        SiteServiceServer::new(self)
+    }
+
     /// The service, to be served.
     pub fn server(self) -> ForumServer {
         ForumServiceServer::new(self).max_decoding_message_size(REQUEST_BYTES_MAX)
@@ -106,6 +116,16 @@ async fn served<T>(
     call: impl Future<Output = Result<T, ForumError>>,
 ) -> Result<T, Status> {
     in_time(call, within, late).await.map_err(|error| status::refused(&error))
+}
+
+#[tonic::async_trait]
+impl SiteService for ForumRpc {
+    async fn call(&self, request: Request<v1::SiteRequest>) -> Result<Response<v1::SiteReply>, Status> {
+        let (caller, within) = (Caller::of(&request)?, asked::within(request.metadata(), self.write_within));
+        let served =
+            sites::serve(&*self.forums, request.into_inner(), caller.client(), &*self.env, within).await;
+        served.map(Response::new).map_err(|error| status::of_site(&error))
+    }
 }
 
 #[tonic::async_trait]

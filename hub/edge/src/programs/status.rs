@@ -2,10 +2,10 @@
 
 use http::Response;
 use loop_atomjump::RevisionError;
-use loop_proto::refusal;
+use loop_proto::{credentials::CHALLENGE, refusal, sites::Denial};
 use tonic::{Code, Status, metadata::MetadataMap};
 
-use crate::gateway::{CallError, ForumError, ReviseError};
+use crate::gateway::{CallError, ForumError, ReviseError, SiteError};
 
 /// When to try again, milliseconds. Clients that retry by themselves keep to it.
 const RETRY: &str = "grpc-retry-pushback-ms";
@@ -37,9 +37,35 @@ pub fn not_revised(error: &ReviseError) -> Status {
 
 /// That of any call.
 pub fn unserved(error: &CallError) -> Status {
+    if let CallError::Denied(denial) = error {
+        return denied(denial);
+    }
     let is_bound = matches!(error, CallError::Full(_) | CallError::TooManyTries(_) | CallError::TooFast(_));
     let code = if is_bound { Code::ResourceExhausted } else { Code::Unavailable };
     told(code, error.to_string(), reason(error), Some(error.retry_after_s()))
+}
+
+fn denied(denial: &Denial) -> Status {
+    let code = match denial {
+        Denial::Held | Denial::Pressure(_) => Code::FailedPrecondition,
+        Denial::SlowMode(_) | Denial::InboxFull => Code::ResourceExhausted,
+        _ => Code::PermissionDenied,
+    };
+    let mut status = told(code, denial.to_string(), denial.reason(), denial.retry_after_s());
+    if let Denial::Pressure(challenge) = denial
+        && let Ok(challenge) = challenge.parse()
+    {
+        status.metadata_mut().insert(CHALLENGE, challenge);
+    }
+    status
+}
+
+/// That of a request about a site.
+pub fn of_site(error: &SiteError) -> Status {
+    match error {
+        SiteError::Unserved(error) => unserved(error),
+        error => Status::new(error.code(), error.to_string()),
+    }
 }
 
 /// As forum.proto lists them.
@@ -57,6 +83,7 @@ const fn reason(error: &CallError) -> &'static str {
         CallError::Full(_) => "FULL",
         CallError::DiskFull => "DISK_FULL",
         CallError::NotNow(_) => "NOT_NOW",
+        CallError::Denied(denial) => denial.reason(),
     }
 }
 

@@ -28,6 +28,11 @@ pub(super) async fn forum_owner(
 ) -> Result<v1::ChangeForumOwnerReply, Status> {
     let forum = forum_id(request.forum_id)?;
     fresh(cx).await?;
+    if cx.log.read(|state| state.sites().of_forum(state.forum(forum)?.key)).is_some() {
+        return Err(Status::failed_precondition(
+            "this forum belongs to its site's owner: see `hubctl site transfer`",
+        ));
+    }
     let owner = if request.email.is_empty() { 0 } else { user(cx, &request.email)? };
     let change = v1::ChangeForum { forum_id: forum.get(), owner: Some(owner), ..Default::default() };
     propose(cx, cx.log.new_request(), command::Body::ChangeForum(change), Asked::Account, Some(forum))

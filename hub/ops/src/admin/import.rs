@@ -18,6 +18,7 @@ use super::{
     changes::{TRIED_FOR, fresh, not_made},
     context::AdminContext,
     refusal::Asked,
+    sites,
 };
 
 /// The longest row that hubs show below [`level::COMPLETE_TEXT`].
@@ -63,6 +64,7 @@ pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Resul
         Part::Peer(peer) => import.peer(peer).await?,
         Part::MigrationHead(head) => import.keep_ids(head).await?,
         Part::Sessions(sessions) => import.sessions(sessions).await?,
+        Part::Sites(sites) => import.sites(sites).await?,
         Part::Images(images) => import.images(images).await?,
     };
     let Import { state, opened, .. } = import;
@@ -214,6 +216,21 @@ impl Import<'_> {
             )),
             restored => restored.map(|()| None),
         }
+    }
+
+    async fn sites(&self, part: v1::SiteEntries) -> Result<LeftOut, Status> {
+        fresh(self.cx).await?;
+        for change in self.cx.log.read(|state| sites::restore(state, &self.raised(), part.entries)) {
+            match self.propose(Body::ChangeSites(change), None).await {
+                Err(no) if no.code() == Code::ResourceExhausted => {
+                    return Err(Status::failed_precondition(
+                        "the backup's sites need more room than these hubs give them: raise `sites` or `sites-bytes` with `hubctl bounds set`, and run this again",
+                    ));
+                }
+                restored => restored?,
+            }
+        }
+        Ok(None)
     }
 
     async fn account(&mut self, account: v1::ImportAccount) -> Result<LeftOut, Status> {

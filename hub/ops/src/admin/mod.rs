@@ -30,6 +30,7 @@ mod projection;
 mod realtime;
 mod refusal;
 mod service;
+mod sites;
 mod verify;
 mod waits_for;
 

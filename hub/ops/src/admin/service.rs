@@ -10,7 +10,7 @@ use tonic::{Request, Response, Status, Streaming, service::Routes};
 
 use super::{
     accounts, bounds, changes, content, context::AdminContext, copies, evidence, import, invitations,
-    join_codes, limits, lists, members, people, plan, projection, realtime, verify,
+    join_codes, limits, lists, members, people, plan, projection, realtime, sites, verify,
 };
 
 /// Serves operators.
@@ -61,6 +61,8 @@ dispatch! { |cx, call|
         accounts::remove_account(cx, call.into_inner()).await?;
     import(ImportRequest) -> ImportReply = import::import(cx, call.into_inner()).await?;
     list_accounts(ListAccountsRequest) -> ListAccountsReply = people::list(cx, call.into_inner()).await?;
+    manage_site(SiteRequest) -> SiteReply = sites::manage(cx, call.into_inner()).await?;
+    list_site_entries(ListSiteEntriesRequest) -> SiteEntries = sites::entries(cx, call.into_inner()).await?;
     list_held_back(ListHeldBackRequest) -> ListHeldBackReply = limits::list(cx, call.get_ref());
     list_evidence(ListEvidenceRequest) -> ListEvidenceReply = evidence::list(cx);
     change_peer_state(ChangePeerStateRequest) -> ChangePeerStateReply =

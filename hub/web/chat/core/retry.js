@@ -13,6 +13,7 @@
  * @property {string} refusal
  * @property {boolean} hasFailed
  * @property {boolean} isDone
+ * @property {boolean} [isForApproval] A hub keeps it until a moderator decides.
  * @property {boolean} [hasLeft] It was taken along to another hub.
  */
 

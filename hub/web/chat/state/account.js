@@ -2,9 +2,10 @@
 
 import { handleOf, isMadeUp, mentions } from '../core/people.js';
 import { Signal } from '../core/signal.js';
-import { get, identity, post, refusalOf, session, setCookie } from './api.js';
+import { get, identity, post, refusalOf, session, setCookie, signedInSite } from './api.js';
 import { feed, timeline } from './feed.js';
 import { field, page, text } from './page.js';
+import { site } from './site.js';
 import { store } from './storage.js';
 
 /**
@@ -60,15 +61,17 @@ export const account = {
     account.name = name;
     // The hub decodes this field twice.
     field('your_name').value = name.replaceAll('%', '%25').replaceAll('+', '%2B');
-    setCookie('your_name', name);
-    store.set('name', name);
+    if (!signedInSite()) {
+      setCookie('your_name', name);
+      store.set('name', name);
+    }
     account.changed.emit();
   },
 
   /** The visitor as an author. */
   self: () => ({ shown: account.name || 'Anon 0', user: account.user }),
 
-  mayWrite: () => !account.standing?.read_only || account.standing.owner || account.standing.subscribed,
+  mayWrite: () => !account.standing?.read_only || account.standing.owner || account.standing.subscribed || site.isStaff(),
 
   /** @param {string} id */
   noteWritten(id) {
@@ -91,6 +94,7 @@ export const account = {
 
   async refresh() {
     const request = ++requests;
+    site.refresh();
     const { value } = await get('session', identity());
     if (!value || typeof value !== 'object' || request < shownRequest) {
       return;
@@ -99,7 +103,7 @@ export const account = {
     account.standing = value;
     setUser(Number(value.user));
     // With an account one has the same name everywhere. Others keep theirs where this browser has forgotten it.
-    const isTaken = value.name && (value.email || !account.name);
+    const isTaken = value.name && (value.email || signedInSite() || !account.name);
     account.setName(isTaken ? (isMadeUp(value.name) ? '' : value.name) : account.name);
   },
 

@@ -11,12 +11,18 @@ import { store } from './storage.js';
  * @property {any} value Its JSON, or `null`.
  * @property {string} sentence What the hub says of a refusal.
  * @property {number} waitSeconds When it wants to be asked again.
+ * @property {string} [reason] Why a site refuses a message.
+ * @property {string} [challenge] The proof of work that it asks for.
  */
 
 /** A hub answers a write within half of this. */
 const TIMEOUT_MS = 20_000;
 const COOKIE_SECONDS = 3 * 365 * 86_400;
+/** The reasons for which the page has texts. */
+const DENIALS = ['BANNED', 'MUTED', 'ACCOUNTS_ONLY', 'BLOCKED', 'NAME', 'NEEDS_APPROVAL', 'INBOX_FULL'];
 const SESSION = /^[A-Za-z0-9,-]{1,32}$/;
+
+let sessionName = 'session';
 
 /** Parameters for every request that is answered with a list. They are in the address, so a resent form stays as it was. */
 export const listOptions = new URLSearchParams({ dated: '1' });
@@ -36,11 +42,26 @@ export const session = () => field('ses').value;
 
 /** @param {string | null} id */
 export function setSession(id) {
-  if (id && SESSION.test(id) && (id !== session() || id !== store.get('session'))) {
+  if (id && SESSION.test(id) && (id !== session() || id !== store.get(sessionName))) {
     field('ses').value = id;
-    setCookie('ses', id);
-    store.set('session', id);
+    store.set(sessionName, id);
+    if (!signedInSite()) {
+      setCookie('ses', id);
+    }
   }
+}
+
+/** The site whose single sign-on the session is of; empty: none. */
+export const signedInSite = () => sessionName.split('/')[1] ?? '';
+
+/**
+ * Goes on in a session of a site's single sign-on. It is stored apart, so that pages without a token do not use it.
+ * @param {string} site Empty: the ordinary session.
+ * @param {string} id
+ */
+export function setSiteSession(site, id) {
+  sessionName = site ? `session/${site}` : 'session';
+  setSession(id);
 }
 
 /**
@@ -65,7 +86,7 @@ function valueOf(body) {
  * @param {RequestInit} [options]
  * @returns {Promise<Answer>}
  */
-async function request(url, options) {
+export async function request(url, options) {
   try {
     const response = await fetch(url, { cache: 'no-store', signal: AbortSignal.timeout?.(TIMEOUT_MS), ...options });
     // Whoever gives a password goes on under a new id.
@@ -79,6 +100,8 @@ async function request(url, options) {
       value,
       sentence: !response.ok && response.headers.get('content-type')?.startsWith('text/plain') ? body.slice(0, 300) : '',
       waitSeconds: Number(response.headers.get('retry-after')) || 0,
+      reason: response.headers.get('loop-reason') ?? '',
+      challenge: response.headers.get('loop-challenge') ?? '',
     };
   } catch {
     return { status: 0, value: null, sentence: '', waitSeconds: 0 };
@@ -108,10 +131,23 @@ export const outageOf = (answer) => (/no peer that holds|when a peer returns/.te
 export const isAfterUpgrade = (answer) => answer.sentence.includes('have been upgraded');
 
 /**
+ * Why a site takes no message, and until when.
+ * @param {string} reason One of `DENIALS`.
+ * @param {number} untilSeconds 0: there is no end.
+ */
+export function denialOf(reason, untilSeconds) {
+  const end = () => new Intl.DateTimeFormat(page.language, { dateStyle: 'medium', timeStyle: 'short' }).format(1000 * untilSeconds);
+  return text(`denied-${reason.toLowerCase().replaceAll('_', '-')}`) + (untilSeconds ? ` ${text('until', end())}` : '');
+}
+
+/**
  * What to tell somebody whose request has failed.
  * @param {Omit<Answer, 'value'>} answer
  */
 export function refusalOf(answer) {
+  if (DENIALS.includes(answer.reason ?? '')) {
+    return denialOf(answer.reason ?? '', answer.waitSeconds && Date.now() / 1000 + answer.waitSeconds);
+  }
   if (answer.status === 429) {
     return text('too-many-tries', answer.waitSeconds || 10);
   }
@@ -121,4 +157,4 @@ export function refusalOf(answer) {
 // In other sites' pages many browsers keep no cookies, so the stored session is the same person there.
 setSession(/(?:^|; )ses=([^;]+)/.exec(document.cookie)?.[1] || store.get('session') || session());
 // Another page of this browser has logged in.
-window.addEventListener('storage', () => setSession(store.get('session')));
+window.addEventListener('storage', () => setSession(store.get(sessionName)));

@@ -3,7 +3,7 @@
 // Storage belongs to one address, so that travels behind the `#`, which no server sees. It is taken only from the page of a known hub:
 // a link in somebody's mail must not write in one's name.
 
-import { get, session, setSession } from './api.js';
+import { get, session, setSiteSession, signedInSite } from './api.js';
 import { connection } from './connection.js';
 import { feed } from './feed.js';
 import { withoutFolder } from './page.js';
@@ -78,7 +78,7 @@ export const failover = {
         }
         connection.set('moving');
         const [read, readPlace] = [forumStore.get('read'), forumStore.get('read-place')];
-        const state = { ...await pack(), session: session(), name: store.get('name'), read, readPlace, moves: moves + 1 };
+        const state = { ...await pack(), session: session(), site: signedInSite(), name: store.get('name'), read, readPlace, moves: moves + 1 };
         const { pathname, search } = window.location;
         window.location.replace(hub + withoutFolder(pathname) + search + MARK + encodeURIComponent(JSON.stringify(state)));
         return;
@@ -104,7 +104,7 @@ export const failover = {
         return null;
       }
       moves = state.moves;
-      setSession(state.session);
+      setSiteSession(state.site ?? '', state.session);
       store.set('name', state.name);
       forumStore.set('read', state.read ?? null);
       forumStore.set('read-place', state.readPlace ?? null);

@@ -1,17 +1,21 @@
 // Messages on their way. Each is stored until a hub has confirmed it, and is sent in order and with the same number, so that it arrives once.
 
+import { canSolve, solve } from '../core/proof.js';
 import { isRetryable, mayDouble, nextPause, restore } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
 import { account } from './account.js';
-import { isAfterUpgrade, listOptions, post, refusalOf, session } from './api.js';
+import { identity, isAfterUpgrade, listOptions, post, refusalOf, session } from './api.js';
 import { connection } from './connection.js';
 import { feed, timeline } from './feed.js';
 import { text } from './page.js';
+import { site } from './site.js';
 import { forumStore } from './storage.js';
 
 /** @typedef {import('../core/retry.js').Pending} Pending */
 
 const MESSAGES_MAX = 50;
+/** The status of a message that waits for a moderator. */
+const HELD = 202;
 /** A confirmed message that is not in the timeline by then is shown no longer. */
 const SHOWN_MS = 3000;
 /** Then a read shows whether the hub answers at all. */
@@ -33,6 +37,19 @@ const save = (message) => forumStore.set(`waiting/${message.number}`, message.is
 const fieldsOf = (message) => message.fields.map(([name, value]) => [name, name === 'shout_id' ? message.sid : value]);
 
 /**
+ * A site that is being flooded asks new visitors for a proof of work. Without one, it keeps their messages for approval.
+ * @param {Pending} message
+ */
+async function postWithProof(message) {
+  /** @param {string} proof */
+  const attempt = (proof) => post(`index.php?${listOptions}`, [...fieldsOf(message), ['proof', proof]], { keepalive: true });
+  const first = await attempt(canSolve() ? 'ask' : '');
+  const second = first.challenge ? await attempt(await solve(first.challenge)) : first;
+  // The device was too slow for the challenge.
+  return second.challenge ? attempt('') : second;
+}
+
+/**
  * Resolves with whether the next message may go.
  * @param {Pending} message
  */
@@ -49,9 +66,21 @@ async function send(message) {
   message.triedAt ||= Date.now();
   save(message);
   const late = setTimeout(feed.read, LATE_MS);
-  const answer = await post(`index.php?${listOptions}`, fieldsOf(message), { keepalive: true });
+  const answer = await postWithProof(message);
   clearTimeout(late);
   connection.note(answer);
+  if (answer.status === HELD || answer.status === 403) {
+    // Others would go on seeing that the visitor types.
+    if (message.sid) {
+      post('de.php', [['mid', message.sid], ['just_typing', 'on'], ...identity()]);
+    }
+    await site.refresh();
+  }
+  if (answer.status === HELD) {
+    save(Object.assign(message, { isDone: true, isForApproval: true, hasFailed: false, heldFor: 0, sid: '' }));
+    outbox.confirmed.emit();
+    return true;
+  }
   if (answer.value?.sid !== undefined) {
     Object.assign(message, { isDone: true, hasFailed: false, heldFor: 0, sid: String(answer.value.sid || message.sid) });
     pauseMs = 0;
@@ -66,7 +95,7 @@ async function send(message) {
   if (!messages.includes(message)) {
     return true;
   }
-  if (answer.status === 429 || answer.status === 503) {
+  if ([403, 429, 503].includes(answer.status)) {
     // Refused before anything was written.
     message.triedAt = triedBefore;
   }
@@ -163,4 +192,10 @@ export const outbox = {
 connection.restored.on(() => {
   pauseMs = 0;
   flush();
+});
+
+site.changed.on(() => {
+  if (!site.status.held) {
+    messages.filter((message) => message.isForApproval).forEach(outbox.discard);
+  }
 });

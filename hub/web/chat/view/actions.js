@@ -3,10 +3,12 @@
 import { account } from '../state/account.js';
 import { react, remove } from '../state/changes.js';
 import { text } from '../state/page.js';
+import { site } from '../state/site.js';
 import { composer } from './composer.js';
 import { button, byId, h, stepOf } from './dom.js';
 import { CONTROLS, list } from './list.js';
 import { nameOf } from './message.js';
+import { labelModeration, moderate } from './moderation.js';
 import { goTo } from './reading.js';
 import { scroll } from './scroll.js';
 
@@ -18,7 +20,7 @@ const CONFIRM_MS = 4000;
 
 const scroller = byId('scroller');
 const toolbar = byId('actions');
-const [picker, reactButton, replyButton, editButton, deleteButton] = /** @type {HTMLElement[]} */ ([...toolbar.children]);
+const [picker, reactButton, replyButton, editButton, deleteButton, moderateButton] = /** @type {HTMLElement[]} */ ([...toolbar.children]);
 let timer = 0;
 
 /**
@@ -80,7 +82,8 @@ function attach({ target }) {
   // The page does not know whom its own private message was for, so a reply could reach others.
   replyButton.hidden = !mayWrite || (message.isPrivate && (isOwn || !message.author));
   editButton.hidden = !mayWrite || !isOwn;
-  deleteButton.hidden = !(account.standing?.owner || (isOwn && !message.isTyping));
+  deleteButton.hidden = !(account.standing?.owner || site.isStaff() || (isOwn && !message.isTyping));
+  labelModeration(moderateButton, message);
   showPicker(false);
   askDeletion(false);
   toolbar.hidden = reactButton.hidden && deleteButton.hidden;
@@ -109,6 +112,8 @@ async function click({ target }) {
     composer.reply(message);
   } else if (control === editButton) {
     composer.edit(message);
+  } else if (control === moderateButton) {
+    moderate(message);
   } else if (control === deleteButton) {
     const isConfirmed = control.matches('.asked');
     askDeletion(!isConfirmed);
@@ -170,11 +175,19 @@ export function startActions() {
   // Some browsers give a pressed button no focus, which would close the picker under the pointer.
   toolbar.addEventListener('mousedown', (event) => event.preventDefault());
   // The visitor's rights may have changed.
-  account.changed.on(() => {
+  const reattach = () => {
     const target = toolbar.parentElement;
     if (!toolbar.contains(document.activeElement)) {
       toolbar.remove();
       attach(/** @type {Event} */ ({ target }));
+    }
+  };
+  account.changed.on(reattach);
+  let role = '';
+  site.changed.on(() => {
+    if (role !== site.status.role + site.status.site) {
+      role = site.status.role + site.status.site;
+      reattach();
     }
   });
 }

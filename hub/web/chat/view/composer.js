@@ -11,6 +11,7 @@ import { loadDraft, saveDraft } from '../state/drafts.js';
 import { timeline } from '../state/feed.js';
 import { outbox } from '../state/outbox.js';
 import { field, form, formFields, page, text } from '../state/page.js';
+import { site } from '../state/site.js';
 import { typing } from '../state/typing.js';
 import { attachments } from './attachments.js';
 import { offerColleague } from './colleagues.js';
@@ -86,7 +87,7 @@ function showContext() {
   field('whisper_to').value = whisperTo?.address ?? '';
   byId('whisper-text').textContent = whisperTo ? text('private-to', whisperTo.name) : '';
   byId('whisper-banner').hidden = !whisperTo;
-  byId('audience').hidden = Boolean(whisperTo || replyTo || editing) || !page.hasOwners;
+  byId('audience').hidden = Boolean(whisperTo || replyTo || editing) || !(page.hasOwners || (site.status.site && !site.isStaff()));
   byId('context').hidden = !(replyTo || editing);
   byId('context-text').textContent = editing ? text('editing') : `${text('replying-to', isolated(answered))}: ${isolated(replyTo?.excerpt)}`;
   document.body.classList.toggle('whispering', Boolean(whisperTo));
@@ -280,3 +281,11 @@ attachments.refused.on((sentence) => {
 byId('to-owners').addEventListener('click', () => composer.whisper(owners));
 byId('whisper-cancel').addEventListener('click', () => composer.whisper(null));
 byId('context-cancel').addEventListener('click', cancel);
+
+let audience = '';
+site.changed.on(() => {
+  if (audience !== `${site.status.site} ${site.status.role}`) {
+    audience = `${site.status.site} ${site.status.role}`;
+    showContext();
+  }
+});

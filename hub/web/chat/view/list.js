@@ -7,8 +7,9 @@ import { continues } from '../core/timeline.js';
 import { account } from '../state/account.js';
 import { feed, timeline } from '../state/feed.js';
 import { page, text } from '../state/page.js';
+import { site } from '../state/site.js';
 import { byId, h } from './dom.js';
-import { avatar, nameOf, privateLabel, renderTime, renderWords } from './message.js';
+import { avatar, badgeOf, nameOf, privateLabel, renderTime, renderWords } from './message.js';
 import { scroll } from './scroll.js';
 
 /**
@@ -54,7 +55,7 @@ export const excerptOf = (message) => plainText(format(message.tokens), text('pi
 /** @param {Message} message */
 function render(message) {
   const { author, isTyping, isPrivate } = message;
-  const name = author ? [h('button', { type: 'button', className: 'author', title: text('write-privately', nameOf(author)) }, nameOf(author))] : [];
+  const name = author ? [h('button', { type: 'button', className: /^[ -ÿ]{0,16}$/.test(nameOf(author)) ? 'author' : 'author long', title: text('write-privately', nameOf(author)) }, nameOf(author))] : [];
   const by = h('div', { className: 'by' }, ...name, ...(isPrivate ? [privateLabel()] : []), ...(isTyping ? [] : [renderTime(message.at, clock)]));
   const item = h('li', { className: `message${isTyping ? ' typing' : ''}${isPrivate ? ' whisper' : ''}`, tabIndex: -1 }, avatar(author), by);
   item.dataset.id = String(message.id);
@@ -80,6 +81,8 @@ function render(message) {
  * @param {Row} row
  */
 function personalise({ message, element: item }) {
+  item.querySelector('.role')?.remove();
+  item.querySelector('.author')?.after(...badgeOf(message.author));
   item.classList.toggle('mine', account.wrote(message));
   item.classList.toggle('for-you', !message.isPrivate && account.isAddressed(message));
   item.querySelectorAll('.reaction').forEach((reaction, at) => {
@@ -239,6 +242,14 @@ account.changed.on(() => {
     originals.clear();
     rows.forEach(personalise);
     list.draw();
+  }
+});
+
+let staff = '[]';
+site.changed.on(() => {
+  if (staff !== JSON.stringify(site.status.staff)) {
+    staff = JSON.stringify(site.status.staff);
+    rows.forEach(personalise);
   }
 });
 

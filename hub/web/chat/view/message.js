@@ -6,6 +6,7 @@ import { format } from '../core/format.js';
 import { isUploaded, SHORTENED } from '../core/markup.js';
 import { displayName, hueOf, initialsOf } from '../core/people.js';
 import { onThisHub, text } from '../state/page.js';
+import { site } from '../state/site.js';
 import { button, h, icon } from './dom.js';
 import { media } from './media.js';
 
@@ -27,6 +28,15 @@ export function avatar(person) {
   element.setAttribute('aria-hidden', 'true');
   element.style.setProperty('--hue', String(hueOf(person?.user ?? 0)));
   return element;
+}
+
+/**
+ * The mark of an owner or a moderator. It is an element of its own, so no name can look like it.
+ * @param {Person | null} person
+ */
+export function badgeOf(person) {
+  const role = site.roleOf(person?.user);
+  return role ? [h('span', { className: 'role' }, icon('shield'), text(`role-${role}`))] : [];
 }
 
 export const privateLabel = () => h('span', { className: 'private' }, icon('lock'), text('private'));
@@ -94,6 +104,7 @@ function renderPart(part) {
  */
 export function renderWords(tokens, names) {
   const words = h('div', { className: 'words', dir: 'auto' }, ...format(tokens, names).flatMap(renderPart));
+  words.classList.toggle('piled', /\p{M}{2}/u.test(words.textContent ?? ''));
   words.classList.toggle('large', ONLY_EMOJI.test(words.textContent ?? ''));
   return words;
 }

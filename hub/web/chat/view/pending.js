@@ -14,7 +14,8 @@ let drawn = '';
 
 /** @param {Pending} message */
 function renderState(message) {
-  const progress = message.heldFor ? text('too-fast', message.heldFor) : text(message.hasFailed ? 'waiting' : 'sending');
+  const step = message.isForApproval ? 'for-approval' : message.hasFailed ? 'waiting' : 'sending';
+  const progress = message.heldFor ? text('too-fast', message.heldFor) : text(step);
   const line = h('div', { className: 'meta' }, h('span', { className: message.refusal ? 'refusal' : '' }, message.refusal || progress));
   if (message.refusal) {
     line.append(button('send-again', () => outbox.resend(message), text('send-again')));
@@ -39,7 +40,7 @@ function render(message, index) {
 
 export function drawPending() {
   const messages = outbox.unseen();
-  const look = JSON.stringify(messages.map(({ number, hasFailed, heldFor, refusal }) => [number, hasFailed, heldFor, refusal]));
+  const look = JSON.stringify(messages.map(({ number, hasFailed, heldFor, refusal, isForApproval }) => [number, hasFailed, heldFor, refusal, isForApproval]));
   if (look !== drawn) {
     drawn = look;
     box.replaceChildren(...messages.map(render));

@@ -3,9 +3,10 @@
 import { messageOf } from '../core/timeline.js';
 import { identity, refusalOf } from '../state/api.js';
 import { decode, page, text } from '../state/page.js';
-import { byId, dialogById, h, inputById, say } from './dom.js';
+import { button, byId, dialogById, h, icon, inputById, say } from './dom.js';
 import { media } from './media.js';
-import { avatar, nameOf, privateLabel, renderTime, renderWords } from './message.js';
+import { avatar, badgeOf, nameOf, privateLabel, renderTime, renderWords } from './message.js';
+import { deleted, labelModeration, moderate } from './moderation.js';
 
 const dialog = dialogById('search');
 const [words, more] = ['search-words', 'search-more'].map(inputById);
@@ -19,8 +20,11 @@ let current = newSearch('');
 /** @param {import('../core/timeline.js').Sent} sent */
 function render(sent) {
   // Results end with their annotations in English words, for other front ends.
-  const { author, tokens, isPrivate, at } = messageOf({ ...sent, text: sent.text.split(" <em title='")[0] }, decode);
-  const by = h('div', { className: 'by' }, h('b', {}, nameOf(author)), ...(isPrivate ? [privateLabel()] : []), renderTime(at, dates));
+  const message = messageOf({ ...sent, text: sent.text.split(" <em title='")[0] }, decode);
+  const { author, tokens, isPrivate, at } = message;
+  const control = button('icon moderate', () => moderate(message), icon('shield'));
+  labelModeration(control, message);
+  const by = h('div', { className: 'by' }, h('b', {}, nameOf(author)), ...badgeOf(author), ...(isPrivate ? [privateLabel()] : []), renderTime(at, dates), control);
   return h('li', { className: isPrivate ? 'message whisper' : 'message' }, avatar(author), by, renderWords(tokens));
 }
 
@@ -68,6 +72,12 @@ export function startSearch() {
   // Escape empties the field before it closes the dialog.
   words.addEventListener('input', () => words.value || reset());
   more.addEventListener('click', showNext);
+  deleted.on(() => {
+    reset();
+    if (dialog.open && current.sought) {
+      showNext();
+    }
+  });
   byId('search-open').addEventListener('click', () => {
     dialog.showModal();
     words.focus();

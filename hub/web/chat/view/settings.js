@@ -6,6 +6,7 @@ import { account } from '../state/account.js';
 import { identity, post, refusalOf } from '../state/api.js';
 import { feed } from '../state/feed.js';
 import { form, page, text } from '../state/page.js';
+import { site } from '../state/site.js';
 import { forumStore } from '../state/storage.js';
 import { unread } from '../state/unread.js';
 import { button, byId, dialogById, inputById, say } from './dom.js';
@@ -78,7 +79,7 @@ function show() {
   const maySubscribe = Boolean(standing?.subscribed || standing?.may_subscribe || standing?.must_confirm);
   const visible = {
     'read-only': !account.mayWrite(), 'account': standing, 'login-form': !standing?.email, 'logged-in': standing?.email, 'subscribers': maySubscribe,
-    'subscribe': maySubscribe, 'forum-form': standing?.owner, 'remove-password': standing?.protected, 'assist-wish': standing?.may_assist,
+    'subscribe': maySubscribe, 'name-form': !site.status.signed_in, 'forum-form': standing?.owner, 'remove-password': standing?.protected, 'assist-wish': standing?.may_assist,
   };
   Object.entries(visible).forEach(([id, isVisible]) => { byId(id).hidden = !isVisible; });
   form.hidden = !account.mayWrite();
@@ -234,3 +235,5 @@ export function startSettings() {
   show();
   lock(page.isLocked);
 }
+
+site.changed.on(show);

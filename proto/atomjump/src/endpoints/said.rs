@@ -36,11 +36,12 @@ pub(super) fn value(message: &v1::MessageStored, viewer: &Viewer<'_>) -> v1::For
         reply_to: reply.map_or(0, |reply| reply.id),
         edited: is_edited,
         reactions,
+        author_role: String::new(),
     }
 }
 
 /// Both are kept as one text, `Ann: hello`. A name may have a colon in it, and what tells its bearer from others of that name behind it.
-pub(crate) fn author_and_text(message: &v1::MessageStored) -> (&str, &str) {
+pub fn author_and_text(message: &v1::MessageStored) -> (&str, &str) {
     let (name, text) = (message.author_name.as_str(), message.text.as_str());
     let from = if text.starts_with(name) { name.len() } else { 0 };
     match text[from..].find(": ") {

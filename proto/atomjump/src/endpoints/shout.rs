@@ -289,7 +289,16 @@ impl<'a> Draft<'a> {
 
 /// The name given, else the session's, else one made of the address.
 fn display_name(request: &Request, session: Session<'_>, rules: Rules) -> String {
-    let given = request.params.non_empty("your_name").filter(|name| *name != b"Your Name");
+    name_by_rules(&request.params, session.name(), rules).unwrap_or_else(|| made_up_name(&request.ip))
+}
+
+/// The name that a message shows by today's rules: the one given, else `kept`, the session's. `None`: it shows one that is made up.
+pub fn chosen_name(params: &Params, kept: &str) -> Option<String> {
+    name_by_rules(params, kept, Rules::Complete)
+}
+
+fn name_by_rules(params: &Params, kept: &str, rules: Rules) -> Option<String> {
+    let given = params.non_empty("your_name").filter(|name| *name != b"Your Name");
     // The page sends the name encoded twice.
     let given = given.map(|name| php_params::text(&php_params::decode(name)).to_string()).unwrap_or_default();
     let given =
@@ -298,8 +307,8 @@ fn display_name(request: &Request, session: Session<'_>, rules: Rules) -> String
         Rules::WithoutTags => name.is_empty(),
         Rules::AsTyped | Rules::Complete => !text::is_visible(name),
     };
-    let name = if is_none(&given) { clean_name(session.name()) } else { given };
-    if is_none(&name) { made_up_name(&request.ip) } else { name }
+    let name = if is_none(&given) { clean_name(kept) } else { given };
+    (!is_none(&name)).then_some(name)
 }
 
 /// What somebody is called at that address who gives no name.

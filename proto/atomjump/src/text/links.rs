@@ -108,6 +108,13 @@ pub fn write(html: &mut Html, pieces: &[Piece], links: Links<'_>) {
     }
 }
 
+/// Whether a text would be shown with a link to an address, or with a picture.
+pub fn has_link(text: &str) -> bool {
+    let mut nodes = Vec::new();
+    split(text, true, (Rules::Complete, false), &mut nodes);
+    nodes.iter().any(|node| matches!(node, Node::Address(_) | Node::Forum { .. }))
+}
+
 /// A text without the addresses in it that nobody sees, because pictures are shown in their place.
 pub fn without_pictures(text: &str) -> String {
     let mut nodes = Vec::new();

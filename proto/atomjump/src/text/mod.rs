@@ -12,7 +12,7 @@ mod rules;
 mod strip;
 mod visible;
 
-pub use links::{Links, without_pictures};
+pub use links::{Links, has_link, without_pictures};
 pub use rules::Rules;
 pub use strip::plain;
 pub use visible::{is_unseen, is_visible};

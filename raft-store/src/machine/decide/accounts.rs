@@ -26,6 +26,14 @@ use super::{
     session::BegunSession,
 };
 
+/// Whoever has an account already gets another user with another one. So does a user of single sign-on, as whom a site's server can always
+/// sign in.
+fn is_user_free(state: &HubState, session: &SessionKey) -> bool {
+    state
+        .live_session(session)
+        .is_none_or(|record| record.email.is_empty() && state.sites.of_identity(record.user_id).is_none())
+}
+
 /// Asked again, it is as it was: the account is there with this very password.
 pub(super) fn log_in(state: &HubState, command: LogIn) -> Decided {
     let LogIn { session, email, password, opens, next, forum, name, language } = command;
@@ -49,9 +57,7 @@ pub(super) fn log_in(state: &HubState, command: LogIn) -> Decided {
             if state.accounts.len() as u64 >= state.bounds.accounts_max {
                 return Err(full(state.bounds.accounts_max));
             }
-            // Whoever has an account already gets another user with another one.
-            let is_free = state.live_session(&session).is_none_or(|record| record.email.is_empty());
-            let begun = match is_free {
+            let begun = match is_user_free(state, &session) {
                 true => BegunSession::find(state, session)?,
                 false => BegunSession::with_new_user(state, session)?,
             };

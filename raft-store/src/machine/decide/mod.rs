@@ -20,6 +20,7 @@ mod replicas;
 mod revisions;
 mod session;
 mod settings;
+mod sites;
 mod tasks;
 mod uploads;
 
@@ -46,13 +47,13 @@ const LAPSED_PER_APPLY_MAX: usize = 8;
 use tasks::trim_tasks;
 
 /// Decides one command.
-pub(super) fn decide(state: &HubState, stamped: Stamped) -> Decided {
-    let request = stamped.request;
-    match stamped.command {
+pub(super) fn decide(state: &HubState, Stamped { request, command, .. }: Stamped) -> Decided {
+    match command {
         Command::OpenForum(command) => forums::open_forum(state, &command),
         Command::AppendTask(command) => tasks::append_task(state, request, command),
         Command::DraftTask(command) => drafts::draft_task(state, request, *command),
         Command::ReviseMessage(command) => revisions::revise_message(state, *command),
+        Command::Site(command) => sites::decide(state, request, *command),
         Command::AnswerTask(command) => answers::answer_task(state, request, command),
         Command::RegisterPeer(command) => peers::register_peer(state, command),
         Command::MovePrimary { forum, to, expected_epoch } => {
@@ -133,12 +134,14 @@ pub(super) fn upkeep(state: &HubState) -> Option<Upkeep> {
         proposals: state.receipts.proposals_due(elapsed_time, bounds, LAPSED_PER_APPLY_MAX),
         uploads: state.uploads.due(elapsed_time, LAPSED_PER_APPLY_MAX),
         messages: abandoned_messages(state),
+        site_entries: state.sites.expired(state.now.seconds()).take(LAPSED_PER_APPLY_MAX).collect(),
     };
     let idle = upkeep.trim_through.is_none()
         && upkeep.sessions == 0
         && upkeep.receipts == 0
         && upkeep.proposals == 0
         && upkeep.uploads == 0
+        && upkeep.site_entries.is_empty()
         && upkeep.messages.is_empty();
     if idle { None } else { Some(upkeep) }
 }

@@ -51,6 +51,8 @@ impl HubState {
             "receipts-bytes" => counts.receipts_bytes,
             "typing" => counts.open_messages as u64,
             "images" => counts.uploads as u64,
+            "sites" => self.sites.all().len() as u64,
+            "sites-bytes" => self.sites.bytes(),
             "accounts" => counts.accounts as u64,
             "fingerprints" => counts.known_messages as u64,
             "published-files" => counts.content_files as u64,

@@ -75,6 +75,12 @@ pub(super) struct NewTask<'a> {
 impl<'a> NewTask<'a> {
     pub fn of(state: &'a HubState, request: RequestId, command: AppendTask) -> Result<Self, v1::Rejection> {
         let forum = known_forum(state, command.forum)?;
+        if command
+            .session
+            .is_some_and(|id| state.is_of_other_site(id.as_str(), state.sites.of_forum(forum.key)))
+        {
+            return Err(rejection(RejectionCode::NotCaughtUp, 0, 0));
+        }
         check_task_bounds(state, forum, command.request.len() as u64)?;
         check_room_for_work(state)?;
         check_room_aside(state, forum.id)?;
@@ -100,7 +106,9 @@ impl<'a> NewTask<'a> {
             return Err(full(state.bounds.open_tasks_bytes_max));
         }
         // Whoever opens a forum decides about it once they have an account; not about one that came with what others have written.
-        let is_new = forum.tasks_appended == 0 && forum.occupancy.finished_ever == 0;
+        let is_new = forum.tasks_appended == 0
+            && forum.occupancy.finished_ever == 0
+            && state.sites.of_forum(forum.key).is_none();
         let may_own =
             |session: &&BegunSession| state.level >= level::FIRST_AUTHORS || !session.record.email.is_empty();
         let owner = session.as_ref().filter(|_| is_new).filter(may_own);

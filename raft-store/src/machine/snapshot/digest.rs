@@ -4,11 +4,16 @@
 //! different sample each time. So a difference that affects decisions is noticed immediately, and any other
 //! after some rounds. The cost does not grow with the state.
 
-use loop_proto::uploads::UploadName;
+use loop_proto::{sites::Scope, uploads::UploadName};
 use prost::Message;
 
 use super::{
-    super::{fingerprints::Fingerprint, level, state::HubState},
+    super::{
+        fingerprints::Fingerprint,
+        level,
+        sites::{Key, Kind},
+        state::HubState,
+    },
     frames::{Frame, forum_frame, head_but_for_tasks},
     framing::put,
     wire::ForumFrame,
@@ -23,6 +28,8 @@ const RECORDS: u64 = 256;
 const KNOWN: usize = 16;
 /// How many images.
 const UPLOADS: usize = 64;
+/// How many entries of sites.
+const SITE_ENTRIES: usize = 64;
 /// As many parts as the shared maps have.
 const PARTS: usize = super::super::shared::PARTS;
 
@@ -76,6 +83,7 @@ pub fn digest(state: &HubState, index: u64) -> u32 {
     let files = state.manifest.after("").skip(first).step_by(PARTS);
     files.for_each(|(path, file)| sum.frame(&Frame::Content(path, file)));
     sum.uploads(state, round);
+    sum.sites(state, round);
     for (forum, kept) in state.aside.after(0).skip(first).step_by(PARTS) {
         sum.frame(&Frame::Aside(forum, kept));
         kept.records().last().into_iter().for_each(|record| sum.hasher.update(&record.encoded));
@@ -99,6 +107,18 @@ impl Sum {
         let number = round.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let user = u32::try_from(number % state.next_user).unwrap_or(0);
         state.uploads.after(Some(UploadName { user, number })).take(UPLOADS).for_each(add);
+    }
+
+    /// Adds nothing while there is no entry, as on hubs that know no sites.
+    fn sites(&mut self, state: &HubState, round: u64) {
+        if state.sites.is_empty() {
+            return;
+        }
+        self.number(state.sites.bytes());
+        let scattered = u128::from(round).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835);
+        let first = Key::new(Scope::new_site(scattered.to_be_bytes()), Kind::Site, 0);
+        let entries = state.sites.after(Some(first)).chain(state.sites.after(None));
+        entries.take(SITE_ENTRIES).for_each(|entry| self.frame(&Frame::Site(entry)));
     }
 
     fn frame(&mut self, frame: &Frame<'_>) {

@@ -28,6 +28,7 @@ use super::{
         record::Record,
         replica::{Replica, ReplicaRole},
         sessions::Session,
+        sites::Entry,
         state::HubState,
         uploads::Upload,
     },
@@ -58,6 +59,7 @@ pub(super) enum Frame<'a> {
     Aside(ForumId, &'a Kept),
     Known(ForumId, TaskId, &'a Known),
     Older(&'a [Fingerprint]),
+    Site(&'a Entry),
 }
 
 /// How many open tasks one [`OpenFrame`] lists at most.
@@ -95,6 +97,7 @@ pub(super) fn frames(state: &HubState) -> impl Iterator<Item = Frame<'_>> {
             let older = known.older.iter().map(|block| Frame::Older(block));
             std::iter::once(Frame::Known(forum, changed_at, known)).chain(older)
         }))
+        .chain(state.sites.after(None).map(|entry| Frame::Site(entry)))
 }
 
 /// About how many bytes the frames take.
@@ -149,6 +152,7 @@ pub(super) fn head_but_for_tasks(state: &HubState) -> Head {
         accounts: counts.accounts as u64,
         uploads: counts.uploads as u64,
         aside: counts.aside as u64,
+        site_entries: state.sites.len() as u64,
         mail: (state.mail != Mail::default()).then(|| mail_frame(&state.mail)),
         join_codes: (state.join_codes != JoinCodes::default()).then(|| join_codes_frame(&state.join_codes)),
         known: state.fingerprints.forums() as u64,
@@ -222,6 +226,7 @@ impl Frame<'_> {
             Self::Upload(name, upload) => put(&upload.to_wire(*name), out),
             Self::Aside(forum, kept) => put(&aside_frame(*forum, kept), out),
             Self::Known(forum, changed_at, known) => put(&known_frame(*forum, *changed_at, known), out),
+            Self::Site(entry) => put(&entry.to_wire(), out),
             Self::Older(messages) => {
                 put(&KnownFrame { messages: fingerprints(messages), ..Default::default() }, out);
             }

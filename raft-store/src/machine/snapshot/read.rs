@@ -25,6 +25,7 @@ use super::{
         record::Record,
         replica::{JoinStage, Replica, ReplicaRole},
         sessions::{Session, SessionKey},
+        sites::Entry,
         state::HubState,
         tasks::Tasks,
         uploads::Upload,
@@ -107,10 +108,21 @@ pub(super) fn state(frames: &mut Reader<'_>, known: u32) -> Read<HubState> {
         return Err(bad("a forum's facts are kept aside twice"));
     }
     read_known(frames, head.known, &head.fingerprint_key, &mut state)?;
+    read_sites(frames, head.site_entries, &mut state)?;
     if !frames.is_at_end() {
         return Err(bad("bytes follow the last frame"));
     }
     Ok(state)
+}
+
+fn read_sites(frames: &mut Reader<'_>, count: u64, state: &mut HubState) -> Read<()> {
+    for _ in 0..count {
+        state.sites.store(Entry::from_wire(frames.message()?).ok_or(bad("an entry of a site"))?);
+    }
+    if state.sites.len() as u64 != count {
+        return Err(bad("an entry of a site is listed twice"));
+    }
+    Ok(())
 }
 
 fn read_uploads(frames: &mut Reader<'_>, count: u64, state: &mut HubState) -> Read<()> {

@@ -81,6 +81,8 @@ pub(super) struct Head {
     /// Left out before there are drafts.
     #[prost(message, optional, tag = "32")]
     pub recent_changes: Option<RecentChangesFrame>,
+    #[prost(uint64, tag = "33")]
+    pub site_entries: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -229,6 +231,8 @@ bounds_frame! {
     "38" fingerprints_max,
     "39" published_files_max,
     "40" drafting,
+    "41" sites_max,
+    "42" sites_bytes_max,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -16,6 +16,7 @@ mod outdated;
 mod peers;
 mod phased;
 mod sessions;
+mod sites;
 mod unconfirmed;
 
 use std::time::Duration;
@@ -178,6 +179,8 @@ pub const SCENARIOS: &[Scenario] = &[
         .in_a(anchors::shape),
     Scenario::new("one-name", "one name, session and message through three hubs at once", drafts::one_name)
         .in_a(drafts::one_forum),
+    Scenario::new("troll", "a ban and a bulk deletion outlast failovers and a move", sites::troll)
+        .in_a(drafts::unvisited),
     Scenario::new("night", "all peers are away, and new visitors write and read", drafts::night)
         .in_a(drafts::one_forum),
     Scenario::new(

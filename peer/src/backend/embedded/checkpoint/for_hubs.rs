@@ -82,6 +82,9 @@ struct Contents {
     forums: Vec<(v1::ImportForum, u32)>,
     /// Those that are in no row.
     accounts: Vec<v1::ImportAccount>,
+    sites: Vec<v1::SiteEntries>,
+    /// Whom these name. Some have written nowhere.
+    site_users: BTreeSet<u32>,
     messages: u64,
     /// The lowest and the highest number of a message.
     numbers: Option<(u32, u32)>,
@@ -96,9 +99,14 @@ struct Contents {
 type LeftOuts = BTreeMap<(Table, &'static str), u64>;
 
 impl Contents {
-    fn of(rows: &Snapshot, forums: Vec<ForumId>, people: People) -> Result<Self, BackendError> {
-        let users = people.accounts.iter().map(|account| account.user_id).collect();
-        let mut contents = Self { accounts: people.accounts, users, ..Self::default() };
+    fn of(rows: &Snapshot, forums: Vec<ForumId>, mut people: People) -> Result<Self, BackendError> {
+        let entries = people.sites.iter_mut().flat_map(|part| &mut part.entries);
+        let site_users: BTreeSet<u32> =
+            entries.flat_map(v1::SiteEntry::users_mut).map(|user| *user).filter(|user| *user != 0).collect();
+        let users =
+            people.accounts.iter().map(|account| account.user_id).chain(site_users.iter().copied()).collect();
+        let mut contents =
+            Self { accounts: people.accounts, sites: people.sites, site_users, users, ..Self::default() };
         for forum in forums {
             if let Some(row) = rows.forum(forum.get())? {
                 contents.add(rows, row, &people.forums)?;
@@ -176,6 +184,7 @@ impl Contents {
             ForHubs { forums: self.forums.len() as u64, messages: self.messages, ..ForHubs::default() };
         let mut accounts = std::mem::take(&mut self.accounts);
         let mut without_row: BTreeSet<u32> = accounts.iter().map(|account| account.user_id).collect();
+        without_row.append(&mut self.site_users);
         rows.each_user(&users, |user| {
             found.users += 1;
             without_row.remove(&user.id);
@@ -216,6 +225,7 @@ impl Contents {
                 out.part(Part::Owner(owner))?;
             }
         }
+        self.sites.into_iter().try_for_each(|sites| out.part(Part::Sites(sites)))?;
         out.end()?;
         let left = |((table, reason), rows): ((Table, &'static str), u64)| {
             let (table, reason) = (Some(table.name()), Cow::Borrowed(reason));

@@ -1,4 +1,4 @@
-//! What only hubs know of people, as a backup of theirs has it: accounts, whose forums are, and what passwords are compared with.
+//! What only hubs know of people, as a backup of theirs has it: accounts, whose forums are, sites, and what passwords are compared with.
 
 use std::{
     collections::BTreeMap,
@@ -18,6 +18,7 @@ use loop_proto::{
 pub struct People {
     pub(super) accounts: Vec<v1::ImportAccount>,
     pub(super) forums: BTreeMap<ForumKey, Access>,
+    pub(super) sites: Vec<v1::SiteEntries>,
 }
 
 /// Who may do what in a forum.
@@ -46,6 +47,7 @@ impl People {
                         forum.owner = owner;
                     }
                 }
+                Part::Sites(sites) => people.sites.push(sites),
                 Part::Head(_)
                 | Part::Rows(_)
                 | Part::Images(_)

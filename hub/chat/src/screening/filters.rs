@@ -1,0 +1,108 @@
+//! What a site looks for in texts and names.
+
+use loop_atomjump::{has_link, look_of_name};
+use loop_proto::v1;
+
+/// What a badge says, in the chat's languages.
+const BADGES: [&str; 19] = [
+    "owner",
+    "moderator",
+    "mod",
+    "admin",
+    "inhaber",
+    "propietario",
+    "moderador",
+    "propriétaire",
+    "modérateur",
+    "proprietário",
+    "dono",
+    "مالك",
+    "المالك",
+    "مشرف",
+    "オーナー",
+    "モデレーター",
+    "所有者",
+    "版主",
+    "管理员",
+];
+
+/// Why the site's settings hold a text, if they do.
+pub fn reason_to_hold(settings: &v1::SiteSettings, name: &str, text: &str) -> Option<&'static str> {
+    if settings.hold_links && [name, text].into_iter().any(has_link) {
+        return Some("link");
+    }
+    if settings.hold_words.is_empty() {
+        return None;
+    }
+    let text = fold(&format!("{name}: {text}"));
+    settings.hold_words.iter().any(|word| has_word(&text, &fold(word))).then_some("word")
+}
+
+/// Whether a name has what front ends without badges would show as one, such as `Ann (owner)` or `Owner`.
+pub fn imitates_badge(name: &str) -> bool {
+    let look = look_of_name(name);
+    let is_bracket = |c: char| "()[]{}<>〈〉《》「」【】〔〕".contains(c);
+    let is_badge = |part: &str| BADGES.iter().any(|badge| part == look_of_name(badge));
+    is_badge(look.trim_matches(|c: char| !c.is_alphanumeric()))
+        || look.split(is_bracket).skip(1).any(|inside| is_badge(inside.trim()))
+}
+
+/// Without case, look-alike letters, invisible characters, and the marks of formatting, which readers do not see either.
+fn fold(text: &str) -> String {
+    look_of_name(&text.replace(['*', '_', '`'], ""))
+}
+
+/// Whole words only, in scripts that put spaces between them.
+fn has_word(text: &str, word: &str) -> bool {
+    let joins = |c: Option<char>| c.is_some_and(|c| c.is_alphanumeric() && c < '\u{0e00}');
+    let is_whole = |(at, _): (usize, &str)| {
+        !(joins(text[..at].chars().next_back()) && joins(word.chars().next())
+            || joins(text[at + word.len()..].chars().next()) && joins(word.chars().next_back()))
+    };
+    !word.is_empty() && text.match_indices(word).any(is_whole)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn listed_words_are_found_whole_and_in_disguise() {
+        let settings = v1::SiteSettings {
+            hold_words: vec!["casino".into(), "free money".into(), "赌场".into()],
+            ..Default::default()
+        };
+        let holds = |text: &str| reason_to_hold(&settings, "Ann", text).is_some();
+        for text in
+            ["CASINO!", "a **cas**ino", "саsinо", "ca\u{200b}sino", "Free\r\n money", "去赌场吧", "cas1n0"]
+        {
+            assert!(holds(text), "{text}");
+        }
+        for text in ["occasinot", "casinos", "free of money"] {
+            assert!(!holds(text), "{text}");
+        }
+        assert_eq!(reason_to_hold(&settings, "Best Casino", "hello"), Some("word"));
+    }
+
+    #[test]
+    fn links_are_what_readers_would_see_as_links() {
+        let settings = v1::SiteSettings { hold_links: true, ..Default::default() };
+        for (text, is_link) in
+            [("see https://a.example/x", true), ("www.example.com", true), ("it is 3.5 times", false)]
+        {
+            assert_eq!(reason_to_hold(&settings, "Ann", text).is_some(), is_link, "{text}");
+        }
+    }
+
+    #[test]
+    fn names_cannot_carry_a_badge() {
+        for name in
+            ["Ann (owner)", "[MOD] Ben", "Ann ( 0wner )", "Ann （ｏｗｎｅｒ）", "Ann (оwner", "Owner ✓"]
+        {
+            assert!(imitates_badge(name), "{name}");
+        }
+        for name in ["Ann (dog owner)", "Dog owner", "Modest Ben", "Ann (Berlin)"] {
+            assert!(!imitates_badge(name), "{name}");
+        }
+    }
+}

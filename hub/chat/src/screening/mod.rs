@@ -1,0 +1,10 @@
+//! Decides whether a write is published, held or refused, before it enters the log. Reads the state, and changes nothing.
+
+mod challenge;
+mod filters;
+pub mod origins;
+mod pressure;
+mod verdict;
+
+pub use pressure::Pressure;
+pub use verdict::{Hold, Screening, Verdict, address_hash, check_revision, scope_of, set_recipient};

@@ -1,0 +1,74 @@
+//! The origins that a site allows: as owners type them, and whether a page has one of them.
+
+use url::Url;
+
+/// Stands for `*` while an address is parsed.
+const WILDCARD: &str = "wildcard-";
+
+/// The origin as browsers write it. Takes any address of a page there, also without its scheme.
+pub fn normalize(typed: &str) -> Option<String> {
+    let typed = typed.trim();
+    let is_local = ["localhost", "127."].iter().any(|host| typed.starts_with(host));
+    let (scheme, rest) = typed.split_once("://").unwrap_or((if is_local { "http" } else { "https" }, typed));
+    let rest = rest.strip_prefix("*.").map_or(rest.to_owned(), |domain| format!("{WILDCARD}.{domain}"));
+    let url = Url::parse(&format!("{scheme}://{rest}"))
+        .ok()
+        .filter(|url| matches!(url.scheme(), "http" | "https"))?;
+    // It goes into a Content-Security-Policy, which knows no other characters.
+    let is_plain = url.host_str()?.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte));
+    let origin = url.origin().ascii_serialization().replacen(&format!("://{WILDCARD}."), "://*.", 1);
+    (is_plain && url.username().is_empty() && origin.len() <= 300).then_some(origin)
+}
+
+/// Whether a page's origin is among the allowed ones. An empty list allows all.
+pub fn allows(allowed: &[String], origin: &str) -> bool {
+    let fits = |pattern: &String| match pattern.split_once('*') {
+        Some((scheme, domain)) => origin.strip_prefix(scheme).is_some_and(|host| host.ends_with(domain)),
+        None => pattern.eq_ignore_ascii_case(origin),
+    };
+    allowed.is_empty() || allowed.iter().any(fits)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn typed_addresses_become_origins() {
+        for (typed, origin) in [
+            (" Example.org ", "https://example.org"),
+            ("https://example.org:443/blog?x#y", "https://example.org"),
+            ("localhost:8000", "http://localhost:8000"),
+            ("*.example.org", "https://*.example.org"),
+            ("http://bücher.example/", "http://xn--bcher-kva.example"),
+        ] {
+            assert_eq!(normalize(typed).as_deref(), Some(origin));
+        }
+        for typed in [
+            "",
+            "*",
+            "ftp://a.example",
+            "a.example;script-src",
+            "a.*.example",
+            "ann@example.org",
+            "file:///x",
+        ] {
+            assert_eq!(normalize(typed), None, "{typed}");
+        }
+    }
+
+    #[test]
+    fn wildcard_covers_subdomains_only() {
+        let allowed = ["https://*.example.org".to_owned()];
+        assert!(allows(&allowed, "https://a.b.example.org"));
+        for origin in [
+            "https://example.org",
+            "https://badexample.org",
+            "http://a.example.org",
+            "https://a.example.org:81",
+            "null",
+        ] {
+            assert!(!allows(&allowed, origin), "{origin}");
+        }
+    }
+}

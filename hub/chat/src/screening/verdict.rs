@@ -1,0 +1,309 @@
+//! The decision on one write, whichever way it has come.
+
+use std::net::IpAddr;
+
+use loop_atomjump::{Revision, chosen_name, clean_name, message_id, says_nothing};
+use loop_hub_gateway::ClientCall;
+use loop_net::callers::network;
+use loop_proto::{
+    ids::{ForumKey, HubTime, MessageId},
+    php_params,
+    sites::{Denial, Scope},
+    v1::{self, Endpoint},
+};
+use loop_raft_store::machine::{
+    HubState,
+    sites::{Key, Kind, SiteRole},
+};
+use ring::hmac;
+
+use super::{challenge, filters, origins, pressure::Pressure};
+
+/// What becomes of a write that is not refused.
+pub enum Verdict {
+    /// It goes into the log; with its sender, if it is a message in a moderated forum.
+    Publish(Option<v1::Sender>),
+    /// It waits for approval.
+    Hold(Hold),
+    /// It is a typing notice that others are not shown.
+    Ignore,
+}
+
+/// The command that holds a message; `None`: it is held already.
+pub type Hold = Option<Box<v1::HoldMessage>>;
+
+/// The scope of a forum, which may not be open yet.
+pub fn scope_of(state: &HubState, key: ForumKey, name: Option<&[u8]>) -> Option<Scope> {
+    let named = || name.and_then(Scope::of_prefix).filter(|site| state.sites().site(*site).is_some());
+    state.sites().of_forum(key).or_else(named).or_else(|| state.scope_of(key))
+}
+
+/// A hash of a client's network that differs between scopes; 0: unknown. Outside sites, the key is the forum's secret name.
+pub fn address_hash(state: &HubState, scope: Scope, name: Option<&[u8]>, from: IpAddr) -> u64 {
+    let secret = state.sites().site(scope).map(|site| &site.secret[..]).or(name);
+    let Some(secret) = secret.filter(|_| !from.is_unspecified()) else { return 0 };
+    let mac = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), network(from).to_string().as_bytes());
+    mac.as_ref().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
+}
+
+/// Makes a request private to one user.
+pub fn set_recipient(request: &mut v1::ClientRequest, user: u32) {
+    remove_fields(request, &[b"whisper_to", b"whisper_site"]);
+    request.form = [&request.form, format!("&whisper_to=%3A{user}").as_bytes()].concat().into();
+}
+
+fn remove_fields(request: &mut v1::ClientRequest, names: &[&[u8]]) {
+    for fields in [&mut request.query, &mut request.form] {
+        *fields = php_params::without(fields, |name, _| names.contains(&name)).into();
+    }
+}
+
+/// Checks an edit or a reaction. An edit cannot wait for approval, so one that would be held is refused.
+pub fn check_revision(
+    state: &HubState,
+    call: &ClientCall,
+    revision: &Revision,
+    now: HubTime,
+) -> Result<(), Denial> {
+    let Some(screening) = Screening::of(state, call, now)? else { return Ok(()) };
+    let session_id = &call.request.session_id;
+    let sender = v1::Sender { to_staff: false, ..screening.sender(call) };
+    state.check_standing(session_id, &sender, now)?;
+    match (revision, screening.settings()) {
+        (Revision::Edit(text), Some(settings)) if screening.is_visitor(session_id) => {
+            filters::reason_to_hold(settings, "", text).map_or(Ok(()), |_| Err(Denial::NeedsApproval))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// A write into a moderated forum, as of one state.
+pub struct Screening<'a> {
+    state: &'a HubState,
+    scope: Scope,
+    site: Option<&'a v1::SiteRecord>,
+    now: HubTime,
+}
+
+impl<'a> Screening<'a> {
+    /// Checks what holds for every kind of write. `None`: nobody moderates the forum.
+    pub fn of(state: &'a HubState, call: &ClientCall, now: HubTime) -> Result<Option<Self>, Denial> {
+        let Some(key) = call.forum else { return Ok(None) };
+        let name = call.opens.as_ref().map(|opening| &opening.name[..]);
+        let scope = scope_of(state, key, name);
+        if state.is_of_other_site(&call.request.session_id, scope) {
+            return Err(Denial::OtherSite);
+        }
+        let Some(scope) = scope else {
+            let opens = name.is_some() && state.forum_by_key(key).is_none();
+            let is_refused = opens && state.sites().policy().is_some_and(|policy| policy.sites_only);
+            return if is_refused { Err(Denial::SitesOnly) } else { Ok(None) };
+        };
+        let screening = Self { state, scope, site: state.sites().site(scope), now };
+        match screening.settings().zip(call.foreign_origin()) {
+            Some((settings, origin)) if !origins::allows(&settings.origins, origin) => Err(Denial::Origin),
+            _ => Ok(Some(screening)),
+        }
+    }
+
+    /// The site, unless it is a forum outside sites.
+    pub fn site(&self) -> Option<Scope> {
+        self.site.map(|_| self.scope)
+    }
+
+    /// Decides. In a site it also fills in the request's recipient and name, which are the hubs' to say.
+    pub fn verdict(&self, call: &mut ClientCall, pressure: &Pressure) -> Result<Verdict, Denial> {
+        if call.request.endpoint() != Endpoint::Shout || self.state.request(call.request_id).is_some() {
+            return Ok(Verdict::Publish(None));
+        }
+        if says_nothing(&call.params) {
+            return Ok(self.withdrawal(call));
+        }
+        if self
+            .state
+            .sites()
+            .get(&Key { scope: self.scope, kind: Kind::Held, id: call.request_id.0 })
+            .is_some()
+        {
+            return Ok(Verdict::Hold(None));
+        }
+        let sender = self.sender(call);
+        self.complete(call, &sender);
+        if call.params.get("typing") == Some(b"on") {
+            let is_shown = self.is_typing_shown(call, &sender, pressure);
+            return Ok(if is_shown { Verdict::Publish(None) } else { Verdict::Ignore });
+        }
+        let Some(reason) = self.reason_to_hold(call, &sender, pressure)? else {
+            return Ok(Verdict::Publish(Some(sender)));
+        };
+        // Moderators would read what is not meant for them.
+        if is_private(call) && !sender.to_staff {
+            return Err(Denial::NeedsApproval);
+        }
+        if !self.state.has_room_to_hold(self.scope, sender.address, 0) {
+            return Err(Denial::InboxFull);
+        }
+        let message = Some(held_message(call, sender, reason));
+        Ok(Verdict::Hold(Some(Box::new(v1::HoldMessage { scope: self.scope.to_bytes(), message }))))
+    }
+
+    /// An empty message takes back a notice of typing. No rule applies to that, so it must do nothing else.
+    fn withdrawal(&self, call: &mut ClientCall) -> Verdict {
+        remove_fields(&mut call.request, &[b"your_name"]);
+        let forum = call.forum.and_then(|key| self.state.forum_by_key(key));
+        match forum.zip(call.named_message) {
+            Some((forum, id)) if self.state.is_typing(&call.request.session_id, forum, id) => {
+                Verdict::Publish(None)
+            }
+            _ => Verdict::Ignore,
+        }
+    }
+
+    fn settings(&self) -> Option<&'a v1::SiteSettings> {
+        self.site?.settings.as_ref()
+    }
+
+    fn is_visitor(&self, session_id: &str) -> bool {
+        self.state.site_role(self.scope, session_id) == SiteRole::Visitor
+    }
+
+    fn is_signed_in(&self, session_id: &str) -> bool {
+        self.state.user_of(session_id).is_some_and(|user| self.state.sites().of_identity(user).is_some())
+    }
+
+    fn sender(&self, call: &ClientCall) -> v1::Sender {
+        let (session_id, text) =
+            (&call.request.session_id, |field| call.params.text(field).unwrap_or_default());
+        let kept = self.state.session(session_id).map_or("", |session| &session.name);
+        let name = match self.is_signed_in(session_id) {
+            true => kept.to_owned(),
+            false => chosen_name(&call.params, kept).unwrap_or_default(),
+        };
+
+        let to = text("whisper_to");
+        let to_all_staff = is_private(call) && text("whisper_site").trim() == to.trim();
+        let user = to
+            .split(',')
+            .next()
+            .and_then(|first| message_id(Some(first.split_once(':')?.1.trim().as_bytes())));
+        let recipient = user.filter(|_| !to_all_staff).map_or(0, MessageId::get);
+        let is_staff = self.site.is_some_and(|site| SiteRole::of(site, recipient) > SiteRole::Visitor);
+        let proof = self.site.zip(call.params.text("proof"));
+        v1::Sender {
+            scope: self.scope.to_bytes(),
+            site_version: self.site.map_or(0, |site| site.version),
+            address: address_hash(self.state, self.scope, call.forum_name(), call.from),
+            name,
+            sessionless: call.is_sessionless(),
+            has_proof: proof.is_some_and(|(site, proof)| {
+                challenge::verify(&site.secret, call.request_id, self.now.seconds(), &proof)
+            }),
+            to_staff: self.site.is_some() && self.is_visitor(session_id) && (to_all_staff || is_staff),
+            recipient,
+            approved: false,
+        }
+    }
+
+    fn complete(&self, call: &mut ClientCall, sender: &v1::Sender) {
+        let Some(site) = self.site else { return };
+        if self.is_signed_in(&call.request.session_id) {
+            remove_fields(&mut call.request, &[b"your_name"]);
+        }
+        // Not to the forum's subscribers, who need not be of the staff. Moderators read it in the inbox.
+        if sender.to_staff && sender.recipient == 0 {
+            set_recipient(&mut call.request, site.owner);
+        }
+    }
+
+    /// A notice shows a name, so it must be one that a message could show.
+    fn is_typing_shown(&self, call: &ClientCall, sender: &v1::Sender, pressure: &Pressure) -> bool {
+        let session_id = &call.request.session_id;
+        let is_newcomer = self.state.is_newcomer(self.scope, session_id, self.now);
+        let is_admitted =
+            self.state.admit(session_id, &v1::Sender { has_proof: true, ..sender.clone() }, self.now).is_ok();
+        is_admitted
+            && matches!(self.rule_to_hold(call, sender), Ok(None))
+            && (!is_newcomer || self.member(session_id).is_some() && pressure.allows_typing(self.scope))
+    }
+
+    fn member(&self, session_id: &str) -> Option<&'a v1::SiteMember> {
+        self.state.sites().member(self.scope, self.state.user_of(session_id).filter(|user| *user != 0)?)
+    }
+
+    fn reason_to_hold(
+        &self,
+        call: &ClientCall,
+        sender: &v1::Sender,
+        pressure: &Pressure,
+    ) -> Result<Option<&'static str>, Denial> {
+        let session_id = &call.request.session_id;
+        let is_over_budget = match self.state.admit(session_id, sender, self.now) {
+            Ok(()) => {
+                !sender.has_proof
+                    && self.state.is_newcomer(self.scope, session_id, self.now)
+                    && pressure.is_high(self.scope)
+            }
+            Err(Denial::Pressure(_)) => true,
+            Err(denial) => return Err(denial),
+        };
+        let by_rule = self.rule_to_hold(call, sender)?;
+        if by_rule.is_some() || !is_over_budget {
+            return Ok(by_rule);
+        }
+        pressure.turn_away(self.scope);
+        match self.site.filter(|_| call.params.non_empty("proof").is_some()) {
+            Some(site) => {
+                Err(Denial::Pressure(challenge::issue(&site.secret, call.request_id, self.now.seconds())))
+            }
+            None => Ok(Some("flood")),
+        }
+    }
+
+    /// What the site's settings say of a visitor's message.
+    fn rule_to_hold(&self, call: &ClientCall, sender: &v1::Sender) -> Result<Option<&'static str>, Denial> {
+        let session_id = &call.request.session_id;
+        let Some(settings) = self.settings().filter(|_| self.is_visitor(session_id)) else { return Ok(None) };
+        if filters::imitates_badge(&sender.name) && !self.is_signed_in(session_id) {
+            return Err(Denial::Name);
+        }
+        // A recipient who is named only by an address could not block the sender.
+        if is_private(call) && !sender.to_staff && sender.recipient == 0 {
+            return Err(Denial::Blocked);
+        }
+        if sender.to_staff {
+            return Ok(None);
+        }
+        if settings.hold_first && !self.member(session_id).is_some_and(|member| member.published) {
+            return Ok(Some("first"));
+        }
+        let text =
+            ["message", "reply_name"].map(|field| call.params.text(field).unwrap_or_default()).join(" ");
+        Ok(filters::reason_to_hold(settings, &sender.name, &text))
+    }
+}
+
+fn is_private(call: &ClientCall) -> bool {
+    call.params.text("whisper_to").is_some_and(|to| !to.trim().is_empty())
+}
+
+fn held_message(call: &ClientCall, sender: v1::Sender, reason: &str) -> v1::HeldMessage {
+    let text = |field| call.params.text(field).unwrap_or_default();
+    v1::HeldMessage {
+        forum: String::from_utf8_lossy(call.forum_name().unwrap_or_default()).into_owned(),
+        session_id: call.request.session_id.clone(),
+        name: sender.name,
+        address: sender.address,
+        sessionless: sender.sessionless,
+        text: text("message"),
+        reason: reason.to_owned(),
+        to_staff: sender.to_staff,
+        recipient: sender.recipient,
+        reply_to: message_id(call.params.get("reply_to")).map_or(0, MessageId::get),
+        reply_name: clean_name(&text("reply_name")),
+        base_url: call.request.base_url.clone(),
+        payment_page: call.request.payment_page,
+        // The log fills these in.
+        at_s: 0,
+        user_id: 0,
+    }
+}

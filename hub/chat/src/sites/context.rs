@@ -1,0 +1,176 @@
+//! One request about a site: who makes it, where, and how its changes are stored and logged.
+
+use loop_hub_consensus::log::ProposeError;
+use loop_hub_gateway::{CallError, SiteCall, SiteError};
+use loop_proto::{
+    ids::{ForumKey, HubTime},
+    sites::Scope,
+    v1::{self, RejectionCode, command::Body},
+};
+use loop_raft_store::machine::{
+    HubState,
+    command::SITE_BATCH_MAX,
+    sites::{Entry, Kind, SiteRole},
+};
+use tokio::time::Instant;
+
+use crate::{
+    calls::{Calls, not_agreed},
+    screening,
+};
+
+/// Items in a page of a list.
+const PAGE: usize = 100;
+
+pub(super) const NO_SITE: SiteError = SiteError::NotFound("there is no such site, or you have no role in it");
+pub(super) const NO_MESSAGE: SiteError = SiteError::NotFound("there is no such message in this forum");
+
+pub(super) type Reply = Result<v1::SiteReply, SiteError>;
+
+/// A request, as of a state that has all that was acknowledged before it.
+pub(super) struct Context<'a> {
+    pub calls: &'a Calls,
+    pub call: &'a SiteCall,
+    /// `None`: it names no site, and no forum that somebody moderates.
+    pub scope: Option<Scope>,
+    pub role: SiteRole,
+    pub now: HubTime,
+    pub deadline: Instant,
+}
+
+impl<'a> Context<'a> {
+    pub fn new(calls: &'a Calls, call: &'a SiteCall, deadline: Instant) -> Self {
+        let v1::SiteRequest { site, forum, .. } = &call.request;
+        let (scope, role) = calls.log.read(|state| {
+            let scope = match site.trim().trim_end_matches('/') {
+                "" => screening::scope_of(state, ForumKey::of_name(forum.as_bytes()), Some(forum.as_bytes())),
+                id => Scope::of_site(id.as_bytes()).filter(|site| state.sites().site(*site).is_some()),
+            };
+            let role = match &call.visitor {
+                Some(visitor) => {
+                    scope.map_or(SiteRole::Visitor, |scope| state.site_role(scope, &visitor.session_id))
+                }
+                None => SiteRole::Operator,
+            };
+            (scope, role)
+        });
+        Self { calls, call, scope, role, now: calls.log.now(), deadline }
+    }
+
+    pub fn read<T>(&self, look: impl FnOnce(&HubState) -> T) -> T {
+        self.calls.log.read(look)
+    }
+
+    pub fn random(&self) -> [u8; 16] {
+        self.calls.log.new_request().0
+    }
+
+    /// Empty for operators.
+    pub fn session_id(&self) -> &'a str {
+        self.call.visitor.as_ref().map_or("", |visitor| &visitor.session_id)
+    }
+
+    /// The caller's user, if they have one.
+    pub fn user(&self) -> Option<u32> {
+        self.read(|state| state.session(self.session_id()).map(|session| session.user_id))
+    }
+
+    /// The key of the forum that the request names.
+    pub fn forum(&self) -> Result<ForumKey, SiteError> {
+        match self.call.request.forum.as_bytes() {
+            [] => Err(SiteError::Invalid("forum must name a forum".to_owned())),
+            name => Ok(ForumKey::of_name(name)),
+        }
+    }
+
+    /// The scope, if the caller has at least this role in it. Visitors do not learn whether a site exists.
+    pub fn require(&self, role: SiteRole) -> Result<Scope, SiteError> {
+        match self.scope {
+            Some(scope) if self.role >= role => Ok(scope),
+            Some(_) if self.role > SiteRole::Visitor && role == SiteRole::Operator => {
+                Err(SiteError::Forbidden("only an operator can do this"))
+            }
+            Some(_) if self.role > SiteRole::Visitor => {
+                Err(SiteError::Forbidden("only the site's owner can do this"))
+            }
+            _ => Err(NO_SITE),
+        }
+    }
+
+    /// The same for what forums outside sites do not have.
+    pub fn require_site(&self, role: SiteRole) -> Result<(Scope, v1::SiteRecord), SiteError> {
+        let scope = self.require(role)?;
+        Ok((scope, self.read(|state| state.sites().site(scope).cloned()).ok_or(NO_SITE)?))
+    }
+
+    /// The entry for a site's log; none outside sites, where nobody could read it.
+    pub fn event(&self, scope: Scope, action: &str, detail: impl Into<String>) -> Option<Entry> {
+        let actor = self.read(|state| {
+            state.sites().site(scope)?;
+            Some(
+                state
+                    .session(self.session_id())
+                    .map_or("operator".to_owned(), |session| session.email.clone()),
+            )
+        })?;
+        // Events sort by their time, and one request may make several.
+        let newest = self.read(|state| {
+            state.sites().of_kind(scope, Kind::Event).next_back()?.key.id.first_chunk().copied()
+        });
+        let at = HubTime(self.now.0.max(newest.map_or(0, |at| u64::from_be_bytes(at) + 1)));
+        Some(Entry::event(scope, at, self.calls.log.new_request(), actor, action, detail.into()))
+    }
+
+    /// Stores and removes entries, and waits until this hub shows it. Many removals take several commands.
+    pub async fn change(
+        &self,
+        scope: Scope,
+        expected_version: u64,
+        store: impl IntoIterator<Item = Entry>,
+        remove: Vec<v1::SiteEntry>,
+    ) -> Result<(), SiteError> {
+        let store = store.into_iter().map(|entry| entry.to_wire()).collect();
+        let mut batches = remove.chunks(SITE_BATCH_MAX).map(<[_]>::to_vec);
+        let first = v1::ChangeSites {
+            scope: scope.to_bytes(),
+            expected_version,
+            store,
+            remove: batches.next().unwrap_or_default(),
+        };
+        let rest: Vec<_> = batches
+            .map(|remove| v1::ChangeSites { scope: scope.to_bytes(), remove, ..Default::default() })
+            .collect();
+        for change in std::iter::once(first).chain(rest) {
+            let within = self.deadline.saturating_duration_since(Instant::now());
+            self.calls
+                .log
+                .propose(Body::ChangeSites(change), within)
+                .await
+                .map_err(|error| not_changed(&error))?;
+        }
+        self.catch_up().await
+    }
+
+    pub async fn catch_up(&self) -> Result<(), SiteError> {
+        Ok(self.calls.log.fresh(self.deadline).await.map_err(CallError::from)?)
+    }
+}
+
+pub(super) fn not_changed(error: &ProposeError) -> SiteError {
+    match error {
+        ProposeError::Rejected(no) if no.code() == RejectionCode::Full => SiteError::Conflict(format!(
+            "the limit of {} such entries is reached, or the server's room for sites is used up: remove some, or ask the operator",
+            no.current
+        )),
+        ProposeError::Rejected(_) => {
+            SiteError::Conflict("the site has changed meanwhile: try again".to_owned())
+        }
+        _ => not_agreed(error, |_| CallError::Overloaded).into(),
+    }
+}
+
+/// One page of a list, and whether more follow.
+pub(super) fn page<T>(items: impl IntoIterator<Item = T>, page: v1::ListPage) -> (Vec<T>, bool) {
+    let mut items = items.into_iter().skip(page.offset as usize);
+    (items.by_ref().take(PAGE).collect(), items.next().is_some())
+}

@@ -1,0 +1,222 @@
+//! A site's inbox: held messages, reports, and private messages to its staff.
+
+use std::{
+    cmp::Reverse,
+    net::{IpAddr, Ipv4Addr},
+    sync::Arc,
+    time::Duration,
+};
+
+use data_encoding::HEXLOWER;
+use futures::{StreamExt, stream};
+use loop_atomjump::{CHECKSUM, author_and_text};
+use loop_hub_gateway::{CallError, ClientCall, Opening, SiteError};
+use loop_proto::{
+    ids::{ForumKey, RequestId},
+    php_params::{Limits, Params},
+    sites::Scope,
+    v1::{self, Endpoint},
+};
+use loop_raft_store::machine::sites::{Entry, Key, Kind, SiteRole, Value};
+use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
+use tokio::time::Instant;
+
+use super::context::{Context, Reply, not_changed, page};
+use crate::{calls::Committed, screening::set_recipient};
+
+const KINDS: [(Kind, &str); 3] = [(Kind::Held, "held"), (Kind::Report, "report"), (Kind::Private, "private")];
+/// Texts that have not come by then are listed as unavailable.
+const TEXTS_WITHIN: Duration = Duration::from_secs(3);
+const TEXTS_AT_ONCE: usize = 8;
+const NO_ITEM: SiteError = SiteError::NotFound("this item is no longer in the inbox");
+
+/// When an item came, if it is for this user. Nobody else sees what is written to one of the staff.
+fn arrival(entry: &Entry, user: Option<u32>) -> Option<u64> {
+    let (at_s, recipient) = match &entry.value {
+        Value::Held(held) => (held.at_s, held.recipient),
+        Value::Report(item) | Value::Private(item) => (item.at_s, item.recipient),
+        _ => return None,
+    };
+    (recipient == 0 || Some(recipient) == user).then_some(at_s)
+}
+
+pub(super) async fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
+    let ((scope, _), user) = (cx.require_site(SiteRole::Moderator)?, cx.user());
+    let sites = cx.read(|state| state.sites().clone());
+    let mut entries = Vec::new();
+    for (kind, name) in KINDS {
+        entries.extend(
+            sites.of_kind(scope, kind).filter_map(|entry| Some((arrival(entry, user)?, name, entry.clone()))),
+        );
+    }
+    entries.sort_by_key(|(at_s, _, entry)| Reverse((*at_s, entry.key.id)));
+    let (entries, more) = page(entries, asked);
+    let until = cx.deadline.min(Instant::now() + TEXTS_WITHIN);
+    let items: Vec<_> =
+        entries.into_iter().map(|(at_s, kind, entry)| item(cx, (at_s, kind, entry), until)).collect();
+    Ok(v1::SiteReply {
+        inbox: stream::iter(items).buffered(TEXTS_AT_ONCE).collect().await,
+        more,
+        ..Default::default()
+    })
+}
+
+async fn item(
+    cx: &Context<'_>,
+    (at_s, kind, entry): (u64, &'static str, Arc<Entry>),
+    until: Instant,
+) -> v1::InboxItem {
+    let id = format!("{kind}-{}", HEXLOWER.encode(&entry.key.id).trim_start_matches('0'));
+    let item = v1::InboxItem { id, kind: kind.to_owned(), at_s, ..Default::default() };
+    let reference = match entry.value.clone() {
+        Value::Held(held) => {
+            let v1::HeldMessage { forum, user_id, name, text, reason, to_staff, .. } = *held;
+            return v1::InboxItem { forum, user_id, author: name, text, reason, private: to_staff, ..item };
+        }
+        Value::Report(reference) | Value::Private(reference) => reference,
+        _ => return item,
+    };
+    let v1::MessageReference { forum_key, message_id, user_id, reason, .. } = *reference;
+    let item = v1::InboxItem { message_id, user_id, reason, state: "deleted".to_owned(), ..item };
+    // A forum that has left the site is no longer its moderators' to read.
+    let forum = ForumKey::from_bytes(&forum_key).and_then(|key| {
+        cx.read(|state| {
+            Some((state.sites().forum(entry.key.scope, key)?.name.clone(), state.forum_by_key(key)?))
+        })
+    });
+    let Some((forum, forum_id)) = forum else { return item };
+    match cx.calls.windows.find_message(forum_id, message_id, until).await {
+        Ok(Some(row)) if row.active && row.author_id.unwrap_or(0) == user_id => {
+            let (author, text) = author_and_text(&row);
+            let private = !row.whisper_to_address.is_empty();
+            v1::InboxItem {
+                forum,
+                author: author.to_owned(),
+                text: text.to_owned(),
+                private,
+                state: String::new(),
+                ..item
+            }
+        }
+        Ok(_) => v1::InboxItem { forum, ..item },
+        Err(_) => v1::InboxItem { forum, state: "unavailable".to_owned(), ..item },
+    }
+}
+
+fn find(cx: &Context<'_>, scope: Scope, id: &str) -> Result<Arc<Entry>, SiteError> {
+    let key = || {
+        let (kind, id) = id.trim().split_once('-')?;
+        Some(Key::new(
+            scope,
+            KINDS.iter().find(|(_, name)| *name == kind)?.0,
+            u128::from_str_radix(id, 16).ok()?,
+        ))
+    };
+    let entry = key().and_then(|key| cx.read(|state| state.sites().get(&key).cloned()));
+    entry.filter(|entry| arrival(entry, cx.user()).is_some()).ok_or(NO_ITEM)
+}
+
+fn label(entry: &Entry) -> String {
+    match &entry.value {
+        Value::Held(held) => {
+            format!("held message of {} (user {}) in {}", held.name, held.user_id, held.forum)
+        }
+        Value::Report(item) => format!("report of message {}", item.message_id),
+        _ => "private message".to_owned(),
+    }
+}
+
+/// The message keeps its request's id, so two moderators who approve it at once publish it once.
+pub(super) async fn approve(cx: &Context<'_>, id: &str) -> Reply {
+    let (scope, site) = cx.require_site(SiteRole::Moderator)?;
+    let entry = find(cx, scope, id)?;
+    let Value::Held(held) = &entry.value else {
+        return Err(SiteError::Invalid("only held messages are approved".to_owned()));
+    };
+    let mut call = replay(held, RequestId(entry.key.id));
+    if cx.read(|state| state.user_of(&held.session_id)) != Some(held.user_id) && held.user_id != 0 {
+        // A login, a restore or old age has ended the session. No browser has a session with the new key.
+        call.request.session_id = HEXLOWER.encode(&entry.key.id);
+        let next_session_id = call.request.session_id.clone();
+        let resume = v1::SignInUser { user_id: held.user_id, next_session_id, ..Default::default() };
+        let within = cx.deadline.saturating_duration_since(Instant::now());
+        cx.calls.log.propose(resume, within).await.map_err(|error| not_changed(&error))?;
+        cx.catch_up().await?;
+    }
+    if held.to_staff {
+        set_recipient(&mut call.request, if held.recipient == 0 { site.owner } else { held.recipient });
+    }
+    let key = ForumKey::of_name(held.forum.as_bytes());
+    if cx.read(|state| crate::screening::scope_of(state, key, Some(held.forum.as_bytes()))) != Some(scope) {
+        return Err(SiteError::Conflict("its forum has left the site".to_owned()));
+    }
+    let v1::HeldMessage { address, name, sessionless, to_staff, recipient, .. } = (**held).clone();
+    let sender = v1::Sender {
+        scope: scope.to_bytes(),
+        address,
+        name,
+        sessionless,
+        to_staff,
+        recipient,
+        approved: true,
+        ..Default::default()
+    };
+    match cx.calls.commit_approved(call, &sender, cx.deadline).await {
+        Ok(Committed::Answered(_, v1::Receipt { sid_json: Some(_), .. })) | Err(CallError::Pending) => {}
+        Ok(_) => return Err(SiteError::Conflict("only the owners write in its forum".to_owned())),
+        Err(error) => return Err(error.into()),
+    }
+    cx.change(scope, 0, cx.event(scope, "approve", label(&entry)), vec![entry.to_wire()]).await?;
+    Ok(v1::SiteReply::default())
+}
+
+/// The call that its author has made.
+fn replay(held: &v1::HeldMessage, request_id: RequestId) -> ClientCall {
+    // The name is decoded twice.
+    let (name, reply_to) =
+        (percent_encode(held.name.as_bytes(), NON_ALPHANUMERIC).to_string(), held.reply_to.to_string());
+    let fields = [
+        ("cs", CHECKSUM),
+        ("passcode", held.forum.as_bytes()),
+        ("your_name", name.as_bytes()),
+        ("message", held.text.as_bytes()),
+        ("reply_to", if held.reply_to == 0 { b"" } else { reply_to.as_bytes() }),
+        ("reply_name", held.reply_name.as_bytes()),
+    ];
+    let form =
+        fields.map(|(name, value)| format!("{name}={}", percent_encode(value, NON_ALPHANUMERIC))).join("&");
+    ClientCall {
+        forum: Some(ForumKey::of_name(held.forum.as_bytes())),
+        request_id,
+        from: IpAddr::V4(Ipv4Addr::UNSPECIFIED),
+        is_foreign: false,
+        params: Params::parse(b"", form.as_bytes(), Limits::default()).unwrap_or_default(),
+        request: v1::ClientRequest {
+            endpoint: Endpoint::Shout.into(),
+            form: form.into(),
+            session_id: held.session_id.clone(),
+            base_url: held.base_url.clone(),
+            payment_page: held.payment_page,
+            ..Default::default()
+        },
+        creates_message: true,
+        named_message: None,
+        opens: Some(Opening { name: held.forum.clone().into(), general: Default::default() }),
+    }
+}
+
+pub(super) async fn dismiss(cx: &Context<'_>, id: &str) -> Reply {
+    let (scope, _) = cx.require_site(SiteRole::Moderator)?;
+    let entry = find(cx, scope, id)?;
+    cx.change(scope, 0, cx.event(scope, "dismiss", label(&entry)), vec![entry.to_wire()]).await?;
+    Ok(v1::SiteReply::default())
+}
+
+pub(super) async fn dismiss_held(cx: &Context<'_>) -> Reply {
+    let ((scope, _), user) = (cx.require_site(SiteRole::Moderator)?, cx.user());
+    let sites = cx.read(|state| state.sites().clone());
+    let held = sites.of_kind(scope, Kind::Held).filter(|entry| arrival(entry, user).is_some());
+    let held: Vec<_> = held.map(|entry| entry.to_wire()).collect();
+    cx.change(scope, 0, cx.event(scope, "dismiss_held", format!("{} messages", held.len())), held).await?;
+    Ok(v1::SiteReply::default())
+}

@@ -1,0 +1,318 @@
+//! What owners and operators decide: sites, their settings, moderators, keys and forums.
+
+use data_encoding::HEXLOWER;
+use loop_atomjump::{escape::attr, normalize};
+use loop_hub_gateway::SiteError;
+use loop_proto::{sites::Scope, v1};
+use loop_raft_store::machine::{
+    HubState,
+    command::SITE_BATCH_MAX,
+    sites::{Entry, Key, Kind, SiteRole, Value},
+};
+
+use super::{
+    context::{Context, NO_SITE, Reply, page},
+    settings,
+};
+
+/// Sites that one account makes for itself.
+const SITES_PER_OWNER_MAX: usize = 20;
+const MODERATORS_MAX: usize = 50;
+const CREATORS: [&str; 3] = ["accounts", "confirmed", "operator"];
+
+fn log_in_first() -> SiteError {
+    SiteError::Unauthenticated("this needs an account: log in first".to_owned())
+}
+
+fn policy(state: &HubState) -> v1::SitePolicy {
+    let upgraded = || v1::SitePolicy { enabled: false, creators: CREATORS[0].to_owned(), sites_only: false };
+    state.sites().policy().cloned().unwrap_or_else(upgraded)
+}
+
+fn user_of_address(cx: &Context<'_>, email: &str) -> Result<u32, SiteError> {
+    let user =
+        normalize::address(email).and_then(|email| cx.read(|state| Some(state.accounts().get(&email)?.user)));
+    user.ok_or(SiteError::NotFound(
+        "there is no account with that address: it is made by logging in once, at /sites",
+    ))
+}
+
+/// The caller's own user, if the operator lets them make a site.
+fn creator(state: &HubState, session_id: &str) -> Result<u32, SiteError> {
+    let account = state
+        .session(session_id)
+        .and_then(|session| state.accounts().get(&session.email))
+        .ok_or_else(log_in_first)?;
+    let policy = policy(state);
+    if !policy.enabled || policy.creators == "operator" {
+        return Err(SiteError::Forbidden("only the operator of this server makes sites: ask them for one"));
+    }
+    if policy.creators == "confirmed" && !account.is_confirmed {
+        return Err(SiteError::Forbidden(
+            "confirm your address first, by the link in the mail that was sent to it",
+        ));
+    }
+    let owned =
+        state.sites().of_staff(account.user).filter(|site| state.owner_of(*site) == Some(account.user));
+    if owned.count() >= SITES_PER_OWNER_MAX {
+        return Err(SiteError::Conflict(format!(
+            "an account makes at most {SITES_PER_OWNER_MAX} sites: ask the operator for more"
+        )));
+    }
+    Ok(account.user)
+}
+
+fn new_key(cx: &Context<'_>) -> String {
+    HEXLOWER.encode(&[cx.random(), cx.random()].concat())
+}
+
+fn new_version(cx: &Context<'_>) -> u64 {
+    u128::from_be_bytes(cx.random()) as u64 | 1
+}
+
+pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
+    let (owner, role) = match cx.role {
+        SiteRole::Operator => (user_of_address(cx, &asked.owner_email)?, SiteRole::Operator),
+        _ if !asked.owner_email.is_empty() => {
+            return Err(SiteError::Forbidden("only an operator makes sites for others"));
+        }
+        _ => (cx.read(|state| creator(state, cx.session_id()))?, SiteRole::Owner),
+    };
+    let settings = settings::normalize(v1::SiteSettings {
+        name: asked.name,
+        origins: asked.origins,
+        ..Default::default()
+    })?;
+    let site = v1::SiteRecord {
+        version: new_version(cx),
+        owner,
+        moderators: Vec::new(),
+        settings: Some(settings),
+        keys: vec![new_key(cx)],
+        secret: [cx.random(), cx.random()].concat().into(),
+    };
+    let scope = Scope::new_site(cx.random());
+    cx.change(scope, 0, [Entry::of(scope, Value::Site(Box::new(site)))], Vec::new()).await?;
+    shown(cx, scope, role)
+}
+
+pub(super) fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
+    cx.read(|state| {
+        let account = state.session(cx.session_id()).filter(|session| !session.email.is_empty());
+        let (scopes, more) = match account {
+            _ if cx.role == SiteRole::Operator => page(state.sites().all(), asked),
+            Some(session) => page(state.sites().of_staff(session.user_id), asked),
+            None => (Vec::new(), false),
+        };
+        let role = |scope| {
+            if cx.role == SiteRole::Operator { cx.role } else { state.site_role(scope, cx.session_id()) }
+        };
+        let listed = |scope| Some(v1::SiteInfo { keys: Vec::new(), ..info(cx, state, scope, role(scope))? });
+        let sites = scopes.into_iter().filter_map(listed).collect();
+        Ok(v1::SiteReply { sites, more, policy: Some(policy(state)), ..Default::default() })
+    })
+}
+
+pub(super) fn show(cx: &Context<'_>) -> Reply {
+    shown(cx, cx.require(SiteRole::Moderator)?, cx.role)
+}
+
+fn shown(cx: &Context<'_>, scope: Scope, role: SiteRole) -> Reply {
+    let site = cx.read(|state| info(cx, state, scope, role)).ok_or(NO_SITE)?;
+    Ok(v1::SiteReply { sites: vec![site], ..Default::default() })
+}
+
+fn info(cx: &Context<'_>, state: &HubState, scope: Scope, role: SiteRole) -> Option<v1::SiteInfo> {
+    let (site, id) = (state.sites().site(scope)?, scope.site_id());
+    let count = |kind| u32::try_from(state.sites().usage(scope, kind).0).unwrap_or(u32::MAX);
+    let (hub, title) = (attr(&cx.call.base_url), attr(&site.settings.as_ref()?.name));
+    Some(v1::SiteInfo {
+        embed: format!(
+            r#"<script src="{hub}/embed.js" data-forum="{id}/chat" data-title="{title}" async></script>"#
+        ),
+        id,
+        role: role.name().to_owned(),
+        settings: site.settings.clone(),
+        staff: staff(state, scope, role),
+        keys: if role >= SiteRole::Owner { site.keys.clone() } else { Vec::new() },
+        forums: count(Kind::Forum),
+        inbox: count(Kind::Held) + count(Kind::Report) + count(Kind::Private),
+    })
+}
+
+/// A scope's owner and moderators, as somebody with this role sees them.
+pub(super) fn staff(state: &HubState, scope: Scope, role: SiteRole) -> Vec<v1::StaffMember> {
+    let moderators = state.sites().site(scope).into_iter().flat_map(|site| site.moderators.iter().copied());
+    let accounts =
+        state.owner_of(scope).into_iter().chain(moderators).filter_map(|user| state.accounts().of_user(user));
+    let member = |account: &loop_raft_store::machine::Account| v1::StaffMember {
+        user_id: account.user,
+        role: state.user_role(scope, account.user).name().to_owned(),
+        name: if role > SiteRole::Visitor { account.name.clone() } else { String::new() },
+        email: if role >= SiteRole::Owner { account.email.clone() } else { String::new() },
+    };
+    accounts.map(member).collect()
+}
+
+/// Changes a site's record, unless somebody else has meanwhile. `edit` returns the detail for the log.
+async fn update(
+    cx: &Context<'_>,
+    (role, action): (SiteRole, &str),
+    edit: impl FnOnce(&mut v1::SiteRecord) -> Result<String, SiteError>,
+) -> Reply {
+    let (scope, before) = cx.require_site(role)?;
+    let mut site = before.clone();
+    let detail = edit(&mut site)?;
+    if site != before {
+        site.version = new_version(cx);
+        let store = [Entry::of(scope, Value::Site(Box::new(site)))]
+            .into_iter()
+            .chain(cx.event(scope, action, detail));
+        cx.change(scope, before.version, store, Vec::new()).await?;
+    }
+    shown(cx, scope, cx.role)
+}
+
+pub(super) async fn configure(cx: &Context<'_>, typed: v1::SiteSettings) -> Reply {
+    let edit = |site: &mut v1::SiteRecord| {
+        let new = settings::normalize(typed)?;
+        Ok(settings::changes(&site.settings.replace(new.clone()).unwrap_or_default(), &new))
+    };
+    update(cx, (SiteRole::Owner, "configure"), edit).await
+}
+
+pub(super) async fn add_moderator(cx: &Context<'_>, email: &str) -> Reply {
+    let edit = |site: &mut v1::SiteRecord| {
+        let user = user_of_address(cx, email)?;
+        if SiteRole::of(site, user) == SiteRole::Visitor {
+            site.moderators.push(user);
+        }
+        if site.moderators.len() > MODERATORS_MAX {
+            return Err(SiteError::Conflict(format!("a site has at most {MODERATORS_MAX} moderators")));
+        }
+        Ok(email.trim().to_owned())
+    };
+    update(cx, (SiteRole::Owner, "add_moderator"), edit).await
+}
+
+pub(super) async fn remove_moderator(cx: &Context<'_>, user: u32) -> Reply {
+    let edit = |site: &mut v1::SiteRecord| {
+        site.moderators.retain(|other| *other != user);
+        Ok(cx.read(|state| {
+            state.accounts().of_user(user).map_or(format!("user {user}"), |account| account.email.clone())
+        }))
+    };
+    update(cx, (SiteRole::Owner, "remove_moderator"), edit).await
+}
+
+pub(super) async fn transfer(cx: &Context<'_>, email: &str) -> Reply {
+    let edit = |site: &mut v1::SiteRecord| {
+        let owner = user_of_address(cx, email)?;
+        site.owner = owner;
+        site.moderators.retain(|user| *user != owner);
+        Ok(email.trim().to_owned())
+    };
+    update(cx, (SiteRole::Operator, "transfer"), edit).await
+}
+
+pub(super) async fn rotate_key(cx: &Context<'_>) -> Reply {
+    let edit = |site: &mut v1::SiteRecord| {
+        // Dropping the older one could lock out a server that still signs with it.
+        if site.keys.len() > 1 {
+            return Err(SiteError::Conflict("the site has two keys: retire the older one first".to_owned()));
+        }
+        site.keys.insert(0, new_key(cx));
+        Ok(String::new())
+    };
+    update(cx, (SiteRole::Owner, "rotate_key"), edit).await
+}
+
+pub(super) async fn retire_key(cx: &Context<'_>) -> Reply {
+    let edit = |site: &mut v1::SiteRecord| {
+        site.keys.truncate(1);
+        Ok(String::new())
+    };
+    update(cx, (SiteRole::Owner, "retire_key"), edit).await
+}
+
+pub(super) async fn add_forum(cx: &Context<'_>) -> Reply {
+    let ((scope, site), key, name) = (cx.require_site(SiteRole::Owner)?, cx.forum()?, &cx.call.request.forum);
+    let own = Scope::of_forum(key);
+    let (home, is_callers, entries) = cx.read(|state| {
+        let is_callers = state.forum_by_key(key).is_some()
+            && (cx.role == SiteRole::Operator || state.owner_of(own) == Some(site.owner));
+        let home = crate::screening::scope_of(state, key, Some(name.as_bytes())).filter(|home| *home != own);
+        (home, is_callers, state.sites().of_scope(own).cloned().collect::<Vec<_>>())
+    });
+    if home == Some(scope) {
+        return shown(cx, scope, cx.role);
+    }
+    if home.is_some() || !is_callers || name.len() > 1024 {
+        return Err(SiteError::NotFound("you own no forum of that name outside sites"));
+    }
+    // Hashes of addresses were made with another key, so bans go on for their users only.
+    let moved = entries.iter().filter_map(|entry| match &entry.value {
+        Value::Ban(ban) => Some(
+            Entry::of(scope, Value::Ban(v1::SiteBan { address: 0, ..ban.clone() })).until(entry.expires_at_s),
+        ),
+        _ => None,
+    });
+    let moved: Vec<Entry> =
+        moved.filter(|ban| cx.read(|state| state.sites().get(&ban.key).is_none())).collect();
+    for bans in moved.chunks(SITE_BATCH_MAX) {
+        cx.change(scope, 0, bans.to_vec(), Vec::new()).await?;
+    }
+    let forum = Entry::new(
+        scope,
+        key.0,
+        Value::Forum(Box::new(v1::SiteForum { name: name.clone(), pinned_message_id: 0 })),
+    );
+    cx.change(scope, 0, [forum].into_iter().chain(cx.event(scope, "add_forum", name)), Vec::new()).await?;
+    let left = entries.iter().filter(|entry| entry.key.kind != Kind::Purge).map(|entry| entry.to_wire());
+    cx.change(own, 0, [], left.collect()).await?;
+    shown(cx, scope, cx.role)
+}
+
+pub(super) async fn remove_forum(cx: &Context<'_>) -> Reply {
+    let ((scope, _), key, name) = (cx.require_site(SiteRole::Owner)?, cx.forum()?, &cx.call.request.forum);
+    if Scope::of_prefix(name.as_bytes()) == Some(scope) {
+        return Err(SiteError::Conflict(
+            "a forum whose name begins with the site's id is always the site's".to_owned(),
+        ));
+    }
+    let entry = cx.read(|state| {
+        state.sites().get(&Key { scope, kind: Kind::Forum, id: key.0 }).map(|entry| entry.to_wire())
+    });
+    let entry = entry.ok_or(SiteError::NotFound("the site has no forum of that name"))?;
+    cx.change(scope, 0, cx.event(scope, "remove_forum", name), vec![entry]).await?;
+    shown(cx, scope, cx.role)
+}
+
+/// The site's own record goes last, so that a removal that breaks off can be asked for again.
+pub(super) async fn remove_site(cx: &Context<'_>) -> Reply {
+    let (scope, _) = cx.require_site(SiteRole::Owner)?;
+    let sites = cx.read(|state| state.sites().clone());
+    cx.change(scope, 0, [], sites.of_scope(scope).rev().map(|entry| entry.to_wire()).collect()).await?;
+    Ok(v1::SiteReply::default())
+}
+
+pub(super) fn list_log(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
+    let (scope, _) = cx.require_site(SiteRole::Owner)?;
+    let event = |entry: &std::sync::Arc<Entry>| {
+        if let Value::Event(event) = &entry.value { Some((**event).clone()) } else { None }
+    };
+    let (log, more) =
+        cx.read(|state| page(state.sites().of_kind(scope, Kind::Event).rev().filter_map(event), asked));
+    Ok(v1::SiteReply { log, more, ..Default::default() })
+}
+
+pub(super) async fn set_policy(cx: &Context<'_>, policy: v1::SitePolicy) -> Reply {
+    if cx.role != SiteRole::Operator {
+        return Err(SiteError::Forbidden("only an operator can do this"));
+    }
+    if !CREATORS.contains(&policy.creators.as_str()) {
+        return Err(SiteError::Invalid(format!("creators is one of {}", CREATORS.join(", "))));
+    }
+    cx.change(Scope::GROUP, 0, [Entry::of(Scope::GROUP, Value::Policy(policy.clone()))], Vec::new()).await?;
+    Ok(v1::SiteReply { policy: Some(policy), ..Default::default() })
+}

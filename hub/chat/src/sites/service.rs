@@ -1,0 +1,92 @@
+//! Passes each request to the file that serves it.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use loop_hub_consensus::raft::HubRaftNode;
+use loop_hub_gateway::{CallError, SiteCall, SiteError};
+use loop_proto::{
+    ids::ForumKey,
+    v1::{self, site_request::Action},
+};
+use loop_raft_store::machine::{HubState, level};
+use tokio::time::Instant;
+
+use super::{
+    context::{Context, Reply},
+    inbox, moderation, ownership, purge, visitors,
+};
+use crate::{calls::Calls, screening};
+
+/// Serves owners, moderators, visitors and operators.
+#[derive(Clone)]
+pub struct Sites(pub Arc<Calls>);
+
+impl Sites {
+    /// Serves a request, at the latest at `deadline`.
+    pub fn serve(
+        &self,
+        call: SiteCall,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
+        Box::pin(async move {
+            let action = call
+                .request
+                .action
+                .clone()
+                .ok_or_else(|| SiteError::Invalid("action is missing".to_owned()))?;
+            self.0.log.fresh(deadline).await.map_err(CallError::from)?;
+            if self.0.log.read(HubState::level) < level::SITES && !matches!(action, Action::Status(_)) {
+                return Err(CallError::Upgrading.into());
+            }
+            dispatch(&Context::new(&self.0, &call, deadline), action).await
+        })
+    }
+
+    /// The origins whose pages may frame a forum's chat; empty: all.
+    pub fn origins(&self, name: &[u8]) -> Vec<String> {
+        let origins = |state: &HubState| {
+            let scope = screening::scope_of(state, ForumKey::of_name(name), Some(name))?;
+            Some(state.sites().site(scope)?.settings.as_ref()?.origins.clone())
+        };
+        self.0.log.read(origins).unwrap_or_default()
+    }
+
+    /// Finishes, while this hub leads, the deletions that other hubs have begun.
+    pub fn resume_purges(self, raft: HubRaftNode) -> BoxFuture<'static, ()> {
+        Box::pin(async move { purge::resume(&self.0, &raft).await })
+    }
+}
+
+async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
+    match action {
+        Action::Status(_) => visitors::status(cx),
+        Action::SignIn(asked) => visitors::sign_in(cx, &asked.token).await,
+        Action::Report(asked) => visitors::report(cx, asked).await,
+        Action::Block(asked) => visitors::block(cx, asked).await,
+        Action::Create(asked) => ownership::create(cx, asked).await,
+        Action::ListSites(page) => ownership::list(cx, page),
+        Action::Ban(asked) => moderation::ban(cx, asked).await,
+        Action::Unban(asked) => moderation::unban(cx, asked.user_id).await,
+        Action::DeleteMessages(asked) => moderation::delete_messages(cx, asked.user_id).await,
+        Action::ListBans(page) => moderation::list_bans(cx, page),
+        Action::Pin(asked) => moderation::pin(cx, asked.message_id).await,
+        Action::Show(_) => ownership::show(cx),
+        Action::ListForums(page) => moderation::list_forums(cx, page).await,
+        Action::ListInbox(page) => inbox::list(cx, page).await,
+        Action::Approve(item) => inbox::approve(cx, &item.id).await,
+        Action::Dismiss(item) => inbox::dismiss(cx, &item.id).await,
+        Action::DismissHeld(_) => inbox::dismiss_held(cx).await,
+        Action::Configure(settings) => ownership::configure(cx, settings).await,
+        Action::AddModerator(account) => ownership::add_moderator(cx, &account.email).await,
+        Action::RemoveModerator(asked) => ownership::remove_moderator(cx, asked.user_id).await,
+        Action::AddForum(_) => ownership::add_forum(cx).await,
+        Action::RemoveForum(_) => ownership::remove_forum(cx).await,
+        Action::RotateKey(_) => ownership::rotate_key(cx).await,
+        Action::RetireKey(_) => ownership::retire_key(cx).await,
+        Action::ListLog(page) => ownership::list_log(cx, page),
+        Action::RemoveSite(_) => ownership::remove_site(cx).await,
+        Action::Transfer(account) => ownership::transfer(cx, &account.email).await,
+        Action::SetPolicy(policy) => ownership::set_policy(cx, policy).await,
+    }
+}

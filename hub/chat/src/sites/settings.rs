@@ -1,0 +1,69 @@
+//! Checks a site's settings as owners type them, and says what has changed.
+
+use loop_hub_gateway::SiteError;
+use loop_proto::v1;
+
+use crate::screening::origins;
+
+const NAME_CHARS_MAX: usize = 100;
+const ORIGINS_MAX: usize = 50;
+const WORDS_MAX: usize = 500;
+const WORD_CHARS_MAX: usize = 50;
+const SLOW_MODE_S_MAX: u32 = 86_400;
+
+/// The settings as they are stored. Empty lines and repetitions go; anything else that does not fit is an error.
+pub(super) fn normalize(typed: v1::SiteSettings) -> Result<v1::SiteSettings, SiteError> {
+    let invalid = |why: String| Err(SiteError::Invalid(why));
+    let name = typed.name.trim().to_owned();
+    if !(1..=NAME_CHARS_MAX).contains(&name.chars().count()) || name.contains(char::is_control) {
+        return invalid(format!("a site's name has 1 to {NAME_CHARS_MAX} characters, on one line"));
+    }
+    let mut allowed = Vec::new();
+    for origin in distinct(&typed.origins) {
+        match origins::normalize(&origin) {
+            Some(origin) => allowed.push(origin),
+            None => {
+                return invalid(format!(
+                    "{origin:?} is no origin: write it as https://example.org, or https://*.example.org"
+                ));
+            }
+        }
+    }
+    let (origins, hold_words) = (distinct(&allowed), distinct(&typed.hold_words));
+    if origins.len() > ORIGINS_MAX {
+        return invalid(format!("a site has at most {ORIGINS_MAX} origins"));
+    }
+    if hold_words.len() > WORDS_MAX || hold_words.iter().any(|word| word.chars().count() > WORD_CHARS_MAX) {
+        return invalid(format!(
+            "a site lists at most {WORDS_MAX} words, of at most {WORD_CHARS_MAX} characters"
+        ));
+    }
+    if typed.slow_mode_s > SLOW_MODE_S_MAX {
+        return invalid(format!("slow mode is at most {SLOW_MODE_S_MAX} seconds"));
+    }
+    Ok(v1::SiteSettings { name, origins, hold_words, ..typed })
+}
+
+fn distinct(lines: &[String]) -> Vec<String> {
+    let mut seen = std::collections::BTreeSet::new();
+    lines
+        .iter()
+        .map(|line| line.trim())
+        .filter(|line| !line.is_empty() && seen.insert(*line))
+        .map(str::to_owned)
+        .collect()
+}
+
+/// For the log: each changed setting with its value before and after, so that the owner can undo it. Long lists are only counted.
+pub(super) fn changes(before: &v1::SiteSettings, after: &v1::SiteSettings) -> String {
+    let [before, after] = [before, after].map(|settings| serde_json::to_value(settings).unwrap_or_default());
+    let shown = |value: &serde_json::Value| match value.as_array() {
+        Some(list) if value.to_string().len() > 200 => format!("{} entries", list.len()),
+        _ => value.to_string(),
+    };
+    let changed = after.as_object().into_iter().flatten().filter(|(name, value)| before[name] != **value);
+    changed
+        .map(|(name, value)| format!("{name}: {} → {}", shown(&before[name]), shown(value)))
+        .collect::<Vec<_>>()
+        .join("; ")
+}

@@ -1,0 +1,176 @@
+//! Verifies the tokens of single sign-on: JWTs that a site's server has signed with one of the site's keys.
+
+use jsonwebtoken::{
+    Algorithm, DecodingKey, Validation,
+    crypto::{CryptoProvider, JwtVerifier, KeyUtils},
+    errors::ErrorKind,
+    signature::{Error as BadSignature, Verifier},
+};
+use loop_atomjump::{NAME_CHARS_MAX, clean_name};
+use ring::hmac;
+use serde::Deserialize;
+use serde_json::Value;
+use sha2::{Digest, Sha256};
+
+/// The clocks of a site's server and of the hubs may differ by this much.
+const LEEWAY_S: f64 = 30.0;
+/// A token is in a page's source, so it must not be worth much for long.
+const LIFETIME_S_MAX: f64 = 86_400.0;
+
+/// Who a token says the visitor is.
+pub(super) struct Identity {
+    /// A hash of `sub`, which may be an e-mail address.
+    pub subject: [u8; 16],
+    pub name: String,
+}
+
+#[derive(Deserialize)]
+struct Claims {
+    #[serde(default)]
+    sub: Value,
+    name: Option<String>,
+    exp: Option<f64>,
+    nbf: Option<f64>,
+}
+
+/// The error tells a site's developer what is wrong, and nothing of the token.
+pub(super) fn verify(token: &str, keys: &[String], site: &str, now_s: u64) -> Result<Identity, &'static str> {
+    let Claims { sub, name, exp, nbf } = decode(token, keys, site)?;
+    let (now_s, exp) = (now_s as f64, exp.ok_or("exp is missing")?);
+    if exp + LEEWAY_S < now_s {
+        return Err("it has expired");
+    }
+    if exp > now_s + LIFETIME_S_MAX + LEEWAY_S {
+        return Err("exp is more than 24 hours ahead; it counts seconds");
+    }
+    if nbf.is_some_and(|nbf| nbf > now_s + LEEWAY_S) {
+        return Err("nbf is in the future");
+    }
+    let sub = match sub {
+        Value::String(sub) if !sub.is_empty() => sub,
+        // Databases number their users, and PHP keeps the type.
+        Value::Number(sub) => sub.to_string(),
+        _ => return Err("sub must name the user"),
+    };
+    let name = name.filter(|name| name.chars().count() <= NAME_CHARS_MAX).map(|name| clean_name(&name));
+    let name = name.filter(|name| !name.trim().is_empty()).ok_or("name must have 1 to 100 characters")?;
+    let hash = Sha256::new().chain_update(site).chain_update(sub).finalize();
+    Ok(Identity { subject: *hash.first_chunk().expect("SHA-256 has 32 bytes"), name })
+}
+
+fn decode(token: &str, keys: &[String], site: &str) -> Result<Claims, &'static str> {
+    // Only the first call installs it.
+    let _ = RING.install_default();
+    let mut validation = Validation::new(Algorithm::HS256);
+    validation.set_audience(&[site]);
+    // The library would use this machine's clock, and not the log's.
+    validation.validate_exp = false;
+    validation.required_spec_claims.clear();
+    for key in keys {
+        let decoded = DecodingKey::from_secret(key.as_bytes())
+            .and_then(|key| jsonwebtoken::decode(token, &key, &validation));
+        match decoded.map_err(jsonwebtoken::errors::Error::into_kind) {
+            Ok(data) => return Ok(data.claims),
+            Err(ErrorKind::InvalidSignature) => {}
+            Err(ErrorKind::InvalidAudience) => return Err("aud names another site"),
+            Err(_) => return Err("it is no JWT with the algorithm HS256"),
+        }
+    }
+    Err("its signature is of none of this site's keys")
+}
+
+static RING: CryptoProvider = CryptoProvider {
+    signer_factory: |_, _| Err(ErrorKind::InvalidAlgorithm.into()),
+    verifier_factory: |algorithm, key| match algorithm {
+        Algorithm::HS256 => Ok(Box::new(Hs256(hmac::Key::new(hmac::HMAC_SHA256, key.try_get_as_bytes()?)))),
+        _ => Err(ErrorKind::InvalidAlgorithm.into()),
+    },
+    key_utils: KeyUtils::new_unimplemented(),
+};
+
+struct Hs256(hmac::Key);
+
+impl Verifier<Vec<u8>> for Hs256 {
+    fn verify(&self, message: &[u8], signature: &Vec<u8>) -> Result<(), BadSignature> {
+        hmac::verify(&self.0, message, signature).map_err(|_| BadSignature::new())
+    }
+}
+
+impl JwtVerifier for Hs256 {
+    fn algorithm(&self) -> Algorithm {
+        Algorithm::HS256
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use data_encoding::BASE64URL_NOPAD;
+    use serde_json::json;
+
+    use super::*;
+
+    const KEY: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
+    const NOW_S: u64 = 1_800_000_000;
+
+    fn sign(algorithm: &str, key: &str, claims: &Value) -> String {
+        let parts = [&json!({"alg": algorithm, "typ": "JWT"}), claims]
+            .map(|part| BASE64URL_NOPAD.encode(part.to_string().as_bytes()));
+        let kind = if algorithm == "HS512" { hmac::HMAC_SHA512 } else { hmac::HMAC_SHA256 };
+        let mac = hmac::sign(&hmac::Key::new(kind, key.as_bytes()), parts.join(".").as_bytes());
+        format!(
+            "{}.{}",
+            parts.join("."),
+            if algorithm == "none" { String::new() } else { BASE64URL_NOPAD.encode(mac.as_ref()) }
+        )
+    }
+
+    fn claims(name: &str, value: Value) -> Value {
+        let mut claims = json!({"sub": "7", "name": "Ann", "aud": "site", "exp": NOW_S + 600});
+        claims[name] = value;
+        claims
+    }
+
+    fn check(token: &str) -> Result<[u8; 16], &'static str> {
+        verify(token, &[KEY.replace('0', "f"), KEY.to_owned()], "site", NOW_S)
+            .map(|identity| identity.subject)
+    }
+
+    #[test]
+    fn subject_is_the_same_as_a_number_and_with_the_older_key() {
+        let [text, number, other] = [json!("7"), json!(7), json!("8")]
+            .map(|sub| check(&sign("HS256", KEY, &claims("sub", sub))).unwrap());
+        assert!(text == number && text != other);
+    }
+
+    #[test]
+    fn wrong_claims_are_refused_by_their_names() {
+        for (name, value, why) in [
+            ("exp", json!(NOW_S - 31), "expired"),
+            ("exp", json!(NOW_S * 1000), "seconds"),
+            ("exp", Value::Null, "exp is missing"),
+            ("nbf", json!(NOW_S + 31), "nbf"),
+            ("aud", json!("other"), "another site"),
+            ("sub", json!(""), "sub"),
+            ("name", json!("x".repeat(101)), "name"),
+        ] {
+            let refusal = check(&sign("HS256", KEY, &claims(name, value))).unwrap_err();
+            assert!(refusal.contains(why), "{name}: {refusal}");
+        }
+    }
+
+    #[test]
+    fn only_hs256_with_a_key_of_the_site_is_a_signature() {
+        let claims = claims("iss", json!("anybody"));
+        for (algorithm, key) in [
+            ("none", KEY),
+            ("RS256", KEY),
+            ("ES256", KEY),
+            ("HS512", KEY),
+            ("HS256", ""),
+            ("HS256", &KEY[1..]),
+        ] {
+            assert!(check(&sign(algorithm, key, &claims)).is_err(), "{algorithm} {key}");
+        }
+        assert!(check("").is_err() && check("a.b.c").is_err());
+    }
+}

@@ -1,0 +1,179 @@
+//! What any visitor asks of a site: their status, single sign-on, reports and blocks.
+
+use loop_atomjump::{Role, Viewer, fake_ip};
+use loop_hub_gateway::{CallError, SiteError};
+use loop_proto::{
+    ids::ForumKey,
+    sites::{Denial, Scope},
+    v1,
+};
+use loop_raft_store::machine::{
+    HubState,
+    sites::{Entry, Key, Kind, SiteRole, Value},
+};
+use tokio::time::Instant;
+
+use super::{
+    context::{Context, NO_MESSAGE, Reply, not_changed},
+    ownership::staff,
+    token,
+};
+use crate::screening::address_hash;
+
+const REASON_CHARS_MAX: usize = 200;
+const BLOCKS_MAX: usize = 200;
+
+fn address(cx: &Context<'_>, state: &HubState, scope: Scope) -> u64 {
+    let name = cx.call.request.forum.as_bytes();
+    cx.call.visitor.as_ref().map_or(0, |visitor| address_hash(state, scope, Some(name), visitor.from))
+}
+
+/// `to_staff`: it is something that a muted person may do.
+fn standing(cx: &Context<'_>, state: &HubState, scope: Scope, to_staff: bool) -> Result<(), Denial> {
+    if state.is_of_other_site(cx.session_id(), Some(scope)) {
+        return Err(Denial::OtherSite);
+    }
+    let sender = v1::Sender {
+        scope: scope.to_bytes(),
+        address: address(cx, state, scope),
+        to_staff,
+        ..Default::default()
+    };
+    state.check_standing(cx.session_id(), &sender, cx.now)
+}
+
+fn blocks(state: &HubState, scope: Scope, user: u32) -> impl Iterator<Item = u32> {
+    let entries = state.sites().between(Key::of_block(scope, user, 0), Key::of_block(scope, user, u32::MAX));
+    entries
+        .filter_map(|entry| if let Value::Block(block) = &entry.value { Some(block.blocked) } else { None })
+}
+
+fn is_shut_out(cx: &Context<'_>, state: &HubState, key: ForumKey) -> bool {
+    state.visitor(cx.session_id(), state.forum_by_key(key)).role == Role::ShutOut
+}
+
+pub(super) fn status(cx: &Context<'_>) -> Reply {
+    let key = cx.forum()?;
+    let mut status = v1::ForumStatus { role: cx.role.name().to_owned(), ..Default::default() };
+    cx.read(|state| {
+        let Some(scope) = cx.scope else { return };
+        let (sites, user) = (state.sites(), state.session(cx.session_id()).map(|session| session.user_id));
+        if let Err(denial) = standing(cx, state, scope, false) {
+            denial.reason().clone_into(&mut status.refusal);
+            status.until_s = denial.retry_after_s().map_or(0, |seconds| cx.now.seconds() + seconds);
+        }
+        if let Some(settings) = sites.site(scope).and_then(|site| site.settings.as_ref()) {
+            (status.site, status.slow_mode_s) = (scope.site_id(), settings.slow_mode_s);
+        }
+        if !is_shut_out(cx, state, key) {
+            status.staff = staff(state, scope, SiteRole::Visitor);
+            status.pinned_message_id = sites.forum(scope, key).map_or(0, |forum| forum.pinned_message_id);
+        }
+        let Some(user) = user else { return };
+        status.blocked = blocks(state, scope, user).collect();
+        status.signed_in = sites.of_identity(user) == Some(scope);
+        let is_own = |entry: &&std::sync::Arc<Entry>| matches!(&entry.value, Value::Held(held) if held.user_id == user && held.forum == cx.call.request.forum);
+        status.held = sites.at_address(scope, Kind::Held, address(cx, state, scope)).filter(is_own).count() as u32;
+    });
+    Ok(v1::SiteReply { status: Some(status), ..Default::default() })
+}
+
+pub(super) async fn sign_in(cx: &Context<'_>, token: &str) -> Reply {
+    let (scope, site) = cx.require_site(SiteRole::Visitor)?;
+    let visitor = cx.call.visitor.as_ref().ok_or(SiteError::Forbidden("operators do not sign in"))?;
+    let identity = token::verify(token.trim(), &site.keys, &scope.site_id(), cx.now.seconds());
+    let token::Identity { subject, name } =
+        identity.map_err(|why| SiteError::Unauthenticated(format!("the token is refused: {why}")))?;
+    let is_signed_in = |state: &HubState| {
+        let entry = state.sites().get(&Key { scope, kind: Kind::Identity, id: subject });
+        let session = state.session(&visitor.session_id)?;
+        matches!(&entry?.value, Value::Identity(identity) if identity.user_id == session.user_id)
+            .then(|| session.name == name)
+    };
+    // Each load of a page signs in, and most change nothing.
+    let (before, session_id) = (cx.read(is_signed_in), visitor.session_id.clone());
+    if before != Some(true) {
+        let (scope, subject, next_session_id) =
+            (scope.to_bytes(), subject.to_vec().into(), visitor.next_session_id.clone());
+        let sign_in = v1::SignInUser {
+            scope,
+            subject,
+            name,
+            session_id: session_id.clone(),
+            next_session_id,
+            user_id: 0,
+        };
+        let within = cx.deadline.saturating_duration_since(Instant::now());
+        cx.calls.log.propose(sign_in, within).await.map_err(|error| not_changed(&error))?;
+        cx.catch_up().await?;
+    }
+    let is_new = cx.read(|state| state.session(&visitor.next_session_id).is_some());
+    Ok(v1::SiteReply {
+        session: if is_new { visitor.next_session_id.clone() } else { session_id },
+        ..Default::default()
+    })
+}
+
+pub(super) async fn report(cx: &Context<'_>, asked: v1::ReportMessage) -> Reply {
+    let ((scope, _), key) = (cx.require_site(SiteRole::Visitor)?, cx.forum()?);
+    if asked.reason.chars().count() > REASON_CHARS_MAX {
+        return Err(SiteError::Invalid(format!("a reason has at most {REASON_CHARS_MAX} characters")));
+    }
+    let (standing, forum) = cx.read(|state| {
+        let is_readable = state.sites().forum(scope, key).is_some() && !is_shut_out(cx, state, key);
+        (standing(cx, state, scope, true), state.forum_by_key(key).filter(|_| is_readable))
+    });
+    if let Err(denial @ (Denial::Banned(_) | Denial::OtherSite)) = standing {
+        return Err(CallError::from(denial).into());
+    }
+    // Moderators read what is reported, so it must be a message that the caller can read.
+    let row = cx.calls.windows.find_message(forum.ok_or(NO_MESSAGE)?, asked.message_id, cx.deadline).await?;
+    let viewer = Viewer { user: cx.user(), ip: &fake_ip(cx.session_id().as_bytes()), group: None };
+    let row = row
+        .filter(|row| row.active && row.status() == v1::MessageStatus::Final && viewer.sees(row))
+        .ok_or(NO_MESSAGE)?;
+    let report = v1::MessageReference {
+        forum_key: key.0.to_vec().into(),
+        message_id: row.id,
+        user_id: row.author_id.unwrap_or(0),
+        at_s: cx.now.seconds(),
+        recipient: 0,
+        reason: asked.reason,
+    };
+    let entry = Entry::of(scope, Value::Report(Box::new(report)));
+    // The first report stays, so that its reason cannot be overwritten.
+    if cx.read(|state| state.sites().get(&entry.key).is_none()) {
+        cx.change(scope, 0, [entry], Vec::new()).await?;
+    }
+    Ok(v1::SiteReply::default())
+}
+
+pub(super) async fn block(cx: &Context<'_>, asked: v1::BlockUser) -> Reply {
+    let (scope, site) = cx.require_site(SiteRole::Visitor)?;
+    let blocker =
+        cx.user().ok_or(SiteError::Forbidden("nobody can write to you privately before you have written"))?;
+    let entry = Entry::of(scope, Value::Block(v1::SiteBlock { blocker, blocked: asked.user_id }));
+    if asked.remove {
+        cx.change(scope, 0, [], vec![entry.to_wire()]).await?;
+    } else if SiteRole::of(&site, asked.user_id) > SiteRole::Visitor {
+        return Err(SiteError::Forbidden("owners and moderators cannot be blocked"));
+    } else if cx.read(|state| blocks(state, scope, blocker).count()) >= BLOCKS_MAX {
+        return Err(SiteError::Conflict(format!("you can block at most {BLOCKS_MAX} people")));
+    } else {
+        cx.read(|state| check_blocker(cx, state, scope, blocker))?;
+        cx.change(scope, 0, [entry], Vec::new()).await?;
+    }
+    Ok(v1::SiteReply::default())
+}
+
+/// Sessions cost nothing, so the second half of a site's blocks is kept for those who have written in it.
+fn check_blocker(cx: &Context<'_>, state: &HubState, scope: Scope, blocker: u32) -> Result<(), SiteError> {
+    if let Err(denial @ (Denial::Banned(_) | Denial::OtherSite)) = standing(cx, state, scope, true) {
+        return Err(CallError::from(denial).into());
+    }
+    let is_half_full = state.sites().usage(scope, Kind::Block).0 >= Kind::Block.limits().0 / 2;
+    match is_half_full && state.sites().member(scope, blocker).is_none() {
+        true => Err(SiteError::Forbidden("write a message in this site first")),
+        false => Ok(()),
+    }
+}

@@ -1,0 +1,156 @@
+//! `hubctl site`: turns each command into a request of `sites.proto`.
+
+use std::io::{Read, Write};
+
+use loop_admin::AdminError;
+use loop_proto::v1::{self, ListPage, NoArguments, site_request::Action};
+
+use super::{
+    environment::Run,
+    site_args::{BanUser, SetSite, SiteCommand},
+    view::{SiteList, SiteView},
+};
+
+impl<I: Read, O: Write, E: Write> Run<I, O, E> {
+    pub(super) async fn site(&mut self, command: &SiteCommand) -> Result<(), AdminError> {
+        use SiteCommand as C;
+        let address = |email: &String| v1::AccountAddress { email: email.clone() };
+        let item = |id: &String| v1::InboxItemId { id: id.clone() };
+        let (site, forum, action) = match command {
+            C::List => {
+                return self.list_of_site("", Action::ListSites, |all| SiteList::Sites(all.sites)).await;
+            }
+            C::Forums(site) => {
+                return self
+                    .list_of_site(&site.id, Action::ListForums, |all| SiteList::Forums(all.forums))
+                    .await;
+            }
+            C::Inbox(site) => {
+                return self
+                    .list_of_site(&site.id, Action::ListInbox, |all| SiteList::Inbox(all.inbox))
+                    .await;
+            }
+            C::Bans(site) => {
+                return self.list_of_site(&site.id, Action::ListBans, |all| SiteList::Bans(all.bans)).await;
+            }
+            C::Log(site) => {
+                return self.list_of_site(&site.id, Action::ListLog, |all| SiteList::Log(all.log)).await;
+            }
+            C::Enable => return self.site_policy((Some(true), None, None)).await,
+            C::Policy { enabled, creators, sites_only } => {
+                return self.site_policy((*enabled, creators.clone(), *sites_only)).await;
+            }
+            C::Create { name, owner, origins } => {
+                let site = v1::CreateSite {
+                    name: name.clone(),
+                    origins: origins.clone(),
+                    owner_email: owner.clone(),
+                };
+                (&String::new(), "", Action::Create(site))
+            }
+            C::Show(site) => (&site.id, "", Action::Show(NoArguments {})),
+            C::Set(set) => (&set.site, "", Action::Configure(self.site_settings(set.clone()).await?)),
+            C::Transfer(to) => (&to.site, "", Action::Transfer(address(&to.email))),
+            C::AddModerator(who) => (&who.site, "", Action::AddModerator(address(&who.email))),
+            C::RemoveModerator(who) => {
+                (&who.site, "", Action::RemoveModerator(v1::SiteUser { user_id: who.user }))
+            }
+            C::AddForum(forum) => (&forum.site, forum.name.as_str(), Action::AddForum(NoArguments {})),
+            C::RemoveForum(forum) => (&forum.site, forum.name.as_str(), Action::RemoveForum(NoArguments {})),
+            C::Approve(held) => (&held.site, "", Action::Approve(item(&held.item))),
+            C::Dismiss(any) => (&any.site, "", Action::Dismiss(item(&any.item))),
+            C::Ban(asked) => (&asked.who.site, "", ban(asked)),
+            C::Unban(who) => (&who.site, "", Action::Unban(v1::SiteUser { user_id: who.user })),
+            C::RotateKey(site) => (&site.id, "", Action::RotateKey(NoArguments {})),
+            C::RetireKey(site) => (&site.id, "", Action::RetireKey(NoArguments {})),
+            C::DeleteMessages { who, yes } => {
+                if !yes {
+                    self.confirm(
+                        "This deletes all that the user has written in the site. It cannot be undone.",
+                        "delete",
+                    )?;
+                }
+                (&who.site, "", Action::DeleteMessages(v1::DeleteMessages { user_id: who.user }))
+            }
+            C::Remove { site, yes } => {
+                if !yes {
+                    self.confirm("This removes the site with its settings, bans, held messages and keys. It cannot be undone.", "remove")?;
+                }
+                (&site.id, "", Action::RemoveSite(NoArguments {}))
+            }
+        };
+        let reply = self.ask_site(site, forum, action).await?;
+        self.print(&SiteView::from(reply))
+    }
+
+    async fn ask_site(&self, site: &str, forum: &str, action: Action) -> Result<v1::SiteReply, AdminError> {
+        self.admin
+            .site(v1::SiteRequest { site: site.to_owned(), forum: forum.to_owned(), action: Some(action) })
+            .await
+    }
+
+    async fn list_of_site(
+        &mut self,
+        site: &str,
+        action: fn(ListPage) -> Action,
+        view: fn(v1::SiteReply) -> SiteList,
+    ) -> Result<(), AdminError> {
+        let mut all = v1::SiteReply { more: true, ..Default::default() };
+        while all.more {
+            let offset =
+                all.sites.len() + all.forums.len() + all.inbox.len() + all.bans.len() + all.log.len();
+            let page = self.ask_site(site, "", action(ListPage { offset: offset as u32 })).await?;
+            all.sites.extend(page.sites);
+            all.forums.extend(page.forums);
+            all.inbox.extend(page.inbox);
+            all.bans.extend(page.bans);
+            all.log.extend(page.log);
+            all.more = page.more;
+        }
+        self.print(&view(all))
+    }
+
+    async fn site_settings(&self, set: SetSite) -> Result<v1::SiteSettings, AdminError> {
+        let shown = self.ask_site(&set.site, "", Action::Show(NoArguments {})).await?;
+        let before = shown.sites.into_iter().find_map(|site| site.settings).unwrap_or_default();
+        Ok(v1::SiteSettings {
+            name: set.name.unwrap_or(before.name),
+            origins: set.origins.unwrap_or(before.origins),
+            slow_mode_s: set.slow_mode.unwrap_or(before.slow_mode_s),
+            accounts_only: set.accounts_only.unwrap_or(before.accounts_only),
+            hold_first: set.hold_first.unwrap_or(before.hold_first),
+            hold_links: set.hold_links.unwrap_or(before.hold_links),
+            hold_words: set.hold_words.unwrap_or(before.hold_words),
+            allow_floods: set.allow_floods.unwrap_or(before.allow_floods),
+        })
+    }
+
+    async fn site_policy(
+        &mut self,
+        (enabled, creators, sites_only): (Option<bool>, Option<String>, Option<bool>),
+    ) -> Result<(), AdminError> {
+        let before =
+            self.ask_site("", "", Action::ListSites(ListPage::default())).await?.policy.unwrap_or_default();
+        let policy = v1::SitePolicy {
+            enabled: enabled.unwrap_or(before.enabled),
+            creators: creators.unwrap_or_else(|| before.creators.clone()),
+            sites_only: sites_only.unwrap_or(before.sites_only),
+        };
+        if policy != before {
+            self.ask_site("", "", Action::SetPolicy(policy.clone())).await?;
+        }
+        self.print(&SiteView::Policy(policy))
+    }
+}
+
+fn ban(asked: &BanUser) -> Action {
+    // A length of 0 would mean for good.
+    let seconds = asked.length.map_or(0, |length| u32::try_from(length.as_secs()).unwrap_or(u32::MAX).max(1));
+    Action::Ban(v1::BanUser {
+        user_id: asked.who.user,
+        mute: asked.mute,
+        seconds,
+        address: asked.address,
+        delete_messages: false,
+    })
+}

@@ -1,0 +1,184 @@
+//! `hubctl site` as it is typed.
+
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+
+use super::invite::time;
+
+/// What can be done with sites.
+#[derive(Clone, Debug, Subcommand)]
+pub enum SiteCommand {
+    /// List the sites
+    List,
+    /// Create a site, and print its id and the line to embed
+    Create {
+        /// What visitors see as the chat's title
+        name: String,
+        /// Address of the owner's account. An account is made by logging in once, at /sites
+        #[arg(long, value_name = "EMAIL")]
+        owner: String,
+        /// A page that may embed the chat, such as https://example.org. May be repeated [default: all]
+        #[arg(long = "origin", value_name = "ORIGIN")]
+        origins: Vec<String>,
+    },
+    /// Show a site's settings, staff, keys for single sign-on, and the line to embed
+    Show(SiteId),
+    /// Change a site's settings. Those that are not named stay
+    Set(SetSite),
+    /// Give a site to another account
+    Transfer(SiteAccount),
+    /// Make an account a moderator
+    AddModerator(SiteAccount),
+    /// Take a moderator's role away
+    RemoveModerator(SiteUser),
+    /// List a site's forums, the most recently active first
+    Forums(SiteId),
+    /// Move an existing forum into a site
+    AddForum(SiteForum),
+    /// Move it out again
+    RemoveForum(SiteForum),
+    /// List held messages, reports, and private messages to the owners
+    Inbox(SiteId),
+    /// Publish a held message
+    Approve(SiteItem),
+    /// Take an item out of the inbox; a held message is discarded
+    Dismiss(SiteItem),
+    /// List a site's bans
+    Bans(SiteId),
+    /// Ban a user from a site
+    Ban(BanUser),
+    /// Lift a ban
+    Unban(SiteUser),
+    /// Delete all that a user has written in a site. Asks for confirmation, or needs --yes
+    DeleteMessages {
+        /// Who, and where
+        #[command(flatten)]
+        who: SiteUser,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Show what owners, moderators and operators have done in a site
+    Log(SiteId),
+    /// Make a new key for single sign-on. The one before stays valid until it is retired
+    RotateKey(SiteId),
+    /// Keep only the newest key
+    RetireKey(SiteId),
+    /// Remove a site. Its forums stay, as its owner's. Asks for confirmation, or needs --yes
+    Remove {
+        /// Which
+        #[command(flatten)]
+        site: SiteId,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Let accounts make sites, and have /embed lead there. A new group begins so
+    Enable,
+    /// Show or change who may make sites, and whether forums may be opened outside sites
+    Policy {
+        /// Whether accounts can make sites, and /embed leads there
+        #[arg(long, value_name = "BOOL")]
+        enabled: Option<bool>,
+        /// Who can: any account, those with a confirmed address, or only operators
+        #[arg(long, value_parser = ["accounts", "confirmed", "operator"])]
+        creators: Option<String>,
+        /// Refuse to open new forums outside sites
+        #[arg(long, value_name = "BOOL")]
+        sites_only: Option<bool>,
+    },
+}
+
+/// A site.
+#[derive(Clone, Debug, Args)]
+pub struct SiteId {
+    /// The site's id
+    #[arg(value_name = "SITE")]
+    pub id: String,
+}
+
+/// An account, for a site.
+#[derive(Clone, Debug, Args)]
+pub struct SiteAccount {
+    /// The site's id
+    pub site: String,
+    /// The account's address
+    pub email: String,
+}
+
+/// A user in a site.
+#[derive(Clone, Debug, Args)]
+pub struct SiteUser {
+    /// The site's id
+    pub site: String,
+    /// The user's id, such as `420` or `u420`
+    #[arg(value_parser = |text: &str| text.trim_start_matches('u').parse::<u32>())]
+    pub user: u32,
+}
+
+/// A forum, for a site.
+#[derive(Clone, Debug, Args)]
+pub struct SiteForum {
+    /// The site's id
+    pub site: String,
+    /// The forum's name
+    pub name: String,
+}
+
+/// An item of a site's inbox.
+#[derive(Clone, Debug, Args)]
+pub struct SiteItem {
+    /// The site's id
+    pub site: String,
+    /// The item's id, from `hubctl site inbox`
+    pub item: String,
+}
+
+/// A ban.
+#[derive(Clone, Debug, Args)]
+pub struct BanUser {
+    /// Who, and where
+    #[command(flatten)]
+    pub who: SiteUser,
+    /// For how long: 7d, 12h or 30min [default: for good]
+    #[arg(long = "for", value_name = "TIME", value_parser = time)]
+    pub length: Option<Duration>,
+    /// Let them still write privately to the owners
+    #[arg(long)]
+    pub mute: bool,
+    /// Also everybody at the network address from which they wrote last
+    #[arg(long)]
+    pub address: bool,
+}
+
+/// Settings to change.
+#[derive(Clone, Debug, Args)]
+pub struct SetSite {
+    /// The site's id
+    pub site: String,
+    /// Its name
+    #[arg(long)]
+    pub name: Option<String>,
+    /// All pages that may embed the chat, with commas between; '' allows all
+    #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    pub origins: Option<Vec<String>>,
+    /// Least seconds between two messages of a visitor; 0 switches it off
+    #[arg(long, value_name = "SECONDS")]
+    pub slow_mode: Option<u32>,
+    /// Only people with an account or single sign-on write
+    #[arg(long, value_name = "BOOL")]
+    pub accounts_only: Option<bool>,
+    /// Hold a visitor's messages until one is approved
+    #[arg(long, value_name = "BOOL")]
+    pub hold_first: Option<bool>,
+    /// Hold messages with links
+    #[arg(long, value_name = "BOOL")]
+    pub hold_links: Option<bool>,
+    /// Hold messages with these words, with commas between
+    #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    pub hold_words: Option<Vec<String>>,
+    /// Set no common limit for visitors without history
+    #[arg(long, value_name = "BOOL")]
+    pub allow_floods: Option<bool>,
+}

@@ -1,0 +1,144 @@
+//! Sites and their lists. Their JSON is that of `sites.proto`.
+
+use loop_proto::{sites::Remaining, v1};
+use serde::Serialize;
+
+use super::{
+    super::table::{Table, Width, clean},
+    View, ago, dash,
+};
+
+/// The result of a command that lists nothing.
+#[derive(Serialize)]
+#[serde(untagged)]
+pub enum SiteView {
+    /// A site as it is now.
+    Site(Box<v1::SiteInfo>),
+    /// What the operator allows.
+    Policy(v1::SitePolicy),
+    /// It is done.
+    Done {
+        /// Messages are still being deleted.
+        pending: bool,
+    },
+}
+
+impl From<v1::SiteReply> for SiteView {
+    fn from(mut reply: v1::SiteReply) -> Self {
+        reply.sites.pop().map_or(Self::Done { pending: reply.pending }, |site| Self::Site(Box::new(site)))
+    }
+}
+
+impl View for SiteView {
+    fn text_within(&self, _now_ms: u64, _width: Width) -> String {
+        let lines = match self {
+            Self::Done { pending: false } => return "Done.\n".to_owned(),
+            Self::Done { pending: true } => {
+                return "Messages are still being deleted; the hubs go on by themselves.\n".to_owned();
+            }
+            Self::Policy(policy) => vec![
+                ("enabled", policy.enabled.to_string()),
+                ("creators", policy.creators.clone()),
+                ("sites-only", policy.sites_only.to_string()),
+            ],
+            Self::Site(site) => site_lines(site),
+        };
+        // Not wrapped: the key and the line to embed are copied from here.
+        lines.iter().map(|(name, value)| format!("{name:14}{}\n", dash(&clean(value)))).collect()
+    }
+}
+
+fn site_lines(site: &v1::SiteInfo) -> Vec<(&str, String)> {
+    let settings = site.settings.clone().unwrap_or_default();
+    let mut lines = vec![("id", site.id.clone()), ("name", settings.name)];
+    lines.extend(site.staff.iter().map(|one| (one.role.as_str(), format!("u{} {}", one.user_id, one.email))));
+    lines.extend([
+        ("origins", if settings.origins.is_empty() { "all".to_owned() } else { settings.origins.join(" ") }),
+        ("slow-mode", format!("{} s", settings.slow_mode_s)),
+        ("accounts-only", settings.accounts_only.to_string()),
+        ("hold-first", settings.hold_first.to_string()),
+        ("hold-links", settings.hold_links.to_string()),
+        ("hold-words", settings.hold_words.join(", ")),
+        ("allow-floods", settings.allow_floods.to_string()),
+        ("forums", site.forums.to_string()),
+        ("inbox", site.inbox.to_string()),
+    ]);
+    lines.extend(site.keys.iter().map(|key| ("key", key.clone())));
+    lines.push(("embed", site.embed.clone()));
+    lines
+}
+
+/// One of a site's lists, or that of all sites.
+#[derive(Serialize)]
+#[serde(rename_all = "snake_case")]
+#[allow(missing_docs)] // Each is the list that it names.
+pub enum SiteList {
+    Sites(Vec<v1::SiteInfo>),
+    #[serde(rename = "site_forums")]
+    Forums(Vec<v1::SiteForumInfo>),
+    Inbox(Vec<v1::InboxItem>),
+    Bans(Vec<v1::BanInfo>),
+    Log(Vec<v1::SiteEvent>),
+}
+
+impl View for SiteList {
+    fn text_within(&self, now_ms: u64, width: Width) -> String {
+        let when = |at_s: u64| ago(at_s.saturating_mul(1000), now_ms);
+        let (header, rows): (&[&str], Vec<Vec<String>>) = match self {
+            Self::Sites(sites) => {
+                let row = |site: &v1::SiteInfo| {
+                    let name = site.settings.as_ref().map(|settings| settings.name.clone());
+                    let owner =
+                        site.staff.iter().find(|one| one.role == "owner").map(|one| one.email.clone());
+                    vec![
+                        site.id.clone(),
+                        site.forums.to_string(),
+                        site.inbox.to_string(),
+                        owner.unwrap_or_default(),
+                        name.unwrap_or_default(),
+                    ]
+                };
+                (&["SITE", "FORUMS", "INBOX", "OWNER", "NAME"], sites.iter().map(row).collect())
+            }
+            Self::Forums(forums) => (
+                &["ACTIVE", "NAME"],
+                forums.iter().map(|forum| vec![when(forum.active_at_s), forum.name.clone()]).collect(),
+            ),
+            Self::Inbox(items) => {
+                let row = |item: &v1::InboxItem| {
+                    let text = if item.state.is_empty() {
+                        format!("{}: {}", item.author, item.text)
+                    } else {
+                        format!("({})", item.state)
+                    };
+                    vec![item.id.clone(), when(item.at_s), format!("u{}", item.user_id), text]
+                };
+                (&["ITEM", "WHEN", "USER", "TEXT"], items.iter().map(row).collect())
+            }
+            Self::Bans(bans) => {
+                let row = |ban: &v1::BanInfo| {
+                    let left =
+                        Remaining((ban.until_s != 0).then(|| ban.until_s.saturating_sub(now_ms / 1000)));
+                    let (kind, by) = (
+                        if ban.mute { "muted" } else { "banned" },
+                        if ban.address { ", with address" } else { "" },
+                    );
+                    vec![format!("u{}", ban.user_id), format!("{kind} {left}{by}"), ban.name.clone()]
+                };
+                (&["USER", "BAN", "NAME"], bans.iter().map(row).collect())
+            }
+            Self::Log(events) => {
+                let row = |event: &v1::SiteEvent| {
+                    vec![when(event.at_s), event.actor.clone(), event.action.clone(), event.detail.clone()]
+                };
+                (&["WHEN", "WHO", "ACTION", "TEXT"], events.iter().map(row).collect())
+            }
+        };
+        if rows.is_empty() {
+            return "None.\n".to_owned();
+        }
+        let mut table = Table::new(header).sentences(&header[header.len() - 1..]);
+        rows.into_iter().for_each(|row| table.row(row.iter().map(|cell| dash(&clean(cell))).collect()));
+        table.render_within(width)
+    }
+}

@@ -1,0 +1,90 @@
+//! Requests about sites by HTTP and gRPC: whose they are, and how their refusals are told.
+
+use std::{net::IpAddr, time::Duration};
+
+use http::{HeaderValue, Method, StatusCode, header::CONTENT_SECURITY_POLICY, request::Parts};
+use loop_proto::{credentials::SESSION, php_params::Params, v1};
+
+use crate::{
+    answer::{self, Answer, in_time},
+    environment::Environment,
+    gateway::{CallError, Forums, SiteCall, SiteError, SiteVisitor},
+    session::{Cookies, Session},
+    shim::Head,
+};
+
+/// Serves the request of a client that names this session, or none.
+pub async fn serve(
+    forums: &dyn Forums,
+    request: v1::SiteRequest,
+    (session, from, base_url): (&[u8], IpAddr, String),
+    env: &dyn Environment,
+    within: Duration,
+) -> Result<v1::SiteReply, SiteError> {
+    let choose = |params| Session::choose(v1::Endpoint::Unspecified, params, &Cookies::default(), env);
+    let (mut named, none) = (Params::default(), Params::default());
+    named.set("ses", session);
+    let sessions = [choose(&named), choose(&none)];
+    let visitor =
+        Some(SiteVisitor { session_id: sessions[0].key(), next_session_id: sessions[1].key(), from });
+    let mut reply = in_time(
+        forums.site(SiteCall { request, visitor, base_url }, within),
+        within,
+        CallError::Indeterminate,
+    )
+    .await?;
+    // Behind the edge, a session is known only by its key.
+    let given = sessions.iter().find(|session| session.key() == reply.session);
+    reply.session = given.map(|session| session.secret().expose().to_owned()).unwrap_or_default();
+    Ok(reply)
+}
+
+/// Answers `POST /site`. Cookies do not count, so no other page can act for its visitor.
+pub async fn answer(
+    forums: &dyn Forums,
+    (parts, head, json): (&Parts, &Head<'_>, &[u8]),
+    env: &dyn Environment,
+    within: Duration,
+) -> Answer {
+    if parts.method != Method::POST {
+        return answer::sentence(StatusCode::BAD_REQUEST, "POST a SiteRequest as JSON");
+    }
+    let request = match serde_json::from_slice(json) {
+        Ok(request) => request,
+        Err(error) => {
+            return answer::sentence(StatusCode::BAD_REQUEST, format!("this is no SiteRequest: {error}"));
+        }
+    };
+    let session = parts.headers.get(SESSION).map_or(&[][..], HeaderValue::as_bytes);
+    // The line to embed is the same under both paths.
+    let under_api =
+        parts.uri.path().ends_with("/api/site").then(|| head.base_url.strip_suffix("/api")).flatten();
+    let base_url = under_api.unwrap_or(&head.base_url).to_owned();
+    let error = match serve(forums, request, (session, head.from, base_url), env, within).await {
+        Ok(reply) => {
+            return answer::json(
+                StatusCode::OK,
+                serde_json::to_vec(&reply).expect("it has only plain values"),
+            );
+        }
+        Err(error) => error,
+    };
+    let status = match &error {
+        SiteError::Unserved(error) => return answer::unserved(error),
+        SiteError::Invalid(_) => StatusCode::BAD_REQUEST,
+        SiteError::Unauthenticated(_) => StatusCode::UNAUTHORIZED,
+        SiteError::Forbidden(_) => StatusCode::FORBIDDEN,
+        SiteError::NotFound(_) => StatusCode::NOT_FOUND,
+        SiteError::Conflict(_) => StatusCode::CONFLICT,
+    };
+    answer::sentence(status, error.to_string())
+}
+
+/// Lets only these origins, and this hub's own pages, frame a chat page. Empty: all.
+pub fn limit_framing(answer: &mut Answer, origins: &[String]) {
+    if !origins.is_empty() {
+        let policy = HeaderValue::from_str(&format!("frame-ancestors 'self' {}", origins.join(" ")));
+        // Browsers enforce each of several policies.
+        answer.headers_mut().append(CONTENT_SECURITY_POLICY, policy.unwrap_or(answer::TEXT_PAGE));
+    }
+}

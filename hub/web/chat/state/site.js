@@ -1,0 +1,106 @@
+// What the forum's site says: who its staff are, what is pinned, and whether the visitor may write. Also single sign-on.
+
+import { Signal } from '../core/signal.js';
+import { get, refusalOf, request, session, setSiteSession } from './api.js';
+import { page } from './page.js';
+import { store } from './storage.js';
+
+/**
+ * @typedef {object} Status `ForumStatus` of `sites.proto`.
+ * @property {string} site
+ * @property {string} role
+ * @property {{ user_id: number, role: string }[]} staff
+ * @property {number} pinned_message_id
+ * @property {string} refusal
+ * @property {number} until_s
+ * @property {number[]} blocked
+ * @property {number} held
+ * @property {boolean} signed_in
+ */
+
+/** Pins and roles are not pushed. */
+const REFRESH_MS = 15_000;
+const TOKEN = '#token=';
+
+let requests = 0;
+
+/**
+ * @param {object} action
+ * @param {string} [asWhom]
+ */
+const ask = (action, asWhom = session()) => request('site', {
+  method: 'POST', headers: { 'content-type': 'application/json', 'loop-session': asWhom }, body: JSON.stringify({ forum: page.forum, action }),
+});
+
+/**
+ * Unverified, and only to recognise a token of the same person.
+ * @param {string} token
+ */
+function subjectOf(token) {
+  try {
+    return String(JSON.parse(atob(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/'))).sub);
+  } catch {
+    return '';
+  }
+}
+
+export const site = {
+  changed: new Signal(),
+  /** @type {Status} */
+  status: { site: '', role: 'visitor', staff: [], pinned_message_id: 0, refusal: '', until_s: 0, blocked: [], held: 0, signed_in: false },
+  /** Why the page's token was refused; empty: it was not. */
+  signInError: '',
+
+  isStaff: () => site.status.role !== 'visitor',
+
+  /** @param {number | undefined} user */
+  roleOf: (user) => site.status.staff.find((one) => one.user_id === user)?.role ?? '',
+
+  async refresh() {
+    const number = ++requests;
+    const status = (await ask({ status: {} })).value?.status;
+    if (status && number === requests) {
+      site.status = status;
+      site.changed.emit();
+    }
+  },
+
+  /**
+   * Makes a request of `sites.proto` about this forum.
+   * @param {object} action
+   * @returns {Promise<{ reply: any, error: string }>}
+   */
+  async act(action) {
+    const answer = await ask(action);
+    await site.refresh();
+    return { reply: answer.value, error: answer.value ? '' : refusalOf(answer) };
+  },
+
+  /** Takes the token that the widget has put behind the `#`, which no server sees. */
+  async signIn() {
+    const token = window.location.hash.startsWith(TOKEN) ? window.location.hash.slice(TOKEN.length) : '';
+    if (!token) {
+      return;
+    }
+    const slot = page.forum.split('/')[0];
+    const [before, subject] = [store.get(`session/${slot}`) ?? '', subjectOf(token)];
+    const isSamePerson = before && store.get(`subject/${slot}`) === subject;
+    // Owners and moderators log in with their accounts, and stay so.
+    if (isSamePerson && (await get('session', [['passcode', page.forum], ['ses', before]])).value?.email) {
+      setSiteSession(slot, before);
+      return;
+    }
+    const answer = await ask({ sign_in: { token } }, before);
+    if (answer.value) {
+      store.set(`subject/${slot}`, subject);
+      setSiteSession(slot, answer.value.session);
+    } else if (isSamePerson) {
+      // The page has been open for longer than its token lasts.
+      setSiteSession(slot, before);
+    } else {
+      site.signInError = refusalOf(answer);
+    }
+  },
+};
+
+setInterval(() => site.status.staff.length && document.visibilityState === 'visible' && site.refresh(), REFRESH_MS);

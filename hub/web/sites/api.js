@@ -1,0 +1,65 @@
+// The hub's API, in the session that the chat page on this hub has too.
+
+/**
+ * The messages of `sites.proto` that this page reads.
+ * @typedef {{ name: string, origins: string[], slow_mode_s: number, accounts_only: boolean, hold_first: boolean, hold_links: boolean,
+ *   hold_words: string[], allow_floods: boolean }} Settings
+ * @typedef {{ user_id: number, role: string, name: string, email: string }} StaffMember
+ * @typedef {{ id: string, role: string, settings: Settings, staff: StaffMember[], keys: string[], inbox: number, forums: number, embed: string }} Site
+ */
+
+const STORED = 'loop-chat/session';
+const COOKIE_SECONDS = 3 * 365 * 86_400;
+
+/** @param {string} id */
+function keep(id) {
+  document.cookie = `ses=${id}; path=/; max-age=${COOKIE_SECONDS}`;
+  try {
+    localStorage.setItem(STORED, JSON.stringify(id));
+  } catch {
+    // The cookie is enough.
+  }
+  return id;
+}
+
+const newSession = () => Array.from(crypto.getRandomValues(new Uint8Array(26)), (byte) => (byte % 32).toString(32)).join('');
+let session = keep(/(?:^|; )ses=([\w,-]+)/.exec(document.cookie)?.[1] ?? newSession());
+
+/**
+ * Rejects with the hub's sentence.
+ * @param {string} path
+ * @param {RequestInit} options
+ */
+async function post(path, options) {
+  const response = await fetch(path, { method: 'POST', ...options }).catch(() => {
+    throw new Error('The server cannot be reached. Try again.');
+  });
+  const body = (await response.text()).trim();
+  if (!response.ok) {
+    const isSentence = body && response.headers.get('content-type')?.startsWith('text/plain');
+    throw new Error(isSentence ? body[0].toUpperCase() + body.slice(1) : `The server answers with ${response.status}. Try again.`);
+  }
+  // Whoever logs in goes on under a new id.
+  session = keep(response.headers.get('loop-session') ?? session);
+  return body;
+}
+
+/**
+ * Asks one of AtomJump's scripts.
+ * @param {string} path
+ * @param {Record<string, string>} fields
+ */
+export const script = (path, fields) => post(path, { body: new URLSearchParams({ ...fields, ses: session }) });
+
+/**
+ * @param {string} site
+ * @param {object} action
+ * @param {string} [forum]
+ * @returns {Promise<any>} A `SiteReply`.
+ */
+export async function ask(site, action, forum = '') {
+  return JSON.parse(await post('site', { headers: { 'content-type': 'application/json', 'loop-session': session }, body: JSON.stringify({ site, forum, action }) }));
+}
+
+/** @param {string} forum */
+export const chatAddress = (forum) => `search-secure.php?${new URLSearchParams({ uniqueFeedbackId: forum })}`;

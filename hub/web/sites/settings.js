@@ -1,0 +1,87 @@
+// What a site's owner sets up: the line to embed, the rules, moderators, and keys.
+
+import { ask, chatAddress } from './api.js';
+import { button, h, hint, line, onSubmit } from './dom.js';
+
+/**
+ * @typedef {import('./api.js').Site} Site
+ * @typedef {import('./lists.js').Panel} Panel
+ */
+
+/** @type {Panel} */
+export async function embed(site) {
+  const text = h('textarea', { id: 'line', rows: 4, readOnly: true, ariaLabel: 'Your line', value: site.embed });
+  const perPage = h('input', { type: 'checkbox', onchange: () => { text.value = perPage.checked ? site.embed.replace(' async>', ' data-per-page async>') : site.embed; } });
+  const copy = button('Copy', async () => {
+    text.select();
+    await navigator.clipboard?.writeText(text.value);
+    return navigator.clipboard ? 'Copied.' : 'The line is selected: copy it now.';
+  });
+  return [
+    h('p', {}, 'Put this line into your page, anywhere before </body>.'),
+    text,
+    h('label', {}, perPage, 'A forum of its own for each page'),
+    line(copy, h('a', { href: chatAddress(`${site.id}/chat`), target: '_blank' }, 'Open the chat')),
+    hint(`Every forum whose name begins with ${site.id}/ is this site's. Browsers keep sites apart, so to moderate on your own page, log in there once, under Settings.`),
+  ];
+}
+
+/** @param {Site} site */
+function rulesForm(site) {
+  const { settings } = site;
+  const fields = {
+    name: h('input', { required: true, maxLength: 100, value: settings.name }),
+    origins: h('textarea', { rows: 2, value: settings.origins.join('\n') }),
+    slowMode: h('input', { type: 'number', min: '0', max: '86400', value: String(settings.slow_mode_s) }),
+    words: h('textarea', { rows: 3, value: settings.hold_words.join('\n') }),
+  };
+  const box = (/** @type {boolean} */ checked) => h('input', { type: 'checkbox', checked });
+  const [accounts, first, links, limit] = [settings.accounts_only, settings.hold_first, settings.hold_links, !settings.allow_floods].map(box);
+  const form = h('form', {},
+    h('label', {}, 'Name', fields.name),
+    h('label', {}, 'Pages that may show the chat', fields.origins),
+    hint('One address on each line, such as https://example.org or https://*.example.org. Empty: all pages.'),
+    h('label', {}, 'Slow mode: seconds between two messages of a visitor', fields.slowMode),
+    h('label', {}, accounts, 'Only people with an account write'),
+    h('label', {}, first, 'Hold a visitor’s messages until one is approved'),
+    h('label', {}, links, 'Hold messages with links or pictures'),
+    h('label', {}, 'Hold messages with these words', fields.words),
+    hint('One word or phrase on each line.'),
+    h('label', {}, limit, 'Slow down floods of new visitors'),
+    h('p', {}, h('button', {}, 'Save')));
+  return onSubmit(form, async () => {
+    const { sites: [saved] } = await ask(site.id, { configure: {
+      name: fields.name.value, origins: fields.origins.value.split(/[\s,]+/), slow_mode_s: Number(fields.slowMode.value), accounts_only: accounts.checked,
+      hold_first: first.checked, hold_links: links.checked, hold_words: fields.words.value.split(/[\n,]/), allow_floods: !limit.checked,
+    } });
+    fields.origins.value = saved.settings.origins.join('\n');
+    return 'Saved.';
+  });
+}
+
+/** @type {Panel} */
+export async function settings(site, redraw) {
+  const act = (/** @type {object} */ action) => ask(site.id, action).then(redraw);
+  const email = h('input', { required: true, inputMode: 'email', ariaLabel: 'The address of a moderator’s account' });
+  const moderators = site.staff.filter(({ role }) => role === 'moderator')
+    .map((one) => line(one.email, button('Remove', () => act({ remove_moderator: { user_id: one.user_id } }))));
+  const keys = site.keys.map((key, at) => h('p', {}, at ? 'Older key: ' : 'Key: ', h('code', {}, key)));
+  const remove = button('Remove the site', async () => {
+    if (window.confirm('Remove the site with its settings, bans, held messages and keys? Its forums stay yours. This cannot be undone.')) {
+      await act({ remove_site: {} });
+    }
+  });
+  return [
+    rulesForm(site),
+    h('h2', {}, 'Moderators'),
+    hint('They ban, delete, pin, and work through the inbox. Each needs an account: logging in once on this page makes one.'),
+    ...moderators,
+    onSubmit(h('form', {}, line(email, h('button', {}, 'Add'))), () => act({ add_moderator: { email: email.value } })),
+    h('h2', {}, 'Single sign-on'),
+    hint('Your server signs a JWT (HS256) with sub, name and exp, and puts it into the line as data-token. Keep the key on your server.'),
+    h('details', {}, h('summary', {}, 'Show the key'), ...keys),
+    line(site.keys.length > 1 ? button('Retire the older key', () => act({ retire_key: {} })) : button('Make a new key', () => act({ rotate_key: {} }))),
+    h('h2', {}, 'Remove'),
+    remove,
+  ];
+}

@@ -1,0 +1,191 @@
+//! Sites' ids, and the reasons for which a site does not publish a message.
+
+use std::fmt;
+
+use crate::{ids::ForumKey, v1};
+
+const ALPHABET: &[u8; 32] = b"0123456789abcdefghijklmnopqrstuv";
+
+/// What bans and settings apply to: a site, or one forum outside sites. Does not print, because a site's id begins its forums' names.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Scope(pub [u8; 16]);
+
+impl Scope {
+    /// The scope of what the operator decides.
+    pub const GROUP: Self = Self([0; 16]);
+
+    /// A new site. Its id begins with a digit, so that few ordinary names look like one.
+    pub fn new_site(random: [u8; 16]) -> Self {
+        let mut id = random.map(|byte| ALPHABET[usize::from(byte % 32)]);
+        id[0] = ALPHABET[usize::from(random[0] % 8)];
+        Self(id)
+    }
+
+    /// The site with this id, whether or not it exists.
+    pub fn of_site(id: &[u8]) -> Option<Self> {
+        let id: [u8; 16] = id.try_into().ok()?;
+        (id[0].is_ascii_digit() && id.iter().all(|byte| ALPHABET.contains(byte))).then_some(Self(id))
+    }
+
+    /// The site whose id begins a forum's name.
+    pub fn of_prefix(name: &[u8]) -> Option<Self> {
+        let (id, rest) = name.split_at_checked(16)?;
+        Self::of_site(id).filter(|_| rest.starts_with(b"/"))
+    }
+
+    /// The scope of a forum outside sites.
+    pub const fn of_forum(key: ForumKey) -> Self {
+        Self(key.0)
+    }
+
+    /// Reads the field of a message.
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        bytes.try_into().ok().map(Self)
+    }
+
+    /// The reverse.
+    pub fn to_bytes(self) -> bytes::Bytes {
+        self.0.to_vec().into()
+    }
+
+    /// A site's id as people see it.
+    pub fn site_id(self) -> String {
+        String::from_utf8_lossy(&self.0).into_owned()
+    }
+}
+
+/// Why a message is not published.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Denial {
+    /// Nothing is taken from this person.
+    #[error("a moderator has banned you from this chat {0}")]
+    Banned(Remaining),
+    /// Only private messages to the staff are.
+    #[error("a moderator has muted you {0}; you can still write privately to the owners")]
+    Muted(Remaining),
+    /// The site wants an account.
+    #[error("only people with an account can write in this chat: log in first")]
+    AccountsOnly,
+    /// The last message is too recent, by so many seconds.
+    #[error("this chat is in slow mode: send this again in {0} seconds")]
+    SlowMode(u64),
+    /// The recipient has blocked the sender.
+    #[error("this person takes no private messages from you")]
+    Blocked,
+    /// The session comes from single sign-on.
+    #[error("this session belongs to a site's single sign-on, and is valid only in that site")]
+    OtherSite,
+    /// The browser's page is not one of the site's.
+    #[error("this page's origin is not among those that the site's owner allows")]
+    Origin,
+    /// The name imitates a badge.
+    #[error("a name cannot contain a mark such as (owner) or [moderator]: choose another one")]
+    Name,
+    /// It would be held, and cannot be.
+    #[error("this needs a moderator's approval, which only new public messages can wait for")]
+    NeedsApproval,
+    /// The operator allows no new forums outside sites.
+    #[error("this server opens forums only in sites: make one at /sites")]
+    SitesOnly,
+    /// Hubs could not store the name of a site's forum.
+    #[error("the name of a site's forum is text of at most 1,024 bytes")]
+    ForumName,
+    /// The site's inbox has no room.
+    #[error("too many messages wait for the moderators: try again later")]
+    InboxFull,
+    /// The budget of visitors without history is used up. Holds a challenge, if the client has asked for one.
+    #[error("many new visitors are writing: send this again with the solution of the challenge")]
+    Pressure(String),
+    /// It is kept for approval.
+    #[error("the message is kept, and will be shown when a moderator has approved it")]
+    Held,
+}
+
+impl Denial {
+    /// One word for programs, as `forum.proto` lists them.
+    pub const fn reason(&self) -> &'static str {
+        match self {
+            Self::Banned(_) => "BANNED",
+            Self::Muted(_) => "MUTED",
+            Self::AccountsOnly => "ACCOUNTS_ONLY",
+            Self::SlowMode(_) => "SLOW_MODE",
+            Self::Blocked => "BLOCKED",
+            Self::OtherSite => "OTHER_SITE",
+            Self::Origin => "ORIGIN",
+            Self::Name => "NAME",
+            Self::NeedsApproval => "NEEDS_APPROVAL",
+            Self::SitesOnly => "SITES_ONLY",
+            Self::ForumName => "FORUM_NAME",
+            Self::InboxFull => "INBOX_FULL",
+            Self::Pressure(_) => "PROOF_OF_WORK",
+            Self::Held => "HELD",
+        }
+    }
+
+    /// The seconds after which it ends by itself.
+    pub const fn retry_after_s(&self) -> Option<u64> {
+        match self {
+            Self::Banned(Remaining(seconds)) | Self::Muted(Remaining(seconds)) => *seconds,
+            Self::SlowMode(seconds) => Some(*seconds),
+            _ => None,
+        }
+    }
+}
+
+/// The seconds that a ban still lasts; `None`: it has no end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Remaining(pub Option<u64>);
+
+impl fmt::Display for Remaining {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(seconds) = self.0 else { return f.write_str("for good") };
+        let units = [(86_400, "days"), (3600, "hours"), (60, "minutes")];
+        let (length, unit) =
+            units.into_iter().find(|(length, _)| seconds > 2 * length).unwrap_or((1, "seconds"));
+        write!(f, "for another {} {unit}", seconds.div_ceil(length))
+    }
+}
+
+impl v1::SiteEntry {
+    /// Every user id in it, for a restore into a group that gives other ones. 0 stands for nobody.
+    pub fn users_mut(&mut self) -> Vec<&mut u32> {
+        use v1::site_entry::Value;
+        match &mut self.value {
+            Some(Value::Site(site)) => std::iter::once(&mut site.owner).chain(&mut site.moderators).collect(),
+            Some(Value::Member(member)) => vec![&mut member.user_id],
+            Some(Value::Ban(ban)) => vec![&mut ban.user_id],
+            Some(Value::Block(block)) => vec![&mut block.blocker, &mut block.blocked],
+            Some(Value::Identity(identity)) => vec![&mut identity.user_id],
+            Some(Value::Held(held)) => vec![&mut held.user_id, &mut held.recipient],
+            Some(Value::Report(item) | Value::Private(item)) => vec![&mut item.user_id, &mut item.recipient],
+            Some(Value::Purge(purge)) => purge.users.iter_mut().collect(),
+            Some(Value::Policy(_) | Value::Forum(_) | Value::Event(_) | Value::Budget(_)) | None => {
+                Vec::new()
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_whole_id_before_a_slash_names_a_site() {
+        let site = Scope::new_site([255; 16]);
+        let id = site.site_id();
+        assert!(Scope::of_prefix(format!("{id}/blog/1").as_bytes()) == Some(site));
+        for name in [id.clone(), format!("{id}x/"), format!("x{id}/"), "myawesomewebsite/page".to_owned()] {
+            assert!(Scope::of_prefix(name.as_bytes()).is_none(), "{name}");
+        }
+    }
+
+    #[test]
+    fn remaining_time_is_rounded_up() {
+        let told =
+            [None, Some(90), Some(3599), Some(86_400), Some(604_799)].map(|s| Remaining(s).to_string());
+        let expected =
+            ["good", "another 90 seconds", "another 60 minutes", "another 24 hours", "another 7 days"];
+        assert_eq!(told, expected.map(|text| format!("for {text}")));
+    }
+}

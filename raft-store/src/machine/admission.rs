@@ -1,0 +1,174 @@
+//! Who may write in a moderated forum. The hub that receives a message asks first, and the log asks again when it applies it, so that a
+//! ban holds on every hub from its commit on.
+
+use std::time::Duration;
+
+use loop_atomjump::fake_ip;
+use loop_proto::{
+    breakage::{self, Breakage},
+    ids::{ForumId, HubTime, MessageId},
+    rate_limit::{Quota, TokenBucket},
+    sites::{Denial, Remaining, Scope},
+    v1,
+};
+
+use super::{
+    sites::{Entry, Key, Kind, SiteRole, Value},
+    state::HubState,
+};
+
+/// First messages in a site, of all visitors together.
+const ARRIVALS: Quota = Quota { burst: 8, every: Duration::from_secs(10) };
+/// All messages of its visitors without history.
+const MESSAGES: Quota = Quota { burst: 20, every: Duration::from_secs(3) };
+/// A visitor has history once moderators have had so long to see their first message.
+const HISTORY_AFTER_S: u64 = 3600;
+/// Held messages from one network address. Once the inbox is half full, each address gets one, so that a flood leaves room for others.
+const HELD_PER_ADDRESS_MAX: usize = 20;
+
+impl HubState {
+    /// Checks what holds for all that a visitor does: bans, and whether it takes an account.
+    pub fn check_standing(&self, session_id: &str, sender: &v1::Sender, now: HubTime) -> Result<(), Denial> {
+        let scope = scope(sender);
+        if self.site_role(scope, session_id) > SiteRole::Visitor {
+            return Ok(());
+        }
+        let user = self.user_of(session_id);
+        let own = user.and_then(|user| self.sites.get(&Key::new(scope, Kind::Ban, user.into())));
+        let bans = own.into_iter().chain(self.sites.at_address(scope, Kind::Ban, sender.address));
+        // The strictest one, and of those the longest.
+        let strictest = bans
+            .filter_map(|entry| in_force(entry, now))
+            .max_by_key(|(mute, left)| (!mute, left.0.unwrap_or(u64::MAX)));
+        match strictest.filter(|_| !breakage::is_on(Breakage::BanIgnored)) {
+            Some((false, left)) => return Err(Denial::Banned(left)),
+            Some((true, left)) if !sender.to_staff => return Err(Denial::Muted(left)),
+            _ => {}
+        }
+        let has_account = self.session(session_id).is_some_and(|session| {
+            !session.email.is_empty() || self.sites.of_identity(session.user_id) == Some(scope)
+        });
+        let wants_account = self.settings(scope).is_some_and(|settings| settings.accounts_only);
+        if wants_account && !has_account { Err(Denial::AccountsOnly) } else { Ok(()) }
+    }
+
+    /// Checks a message: also blocks, slow mode, and the newcomers' budget.
+    pub fn admit(&self, session_id: &str, sender: &v1::Sender, now: HubTime) -> Result<(), Denial> {
+        let (scope, user) = (scope(sender), self.user_of(session_id));
+        if sender.approved || self.site_role(scope, session_id) > SiteRole::Visitor {
+            return Ok(());
+        }
+        self.check_standing(session_id, sender, now)?;
+        if user.is_some_and(|user| self.sites.get(&Key::of_block(scope, sender.recipient, user)).is_some()) {
+            return Err(Denial::Blocked);
+        }
+        let pause_ms = self.settings(scope).map_or(0, |settings| u64::from(settings.slow_mode_s) * 1000);
+        let last_at_ms = (pause_ms > 0).then(|| self.last_message_ms(scope, user, sender.address)).flatten();
+        let wait_ms = last_at_ms.map_or(0, |at_ms| (at_ms + pause_ms).saturating_sub(now.0));
+        if wait_ms > 0 {
+            return Err(Denial::SlowMode(wait_ms.div_ceil(1000)));
+        }
+        // Otherwise the oldest one leaves the inbox, and stays in its forum.
+        if sender.to_staff
+            && !self.has_room_in(scope, Kind::Private, 0)
+            && self.sites.usage(scope, Kind::Private).0 == 0
+        {
+            return Err(Denial::InboxFull);
+        }
+        match sender.has_proof
+            || !self.is_newcomer(scope, session_id, now)
+            || self.spend(scope, user, now).is_some()
+        {
+            true => Ok(()),
+            false => Err(Denial::Pressure(String::new())),
+        }
+    }
+
+    /// When a user wrote last. A first message follows that of the newest user at its address, for a new session costs nothing.
+    fn last_message_ms(&self, scope: Scope, user: Option<u32>, address: u64) -> Option<u64> {
+        let neighbour = || match &self.sites.at_address(scope, Kind::Member, address).next_back()?.value {
+            Value::Member(member) => Some(member),
+            _ => None,
+        };
+        user.and_then(|user| self.sites.member(scope, user))
+            .or_else(neighbour)
+            .map(|member| member.last_at_ms)
+    }
+
+    /// Whether a session has begun this message, and not finished it.
+    pub fn is_typing(&self, session_id: &str, forum: ForumId, message: MessageId) -> bool {
+        self.open_messages.is_of(
+            message,
+            forum,
+            self.user_of(session_id).filter(|user| *user != 0),
+            &fake_ip(b""),
+        )
+    }
+
+    /// Whether a session's messages come out of the budget for visitors without history.
+    pub fn is_newcomer(&self, scope: Scope, session_id: &str, now: HubTime) -> bool {
+        if self.settings(scope).is_none_or(|settings| settings.allow_floods) {
+            return false;
+        }
+        // All robots are one user, so none of them earns a history.
+        let Some(user) = self.user_of(session_id).filter(|user| *user != 0) else { return true };
+        let has_history =
+            |member: &v1::SiteMember| member.approved || member.first_at_s + HISTORY_AFTER_S <= now.seconds();
+        !self.sites.member(scope, user).is_some_and(has_history)
+            && self.sites.of_identity(user) != Some(scope)
+            && self.site_role(scope, session_id) == SiteRole::Visitor
+    }
+
+    /// The budget after one more message of a newcomer; `None` if it is used up.
+    pub(super) fn spend(&self, scope: Scope, user: Option<u32>, now: HubTime) -> Option<v1::NewcomerBudget> {
+        let take = |full_at_ms: u64, quota: Quota| {
+            let (mut bucket, at) =
+                (TokenBucket::full_at(Duration::from_millis(full_at_ms)), Duration::from_millis(now.0));
+            bucket.try_acquire(quota, at).then(|| now.0 + loop_proto::time::millis(bucket.debt(at)))
+        };
+        let mut budget = self.sites.budget(scope);
+        if user.is_none_or(|user| self.sites.member(scope, user).is_none()) {
+            budget.arrivals_full_at_ms = take(budget.arrivals_full_at_ms, ARRIVALS)?;
+        }
+        budget.messages_full_at_ms = take(budget.messages_full_at_ms, MESSAGES)?;
+        Some(budget)
+    }
+
+    /// Whether a scope can have another entry of this kind and size.
+    pub fn has_room_in(&self, scope: Scope, kind: Kind, bytes: u64) -> bool {
+        let ((count, used), (count_max, bytes_max)) = (self.sites.usage(scope, kind), kind.limits());
+        let all_max = self.bounds.sites_bytes_max;
+        // The last of the table is kept for small sites, and the very last for moderators, so that no site takes it from the others.
+        let share = match kind.is_by_visitors() {
+            false => all_max,
+            true if used < all_max / 4096 => all_max / 32 * 31,
+            true => all_max / 8 * 7,
+        };
+        count < count_max && used + bytes <= bytes_max && self.sites.bytes() + bytes <= share
+    }
+
+    /// Whether a site can hold another message from this address.
+    pub fn has_room_to_hold(&self, scope: Scope, address: u64, bytes: u64) -> bool {
+        let ((count, used), (count_max, bytes_max)) =
+            (self.sites.usage(scope, Kind::Held), Kind::Held.limits());
+        let allowed = if count < count_max / 2 && used < bytes_max / 2 { HELD_PER_ADDRESS_MAX } else { 1 };
+        self.sites.at_address(scope, Kind::Held, address).take(allowed).count() < allowed
+            && self.has_room_in(scope, Kind::Held, bytes)
+    }
+
+    fn settings(&self, scope: Scope) -> Option<&v1::SiteSettings> {
+        self.sites.site(scope)?.settings.as_ref()
+    }
+}
+
+/// Commands are checked for its length when they are read.
+pub(super) fn scope(sender: &v1::Sender) -> Scope {
+    Scope::from_bytes(&sender.scope).unwrap_or(Scope::GROUP)
+}
+
+/// Whether a ban only mutes, and how long it lasts; `None` if it is over.
+fn in_force(entry: &Entry, now: HubTime) -> Option<(bool, Remaining)> {
+    let Value::Ban(ban) = &entry.value else { return None };
+    let left = (entry.expires_at_s != 0).then(|| entry.expires_at_s.saturating_sub(now.seconds()));
+    (left != Some(0)).then_some((ban.mute, Remaining(left)))
+}

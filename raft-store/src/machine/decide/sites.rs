@@ -1,0 +1,261 @@
+//! Changes of sites, messages into moderated forums, single sign-on, and deletions by moderators.
+
+use std::sync::Arc;
+
+use loop_proto::{
+    ids::{ForumId, ForumKey, MessageId, RequestId},
+    sites::Scope,
+    v1::{self, RejectionCode, fact::Kind as FactKind, outcome},
+};
+
+use super::{
+    super::{
+        admission,
+        command::{AppendTask, SiteCommand},
+        evolve::Change,
+        record::{FactsBody, Record, RecordBody},
+        sessions::{self, SessionKey},
+        sites::{Entry, Key, Kind, Value},
+        state::HubState,
+    },
+    answers::message_steps,
+    aside::check_room_aside,
+    decision::{
+        Decided, Decision, check_room_for_work, full, known_forum, next_record, next_user, rejection,
+    },
+    drafts::draft_task,
+    session::BegunSession,
+    tasks::append_task,
+};
+
+const DAY_S: u64 = 86_400;
+/// How long a member's history and address are kept after their last message.
+const MEMBER_DAYS: u64 = 90;
+
+pub(super) fn decide(state: &HubState, request: RequestId, command: SiteCommand) -> Decided {
+    match command {
+        SiteCommand::Change { scope, expected_version, store, remove } => {
+            change(state, scope, expected_version, store, remove)
+        }
+        SiteCommand::Append(sender, task) => {
+            let appended = append_task(state, request, task.clone())?;
+            screen(state, &sender, &task, appended)
+        }
+        SiteCommand::Draft(sender, drafted) => {
+            let task = drafted.task.clone();
+            screen(state, &sender, &task, draft_task(state, request, *drafted)?)
+        }
+        SiteCommand::Hold { scope, session, message } => hold(state, request, scope, session, message),
+        SiteCommand::SignIn { scope, subject, name, session, next } => {
+            sign_in(state, Key { scope, kind: Kind::Identity, id: subject }, name, session, next)
+        }
+        SiteCommand::Resume { user, session } => resume(state, user, session),
+        SiteCommand::RemoveMessages { forum, ids } => remove_messages(state, forum, &ids),
+    }
+}
+
+/// The proposing hub has decided on a state that has changed since.
+fn outdated() -> v1::Rejection {
+    rejection(RejectionCode::NotCaughtUp, 0, 0)
+}
+
+fn stored(entry: Entry) -> Change {
+    Change::SiteEntryStored(Arc::new(entry))
+}
+
+fn change(
+    state: &HubState,
+    scope: Scope,
+    expected: u64,
+    store: Vec<Arc<Entry>>,
+    remove: Vec<Key>,
+) -> Decided {
+    let version = state.sites.site(scope).map(|site| site.version);
+    let next = store
+        .iter()
+        .find_map(|entry| if let Value::Site(site) = &entry.value { Some(site.version) } else { None });
+    if expected != 0 && next.is_some() && next == version {
+        // The same command again.
+        return Ok(Decision::done(Vec::new()));
+    }
+    let is_site = version.or(next).is_some();
+    let exists = is_site || scope == Scope::GROUP || state.forum_by_key(ForumKey(scope.0)).is_some();
+    if expected != 0 && version != Some(expected) || !exists && !store.is_empty() {
+        return Err(outdated());
+    }
+    let mut changes: Vec<Change> = remove.iter().copied().map(Change::SiteEntryRemoved).collect();
+    if remove.iter().any(|key| key.kind == Kind::Site) {
+        // The rest goes with a site's record, but its hub removes that in batches first.
+        changes.extend(state.sites.of_scope(scope).map(|entry| Change::SiteEntryRemoved(entry.key)));
+    }
+    // A forum that leaves its site is the owner's who had it there.
+    let owner = state.sites.site(scope).map(|site| site.owner);
+    let left = remove.iter().filter(|key| key.kind == Kind::Forum && state.sites.get(key).is_some());
+    let left = left.filter_map(|key| state.forum_by_key(ForumKey(key.id)).zip(owner));
+    changes.extend(left.map(|(forum, owner)| Change::ForumOwned { forum, owner }));
+    for entry in store {
+        let Key { kind, id, .. } = entry.key;
+        let home = match &entry.value {
+            Value::Forum(_) if !is_site || state.forum_by_key(ForumKey(id)).is_none() => {
+                return Err(outdated());
+            }
+            Value::Forum(_) => state.sites.of_forum(ForumKey(id)),
+            Value::Identity(identity) => state.sites.of_identity(identity.user_id),
+            _ => None,
+        };
+        let is_new = state.sites.get(&entry.key).is_none();
+        if is_new && home.is_some() {
+            return Err(outdated());
+        }
+        if is_new && kind == Kind::Site && state.sites.all().len() as u64 >= state.bounds.sites_max {
+            return Err(full(state.bounds.sites_max));
+        }
+        if is_new && !state.has_room_in(scope, kind, entry.bytes()) {
+            // The log keeps its newest events, and no action fails for it.
+            let oldest = state.sites.of_kind(scope, kind).next();
+            match oldest {
+                _ if kind != Kind::Event => return Err(full(kind.limits().0)),
+                Some(oldest) => changes.push(Change::SiteEntryRemoved(oldest.key)),
+                None => continue,
+            }
+        }
+        changes.push(Change::SiteEntryStored(entry));
+    }
+    Ok(Decision::done(changes))
+}
+
+/// Lets the decision on a task stand if its sender is admitted, and notes what moderators need of them.
+fn screen(state: &HubState, sender: &v1::Sender, task: &AppendTask, mut decision: Decision) -> Decided {
+    let outcome::Kind::TaskAppended(v1::TaskAppended { duplicate: false, message_id, .. }) = decision.answer
+    else {
+        return Ok(decision);
+    };
+    let (scope, key, now) = (admission::scope(sender), known_forum(state, task.forum)?.key, state.now);
+    let session_id = task.session.as_ref().map_or("", SessionKey::as_str);
+    let version = state.sites.site(scope).map_or(0, |site| site.version);
+    if state.scope_of(key) != Some(scope) || version != sender.site_version {
+        return Err(outdated());
+    }
+    state.admit(session_id, sender, now).map_err(|_| outdated())?;
+
+    let known = state.user_of(session_id);
+    let user_id = known.map_or_else(|| next_user(state), Ok)?;
+    if !sender.approved && state.is_newcomer(scope, session_id, now) {
+        let spent = state.spend(scope, known, now);
+        decision.changes.extend(spent.map(|budget| stored(Entry::of(scope, Value::Budget(budget)))));
+    }
+    let before = state.sites.member(scope, user_id);
+    let member = v1::SiteMember {
+        user_id,
+        name: sender.name.clone(),
+        address: sender.address,
+        first_at_s: before.map_or(now.seconds(), |member| member.first_at_s),
+        last_at_ms: now.0,
+        approved: sender.approved || before.is_some_and(|member| member.approved),
+        sessionless: sender.sessionless,
+        published: !sender.to_staff || before.is_some_and(|member| member.published),
+    };
+    // Whole days, so that few messages move the entry in the index by expiry.
+    let member = Entry::of(scope, Value::Member(member)).until((now.seconds() / DAY_S + MEMBER_DAYS) * DAY_S);
+    if before.is_some() || state.has_room_in(scope, Kind::Member, member.bytes()) {
+        decision.changes.push(stored(member));
+    }
+    let message = state.target_of(task, Some(user_id)).1.map(MessageId::get).or(message_id);
+    if let Some(message_id) = message.filter(|_| sender.to_staff) {
+        let (forum_key, at_s, recipient) = (key.0.to_vec().into(), now.seconds(), sender.recipient);
+        let item =
+            v1::MessageReference { forum_key, message_id, user_id, at_s, recipient, reason: String::new() };
+        if !state.has_room_in(scope, Kind::Private, 0) {
+            let oldest = state.sites.of_kind(scope, Kind::Private).next();
+            decision.changes.extend(oldest.map(|entry| Change::SiteEntryRemoved(entry.key)));
+        }
+        decision.changes.push(stored(Entry::of(scope, Value::Private(Box::new(item)))));
+    }
+    Ok(decision)
+}
+
+fn hold(
+    state: &HubState,
+    request: RequestId,
+    scope: Scope,
+    session: Option<SessionKey>,
+    mut message: v1::HeldMessage,
+) -> Decided {
+    if state.sites.get(&Key { scope, kind: Kind::Held, id: request.0 }).is_some()
+        || state.request(request).is_some()
+    {
+        return Ok(Decision::done(Vec::new()));
+    }
+    let (address, to_staff) = (message.address, message.to_staff);
+    let sender = v1::Sender { scope: scope.to_bytes(), address, to_staff, ..Default::default() };
+    if state.sites.site(scope).is_none()
+        || state.check_standing(&message.session_id, &sender, state.now).is_err()
+    {
+        return Err(outdated());
+    }
+    check_room_for_work(state)?;
+    let session = session.map(|id| BegunSession::find(state, id)).transpose()?;
+    message.user_id = session.as_ref().map_or(0, |session| session.record.user_id);
+    message.at_s = state.now.seconds();
+    let entry = Entry::new(scope, request.0, Value::Held(Box::new(message)));
+    if !state.has_room_to_hold(scope, address, entry.bytes()) {
+        return Err(full(Kind::Held.limits().0));
+    }
+    let mut changes = session.map_or(Vec::new(), |session| session.changes(state));
+    changes.push(stored(entry));
+    Ok(Decision::done(changes))
+}
+
+/// The answer names the user. An account is never looked at, so no token leads to one.
+fn sign_in(state: &HubState, key: Key, name: String, session: SessionKey, next: SessionKey) -> Decided {
+    state.sites.site(key.scope).ok_or_else(outdated)?;
+    check_room_for_work(state)?;
+    let mut identity = None;
+    let mut begun = match state.sites.get(&key).map(|entry| &entry.value) {
+        Some(Value::Identity(v1::SiteIdentity { user_id })) => {
+            match state.live_session(&session).filter(|record| record.user_id == *user_id) {
+                Some(record) => BegunSession::known(session, Arc::clone(record)),
+                None => BegunSession::known(next, sessions::new(&next, *user_id, state.newest(), state.now)),
+            }
+        }
+        _ if !state.has_room_in(key.scope, Kind::Identity, 0) => return Err(full(Kind::Identity.limits().0)),
+        _ => {
+            let begun = BegunSession::with_new_user(state, next)?;
+            let value = Value::Identity(v1::SiteIdentity { user_id: begun.record.user_id });
+            identity = Some(stored(Entry::new(key.scope, key.id, value)));
+            begun
+        }
+    };
+    Arc::make_mut(&mut begun.record).name = name;
+    let answer = outcome::Kind::SessionUser(v1::SessionUser { user_id: begun.record.user_id });
+    Ok(Decision { answer, changes: begun.changes(state).into_iter().chain(identity).collect() })
+}
+
+/// Gives the author of a held message a session again, in which it can be published as theirs.
+fn resume(state: &HubState, user: u32, session: SessionKey) -> Decided {
+    if u64::from(user) >= state.ids().user {
+        return Err(outdated());
+    }
+    let begun = BegunSession::known(session, sessions::new(&session, user, state.newest(), state.now));
+    let answer = outcome::Kind::SessionUser(v1::SessionUser { user_id: user });
+    Ok(Decision { answer, changes: begun.changes(state) })
+}
+
+/// Replicas of every release apply such facts, and ignore those of rows that they do not have.
+fn remove_messages(state: &HubState, forum: ForumId, ids: &[MessageId]) -> Decided {
+    let forum = known_forum(state, forum)?;
+    check_room_for_work(state)?;
+    check_room_aside(state, forum.id)?;
+    if ids.iter().any(|id| state.open_messages.is_awaited(*id)) {
+        return Err(outdated());
+    }
+    let removal = |id: &MessageId| v1::MessageRemoved { id: id.get(), forum_id: forum.id.get() };
+    let facts = v1::Facts {
+        facts: ids.iter().map(|id| v1::Fact { kind: Some(FactKind::MessageRemoved(removal(id))) }).collect(),
+    };
+    let body = RecordBody::Facts(FactsBody::with(forum.epoch, &facts));
+    let record = Record::new(next_record(state, 0)?, state.now, Some(forum.id), body);
+    let steps = message_steps(state, forum.id, None, &facts.facts);
+    let appended = Change::FactsAppended { record, facts: facts.facts, proposal: None, name: 0 };
+    Ok(Decision::done(std::iter::once(appended).chain(steps).collect()))
+}

@@ -1,0 +1,123 @@
+//! Who a session is to a forum and to a site.
+
+use std::sync::Arc;
+
+use loop_atomjump::Role;
+use loop_proto::{
+    ids::{ForumId, ForumKey},
+    sites::Scope,
+    v1,
+};
+
+use super::{
+    accounts::Accounts,
+    forum::Access,
+    level,
+    sessions::{SessionKey, Visitor},
+    sites::{SiteRole, Sites},
+    state::HubState,
+};
+
+impl HubState {
+    /// Who shows this session id, and who they are to a forum, if they look at one.
+    pub fn visitor(&self, session_id: &str, forum: Option<ForumId>) -> Visitor {
+        let known = SessionKey::parse(session_id).and_then(|id| self.logged_in_to(&id));
+        let (session, account) = known.unzip();
+        let role = forum.map(|forum| self.role_of(session.map(Arc::as_ref), forum));
+        Visitor {
+            session: session.cloned(),
+            role: role.unwrap_or_default(),
+            is_confirmed: account.flatten().is_some_and(|account| account.is_confirmed),
+        }
+    }
+
+    /// The sessions of one portion, of [`super::sessions::PORTIONS`], that are logged in.
+    pub fn logged_in(&self, portion: usize) -> impl Iterator<Item = &v1::SessionRecord> {
+        self.sessions.of_portion(portion).filter(|session| !session.email.is_empty())
+    }
+
+    /// The accounts.
+    pub fn accounts(&self) -> &Accounts {
+        &self.accounts
+    }
+
+    /// Whether a session may not read a forum: it has a password that the session has not given.
+    pub fn is_shut_out(&self, session: Option<&v1::SessionRecord>, forum: ForumId) -> bool {
+        self.role_of(session, forum) == Role::ShutOut
+    }
+
+    /// Who a session is to a forum.
+    pub fn role_of(&self, session: Option<&v1::SessionRecord>, forum: ForumId) -> Role {
+        let Some(forum) = self.forum(forum) else { return Role::default() };
+        let role = forum.access.role_of(forum.id, session);
+        let user = session.filter(|session| !session.email.is_empty()).map(|session| session.user_id);
+        let in_site =
+            user.and_then(|user| Some(SiteRole::of(self.sites.site(self.sites.of_forum(forum.key)?)?, user)));
+        match (in_site, role) {
+            (Some(SiteRole::Owner), _) => Role::Owner,
+            (Some(SiteRole::Moderator), _) if forum.is_private() => Role::Reader,
+            // In a site, the forum's own owner is none.
+            (Some(_), Role::Owner) => {
+                Access { owner: None, ..forum.access.clone() }.role_of(forum.id, session)
+            }
+            _ => role,
+        }
+    }
+
+    /// Whether a session may delete others' messages in a forum, and write where others only read.
+    pub fn moderates(&self, session_id: &str, forum: ForumId) -> bool {
+        match self.forum(forum).and_then(|forum| self.sites.of_forum(forum.key)) {
+            Some(site) => self.site_role(site, session_id) > SiteRole::Visitor,
+            None => self.role_of(self.session(session_id).map(Arc::as_ref), forum) == Role::Owner,
+        }
+    }
+
+    /// The sites.
+    pub const fn sites(&self) -> &Sites {
+        &self.sites
+    }
+
+    /// The scope in which a forum is moderated: its site, or itself if its owner has an account.
+    pub fn scope_of(&self, key: ForumKey) -> Option<Scope> {
+        let own = Scope::of_forum(key);
+        self.sites
+            .of_forum(key)
+            .or_else(|| (self.level >= level::SITES && self.owner_of(own).is_some()).then_some(own))
+    }
+
+    /// The user who owns a scope, if they have an account.
+    pub fn owner_of(&self, scope: Scope) -> Option<u32> {
+        let of_forum = || self.forum(self.forum_by_key(ForumKey(scope.0))?)?.access.owner;
+        let owner = self.sites.site(scope).map(|site| site.owner).or_else(of_forum);
+        owner.filter(|owner| self.accounts.of_user(*owner).is_some())
+    }
+
+    /// A user's role in a scope.
+    pub fn user_role(&self, scope: Scope, user: u32) -> SiteRole {
+        match self.sites.site(scope) {
+            Some(site) => SiteRole::of(site, user),
+            None if self.owner_of(scope) == Some(user) => SiteRole::Owner,
+            None => SiteRole::Visitor,
+        }
+    }
+
+    /// A session's role in a scope. Only one that is logged in has its user's.
+    pub fn site_role(&self, scope: Scope, session_id: &str) -> SiteRole {
+        let session = self.session(session_id).filter(|session| !session.email.is_empty());
+        session.map_or(SiteRole::Visitor, |session| self.user_role(scope, session.user_id))
+    }
+
+    /// A session's user: 0 for robots, which have no session, and `None` before its first write.
+    pub fn user_of(&self, session_id: &str) -> Option<u32> {
+        if session_id.is_empty() { Some(0) } else { self.session(session_id).map(|session| session.user_id) }
+    }
+
+    /// Whether a session comes from the single sign-on of another site than this one.
+    pub fn is_of_other_site(&self, session_id: &str, scope: Option<Scope>) -> bool {
+        if !self.sites.has_identities() {
+            return false;
+        }
+        let home = self.user_of(session_id).and_then(|user| self.sites.of_identity(user));
+        home.is_some() && home != scope
+    }
+}

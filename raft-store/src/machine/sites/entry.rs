@@ -1,0 +1,171 @@
+//! One entry of the table of sites: its key, its size, and how many of its kind a site may have.
+
+use std::sync::Arc;
+
+pub use loop_proto::v1::site_entry::Value;
+use loop_proto::{
+    ids::{HubTime, RequestId},
+    sites::Scope,
+    v1,
+};
+
+/// An entry's nodes in the table and its indexes, and its allocations.
+const OVERHEAD_BYTES: u64 = 320;
+
+/// The kinds of `v1::SiteEntry`. A site's own record comes first, so that a backup restores it before what depends on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs)] // site_state.proto describes each.
+pub enum Kind {
+    Site,
+    Policy,
+    Forum,
+    Member,
+    Ban,
+    Block,
+    Identity,
+    Held,
+    Report,
+    Private,
+    Event,
+    Purge,
+    Budget,
+}
+
+impl Kind {
+    /// The most entries and bytes of this kind in one scope. Part of the format.
+    pub const fn limits(self) -> (u64, u64) {
+        match self {
+            Self::Site | Self::Policy | Self::Budget => (1, u64::MAX),
+            Self::Forum | Self::Identity => (1_000_000, u64::MAX),
+            Self::Member | Self::Block => (100_000, u64::MAX),
+            Self::Ban => (10_000, u64::MAX),
+            Self::Held => (5000, 16 << 20),
+            Self::Report | Self::Private => (5000, u64::MAX),
+            Self::Event => (1000, u64::MAX),
+            Self::Purge => (100, u64::MAX),
+        }
+    }
+
+    /// Whether visitors make these. They get only a part of the table, so that moderators can always ban.
+    pub const fn is_by_visitors(self) -> bool {
+        use Kind::{Block, Forum, Held, Identity, Member, Private, Report};
+        matches!(self, Forum | Member | Block | Identity | Held | Report | Private)
+    }
+}
+
+/// Where an entry stands.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Key {
+    /// Its site.
+    pub scope: Scope,
+    /// Its kind.
+    pub kind: Kind,
+    /// Big-endian, so that numbers sort.
+    pub id: [u8; 16],
+}
+
+impl Key {
+    /// The key with a number as its id.
+    pub const fn new(scope: Scope, kind: Kind, id: u128) -> Self {
+        Self { scope, kind, id: id.to_be_bytes() }
+    }
+
+    /// The key of a block.
+    pub const fn of_block(scope: Scope, blocker: u32, blocked: u32) -> Self {
+        Self::new(scope, Kind::Block, (blocker as u128) << 32 | blocked as u128)
+    }
+}
+
+/// A value under its key. Does not print: most of it is private.
+#[derive(Clone, PartialEq)]
+pub struct Entry {
+    /// Its key.
+    pub key: Key,
+    /// When it goes, in seconds of the log's time; 0: never.
+    pub expires_at_s: u64,
+    /// Its value.
+    pub value: Value,
+}
+
+impl Entry {
+    /// An entry without an end. `id` counts only for kinds whose id does not follow from their value.
+    pub fn new(scope: Scope, id: [u8; 16], value: Value) -> Self {
+        let numbered = |kind, id: u32| Key::new(scope, kind, id.into());
+        let key = match &value {
+            Value::Site(_) => numbered(Kind::Site, 0),
+            Value::Policy(_) => numbered(Kind::Policy, 0),
+            Value::Budget(_) => numbered(Kind::Budget, 0),
+            Value::Member(member) => numbered(Kind::Member, member.user_id),
+            Value::Ban(ban) => numbered(Kind::Ban, ban.user_id),
+            Value::Report(item) => numbered(Kind::Report, item.message_id),
+            Value::Private(item) => numbered(Kind::Private, item.message_id),
+            Value::Block(block) => Key::of_block(scope, block.blocker, block.blocked),
+            Value::Forum(_) => Key { scope, kind: Kind::Forum, id },
+            Value::Identity(_) => Key { scope, kind: Kind::Identity, id },
+            Value::Held(_) => Key { scope, kind: Kind::Held, id },
+            Value::Event(_) => Key { scope, kind: Kind::Event, id },
+            Value::Purge(_) => Key { scope, kind: Kind::Purge, id },
+        };
+        Self { key, expires_at_s: 0, value }
+    }
+
+    /// The same for a kind whose id follows from its value.
+    pub fn of(scope: Scope, value: Value) -> Self {
+        Self::new(scope, [0; 16], value)
+    }
+
+    /// An entry of a site's log. Its id sorts by time.
+    pub fn event(
+        site: Scope,
+        now: HubTime,
+        random: RequestId,
+        actor: String,
+        action: &str,
+        detail: String,
+    ) -> Self {
+        let mut id = random.0;
+        id[..8].copy_from_slice(&now.0.to_be_bytes());
+        let event = v1::SiteEvent { at_s: now.seconds(), actor, action: action.to_owned(), detail };
+        Self::new(site, id, Value::Event(Box::new(event)))
+    }
+
+    /// The same entry with an end.
+    pub fn until(self, expires_at_s: u64) -> Self {
+        Self { expires_at_s, ..self }
+    }
+
+    /// Reads it from a command, a snapshot or a backup.
+    pub fn from_wire(wire: v1::SiteEntry) -> Option<Arc<Self>> {
+        let (scope, id) = (Scope::from_bytes(&wire.scope)?, wire.id.as_ref().try_into().ok()?);
+        let mut value = wire.value?;
+        // Decoded bytes share the buffer that they came in, and would keep all of it.
+        match &mut value {
+            Value::Site(site) => site.secret = site.secret.to_vec().into(),
+            Value::Report(item) | Value::Private(item) => item.forum_key = item.forum_key.to_vec().into(),
+            _ => {}
+        }
+        Some(Arc::new(Self::new(scope, id, value).until(wire.expires_at_s)))
+    }
+
+    /// The reverse.
+    pub fn to_wire(&self) -> v1::SiteEntry {
+        let (scope, id) = (self.key.scope.to_bytes(), self.key.id.to_vec().into());
+        v1::SiteEntry { scope, id, expires_at_s: self.expires_at_s, value: Some(self.value.clone()) }
+    }
+
+    /// The hash of the network address in it, if any.
+    pub fn address(&self) -> Option<u64> {
+        let address = match &self.value {
+            Value::Member(member) => member.address,
+            Value::Ban(ban) => ban.address,
+            Value::Held(held) => held.address,
+            _ => 0,
+        };
+        (address != 0).then_some(address)
+    }
+
+    /// What it counts towards the table's limit.
+    pub fn bytes(&self) -> u64 {
+        OVERHEAD_BYTES + self.value.encoded_len() as u64
+    }
+}

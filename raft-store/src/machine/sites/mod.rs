@@ -1,0 +1,9 @@
+//! Sites and all that belongs to them, in one table: settings, forums, members, bans, the inbox and the log.
+//!
+//! One table means that limits, expiry, snapshots and backups treat all kinds alike.
+
+mod entry;
+mod table;
+
+pub use entry::{Entry, Key, Kind, Value};
+pub use table::{SiteRole, Sites};

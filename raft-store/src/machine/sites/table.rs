@@ -1,0 +1,279 @@
+//! The entries of all sites, with their indexes.
+
+use std::{
+    ops::Bound::{Excluded, Unbounded},
+    sync::Arc,
+};
+
+use imbl::{OrdMap, OrdSet};
+use loop_proto::{ids::ForumKey, sites::Scope, v1};
+
+use super::entry::{Entry, Key, Kind, Value};
+
+/// What somebody may do in a site. Each role has the rights of those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SiteRole {
+    /// Writes and reports.
+    Visitor,
+    /// Bans, deletes, and works through the inbox.
+    Moderator,
+    /// Decides on settings, moderators and keys.
+    Owner,
+    /// Runs the hubs.
+    Operator,
+}
+
+impl SiteRole {
+    /// Its name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Visitor => "visitor",
+            Self::Moderator => "moderator",
+            Self::Owner => "owner",
+            Self::Operator => "operator",
+        }
+    }
+
+    /// The role of an account's user in a site.
+    pub fn of(site: &v1::SiteRecord, user: u32) -> Self {
+        match user {
+            _ if user == site.owner => Self::Owner,
+            _ if site.moderators.contains(&user) => Self::Moderator,
+            _ => Self::Visitor,
+        }
+    }
+}
+
+/// The table. A clone costs a few pointers.
+#[derive(Clone, Default, PartialEq)]
+pub struct Sites {
+    entries: OrdMap<Key, Arc<Entry>>,
+    /// Entries and bytes.
+    usage: OrdMap<(Scope, Kind), (u64, u64)>,
+    bytes: u64,
+    by_expiry: OrdSet<(u64, Key)>,
+    by_address: OrdSet<(u64, Key)>,
+    by_forum: OrdMap<ForumKey, Scope>,
+    by_identity: OrdMap<u32, Scope>,
+    by_staff: OrdSet<(u32, Scope)>,
+    sites: OrdSet<Scope>,
+    purges: OrdSet<Key>,
+}
+
+impl Sites {
+    /// The entry under a key. It may have expired a moment ago.
+    pub fn get(&self, key: &Key) -> Option<&Arc<Entry>> {
+        self.entries.get(key)
+    }
+
+    /// The entries behind a key, or all.
+    pub fn after(&self, key: Option<Key>) -> impl Iterator<Item = &Arc<Entry>> {
+        self.entries.range((key.map_or(Unbounded, Excluded), Unbounded)).map(|(_, entry)| entry)
+    }
+
+    /// The entries from one key through another.
+    pub fn between(&self, first: Key, last: Key) -> impl DoubleEndedIterator<Item = &Arc<Entry>> {
+        self.entries.range(first..=last).map(|(_, entry)| entry)
+    }
+
+    /// A scope's entries of one kind, by id.
+    pub fn of_kind(&self, scope: Scope, kind: Kind) -> impl DoubleEndedIterator<Item = &Arc<Entry>> {
+        self.between(Key::new(scope, kind, 0), Key::new(scope, kind, u128::MAX))
+    }
+
+    /// All entries of a scope; a site's own record is the first.
+    pub fn of_scope(&self, scope: Scope) -> impl DoubleEndedIterator<Item = &Arc<Entry>> {
+        self.between(Key::new(scope, Kind::Site, 0), Key::new(scope, Kind::Budget, u128::MAX))
+    }
+
+    /// A scope's entries of one kind with this hash of an address.
+    pub fn at_address(
+        &self,
+        scope: Scope,
+        kind: Kind,
+        address: u64,
+    ) -> impl DoubleEndedIterator<Item = &Arc<Entry>> {
+        let [first, last] = [0, u128::MAX].map(|id| (address, Key::new(scope, kind, id)));
+        self.by_address.range(first..=last).filter_map(|(_, key)| self.get(key))
+    }
+
+    /// How many entries and bytes of one kind a scope has.
+    pub fn usage(&self, scope: Scope, kind: Kind) -> (u64, u64) {
+        self.usage.get(&(scope, kind)).copied().unwrap_or_default()
+    }
+
+    /// The number of entries.
+    pub fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    /// Whether there is none.
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    /// What all entries count towards the table's limit.
+    pub const fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// All sites.
+    pub fn all(&self) -> impl ExactSizeIterator<Item = Scope> {
+        self.sites.iter().copied()
+    }
+
+    /// The sites that a user owns or moderates.
+    pub fn of_staff(&self, user: u32) -> impl Iterator<Item = Scope> {
+        self.by_staff.range((user, Scope::GROUP)..=(user, Scope([u8::MAX; 16]))).map(|(_, scope)| *scope)
+    }
+
+    /// The site that a forum is in.
+    pub fn of_forum(&self, key: ForumKey) -> Option<Scope> {
+        self.by_forum.get(&key).copied()
+    }
+
+    /// The site whose single sign-on has made this user.
+    pub fn of_identity(&self, user: u32) -> Option<Scope> {
+        self.by_identity.get(&user).copied()
+    }
+
+    /// Whether any site has users of single sign-on.
+    pub fn has_identities(&self) -> bool {
+        !self.by_identity.is_empty()
+    }
+
+    /// The deletions that are not finished, by scope.
+    pub fn purges(&self) -> impl Iterator<Item = &Arc<Entry>> {
+        self.purges.iter().filter_map(|key| self.get(key))
+    }
+
+    /// A site's own record.
+    pub fn site(&self, scope: Scope) -> Option<&v1::SiteRecord> {
+        let Value::Site(site) = self.value(scope, Kind::Site, 0)? else { return None };
+        Some(site)
+    }
+
+    /// A forum of a site.
+    pub fn forum(&self, scope: Scope, key: ForumKey) -> Option<&v1::SiteForum> {
+        let Value::Forum(forum) = self.value(scope, Kind::Forum, u128::from_be_bytes(key.0))? else {
+            return None;
+        };
+        Some(forum)
+    }
+
+    /// A user whose message was published in a scope.
+    pub fn member(&self, scope: Scope, user: u32) -> Option<&v1::SiteMember> {
+        let Value::Member(member) = self.value(scope, Kind::Member, user.into())? else { return None };
+        Some(member)
+    }
+
+    /// What is left for a site's visitors without history.
+    pub fn budget(&self, scope: Scope) -> v1::NewcomerBudget {
+        let Some(Value::Budget(budget)) = self.value(scope, Kind::Budget, 0) else {
+            return Default::default();
+        };
+        *budget
+    }
+
+    /// What the operator allows.
+    pub fn policy(&self) -> Option<&v1::SitePolicy> {
+        let Value::Policy(policy) = self.value(Scope::GROUP, Kind::Policy, 0)? else { return None };
+        Some(policy)
+    }
+
+    fn value(&self, scope: Scope, kind: Kind, id: u128) -> Option<&Value> {
+        self.get(&Key::new(scope, kind, id)).map(|entry| &entry.value)
+    }
+
+    /// Keys of entries whose time is over, the earliest first.
+    pub(in super::super) fn expired(&self, now_s: u64) -> impl Iterator<Item = Key> {
+        self.by_expiry.iter().take_while(move |(at_s, _)| *at_s <= now_s).map(|(_, key)| *key)
+    }
+
+    pub(in super::super) fn store(&mut self, entry: Arc<Entry>) {
+        if let Some(before) = self.entries.insert(entry.key, entry.clone()) {
+            // A member changes with each message, and mostly nothing by which it is found.
+            let indexed = |entry: &Entry| (entry.expires_at_s, entry.address(), entry.bytes());
+            if matches!(entry.key.kind, Kind::Member | Kind::Budget) && indexed(&before) == indexed(&entry) {
+                return;
+            }
+            self.index(&before, false);
+        }
+        self.index(&entry, true);
+    }
+
+    pub(in super::super) fn remove(&mut self, key: &Key) {
+        if let Some(entry) = self.entries.remove(key) {
+            self.index(&entry, false);
+        }
+    }
+
+    /// Removes a closed forum from its site, and what its owner has decided while it was in none.
+    pub(in super::super) fn close_forum(&mut self, key: ForumKey) {
+        let in_site = self.of_forum(key).map(|scope| Key { scope, kind: Kind::Forum, id: key.0 });
+        let own: Vec<Key> = self.of_scope(Scope::of_forum(key)).map(|entry| entry.key).collect();
+        own.iter().chain(&in_site).for_each(|key| self.remove(key));
+    }
+
+    /// Enters an entry into all indexes, or takes it out.
+    fn index(&mut self, entry: &Entry, enters: bool) {
+        let Key { scope, kind, id } = entry.key;
+        let step = |sum: u64, by: u64| if enters { sum + by } else { sum - by };
+        let (count, bytes) = self.usage(scope, kind);
+        let usage = (step(count, 1), step(bytes, entry.bytes()));
+        assign(&mut self.usage, (scope, kind), usage, usage.0 > 0);
+        self.bytes = step(self.bytes, entry.bytes());
+        if entry.expires_at_s != 0 {
+            toggle(&mut self.by_expiry, (entry.expires_at_s, entry.key), enters);
+        }
+        if let Some(address) = entry.address() {
+            toggle(&mut self.by_address, (address, entry.key), enters);
+        }
+        match &entry.value {
+            Value::Site(site) => {
+                toggle(&mut self.sites, scope, enters);
+                for user in site.moderators.iter().chain([&site.owner]) {
+                    toggle(&mut self.by_staff, (*user, scope), enters);
+                }
+            }
+            Value::Forum(_) => assign(&mut self.by_forum, ForumKey(id), scope, enters),
+            Value::Identity(identity) => assign(&mut self.by_identity, identity.user_id, scope, enters),
+            Value::Purge(_) => toggle(&mut self.purges, entry.key, enters),
+            _ => {}
+        }
+    }
+
+    pub(in super::super) fn check(&self, has_forum: impl Fn(ForumKey) -> bool) -> Result<(), &'static str> {
+        let count = |kind| {
+            self.usage.iter().filter(move |(of, _)| of.1 == kind).map(|(_, usage)| usage.0).sum::<u64>()
+        };
+        if count(Kind::Forum) != self.by_forum.len() as u64
+            || count(Kind::Identity) != self.by_identity.len() as u64
+        {
+            return Err("a forum or a user of single sign-on is in two sites");
+        }
+        if !self.by_forum.iter().all(|(key, scope)| has_forum(*key) && self.sites.contains(scope)) {
+            return Err("a site's forum is closed, or its site is gone");
+        }
+        if self.after(None).map(|entry| entry.bytes()).sum::<u64>() != self.bytes {
+            return Err("the sites' bytes are miscounted");
+        }
+        Ok(())
+    }
+}
+
+fn toggle<T: Ord + Clone>(set: &mut OrdSet<T>, item: T, is_in: bool) {
+    if is_in {
+        set.insert(item);
+    } else {
+        set.remove(&item);
+    }
+}
+
+fn assign<K: Ord + Clone, V: Clone>(map: &mut OrdMap<K, V>, key: K, value: V, is_in: bool) {
+    if is_in {
+        map.insert(key, value);
+    } else {
+        map.remove(&key);
+    }
+}

@@ -1,0 +1,193 @@
+//! A client of a site by HTTP, with a session and a loopback address of its own.
+
+use std::net::Ipv4Addr;
+
+use anyhow::{Context, Result, ensure};
+use reqwest::header::HeaderMap;
+use serde_json::{Value, json};
+
+use crate::{expect::unique, installation::PATIENCE};
+
+/// What a hub has answered.
+#[derive(Debug)]
+pub struct Response {
+    /// Its status.
+    pub status: u16,
+    /// Its headers.
+    pub headers: HeaderMap,
+    /// Its body.
+    pub body: String,
+}
+
+impl Response {
+    /// A header's value; empty if there is none.
+    pub fn header(&self, name: &str) -> &str {
+        self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+    }
+
+    /// Its JSON, also inside AtomJump's envelope.
+    pub fn json(&self) -> Value {
+        serde_json::from_str(self.body.trim().trim_start_matches('(').trim_end_matches(')'))
+            .unwrap_or_default()
+    }
+
+    /// For a message: `shown`, `HELD`, or the reason of its refusal.
+    pub fn verdict(&self) -> &str {
+        match self.status {
+            200 if self.json()["sid"].is_number() => "shown",
+            202 => "HELD",
+            _ => self.header("loop-reason"),
+        }
+    }
+}
+
+/// One person.
+#[derive(Clone)]
+pub struct Person {
+    /// The hub that they use.
+    pub hub: String,
+    /// Their session; empty: they keep none.
+    pub session: String,
+    /// What they call themselves.
+    pub name: String,
+    client: reqwest::Client,
+}
+
+impl Person {
+    /// A visitor at `127.1.0.0` plus this number.
+    pub fn new(hub: &str, name: &str, address: u16) -> Result<Self> {
+        let [high, low] = address.to_be_bytes();
+        let client = reqwest::Client::builder()
+            .no_proxy()
+            .timeout(PATIENCE)
+            .local_address(Some(Ipv4Addr::new(127, 1, high, low).into()))
+            .build()?;
+        let session = unique("s").chars().filter(char::is_ascii_alphanumeric).rev().take(32).collect();
+        Ok(Self { hub: hub.to_owned(), session, name: name.to_owned(), client })
+    }
+
+    /// The same, logged in to the account `NAME@example.org`.
+    pub async fn with_account(hub: &str, name: &str, address: u16) -> Result<Self> {
+        let mut person = Self::new(hub, name, address)?;
+        let answer = person
+            .form("confirm.php", &[("email-opt", &person.email()), ("pd", "correct horse")], &[])
+            .await?;
+        ensure!(!answer.header("loop-session").is_empty(), "{answer:?}");
+        answer.header("loop-session").clone_into(&mut person.session);
+        Ok(person)
+    }
+
+    /// Their account's address.
+    pub fn email(&self) -> String {
+        format!("{}@example.org", self.name.to_lowercase())
+    }
+
+    /// The same person at another hub.
+    pub fn at(&self, hub: &str) -> Self {
+        Self { hub: hub.to_owned(), ..self.clone() }
+    }
+
+    async fn send(&self, request: reqwest::RequestBuilder) -> Result<Response> {
+        let answer = request.send().await?;
+        Ok(Response {
+            status: answer.status().as_u16(),
+            headers: answer.headers().clone(),
+            body: answer.text().await?,
+        })
+    }
+
+    /// Posts a form in their session.
+    pub async fn form(
+        &self,
+        path: &str,
+        fields: &[(&str, &str)],
+        headers: &[(&str, &str)],
+    ) -> Result<Response> {
+        let request = self
+            .client
+            .post(format!("{}/{path}", self.hub))
+            .form(&[&[("ses", self.session.as_str())], fields].concat());
+        self.send(headers.iter().fold(request, |request, (name, value)| request.header(*name, *value))).await
+    }
+
+    /// Gets a path in their session.
+    pub async fn get(&self, path: &str, fields: &[(&str, &str)]) -> Result<Response> {
+        let query = crate::client::query(&[&[("ses", self.session.as_str())], fields].concat());
+        self.send(self.client.get(format!("{}/{path}?{query}", self.hub))).await
+    }
+
+    /// Sends a message; `more` adds fields, or replaces them.
+    pub async fn say(&self, forum: &str, text: &str, more: &[(&str, &str)]) -> Result<Response> {
+        self.say_from(forum, text, more, &[]).await
+    }
+
+    /// The same with headers, as a page would send them.
+    pub async fn say_from(
+        &self,
+        forum: &str,
+        text: &str,
+        more: &[(&str, &str)],
+        headers: &[(&str, &str)],
+    ) -> Result<Response> {
+        let fixed = [
+            ("action", "ssshout"),
+            ("cs", "21633478"),
+            ("remoteapp", "true"),
+            ("typing", "off"),
+            ("msg_id", "1"),
+        ];
+        let fields = [("passcode", forum), ("message", text), ("your_name", &self.name)];
+        self.form("index.php", &[&fixed[..], &fields, more].concat(), headers).await
+    }
+
+    /// Sends a message that must be shown, and returns its id.
+    pub async fn post(&self, forum: &str, text: &str) -> Result<u64> {
+        let answer = self.say(forum, text, &[]).await?;
+        answer.json()["sid"].as_u64().with_context(|| format!("{text}: {answer:?}"))
+    }
+
+    /// The markup of the newest messages that they see, newest first.
+    pub async fn read(&self, forum: &str) -> Result<Vec<String>> {
+        let answer = self.get("search-chat.php", &[("passcode", forum), ("records", "999")]).await?;
+        let rows = answer.json()["res"].as_array().with_context(|| format!("{answer:?}"))?.clone();
+        Ok(rows.iter().map(|row| row["text"].as_str().unwrap_or_default().to_owned()).collect())
+    }
+
+    /// Their user.
+    pub async fn user(&self) -> Result<u64> {
+        self.get("session", &[]).await?.json()["user"].as_u64().context("no user")
+    }
+
+    /// Makes a request of `sites.proto`.
+    pub async fn ask(&self, site: &str, forum: &str, action: &Value) -> Result<Response> {
+        let request = json!({"site": site, "forum": forum, "action": action});
+        self.send(
+            self.client
+                .post(format!("{}/site", self.hub))
+                .header("loop-session", &self.session)
+                .json(&request),
+        )
+        .await
+    }
+
+    /// The same for one that must succeed.
+    pub async fn act(&self, site: &str, forum: &str, action: Value) -> Result<Value> {
+        let answer = self.ask(site, forum, &action).await?;
+        ensure!(answer.status == 200, "{action}: {answer:?}");
+        Ok(answer.json())
+    }
+
+    /// Makes a site with these settings, and returns its id.
+    pub async fn create_site(&self, mut settings: Value) -> Result<String> {
+        let made = self.act("", "", json!({"create": {"name": "Tea"}})).await?;
+        let site = made["sites"][0]["id"].as_str().context("no id")?.to_owned();
+        settings["name"] = "Tea".into();
+        self.act(&site, "", json!({"configure": settings})).await?;
+        Ok(site)
+    }
+
+    /// A site's inbox, newest first.
+    pub async fn inbox(&self, site: &str) -> Result<Vec<Value>> {
+        self.act(site, "", json!({"list_inbox": {}})).await?["inbox"].as_array().cloned().context("no inbox")
+    }
+}

@@ -1,0 +1,263 @@
+//! Who may do and see what in a site: each role, with each action, by each way in.
+
+use anyhow::{Context, Result, ensure};
+use loop_proto::v1::{self, site_service_client::SiteServiceClient};
+use loop_sim_tests::{conversation::Speaker, installation::Installation, site::Person};
+use serde_json::{Value, json};
+use tonic::Code;
+
+/// In ascending order of their rights.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Role {
+    Visitor,
+    Moderator,
+    Owner,
+    Operator,
+}
+
+/// Whether a request is refused for the caller's role. Any other answer has passed that check.
+async fn is_refused(
+    person: &Person,
+    by_grpc: bool,
+    (site, forum): (&str, &str),
+    action: &Value,
+) -> Result<bool> {
+    let (is_forbidden, is_missing, sentence) = if by_grpc {
+        let mut request = tonic::Request::new(serde_json::from_value::<v1::SiteRequest>(
+            json!({"site": site, "forum": forum, "action": action}),
+        )?);
+        request.metadata_mut().insert("loop-session", person.session.parse()?);
+        let Err(status) = SiteServiceClient::connect(person.hub.clone()).await?.call(request).await else {
+            return Ok(false);
+        };
+        ensure!(![Code::Unimplemented, Code::Unavailable].contains(&status.code()), "{status}");
+        (
+            status.code() == Code::PermissionDenied,
+            status.code() == Code::NotFound,
+            status.message().to_owned(),
+        )
+    } else {
+        let answer = person.ask(site, forum, action).await?;
+        ensure!(answer.status < 500 && !answer.body.contains("no SiteRequest"), "{answer:?}");
+        (answer.status == 403, answer.status == 404, answer.body)
+    };
+    Ok(is_forbidden || is_missing && sentence.contains("no role"))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let account = |name, address| Person::with_account(&hub.url, name, address);
+    let (owner, moderator, member, other) = (
+        account("Ann", 1).await?,
+        account("Ben", 2).await?,
+        account("Cleo", 3).await?,
+        account("Dan", 4).await?,
+    );
+    let (site, _) = (owner.create_site(json!({})).await?, other.create_site(json!({})).await?);
+    owner.act(&site, "", json!({"add_moderator": {"email": moderator.email()}})).await?;
+    let (forum, stranger, troll) =
+        (format!("{site}/chat"), Person::new(&hub.url, "Eve", 5)?, Person::new(&hub.url, "Troll", 6)?);
+    troll.post(&forum, "first!").await?;
+    let (message, user) = (stranger.post(&forum, "hello").await?, json!({"user_id": troll.user().await?}));
+
+    let table = [
+        (
+            Role::Visitor,
+            vec![json!({"status": {}}), json!({"report": {"message_id": message}}), json!({"sign_in": {}})],
+        ),
+        (
+            Role::Moderator,
+            vec![
+                json!({"ban": user}),
+                json!({"unban": user}),
+                json!({"delete_messages": user}),
+                json!({"pin": {"message_id": message}}),
+            ],
+        ),
+        (
+            Role::Moderator,
+            ["show", "list_bans", "list_forums", "list_inbox", "approve", "dismiss", "dismiss_held"]
+                .map(|name| json!({name: {}}))
+                .into(),
+        ),
+        (
+            Role::Owner,
+            [
+                "add_moderator",
+                "remove_moderator",
+                "add_forum",
+                "remove_forum",
+                "rotate_key",
+                "retire_key",
+                "list_log",
+                "configure",
+            ]
+            .map(|name| json!({name: {}}))
+            .into(),
+        ),
+        (Role::Operator, ["transfer", "set_policy"].map(|name| json!({name: {}})).into()),
+    ];
+    let people = [
+        (Role::Visitor, &stranger),
+        (Role::Visitor, &member),
+        (Role::Visitor, &other),
+        (Role::Moderator, &moderator),
+        (Role::Owner, &owner),
+    ];
+    for (least, action) in
+        table.iter().flat_map(|(least, actions)| actions.iter().map(move |action| (least, action)))
+    {
+        for ((role, person), by_grpc) in people.iter().flat_map(|one| [(one, false), (one, true)]) {
+            // A site is named by its id, or by one of its forums.
+            for named in [site.as_str(), ""] {
+                let refused = is_refused(person, by_grpc, (named, &forum), action).await?;
+                assert_eq!(refused, role < least, "{} does {action}, by gRPC: {by_grpc}", person.name);
+            }
+        }
+    }
+    for (role, person) in people {
+        // AtomJump's own requests: deleting a message, and the forum's settings.
+        let id = Person::new(&hub.url, "Finn", 7)?.post(&forum, "delete me").await?.to_string();
+        person.form("de.php", &[("passcode", &forum), ("mid", &id)], &[]).await?;
+        assert_eq!(
+            stranger.read(&forum).await?[0].contains("delete me"),
+            role < Role::Moderator,
+            "{}",
+            person.name
+        );
+        owner.form("de.php", &[("passcode", &forum), ("mid", &id)], &[]).await?;
+        assert_eq!(
+            person.get("session", &[("passcode", &forum)]).await?.json()["owner"],
+            role == Role::Owner,
+            "{}",
+            person.name
+        );
+        assert_eq!(
+            is_refused(person, false, (&site, ""), &json!({"remove_site": {}})).await?,
+            role < Role::Owner,
+            "{}",
+            person.name
+        );
+        if role == Role::Moderator {
+            let shown = person.act(&site, "", json!({"show": {}})).await?.to_string();
+            assert!(shown.contains(r#""keys":[]"#) && !shown.contains("@example.org"), "{shown}");
+            assert_eq!(
+                person.ask(&site, "", &json!({"ban": {"user_id": owner.user().await?}})).await?.status,
+                403
+            );
+        }
+    }
+    assert_eq!(
+        owner.get("session", &[("passcode", &forum)]).await?.json()["owner"],
+        true,
+        "its forums stay the owner's"
+    );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn first_author_cannot_take_a_forum_and_nothing_crosses_between_sites() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let (ann, dan) =
+        (Person::with_account(&hub.url, "Ann", 1).await?, Person::with_account(&hub.url, "Dan", 2).await?);
+    let (anns, dans) =
+        (ann.create_site(json!({"hold_links": true})).await?, dan.create_site(json!({})).await?);
+    let (forum, eve) = (format!("{anns}/chat"), Person::new(&hub.url, "Eve", 3)?);
+    let message = dan.post(&forum, "mine now").await?;
+    dan.form(
+        "confirm.php",
+        &[("passcode", &forum), ("email-opt", &dan.email()), ("setforumpassword", "locked out")],
+        &[],
+    )
+    .await?;
+    assert_eq!(eve.read(&forum).await?.len(), 1, "it has no password");
+    assert_eq!(eve.say(&forum, "see https://eve.example", &[]).await?.verdict(), "HELD");
+
+    let held = json!({"id": ann.inbox(&anns).await?[0]["id"]});
+    for action in [
+        json!({"add_forum": {}}),
+        json!({"pin": {"message_id": message}}),
+        json!({"report": {"message_id": message}}),
+        json!({"approve": held}),
+    ] {
+        assert_eq!(dan.ask(&dans, &forum, &action).await?.status, 404, "{action}");
+    }
+    dan.act(
+        &dans,
+        "",
+        json!({"ban": {"user_id": eve.user().await?, "address": true, "delete_messages": true}}),
+    )
+    .await?;
+    assert_eq!((ann.inbox(&anns).await?.len(), dan.inbox(&dans).await?.len()), (1, 0));
+    eve.post(&forum, "still here").await?;
+
+    let named = Person::new(&hub.url, "Dan (owner)", 4)?;
+    assert_eq!(named.say(&forum, "trust me", &[]).await?.verdict(), "NAME");
+    ann.post(&forum, "welcome").await?;
+    let roles: Vec<_> = Speaker::arrive(&hub.url, &forum)
+        .await?
+        .read()
+        .await?
+        .into_iter()
+        .map(|message| message.author_role)
+        .collect();
+    assert_eq!(roles, ["owner", "", ""]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn held_message_reaches_no_visitor_by_any_way_until_it_is_approved() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let (ann, ben, eve) = (
+        Person::with_account(&hub.url, "Ann", 1).await?,
+        Person::new(&hub.url, "Ben", 2)?,
+        Person::new(&hub.url, "Eve", 3)?,
+    );
+    let site = ann.create_site(json!({"hold_first": true, "hold_words": ["casino"]})).await?;
+    let forum = format!("{site}/chat");
+    let first = ann.post(&forum, "welcome").await?.to_string();
+    let program = Speaker::arrive(&hub.url, &forum).await?;
+    let mut events = program.watch().await?;
+    events.message().await?;
+
+    eve.say(&forum, ".", &[("typing", "on")]).await?;
+    for _ in 0..2 {
+        assert_eq!(eve.say(&forum, "secret <b>tea", &[]).await?.verdict(), "HELD");
+    }
+    assert_eq!(program.post("Bot", "secret too", 0).await.unwrap_err().code(), Code::FailedPrecondition);
+    let fields = [
+        ("passcode", forum.as_str()),
+        ("records", "25"),
+        ("q", "secret"),
+        ("after", &first),
+        ("at", "0"),
+        ("format", "json"),
+    ];
+    for path in ["search-chat.php", "search", "download.php"] {
+        let answer = ben.get(path, &fields).await?;
+        assert!(
+            answer.status == 200 && !answer.body.contains("Eve") && !answer.body.contains("Bot"),
+            "{path}: {answer:?}"
+        );
+    }
+    assert_eq!(program.read().await?.len(), 1);
+
+    let inbox = ann.inbox(&site).await?;
+    let item = inbox.iter().find(|item| item["author"] == "Eve").context("not held")?;
+    assert_eq!((inbox.len(), &item["text"], &item["reason"]), (2, &json!("secret <b>tea"), &json!("first")));
+    ann.act(&site, "", json!({"approve": {"id": item["id"]}})).await?;
+    let shown = events.message().await?.context("the stream has ended")?.messages;
+    assert_eq!(
+        (shown.len(), shown[0].text.as_str(), u64::from(shown[0].author_id)),
+        (1, "secret <b>tea", eve.user().await?)
+    );
+    eve.say(&forum, "secret <b>tea", &[]).await?;
+    assert_eq!(ben.read(&forum).await?.len(), 2, "a late retry makes no second one");
+
+    let id = eve.post(&forum, "thanks").await?.to_string();
+    assert_eq!(eve.say(&forum, "a CASINO", &[]).await?.verdict(), "HELD");
+    let edit = eve.form("revise", &[("passcode", &forum), ("mid", &id), ("message", "casino")], &[]).await?;
+    assert_eq!(edit.verdict(), "NEEDS_APPROVAL");
+    Ok(())
+}
