@@ -27,13 +27,16 @@ async fn ask(hub: &LoneHub, request: MessageRequest) -> Result<MessageResponse, 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reflection_describes_only_the_forum_service() {
+async fn reflection_describes_only_the_public_services() {
     let folder = tempfile::tempdir().unwrap();
     let hub = LoneHub::start(folder.path()).await;
     let listed = ask(&hub, MessageRequest::ListServices(String::new())).await;
     let Ok(MessageResponse::ListServicesResponse(listed)) = listed else { panic!("{listed:?}") };
     let names: Vec<_> = listed.service.iter().map(|service| service.name.as_str()).collect();
-    assert_eq!(names, ["grpc.reflection.v1.ServerReflection", "loop.p2p.v1.ForumService"]);
+    assert_eq!(
+        names,
+        ["grpc.reflection.v1.ServerReflection", "loop.p2p.v1.SiteService", "loop.p2p.v1.ForumService"]
+    );
 
     let describe =
         |name: &str| ask(&hub, MessageRequest::FileContainingSymbol(format!("loop.p2p.v1.{name}")));

@@ -28,6 +28,7 @@ async function start() {
   }
   const brought = await failover.arrive();
   await site.signIn();
+  site.startPolling();
   account.restore();
   unread.reload();
   composer.start(brought?.draft);

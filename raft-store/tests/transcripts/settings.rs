@@ -168,6 +168,8 @@ fn what_a_group_begins_with_is_never_changed() {
             fingerprints_max: 4194304,
             published_files_max: 10000,
             drafting: 1,
+            sites_max: 100000,
+            sites_bytes_max: 1073741824,
             message_id_first: 2867,
             message_id_max: 4294967295,
             user_id_first: 414,

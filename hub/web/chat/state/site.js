@@ -65,6 +65,10 @@ export const site = {
     }
   },
 
+  startPolling() {
+    setInterval(() => site.status.staff.length && document.visibilityState === 'visible' && site.refresh(), REFRESH_MS);
+  },
+
   /**
    * Makes a request of `sites.proto` about this forum.
    * @param {object} action
@@ -102,5 +106,3 @@ export const site = {
     }
   },
 };
-
-setInterval(() => site.status.staff.length && document.visibilityState === 'visible' && site.refresh(), REFRESH_MS);

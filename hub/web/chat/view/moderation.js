@@ -19,7 +19,8 @@ const LENGTHS = [[10, 'minute', 600], [1, 'hour', 3600], [1, 'day', 86_400], [1,
 
 const dialog = dialogById('moderation');
 const [said, choices, pinned] = ['moderation-said', 'moderation-choices', 'pinned'].map(byId);
-const [length, withAddress, reason] = ['ban-length', 'ban-address', 'report-reason'].map(inputById);
+const [withAddress, reason] = ['ban-address', 'report-reason'].map(inputById);
+const length = Object.assign(document.createElement('select'), { id: 'ban-length' });
 
 /** Messages have been deleted from the dialog. */
 export const deleted = new Signal();
@@ -161,6 +162,7 @@ export function startModeration() {
     new Option(new Intl.NumberFormat(page.language, { style: 'unit', unit, unitDisplay: 'long' }).format(amount), String(seconds))
   ));
   length.append(new Option(text('for-good'), '0'), ...options);
+  byId('ban-fields').firstElementChild?.after(length);
   byId('moderation-close').addEventListener('click', () => dialog.close());
   byId('bans-open').addEventListener('click', showBans);
   pinned.addEventListener('click', () => goTo(site.status.pinned_message_id));
