@@ -68,7 +68,7 @@ settable! {
     39 "published-files" published_files_max: Unspecified 1, 1_000_000, "published files; a large one counts once for each half MiB";
     40 "drafting" drafting: Unspecified 0, 1, "1: hubs execute ordinary writes themselves; 0: a peer executes each one";
     41 "sites" sites_max: Unspecified 1, 10_000_000, "sites";
-    42 "sites-bytes" sites_bytes_max: Bytes MIB, 64 * GIB, "their bans, inboxes and visitors; above three quarters only bans and settings are added";
+    42 "sites-bytes" sites_bytes_max: Bytes MIB, 64 * GIB, "their bans, inboxes and visitors; above seven eighths, only small sites grow";
 }
 
 impl Settable {

@@ -15,10 +15,7 @@ use metrics::counter;
 use tokio::time::Instant;
 
 use super::{parts::Calls, refused::not_agreed};
-use crate::screening::{Hold, Screening, Verdict};
-
-/// Longest name of a site's forum. Hubs store these.
-const NAME_BYTES_MAX: usize = 1024;
+use crate::screening::{FORUM_NAME_BYTES_MAX, Hold, Screening, Verdict};
 
 impl Calls {
     /// The forum's site, if it is in one, and what becomes of the write.
@@ -48,16 +45,11 @@ impl Calls {
             self.log.fresh(deadline).await?;
             screened = self.screen_here(call);
         }
-        match &screened {
-            Ok((Some(_), _)) if name.len() > NAME_BYTES_MAX || std::str::from_utf8(&name).is_err() => {
-                Err(Denial::ForumName.into())
-            }
-            Ok(_) => Ok(screened?),
-            Err(denial) => {
-                counter!("loop_writes_denied_total", "reason" => denial.reason()).increment(1);
-                Ok(screened?)
-            }
+        let (site, verdict) = screened.inspect_err(count_denial)?;
+        if site.is_some() && (name.len() > FORUM_NAME_BYTES_MAX || std::str::from_utf8(&name).is_err()) {
+            return Err(Denial::ForumName.into());
         }
+        Ok((site, verdict))
     }
 
     fn screen_here(&self, call: &mut ClientCall) -> Result<(Option<Scope>, Verdict), Denial> {
@@ -79,7 +71,7 @@ impl Calls {
         let within = deadline.saturating_duration_since(Instant::now());
         match self.log.propose_as(request, Body::HoldMessage(hold), within).await {
             Ok(()) => {
-                counter!("loop_writes_denied_total", "reason" => Denial::Held.reason()).increment(1);
+                count_denial(&Denial::Held);
                 Ok(true)
             }
             Err(ProposeError::Rejected(no)) if no.code() == RejectionCode::NotCaughtUp => {
@@ -117,7 +109,7 @@ impl Calls {
             let site = state.sites().of_forum(key).filter(|_| state.moderates(session_id, forum))?;
             let detail = format!("{} in {}", call.params.text("mid")?, state.sites().forum(site, key)?.name);
             let actor = state.session(session_id)?.email.clone();
-            Some(Entry::event(site, now, random, actor, "delete_message", detail))
+            Some(state.sites().next_event(site, now, random, actor, "delete_message", detail))
         };
         let Some(event) =
             self.log.read(event).filter(|_| !call.params.has("just_typing") && !call.is_foreign)
@@ -154,4 +146,8 @@ impl Calls {
             }
         });
     }
+}
+
+fn count_denial(denial: &Denial) {
+    counter!("loop_writes_denied_total", "reason" => denial.reason()).increment(1);
 }

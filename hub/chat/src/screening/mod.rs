@@ -8,3 +8,6 @@ mod verdict;
 
 pub use pressure::Pressure;
 pub use verdict::{Hold, Screening, Verdict, address_hash, check_revision, scope_of, set_recipient};
+
+/// Longest name of a site's forum. Hubs store these.
+pub const FORUM_NAME_BYTES_MAX: usize = 1024;

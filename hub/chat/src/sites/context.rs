@@ -10,7 +10,7 @@ use loop_proto::{
 use loop_raft_store::machine::{
     HubState,
     command::SITE_BATCH_MAX,
-    sites::{Entry, Kind, SiteRole},
+    sites::{Entry, SiteRole},
 };
 use tokio::time::Instant;
 
@@ -105,20 +105,12 @@ impl<'a> Context<'a> {
 
     /// The entry for a site's log; none outside sites, where nobody could read it.
     pub fn event(&self, scope: Scope, action: &str, detail: impl Into<String>) -> Option<Entry> {
-        let actor = self.read(|state| {
+        let random = self.calls.log.new_request();
+        self.read(|state| {
             state.sites().site(scope)?;
-            Some(
-                state
-                    .session(self.session_id())
-                    .map_or("operator".to_owned(), |session| session.email.clone()),
-            )
-        })?;
-        // Events sort by their time, and one request may make several.
-        let newest = self.read(|state| {
-            state.sites().of_kind(scope, Kind::Event).next_back()?.key.id.first_chunk().copied()
-        });
-        let at = HubTime(self.now.0.max(newest.map_or(0, |at| u64::from_be_bytes(at) + 1)));
-        Some(Entry::event(scope, at, self.calls.log.new_request(), actor, action, detail.into()))
+            let actor = state.session(self.session_id()).map_or("operator", |session| &session.email);
+            Some(state.sites().next_event(scope, self.now, random, actor.to_owned(), action, detail.into()))
+        })
     }
 
     /// Stores and removes entries, and waits until this hub shows it. Many removals take several commands.
@@ -148,6 +140,13 @@ impl<'a> Context<'a> {
                 .await
                 .map_err(|error| not_changed(&error))?;
         }
+        self.catch_up().await
+    }
+
+    /// Begins a session, and waits until this hub shows it.
+    pub async fn sign_in(&self, command: v1::SignInUser) -> Result<(), SiteError> {
+        let within = self.deadline.saturating_duration_since(Instant::now());
+        self.calls.log.propose(command, within).await.map_err(|error| not_changed(&error))?;
         self.catch_up().await
     }
 

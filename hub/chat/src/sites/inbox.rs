@@ -21,7 +21,7 @@ use loop_raft_store::machine::sites::{Entry, Key, Kind, SiteRole, Value};
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 use tokio::time::Instant;
 
-use super::context::{Context, Reply, not_changed, page};
+use super::context::{Context, Reply, page};
 use crate::{calls::Committed, screening::set_recipient};
 
 const KINDS: [(Kind, &str); 3] = [(Kind::Held, "held"), (Kind::Report, "report"), (Kind::Private, "private")];
@@ -139,9 +139,7 @@ pub(super) async fn approve(cx: &Context<'_>, id: &str) -> Reply {
         call.request.session_id = HEXLOWER.encode(&entry.key.id);
         let next_session_id = call.request.session_id.clone();
         let resume = v1::SignInUser { user_id: held.user_id, next_session_id, ..Default::default() };
-        let within = cx.deadline.saturating_duration_since(Instant::now());
-        cx.calls.log.propose(resume, within).await.map_err(|error| not_changed(&error))?;
-        cx.catch_up().await?;
+        cx.sign_in(resume).await?;
     }
     if held.to_staff {
         set_recipient(&mut call.request, if held.recipient == 0 { site.owner } else { held.recipient });

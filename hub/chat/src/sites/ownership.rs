@@ -247,7 +247,7 @@ pub(super) async fn add_forum(cx: &Context<'_>) -> Reply {
     if home == Some(scope) {
         return shown(cx, scope, cx.role);
     }
-    if home.is_some() || !is_callers || name.len() > 1024 {
+    if home.is_some() || !is_callers || name.len() > crate::screening::FORUM_NAME_BYTES_MAX {
         return Err(SiteError::NotFound("you own no forum of that name outside sites"));
     }
     // Hashes of addresses were made with another key, so bans go on for their users only.

@@ -11,10 +11,9 @@ use loop_raft_store::machine::{
     HubState,
     sites::{Entry, Key, Kind, SiteRole, Value},
 };
-use tokio::time::Instant;
 
 use super::{
-    context::{Context, NO_MESSAGE, Reply, not_changed},
+    context::{Context, NO_MESSAGE, Reply},
     ownership::staff,
     token,
 };
@@ -103,9 +102,7 @@ pub(super) async fn sign_in(cx: &Context<'_>, token: &str) -> Reply {
             next_session_id,
             user_id: 0,
         };
-        let within = cx.deadline.saturating_duration_since(Instant::now());
-        cx.calls.log.propose(sign_in, within).await.map_err(|error| not_changed(&error))?;
-        cx.catch_up().await?;
+        cx.sign_in(sign_in).await?;
     }
     let is_new = cx.read(|state| state.session(&visitor.next_session_id).is_some());
     Ok(v1::SiteReply {

@@ -3,11 +3,7 @@
 use std::sync::Arc;
 
 pub use loop_proto::v1::site_entry::Value;
-use loop_proto::{
-    ids::{HubTime, RequestId},
-    sites::Scope,
-    v1,
-};
+use loop_proto::{sites::Scope, v1};
 
 /// An entry's nodes in the table and its indexes, and its allocations.
 const OVERHEAD_BYTES: u64 = 320;
@@ -112,21 +108,6 @@ impl Entry {
     /// The same for a kind whose id follows from its value.
     pub fn of(scope: Scope, value: Value) -> Self {
         Self::new(scope, [0; 16], value)
-    }
-
-    /// An entry of a site's log. Its id sorts by time.
-    pub fn event(
-        site: Scope,
-        now: HubTime,
-        random: RequestId,
-        actor: String,
-        action: &str,
-        detail: String,
-    ) -> Self {
-        let mut id = random.0;
-        id[..8].copy_from_slice(&now.0.to_be_bytes());
-        let event = v1::SiteEvent { at_s: now.seconds(), actor, action: action.to_owned(), detail };
-        Self::new(site, id, Value::Event(Box::new(event)))
     }
 
     /// The same entry with an end.

@@ -6,7 +6,11 @@ use std::{
 };
 
 use imbl::{OrdMap, OrdSet};
-use loop_proto::{ids::ForumKey, sites::Scope, v1};
+use loop_proto::{
+    ids::{ForumKey, HubTime, RequestId},
+    sites::Scope,
+    v1,
+};
 
 use super::entry::{Entry, Key, Kind, Value};
 
@@ -179,6 +183,24 @@ impl Sites {
     pub fn policy(&self) -> Option<&v1::SitePolicy> {
         let Value::Policy(policy) = self.value(Scope::GROUP, Kind::Policy, 0)? else { return None };
         Some(policy)
+    }
+
+    /// The next entry of a site's log. Its id begins with the time, and sorts behind the newest one even within a millisecond.
+    pub fn next_event(
+        &self,
+        site: Scope,
+        now: HubTime,
+        random: RequestId,
+        actor: String,
+        action: &str,
+        detail: String,
+    ) -> Entry {
+        let newest = self.of_kind(site, Kind::Event).next_back().and_then(|entry| entry.key.id.first_chunk());
+        let at = HubTime(now.0.max(newest.map_or(0, |at| u64::from_be_bytes(*at) + 1)));
+        let mut id = random.0;
+        id[..8].copy_from_slice(&at.0.to_be_bytes());
+        let event = v1::SiteEvent { at_s: at.seconds(), actor, action: action.to_owned(), detail };
+        Entry::new(site, id, Value::Event(Box::new(event)))
     }
 
     fn value(&self, scope: Scope, kind: Kind, id: u128) -> Option<&Value> {
