@@ -12,7 +12,10 @@ use futures::future::join_all;
 use loop_net::{channel, group_secret::AttachSecret, io::Io};
 use loop_proto::v1;
 use parking_lot::Mutex;
-use tokio::time::{sleep, timeout};
+use tokio::{
+    sync::Notify,
+    time::{sleep, timeout},
+};
 use tonic::{service::interceptor::InterceptedService, transport::Channel};
 
 use super::{
@@ -47,6 +50,7 @@ pub struct Group {
     /// `None`: all of them, as far as is known.
     voters: Mutex<Option<BTreeSet<u64>>>,
     disk: Mutex<Disk>,
+    learned: Notify,
     /// What the others say of themselves.
     pub others: Others,
     /// Whether all hold the same state.
@@ -75,6 +79,7 @@ impl Group {
             members: Mutex::default(),
             voters: Mutex::default(),
             disk: Mutex::default(),
+            learned: Notify::new(),
             others,
             digests,
             topology: Arc::default(),
@@ -125,6 +130,18 @@ impl Group {
         addrs.truncate(ADDRS_MAX);
         if let Some(channel) = self.connect(node.node_id, &node.hub_addr) {
             members.insert(node.node_id, Member { node, addrs, channel });
+            self.learned.notify_waiters();
+        }
+    }
+
+    /// Returns once this hub knows of another.
+    pub async fn has_others(&self) {
+        loop {
+            let learned = self.learned.notified();
+            if !self.members.lock().is_empty() {
+                return;
+            }
+            learned.await;
         }
     }
 

@@ -126,7 +126,7 @@ impl Elections {
         let metrics = self.raft.server_metrics().borrow_watched().clone();
         let memberships = [&metrics.membership_config, &metrics.committed_membership_config];
         let mut voters = memberships.into_iter().flat_map(|members| members.membership().voter_ids());
-        !self.raft.is_leader() && voters.any(|voter| voter == self.group.own_id())
+        !metrics.state.is_leader() && voters.any(|voter| voter == self.group.own_id())
     }
 
     /// `None` if Raft has stopped.

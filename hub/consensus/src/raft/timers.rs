@@ -10,13 +10,25 @@ use super::{
     timing::RaftTiming,
 };
 
-/// Sends heartbeats while this hub leads, until Raft stops.
+/// Sends heartbeats while this hub leads others, until Raft stops.
 pub async fn send_heartbeats(raft: HubRaftNode, timing: RaftTiming) {
     let mut ticks = interval(timing.heartbeat);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut roles = raft.server_metrics();
     loop {
+        let leads_others = {
+            let role = roles.borrow_watched();
+            role.state.is_leader() && role.membership_config.nodes().count() > 1
+        };
+        // A timer that has nothing to do would still wake an idle hub.
+        if !leads_others {
+            match roles.changed().await {
+                Ok(()) => continue,
+                Err(_) => return,
+            }
+        }
         ticks.tick().await;
-        if raft.is_leader() && raft.trigger().heartbeat().await.is_err() {
+        if raft.trigger().heartbeat().await.is_err() {
             return;
         }
     }
@@ -27,11 +39,13 @@ pub async fn elect_on_timeout(elections: Elections, io: Io) {
     let Elections { raft, group, timing, .. } = &elections;
     let timeout =
         |has_leader| timing.election_timeout(group.rtt(), has_leader, |bound| io.random_below(bound));
-    let started_at = Instant::now();
+    let (started_at, mut roles) = (Instant::now(), raft.server_metrics());
     while let Some(contact) = elections.last_contact().await {
         if !elections.may_stand() {
-            sleep(timing.heartbeat).await;
-            continue;
+            match roles.changed().await {
+                Ok(()) => continue,
+                Err(_) => return,
+            }
         }
         // A hub that has just started has not had the time to hear its leader. The only voter has nobody to wait for.
         let (waiting_since, uptime) = (Instant::now(), started_at.elapsed());

@@ -64,7 +64,8 @@ impl LinkKeeper {
             }
             tokio::select! {
                 () = self.shutdown.cancelled() => {}
-                () = tokio::time::sleep(LOOK_AGAIN) => {}
+                () = self.mesh.group.has_others(), if running.is_empty() => {}
+                () = tokio::time::sleep(LOOK_AGAIN), if !running.is_empty() => {}
             }
         }
         running.into_values().for_each(|task| task.abort());

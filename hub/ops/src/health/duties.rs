@@ -26,7 +26,7 @@ use super::{
 };
 
 /// How often gRPC's health service is told.
-const TELL_EVERY: Duration = Duration::from_millis(100);
+const TELL_EVERY: Duration = Duration::from_millis(250);
 /// How often the group is checked for problems to log.
 const LOG_EVERY: Duration = Duration::from_millis(400);
 /// How often all forums are looked at.

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use super::seen::Health;
 
-const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
 /// How long the log may stand still before a blank entry tests the way to all disks.
 const PROBE_AFTER: Duration = Duration::from_secs(1);
 /// How long a message may wait for its primary before that is reported. A takeover has had its time by then.
