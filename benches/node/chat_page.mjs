@@ -6,8 +6,8 @@ import { withHubAndBrowser } from '../../sim-tests/e2e/browser/local.mjs';
 const FORUM = 'long';
 const MESSAGES = 5000;
 const WRITERS = 10;
-/** So long that the browser's own work does not count as another round trip. */
-const RTT_MS = 1000;
+/** So long that the browser has made every request that needs no further answer. */
+const SETTLE_MS = 2000;
 
 /** @param {string} hub */
 async function fill(hub) {
@@ -50,18 +50,25 @@ async function measureLoading(browser, hub) {
     return `${all.reduce((sum, size) => sum + size, 0)} bytes in ${all.length} requests`;
   };
   const body = `<!doctype html><link rel="icon" href="data:,"><p>${'Text. '.repeat(500)}</p><script src="embed.js" data-forum="${FORUM}" async></script>`;
-  await page.route('**/*', (route) => (route.request().url().endsWith('/host')
-    ? route.fulfill({ contentType: 'text/html', body })
-    : setTimeout(() => route.continue().catch(() => {}), RTT_MS)));
+  await page.route('**/host', (route) => route.fulfill({ contentType: 'text/html', body }));
   await page.goto(`${hub}/host`, { waitUntil: 'networkidle' });
   const shift = (await entries(page, 'layout-shift')).reduce((sum, { value }) => sum + value, 0);
   console.log(`closed widget: ${await transferred()}, layout shift ${shift}`);
 
-  const loaded = page.waitForResponse(/search-secure/).then(() => performance.now());
+  // Requests are held, and answered together: each such wave is one round trip.
+  /** @type {(() => Promise<void>)[]} */
+  const held = [];
+  await page.route('**/*', (route) => held.push(() => route.continue()));
   await page.locator('.opener').click();
-  await page.frameLocator('iframe').locator('#messages .message').first().waitFor();
-  const roundTrips = (performance.now() - await loaded) / RTT_MS;
-  console.log(`open chat: ${await transferred()}, first messages ${roundTrips.toFixed(1)} round trips after its page`);
+  let waves = 0;
+  for (await page.waitForTimeout(SETTLE_MS); !(await page.frameLocator('iframe').locator('#messages .message').count()); waves += 1) {
+    if (!held.length) {
+      throw new Error('the chat shows no messages, and asks for none');
+    }
+    await Promise.all(held.splice(0).map((answer) => answer()));
+    await page.waitForTimeout(SETTLE_MS);
+  }
+  console.log(`open chat: ${await transferred()}, first messages ${waves - 1} round trips after its page`);
   await page.close();
 }
 

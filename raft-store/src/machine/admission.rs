@@ -59,7 +59,8 @@ impl HubState {
             return Ok(());
         }
         self.check_standing(session_id, sender, now)?;
-        if user.is_some_and(|user| self.sites.get(&Key::of_block(scope, sender.recipient, user)).is_some()) {
+        let is_blocked = |user| self.sites.get(&Key::of_block(scope, sender.recipient, user)).is_some();
+        if sender.recipient != 0 && user.is_some_and(is_blocked) {
             return Err(Denial::Blocked);
         }
         let pause_ms = self.settings(scope).map_or(0, |settings| u64::from(settings.slow_mode_s) * 1000);

@@ -1,6 +1,6 @@
 //! One entry of the table of sites: its key, its size, and how many of its kind a site may have.
 
-use std::sync::Arc;
+use std::{cmp::Ordering, sync::Arc};
 
 pub use loop_proto::v1::site_entry::Value;
 use loop_proto::{sites::Scope, v1};
@@ -50,7 +50,7 @@ impl Kind {
 }
 
 /// Where an entry stands.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Key {
     /// Its site.
     pub scope: Scope,
@@ -58,6 +58,22 @@ pub struct Key {
     pub kind: Kind,
     /// Big-endian, so that numbers sort.
     pub id: [u8; 16],
+}
+
+/// The order of the bytes. Numbers compare faster than arrays, and each write in a site looks up several keys.
+impl Ord for Key {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        let numbers = |key: &Self| (u128::from_be_bytes(key.scope.0), key.kind, u128::from_be_bytes(key.id));
+        numbers(self).cmp(&numbers(other))
+    }
+}
+
+impl PartialOrd for Key {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 impl Key {
