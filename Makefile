@@ -197,6 +197,7 @@ bench: ## Compare the speed with the newest release, nginx, etcd, NATS, Node and
 	$(TARGET)/release/load watch --forums 1000; \
 	$(TARGET)/release/load overload; \
 	$(TARGET)/release/load drafts; \
+	$(TARGET)/release/load erasure; \
 	node benches/node/chat_page.mjs $(TARGET)/release; \
 	node benches/node/sites.mjs $(TARGET)/release; \
 	$(TARGET)/release/load wan; \

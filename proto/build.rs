@@ -73,6 +73,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "content",
         "mail",
         "gaps",
+        "erasure",
         "drafts",
         "sites",
         "site_state",
@@ -99,11 +100,14 @@ fn main() -> Result<(), Box<dyn Error>> {
     let generator = generator
         .boxed(".loop.p2p.v1.Command.body.draft_task")
         .boxed(".loop.p2p.v1.Command.body.revise_message");
-    let generator = ["site", "forum", "held", "report", "private", "event"]
-        .iter()
-        .fold(generator, |generator, kind| generator.boxed(format!(".loop.p2p.v1.SiteEntry.value.{kind}")))
-        .boxed(".loop.p2p.v1.Command.body.screened_task")
-        .boxed(".loop.p2p.v1.Command.body.hold_message");
+    let generator =
+        ["site", "forum", "held", "report", "private", "event", "scrub", "deleted_file", "restoration"]
+            .iter()
+            .fold(generator, |generator, kind| {
+                generator.boxed(format!(".loop.p2p.v1.SiteEntry.value.{kind}"))
+            })
+            .boxed(".loop.p2p.v1.Command.body.screened_task")
+            .boxed(".loop.p2p.v1.Command.body.hold_message");
     let generator = with_json(generator, &descriptors);
     generator.bytes(".").skip_debug(SECRET).compile_fds(descriptors)?;
     if grpc {

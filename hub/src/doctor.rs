@@ -19,6 +19,7 @@ pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>)
         .chain(more.map(|addr| ("--realtime-ports", addr)));
     let checked = DoctorConfig {
         consensus: config.consensus(),
+        has_hub_code: config.has_hub_code,
         ports: named.collect(),
         ops_listen: config.ops_listen,
         browsers_max: config.connections.browsers,
@@ -67,6 +68,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let told = wrong(options(dir.path())).await;
         assert!(told.len() == 1 && told[0].contains("--bootstrap"), "{told:?}");
+        let invited = Options { join_code: Some("a hub code".into()), ..options(dir.path()) };
+        assert_eq!(wrong(invited).await, Vec::<String>::new());
         let founder = Options { bootstrap: Some(true), ..options(dir.path()) };
         assert_eq!(wrong(founder.clone()).await, Vec::<String>::new());
         assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0, "nothing was changed");

@@ -148,6 +148,8 @@ breakages! {
     BanIgnored = "ban-ignored",
     /// A deletion of all that somebody has written ends with the hub that has begun it.
     PurgeNotResumed = "purge-not-resumed",
+    /// A deleted message is shown if a copy that has missed the deletion sends it.
+    TombstonesIgnored = "tombstones-ignored",
     /// A draft is taken although its session has changed since.
     DraftIgnoresSession = "draft-ignores-session",
     /// A draft is taken although its message has changed since.

@@ -159,9 +159,10 @@ impl v1::SiteEntry {
             Some(Value::Held(held)) => vec![&mut held.user_id, &mut held.recipient],
             Some(Value::Report(item) | Value::Private(item)) => vec![&mut item.user_id, &mut item.recipient],
             Some(Value::Purge(purge)) => purge.users.iter_mut().collect(),
-            Some(Value::Policy(_) | Value::Forum(_) | Value::Event(_) | Value::Budget(_)) | None => {
-                Vec::new()
-            }
+            Some(Value::Erasure(erasure)) => vec![&mut erasure.user_id],
+            Some(Value::Policy(_) | Value::Forum(_) | Value::Event(_) | Value::Budget(_))
+            | Some(Value::Retention(_) | Value::Scrub(_) | Value::DeletedFile(_) | Value::Restoration(_))
+            | None => Vec::new(),
         }
     }
 }

@@ -87,6 +87,7 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
         Breakage::HealthByPing => ("silent-peer", &["health means progress"]),
         Breakage::FirstDigestWins => ("no-confirmed-copy", &[LIAR_FIRST]),
         Breakage::BanIgnored | Breakage::PurgeNotResumed => ("troll", &[ANSWERED]),
+        Breakage::TombstonesIgnored => ("erasure", &["nothing erased is shown"]),
         Breakage::DraftKeepsEpoch => ("night", DRAFTS),
         Breakage::DraftPassesTasks
         | Breakage::DraftIgnoresSession

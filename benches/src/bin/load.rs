@@ -6,8 +6,8 @@ use anyhow::{Result, ensure};
 use clap::{Parser, Subcommand, ValueEnum};
 use loop_benches::{
     load::{
-        Pace, Span, against, cpu, crowd, drafts, feed, gap, hot, meet, migrate, observers, overload, php,
-        projection,
+        Pace, Span, against, cpu, crowd, drafts, erasure, feed, gap, hot, meet, migrate, observers, overload,
+        php, projection,
         reads::{self, Found},
         report::{self, Row},
         seconds, snapshot,
@@ -128,6 +128,8 @@ enum Alone {
     },
     /// The share of writes that hubs draft: of people who type, arrive, share names and delete, and in one busy forum
     Drafts,
+    /// The time to erase a person among many forums and among a tenth of them, and what a scrub costs writers
+    Erasure(erasure::Options),
     /// Hubs at a simulated distance: latency of posts, reads and pushes, rate of 512 writers, and failover time
     Wan(wan::Options),
     /// A new hub is sent a large snapshot over a link that breaks again and again: time, and both hubs' memory
@@ -311,6 +313,16 @@ async fn drafts(args: &Args) -> Result<()> {
     Ok(())
 }
 
+async fn erasure(args: &Args, options: erasure::Options) -> Result<()> {
+    let system = System::start_with("sled", &args.own, |config| (config.hubs, config.peers) = (1, 1)).await?;
+    let measured = erasure::run(&system, options, args.seconds, |measured| {
+        println!("{}", if args.json { measured.json().to_string() } else { measured.line() });
+    })
+    .await;
+    system.stop().await?;
+    measured
+}
+
 /// Prints the results; an error if somebody was not introduced.
 async fn meet(args: &Args, browsers: usize) -> Result<()> {
     let system = System::start_with("sled", &args.own, |config| {
@@ -440,6 +452,7 @@ async fn alone(args: &Args, what: &Alone, span: Span) -> Result<()> {
         Alone::Meet { browsers } => meet(args, *browsers).await,
         Alone::Gap { rounds, engine } => gap(args, *rounds, engine).await,
         Alone::Drafts => drafts(args).await,
+        Alone::Erasure(options) => erasure(args, *options).await,
         Alone::Wan(options) => wan(args, options, span).await,
         Alone::Snapshot(options) => {
             let sent = snapshot::run(&args.own, *options).await?;

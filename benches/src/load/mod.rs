@@ -10,6 +10,7 @@ pub mod cpu;
 pub mod crowd;
 mod door;
 pub mod drafts;
+pub mod erasure;
 mod etcd;
 #[path = "../../../peer/src/backend/php/fastcgi.rs"]
 mod fastcgi;

@@ -8,6 +8,7 @@ use loop_net::secret::Secret;
 
 use super::{
     amount::{pause, seconds},
+    erase_args::EraseCommand,
     ids::ForumRef,
     invite::Invite,
     names::PeerRef,
@@ -267,6 +268,9 @@ pub enum Command {
     /// Create and manage sites: their settings, moderators, bans and inboxes, and who may make them
     #[command(subcommand)]
     Site(SiteCommand),
+    /// Erase a message, an image or a person from every hub and peer, or set for how long messages are kept
+    #[command(subcommand)]
+    Erase(EraseCommand),
     /// List accounts and the forums they own
     #[command(subcommand)]
     Accounts(AccountsCommand),

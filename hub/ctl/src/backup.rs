@@ -68,7 +68,7 @@ impl Backup<'_> {
     /// Does it; what came of it.
     pub async fn run(&self, admin: &Admin) -> Result<BackupView, AdminError> {
         make_folder(self.dir)?;
-        let group = admin.status().await?.group();
+        let group = group_of(admin).await?;
         let previous = group.and_then(|group| Previous::beside(self.dir, group));
         // A hub answers this only once it has all that was acknowledged, so no forum below looks unchanged that is not.
         let is_current = !self.without_majority && FileBackup::published(admin, false).await.is_ok();
@@ -283,6 +283,17 @@ fn in_a_line(error: &AdminError) -> String {
         }
         _ => error.to_string(),
     }
+}
+
+/// A new group gets its id within a second. Only by that id does a restore know what the group has deleted since.
+async fn group_of(admin: &Admin) -> Result<Option<u64>, AdminError> {
+    for _ in 0..10 {
+        if let Some(group) = admin.status().await?.group() {
+            return Ok(Some(group));
+        }
+        sleep(Duration::from_millis(200)).await;
+    }
+    Ok(None)
 }
 
 #[cfg(test)]

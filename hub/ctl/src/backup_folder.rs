@@ -24,7 +24,8 @@ pub const CONTENTS: &str = "backup.json";
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub struct Contents {
-    group: Option<u64>,
+    /// The id of the group that it is of.
+    pub group: Option<u64>,
     forums: Vec<Kept>,
     /// What the backup said that it lacks.
     pub lacks: Vec<String>,

@@ -33,15 +33,16 @@ const REMARKS_MAX: usize = 1000;
 
 /// Hands over what the hubs do not have yet; `watched`: somebody sees how far it is.
 pub async fn import(admin: &Admin, file: &Path, watched: bool) -> Result<ImportedView, AdminError> {
-    import_with(admin, file, watched, async |_, _| Ok(())).await
+    import_with(admin, file, watched, Bytes::new(), async |_, _| Ok(())).await
 }
 
-/// The same. `opened` is called with the key of each new forum and the import's state, before any of its messages is handed over: if
+/// The same, with `first` as the state of the first piece. `opened` is called with the key of each new forum and the import's state, before any of its messages is handed over: if
 /// that breaks off, the forum is opened anew the next time.
 pub async fn import_with(
     admin: &Admin,
     file: &Path,
     watched: bool,
+    first: Bytes,
     opened: impl AsyncFn(Bytes, Bytes) -> Result<(), AdminError>,
 ) -> Result<ImportedView, AdminError> {
     let unreadable = |error: io::Error| folder::unreadable(file, &error);
@@ -55,6 +56,9 @@ pub async fn import_with(
         ))
     })?;
     let mut place = known.in_group(group(admin).await?);
+    if place.parts == 0 {
+        place.state = first;
+    }
     if place.parts >= parts {
         return Ok(ImportedView::was_taken(place.path));
     }

@@ -12,6 +12,8 @@ mod compat;
 mod confirm;
 mod drain;
 mod environment;
+mod erase;
+mod erase_args;
 mod events;
 mod folder;
 mod forum;

@@ -57,14 +57,18 @@ impl Restore<'_> {
         // What comes first may take long.
         group(admin).await?;
         backup_folder::verify(self.dir)?;
-        let lacks = Contents::of(self.dir).lacks;
+        let Contents { lacks, group, .. } = Contents::of(self.dir);
+        // By this the hubs know which of its rows they have deleted since.
+        let first = v1::ImportState { backup_of: Some(group.unwrap_or(0)), ..Default::default() };
+        let first = Bytes::from(first.encode_to_vec());
         let index = read_index(self.dir)?;
         let has_files = index.is_some();
         let (index, file) = (index.unwrap_or_default(), self.for_hubs(self.dir).await?);
         let files = FileRestore::new(self.dir, &index);
         let with_images = async |key: Bytes, state: Bytes| files.images_of(admin, &key, &state).await;
-        let imported = import_with(admin, &file, self.watched, with_images).await?.without_forums();
-        let images = if has_files { Some(files.other_images(admin).await?) } else { None };
+        let imported =
+            import_with(admin, &file, self.watched, first.clone(), with_images).await?.without_forums();
+        let images = if has_files { Some(files.other_images(admin, &first).await?) } else { None };
         files.published(admin).await?;
         let took_s = begun.elapsed().as_secs();
         let published = has_files.then(|| index.iter().filter(|entry| entry.image.is_none()).count());

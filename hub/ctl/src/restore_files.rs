@@ -70,8 +70,8 @@ impl<'a> FileRestore<'a> {
 
     /// Restores the images that no message shows yet, and those that the group knows and no connected peer has. Returns how many images
     /// of the backup the group has then.
-    pub async fn other_images(&self, admin: &Admin) -> Result<usize, AdminError> {
-        self.images_of(admin, &[], &Bytes::new()).await?;
+    pub async fn other_images(&self, admin: &Admin, state: &Bytes) -> Result<usize, AdminError> {
+        self.images_of(admin, &[], state).await?;
         let peers = admin.peers().await?;
         let connected: BTreeSet<u32> =
             peers.iter().filter(|peer| peer.away_ms.is_none()).map(|peer| peer.peer_id).collect();
@@ -88,7 +88,7 @@ impl<'a> FileRestore<'a> {
         let images = self.entries.iter().filter_map(|entry| Some((entry, entry.image.as_ref()?)));
         let lost: Vec<_> =
             images.clone().filter(|(entry, _)| known.get(&entry.path) == Some(&false)).collect();
-        self.images(admin, &lost, "", &Bytes::new()).await?;
+        self.images(admin, &lost, "", state).await?;
         Ok(images.filter(|(entry, _)| known.contains_key(&entry.path)).count())
     }
 

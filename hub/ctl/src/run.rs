@@ -123,6 +123,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                 self.print(&view)
             }
             Command::Account(command) => self.account(command).await,
+            Command::Erase(command) => self.erase(command).await,
             Command::Site(command) => self.site(command).await,
             Command::Accounts(command) => self.accounts(command).await,
             Command::Limits { limit } => self.limits(*limit).await,

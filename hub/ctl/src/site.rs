@@ -83,13 +83,18 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         self.print(&SiteView::from(reply))
     }
 
-    async fn ask_site(&self, site: &str, forum: &str, action: Action) -> Result<v1::SiteReply, AdminError> {
+    pub(super) async fn ask_site(
+        &self,
+        site: &str,
+        forum: &str,
+        action: Action,
+    ) -> Result<v1::SiteReply, AdminError> {
         self.admin
             .site(v1::SiteRequest { site: site.to_owned(), forum: forum.to_owned(), action: Some(action) })
             .await
     }
 
-    async fn list_of_site(
+    pub(super) async fn list_of_site(
         &mut self,
         site: &str,
         action: fn(ListPage) -> Action,

@@ -14,7 +14,7 @@ pub fn link(modules: &[(&str, &str)], entries: &[&str]) -> String {
     linker.script
 }
 
-/// Drops indentation, empty lines, and comments that have their lines to themselves.
+/// Drops indentation, empty lines, type casts, and comments that have their lines to themselves.
 pub fn strip(source: &str) -> String {
     let (mut stripped, mut is_in_comment) = (String::new(), false);
     for line in source.lines().map(str::trim) {
@@ -22,13 +22,21 @@ pub fn strip(source: &str) -> String {
         if is_in_comment || opens {
             is_in_comment = !line.ends_with("*/");
         } else if !line.is_empty() && !line.starts_with("//") {
-            stripped.extend([line, "\n"]);
+            stripped.extend(without_casts(line).chain(["\n"]));
         }
     }
     stripped
 }
 
-/// Also drops type casts, and spaces beside punctuation. Only for scripts without nested templates, and without spaces or quotes in
+fn without_casts(line: &str) -> impl Iterator<Item = &str> {
+    let mut parts = line.split("/** @type ");
+    parts
+        .next()
+        .into_iter()
+        .chain(parts.map(|part| part.split_once("*/").expect("a cast ends").1.trim_start()))
+}
+
+/// Also drops all other comments, and spaces beside punctuation. Only for scripts without nested templates, and without spaces or quotes in
 /// their regular expressions.
 pub fn compact(mut script: &str) -> String {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
@@ -142,10 +150,7 @@ mod tests {
 
     #[test]
     fn code_behind_a_comment_stays() {
-        assert_eq!(
-            strip("  /** @type {A} */ (a).b();\n  /* c */\n* { d }"),
-            "/** @type {A} */ (a).b();\n* { d }\n"
-        );
+        assert_eq!(strip("  /** @type {A} */ (a).b();\n  /* c */\n* { d }"), "(a).b();\n* { d }\n");
     }
 
     #[test]

@@ -290,9 +290,12 @@ pub fn is_hubs_own(path: &str) -> bool {
 /// All but the bytes.
 fn published_file(found: &Published) -> File {
     let etag = HeaderValue::from_str(&format!("\"{}\"", found.hash));
-    // Neither a picture that somebody has uploaded nor a piece is ever another one under the same name.
-    let is_for_good = UploadName::of_path(&found.path).is_some() || pieces::is_piece(&found.path);
-    let kept = if is_for_good { "public, max-age=31536000, immutable" } else { "public, max-age=300" };
+    // Neither a piece nor an uploaded picture is ever another one under the same name, but a picture may be erased.
+    let kept = match (pieces::is_piece(&found.path), UploadName::of_path(&found.path)) {
+        (true, _) => "public, max-age=31536000, immutable",
+        (_, Some(_)) => "public, max-age=86400, immutable",
+        _ => "public, max-age=300",
+    };
     File {
         body: Bytes::new(),
         content_type: files::media_type(found.kind),

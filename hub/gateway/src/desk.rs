@@ -42,6 +42,11 @@ pub trait Desk: Send + Sync + 'static {
         Box::pin(std::future::ready(Vec::new()))
     }
 
+    /// Serves a request of `sites.proto` that erases something, or asks about erasures.
+    fn erasure(&self, _request: v1::SiteRequest) -> BoxFuture<'_, Result<v1::SiteReply, Status>> {
+        Box::pin(std::future::ready(Err(Status::unimplemented("this hub erases nothing"))))
+    }
+
     /// What would be moved next, and what is due and cannot be done.
     fn plan(&self) -> BoxFuture<'_, Result<v1::ShowPlanReply, Status>>;
 

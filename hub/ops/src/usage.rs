@@ -8,7 +8,7 @@ use loop_raft_store::machine::{HubState, level};
 const WARN_PERCENT: u64 = 80;
 
 /// Each limit under its name in the metrics, with its name in `hubctl bounds`; `None`: it cannot be raised.
-pub fn limits(state: &HubState) -> [(ResourceUsage, Option<&'static str>); 10] {
+pub fn limits(state: &HubState) -> [(ResourceUsage, Option<&'static str>); 12] {
     let (counts, bounds, ids) = (state.counts(), state.bounds(), state.ids());
     let bound = |what, now: usize, limit, name| (ResourceUsage { what, now: now as u64, limit }, Some(name));
     let id = |what, next: u64, limit| (ResourceUsage { what, now: next.saturating_sub(1), limit }, None);
@@ -21,6 +21,8 @@ pub fn limits(state: &HubState) -> [(ResourceUsage, Option<&'static str>); 10] {
         bound("content_files", counts.content_files, bounds.published_files_max, "published-files"),
         bound("sites", state.sites().all().len(), bounds.sites_max, "sites"),
         bound("sites_bytes", state.sites().bytes() as usize, bounds.sites_bytes_max, "sites-bytes"),
+        bound("tombstones", state.tombstones().len(), bounds.tombstones_max, "tombstones"),
+        bound("authors", state.authors().len(), bounds.authors_max, "authors"),
         id("message_ids", ids.message, ids.message_max),
         id("user_ids", ids.user, bounds.user_id_max.into()),
     ]

@@ -92,6 +92,8 @@ pub struct HubConfig {
     pub https: HttpsConfig,
     /// The Raft log's engine.
     pub log_engine: LogEngineKind,
+    /// Whether a hub code was given, which brings a new hub into its group.
+    pub has_hub_code: bool,
     /// Proxies that are believed what they say of browsers.
     pub trusted_proxies: TrustedProxies,
     /// Files to serve besides the built-in ones.
@@ -328,6 +330,7 @@ impl TryFrom<Options> for HubConfig {
             group_secret: options.group_secret.map(Secret::from),
             group_secret_old: options.group_secret_old.map(Secret::from),
             log_engine: options.log_engine.unwrap_or(LogEngineKind::Sled),
+            has_hub_code: options.join_code.is_some(),
             trusted_proxies: options.trusted_proxies.as_deref().unwrap_or_default().parse()?,
             static_dir: options.static_dir,
             replicas: options.replicas.unwrap_or(3) as usize,

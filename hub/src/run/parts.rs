@@ -57,6 +57,7 @@ pub(super) struct Parts {
     pub(super) env: Environment,
     pub(super) raft: HubRaftNode,
     pub(super) snapshots: SnapshotInbox,
+    pub(super) scrubber: raft::Scrubber,
     pub(super) log_dir: Arc<dyn Dir>,
     pub(super) folder: Arc<Folder>,
     pub(super) door: LeaderIntake,
@@ -91,7 +92,7 @@ pub(super) async fn open(
     let (consensus, fleet) = (Arc::new(config.consensus()), Arc::new(config.fleet()));
     let unusable = |error| HubError::data(&config.data_dir, error);
     let (log_dir, folder, storage) = open_data(&consensus, &env).map_err(unusable)?;
-    let state = storage.state();
+    let (state, scrubber) = (storage.state(), storage.scrubber());
     let mesh = Mesh::new(known_hubs(&config, &io, &folder, &storage), mounts::realtime(&config, &io));
     let browsers = Browsers::default();
     let cache = WindowCache::new(state.clone(), config.window_bytes_max);
@@ -132,6 +133,7 @@ pub(super) async fn open(
         env,
         raft,
         snapshots,
+        scrubber,
         log_dir,
         folder,
         door,

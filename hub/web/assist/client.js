@@ -95,6 +95,12 @@ export class Client {
     return this.#coming.get(hash);
   }
 
+  /** Stops offering and keeping what the hub has deleted. */
+  forget(hashes) {
+    hashes.forEach((hash) => this.#named.delete(hash));
+    return this.#store.forget(hashes);
+  }
+
   /** Leaves the hub and the others for good. */
   close() {
     this.#isOver = true;

@@ -9,6 +9,7 @@ const ON_DISK = 300;
 const ON_DISK_BYTES = 512 * 1024; // the longest; pictures in messages are shorter
 const DISK_WITHIN = 500; // milliseconds
 const HOUR = 3_600_000; // milliseconds; when something was used last is known to the hour, or each use would write all of it again
+const ON_DISK_FOR = 24 * HOUR; // since a hub has last named it, for it may have been deleted there
 const NAME = 'loop-assist';
 const TABLE = 'resources';
 
@@ -33,15 +34,15 @@ export class Newest {
   }
 
   set(key, value) {
-    this.#remove(key);
+    this.delete(key);
     this.#values.set(key, value);
     this.#bytes += value.byteLength ?? 0;
     while (this.#values.size > this.#most || (this.#bytes > this.#mostBytes && this.#values.size > 1)) {
-      this.#remove(this.#values.keys().next().value);
+      this.delete(this.#values.keys().next().value);
     }
   }
 
-  #remove(key) {
+  delete(key) {
     this.#bytes -= this.#values.get(key)?.byteLength ?? 0;
     this.#values.delete(key);
   }
@@ -106,6 +107,13 @@ export class Store {
     if (!isBrief && bytes.byteLength <= ON_DISK_BYTES) {
       this.#write(hash, bytes).catch(() => {}); // a private window, a full disk: there is memory
     }
+  }
+
+  /** Drops these resources, and those that no page has used for a day. */
+  async forget(hashes) {
+    hashes.forEach((hash) => this.#memory.delete(hash));
+    const stale = await soon(this.#ask((table) => table.index('usedAt').getAllKeys(IDBKeyRange.upperBound(Date.now() - ON_DISK_FOR))));
+    await Promise.all([...hashes, ...stale ?? []].map((hash) => soon(this.#ask((table) => table.delete(hash)))));
   }
 
   async #ask(question) {

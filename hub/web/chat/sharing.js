@@ -16,6 +16,8 @@ const NEAR = '800px';
 const NAMED_MAX = 32;
 /** Pictures whose hashes the page remembers; the hub names others again. */
 const REMEMBERED = 1000;
+/** How often the hub is asked whether the pictures that it has named longest ago still exist. */
+const REVALIDATE_MS = 60_000;
 /** `client.js` and all that it imports, so that browsers fetch them at once. */
 const MODULES = [
   'allowance', 'backoff', 'bytes', 'client', 'conditions', 'crowd', 'hash', 'link', 'packing', 'peer', 'protobuf', 'shares', 'signalling',
@@ -104,6 +106,18 @@ function remember(hashes = {}) {
 /** @param {string[]} paths */
 const namesOf = async (paths) => (await get('assist/names', [['paths', paths.join(',')]])).value ?? {};
 
+/** Stops keeping and offering pictures that have been deleted. */
+async function revalidate() {
+  const asked = [...named].slice(0, NAMED_MAX);
+  const existing = client && asked.length && (await get('assist/names', [['paths', asked.map(([path]) => path).join(',')]])).value;
+  if (existing) {
+    const deleted = asked.filter(([path]) => !existing[path]);
+    deleted.forEach(([path]) => named.delete(path));
+    remember(existing);
+    (await client)?.forget(deleted.map(([, { hash }]) => hash));
+  }
+}
+
 /** @param {{ root: Element, observer: IntersectionObserver }[]} views */
 async function nameWaiting(views) {
   const asked = unnamed.splice(0, NAMED_MAX);
@@ -133,6 +147,7 @@ const pageOf = (fields, known) => ({ ...known, url: new URL(`search?${new URLSea
 function install() {
   const views = ['scroller', 'search'].map(byId).map((root) => ({ root, observer: new IntersectionObserver(approach, { root, rootMargin: NEAR }) }));
   listOptions.set('img_hash', '1');
+  setInterval(revalidate, REVALIDATE_MS);
   received.on((value) => remember(value?.img_hash));
 
   media.showPicture = (image, url) => {

@@ -8,6 +8,8 @@ import { button, h, hint, line, onSubmit } from './dom.js';
  * @typedef {import('./lists.js').Panel} Panel
  */
 
+const DAY_SECONDS = 86_400;
+
 /** @type {Panel} */
 export async function embed(site) {
   const text = h('textarea', { id: 'line', rows: 4, readOnly: true, ariaLabel: 'Your line', value: site.embed });
@@ -59,6 +61,20 @@ function rulesForm(site) {
   });
 }
 
+/** @param {Site} site */
+async function retentionForm(site) {
+  const { seconds } = (await ask(site.id, { show_retention: {} })).retention.retention;
+  const days = h('input', { type: 'number', min: '0', max: '36500', step: 'any', placeholder: 'Never', value: String(seconds / DAY_SECONDS || '') });
+  const form = h('form', {}, h('label', {}, 'Delete messages after so many days', days), h('p', {}, h('button', {}, 'Apply')));
+  return onSubmit(form, async () => {
+    if (!Number(days.value) || window.confirm(`Delete all messages older than ${days.value} days, in all forums of the site, from now on? This cannot be undone.`)) {
+      await ask(site.id, { set_retention: { seconds: Math.ceil(Number(days.value) * DAY_SECONDS) } });
+      return 'Saved.';
+    }
+    return '';
+  });
+}
+
 /** @type {Panel} */
 export async function settings(site, redraw) {
   const act = (/** @type {object} */ action) => ask(site.id, action).then(redraw);
@@ -73,6 +89,8 @@ export async function settings(site, redraw) {
   });
   return [
     rulesForm(site),
+    h('h2', {}, 'Retention'),
+    await retentionForm(site),
     h('h2', {}, 'Moderators'),
     hint('They ban, delete, pin, and work through the inbox. Each needs an account: logging in once on this page makes one.'),
     ...moderators,

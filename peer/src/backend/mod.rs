@@ -268,6 +268,12 @@ pub trait Backend: Send + Sync + 'static {
         oneshot::channel().1
     }
 
+    /// Rids its files of the bytes of all rows that records up to `through`, which is on disk, have deleted or replaced. Blocks for as long
+    /// as rewriting them takes. `Unavailable`: it is to be tried again.
+    fn scrub(&self, _through: u64) -> Result<(), BackendError> {
+        Err(BackendError::Unavailable("this backend cannot scrub its files"))
+    }
+
     /// Flushes and closes. Nothing may be called after it.
     fn close(&self);
 }

@@ -175,15 +175,23 @@ impl ContentStore {
         range: impl RangeBounds<ContentHash>,
         now_ms: u64,
     ) -> io::Result<usize> {
-        let mut inside = self.inside.lock();
-        let others: Vec<ContentHash> =
-            inside.whole.range(range).map(|(hash, _)| *hash).filter(|hash| !kept.contains(hash)).collect();
+        let others: Vec<_> = {
+            let inside = self.inside.lock();
+            let others = inside.whole.range(range).filter(|(hash, _)| !kept.contains(hash));
+            others.map(|(hash, _)| (*hash, SPARED_MS)).collect()
+        };
+        self.remove(others, now_ms)
+    }
+
+    /// Removes each of these files unless it has come, or been asked for, within so many milliseconds. How many.
+    pub fn remove(&self, files: Vec<(ContentHash, u64)>, now_ms: u64) -> io::Result<usize> {
         let mut removed = 0;
-        for hash in others {
+        for (hash, spared_ms) in files {
+            let mut inside = self.inside.lock();
             let modified = fs::metadata(self.path(hash)).and_then(|meta| meta.modified()).ok();
             let since = modified.and_then(|at| at.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
             let age_ms = u128::from(now_ms).saturating_sub(since.as_millis());
-            if age_ms > u128::from(SPARED_MS) {
+            if inside.whole.contains_key(&hash) && (spared_ms == 0 || age_ms > u128::from(spared_ms)) {
                 self.drop_whole(&mut inside, hash)?;
                 removed += 1;
             }

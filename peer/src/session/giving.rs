@@ -157,6 +157,13 @@ impl CheckpointExport {
         self.kept.expire(now);
     }
 
+    /// Removes the files that nobody is getting now. Returns whether none is left.
+    pub fn drop_idle(&self) -> bool {
+        let mut kept = self.kept.0.lock();
+        kept.retain(|_, kept| kept.is_in_use());
+        kept.is_empty()
+    }
+
     async fn carry_out(&self, asked: &v1::ExportRequest, hub: &HubAddr) -> Result<(), String> {
         let mut applied = self.applied.subscribe();
         let far_enough = timeout(APPLIED_WITHIN, applied.wait_for(|applied| *applied >= asked.invitation_id));

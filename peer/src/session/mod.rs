@@ -20,6 +20,7 @@ mod parts;
 mod peer;
 mod renewal;
 mod rows;
+mod scrubbing;
 pub(crate) mod secured;
 mod seeding;
 mod sizes;
@@ -204,11 +205,13 @@ impl Session {
         let (warming, warmed) = Warming::new(Arc::clone(&backend), blocking, transfer.jobs.clone());
         let (backed, seeds) = (Arc::clone(&backend), Arc::clone(&seeding));
         let driver = Driver::new(me, backed, seeds, warming, departures, signs, traces);
+        let giving = CheckpointExport::new(Arc::clone(&transfer));
         let peer = Peer {
             backend,
             driver: driver.map_err(|error| PeerError::Backend(error.to_string()))?,
             reader: Arc::new(reader),
-            giving: CheckpointExport::new(Arc::clone(&transfer)),
+            scrubbing: scrubbing::Scrubbing::start(self.config.data_dir.clone(), &transfer, giving.clone()),
+            giving,
             renewal: Renewal::new(self.config.data_dir.clone(), identity.joined_at_ms),
             signer,
             transfer,
@@ -352,6 +355,7 @@ impl Session {
                 v1::Capability::NormalizedSearch,
                 v1::Capability::CompleteText,
                 v1::Capability::DraftedWrites,
+                v1::Capability::Scrub,
             ]
             .map(i32::from)
             .into(),

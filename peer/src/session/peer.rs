@@ -15,6 +15,7 @@ use super::{
     mark::Mark,
     renewal::Renewal,
     rows::Reader,
+    scrubbing::Scrubbing,
     seeding::{self, Seeding},
 };
 use crate::{backend::Backend, standing::Teller};
@@ -37,6 +38,8 @@ pub struct Peer {
     pub warmed: mpsc::Receiver<ForumId>,
     /// Copies on their way to others.
     pub giving: Arc<CheckpointExport>,
+    /// What rids its files of what was deleted.
+    pub scrubbing: Arc<Scrubbing>,
     /// Another secret than the one it has had for long.
     pub renewal: Renewal,
     /// By what it signs what it says of forums.

@@ -6,6 +6,7 @@ use std::{io, sync::Arc, time::Duration};
 use bytes::Bytes;
 use loop_net::{pulse::Pulse, signed};
 use loop_proto::{
+    content::ContentHash,
     ids::{ForumId, TaskId},
     v1::{self, hub_to_peer, peer_to_hub},
 };
@@ -17,6 +18,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    content_store::ContentStore,
     decode::{self, Described},
     driver::{DriveError, Effect},
     giving,
@@ -218,6 +220,17 @@ impl<'a> Worker<'a> {
                 self.let_content_go(&v1::ContentKeptPage { sha256, ..Default::default() })
             }
             Some(hub_to_peer::Kind::ContentKeptPage(page)) => self.let_content_go(&page),
+            Some(hub_to_peer::Kind::FilesDeleted(deleted)) => {
+                let file =
+                    |file: v1::FileDeleted| Some((ContentHash::from_bytes(&file.sha256)?, file.ago_ms));
+                let files = deleted.files.into_iter().filter_map(file).collect();
+                self.delete_files(move |store, now_ms| store.remove(files, now_ms));
+                Ok(())
+            }
+            Some(hub_to_peer::Kind::Scrub(order)) => {
+                self.peer.scrubbing.order(order);
+                Ok(())
+            }
             // Unknown kinds are a newer hub's.
             None => Ok(()),
         }
@@ -398,10 +411,17 @@ impl<'a> Worker<'a> {
     /// Published files that nobody counts on go from the disk, beside all else.
     fn let_content_go(&self, page: &v1::ContentKeptPage) -> Step {
         let kept = decode::content_kept(page).map_err(broken)?;
+        self.delete_files(move |store, now_ms| store.retain(&kept.hashes, kept.range, now_ms));
+        Ok(())
+    }
+
+    fn delete_files(&self, delete: impl FnOnce(&ContentStore, u64) -> io::Result<usize> + Send + 'static) {
         let (store, io) = (Arc::clone(&self.peer.reader.content().store), &self.peer.transfer.io);
         let (blocking, now_ms) = (io.blocking, io.net.now_ms());
+        let under_way = self.peer.scrubbing.deletions.token();
         self.peer.transfer.jobs.spawn(async move {
-            match blocking.run(move || store.retain(&kept.hashes, kept.range, now_ms)).await {
+            let _under_way = under_way;
+            match blocking.run(move || delete(&store, now_ms)).await {
                 Some(Ok(0)) | None => {}
                 Some(Ok(files)) => tracing::info!(files, "files that are published no more are removed"),
                 Some(Err(error)) => {
@@ -409,7 +429,6 @@ impl<'a> Worker<'a> {
                 }
             }
         });
-        Ok(())
     }
 
     fn disk_bytes_now(&self) -> u64 {
@@ -431,6 +450,8 @@ impl<'a> Worker<'a> {
             disk_short: self.peer.transfer.space.is_short(),
             image_room: Some(self.peer.reader.content().store.image_room()),
             plugins: self.peer.backend.has_plugins(),
+            scrubbed_as_of_ms: self.peer.scrubbing.as_of_ms(),
+            has_leftovers: self.peer.scrubbing.has_leftovers(),
             echo_us: self.timers.take_echo(Instant::now()),
         };
         self.send(peer_to_hub::Kind::Status(status)).await

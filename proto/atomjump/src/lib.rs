@@ -34,6 +34,7 @@ mod revision;
 mod session;
 mod shown;
 mod text;
+pub mod traces;
 mod view;
 mod whole;
 mod window;

@@ -8,7 +8,16 @@ mod snapshot_data;
 mod snapshot_file;
 mod snapshot_inbox;
 
-use std::{io, path::Path, sync::Arc, time::Duration, vec};
+use std::{
+    io,
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+    vec,
+};
 
 use futures::{FutureExt, Stream, StreamExt};
 use openraft::{
@@ -68,6 +77,7 @@ pub struct StateMachine {
     snapshots: Arc<SnapshotFile>,
     inbox: SnapshotInbox,
     log_bytes: LogBytes,
+    is_snapshot_wanted: Arc<AtomicBool>,
     work: Sink,
     known: u32,
     /// Empty between batches. Room for hundreds of answers is new memory each time, which costs more than they do.
@@ -186,6 +196,8 @@ pub fn open_on(
 pub struct Restored {
     /// Reads this state, and later the machine's.
     pub reader: StateReader,
+    /// Once it is set, the next snapshot that is triggered is built, however little has changed.
+    pub is_snapshot_wanted: Arc<AtomicBool>,
     applied: watch::Sender<u64>,
     snapshots: Arc<SnapshotFile>,
     inbox: SnapshotInbox,
@@ -210,14 +222,30 @@ impl Restored {
         };
         let (applied, watching) = watch::channel(held.index());
         let reader = StateReader { shared: Arc::new(RwLock::new(held)), applied: watching };
-        Ok(Self { reader, applied, snapshots, inbox, work, known })
+        Ok(Self { reader, is_snapshot_wanted: Arc::default(), applied, snapshots, inbox, work, known })
+    }
+
+    /// Where snapshots from a leader will come in.
+    pub fn inbox(&self) -> SnapshotInbox {
+        self.inbox.clone()
     }
 
     /// The machine that continues from this state, and reports to `sink`.
     pub fn into_machine(self, sink: Arc<dyn ApplySink>) -> StateMachine {
-        let Self { reader, applied, snapshots, inbox, work, known } = self;
+        let Self { reader, is_snapshot_wanted, applied, snapshots, inbox, work, known } = self;
         let (log_bytes, room) = Default::default();
-        StateMachine { shared: reader.shared, applied, sink, snapshots, inbox, log_bytes, work, known, room }
+        StateMachine {
+            shared: reader.shared,
+            applied,
+            sink,
+            snapshots,
+            inbox,
+            log_bytes,
+            is_snapshot_wanted,
+            work,
+            known,
+            room,
+        }
     }
 }
 
@@ -349,7 +377,8 @@ impl RaftStateMachine<HubRaft> for StateMachine {
     }
 
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
-        let is_due = force || self.log_bytes.are_worth_another(self.snapshots.size());
+        let is_wanted = self.is_snapshot_wanted.swap(false, Ordering::Relaxed);
+        let is_due = force || is_wanted || self.log_bytes.are_worth_another(self.snapshots.size());
         if is_due { Some(self.get_snapshot_builder().await) } else { None }
     }
 

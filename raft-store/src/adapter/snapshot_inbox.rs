@@ -62,6 +62,12 @@ impl SnapshotInbox {
         arrivals.now.as_ref().filter(|arrival| arrival.meta == *meta).map_or(0, |arrival| arrival.received)
     }
 
+    /// Deletes what has come of a snapshot that ends before this entry.
+    pub fn discard_before(&self, index: u64) {
+        let is_older = |arrival: &mut Arrival| arrival.meta.last_log_id.is_none_or(|id| id.index < index);
+        self.0.arrivals.lock().now.take_if(is_older);
+    }
+
     /// Takes a stream of a snapshot's bytes from `offset` on: 0, or what [`Self::received`] said.
     pub fn begin(&self, meta: v1::SnapshotMeta, offset: u64) -> io::Result<Incoming> {
         let mut arrivals = self.0.arrivals.lock();

@@ -57,6 +57,9 @@ pub(crate) trait LogEngine: Send {
     fn sync(&mut self) -> Result<(), LogError>;
     /// Gives back the space of purged entries. Called after the purge is synced.
     fn release(&mut self) -> Result<(), LogError>;
+    /// Lets `release` delete every file that has been written so far, once the entries below `next` are purged.
+    fn rotate(&mut self, next: u64) -> Result<(), LogError>;
+
     /// The reading half.
     fn reader(&self) -> Arc<dyn EngineReader>;
 }

@@ -126,6 +126,17 @@ pub struct LogStore {
     inner: Arc<Inner>,
 }
 
+/// A log that may have been closed.
+#[derive(Clone)]
+pub struct WeakLogStore(std::sync::Weak<Inner>);
+
+impl WeakLogStore {
+    /// The log, if it is open.
+    pub fn upgrade(&self) -> Option<LogStore> {
+        Some(LogStore { inner: self.0.upgrade()? })
+    }
+}
+
 struct Inner {
     dir: PathBuf,
     sink: SinkState,
@@ -243,6 +254,27 @@ impl LogStore {
     /// How far it is on its disk, from now on.
     pub fn end(&self) -> LogEnd {
         LogEnd(Arc::downgrade(&self.inner.state))
+    }
+
+    /// A handle that keeps nothing open.
+    pub fn downgrade(&self) -> WeakLogStore {
+        WeakLogStore(Arc::downgrade(&self.inner))
+    }
+
+    /// Returns an index: once all entries below it are purged, [`Self::release`] leaves no file with a byte of what the log has now.
+    pub async fn rotate(&self) -> Result<u64, LogError> {
+        let mut next = 0;
+        let rotate = |state: &mut State, done| {
+            next = state.next();
+            Ok(Op::Rotate(done))
+        };
+        self.submit_and_wait(rotate).await?;
+        Ok(next)
+    }
+
+    /// Waits until the files of what has been purged are deleted.
+    pub async fn release(&self) -> Result<(), LogError> {
+        self.submit_and_wait(|_, done| Ok(Op::Release(done))).await
     }
 
     /// The directory it lives in.

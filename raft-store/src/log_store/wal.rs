@@ -57,6 +57,10 @@ pub(crate) enum Op {
         done: Done,
     },
     Purge(LogId),
+    /// See [`LogEngine::rotate`].
+    Rotate(Done),
+    /// Done when the space of what has been purged is given back.
+    Release(Done),
 }
 
 enum Waiter {
@@ -221,6 +225,17 @@ impl Wal {
                     self.truncate(next)?;
                     group.sync = true;
                 }
+            }
+            Op::Rotate(done) => {
+                group.waiters.push(Waiter::Other(done));
+                if healthy {
+                    self.engine.rotate(self.next)?;
+                    group.sync = true;
+                }
+            }
+            Op::Release(done) => {
+                group.waiters.push(Waiter::Other(done));
+                (group.purged, group.sync) = (true, true);
             }
             Op::Purge(id) => {
                 self.next = self.next.max(id.index() + 1);

@@ -7,7 +7,7 @@
 use std::{collections::BTreeMap, ops::Bound, sync::Arc};
 
 use bytes::{Bytes, BytesMut};
-use loop_proto::ids::ForumId;
+use loop_proto::ids::{ForumId, TaskId};
 
 use super::record::Record;
 
@@ -57,6 +57,15 @@ impl Kept {
     /// The records, in the order of the log.
     pub fn records(&self) -> &[Arc<Record>] {
         &self.records
+    }
+
+    /// The one with this id.
+    pub(super) fn record(&self, id: TaskId) -> Option<&Arc<Record>> {
+        self.records.get(self.position(id)?)
+    }
+
+    fn position(&self, id: TaskId) -> Option<usize> {
+        self.records.binary_search_by_key(&id, |record| record.id).ok()
     }
 
     /// What they cost, bytes.
@@ -146,6 +155,16 @@ impl Aside {
         Arc::make_mut(kept).push(record.clone());
         self.records += 1;
         self.bytes += record.bytes();
+    }
+
+    /// Puts a record in the place of the one with its id, if that is kept.
+    pub(super) fn replace(&mut self, record: &Arc<Record>) {
+        let Some(kept) = record.forum.and_then(|forum| self.forums.get_mut(&forum)) else { return };
+        let Some(at) = kept.position(record.id) else { return };
+        let kept = Arc::make_mut(kept);
+        let before = std::mem::replace(&mut kept.records[at], record.clone()).bytes();
+        kept.bytes = kept.bytes - before + record.bytes();
+        self.bytes = self.bytes - before + record.bytes();
     }
 
     /// `record`, which has joined the log, says all that was kept of its forum: it is kept in their place.

@@ -77,6 +77,12 @@ pub struct Bounds {
     pub sites_max: u64,
     /// Most bytes of all that belongs to sites.
     pub sites_bytes_max: u64,
+    /// After how long the bytes of what was deleted are in no file, milliseconds.
+    pub erase_within_ms: u64,
+    /// Most tombstones.
+    pub tombstones_max: u64,
+    /// Most entries in the index of authors.
+    pub authors_max: u64,
     /// The first message id given out.
     pub message_id_first: u32,
     /// The last message id that may be given out; `int_ssshout_id` is 32 bits wide.
@@ -152,6 +158,9 @@ impl Bounds {
         drafting: 1,
         sites_max: 100_000,
         sites_bytes_max: 1024 * MIB,
+        erase_within_ms: 24 * 3_600_000,
+        tombstones_max: 16_000_000,
+        authors_max: 16_000_000,
         message_id_first: 2867,
         message_id_max: u32::MAX,
         user_id_first: 414,

@@ -15,6 +15,7 @@ use loop_proto::{
 
 mod accounts;
 mod aside;
+mod erasure;
 mod gaps;
 mod import;
 mod replicas;
@@ -26,6 +27,7 @@ pub use accounts::{
     ChangeForum, GrantForum, LogIn, OpenAccount, PASSWORD_HASH_BYTES_MAX, SetPassword, Subscribe, Subscriber,
 };
 pub use aside::{ForumAside, KeepAside};
+pub use erasure::{ADDED_AUTHORS_MAX, ERASED_IMAGES_MAX};
 pub use gaps::{NoteRepair, REPAIRED_MAX, RepairMessages};
 pub use import::{SetIdsApart, StoreRows, StoreSessions};
 pub use replicas::{AnswerInvitation, CloseInvitation, InvitePeer, RemoveReplica};
@@ -122,6 +124,7 @@ pub enum Command {
     DraftTask(Box<DraftTask>),
     ReviseMessage(Box<ReviseMessage>),
     Site(Box<SiteCommand>),
+    Erasure(v1::erasure_step::Step),
 }
 
 /// Gives a forum its id, its replicas and its row.
@@ -198,6 +201,7 @@ impl TryFrom<v1::command::Body> for Command {
             Body::HoldMessage(wire) => site(*wire)?,
             Body::SignInUser(wire) => site(wire)?,
             Body::RemoveMessages(wire) => site(wire)?,
+            Body::ErasureStep(wire) => Self::Erasure(erasure::step(wire)?),
             Body::AnswerTask(wire) => Self::AnswerTask(wire.try_into()?),
             Body::RegisterPeer(wire) => Self::RegisterPeer(wire.try_into()?),
             Body::MovePrimary(wire) => move_primary(&wire)?,

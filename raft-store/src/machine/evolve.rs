@@ -16,6 +16,7 @@ use super::{
     aside::Kept,
     bounds::Bounds,
     content::ContentFile,
+    erasure::{self, ErasureChange},
     event::Event,
     forum::{Access, Forum},
     gap::Gap,
@@ -111,6 +112,8 @@ pub(super) enum Change {
     SiteEntryStored(Arc<Entry>),
     /// One is gone.
     SiteEntryRemoved(Key),
+    /// What an erasure or a scrub changes.
+    Erasure(ErasureChange),
     /// Other bounds.
     BoundsSet(Bounds),
     /// What a new group begins with has been said.
@@ -200,13 +203,14 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         }
         Change::ContentPublished { path, file } => state.manifest.put(path, file),
         Change::ContentRemoved { path } => state.manifest.remove(&path),
-        Change::UploadStepped(step) => state.uploads.step(step),
+        Change::UploadStepped(step) => step_upload(state, step),
         Change::MailStepped(step) => state.mail.step(step),
         Change::JoinCodeStepped(step) => state.join_codes.step(step),
         Change::KeptAside { forum, kept } => state.aside.set(forum, kept),
         Change::SaidAgain(record) => say_again(state, record, events),
         Change::SiteEntryStored(entry) => state.sites.store(entry),
         Change::SiteEntryRemoved(key) => state.sites.remove(&key),
+        Change::Erasure(change) => erasure::evolve(state, change),
         Change::BoundsSet(bounds) => state.bounds = bounds,
         Change::Founded => state.founded = true,
         Change::LevelRaised { to, proposal } => raise_level(state, to, proposal),
@@ -220,8 +224,14 @@ fn step_message(state: &mut HubState, forum: ForumId, step: &Step) {
         state.forums.change(forum, now, |forum| forum.occupancy.follow(step, was_open));
     }
     if let Step::Hidden(message) | Step::Removed(message) = step {
-        state.uploads.delete_message(*message, forum);
+        let deleted = state.uploads.delete_message(*message, forum);
+        erasure::note_deleted(state, &deleted);
     }
+}
+
+fn step_upload(state: &mut HubState, step: UploadStep) {
+    let deleted = state.uploads.step(step);
+    erasure::note_deleted(state, &deleted);
 }
 
 fn store_invitation(state: &mut HubState, invitation: Invitation, events: &mut Vec<Event>) {
@@ -311,6 +321,9 @@ fn raise_level(state: &mut HubState, to: u32, proposal: RequestId) {
         let policy = v1::SitePolicy { enabled: true, creators: "accounts".to_owned(), sites_only: false };
         state.sites.store(Arc::new(Entry::of(Scope::GROUP, Value::Policy(policy))));
     }
+    if state.level < level::ERASURE && to >= level::ERASURE {
+        erasure::begin(state);
+    }
     state.level = to;
 }
 
@@ -351,7 +364,9 @@ fn close(state: &mut HubState, record: Arc<Record>, id: ForumId, events: &mut Ve
         let now = state.elapsed_time();
         state.open_messages.lapse_all_of(id, now, &state.bounds);
     }
-    state.uploads.close_forum(id);
+    let deleted = state.uploads.close_forum(id);
+    erasure::note_deleted(state, &deleted);
+    state.authors.close_forum(id);
     state.sites.close_forum(forum.key);
     state.aside.set(id, None);
     state.fingerprints.forget(id);
@@ -407,6 +422,9 @@ fn follow_messages(state: &mut HubState, record: &Record, facts: &[v1::Fact]) {
         let with_older = state.level >= level::OLD_FINGERPRINTS;
         state.fingerprints.follow(forum.id, record.id, facts, was_empty, with_older, state.now);
         state.fingerprints.shrink_to(state.bounds.fingerprints_max);
+        if state.level >= level::ERASURE {
+            state.authors.follow(forum.id, facts, state.bounds.authors_max);
+        }
     }
 }
 

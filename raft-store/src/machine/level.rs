@@ -91,19 +91,24 @@ pub const DRAFTS: u32 = 17;
 pub const CONVERSATIONS: u32 = 18;
 /// From here on there are sites, and forums with an owner are moderated.
 pub const SITES: u32 = 19;
+/// From here on deletions leave tombstones, users can be erased, messages can expire, and files are scrubbed.
+pub const ERASURE: u32 = 20;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 19;
+pub const KNOWN: u32 = 20;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;
 
 /// The number of the bound that switches drafting.
 const DRAFTING_BOUND: u32 = 40;
+/// The highest number of a bound that hubs know below [`ERASURE`].
+const SITES_BOUNDS_LAST: u32 = 42;
 
 /// The level from which on hubs know the bound of this number.
 pub const fn of_bound(number: u32) -> u32 {
     match number {
         DRAFTING_BOUND => DRAFTS,
+        _ if number > SITES_BOUNDS_LAST && Settable::is_known(number) => ERASURE,
         _ if number > DRAFTING_BOUND && Settable::is_known(number) => SITES,
         _ if number > EARLY_BOUNDS_LAST && Settable::is_known(number) => LASTING_UPLOADS,
         _ => BOUNDS,
@@ -133,12 +138,26 @@ const fn has_unfinished_message(mut rows: &[v1::Fact]) -> bool {
     false
 }
 
+const fn has_entry_of_erasure(mut entries: &[v1::SiteEntry]) -> bool {
+    use v1::site_entry::Value::{DeletedFile, Erasure, Restoration, Retention, Scrub};
+    while let [entry, rest @ ..] = entries {
+        if let Some(Retention(_) | Erasure(_) | Scrub(_) | DeletedFile(_) | Restoration(_)) = &entry.value {
+            return true;
+        }
+        entries = rest;
+    }
+    false
+}
+
 /// The level that a command needs. Every command is named, so that whoever adds one decides.
 pub const fn needed(body: &Body) -> u32 {
     match body {
         Body::SetBounds(set) => of_bounds(set.bounds.as_slice()),
         Body::DraftTask(_) => DRAFTS,
         Body::ReviseMessage(_) => CONVERSATIONS,
+        Body::ErasureStep(_) => ERASURE,
+        Body::ChangeSites(change) if has_entry_of_erasure(change.store.as_slice()) => ERASURE,
+        Body::RemoveMessages(removal) if removal.expired_before_s != 0 => ERASURE,
         Body::ChangeSites(_) | Body::ScreenedTask(_) | Body::HoldMessage(_) => SITES,
         Body::SignInUser(_) | Body::RemoveMessages(_) => SITES,
         Body::LogIn(log_in) if !log_in.language.is_empty() => CONVERSATIONS,

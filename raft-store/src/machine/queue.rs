@@ -34,6 +34,12 @@ impl<T: Clone> SharedQueue<T> {
         self.chunks.get(at / CHUNK)?.get(at % CHUNK)
     }
 
+    pub fn get_mut(&mut self, at: usize) -> Option<&mut T> {
+        self.get(at)?;
+        let at = at + self.left;
+        Arc::make_mut(self.chunks.get_mut(at / CHUNK)?).get_mut(at % CHUNK)
+    }
+
     pub fn push(&mut self, entry: T) {
         if self.chunks.back().is_none_or(|chunk| chunk.len() == CHUNK) {
             self.chunks.push_back(Arc::new(Vec::with_capacity(CHUNK)));

@@ -69,6 +69,9 @@ settable! {
     40 "drafting" drafting: Unspecified 0, 1, "1: hubs execute ordinary writes themselves; 0: a peer executes each one";
     41 "sites" sites_max: Unspecified 1, 10_000_000, "sites";
     42 "sites-bytes" sites_bytes_max: Bytes MIB, 64 * GIB, "their bans, inboxes and visitors; above seven eighths, only small sites grow";
+    43 "erase-within" erase_within_ms: Ms 5_000, 366 * DAY_MS, "after how long what was deleted is in no file of a hub or a connected peer";
+    44 "tombstones" tombstones_max: Unspecified 1_000, 1_000_000_000, "deletions that no backup or outdated copy undoes; above it further ones can be undone so";
+    45 "authors" authors_max: Unspecified 1_000, 1_000_000_000, "pairs of a user and a forum in which they took part; above it erasures read more forums";
 }
 
 impl Settable {

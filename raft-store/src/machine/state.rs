@@ -11,6 +11,7 @@ use loop_proto::{
 use super::{
     accounts::{Account, Accounts},
     aside::Aside,
+    authors::Authors,
     bounds::Bounds,
     content::Manifest,
     fingerprints::{Fingerprints, KnownMessages},
@@ -31,6 +32,7 @@ use super::{
     sessions::{SessionKey, Sessions},
     sites::Sites,
     tasks::Tasks,
+    tombstones::Tombstones,
     uploads::Uploads,
 };
 
@@ -65,6 +67,8 @@ pub struct HubState {
     pub(super) last_said: LastSaid,
     pub(super) recent_changes: RecentChanges,
     pub(super) sites: Sites,
+    pub(super) tombstones: Tombstones,
+    pub(super) authors: Authors,
 }
 
 /// The ids given out next. One above the last when a number range is used up.
@@ -151,6 +155,8 @@ impl HubState {
             last_said: LastSaid::default(),
             recent_changes: RecentChanges::default(),
             sites: Sites::default(),
+            tombstones: Tombstones::default(),
+            authors: Authors::default(),
         }
     }
 

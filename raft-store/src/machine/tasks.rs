@@ -118,6 +118,16 @@ impl Tasks {
         Some(record)
     }
 
+    /// Puts a record in the place of the one with its id, if that is retained.
+    pub(super) fn replace(&mut self, record: Arc<Record>) {
+        let at =
+            record.id.get().checked_sub(self.trimmed_through + 1).and_then(|at| usize::try_from(at).ok());
+        if let Some(logged) = at.and_then(|at| self.log.get_mut(at)) {
+            self.log_bytes = self.log_bytes - logged.bytes() + record.bytes();
+            *logged = record;
+        }
+    }
+
     pub(super) fn trim(&mut self, through: u64) {
         while self.trimmed_through < through {
             let Some(first) = self.log.get(0) else { break };

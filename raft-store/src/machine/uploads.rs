@@ -161,8 +161,17 @@ impl Uploads {
         self.0.of_users.get(&user).copied().unwrap_or_default()
     }
 
-    pub(super) fn upload(&self, name: UploadName) -> Option<&Upload> {
+    /// The picture of this name.
+    pub fn upload(&self, name: UploadName) -> Option<&Upload> {
         self.0.by_name.get(&name).map(Arc::as_ref)
+    }
+
+    /// The names of a user's pictures.
+    pub fn names_of(&self, user: u32) -> impl Iterator<Item = UploadName> {
+        self.0
+            .by_name
+            .range(UploadName { user, ..FIRST }..=UploadName { user, ..LAST })
+            .map(|(name, _)| *name)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (UploadName, &Upload)> {
@@ -175,7 +184,8 @@ impl Uploads {
         self.0.by_name.range((from, Bound::Unbounded)).map(|(name, upload)| (*name, upload.as_ref()))
     }
 
-    pub(super) fn step(&mut self, step: UploadStep) {
+    /// Returns the pictures that are gone by it, as the other deletions here do.
+    pub(super) fn step(&mut self, step: UploadStep) -> Vec<Arc<Upload>> {
         match step {
             UploadStep::Stored(name, upload) => self.put(name, upload),
             UploadStep::Named(name, forum) => self.edit(name, |upload| upload.forums.extend([forum])),
@@ -184,15 +194,16 @@ impl Uploads {
             }
             UploadStep::Unnamed(name, message) => {
                 self.edit(name, |upload| upload.messages.retain(|id, _| *id != message));
-                self.drop_unnamed(vec![name]);
+                return self.drop_unnamed(vec![name]);
             }
             UploadStep::Pinned(name) => self.edit(name, |upload| upload.is_pinned = true),
             UploadStep::Held(name, variant, holders) => self.edit(name, |upload| match variant {
                 Variant::Small => upload.small.holders = holders,
                 Variant::Large => upload.large.holders = holders,
             }),
-            UploadStep::Removed(name) => drop(self.take(name)),
+            UploadStep::Removed(name) => return self.take(name).into_iter().collect(),
         }
+        Vec::new()
     }
 
     pub(super) fn put(&mut self, name: UploadName, upload: Upload) {
@@ -240,7 +251,7 @@ impl Uploads {
     }
 
     /// Lets pictures go that were named in this forum only.
-    pub(super) fn close_forum(&mut self, forum: ForumId) {
+    pub(super) fn close_forum(&mut self, forum: ForumId) -> Vec<Arc<Upload>> {
         let of_forum = (forum, FIRST)..=(forum, LAST);
         let named: Vec<UploadName> = self.0.by_forum.range(of_forum).map(|(_, name)| *name).collect();
         for name in &named {
@@ -249,7 +260,7 @@ impl Uploads {
                 upload.messages.retain(|_, of| *of != forum);
             });
         }
-        self.drop_unnamed(named);
+        self.drop_unnamed(named)
     }
 
     /// The pictures that a message names.
@@ -258,9 +269,9 @@ impl Uploads {
     }
 
     /// Lets pictures go that only this message of the forum has named: it was deleted.
-    pub(super) fn delete_message(&mut self, message: MessageId, forum: ForumId) {
+    pub(super) fn delete_message(&mut self, message: MessageId, forum: ForumId) -> Vec<Arc<Upload>> {
         let named = self.lapse_message(message, forum);
-        self.drop_unnamed(named);
+        self.drop_unnamed(named)
     }
 
     /// The message names no picture any more. Those it has named may still be named by another one within their time.
@@ -275,12 +286,9 @@ impl Uploads {
         named
     }
 
-    fn drop_unnamed(&mut self, names: Vec<UploadName>) {
-        for name in names {
-            if self.0.by_name.get(&name).is_some_and(|upload| !upload.is_named()) {
-                self.take(name);
-            }
-        }
+    fn drop_unnamed(&mut self, mut names: Vec<UploadName>) -> Vec<Arc<Upload>> {
+        names.retain(|name| self.0.by_name.get(name).is_some_and(|upload| !upload.is_named()));
+        names.into_iter().filter_map(|name| self.take(name)).collect()
     }
 
     /// How many go because no message has named them in time, at most `most`.

@@ -15,6 +15,8 @@ use crate::support::{Change, ENGINES, Model, append, durable, entry, log_id, ope
 enum Step {
     Change(Change),
     Reopen,
+    Rotate,
+    Release,
     Read { start: u64, len: u64 },
 }
 
@@ -29,6 +31,8 @@ fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
         8 => change.prop_map(Step::Change),
         2 => Just(Step::Reopen),
+        1 => Just(Step::Rotate),
+        1 => Just(Step::Release),
         2 => (0..80u64, 0..40u64).prop_map(|(start, len)| Step::Read { start, len }),
     ]
 }
@@ -46,6 +50,8 @@ async fn change(store: &mut LogStore, model: &mut Model, change: &Change) {
 async fn take(mut store: LogStore, model: &mut Model, step: Step, dir: &Path, engine: Engine) -> LogStore {
     match step {
         Step::Change(next) => change(&mut store, model, &next).await,
+        Step::Rotate => assert_eq!(store.rotate().await.unwrap(), model.next()),
+        Step::Release => store.release().await.unwrap(),
         Step::Reopen => {
             drop(store);
             store = open(dir, engine).unwrap();

@@ -44,6 +44,12 @@ impl Installation {
         Self::new("loop-hub", listen + HURRIED, format!("http://127.0.0.1:{}", ports[0]))
     }
 
+    /// The same with more flags for each start.
+    pub fn with(mut self, flags: &str) -> Self {
+        self.arguments = format!("{} {flags}", self.arguments);
+        self
+    }
+
     /// A standalone server that is ready.
     pub async fn standalone() -> Result<Self> {
         let mut hub = Self::hub()?;

@@ -14,6 +14,7 @@ mod closing;
 mod conversations;
 mod distance;
 mod downloads;
+mod erasure;
 mod gaps;
 mod group_secret;
 mod guests;

@@ -155,7 +155,25 @@ async fn a_forum_comes_to_a_volunteers_own_server_and_goes_and_nothing_is_lost_w
         its_tables_show_revisions(&system, &server, &forum),
     )
     .await;
+    tell("erased bytes leave AtomJump's tables", its_tables_are_scrubbed(&system, &server, &forum)).await;
     system.assert_nobody_fell();
+    Ok(())
+}
+
+async fn its_tables_are_scrubbed(system: &System, server: &OwnServer, forum: &str) -> Result<()> {
+    let ann = Speaker::arrive(&system.hub(0), forum).await?;
+    let id = ann.post("Ann", "erased-4c1e", 0).await?;
+    ann.post("Ann", "kept-4c1e", 0).await?;
+    server.follows(system, forum).await;
+    let is_in_tables = |text: &str| {
+        server.database.query(DATABASE, "FLUSH TABLES tbl_ssshout FOR EXPORT; UNLOCK TABLES");
+        let folder = PathBuf::from(server.database.query("", "SELECT @@datadir").trim()).join(DATABASE);
+        !crate::erasure::files_with(&folder, text.as_bytes()).is_empty()
+    };
+    assert!(is_in_tables("erased-4c1e"));
+    loop_sim_tests::hubctl::done(system, 0, &format!("erase message --name {forum} {id} --yes")).await?;
+    loop_sim_tests::hubctl::done(system, 0, "erase wait").await?;
+    assert_eq!([is_in_tables("erased-4c1e"), is_in_tables("kept-4c1e")], [false, true]);
     Ok(())
 }
 

@@ -92,11 +92,26 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
                 "retire_key",
                 "list_log",
                 "configure",
+                "show_retention",
+                "set_retention",
             ]
             .map(|name| json!({name: {}}))
             .into(),
         ),
-        (Role::Operator, ["transfer", "set_policy"].map(|name| json!({name: {}})).into()),
+        (
+            Role::Operator,
+            [
+                "transfer",
+                "set_policy",
+                "erase_message",
+                "erase_image",
+                "erase_user",
+                "list_erasures",
+                "scrub",
+            ]
+            .map(|name| json!({name: {}}))
+            .into(),
+        ),
     ];
     let people = [
         (Role::Visitor, &stranger),

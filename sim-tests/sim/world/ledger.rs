@@ -77,6 +77,8 @@ struct Inner {
     /// The group's newest feature level, and how many records it kept by its newest bounds.
     settings: (u32, u64),
     is_drafting: bool,
+    /// The position of the newest scrub.
+    scrubbed_through: u64,
 }
 
 impl Ledger {
@@ -183,6 +185,11 @@ impl Ledger {
         self.inner.lock().trimmed_through
     }
 
+    /// Records up to and including this one may have lost the rows that later ones replace.
+    pub fn scrubbed_through(&self) -> u64 {
+        self.inner.lock().scrubbed_through
+    }
+
     /// Records that the hubs keep aside from their log.
     pub fn aside(&self) -> BTreeSet<u64> {
         self.inner.lock().aside.1.clone()
@@ -241,6 +248,8 @@ impl Ledger {
             let mut inner = self.inner.lock();
             inner.settings = (state.level(), state.bounds().records_max);
             inner.is_drafting = state.is_drafting();
+            inner.scrubbed_through =
+                inner.scrubbed_through.max(state.scrub().map_or(0, |scrub| scrub.through_record));
             // One that is behind knows less.
             if applied_index >= inner.aside.0 {
                 let records = state.aside().after(0).flat_map(|(_, kept)| kept.records());

@@ -79,6 +79,8 @@ pub enum Order {
     },
     /// Switch drafting on or off.
     Drafting(bool),
+    /// Have what was deleted out of all files within so many milliseconds.
+    EraseWithin(u64),
     /// Let only the owner write in a forum, or everybody.
     Access {
         /// The forum's id.
@@ -132,7 +134,11 @@ impl Desk {
         let mut inner = self.0.lock();
         inner.changes += u64::from(!matches!(
             order,
-            Order::Verify(_) | Order::Members | Order::LiveCopies | Order::Drafting(_)
+            Order::Verify(_)
+                | Order::Members
+                | Order::LiveCopies
+                | Order::Drafting(_)
+                | Order::EraseWithin(_)
         ));
         match order {
             Order::Move { forum, .. } => {
@@ -223,6 +229,11 @@ pub struct Operator {
     pub tuning: Arc<Mutex<Tuning>>,
 }
 
+fn set_bound(name: &str, value: u64) -> Option<command::Body> {
+    let bounds = vec![v1::BoundValue { bound: Settable::of_name(name)?.number, value }];
+    Some(command::Body::SetBounds(v1::SetBounds { bounds, founding: false }))
+}
+
 impl Operator {
     /// Carries out orders, one after the other, for ever.
     pub async fn sit(self) -> turmoil::Result {
@@ -294,9 +305,11 @@ impl Operator {
                 Ok(told)
             }
             Order::LiveCopies => self.live_copies(hub).await,
-            Order::LetGo { .. } | Order::Drafting(_) | Order::Access { .. } | Order::SetIdsApart { .. } => {
-                Err(Status::not_found("no such forum"))
-            }
+            Order::LetGo { .. }
+            | Order::Drafting(_)
+            | Order::EraseWithin(_)
+            | Order::Access { .. }
+            | Order::SetIdsApart { .. } => Err(Status::not_found("no such forum")),
             Order::RemoveHub(node_id) => {
                 match hub.remove_hub(signed(v1::RemoveHubRequest { node_id })).await {
                     Ok(_) => {}
@@ -344,11 +357,8 @@ impl Operator {
                 others_min: self.tuning.lock().replicas,
                 differs: false,
             }),
-            Order::Drafting(is_on) => {
-                let bound =
-                    v1::BoundValue { bound: Settable::of_name("drafting")?.number, value: is_on.into() };
-                command::Body::SetBounds(v1::SetBounds { bounds: vec![bound], founding: false })
-            }
+            Order::Drafting(is_on) => set_bound("drafting", is_on.into())?,
+            Order::EraseWithin(ms) => set_bound("erase-within", ms)?,
             Order::Access { forum, read_only } => {
                 let mut row = self.ledger.first_row(forum)?;
                 row.set_access(if read_only {

@@ -213,6 +213,13 @@ impl Oracle {
         self.invariants.broken("answers are what was asked for", format!("{who}: {what}"));
     }
 
+    /// A read was answered that began after an erasure was acknowledged.
+    pub fn shown_after_erasure(&self, request: &str, has_erased_text: bool) {
+        if has_erased_text {
+            self.invariants.broken("nothing erased is shown", format!("it is in the answer to {request}"));
+        }
+    }
+
     /// Whether a commit is on its way.
     pub fn is_writing(&self) -> bool {
         self.inner.lock().commits.iter().any(|commit| commit.acked.is_none())

@@ -244,7 +244,9 @@ impl World {
     /// Looks at every copy there is and holds it against the others.
     pub(super) fn look_at_copies(&mut self) -> Result<(), Failure> {
         let copies = self.copies(false).map_err(Failure)?;
-        for copy in copies.iter().filter(|_| !self.expects_gaps) {
+        // A copy equals the log again once it has passed the records that a scrub has redacted.
+        let scrubbed = self.ledger.scrubbed_through();
+        for copy in copies.iter().filter(|copy| !self.expects_gaps && copy.cursor >= scrubbed) {
             self.invariants.each(|invariant| invariant.on_copy(copy));
         }
         self.look_at_disks().map_err(Failure)?;

@@ -3,6 +3,8 @@
 
 mod canary;
 pub(super) mod contender;
+pub mod eraser;
+mod site_client;
 pub mod troll;
 
 use std::{io, time::Duration};

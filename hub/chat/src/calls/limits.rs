@@ -97,10 +97,14 @@ impl Limits {
             Some(Action::Report(_) | Action::Block(_) | Action::Create(_) | Action::AddModerator(_)) => {
                 (&self.messages, MESSAGE)
             }
+            Some(Action::EraseSelf(_)) => (&self.messages, MESSAGE),
             Some(Action::SignIn(_)) => (&self.messages, 1),
-            Some(Action::ListInbox(_) | Action::ListForums(_) | Action::DeleteMessages(_)) => {
-                (&self.reads, OF_PEERS)
-            }
+            Some(
+                Action::ListInbox(_)
+                | Action::ListForums(_)
+                | Action::DeleteMessages(_)
+                | Action::ExportData(_),
+            ) => (&self.reads, OF_PEERS),
             _ => (&self.reads, 1),
         };
         limited.take_of(tokens, limited.payers(&visitor.session_id, counted(visitor.from), None))

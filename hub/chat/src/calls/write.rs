@@ -110,9 +110,37 @@ impl Calls {
         let committed = self.commit_as(call, None, pictures, shows_forum, deadline).await?;
         if let (Committed::Answered(forum, _), Endpoint::HideMessage) = (&committed, call.request.endpoint())
         {
+            Box::pin(self.check_deleted(*forum, call, deadline)).await?;
             Box::pin(self.log_deletion(*forum, call, deadline)).await;
         }
         Ok(committed)
+    }
+
+    /// A copy with a gap cannot delete a message that it lacks, and a repair would bring that back. So its author is not told that it is gone.
+    async fn check_deleted(
+        &self,
+        forum: ForumId,
+        call: &ClientCall,
+        deadline: Instant,
+    ) -> Result<(), CallError> {
+        const NOT_NOW: &str = "this message cannot be deleted before the forum is repaired: try again later";
+        let Some(id) = loop_atomjump::message_id(call.params.get("mid")).map(|id| id.get()) else {
+            return Ok(());
+        };
+        let is_left = self.log.read(|state| {
+            let known = state
+                .forum(forum)
+                .and_then(|forum| forum.gap.as_ref())
+                .and_then(|_| state.known_messages(forum));
+            known.is_some_and(|known| known.with_ids(id..=id).next().is_some())
+        });
+        match is_left
+            && !call.params.has("just_typing")
+            && self.windows.find_message(forum, id, deadline).await?.is_none()
+        {
+            true => Err(CallError::NotNow(NOT_NOW)),
+            false => Ok(()),
+        }
     }
 
     /// Publishes a held message.

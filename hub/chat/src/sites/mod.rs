@@ -1,13 +1,19 @@
 //! Serves the requests of `sites.proto`, for every way in.
 
 mod context;
+mod duties;
+mod erasure;
 mod inbox;
 mod moderation;
 mod ownership;
+mod personal_data;
 mod purge;
+mod retention;
 mod service;
 mod settings;
+mod takedown;
 mod token;
 mod visitors;
+mod walk;
 
 pub use service::Sites;

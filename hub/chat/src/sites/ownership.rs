@@ -268,7 +268,10 @@ pub(super) async fn add_forum(cx: &Context<'_>) -> Reply {
         Value::Forum(Box::new(v1::SiteForum { name: name.clone(), pinned_message_id: 0 })),
     );
     cx.change(scope, 0, [forum].into_iter().chain(cx.event(scope, "add_forum", name)), Vec::new()).await?;
-    let left = entries.iter().filter(|entry| entry.key.kind != Kind::Purge).map(|entry| entry.to_wire());
+    let left = entries
+        .iter()
+        .filter(|entry| !matches!(entry.key.kind, Kind::Purge | Kind::Retention))
+        .map(|entry| entry.to_wire());
     cx.change(own, 0, [], left.collect()).await?;
     shown(cx, scope, cx.role)
 }

@@ -5,58 +5,30 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     net::{IpAddr, Ipv4Addr},
-    time::Duration,
 };
 
-use loop_hub_consensus::{log::PROPOSE_WITHIN, raft::HubRaftNode};
+use loop_hub_consensus::log::PROPOSE_WITHIN;
 use loop_proto::{
-    breakage::{self, Breakage},
     ids::{ForumId, ForumKey},
     sites::Scope,
     v1::{self, command::Body},
 };
 use loop_raft_store::machine::{
     HubState,
-    sites::{Entry, Key, Kind, Value},
+    sites::{Entry, Kind, Value},
 };
-use tokio::{
-    task::yield_now,
-    time::{Instant, sleep},
-};
+use tokio::{task::yield_now, time::Instant};
 
+use super::walk::{PAGE_WITHIN, in_window};
 use crate::calls::Calls;
 
-const RESUME_EVERY: Duration = Duration::from_secs(2);
-/// Until then, the hub that has begun a purge is still at it.
-const RESUME_AFTER_S: u64 = 4;
-const PAGE_WITHIN: Duration = Duration::from_secs(10);
 const REMOVALS_AT_ONCE: usize = 100;
 /// Forums that are looked up while the state is locked.
-const PORTION: usize = 1024;
+pub(super) const PORTION: usize = 1024;
 /// Purges take their turns for pages like one more client.
-const CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
-
-/// Runs for as long as the hub does.
-pub(super) async fn resume(calls: &Calls, raft: &HubRaftNode) {
-    // For each purge, the forums that it is through with.
-    let mut progress: BTreeMap<Key, BTreeSet<ForumKey>> = BTreeMap::new();
-    loop {
-        sleep(RESUME_EVERY).await;
-        if !raft.is_leader() || breakage::is_on(Breakage::PurgeNotResumed) {
-            continue;
-        }
-        let now_s = calls.log.now().seconds();
-        let is_due = |entry: &Entry| matches!(&entry.value, Value::Purge(purge) if purge.at_s + RESUME_AFTER_S <= now_s);
-        let due: Vec<_> =
-            calls.log.read(|state| state.sites().purges().filter(|entry| is_due(entry)).cloned().collect());
-        progress.retain(|key, _| due.iter().any(|entry| entry.key == *key));
-        for entry in due {
-            run(calls, &entry, progress.entry(entry.key).or_default()).await;
-        }
-    }
-}
+pub(super) const CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
 /// Goes through the forums that are not `done`. Returns whether the purge is finished.
 pub(super) async fn run(calls: &Calls, entry: &Entry, done: &mut BTreeSet<ForumKey>) -> bool {
@@ -111,16 +83,8 @@ async fn purge_forum(calls: &Calls, key: ForumKey, purge: &v1::Purge) -> Option<
         row.id < purge.before_message_id && author.is_some_and(|user| purge.users.contains(&user))
     };
     if calls.placement.is_deserted(forum) {
-        // The hubs keep the window of such a forum, which is all that readers see until a peer returns.
-        let in_window = calls.windows.read(Some(forum), Instant::now() + RESUME_EVERY, |view| {
-            let rows = view.window.into_iter().flat_map(|window| window.active_before(None));
-            Ok((
-                rows.filter(is_purged).map(|row| row.id).collect(),
-                view.window.is_some_and(|window| window.below().is_none()),
-            ))
-        });
-        let (ids, has_all) = in_window.await.ok()?;
-        remove(calls, forum, ids).await?;
+        let (rows, has_all) = in_window(calls, forum, Instant::now() + PAGE_WITHIN).await.ok()?;
+        remove(calls, forum, rows.iter().filter(is_purged).map(|row| row.id).collect()).await?;
         return (has_all && is_whole).then_some(());
     }
     let mut below = (u64::from(u32::MAX), u32::MAX);
@@ -135,9 +99,20 @@ async fn purge_forum(calls: &Calls, key: ForumKey, purge: &v1::Purge) -> Option<
     }
 }
 
-async fn remove(calls: &Calls, forum: ForumId, ids: Vec<u32>) -> Option<()> {
+pub(super) async fn remove(calls: &Calls, forum: ForumId, ids: Vec<u32>) -> Option<()> {
+    remove_expired(calls, forum, ids, 0).await
+}
+
+/// `expired_before_s`: as in `RemoveMessages`.
+pub(super) async fn remove_expired(
+    calls: &Calls,
+    forum: ForumId,
+    ids: Vec<u32>,
+    expired_before_s: u64,
+) -> Option<()> {
     for ids in ids.chunks(REMOVALS_AT_ONCE) {
-        let removal = v1::RemoveMessages { forum_id: forum.get(), message_ids: ids.to_vec() };
+        let removal =
+            v1::RemoveMessages { forum_id: forum.get(), message_ids: ids.to_vec(), expired_before_s };
         calls.log.propose(Body::RemoveMessages(removal), PROPOSE_WITHIN).await.ok()?;
     }
     Some(())

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::{
     context::{Context, Reply},
-    inbox, moderation, ownership, purge, visitors,
+    duties, inbox, moderation, ownership, personal_data, retention, takedown, visitors,
 };
 use crate::{calls::Calls, screening};
 
@@ -36,7 +36,7 @@ impl Sites {
                 .clone()
                 .ok_or_else(|| SiteError::Invalid("action is missing".to_owned()))?;
             self.0.log.fresh(deadline).await.map_err(CallError::from)?;
-            if self.0.log.read(HubState::level) < level::SITES && !matches!(action, Action::Status(_)) {
+            if self.0.log.read(HubState::level) < level_of(&action) {
                 return Err(CallError::Upgrading.into());
             }
             dispatch(&Context::new(&self.0, &call, deadline), action).await
@@ -52,9 +52,21 @@ impl Sites {
         self.0.log.read(origins).unwrap_or_default()
     }
 
-    /// Finishes, while this hub leads, the deletions that other hubs have begun.
-    pub fn resume_purges(self, raft: HubRaftNode) -> BoxFuture<'static, ()> {
-        Box::pin(async move { purge::resume(&self.0, &raft).await })
+    /// While this hub leads, finishes the deletions that others have begun, and deletes what has expired.
+    pub fn run_duties(self, raft: HubRaftNode) -> BoxFuture<'static, ()> {
+        Box::pin(async move { duties::run(&self.0, &raft).await })
+    }
+}
+
+/// The feature level that an action needs.
+const fn level_of(action: &Action) -> u32 {
+    match action {
+        Action::Status(_) => level::FIRST,
+        Action::EraseMessage(_) | Action::EraseImage(_) | Action::EraseUser(_) | Action::EraseSelf(_) => {
+            level::ERASURE
+        }
+        Action::ExportData(_) | Action::SetRetention(_) => level::ERASURE,
+        _ => level::SITES,
     }
 }
 
@@ -88,5 +100,15 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::RemoveSite(_) => ownership::remove_site(cx).await,
         Action::Transfer(account) => ownership::transfer(cx, &account.email).await,
         Action::SetPolicy(policy) => ownership::set_policy(cx, policy).await,
+        Action::EraseMessage(asked) => takedown::erase_message(cx, asked).await,
+        Action::EraseImage(asked) => takedown::erase_image(cx, asked).await,
+        Action::EraseUser(asked) => takedown::erase_user(cx, asked).await,
+        Action::ListErasures(page) => takedown::list(cx, page),
+        // The operators' service answers it itself, for it knows who is connected.
+        Action::Scrub(_) => Err(SiteError::Forbidden("only an operator can do this")),
+        Action::ShowRetention(_) => retention::show(cx).await,
+        Action::SetRetention(asked) => retention::set(cx, asked).await,
+        Action::ExportData(from) => personal_data::export(cx, from).await,
+        Action::EraseSelf(asked) => personal_data::erase(cx, asked).await,
     }
 }

@@ -58,6 +58,8 @@ impl Uploads {
             return Err(CallError::NoPeer.into());
         }
         self.check_limits(session, 0)?;
+        // A copy of what was served would be encoded once more, and get another hash.
+        self.check_allowed([hash_of(&sent)])?;
         let Picture { small, large } = self.preparer.prepare(sent, deadline).await?;
         self.check_limits(session, (small.len() + large.len()) as u64)?;
         let [small, large] = [small, large].map(|jpeg| Upload {
@@ -65,6 +67,7 @@ impl Uploads {
             hash: hash_of(&jpeg),
             body: jpeg.into(),
         });
+        self.check_allowed([small.hash, large.hash])?;
         let handed_out = async { join!(self.content.hand_out(&small), self.content.hand_out(&large)) };
         let (with_small, with_large) =
             timeout_at(deadline, handed_out).await.map_err(|_| CallError::Timeout)?;
@@ -87,6 +90,18 @@ impl Uploads {
         );
         let v1::UploadStored { user_id: user } = stored.await.map_err(|error| not_stored(&error))?;
         Ok(UploadName { user, number }.path(Variant::Small))
+    }
+
+    fn check_allowed<const N: usize>(
+        &self,
+        hashes: [loop_proto::content::ContentHash; N],
+    ) -> Result<(), UploadError> {
+        match self.log.read(|state| hashes.into_iter().any(|hash| state.is_blocked(hash))) {
+            true => Err(UploadError::refused(
+                "The operator has removed this picture from the server, and it cannot be shared again.",
+            )),
+            false => Ok(()),
+        }
     }
 
     /// Spares the work and the peers' disks for a picture that the log would refuse.

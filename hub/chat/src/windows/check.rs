@@ -57,6 +57,17 @@ impl Page {
         self
     }
 
+    /// Blanks deleted messages, which a copy with a gap or a dishonest peer may still send. They keep their places, by which the next page
+    /// is asked for.
+    pub fn without(mut self, is_deleted: impl Fn(u32) -> bool) -> Self {
+        for row in self.messages.iter_mut().filter(|row| is_deleted(row.id)) {
+            let (id, forum_id, shouted_at_s, status) =
+                (row.id, row.forum_id, row.shouted_at_s, v1::MessageStatus::Typing.into());
+            *row = v1::MessageStored { id, forum_id, shouted_at_s, status, ..Default::default() };
+        }
+        self
+    }
+
     /// Drops the messages beyond so many bytes, as if they were on the next page.
     pub fn keep_within(&mut self, mut bytes: usize) {
         let fits = |message: &&v1::MessageStored| {

@@ -388,7 +388,13 @@ impl Windows {
             Some(opinions) => opinions.check(&question, sent, deadline).await,
             None => sent,
         };
-        Ok((peer, page.harmless()))
+        let deleted = self
+            .cache
+            .state
+            .read(|state| Some((state.tombstones().clone(), state.forum(question.forum)?.key)));
+        let is_deleted =
+            |id| deleted.as_ref().is_some_and(|(tombstones, key)| tombstones.has_message(*key, id));
+        Ok((peer, page.harmless().without(is_deleted)))
     }
 }
 

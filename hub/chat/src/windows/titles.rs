@@ -1,8 +1,9 @@
-//! Forums' titles, for operators.
+//! A forum's own rows, without its messages: its title for operators, and its subscribers.
 
 use std::time::Duration;
 
-use loop_proto::ids::ForumId;
+use loop_hub_gateway::CallError;
+use loop_proto::{ids::ForumId, v1};
 use tokio::time::Instant;
 
 use super::{Windows, check::Which};
@@ -11,6 +12,23 @@ use super::{Windows, check::Which};
 const TITLE_TTL: Duration = Duration::from_secs(60);
 
 impl Windows {
+    /// The forum's row and its subscribers, from its window or else from a replica. Loads no window.
+    pub async fn head(
+        &self,
+        forum: ForumId,
+        deadline: Instant,
+    ) -> Result<(Option<v1::ForumStored>, Vec<u32>), CallError> {
+        let slot = self.cache.table.lock().get(forum);
+        let current = slot.and_then(|slot| {
+            slot.read(|window| (window.forum().cloned(), subscribers(window.subscriptions())))
+        });
+        if let Some(current) = current {
+            return Ok(current);
+        }
+        let (_, page) = self.page(forum, Which::Newest(None), 1, deadline).await?;
+        Ok((page.forum, subscribers(page.subscriptions.iter())))
+    }
+
     /// The forum's title, from its window or else from a replica. Loads no window and marks none as used, so it evicts none.
     pub async fn title(&self, forum: ForumId, deadline: Instant) -> Option<String> {
         let slot = self.cache.table.lock().get(forum);
@@ -26,4 +44,8 @@ impl Windows {
         self.titles.lock().put(forum, (title.clone(), Instant::now()));
         Some(title)
     }
+}
+
+fn subscribers<'a>(rows: impl Iterator<Item = &'a v1::SubscriptionStored>) -> Vec<u32> {
+    rows.filter(|row| row.active).map(|row| row.user_id).collect()
 }

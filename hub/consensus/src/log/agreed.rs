@@ -180,6 +180,11 @@ impl AgreedLog {
         self.group.shortage().is_some()
     }
 
+    /// Whether this hub has the disk space that it keeps free.
+    pub fn has_disk_space(&self) -> bool {
+        !self.group.disk().is_short
+    }
+
     /// What waits for the leader, and what may.
     pub fn held(&self) -> [(&'static str, (usize, usize)); 4] {
         self.proposer.held()

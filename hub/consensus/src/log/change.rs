@@ -49,6 +49,18 @@ outcomes! {
     SignInUser => SessionUser,
 }
 
+impl Change for v1::erasure_step::Step {
+    type Outcome = ();
+
+    fn into_body(self) -> command::Body {
+        command::Body::ErasureStep(v1::ErasureStep { step: Some(self) })
+    }
+
+    fn outcome(_: outcome::Kind) -> Option<()> {
+        Some(())
+    }
+}
+
 impl Change for v1::DraftTask {
     type Outcome = v1::TaskAppended;
 

@@ -2,6 +2,7 @@
 
 mod client;
 mod node;
+mod scrub;
 mod service;
 mod snapshots;
 mod succession;
@@ -11,6 +12,7 @@ mod voter_logs;
 
 pub use loop_raft_store::raft_node::HubRaftNode;
 pub use node::{Storage, open_log_dir, start};
+pub use scrub::Scrubber;
 pub use service::RaftGrpc;
 pub use succession::{Elections, is_majority, succeed};
 pub use timers::{elect_on_timeout, send_heartbeats};

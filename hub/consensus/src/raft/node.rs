@@ -57,6 +57,12 @@ impl Storage {
         self.restored.reader.clone()
     }
 
+    /// What scrubs both.
+    pub fn scrubber(&self) -> super::Scrubber {
+        let (log_store, inbox) = (self.log.downgrade(), self.restored.inbox());
+        super::Scrubber { log_store, inbox, is_snapshot_wanted: self.restored.is_snapshot_wanted.clone() }
+    }
+
     /// How far the log reaches, for the other hubs to remember. `life` differs after each start.
     pub fn own_log(&self, folder_id: u64, life: u64) -> OwnLog {
         let (end, applied) = (self.log.end(), self.state());

@@ -13,6 +13,7 @@ mod changed;
 mod content;
 mod doctor;
 mod drain;
+mod erasure;
 mod events;
 mod evidence;
 mod forums;
@@ -50,6 +51,7 @@ pub use changed::{
 pub use content::{Change, ContentView, PublishedView, RemovedView};
 pub use doctor::DoctorView;
 pub use drain::{DrainView, Moving};
+pub use erasure::{ErasedView, RetentionView, ScrubView};
 pub use events::{EventView, EventsView, Scene};
 pub use evidence::EvidenceView;
 pub use forums::{ForumView, ForumsView};

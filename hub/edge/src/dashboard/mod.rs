@@ -1,4 +1,4 @@
-//! The operators' page at `/` of their port: how hubs, peers and forums do, for browsers, and buttons for what can be taken back.
+//! The operators' page at `/` of their port: how hubs, peers and forums do, for browsers, buttons for what can be taken back, and erasures.
 //!
 //! Owns paths, pages and who gets them. What is told comes from the [`Desk`], as hubctl is told it, and orders go there.
 
@@ -62,6 +62,7 @@ const SCRIPT: &str = concat!(
     include_str!("../../../web/dashboard/figures.js"),
     include_str!("../../../web/dashboard/script.js"),
 );
+const ERASURE_SCRIPT: &[u8] = include_bytes!("../../../web/dashboard/erasure.js");
 const FAVICON: &[u8] = include_bytes!("../../../web/favicon.svg");
 
 /// For whoever has logged in.
@@ -141,6 +142,7 @@ impl Dashboard {
                 page(StatusCode::OK, PAGE.replace("{{log_out}}", log_out))
             }
             "/script.js" => assets::asset(path, Bytes::from_static(SCRIPT.as_bytes())).answer(&parts.headers),
+            "/erasure.js" => assets::asset(path, Bytes::from_static(ERASURE_SCRIPT)).answer(&parts.headers),
             "/api/summary" => answer::json(StatusCode::OK, self.newest.get(&*self.desk).await),
             "/api/live" => self.live(parts),
             "/api/forums" => self.forums(parts).await,
@@ -165,6 +167,12 @@ impl Dashboard {
         match path {
             "/logout" => self.log_out(parts),
             "/api/forum" => self.forum(said.get("name").unwrap_or_default()),
+            "/api/erasure" => {
+                match async { self.desk.erasure(orders::erasure(&parts.headers, form)?).await }.await {
+                    Ok(reply) => answer::json(StatusCode::OK, view::json(&reply)),
+                    Err(no) => orders::refused(&no),
+                }
+            }
             "/api/peer" | "/api/plan" | "/api/move" | "/api/reverse" => {
                 match Order::read(path, &parts.headers, form) {
                     Ok(order) => self.carry_out(order).await,

@@ -1,4 +1,4 @@
-//! What operators order by the buttons of their page. Each order can be taken back by another one.
+//! What operators order by the buttons of their page. Each order but an erasure can be taken back by another one.
 //!
 //! Orders are JSON, which no page of another site, or of another port, can have a browser send: it asks first whether it may, and is not
 //! told so here.
@@ -6,7 +6,7 @@
 use std::num::NonZeroU32;
 
 use http::{HeaderMap, HeaderValue, StatusCode, header::CONTENT_TYPE};
-use loop_proto::v1::{MoveForumRequest, PeerState, PlannedStep, ReverseForumRequest};
+use loop_proto::v1::{MoveForumRequest, PeerState, PlannedStep, ReverseForumRequest, SiteRequest};
 use serde::Deserialize;
 use tonic::{Code, Status};
 
@@ -64,10 +64,7 @@ struct Step {
 impl Order {
     /// What was sent to one of the addresses for orders.
     pub fn read(path: &str, headers: &HeaderMap, body: &[u8]) -> Result<Self, Status> {
-        let is_json = |kind: &HeaderValue| kind.as_bytes().starts_with(b"application/json");
-        if !headers.get(CONTENT_TYPE).is_some_and(is_json) {
-            return Err(Status::invalid_argument("an order has the content type application/json"));
-        }
+        require_json(headers)?;
         let malformed = |error: serde_json::Error| Status::invalid_argument(error.to_string());
         match path {
             "/api/plan" => {
@@ -91,6 +88,26 @@ impl Order {
                 Ok(Self::Peer(peer, state.ok_or_else(unknown)?))
             }
         }
+    }
+}
+
+fn require_json(headers: &HeaderMap) -> Result<(), Status> {
+    let is_json = |kind: &HeaderValue| kind.as_bytes().starts_with(b"application/json");
+    match headers.get(CONTENT_TYPE).is_some_and(is_json) {
+        true => Ok(()),
+        false => Err(Status::invalid_argument("an order has the content type application/json")),
+    }
+}
+
+/// A request of `sites.proto` about erasures. The others would hand out the keys of sites.
+pub fn erasure(headers: &HeaderMap, body: &[u8]) -> Result<SiteRequest, Status> {
+    use loop_proto::v1::site_request::Action::{EraseImage, EraseMessage, EraseUser, ListErasures, Scrub};
+    require_json(headers)?;
+    let request: SiteRequest =
+        serde_json::from_slice(body).map_err(|error| Status::invalid_argument(error.to_string()))?;
+    match request.action {
+        Some(EraseMessage(_) | EraseImage(_) | EraseUser(_) | ListErasures(_) | Scrub(_)) => Ok(request),
+        _ => Err(Status::invalid_argument("this action is not about erasures")),
     }
 }
 

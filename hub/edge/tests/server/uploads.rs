@@ -125,7 +125,7 @@ async fn a_picture_is_kept_by_browsers_for_good_and_a_missing_one_is_another_pic
     for path in [PICTURE.to_owned(), format!("/api{PICTURE}")] {
         let picture = server.get(&path).await;
         assert_eq!((picture.text(), picture.header("content-type")), ("JPEG", Some("image/jpeg")));
-        assert_eq!(picture.header("cache-control"), Some("public, max-age=31536000, immutable"));
+        assert_eq!(picture.header("cache-control"), Some("public, max-age=86400, immutable"));
         assert_eq!(picture.header("x-content-type-options"), Some("nosniff"));
         let etag = picture.header("etag").unwrap();
         assert_eq!(server.request("GET", &path, &[("If-None-Match", etag)], b"").await.status, 304);

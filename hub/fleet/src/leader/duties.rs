@@ -13,6 +13,7 @@ use super::{
     context::LeaderContext,
     migrations::Migrations,
     repair::Repairs,
+    scrubbing::Scrubbing,
     spreading::Spreading,
     takeover::{self, Takeover},
     trim::Trimming,
@@ -74,6 +75,7 @@ struct Duties {
     confirming: Confirming,
     closing: Closing,
     repairs: Repairs,
+    scrubbing: Scrubbing,
     spreading: Spreading,
     trimming: Trimming,
 }
@@ -94,6 +96,7 @@ impl Duties {
             confirming: Confirming::new(refused),
             closing: Closing::default(),
             repairs: Repairs::default(),
+            scrubbing: Scrubbing::default(),
             spreading: Spreading::default(),
             trimming: Trimming::default(),
         }
@@ -116,6 +119,7 @@ impl Duties {
         }
         self.closing.step(cx, present.at).await;
         self.repairs.step(cx, &present);
+        self.scrubbing.step(cx);
         self.spreading.step(cx, &self.watch, &present);
         if self.trimmed_at.elapsed() >= TRIM_EVERY {
             self.trimmed_at = Instant::now();

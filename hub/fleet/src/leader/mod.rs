@@ -17,6 +17,7 @@ mod kept;
 mod migrations;
 mod plugin_primaries;
 mod repair;
+mod scrubbing;
 mod spreading;
 mod takeover;
 mod trim;

@@ -5,7 +5,7 @@
 //! Believes no donor: a row is taken if it has the message's fingerprint, which the log checks once more.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     ops::Bound::{Excluded, Unbounded},
     time::Duration,
 };
@@ -13,11 +13,13 @@ use std::{
 use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError, Stale};
 use loop_hub_gateway::CallError;
 use loop_proto::{
-    ids::{ForumId, PeerId, TaskId},
+    ids::{ForumId, ForumKey, PeerId, TaskId},
     import_file::ROWS_BYTES_MAX,
     v1::{self, command},
 };
-use loop_raft_store::machine::{Donor, Forum, HubState, KnownMessages, command::REPAIRED_MAX};
+use loop_raft_store::machine::{
+    Donor, Forum, HubState, KnownMessages, command::REPAIRED_MAX, tombstones::Tombstones,
+};
 use prost::Message;
 use tokio::{task::JoinSet, time::Instant};
 
@@ -172,6 +174,8 @@ struct Agreed {
     is_covered: bool,
     /// No copy has more messages.
     messages_max: u64,
+    tombstones: Tombstones,
+    key: ForumKey,
 }
 
 impl Pass<'_> {
@@ -204,18 +208,24 @@ impl Pass<'_> {
     async fn mend(&mut self, peer: PeerId) -> Result<u64, Failed> {
         let (mut after, mut read, mut left) = (0, 0, 0);
         while after < u32::MAX {
-            let Some(before) = self.agreed()?.known else { break };
+            let before = self.agreed()?.known;
             let (rows, last) = self.page(peer, after).await?;
             // The rows may hold what this hub has not applied yet.
             self.cx.log.fresh(Instant::now() + PAGE_WITHIN).await?;
-            let Agreed { known: Some(now), messages_max, .. } = self.agreed()? else { break };
+            let Agreed { known: now, messages_max, tombstones, key, .. } = self.agreed()?;
             read += rows.len() as u64;
             if read > messages_max {
                 return Err(Failed::TooMany);
             }
-            let Difference { missing, deleted } = difference([&before, &now], &rows, (after, last));
-            self.hide(&deleted).await?;
-            left += self.restore(&now, missing).await?;
+            let ids = rows.iter().map(|row| row.id);
+            let mut deleted: BTreeSet<u32> = ids.filter(|id| tombstones.has_message(key, *id)).collect();
+            let compared =
+                before.zip(now).map(|(before, now)| (difference([&before, &now], &rows, (after, last)), now));
+            deleted.extend(compared.iter().flat_map(|(difference, _)| &difference.deleted));
+            self.hide(&Vec::from_iter(deleted)).await?;
+            if let Some((Difference { missing, .. }, now)) = compared {
+                left += self.restore(&now, missing).await?;
+            }
             after = last;
         }
         Ok(left)
@@ -228,6 +238,8 @@ impl Pass<'_> {
             Some(Agreed {
                 known: state.known_messages(forum.id),
                 is_covered: gap.is_covered,
+                tombstones: state.tombstones().clone(),
+                key: forum.key,
                 messages_max: forum.tasks_appended + forum.occupancy.finished_ever,
             })
         });

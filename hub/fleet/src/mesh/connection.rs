@@ -165,6 +165,11 @@ impl PeerConnection {
         *self.status.lock() = Some(status);
     }
 
+    /// The newest scrub that it has carried out; `None` before its first status.
+    pub fn scrubbed_as_of_ms(&self) -> Option<u64> {
+        Some(self.status.lock().as_ref()?.scrubbed_as_of_ms)
+    }
+
     /// The time stamp for a heartbeat, which the peer echoes in its next status.
     pub fn stamp(&self) -> u64 {
         self.rtt.lock().stamp()

@@ -48,7 +48,7 @@ pub(super) async fn tell(cx: PeersContext, connection: Arc<PeerConnection>) {
 }
 
 /// Whether all was told. A hub that may not know of everything says nothing.
-async fn tell_once(cx: &PeersContext, connection: &PeerConnection, in_pages: bool) -> bool {
+pub(super) async fn tell_once(cx: &PeersContext, connection: &PeerConnection, in_pages: bool) -> bool {
     let begun = Instant::now();
     if cx.log.fresh(begun + PROPOSE_WITHIN).await.is_err() {
         return false;
@@ -66,7 +66,7 @@ async fn tell_once(cx: &PeersContext, connection: &PeerConnection, in_pages: boo
 }
 
 /// Ascending. There may be millions, so they are collected without the state's lock, and with pauses.
-async fn kept_by(cx: &PeersContext, peer: PeerId) -> Vec<ContentHash> {
+pub(super) async fn kept_by(cx: &PeersContext, peer: PeerId) -> Vec<ContentHash> {
     let (published, images) = cx.log.read(|state| (state.manifest().clone(), state.uploads().clone()));
     let mut kept = BTreeSet::new();
     for (count, file) in (1_usize..).zip(published.held_by(peer).chain(images.held_by(peer))) {

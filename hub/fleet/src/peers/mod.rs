@@ -18,6 +18,7 @@ mod mount;
 mod outgoing;
 mod partition;
 mod reports;
+mod scrub_orders;
 mod service;
 mod turn;
 mod work;

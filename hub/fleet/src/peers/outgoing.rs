@@ -20,7 +20,7 @@ use super::{
     catch_up::CatchUp,
     context::PeersContext,
     feed::{self, HeldForums, Trimmed},
-    kept_files, partition,
+    kept_files, partition, scrub_orders,
 };
 use crate::mesh::connection::PeerConnection;
 
@@ -71,6 +71,7 @@ async fn send_all(
     }
     connection.was_greeted();
     tokio::spawn(kept_files::tell(cx.clone(), connection.clone()));
+    tokio::spawn(scrub_orders::tell(cx.clone(), connection.clone()));
     // The first batch is sent even if it is empty: it tells the peer that it has caught up.
     let newest = cx.log.read(HubState::newest);
     let (mut at, mut told) = (if breakage::is_on(Breakage::FeedSkipsToLive) { newest } else { cursor }, None);

@@ -58,6 +58,10 @@ impl Desk for OperatorsDesk {
         Box::pin(lists::titles(&self.cx, forum_ids))
     }
 
+    fn erasure(&self, request: v1::SiteRequest) -> BoxFuture<'_, Result<v1::SiteReply, Status>> {
+        Box::pin(super::sites::manage(&self.cx, request))
+    }
+
     fn plan(&self) -> BoxFuture<'_, Result<v1::ShowPlanReply, Status>> {
         Box::pin(async move { plan::show(&self.cx, &Request::new(v1::ShowPlanRequest {})).await })
     }

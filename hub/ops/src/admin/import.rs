@@ -10,13 +10,20 @@ use loop_proto::{
     session::key_of,
     v1::{self, RejectionCode, command::Body, fact::Kind as Row, import_part::Kind as Part},
 };
-use loop_raft_store::machine::{HubState, level};
+use loop_proto::{sites::Scope, uploads::UploadName};
+use loop_raft_store::machine::{
+    HubState,
+    command::SITE_BATCH_MAX,
+    level,
+    sites::{Entry, Value},
+};
 use prost::Message;
 use tonic::{Code, Status};
 
 use super::{
     changes::{TRIED_FOR, fresh, not_made},
     context::AdminContext,
+    erased::{self, Erased},
     refusal::Asked,
     sites,
 };
@@ -127,7 +134,7 @@ impl Import<'_> {
                         users_below,
                         "an operator imports a server; its numbers are raised by these"
                     );
-                    return Ok(None);
+                    return self.note_restore().await.map(|()| None);
                 }
                 Err(no) if no.code() == Code::Aborted => {}
                 Err(no) => return Err(no),
@@ -136,6 +143,28 @@ impl Import<'_> {
         Err(Status::unavailable(
             "people write faster than numbers can be set apart: try again when less is written",
         ))
+    }
+
+    async fn note_restore(&self) -> Result<(), Status> {
+        let Some(group) =
+            self.state.backup_of.filter(|_| self.cx.log.read(HubState::level) >= level::ERASURE)
+        else {
+            return Ok(());
+        };
+        let entry =
+            Entry::of(Scope::GROUP, Value::Restoration(Box::new(erased::restoration(group, &self.raised()))));
+        let note = v1::ChangeSites {
+            scope: Scope::GROUP.to_bytes(),
+            store: vec![entry.to_wire()],
+            ..Default::default()
+        };
+        self.propose(Body::ChangeSites(note), None).await
+    }
+
+    fn erased(&self) -> Erased {
+        let nodes = self.cx.log.state().membership();
+        let own = nodes.nodes().map(|(_, node)| node.group_id).find(|group| *group != 0).unwrap_or(0);
+        self.cx.log.read(|state| Erased::of(state, own, &self.state))
     }
 
     /// Registers a peer of the replaced group under the id that it has on its disk.
@@ -199,6 +228,12 @@ impl Import<'_> {
         let v1::ImportState { forum_id, messages_raised, had, .. } = self.state;
         let last = had.unwrap_or_default().message_last;
         part.uploads.retain(|image| forum_id != 0 || image.forums.is_empty() && image.messages.is_empty());
+        let erased = self.erased();
+        fresh(self.cx).await?;
+        self.cx.log.read(|state| {
+            let forum = ForumId::new(forum_id).and_then(|forum| state.forum(forum)).map(|forum| forum.key);
+            part.uploads.retain(|image| !erased.has_image(state, forum, image));
+        });
         for image in &mut part.uploads {
             image.forums.fill(forum_id);
             // A later message was written while the backup was made, and its id may be another one's here.
@@ -218,8 +253,10 @@ impl Import<'_> {
         }
     }
 
-    async fn sites(&self, part: v1::SiteEntries) -> Result<LeftOut, Status> {
+    async fn sites(&self, mut part: v1::SiteEntries) -> Result<LeftOut, Status> {
         fresh(self.cx).await?;
+        let erased = self.erased();
+        part.entries.retain_mut(|entry| !erased.has_entry(entry));
         for change in self.cx.log.read(|state| sites::restore(state, &self.raised(), part.entries)) {
             match self.propose(Body::ChangeSites(change), None).await {
                 Err(no) if no.code() == Code::ResourceExhausted => {
@@ -235,6 +272,13 @@ impl Import<'_> {
 
     async fn account(&mut self, account: v1::ImportAccount) -> Result<LeftOut, Status> {
         let user = self.raised().user(account.user_id).ok_or_else(damaged)?;
+        if self.erased().of_user(account.user_id).is_some() {
+            self.totals().accounts_left_out += 1;
+            return Ok(Some(format!(
+                "the account of user {}: it has been erased since the backup",
+                account.user_id
+            )));
+        }
         let why = match normalize::address(&account.email) {
             None => "that is no e-mail address an account can have".to_owned(),
             Some(email) => {
@@ -374,7 +418,7 @@ impl Import<'_> {
         ForumId::new(opened.forum_id).ok_or_else(damaged)
     }
 
-    async fn rows(&mut self, part: v1::ImportRows) -> Result<LeftOut, Status> {
+    async fn rows(&mut self, mut part: v1::ImportRows) -> Result<LeftOut, Status> {
         let forum = match (part.forum_key.is_empty(), ForumId::new(self.state.forum_id)) {
             (true, _) => None,
             (false, Some(forum)) => Some(forum),
@@ -386,12 +430,17 @@ impl Import<'_> {
                 "hubs of an earlier version cannot show messages of more than 16 KiB: upgrade all hubs, and run this again",
             ));
         }
+        let (erased, key) = (self.erased(), ForumKey::from_bytes(&part.forum_key));
+        let left_out = part.rows.extract_if(.., |row| erased.leaves_out(key, row));
+        let deleted: Vec<_> = left_out
+            .filter_map(|row| if let Some(Row::MessageStored(row)) = row.kind { Some(row) } else { None })
+            .collect();
         let count = |is_one: fn(&Row) -> bool| {
             part.rows.iter().filter(|row| row.kind.as_ref().is_some_and(is_one)).count() as u64
         };
         let messages = count(|row| matches!(row, Row::MessageStored(_)));
         let users = count(|row| matches!(row, Row::UserStored(_)));
-        match self.store(forum, part.rows).await {
+        match if part.rows.is_empty() { Ok(()) } else { self.store(forum, part.rows).await } {
             Err(no) if no.code() == Code::NotFound => {
                 self.state.forum_id = 0;
                 return Ok(Some("the rest of a forum: it was closed while it was imported".to_owned()));
@@ -400,7 +449,21 @@ impl Import<'_> {
         }
         let totals = self.totals();
         (totals.messages, totals.users) = (totals.messages + messages, totals.users + users);
-        Ok(None)
+        let Some(forum) = forum.filter(|_| !deleted.is_empty()) else { return Ok(None) };
+        self.release_images(forum, &deleted).await?;
+        Ok(Some(format!("{} messages of {forum}: they have been deleted since the backup", deleted.len())))
+    }
+
+    /// Images are restored before their messages, and go with these.
+    async fn release_images(&self, forum: ForumId, left_out: &[v1::MessageStored]) -> Result<(), Status> {
+        let showing = left_out.iter().filter(|row| !UploadName::all_in(&row.text).is_empty());
+        let ids: Vec<u32> = showing.map(|row| row.id.saturating_add(self.state.messages_raised)).collect();
+        for ids in ids.chunks(SITE_BATCH_MAX) {
+            let removal =
+                v1::RemoveMessages { forum_id: forum.get(), message_ids: ids.to_vec(), expired_before_s: 0 };
+            self.propose(Body::RemoveMessages(removal), Some(forum)).await?;
+        }
+        Ok(())
     }
 
     async fn store(&self, forum: Option<ForumId>, rows: Vec<v1::Fact>) -> Result<(), Status> {

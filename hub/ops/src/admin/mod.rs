@@ -13,6 +13,7 @@ mod context;
 mod copies;
 mod desk;
 mod enrolment;
+mod erased;
 mod evidence;
 mod guard;
 mod import;

@@ -18,8 +18,26 @@ use super::{changes::fresh, context::AdminContext};
 const SERVED_WITHIN: Duration = Duration::from_secs(10);
 
 pub(super) async fn manage(cx: &AdminContext, request: v1::SiteRequest) -> Result<v1::SiteReply, Status> {
+    if let Some(v1::site_request::Action::Scrub(asked)) = request.action {
+        return Ok(v1::SiteReply { scrub: Some(scrub(cx, asked).await?), ..Default::default() });
+    }
     let served = cx.chat.site(request, Instant::now() + SERVED_WITHIN).await;
     served.map_err(|error| Status::new(error.code(), error.to_string()))
+}
+
+async fn scrub(cx: &AdminContext, asked: v1::ScrubRequest) -> Result<v1::ScrubProgress, Status> {
+    if asked.begin && cx.log.read(|state| state.scrub().is_some()) {
+        let begin = v1::erasure_step::Step::Begin(v1::BeginScrub { urgent: true });
+        cx.log
+            .propose(begin, SERVED_WITHIN / 2)
+            .await
+            .map_err(|error| Status::unavailable(error.to_string()))?;
+    }
+    fresh(cx).await?;
+    let newest_ms = cx.log.read(|state| Some(state.scrub()?.as_of_ms));
+    let newest_ms = newest_ms
+        .ok_or_else(|| Status::failed_precondition("files are scrubbed once all hubs run this version"))?;
+    Ok(cx.health.scrub_progress(if asked.as_of_ms == 0 { newest_ms } else { asked.as_of_ms }))
 }
 
 /// As many entries as fit into one piece of a backup. It needs no leader, because a backup may be made without a majority.
@@ -65,7 +83,8 @@ pub(super) fn restore(
             // A new group has a default one.
             Value::Policy(_) => sites.all().len() == 0,
             _ if sites.get(&entry.key).is_some() => false,
-            Value::Site(_) => true,
+            Value::Site(_) | Value::Erasure(_) => true,
+            Value::DeletedFile(_) => entry.expires_at_s == 0,
             // A backup leaves out forums with nothing in them.
             Value::Forum(_) => {
                 has_site && is_open(entry.key.id) && sites.of_forum(ForumKey(entry.key.id)).is_none()
@@ -99,6 +118,7 @@ fn renumbered(mut entry: v1::SiteEntry, raised: &Raised) -> Option<v1::SiteEntry
         Value::Report(item) | Value::Private(item) => {
             item.message_id = Some(message(item.message_id)).filter(|id| *id != 0)?
         }
+        Value::Erasure(erasure) => erasure.through_record = 0,
         Value::Purge(purge) => {
             purge.before_message_id =
                 purge.before_message_id.min(last.saturating_add(1)).saturating_add(raised.messages);

@@ -10,6 +10,8 @@ use loop_net::tls::CertificateFiles;
 pub struct DoctorConfig {
     /// Its data folder and the other hubs.
     pub consensus: ConsensusConfig,
+    /// Whether a hub code was given.
+    pub has_hub_code: bool,
     /// Every address that it listens on, with the flag that sets it.
     pub ports: Vec<(&'static str, SocketAddr)>,
     /// Where a running hub answers operators.

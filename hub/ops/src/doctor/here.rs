@@ -9,7 +9,6 @@ use std::{
 };
 
 use loop_hub_consensus::{
-    config::ConsensusConfig,
     environment::Environment,
     membership::{Identity, check_format, check_marks, whose},
 };
@@ -51,7 +50,7 @@ pub async fn look(
     }
     lines.extend(shortages(&folder.there));
     lines.push(folder.line("hub"));
-    let (line, whose) = identity(&config.consensus, &log);
+    let (line, whose) = identity(config, &log);
     lines.push(line);
     let runs = is_locked(&log.join(LOCK));
     lines.push(in_use(&runs, "hub", "`hubctl status` says how that hub is"));
@@ -89,8 +88,9 @@ fn open_to_all(file: &Path) -> Option<Line> {
     })
 }
 
-fn identity(config: &ConsensusConfig, log: &Path) -> (Line, Option<Identity>) {
+fn identity(config: &DoctorConfig, log: &Path) -> (Line, Option<Identity>) {
     const WHAT: &str = "identity";
+    let DoctorConfig { consensus: config, has_hub_code, .. } = config;
     let hub = config.hub_id;
     let found = check_format(&config.data_dir)
         .and_then(|()| check_marks(log, |mark| log.join(mark).exists()))
@@ -100,6 +100,9 @@ fn identity(config: &ConsensusConfig, log: &Path) -> (Line, Option<Identity>) {
         (Ok(Some(_)), _) => Line::fine(WHAT, format!("the data folder is that of {hub}")),
         (Ok(None), Some(member)) => {
             Line::fine(WHAT, format!("no data yet; this hub will ask {member} to be taken into its group"))
+        }
+        (Ok(None), None) if *has_hub_code => {
+            Line::fine(WHAT, "no data yet; this hub will spend its hub code, and join that group")
         }
         (Ok(None), None) if config.bootstrap => {
             Line::fine(WHAT, "no data yet; this hub will form a group with those of --cluster")

@@ -14,6 +14,7 @@ mod problems;
 mod progress;
 mod replication;
 mod report;
+mod scrubs;
 mod seen;
 
 pub use duties::{PAUSE_FACTOR as WALK_PAUSE_FACTOR, PORTION as WALK_PORTION};

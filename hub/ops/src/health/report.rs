@@ -56,7 +56,8 @@ impl Health {
             report.problems.push(stuck);
             report.not_urgent += 1;
         }
-        let warnings = self.log.read(usage::warnings);
+        let mut warnings = self.log.read(usage::warnings);
+        warnings.extend(report.quorum.then(|| self.overdue_erasures()).flatten());
         report.not_urgent += warnings.len() as u64;
         report.problems.extend(warnings);
         // Whoever is cut off cannot know which copies others see.

@@ -74,10 +74,19 @@ export const site = {
    * @param {object} action
    * @returns {Promise<{ reply: any, error: string }>}
    */
-  async act(action) {
+  async ask(action) {
     const answer = await ask(action);
-    await site.refresh();
     return { reply: answer.value, error: answer.value ? '' : refusalOf(answer) };
+  },
+
+  /**
+   * The same for one that changes the status.
+   * @param {object} action
+   */
+  async act(action) {
+    const outcome = await site.ask(action);
+    await site.refresh();
+    return outcome;
   },
 
   /** Takes the token that the widget has put behind the `#`, which no server sees. */

@@ -2,7 +2,7 @@
 
 import { account } from '../state/account.js';
 import { react, remove } from '../state/changes.js';
-import { text } from '../state/page.js';
+import { page, text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { composer } from './composer.js';
 import { button, byId, h, stepOf } from './dom.js';
@@ -20,7 +20,7 @@ const CONFIRM_MS = 4000;
 
 const scroller = byId('scroller');
 const toolbar = byId('actions');
-const [picker, reactButton, replyButton, editButton, deleteButton, moderateButton] = /** @type {HTMLElement[]} */ ([...toolbar.children]);
+const [picker, reactButton, replyButton, permalink, editButton, deleteButton, moderateButton] = /** @type {HTMLElement[]} */ ([...toolbar.children]);
 let timer = 0;
 
 /**
@@ -77,7 +77,8 @@ function attach({ target }) {
     return;
   }
   const isOwn = account.wrote(message);
-  reactButton.hidden = message.isTyping;
+  reactButton.hidden = permalink.hidden = message.isTyping;
+  permalink.setAttribute('href', `?${new URLSearchParams({ uniqueFeedbackId: page.forum, mid: String(message.id) })}`);
   const mayWrite = !message.isTyping && account.mayWrite();
   // The page does not know whom its own private message was for, so a reply could reach others.
   replyButton.hidden = !mayWrite || (message.isPrivate && (isOwn || !message.author));
@@ -151,6 +152,14 @@ function nextFocus({ key, target }) {
 }
 
 export function startActions() {
+  let linked = Number(page.options.get('mid'));
+  list.drawn.on(() => {
+    // After the list has gone to the first unread message.
+    if (linked) {
+      setTimeout(goTo, 0, linked);
+    }
+    linked = 0;
+  });
   picker.append(...QUICK.map((emoji) => Object.assign(button('emoji', () => {}, emoji), { value: emoji, tabIndex: -1 })));
   scroller.addEventListener('click', click);
   scroller.addEventListener('pointerover', (event) => picker.hidden && attach(event));

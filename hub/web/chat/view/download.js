@@ -7,6 +7,17 @@ import { h } from './dom.js';
 
 /** @typedef {{ id: string, timestamp: string, private: boolean, text: string }} Downloaded */
 
+/**
+ * @param {string} name
+ * @param {string} type
+ * @param {string} content
+ */
+export function saveFile(name, type, content) {
+  const href = URL.createObjectURL(new Blob([content], { type }));
+  h('a', { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+}
+
 /** Resolves with what to tell the visitor, and whether that is an error. */
 export async function download() {
   const lines = [csvLine(['heading-number', 'heading-time', 'heading-private', 'heading-text'].map((name) => text(name)))];
@@ -21,8 +32,6 @@ export async function download() {
     from = answer.value.more ? messages.at(-1)?.id ?? '' : '';
   }
   // With the mark by which spreadsheets know the encoding.
-  const href = URL.createObjectURL(new Blob([`\uFEFF${lines.join('\r\n')}\r\n`], { type: 'text/csv' }));
-  h('a', { href, download: 'messages.csv' }).click();
-  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+  saveFile('messages.csv', 'text/csv', `\uFEFF${lines.join('\r\n')}\r\n`);
   return { sentence: text('downloaded', lines.length - 1), isError: false };
 }

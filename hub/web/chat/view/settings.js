@@ -11,6 +11,7 @@ import { forumStore } from '../state/storage.js';
 import { unread } from '../state/unread.js';
 import { button, byId, dialogById, inputById, say } from './dom.js';
 import { download } from './download.js';
+import { eraseSelf, exportData, saveRetention, showErasure, showRetention } from './erasure.js';
 import { showTitle } from './frame.js';
 import { nameOf } from './message.js';
 
@@ -90,6 +91,7 @@ function show() {
   follow(title, page.title);
   follow(boxes[0], standing?.assisted ?? false);
   follow(boxes[1], standing?.read_only ?? false);
+  showErasure();
 }
 
 async function saveName() {
@@ -106,6 +108,7 @@ async function saveName() {
 async function logOut() {
   const error = await account.logOut();
   report(error, text('logged-out'));
+  showRetention();
   feed.read();
   return !error;
 }
@@ -123,6 +126,7 @@ async function logIn() {
     await account.change([['your-name-opt', name]]);
   }
   feed.read();
+  showRetention();
   report('', text(code === 'NEW_USER' ? 'new-account' : 'logged-in', address));
   if (code === 'NEW_USER') {
     // Whoever has mistyped the address has a new account instead of their own.
@@ -219,6 +223,8 @@ export function startSettings() {
   Object.entries({
     'name-form': saveName, 'login-form': logIn, 'password-form': changePassword, 'forum-form': saveForum, 'lock': unlock, forgot, 'logout': logOut,
     'subscribe': toggleSubscription, 'download': saveMessages, 'remove-password': async () => report(await account.change([['setforumpassword', '-']])),
+    'retention-form': async () => report(...await saveRetention()), 'export': async () => report(...await exportData()),
+    'erase-form': async () => report(...await eraseSelf()),
   }).forEach(bind);
   // Its owner comes into a forum without its password, too.
   for (const id of ['settings-open', 'lock-log-in']) {
@@ -226,7 +232,7 @@ export function startSettings() {
       say(said, '');
       show();
       dialog.showModal();
-      account.refresh();
+      account.refresh().then(showRetention);
     });
   }
   byId('settings-close').addEventListener('click', () => dialog.close());

@@ -37,7 +37,9 @@ pub(super) use record::Decoded;
 use record::Disposition;
 pub(super) use store::access_word;
 use store::{Change, Store};
-pub use store::{Wholeness, WriteMode, is_format_1, is_in_use, look_over, set_aside};
+pub use store::{
+    Wholeness, WriteMode, is_format_1, is_in_use, look_over, remove_set_aside, set_aside, was_any_set_aside,
+};
 
 /// How an [`EmbeddedBackend`] works.
 #[derive(Clone, Debug)]
@@ -335,6 +337,10 @@ impl Backend for EmbeddedBackend {
 
     fn disk_bytes(&self) -> u64 {
         self.store.disk_bytes()
+    }
+
+    fn scrub(&self, through: u64) -> Result<(), BackendError> {
+        self.store.scrub(through)
     }
 
     fn close(&self) {

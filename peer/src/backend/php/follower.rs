@@ -27,7 +27,7 @@ use tokio::{
 
 use super::{
     super::{
-        AppliedRecord, Backend,
+        AppliedRecord, Backend, BackendError,
         embedded::{Decoded, EmbeddedBackend},
     },
     answered::Answered,
@@ -43,6 +43,9 @@ const COMMIT_INTERVAL: Duration = Duration::from_millis(20);
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// How long the end waits for what is still to be written.
 const END_WITHIN: Duration = Duration::from_secs(1);
+/// How long the rebuilding of the tables is waited for.
+const SCRUB_WITHIN: Duration = Duration::from_secs(3600);
+const REBUILD: &str = "OPTIMIZE TABLE tbl_ssshout, tbl_user, tbl_layer, tbl_layer_subscription, php_session";
 /// Messages copied at once.
 const MESSAGES: usize = 500;
 /// Sessions of tasks that nobody has ended. PHP's own have no such sign in their ids.
@@ -59,6 +62,8 @@ pub enum Step {
     Copy(ForumId),
     /// The forum is gone.
     Remove(ForumId),
+    /// The tables are to be rebuilt, which frees their files of deleted rows. The sender is told when they are.
+    Scrub(std::sync::mpsc::Sender<()>),
 }
 
 /// Tells what has changed; never waits.
@@ -100,6 +105,18 @@ impl Follower {
         {
             self.lacks_some.store(true, Ordering::Relaxed);
         }
+    }
+
+    /// Has the tables rebuilt after all that was told, and blocks until then.
+    pub fn scrub(&self) -> Result<(), BackendError> {
+        let (done, rebuilt) = std::sync::mpsc::channel();
+        if let Some(steps) = &*self.steps.lock() {
+            // A full queue drops the sender, which ends the wait.
+            let _ = steps.try_send(Step::Scrub(done));
+        }
+        rebuilt
+            .recv_timeout(SCRUB_WITHIN)
+            .map_err(|_| BackendError::Unavailable("AtomJump's tables were not rebuilt"))
     }
 
     /// Everything may have changed.
@@ -179,6 +196,11 @@ impl Following {
         } else {
             self.write(&mut conn, mails, steps).await?;
         }
+        for step in steps {
+            if let Step::Scrub(done) = step {
+                rebuild(&mut conn, done).await?;
+            }
+        }
         self.database.give_back(conn);
         Ok(())
     }
@@ -201,7 +223,7 @@ impl Following {
         let awaited = self.awaited(steps)?;
         for step in steps {
             match step {
-                Step::Begin => {}
+                Step::Begin | Step::Scrub(_) => {}
                 Step::Facts(records, through) => {
                     let comes_with_copy = |record: &AppliedRecord| {
                         record.staged && record.forum.is_some_and(|forum| awaited.contains(&forum))
@@ -232,7 +254,7 @@ impl Following {
     fn awaited(&self, steps: &[Step]) -> Result<BTreeSet<ForumId>, Trouble> {
         let has_staged = |step: &Step| match step {
             Step::Facts(records, _) => records.iter().any(|record| record.staged),
-            Step::Begin | Step::Copy(_) | Step::Remove(_) => false,
+            Step::Begin | Step::Copy(_) | Step::Remove(_) | Step::Scrub(_) => false,
         };
         if !steps.iter().any(has_staged) {
             return Ok(BTreeSet::new());
@@ -305,6 +327,19 @@ impl Following {
         }
         Ok(statements)
     }
+}
+
+/// A table that cannot be rebuilt must not keep the tables from following the log, so only `done` goes without its answer.
+async fn rebuild(conn: &mut Conn, done: &std::sync::mpsc::Sender<()>) -> Result<(), Trouble> {
+    conn.query_drop(GIVEN_UP).await?;
+    let reports: Vec<(String, String, String, String)> = conn.query(REBUILD).await?;
+    match reports.iter().find(|(_, _, kind, _)| kind.eq_ignore_ascii_case("error")) {
+        Some((table, _, _, error)) => {
+            tracing::warn!(table, error, "a table of AtomJump keeps the bytes of deleted rows")
+        }
+        None => drop(done.send(())),
+    }
+    Ok(())
 }
 
 /// Lets the PHP's mails go about what the hubs have taken of this peer's answers.

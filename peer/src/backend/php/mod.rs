@@ -193,6 +193,11 @@ impl Backend for PhpBackend {
         self.store.user(id)
     }
 
+    fn scrub(&self, through: u64) -> Result<(), BackendError> {
+        self.store.scrub(through)?;
+        self.follower.scrub()
+    }
+
     fn disk_bytes(&self) -> u64 {
         self.store.disk_bytes()
     }

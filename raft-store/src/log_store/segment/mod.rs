@@ -201,6 +201,10 @@ impl LogEngine for SegmentEngine {
         if gone.is_empty() { Ok(()) } else { self.dir.sync().map_err(self.io("sync the directory")) }
     }
 
+    fn rotate(&mut self, _next: u64) -> Result<(), LogError> {
+        self.roll()
+    }
+
     fn reader(&self) -> Arc<dyn EngineReader> {
         Arc::new(SegmentReader { dir: self.dir.path().to_owned(), index: self.index.clone() })
     }

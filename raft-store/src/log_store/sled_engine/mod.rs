@@ -8,6 +8,7 @@
 mod anew;
 mod damage;
 mod frame;
+mod generations;
 mod guard;
 
 use std::{
@@ -37,19 +38,16 @@ const TREE_INDEXES: u64 = 65_536;
 /// Keys removed in one batch; larger ones stall writers and cost memory.
 const REMOVES_MAX: usize = 64;
 
+/// Entries that are in memory at once while the log is copied.
+const COPIED_AT_ONCE: u64 = 256;
 const META_TREE: &str = "meta";
 const META_KEY: &str = "meta";
 /// There while entries from the stored index on are being removed.
 const TRUNCATE_KEY: &str = "truncate";
 
-/// Where sled lives in the log's directory.
-fn sled_dir(dir: &Path) -> PathBuf {
-    dir.join("sled")
-}
-
 /// Whether a log of this engine is in `dir`.
 pub(super) fn exists(dir: &Path) -> bool {
-    sled_dir(dir).exists()
+    generations::list(dir).is_ok_and(|found| !found.is_empty())
 }
 
 fn tree_name(number: u64) -> String {
@@ -69,18 +67,28 @@ pub(super) struct SledEngine {
     trees: Trees,
     first_kept: u64,
     dirty: bool,
+    generation: u64,
+    cache_bytes: u64,
+    /// The log is copied into a new generation once the entries below this index are purged.
+    rotated_at: Option<u64>,
 }
 
 impl SledEngine {
     /// Opens the log in `dir`, which may be empty, and checks every entry.
     pub fn open(dir: &Path, cache_bytes: u64) -> Result<(Self, Recovered), LogError> {
-        let db = open_db(dir, cache_bytes)?;
-        guarded(dir, || Self::load(dir, db))
+        let generation = generations::recover(dir).map_err(LogError::io(dir, "find sled's folder"))?;
+        let db = open_db(dir, generation, cache_bytes)?;
+        guarded(dir, || Self::load(dir, (generation, cache_bytes), db))
     }
 
-    fn load(dir: &Path, db: Db) -> Result<(Self, Recovered), LogError> {
+    fn load(
+        dir: &Path,
+        (generation, cache_bytes): (u64, u64),
+        db: Db,
+    ) -> Result<(Self, Recovered), LogError> {
+        let folder = generations::folder(dir, generation);
         let io = |what| LogError::io(dir, what);
-        let file = fs::File::open(sled_dir(dir).join("db")).map_err(io("open sled's file"))?;
+        let file = fs::File::open(folder.join("db")).map_err(io("open sled's file"))?;
         let sled = |error| sled_error(dir, None, error);
         let meta_tree = db.open_tree(META_TREE).map_err(sled)?;
         let mut trees = BTreeMap::new();
@@ -91,10 +99,21 @@ impl SledEngine {
             }
         }
         let trees = Arc::new(RwLock::new(trees));
-        let mut engine = Self { dir: dir.to_owned(), db, file, meta_tree, trees, first_kept: 0, dirty: true };
+        let mut engine = Self {
+            dir: dir.to_owned(),
+            db,
+            file,
+            meta_tree,
+            trees,
+            first_kept: 0,
+            dirty: true,
+            generation,
+            cache_bytes,
+            rotated_at: None,
+        };
         let recovered = engine.recover()?;
         engine.do_sync()?;
-        sync_files(&sled_dir(dir)).and_then(|()| sync_dir(dir)).map_err(io("sync the directory"))?;
+        sync_files(&folder).and_then(|()| sync_dir(dir)).map_err(io("sync the directory"))?;
         Ok((engine, recovered))
     }
 
@@ -239,7 +258,42 @@ impl SledEngine {
         Ok(())
     }
 
+    /// Goes on in a new database that has only the entries that are not purged.
+    fn copy_to_next_generation(&mut self) -> Result<(), LogError> {
+        let (dir, generation) = (self.dir.clone(), self.generation + 1);
+        generations::begin(&dir, generation).map_err(LogError::io(&dir, "begin a new database"))?;
+        let db = open_db(&dir, generation, self.cache_bytes)?;
+        let (mut next, _) = Self::load(&dir, (generation, self.cache_bytes), db)?;
+        if let Some(meta) = self.meta_tree.get(META_KEY).map_err(|error| self.sled(error))? {
+            next.do_save_meta(&read_meta(&meta).ok_or_else(|| self.damaged_meta())?)?;
+        }
+        let mut from = self.first_kept;
+        loop {
+            let mut records = Vec::new();
+            self.sled_reader().walk(from..from + COPIED_AT_ONCE, |record| {
+                records.push(record);
+                true
+            })?;
+            let Some(last) = records.last() else { break };
+            from = last.index + 1;
+            next.do_append(&records)?;
+        }
+        next.do_sync()?;
+        generations::commit(&dir, generation).map_err(LogError::io(&dir, "switch to the new database"))?;
+
+        // Readers share the map of trees, so the new engine keeps that one.
+        std::mem::swap(&mut *self.trees.write(), &mut *next.trees.write());
+        std::mem::swap(&mut self.trees, &mut next.trees);
+        let old = std::mem::replace(self, next);
+        // The disk frees a deleted file when it is closed, and no write should wait for that.
+        drop(std::thread::Builder::new().name("raft-log-close".into()).spawn(move || drop(old)));
+        Ok(())
+    }
+
     fn do_release(&mut self) -> Result<(), LogError> {
+        if self.rotated_at.is_some_and(|next| next <= self.first_kept) {
+            return self.copy_to_next_generation();
+        }
         let home = self.first_kept / TREE_INDEXES;
         let gone: Vec<u64> = self.trees.read().range(..home).map(|(number, _)| *number).collect();
         for number in gone {
@@ -274,6 +328,11 @@ impl LogEngine for SledEngine {
 
     fn release(&mut self) -> Result<(), LogError> {
         guarded(&self.dir.clone(), || self.do_release())
+    }
+
+    fn rotate(&mut self, next: u64) -> Result<(), LogError> {
+        self.rotated_at = Some(next);
+        Ok(())
     }
 
     fn reader(&self) -> Arc<dyn EngineReader> {
@@ -399,9 +458,10 @@ fn read_meta(bytes: &[u8]) -> Option<Meta> {
     (crc32fast::hash(bytes) == u32::from_be_bytes(*crc)).then(|| decode_meta(bytes))?
 }
 
-fn open_db(dir: &Path, cache_bytes: u64) -> Result<Db, LogError> {
-    anew::write_anew(&sled_dir(dir)).map_err(LogError::io(dir, "write sled's files anew"))?;
-    let config = sled::Config::new().path(sled_dir(dir)).cache_capacity(cache_bytes).flush_every_ms(None);
+fn open_db(dir: &Path, generation: u64, cache_bytes: u64) -> Result<Db, LogError> {
+    let folder = generations::folder(dir, generation);
+    anew::write_anew(&folder).map_err(LogError::io(dir, "write sled's files anew"))?;
+    let config = sled::Config::new().path(folder).cache_capacity(cache_bytes).flush_every_ms(None);
     guarded(dir, || config.open().map_err(|error| sled_error(dir, None, error)))
 }
 

@@ -32,7 +32,7 @@ pub enum SiteCommand {
     Hold { scope: Scope, session: Option<SessionKey>, message: v1::HeldMessage },
     SignIn { scope: Scope, subject: [u8; 16], name: String, session: SessionKey, next: SessionKey },
     Resume { user: u32, session: SessionKey },
-    RemoveMessages { forum: ForumId, ids: Vec<MessageId> },
+    RemoveMessages { forum: ForumId, ids: Vec<MessageId>, expired_before_s: u64 },
 }
 
 fn scope(bytes: &[u8]) -> Result<Scope, Unreadable> {
@@ -109,6 +109,7 @@ impl TryFrom<v1::RemoveMessages> for SiteCommand {
         Ok(Self::RemoveMessages {
             forum: forum(wire.forum_id)?,
             ids: ids.ok_or(Unreadable::ZeroId("message_ids"))?,
+            expired_before_s: wire.expired_before_s,
         })
     }
 }

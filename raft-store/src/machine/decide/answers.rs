@@ -14,6 +14,7 @@ use prost::Message;
 use super::{
     super::{
         command::AnswerTask,
+        erasure::ErasureChange,
         evolve::Change,
         judge::{judge_in, known_removal},
         level,
@@ -21,6 +22,7 @@ use super::{
         record::{FactsBody, Record, RecordBody, TaskBody},
         sessions::{self, Session, SessionKey},
         state::HubState,
+        tombstones::Tombstone,
     },
     aside::check_room_aside,
     decision::{Decided, Decision, known_forum, known_peer, next_record, present_peer, rejection},
@@ -149,7 +151,14 @@ pub(super) fn message_steps(
     let steps = facts.iter().filter_map(|fact| Step::of(fact, forum, state.elapsed_time()));
     // A message that was given its id and is not written, as in a forum for reading only, keeps no pictures.
     let unwritten = created.filter(|_| facts.is_empty()).map(Step::Removed);
-    steps.chain(unwritten).map(|step| Change::MessageStepped { forum, step }).collect()
+    let tombstone = |fact: &v1::Fact| {
+        let Some(FactKind::MessageRemoved(row)) = &fact.kind else { return None };
+        let is_finished = !state.open_messages.contains(MessageId::new(row.id)?);
+        let key = state.forum(forum).filter(|_| is_finished && state.level >= level::ERASURE)?.key;
+        Some(Change::Erasure(ErasureChange::Tombstone(Tombstone::Message(key, row.id))))
+    };
+    let steps = steps.chain(unwritten).map(|step| Change::MessageStepped { forum, step });
+    steps.chain(facts.iter().filter_map(tombstone)).collect()
 }
 
 /// What an answer changed of its task's session goes into the newest record of it, so that changes of several tasks add up.

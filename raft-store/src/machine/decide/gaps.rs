@@ -6,7 +6,7 @@ use std::{
 };
 
 use loop_proto::{
-    ids::{ForumEpoch, ForumId, TaskId},
+    ids::{ForumEpoch, ForumId, MessageId, TaskId},
     v1::{self, RejectionCode, fact::Kind as FactKind},
 };
 
@@ -17,6 +17,7 @@ use super::{
         fingerprints::{Fingerprint, KnownMessages},
         forum::Forum,
         gap::{Donor, Gap},
+        level,
         record::{FactsBody, Record, RecordBody},
         state::HubState,
     },
@@ -60,15 +61,26 @@ pub(super) fn unfinished_rows(
 pub(super) fn repair_messages(state: &HubState, command: RepairMessages) -> Decided {
     let RepairMessages { forum, restored, hidden } = command;
     let forum = known_forum(state, forum)?;
-    let Some(known) = state.known_messages(forum.id) else { return Ok(Decision::done(Vec::new())) };
-    let shown =
-        fingerprints(&known, restored.iter().map(|row| row.id).chain(hidden.iter().copied()).collect());
-    let restored = restored.into_iter().filter(|row| shown.get(&row.id) == Some(&known.fingerprint(row)));
+    let known = state.known_messages(forum.id);
+    let ids = restored.iter().map(|row| row.id).chain(hidden.iter().copied()).collect();
+    let shown = known.as_ref().map(|known| fingerprints(known, ids)).unwrap_or_default();
+    let is_shown = |row: &v1::MessageStored| {
+        known.as_ref().is_some_and(|known| shown.get(&row.id) == Some(&known.fingerprint(row)))
+    };
     // That a message has no fingerprint says nothing where some were dropped.
-    let hidden = hidden.into_iter().filter(|id| known.is_complete() && !shown.contains_key(id));
-    let hide =
-        |id| FactKind::MessageHidden(v1::MessageHidden { id, forum_id: forum.id.get(), finished: true });
-    let facts: Vec<FactKind> = restored.map(FactKind::MessageStored).chain(hidden.map(hide)).collect();
+    let is_complete = known.as_ref().is_some_and(KnownMessages::is_complete);
+    let is_deleted =
+        |id: &u32| (is_complete || state.tombstones.has_message(forum.key, *id)) && !shown.contains_key(id);
+    let forum_id = forum.id.get();
+    // A hidden row would keep its text. Only that of an unfinished message must stay.
+    let hide = |id| match state.level >= level::ERASURE
+        && MessageId::new(id).is_none_or(|id| !state.open_messages.contains(id))
+    {
+        true => FactKind::MessageRemoved(v1::MessageRemoved { id, forum_id }),
+        false => FactKind::MessageHidden(v1::MessageHidden { id, forum_id, finished: true }),
+    };
+    let restored = restored.into_iter().filter(is_shown).map(FactKind::MessageStored);
+    let facts: Vec<FactKind> = restored.chain(hidden.into_iter().filter(is_deleted).map(hide)).collect();
     if facts.is_empty() {
         return Ok(Decision::done(Vec::new()));
     }

@@ -46,11 +46,13 @@ fn next_after(ids: Option<RangeInclusive<u32>>, next: u64, max: u32) -> Result<u
 
 /// The same rows once more change nothing, but for how many messages the forum ever had.
 pub(super) fn store_rows(state: &HubState, command: StoreRows) -> Decided {
-    let StoreRows { forum, rows, newest_record } = command;
+    let StoreRows { forum, mut rows, newest_record } = command;
     let forum = forum.map(|id| known_forum(state, id)).transpose()?;
     check_log(state)?;
     if let Some(forum) = forum {
         check_room_aside(state, forum.id)?;
+        // A piece that is sent again must not undo a deletion since.
+        rows.retain(|row| !matches!(row, FactKind::MessageStored(row) if state.tombstones.has_message(forum.key, row.id)));
         // What has changed since would be as it was before.
         if newest_record != 0 && is_changed_since(state, forum, newest_record) {
             return Err(rejection(RejectionCode::NotCaughtUp, newest_record, forum.newest_record));

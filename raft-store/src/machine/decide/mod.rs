@@ -8,6 +8,7 @@ mod closing;
 mod content;
 mod decision;
 mod drafts;
+mod erasure;
 mod forums;
 mod gaps;
 mod import;
@@ -54,6 +55,7 @@ pub(super) fn decide(state: &HubState, Stamped { request, command, .. }: Stamped
         Command::DraftTask(command) => drafts::draft_task(state, request, *command),
         Command::ReviseMessage(command) => revisions::revise_message(state, *command),
         Command::Site(command) => sites::decide(state, request, *command),
+        Command::Erasure(step) => erasure::decide(state, step),
         Command::AnswerTask(command) => answers::answer_task(state, request, command),
         Command::RegisterPeer(command) => peers::register_peer(state, command),
         Command::MovePrimary { forum, to, expected_epoch } => {

@@ -12,11 +12,13 @@ use super::{
     super::{
         admission,
         command::{AppendTask, SiteCommand},
+        erasure::ErasureChange,
         evolve::Change,
         record::{FactsBody, Record, RecordBody},
         sessions::{self, SessionKey},
         sites::{Entry, Key, Kind, Value},
         state::HubState,
+        tombstones::{Tombstone, UserTombstone},
     },
     answers::message_steps,
     aside::check_room_aside,
@@ -50,7 +52,9 @@ pub(super) fn decide(state: &HubState, request: RequestId, command: SiteCommand)
             sign_in(state, Key { scope, kind: Kind::Identity, id: subject }, name, session, next)
         }
         SiteCommand::Resume { user, session } => resume(state, user, session),
-        SiteCommand::RemoveMessages { forum, ids } => remove_messages(state, forum, &ids),
+        SiteCommand::RemoveMessages { forum, ids, expired_before_s } => {
+            remove_messages(state, forum, &ids, expired_before_s)
+        }
     }
 }
 
@@ -119,9 +123,16 @@ fn change(
                 None => continue,
             }
         }
+        changes.extend(user_tombstone(&entry));
         changes.push(Change::SiteEntryStored(entry));
     }
     Ok(Decision::done(changes))
+}
+
+fn user_tombstone(entry: &Entry) -> Option<Change> {
+    let Value::Erasure(erasure) = &entry.value else { return None };
+    let extent = if erasure.keep_messages { UserTombstone::Account } else { UserTombstone::Everything };
+    Some(Change::Erasure(ErasureChange::Tombstone(Tombstone::User(erasure.user_id, extent))))
 }
 
 /// Lets the decision on a task stand if its sender is admitted, and notes what moderators need of them.
@@ -242,7 +253,7 @@ fn resume(state: &HubState, user: u32, session: SessionKey) -> Decided {
 }
 
 /// Replicas of every release apply such facts, and ignore those of rows that they do not have.
-fn remove_messages(state: &HubState, forum: ForumId, ids: &[MessageId]) -> Decided {
+fn remove_messages(state: &HubState, forum: ForumId, ids: &[MessageId], expired_before_s: u64) -> Decided {
     let forum = known_forum(state, forum)?;
     check_room_for_work(state)?;
     check_room_aside(state, forum.id)?;
@@ -255,7 +266,12 @@ fn remove_messages(state: &HubState, forum: ForumId, ids: &[MessageId]) -> Decid
     };
     let body = RecordBody::Facts(FactsBody::with(forum.epoch, &facts));
     let record = Record::new(next_record(state, 0)?, state.now, Some(forum.id), body);
-    let steps = message_steps(state, forum.id, None, &facts.facts);
+    let mut steps = message_steps(state, forum.id, None, &facts.facts);
+    if expired_before_s != 0 {
+        steps.retain(|step| !matches!(step, Change::Erasure(_)));
+        let before_s = u32::try_from(expired_before_s).unwrap_or(u32::MAX);
+        steps.push(Change::Erasure(ErasureChange::Tombstone(Tombstone::Expired(forum.key, before_s))));
+    }
     let appended = Change::FactsAppended { record, facts: facts.facts, proposal: None, name: 0 };
     Ok(Decision::done(std::iter::once(appended).chain(steps).collect()))
 }

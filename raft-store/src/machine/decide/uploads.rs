@@ -29,6 +29,9 @@ pub(super) fn store(state: &HubState, command: StoreUpload) -> Decided {
         known_peer(state, *peer)?;
     }
     check_room_for_work(state)?;
+    if state.is_blocked(small.hash) || state.is_blocked(large.hash) {
+        return Err(rejection(RejectionCode::BreaksRules, 0, 0));
+    }
     let session = BegunSession::find(state, session)?;
     let user = session.record.user_id;
     let name = UploadName { user, number };

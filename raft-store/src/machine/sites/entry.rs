@@ -24,6 +24,11 @@ pub enum Kind {
     Private,
     Event,
     Purge,
+    Retention,
+    Erasure,
+    Scrub,
+    DeletedFile,
+    Restoration,
     Budget,
 }
 
@@ -31,13 +36,13 @@ impl Kind {
     /// The most entries and bytes of this kind in one scope. Part of the format.
     pub const fn limits(self) -> (u64, u64) {
         match self {
-            Self::Site | Self::Policy | Self::Budget => (1, u64::MAX),
-            Self::Forum | Self::Identity => (1_000_000, u64::MAX),
-            Self::Member | Self::Block => (100_000, u64::MAX),
+            Self::Site | Self::Policy | Self::Retention | Self::Scrub | Self::Budget => (1, u64::MAX),
+            Self::Forum | Self::Identity | Self::DeletedFile => (1_000_000, u64::MAX),
+            Self::Member | Self::Block | Self::Erasure => (100_000, u64::MAX),
             Self::Ban => (10_000, u64::MAX),
             Self::Held => (5000, 16 << 20),
             Self::Report | Self::Private => (5000, u64::MAX),
-            Self::Event => (1000, u64::MAX),
+            Self::Event | Self::Restoration => (1000, u64::MAX),
             Self::Purge => (100, u64::MAX),
         }
     }
@@ -107,6 +112,13 @@ impl Entry {
             Value::Site(_) => numbered(Kind::Site, 0),
             Value::Policy(_) => numbered(Kind::Policy, 0),
             Value::Budget(_) => numbered(Kind::Budget, 0),
+            Value::Retention(_) => numbered(Kind::Retention, 0),
+            Value::Scrub(_) => numbered(Kind::Scrub, 0),
+            Value::Erasure(erasure) => numbered(Kind::Erasure, erasure.user_id),
+            Value::Restoration(of) => {
+                numbered(Kind::Restoration, of.message_first.saturating_add(of.messages_raised))
+            }
+            Value::DeletedFile(_) => Key { scope, kind: Kind::DeletedFile, id },
             Value::Member(member) => numbered(Kind::Member, member.user_id),
             Value::Ban(ban) => numbered(Kind::Ban, ban.user_id),
             Value::Report(item) => numbered(Kind::Report, item.message_id),
@@ -137,6 +149,7 @@ impl Entry {
         let mut value = wire.value?;
         // Decoded bytes share the buffer that they came in, and would keep all of it.
         match &mut value {
+            Value::DeletedFile(file) => file.sha256 = file.sha256.to_vec().into(),
             Value::Site(site) => site.secret = site.secret.to_vec().into(),
             Value::Report(item) | Value::Private(item) => item.forum_key = item.forum_key.to_vec().into(),
             _ => {}

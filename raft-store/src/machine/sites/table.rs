@@ -62,6 +62,7 @@ pub struct Sites {
     by_staff: OrdSet<(u32, Scope)>,
     sites: OrdSet<Scope>,
     purges: OrdSet<Key>,
+    retaining: OrdSet<Scope>,
 }
 
 impl Sites {
@@ -146,7 +147,20 @@ impl Sites {
         !self.by_identity.is_empty()
     }
 
-    /// The deletions that are not finished, by scope.
+    /// The sites and forums that keep messages for a set time only.
+    pub fn retaining(&self) -> impl Iterator<Item = Scope> {
+        self.retaining.iter().copied()
+    }
+
+    /// For how long a site, or a forum by itself, keeps messages.
+    pub fn retention(&self, scope: Scope) -> v1::Retention {
+        let Some(Value::Retention(retention)) = self.value(scope, Kind::Retention, 0) else {
+            return Default::default();
+        };
+        *retention
+    }
+
+    /// The bulk deletions and erasures that are not finished, by scope.
     pub fn purges(&self) -> impl Iterator<Item = &Arc<Entry>> {
         self.purges.iter().filter_map(|key| self.get(key))
     }
@@ -260,7 +274,8 @@ impl Sites {
             }
             Value::Forum(_) => assign(&mut self.by_forum, ForumKey(id), scope, enters),
             Value::Identity(identity) => assign(&mut self.by_identity, identity.user_id, scope, enters),
-            Value::Purge(_) => toggle(&mut self.purges, entry.key, enters),
+            Value::Purge(_) | Value::Erasure(_) => toggle(&mut self.purges, entry.key, enters),
+            Value::Retention(_) => toggle(&mut self.retaining, scope, enters),
             _ => {}
         }
     }

@@ -37,7 +37,7 @@ use super::{
         AccountFrame, AnsweredFrame, AsideFrame, AskedMailFrame, AttendanceFrame, BreachFrame, DrainingFrame,
         ForumFrame, GapFrame, Head, InvitationFrame, JoinCodeFrame, JoinCodesFrame, KnownFrame,
         LastSaidFrame, MadeFrame, MailFrame, OpenFrame, OpenMessageFrame, PeerFrame, ProposalFrame,
-        RecentChangesFrame, ReplicaFrame, RoleFrame,
+        RecentChangesFrame, ReplicaFrame, RoleFrame, WordsFrame,
     },
 };
 
@@ -60,6 +60,7 @@ pub(super) enum Frame<'a> {
     Known(ForumId, TaskId, &'a Known),
     Older(&'a [Fingerprint]),
     Site(&'a Entry),
+    Words(WordsFrame),
 }
 
 /// How many open tasks one [`OpenFrame`] lists at most.
@@ -98,6 +99,16 @@ pub(super) fn frames(state: &HubState) -> impl Iterator<Item = Frame<'_>> {
             std::iter::once(Frame::Known(forum, changed_at, known)).chain(older)
         }))
         .chain(state.sites.after(None).map(|entry| Frame::Site(entry)))
+        .chain(word_frames(state.tombstones.words()))
+        .chain(word_frames(state.authors.words()))
+}
+
+fn word_frames<'a>(mut entries: impl Iterator<Item = [u64; 2]>) -> impl Iterator<Item = Frame<'a>> {
+    const PER_FRAME: usize = 4096;
+    std::iter::from_fn(move || {
+        let words: Vec<u64> = entries.by_ref().take(PER_FRAME).flatten().collect();
+        (!words.is_empty()).then_some(Frame::Words(WordsFrame { words }))
+    })
 }
 
 /// About how many bytes the frames take.
@@ -153,6 +164,8 @@ pub(super) fn head_but_for_tasks(state: &HubState) -> Head {
         uploads: counts.uploads as u64,
         aside: counts.aside as u64,
         site_entries: state.sites.len() as u64,
+        tombstones: state.tombstones.len() as u64,
+        authors: state.authors.len() as u64,
         mail: (state.mail != Mail::default()).then(|| mail_frame(&state.mail)),
         join_codes: (state.join_codes != JoinCodes::default()).then(|| join_codes_frame(&state.join_codes)),
         known: state.fingerprints.forums() as u64,
@@ -226,6 +239,7 @@ impl Frame<'_> {
             Self::Upload(name, upload) => put(&upload.to_wire(*name), out),
             Self::Aside(forum, kept) => put(&aside_frame(*forum, kept), out),
             Self::Known(forum, changed_at, known) => put(&known_frame(*forum, *changed_at, known), out),
+            Self::Words(words) => put(words, out),
             Self::Site(entry) => put(&entry.to_wire(), out),
             Self::Older(messages) => {
                 put(&KnownFrame { messages: fingerprints(messages), ..Default::default() }, out);

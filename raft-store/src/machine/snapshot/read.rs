@@ -35,7 +35,7 @@ use super::{
     wire::{
         AccountFrame, AnsweredFrame, AsideFrame, AttendanceFrame, ForumFrame, GapFrame, Head,
         InvitationFrame, JoinCodesFrame, KnownFrame, LastSaidFrame, MadeFrame, MailFrame, OpenFrame,
-        OpenMessageFrame, PeerFrame, ProposalFrame, ReplicaFrame, RoleFrame, SessionFrame,
+        OpenMessageFrame, PeerFrame, ProposalFrame, ReplicaFrame, RoleFrame, SessionFrame, WordsFrame,
     },
 };
 use loop_proto::{
@@ -109,10 +109,22 @@ pub(super) fn state(frames: &mut Reader<'_>, known: u32) -> Read<HubState> {
     }
     read_known(frames, head.known, &head.fingerprint_key, &mut state)?;
     read_sites(frames, head.site_entries, &mut state)?;
+    read_words(frames, head.tombstones, |words| state.tombstones.put_words(words))?;
+    read_words(frames, head.authors, |words| state.authors.put_words(words))?;
     if !frames.is_at_end() {
         return Err(bad("bytes follow the last frame"));
     }
     Ok(state)
+}
+
+fn read_words(frames: &mut Reader<'_>, mut count: u64, mut put: impl FnMut([u64; 2])) -> Read<()> {
+    while count > 0 {
+        let WordsFrame { words } = frames.message()?;
+        let entries = words.as_chunks::<2>().0;
+        count = count.checked_sub(entries.len() as u64).ok_or(bad("more entries than the head says"))?;
+        entries.iter().copied().for_each(&mut put);
+    }
+    Ok(())
 }
 
 fn read_sites(frames: &mut Reader<'_>, count: u64, state: &mut HubState) -> Read<()> {

@@ -83,6 +83,17 @@ pub(super) struct Head {
     pub recent_changes: Option<RecentChangesFrame>,
     #[prost(uint64, tag = "33")]
     pub site_entries: u64,
+    #[prost(uint64, tag = "34")]
+    pub tombstones: u64,
+    #[prost(uint64, tag = "35")]
+    pub authors: u64,
+}
+
+/// Some tombstones, or some entries of the index of authors: two numbers of each.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct WordsFrame {
+    #[prost(uint64, repeated, tag = "1")]
+    pub words: Vec<u64>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -233,6 +244,9 @@ bounds_frame! {
     "40" drafting,
     "41" sites_max,
     "42" sites_bytes_max,
+    "43" erase_within_ms,
+    "44" tombstones_max,
+    "45" authors_max,
 }
 
 #[derive(Clone, PartialEq, Message)]

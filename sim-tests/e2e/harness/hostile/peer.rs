@@ -230,6 +230,8 @@ impl<'a> Hostile<'a> {
             FromHub::Heartbeat(_)
             | FromHub::GoAway(_)
             | FromHub::Export(_)
+            | FromHub::Scrub(_)
+            | FromHub::FilesDeleted(_)
             | FromHub::ContentKept(_)
             | FromHub::ContentKeptPage(_) => {}
         }

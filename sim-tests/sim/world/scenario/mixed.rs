@@ -84,7 +84,7 @@ fn mixed(world: &mut World, kinds: &[Kind], rounds: u32) -> Result<(), Failure> 
     strikes(world, kinds, rounds)
 }
 
-fn strikes(world: &mut World, kinds: &[Kind], rounds: u32) -> Result<(), Failure> {
+pub(super) fn strikes(world: &mut World, kinds: &[Kind], rounds: u32) -> Result<(), Failure> {
     for _ in 0..rounds {
         let kind = *kinds.choose(&mut world.rng).expect("some kinds");
         strike(world, kind, (50, 4000), (50, 1500))?;

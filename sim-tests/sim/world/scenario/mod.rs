@@ -7,6 +7,7 @@ mod deserted;
 mod distance;
 mod drafts;
 mod empty;
+mod erasure;
 mod famous;
 mod hubs;
 mod links;
@@ -181,6 +182,12 @@ pub const SCENARIOS: &[Scenario] = &[
         .in_a(drafts::one_forum),
     Scenario::new("troll", "a ban and a bulk deletion outlast failovers and a move", sites::troll)
         .in_a(drafts::unvisited),
+    Scenario::new(
+        "erasure",
+        "a copy that has missed an erasure serves, amid scrubs and faults",
+        erasure::erasure,
+    )
+    .in_a(drafts::unvisited),
     Scenario::new("night", "all peers are away, and new visitors write and read", drafts::night)
         .in_a(drafts::one_forum),
     Scenario::new(

@@ -24,7 +24,7 @@ pub fn set_aside(dir: &Path, reason: &str) -> Result<Option<PathBuf>, BackendErr
         return Ok(None);
     }
     let _lock = lock(dir)?;
-    let kept = count(dir, reason).map_err(failed)?;
+    let kept = list(dir, &format!("{reason}-")).map_err(failed)?.len();
     if kept >= KEPT_MAX {
         return Err(BackendError::Fatal(format!(
             "{kept} databases lie in {} that were put aside ({reason}-….sqlite3): delete them, and replace the disk if it is \
@@ -33,6 +33,24 @@ pub fn set_aside(dir: &Path, reason: &str) -> Result<Option<PathBuf>, BackendErr
         )));
     }
     rename(dir, &database, reason).map(Some).map_err(failed)
+}
+
+/// Deletes the databases that were put aside for this reason, and returns their number.
+pub fn remove_set_aside(dir: &Path, reason: &str) -> io::Result<usize> {
+    let databases = list(dir, &format!("{reason}-"))?;
+    for database in &databases {
+        ["-wal", "-shm", ""]
+            .into_iter()
+            .try_for_each(|ending| if_there(fs::remove_file(beside(database, ending))))?;
+    }
+    Ok(databases.len())
+}
+
+/// Whether a database lies aside, for whichever reason.
+pub fn was_any_set_aside(dir: &Path) -> bool {
+    ["damaged-", "format-1-", "was-"]
+        .iter()
+        .any(|prefix| list(dir, prefix).is_ok_and(|found| !found.is_empty()))
 }
 
 fn rename(dir: &Path, database: &Path, reason: &str) -> io::Result<PathBuf> {
@@ -61,12 +79,13 @@ fn if_there(done: io::Result<()>) -> io::Result<()> {
     }
 }
 
-fn count(dir: &Path, reason: &str) -> io::Result<usize> {
-    let mut count = 0;
+fn list(dir: &Path, prefix: &str) -> io::Result<Vec<PathBuf>> {
+    let mut databases = Vec::new();
     for entry in fs::read_dir(dir)? {
         let name = entry?.file_name();
-        let rest = name.to_str().and_then(|name| name.strip_prefix(reason)?.strip_prefix('-'));
-        count += usize::from(rest.is_some_and(|rest| rest.ends_with(".sqlite3")));
+        if name.to_str().is_some_and(|name| name.starts_with(prefix) && name.ends_with(".sqlite3")) {
+            databases.push(dir.join(name));
+        }
     }
-    Ok(count)
+    Ok(databases)
 }

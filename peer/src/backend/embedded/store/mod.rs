@@ -36,7 +36,7 @@ use error::failed;
 use files::DATABASE;
 use writer::{Alarm, Writer};
 
-pub use aside::set_aside;
+pub use aside::{remove_set_aside, set_aside, was_any_set_aside};
 pub use change::Change;
 pub use facts::{changes_of, read_facts};
 pub use joining::StagedFacts;
@@ -56,6 +56,8 @@ pub struct Store {
     readers: Mutex<Vec<Connection>>,
     /// Held while the folder is ours.
     lock: Mutex<Option<File>>,
+    /// The cursor at which this process has last rewritten the database.
+    vacuumed_at: Mutex<Option<u64>>,
 }
 
 impl Store {
@@ -76,7 +78,7 @@ impl Store {
         let writer = Writer::start(connection, cursor, mode)?;
         snapshot::sweep(dir).map_err(fatal)?;
         let (readers, lock) = (Mutex::new(Vec::new()), Mutex::new(Some(lock)));
-        Ok(Self { dir: dir.to_owned(), writer, mode, readers, lock })
+        Ok(Self { dir: dir.to_owned(), writer, mode, readers, lock, vacuumed_at: Mutex::default() })
     }
 
     /// Queues rows and the cursor, in order. Waits only while the queue is full.
@@ -291,6 +293,28 @@ impl Store {
     /// The path of a folder for temporary files. If it is left behind, the next start removes it.
     pub fn scratch_folder(&self, name: &str) -> PathBuf {
         self.dir.join(format!("{name}{}", snapshot::SCRATCH))
+    }
+
+    /// Rewrites the database and empties its log, so that neither has a byte of what was deleted up to `through`. Writes wait meanwhile.
+    ///
+    /// `secure_delete` would not do: it misses what earlier releases have deleted, and the copies that SQLite leaves when it moves rows.
+    pub fn scrub(&self, through: u64) -> Result<(), BackendError> {
+        let mut vacuumed_at = self.vacuumed_at.lock();
+        if *vacuumed_at < Some(through) {
+            *vacuumed_at = Some(self.writer.run_alone(
+                |connection| {
+                    if joining::has_discards(connection).map_err(failed)? {
+                        return Err(BackendError::Unavailable("rows are still being deleted"));
+                    }
+                    free_pages::vacuum(connection)?;
+                    rows::cursor(connection).map_err(failed)
+                },
+                &|| {},
+            )?);
+        }
+        let is_empty =
+            self.writer.run_alone(|connection| free_pages::truncate(connection).map_err(failed), &|| {})?;
+        is_empty.then_some(()).ok_or(BackendError::Unavailable("a copy is being read from the database"))
     }
 
     /// Bytes of the database's files, without free pages: new rows fill those first.

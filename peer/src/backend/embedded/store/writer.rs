@@ -153,8 +153,17 @@ impl Writer {
         work: impl FnOnce(&Connection) -> Result<T, BackendError> + Send + 'static,
         tick: &dyn Fn(),
     ) -> Result<T, BackendError> {
+        self.run_alone(|connection| in_transaction(connection, work), tick)
+    }
+
+    /// The same without a transaction.
+    pub fn run_alone<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Connection) -> Result<T, BackendError> + Send + 'static,
+        tick: &dyn Fn(),
+    ) -> Result<T, BackendError> {
         let (done, result) = sync_channel(1);
-        self.queue_job(Box::new(move |connection| match in_transaction(connection, work) {
+        self.queue_job(Box::new(move |connection| match work(connection) {
             Err(error @ (BackendError::Fatal(_) | BackendError::Damaged(_))) => Err(error),
             // A job that failed has changed nothing. The caller may have stopped waiting.
             worked => {

@@ -1,0 +1,122 @@
+//! What the leader does for deletions: finishes those that other hubs have begun, enforces retention, and indexes old forums.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use loop_atomjump::traces;
+use loop_hub_consensus::{log::PROPOSE_WITHIN, raft::HubRaftNode};
+use loop_proto::{
+    breakage::{self, Breakage},
+    ids::{ForumId, ForumKey},
+    v1::{self, erasure_step::Step},
+};
+use loop_raft_store::machine::{
+    command::ADDED_AUTHORS_MAX,
+    sites::{Entry, Key, Value},
+};
+use tokio::time::{Instant, sleep};
+
+use super::{
+    erasure,
+    purge::{self, CLIENT},
+    retention::Expiry,
+    walk::Walk,
+};
+use crate::calls::Calls;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// Until then, the hub that has begun a deletion is still at it.
+const RESUME_AFTER_S: u64 = 4;
+/// Work that can wait pauses for so many times as long as it has taken, but for at most [`PAUSE_MAX`].
+const PAUSE_FACTOR: u32 = 10;
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// Old forums that are indexed between two pauses.
+const INDEXED_AT_ONCE: usize = 64;
+
+/// Runs for as long as the hub does.
+pub(super) async fn run(calls: &Calls, raft: &HubRaftNode) {
+    tokio::join!(resume(calls, raft), maintain(calls, raft));
+}
+
+async fn resume(calls: &Calls, raft: &HubRaftNode) {
+    // For each deletion, the forums that it is through with.
+    let mut progress: BTreeMap<Key, BTreeSet<ForumKey>> = BTreeMap::new();
+    loop {
+        sleep(CHECK_INTERVAL).await;
+        if !raft.is_leader() || breakage::is_on(Breakage::PurgeNotResumed) {
+            progress.clear();
+            continue;
+        }
+        let now_s = calls.log.now().seconds();
+        let is_due = |entry: &Entry| match entry.value {
+            Value::Purge(v1::Purge { at_s, .. }) | Value::Erasure(v1::UserErasure { at_s, .. }) => {
+                at_s + RESUME_AFTER_S <= now_s
+            }
+            _ => false,
+        };
+        let sites = calls.log.read(|state| state.sites().clone());
+        progress.retain(|key, _| sites.get(key).is_some_and(|entry| is_due(entry)));
+        let due: Vec<_> = sites.purges().filter(|entry| is_due(entry)).cloned().collect();
+        drop(sites);
+        for entry in due {
+            let done = progress.entry(entry.key).or_default();
+            match &entry.value {
+                Value::Erasure(job) => erasure::run(calls, job, done).await,
+                _ => purge::run(calls, &entry, done).await,
+            };
+        }
+    }
+}
+
+async fn maintain(calls: &Calls, raft: &HubRaftNode) {
+    let (mut expiry, mut indexed_through, mut pause) = (Expiry::default(), None, CHECK_INTERVAL);
+    loop {
+        sleep(pause).await;
+        let begun = Instant::now();
+        if raft.is_leader() {
+            expiry.enforce(calls).await;
+            let backlog: Vec<ForumId> = calls
+                .log
+                .read(|state| state.authors().backlog(indexed_through).take(INDEXED_AT_ONCE).collect());
+            for forum in &backlog {
+                index_authors(calls, *forum).await;
+            }
+            indexed_through = backlog.last().copied();
+        }
+        pause = (begun.elapsed() * PAUSE_FACTOR).clamp(CHECK_INTERVAL, PAUSE_MAX);
+    }
+}
+
+/// Reads a forum that is older than the index of authors. `None`: it stays unindexed for now.
+async fn index_authors(calls: &Calls, forum: ForumId) -> Option<()> {
+    let is_whole = calls.log.read(|state| state.forum(forum).is_some_and(|forum| forum.gap.is_none()));
+    (is_whole && !calls.placement.is_deserted(forum)).then_some(())?;
+    let (_, subscribers) = calls.windows.head(forum, calls.log.deadline(PROPOSE_WITHIN)).await.ok()?;
+    let mut first: BTreeMap<u32, u32> = subscribers.into_iter().map(|user| (user, u32::MAX)).collect();
+    let mut walk = Walk::new(forum, 0);
+    while let Some(rows) = walk.next(calls, CLIENT).await.ok()? {
+        for row in &rows {
+            for user in traces::participants(row) {
+                first.entry(user).and_modify(|id| *id = row.id.min(*id)).or_insert(row.id);
+            }
+        }
+    }
+    let mut authors: Vec<_> = first
+        .into_iter()
+        .map(|(user_id, first_message_id)| v1::ForumAuthor { user_id, first_message_id })
+        .collect();
+    loop {
+        let add = authors.split_off(authors.len().saturating_sub(ADDED_AUTHORS_MAX));
+        let remove = authors.is_empty().then_some(0);
+        calls
+            .log
+            .propose(Step::Authors(v1::ChangeAuthors { forum_id: forum.get(), add, remove }), PROPOSE_WITHIN)
+            .await
+            .ok()?;
+        if authors.is_empty() {
+            return Some(());
+        }
+    }
+}

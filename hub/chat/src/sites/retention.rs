@@ -1,0 +1,158 @@
+//! Sites and forums that keep messages for a set time only: the setting, and its enforcement by the leader.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use loop_hub_gateway::SiteError;
+use loop_proto::{
+    ids::{ForumId, ForumKey},
+    sites::Scope,
+    v1,
+};
+use loop_raft_store::machine::{
+    HubState,
+    sites::{Entry, Kind, SiteRole, Value},
+};
+use tokio::{task::yield_now, time::Instant};
+
+use super::{
+    context::{Context, NO_SITE, Reply},
+    purge::{CLIENT, PORTION, remove_expired},
+    walk::PAGE_WITHIN,
+};
+use crate::calls::Calls;
+
+const SECONDS_MIN: u32 = 60;
+/// How often the peers of a forum are asked for old messages of which the hubs have no fingerprints.
+const ASK_PEERS_EVERY: Duration = Duration::from_secs(600);
+
+/// The scope that has the setting, and the forum if the request names one.
+fn target(cx: &Context<'_>) -> Result<(Scope, Option<ForumId>), SiteError> {
+    if cx.call.request.forum.is_empty() {
+        return Ok((cx.require_site(SiteRole::Owner)?.0, None));
+    }
+    let key = cx.forum()?;
+    let (forum, scope) = cx.read(|state| (state.forum_by_key(key), state.scope_of(key)));
+    if cx.role != SiteRole::Operator && Some(cx.require(SiteRole::Owner)?) != scope {
+        return Err(NO_SITE);
+    }
+    Ok((Scope::of_forum(key), Some(forum.ok_or(SiteError::NotFound("there is no forum of this name"))?)))
+}
+
+pub(super) async fn show(cx: &Context<'_>) -> Reply {
+    let (scope, forum) = target(cx)?;
+    let row = match forum {
+        Some(forum) if !cx.calls.placement.is_deserted(forum) => {
+            cx.calls.windows.head(forum, cx.deadline).await?.0
+        }
+        _ => None,
+    };
+    let retention = Some(cx.read(|state| state.sites().retention(scope)));
+    let proposed_decay_s = row.and_then(|row| row.decays_at_s).unwrap_or(0);
+    Ok(v1::SiteReply {
+        retention: Some(v1::RetentionInfo { retention, proposed_decay_s }),
+        ..Default::default()
+    })
+}
+
+pub(super) async fn set(cx: &Context<'_>, retention: v1::Retention) -> Reply {
+    let (scope, forum) = target(cx)?;
+    if (1..SECONDS_MIN).contains(&retention.seconds) {
+        return Err(SiteError::Invalid(format!("messages are kept for at least {SECONDS_MIN} seconds")));
+    }
+    if retention.decays_at_s != 0 && forum.is_none() {
+        return Err(SiteError::Invalid("only a forum has a decay date".to_owned()));
+    }
+    let entry = Entry::of(scope, Value::Retention(retention));
+    match retention == v1::Retention::default() {
+        true => cx.change(scope, 0, [], vec![entry.to_wire()]).await?,
+        false => cx.change(scope, 0, [entry], Vec::new()).await?,
+    }
+    let v1::Retention { seconds, decays_at_s } = retention;
+    let detail = format!("{} seconds: {seconds}; decays_at_s: {decays_at_s}", cx.call.request.forum);
+    if let Some((site, event)) =
+        cx.scope.and_then(|site| Some((site, cx.event(site, "set_retention", detail.trim())?)))
+    {
+        cx.change(site, 0, [event], Vec::new()).await?;
+    }
+    show(cx).await
+}
+
+/// The time before which messages have expired; 0: none have.
+fn cutoff_s(retention: v1::Retention, now_s: u64) -> u64 {
+    let by_age = if retention.seconds == 0 { 0 } else { now_s.saturating_sub(retention.seconds.into()) };
+    by_age.max(if retention.decays_at_s <= now_s { retention.decays_at_s } else { 0 })
+}
+
+/// What a leader remembers between two passes.
+#[derive(Default)]
+pub(super) struct Expiry {
+    /// When the peers of a forum last had no expired message.
+    asked_at: BTreeMap<ForumId, Instant>,
+}
+
+impl Expiry {
+    /// Deletes the messages that have expired. Fingerprints say which these are, so mostly no peer is needed.
+    pub async fn enforce(&mut self, calls: &Calls) {
+        self.asked_at.retain(|_, at| at.elapsed() < ASK_PEERS_EVERY);
+        let (sites, now_s) = (calls.log.read(|state| state.sites().clone()), calls.log.now().seconds());
+        let mut looked_at = 0_usize;
+        for scope in sites.retaining() {
+            let before_s = cutoff_s(sites.retention(scope), now_s);
+            let own = sites.site(scope).is_none().then_some(scope.0);
+            for key in sites
+                .of_kind(scope, Kind::Forum)
+                .map(|entry| entry.key.id)
+                .chain(own)
+                .filter(|_| before_s != 0)
+            {
+                self.expire(calls, ForumKey(key), before_s).await;
+                looked_at += 1;
+                if looked_at.is_multiple_of(PORTION) {
+                    yield_now().await;
+                }
+            }
+        }
+    }
+
+    async fn expire(&mut self, calls: &Calls, key: ForumKey, before_s: u64) -> Option<()> {
+        let look =
+            |state: &HubState| state.forum_by_key(key).map(|forum| (forum, state.known_messages(forum)));
+        let (forum, known) = calls.log.read(look)?;
+        let expired = known.iter().flat_map(|known| known.between((0, 0), Some((before_s, 0))));
+        let expired: Vec<u32> = expired.map(|message| message.id).collect();
+        let is_complete = known.is_some_and(|known| known.is_complete());
+        remove_expired(calls, forum, expired, before_s).await?;
+        if is_complete || self.asked_at.contains_key(&forum) || calls.placement.is_deserted(forum) {
+            return Some(());
+        }
+        let mut below = (before_s, 0);
+        loop {
+            let page = calls
+                .windows
+                .messages_below(CLIENT, forum, below, Instant::now() + PAGE_WITHIN)
+                .await
+                .ok()?;
+            remove_expired(calls, forum, page.messages.iter().map(|row| row.id).collect(), before_s).await?;
+            match page.messages.last().filter(|_| !page.is_complete) {
+                Some(last) => below = (last.shouted_at_s, last.id),
+                None => break,
+            }
+        }
+        self.asked_at.insert(forum, Instant::now());
+        Some(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_decay_date_counts_once_it_has_come() {
+        let cutoff = |seconds, decays_at_s| cutoff_s(v1::Retention { seconds, decays_at_s }, 1000);
+        assert_eq!(
+            [cutoff(0, 0), cutoff(60, 0), cutoff(0, 1001), cutoff(0, 990), cutoff(60, 990), cutoff(60, 500)],
+            [0, 940, 0, 990, 990, 940]
+        );
+    }
+}

@@ -1,0 +1,261 @@
+//! What operators erase: a message, an image, or a user. The log of it has numbers only.
+
+use std::time::Duration;
+
+use loop_atomjump::{author_and_text, normalize};
+use loop_hub_consensus::log::PROPOSE_WITHIN;
+use loop_hub_gateway::SiteError;
+use loop_proto::{
+    ids::ForumKey,
+    php_params::{Limits, Params},
+    sites::Scope,
+    uploads::UploadName,
+    v1::{self, command::Body},
+};
+use loop_raft_store::machine::{
+    HubState,
+    sites::{Entry, Kind, SiteRole, Value},
+};
+use percent_encoding::percent_decode_str;
+use tokio::{
+    task::yield_now,
+    time::{Instant, timeout_at},
+};
+
+use super::{
+    context::{Context, NO_MESSAGE, Reply, not_changed, page},
+    erasure,
+    purge::{CLIENT, PORTION},
+    walk::Walk,
+};
+
+/// For how long a user's messages are counted.
+const COUNTED_WITHIN: Duration = Duration::from_secs(3);
+const EXCERPT_CHARS: usize = 200;
+
+fn require_operator(cx: &Context<'_>) -> Result<(), SiteError> {
+    if cx.role != SiteRole::Operator {
+        return Err(SiteError::Forbidden("only an operator can do this"));
+    }
+    Ok(())
+}
+
+/// Refuses an erasure that a backup could undo.
+fn check_room(state: &HubState) -> Result<(), SiteError> {
+    match state.tombstones().len() as u64 >= state.bounds().tombstones_max {
+        true => Err(SiteError::Conflict(
+            "the limit of tombstones is reached: raise it with `hubctl bounds set tombstones=…`".to_owned(),
+        )),
+        false => Ok(()),
+    }
+}
+
+fn event(cx: &Context<'_>, action: &str, detail: String) -> Entry {
+    let random = cx.calls.log.new_request();
+    cx.read(|state| {
+        state.sites().next_event(Scope::GROUP, cx.now, random, "operator".to_owned(), action, detail)
+    })
+}
+
+fn report(erased: v1::ErasureReport, pending: bool) -> Reply {
+    Ok(v1::SiteReply { erased: Some(erased), pending, ..Default::default() })
+}
+
+/// The forum and the message that a name or a link, and an id or a link, say.
+fn locate(forum: &str, message: &str) -> Result<(ForumKey, u32), SiteError> {
+    let parameter = |text: &str, names: &[&str]| {
+        // Mail programs put links into brackets, and escape them as HTML.
+        let query = text.split_once(".php?")?.1.split(['#', '>', ' ']).next()?.replace("&amp;", "&");
+        let params = Params::parse(query.as_bytes(), b"", Limits::default()).ok()?;
+        names.iter().find_map(|name| params.non_empty(name)).map(<[u8]>::to_vec)
+    };
+    let name =
+        [message, forum].into_iter().find_map(|text| parameter(text, &["uniqueFeedbackId", "passcode"]));
+    let name = name.unwrap_or_else(|| forum.as_bytes().to_vec());
+    let id = [message, forum].into_iter().find_map(|text| String::from_utf8(parameter(text, &["mid"])?).ok());
+    let id = id
+        .as_deref()
+        .unwrap_or(message)
+        .trim()
+        .trim_end_matches(['.', ',', ')'])
+        .trim_start_matches(['m', '#'])
+        .parse()
+        .ok();
+    match id {
+        Some(id) if id != 0 && !name.is_empty() => Ok((ForumKey::of_name(&name), id)),
+        _ => Err(SiteError::Invalid(
+            "name the message by its link, which has `mid=` in it, or by its id together with its forum's name or link".to_owned(),
+        )),
+    }
+}
+
+pub(super) async fn erase_message(cx: &Context<'_>, asked: v1::EraseMessage) -> Reply {
+    require_operator(cx)?;
+    let (key, id) = locate(&cx.call.request.forum, &asked.message)?;
+    let (forum, is_known) = cx.read(|state| {
+        check_room(state)?;
+        if state.tombstones().has_message(key, id) {
+            return Err(SiteError::NotFound("this message has been deleted already"));
+        }
+        let forum = state.forum_by_key(key).ok_or(SiteError::NotFound("there is no forum of this name"))?;
+        Ok((forum, state.known_messages(forum).is_some_and(|known| known.with_ids(id..=id).next().is_some())))
+    })?;
+    // The hubs' own knowledge is enough while the forum's peers are away.
+    let row = match cx
+        .calls
+        .windows
+        .find_message(forum, id, cx.deadline.min(Instant::now() + COUNTED_WITHIN))
+        .await
+    {
+        Ok(Some(row)) => row,
+        _ if is_known => v1::MessageStored::default(),
+        Ok(None) => return Err(NO_MESSAGE),
+        Err(error) => return Err(error.into()),
+    };
+    let (author, text) = author_and_text(&row);
+    let excerpt = if row.text.is_empty() {
+        String::new()
+    } else {
+        format!("{author}: {text}").chars().take(EXCERPT_CHARS).collect()
+    };
+    if !asked.dry_run {
+        let removal =
+            v1::RemoveMessages { forum_id: forum.get(), message_ids: vec![id], expired_before_s: 0 };
+        cx.calls
+            .log
+            .propose(Body::RemoveMessages(removal), PROPOSE_WITHIN)
+            .await
+            .map_err(|error| not_changed(&error))?;
+        cx.change(
+            Scope::GROUP,
+            0,
+            [event(cx, "erase_message", format!("message {id} in {forum}"))],
+            Vec::new(),
+        )
+        .await?;
+    }
+    let (user_id, images) = (row.author_id.unwrap_or(0), UploadName::all_in(&row.text).len() as u32);
+    report(
+        v1::ErasureReport { user_id, forums: 1, messages: 1, images, excerpt, ..Default::default() },
+        false,
+    )
+}
+
+pub(super) async fn erase_image(cx: &Context<'_>, asked: v1::EraseImage) -> Reply {
+    require_operator(cx)?;
+    // A link from a mail or a search engine may have the address as a parameter.
+    let text = percent_decode_str(&asked.url).decode_utf8_lossy();
+    let (name, _) = UploadName::each_in(&text).next().ok_or_else(|| {
+        SiteError::Invalid(
+            "this is no address of a shared image: those end like /images/im/upl414-123.jpg".to_owned(),
+        )
+    })?;
+    let uploads = cx.read(|state| state.uploads().clone());
+    let image = uploads
+        .upload(name)
+        .ok_or(SiteError::NotFound("there is no such image; it may have been deleted already"))?;
+    let hashes = image.files().map(|file| file.hash);
+    let mut names = Vec::new();
+    for (count, (other, upload)) in (1_usize..).zip(uploads.after(None)) {
+        names.extend(upload.files().iter().any(|file| hashes.contains(&file.hash)).then_some(other));
+        if count.is_multiple_of(PORTION) {
+            yield_now().await;
+        }
+    }
+    if !asked.dry_run {
+        erasure::erase_images(cx.calls, &names, true).await.map_err(|error| not_changed(&error))?;
+        let detail = format!("an image of user {}, uploaded {} times", name.user, names.len());
+        cx.change(Scope::GROUP, 0, [event(cx, "erase_image", detail)], Vec::new()).await?;
+    }
+    report(v1::ErasureReport { user_id: name.user, images: names.len() as u32, ..Default::default() }, false)
+}
+
+fn find_user(state: &HubState, typed: &str) -> Result<u32, SiteError> {
+    let typed = typed.trim();
+    if typed.contains('@') {
+        let account = normalize::address(typed).and_then(|email| state.accounts().get(&email));
+        return account
+            .map(|account| account.user)
+            .ok_or(SiteError::NotFound("there is no account with that address"));
+    }
+    match typed.trim_start_matches('u').parse::<u32>() {
+        Ok(user) if (1..state.ids().user).contains(&user.into()) => Ok(user),
+        Ok(_) => Err(SiteError::NotFound("there is no such user")),
+        Err(_) => Err(SiteError::Invalid(
+            "name the user by their id, such as u420, or by their account's address".to_owned(),
+        )),
+    }
+}
+
+pub(super) async fn erase_user(cx: &Context<'_>, asked: v1::EraseUser) -> Reply {
+    require_operator(cx)?;
+    let (mut erased, authors) = cx.read(|state| {
+        let user_id = find_user(state, &asked.user)?;
+        erasure::check(state, user_id).and_then(|()| check_room(state))?;
+        let account =
+            state.accounts().of_user(user_id).map(|account| account.email.clone()).unwrap_or_default();
+        let images = state.uploads().usage_of(user_id).0 as u32;
+        Ok::<_, SiteError>((
+            v1::ErasureReport { user_id, account, images, ..Default::default() },
+            state.authors().clone(),
+        ))
+    })?;
+    let (user, forums) = (erased.user_id, authors.forums_of(erased.user_id));
+    erased.sessions = erasure::sessions_of(cx.calls, user).await.len() as u32;
+    let count = async {
+        let mut is_exact = true;
+        for (forum, after) in forums {
+            let (mut walk, before) = (Walk::new(forum, after), erased.messages);
+            while let Ok(Some(rows)) = walk.next(cx.calls, CLIENT).await {
+                erased.messages += rows.iter().filter(|row| row.author_id == Some(user)).count() as u32;
+            }
+            erased.forums += u32::from(erased.messages > before);
+            is_exact &= walk.is_over();
+        }
+        is_exact
+    };
+    erased.at_least = timeout_at(Instant::now() + COUNTED_WITHIN, count).await != Ok(true);
+    let pending = !asked.dry_run
+        && erasure::begin(cx, user, false, Some(event(cx, "erase_user", format!("user {user}")))).await?;
+    report(erased, pending)
+}
+
+pub(super) fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
+    require_operator(cx)?;
+    let (log, more) = cx.read(|state| {
+        let events =
+            state.sites().of_kind(Scope::GROUP, Kind::Event).rev().filter_map(|entry| match &entry.value {
+                Value::Event(event) => Some((**event).clone()),
+                _ => None,
+            });
+        page(events, asked)
+    });
+    Ok(v1::SiteReply { log, more, ..Default::default() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_is_found_by_what_a_complaint_has() {
+        let link = "https://chat.example.org/search-secure.php?uniqueFeedbackId=ab%2Fchat";
+        let found = [
+            ("ab/chat", "2870".to_owned()),
+            (link, " m2870 ".to_owned()),
+            ("", format!("{link}&mid=2870")),
+            ("", format!("see <{link}&amp;mid=2870>.")),
+            ("", format!("{link}&mid=2870.")),
+        ];
+        for (forum, message) in found {
+            assert_eq!(
+                locate(forum, &message),
+                Ok((ForumKey::of_name(b"ab/chat"), 2870)),
+                "{forum} {message}"
+            );
+        }
+        for (forum, message) in [("", "2870"), ("", link), ("ab/chat", "0"), ("ab/chat", "the rude one")] {
+            assert!(matches!(locate(forum, message), Err(SiteError::Invalid(_))), "{forum} {message}");
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! Rids this hub's files of what was deleted, once the leader has had the state's records redacted.
+//!
+//! The Raft log begins new files. A new snapshot takes the place of the old one and of all entries in the old files, which are then
+//! deleted. The hub confirms that in the log, so after a crash it knows whether to begin again.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use loop_proto::v1::{self, erasure_step::Step};
+use loop_raft_store::{adapter::SnapshotInbox, log_store::WeakLogStore, raft_types::HubRaft};
+use openraft::RaftMetrics;
+use tokio::time::{sleep, timeout};
+
+use super::HubRaftNode;
+use crate::log::{AgreedLog, PROPOSE_WITHIN};
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a leader waits for followers that would otherwise need the snapshot.
+const FOLLOWERS_WITHIN: Duration = Duration::from_secs(3);
+/// An attempt that takes longer begins again.
+const ATTEMPT_WITHIN: Duration = Duration::from_secs(600);
+
+/// What a scrub needs of a hub's storage.
+#[derive(Clone)]
+pub struct Scrubber {
+    pub(super) log_store: WeakLogStore,
+    pub(super) inbox: SnapshotInbox,
+    pub(super) is_snapshot_wanted: Arc<AtomicBool>,
+}
+
+impl Scrubber {
+    /// Runs for as long as the hub does.
+    pub async fn run(self, hub_id: u64, raft: HubRaftNode, log: AgreedLog) {
+        loop {
+            sleep(CHECK_INTERVAL).await;
+            let due = log.read(|state| {
+                let scrub = state.scrub().filter(|scrub| scrub.redacted)?;
+                let is_done =
+                    scrub.hubs.iter().any(|hub| hub.hub_id == hub_id && hub.as_of_ms >= scrub.as_of_ms);
+                (!is_done).then_some(scrub.as_of_ms)
+            });
+            // A hub that is replaying its log may have confirmed it further on. New files need room, and a log without any fails.
+            let Some(as_of_ms) = due.filter(|_| log.freshness().is_current() && log.has_disk_space()) else {
+                continue;
+            };
+            if timeout(ATTEMPT_WITHIN, self.scrub(&raft, &log)).await == Ok(Some(())) {
+                tracing::info!("the log and the snapshot have been scrubbed of what was deleted");
+                let confirm = Step::Confirm(v1::ConfirmScrub { hub_id, as_of_ms });
+                if log.propose(confirm, PROPOSE_WITHIN).await.is_ok() {
+                    let _ = log.fresh(log.deadline(PROPOSE_WITHIN)).await;
+                }
+            }
+        }
+    }
+
+    /// `None`: Raft or its log has stopped.
+    async fn scrub(&self, raft: &HubRaftNode, log: &AgreedLog) -> Option<()> {
+        let last_old = self.log_store.upgrade()?.rotate().await.ok()?.saturating_sub(1);
+        log.state().wait_applied(last_old).await.ok()?;
+        let index = log.state().applied_index();
+        let has_snapshot =
+            move |metrics: &RaftMetrics<HubRaft>| metrics.snapshot.is_some_and(|id| id.index() >= index);
+        // Raft ignores the trigger while it builds an earlier snapshot.
+        loop {
+            self.is_snapshot_wanted.store(true, Ordering::Relaxed);
+            raft.trigger().snapshot().await.ok()?;
+            if raft.wait(Some(CHECK_INTERVAL)).metrics(has_snapshot, "a snapshot").await.is_ok() {
+                break;
+            }
+        }
+        self.is_snapshot_wanted.store(false, Ordering::Relaxed);
+        self.inbox.discard_before(index);
+
+        let is_replicated = move |metrics: &RaftMetrics<HubRaft>| {
+            let mut matched = metrics.replication.iter().flat_map(|all| all.values());
+            matched.all(|id| id.is_some_and(|id| id.index() >= index))
+        };
+        let _ = raft.wait(Some(FOLLOWERS_WITHIN)).metrics(is_replicated, "the followers").await;
+        raft.trigger().purge_log(index).await.ok()?;
+        let is_purged =
+            move |metrics: &RaftMetrics<HubRaft>| metrics.purged.is_some_and(|id| id.index() >= index);
+        raft.wait(Some(ATTEMPT_WITHIN)).metrics(is_purged, "the purge").await.ok()?;
+        self.log_store.upgrade()?.release().await.ok()
+    }
+}

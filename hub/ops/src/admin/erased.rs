@@ -1,0 +1,145 @@
+//! Keeps out of a restored backup what this group has deleted since.
+//!
+//! A restore gives messages and users new ids, so each one is noted. A row of a backup has then had several ids here, and a tombstone
+//! under any of them counts.
+
+use std::collections::BTreeSet;
+
+use loop_atomjump::{import::Raised, traces};
+use loop_proto::{
+    content::ContentHash,
+    ids::ForumKey,
+    sites::Scope,
+    v1::{self, fact::Kind as Row},
+};
+use loop_raft_store::machine::{
+    HubState,
+    sites::{Kind, Value},
+    tombstones::{Tombstones, UserTombstone},
+};
+
+/// What was deleted, by the ids of one backup. Of an import that is no backup, nothing was.
+#[derive(Default)]
+pub(super) struct Erased {
+    tombstones: Tombstones,
+    /// The backup is of this group, so its ids were ours.
+    is_own: bool,
+    /// Earlier restores in their order: whether each was of this group, or else of the same one as this backup; and its new ids.
+    restores: Vec<(bool, Raised)>,
+}
+
+/// The entry that notes a restore.
+pub(super) fn restoration(group_id: u64, raised: &Raised) -> v1::Restoration {
+    let v1::ImportHead { message_first, message_last, user_first, user_last, .. } = raised.had;
+    let (messages_raised, users_raised, users_raised_below) =
+        (raised.messages, raised.users, raised.users_below);
+    v1::Restoration {
+        group_id,
+        message_first,
+        message_last,
+        messages_raised,
+        user_first,
+        user_last,
+        users_raised,
+        users_raised_below,
+    }
+}
+
+impl Erased {
+    /// For the import in `import`, into the group with the id `own`.
+    pub fn of(state: &HubState, own: u64, import: &v1::ImportState) -> Self {
+        let Some((source, scrub)) = import.backup_of.zip(state.scrub()) else { return Self::default() };
+        let last = import.had.unwrap_or_default().message_last;
+        // The backups of release 6f0cca18 name no group. One of ours has only ids from before the upgrade.
+        let is_own = |group, last: u32| {
+            if group == 0 { u64::from(last) < scrub.first_message_id } else { group == own }
+        };
+        let restores = state.sites().of_kind(Scope::GROUP, Kind::Restoration).filter_map(|entry| {
+            let Value::Restoration(of) = &entry.value else { return None };
+            let v1::Restoration { message_first, message_last, user_first, user_last, .. } = **of;
+            let had = v1::ImportHead { message_first, message_last, user_first, user_last };
+            let (messages, users, users_below) = (of.messages_raised, of.users_raised, of.users_raised_below);
+            let was_own = is_own(of.group_id, message_last);
+            let is_related = was_own || of.group_id == source && (source != 0 || message_last == last);
+            is_related.then(|| (was_own, Raised { messages, users, users_below, had, ..Raised::default() }))
+        });
+        Self {
+            tombstones: state.tombstones().clone(),
+            is_own: is_own(source, last),
+            restores: restores.collect(),
+        }
+    }
+
+    /// The ids that something of the backup has had here.
+    fn ids(&self, id: u32, raise: impl Fn(&Raised, u32) -> Option<u32>) -> BTreeSet<u32> {
+        let mut ids = BTreeSet::from_iter(self.is_own.then_some(id));
+        for (was_own, raised) in &self.restores {
+            let before = if *was_own { Vec::from_iter(ids.iter().copied()) } else { vec![id] };
+            ids.extend(before.into_iter().filter_map(|id| raise(raised, id)));
+        }
+        ids
+    }
+
+    pub fn has_message(&self, forum: ForumKey, id: u32) -> bool {
+        let raise = |raised: &Raised, id: u32| {
+            (raised.had.message_first..=raised.had.message_last)
+                .contains(&id)
+                .then(|| id.saturating_add(raised.messages))
+        };
+        self.ids(id, raise).into_iter().any(|id| self.tombstones.has_message(forum, id))
+    }
+
+    pub fn of_user(&self, user: u32) -> Option<UserTombstone> {
+        self.ids(user, Raised::user).into_iter().filter_map(|user| self.tombstones.of_user(user)).max()
+    }
+
+    fn has_all_of(&self, user: u32) -> bool {
+        self.of_user(user) == Some(UserTombstone::Everything)
+    }
+
+    /// Whether a row stays out. Of one that comes, the traces of erased users go.
+    pub fn leaves_out(&self, forum: Option<ForumKey>, row: &mut v1::Fact) -> bool {
+        match (&mut row.kind, forum) {
+            (Some(Row::MessageStored(row)), Some(forum)) => {
+                if let Some(left) = traces::without_traces(
+                    row,
+                    |user| self.has_all_of(user),
+                    |id| self.has_message(forum, id),
+                ) {
+                    *row = left;
+                }
+                self.has_message(forum, row.id)
+                    || row.shouted_at_s < self.tombstones.expired_before_s(forum)
+                    || row.author_id.is_some_and(|user| self.has_all_of(user))
+            }
+            (Some(Row::SubscriptionStored(row)), _) => self.of_user(row.user_id).is_some(),
+            (Some(Row::UserStored(row)), _) => self.of_user(row.id).is_some(),
+            _ => false,
+        }
+    }
+
+    /// Whether an image stays out; `forum` is the one whose messages show it.
+    pub fn has_image(&self, state: &HubState, forum: Option<ForumKey>, image: &v1::Upload) -> bool {
+        let mut hashes = [&image.small, &image.large]
+            .into_iter()
+            .flatten()
+            .filter_map(|file| ContentHash::from_bytes(&file.sha256));
+        let is_deleted = |message: &v1::NamingMessage| {
+            forum.is_some_and(|forum| self.has_message(forum, message.message_id))
+        };
+        hashes.any(|hash| state.is_blocked(hash))
+            || image.name.is_some_and(|name| self.has_all_of(name.user_id))
+            || image.forums.is_empty() && !image.messages.is_empty() && image.messages.iter().all(is_deleted)
+    }
+
+    /// Whether an entry of a site stays out. A ban outlasts an erasure, but not the name in it.
+    pub fn has_entry(&self, entry: &mut v1::SiteEntry) -> bool {
+        let is_about = entry.users_mut().into_iter().any(|user| self.of_user(*user).is_some());
+        match &mut entry.value {
+            Some(Value::Ban(ban)) if is_about => ban.name.clear(),
+            Some(Value::Site(_) | Value::Purge(_) | Value::Erasure(_)) => {}
+            _ => return is_about,
+        }
+        false
+    }
+}

@@ -1,0 +1,80 @@
+//! How far hubs and peers are with ridding their files of what was deleted.
+
+use loop_proto::v1;
+use loop_raft_store::machine::{HubState, Peer, PeerState, sites::Value};
+
+use super::seen::Health;
+
+/// Most machines that a warning names.
+const NAMED_MAX: usize = 5;
+
+impl Health {
+    /// Who has not finished the scrub that began at `as_of_ms`, or a later one.
+    pub fn scrub_progress(&self, as_of_ms: u64) -> v1::ScrubProgress {
+        let (scrub, deletions, peers) = self.log.read(|state| {
+            let peers = state.peers().filter(|peer| peer.state != PeerState::Removed);
+            let label = |peer: &Peer| (peer.id, peer.registered_at.0, format!("{} ({})", peer.id, peer.name));
+            (
+                state.scrub().cloned().unwrap_or_default(),
+                state.sites().purges().count(),
+                peers.map(label).collect::<Vec<_>>(),
+            )
+        });
+        let has_scrubbed = |id| scrub.hubs.iter().any(|hub| hub.hub_id == id && hub.as_of_ms >= as_of_ms);
+        let hubs = self.mesh.group.all().into_iter().map(|node| node.node_id).filter(|id| !has_scrubbed(*id));
+        let hubs = hubs.map(|id| format!("h{id}")).collect();
+        let mut progress =
+            v1::ScrubProgress { as_of_ms, deletions: deletions as u32, hubs, ..Default::default() };
+        for (peer, registered_ms, label) in peers {
+            let Some(at) = self.mesh.presence.find(peer) else {
+                progress.away.push(label);
+                continue;
+            };
+            let status = at.status().unwrap_or_default();
+            if !at.can(v1::Capability::Scrub) {
+                progress.too_old.push(label);
+            } else if status.scrubbed_as_of_ms.max(registered_ms) < as_of_ms {
+                progress.peers.push(label);
+            } else if status.has_leftovers {
+                progress.with_leftovers.push(label);
+            }
+        }
+        progress
+    }
+
+    /// Says what should have been erased by now.
+    pub(super) fn overdue_erasures(&self) -> Option<String> {
+        let now_ms = self.log.now().0;
+        let (due_ms, unfinished) = self.log.read(|state| {
+            let due_ms = now_ms.checked_sub(state.bounds().erase_within_ms)?;
+            (state.scrub()?.since_ms < due_ms).then(|| (due_ms, count_older(state, due_ms / 1000)))
+        })?;
+        let v1::ScrubProgress { hubs, peers, .. } = self.scrub_progress(due_ms);
+        let mut late: Vec<String> = hubs.into_iter().chain(peers).collect();
+        if late.len() > NAMED_MAX {
+            let others = late.drain(NAMED_MAX..).count();
+            late.push(format!("{others} others"));
+        }
+        let causes = [
+            (!late.is_empty()).then(|| {
+                format!("the files of {} still have what was deleted (see their logs)", late.join(", "))
+            }),
+            (unfinished > 0).then(|| {
+                format!("{unfinished} deletions wait for forums whose peers are away or have a gap")
+            }),
+        ];
+        let causes: Vec<String> = causes.into_iter().flatten().collect();
+        (!causes.is_empty()).then(|| {
+            format!("erasures are overdue: {}. `hubctl erase wait` tries now", causes.join(", and "))
+        })
+    }
+}
+
+/// The unfinished deletions that began before a time.
+fn count_older(state: &HubState, before_s: u64) -> usize {
+    let began_s = |value: &Value| match value {
+        Value::Purge(v1::Purge { at_s, .. }) | Value::Erasure(v1::UserErasure { at_s, .. }) => *at_s,
+        _ => u64::MAX,
+    };
+    state.sites().purges().filter(|entry| began_s(&entry.value) < before_s).count()
+}

@@ -1,0 +1,111 @@
+// The dashboard's erasures: a dry run first, then a confirmation. What the hub says is shown as text, never as markup.
+
+/**
+ * The messages of `sites.proto` that this page reads.
+ * @typedef {{ user_id: number, account: string, sessions: number, forums: number, messages: number, images: number, at_least: boolean,
+ *   excerpt: string }} Report
+ * @typedef {{ as_of_ms: number, deletions: number, hubs: string[], peers: string[], away: string[], too_old: string[],
+ *   with_leftovers: string[] }} Progress
+ * @typedef {{ erased: Report, pending: boolean, scrub: Progress, log: { at_s: number, action: string, detail: string }[] }} Reply
+ */
+
+const POLL_MS = 1000;
+const LOG_LENGTH = 100;
+
+const byId = (/** @type {string} */ id) => /** @type {HTMLInputElement} */ (document.getElementById(id));
+const [kind, what, forum, said, confirmation] = ['erase-kind', 'erase-what', 'erase-forum', 'erase-said', 'erase-confirm'].map(byId);
+/** Counts the operator's steps, so that the answer to an earlier one is not shown. */
+let steps = 0;
+
+/**
+ * @param {object} action
+ * @returns {Promise<Reply>}
+ */
+async function ask(action) {
+  const body = JSON.stringify({ forum: 'erase_message' in action ? forum.value : '', action });
+  const answer = await fetch('/api/erasure', { method: 'POST', headers: { 'content-type': 'application/json' }, body });
+  if (!answer.ok) {
+    throw new Error((await answer.text()).trim() || `The hub answers ${answer.status}.`);
+  }
+  return answer.json();
+}
+
+/**
+ * Runs a step, which shows sentences for as long as `show` says that it is the newest.
+ * @param {(show: (sentence: string) => boolean) => Promise<void> | void} step
+ */
+async function attempt(step) {
+  const number = ++steps;
+  const show = (/** @type {string} */ textContent, className = '') => number === steps && Boolean(Object.assign(said, { textContent, className }));
+  confirmation.hidden = true;
+  show('One moment …');
+  try {
+    await step(show);
+  } catch (error) {
+    show(error instanceof Error ? error.message : String(error), 'bad');
+  }
+}
+
+/** @param {boolean} isDryRun */
+function erase(isDryRun) {
+  const field = kind.value === 'image' ? 'url' : kind.value;
+  return ask({ [`erase_${kind.value}`]: { [field]: what.value, dry_run: isDryRun } });
+}
+
+/** @param {Report} report */
+function describe(report) {
+  const count = (/** @type {number} */ number, /** @type {string} */ noun) => number && `${number} ${noun}${number === 1 ? '' : 's'}`;
+  const messages = report.messages && `${count(report.messages, 'message')} in ${count(report.forums, 'forum')}`;
+  const parts = [
+    report.account && `the account ${report.account}`, count(report.sessions, 'session'),
+    report.at_least ? `at least ${messages || '0 messages'}` : messages, count(report.images, 'image'),
+  ].filter(Boolean);
+  return `${parts.join(', ') || 'what is left'}${report.user_id ? ` of user u${report.user_id}` : ''}${report.excerpt && `: “${report.excerpt}”`}`;
+}
+
+/** @param {Progress} progress */
+function describeScrub(progress) {
+  const late = [...progress.hubs, ...progress.peers, ...progress.deletions ? ['deletions that are under way'] : []];
+  const lists = {
+    'Away; they erase when they return': progress.away, 'Their version leaves the bytes in its files': progress.too_old,
+    'They keep an old database or forum': progress.with_leftovers,
+  };
+  const notes = Object.entries(lists).filter(([, peers]) => peers.length).map(([meaning, peers]) => `${meaning}: ${peers.join(', ')}.`);
+  const state = late.length ? `Waiting for ${late.join(', ')}.` : 'Every hub and every connected peer that can has erased what was deleted.';
+  return { isOver: !late.length, sentence: [state, ...notes].join(' ') };
+}
+
+async function showLog() {
+  const { log } = await ask({ list_erasures: { limit: LOG_LENGTH } });
+  const lines = log.map(({ at_s: at, detail }) => `${new Date(at * 1000).toLocaleString()}: ${detail}`);
+  byId('erasure-log').replaceChildren(...(lines.length ? lines : ['Nothing yet.']).map((textContent) => Object.assign(document.createElement('li'), { textContent })));
+}
+
+byId('erasure').addEventListener('input', () => {
+  forum.hidden = kind.value !== 'message';
+  attempt((show) => { show(''); });
+});
+byId('erasure').addEventListener('submit', (event) => {
+  event.preventDefault();
+  attempt(async (show) => {
+    if (show(`This would erase ${describe((await erase(true)).erased)}.`)) {
+      confirmation.hidden = false;
+    }
+  });
+});
+confirmation.addEventListener('click', () => attempt(async (show) => {
+  what.focus();
+  const { erased, pending } = await erase(false);
+  show(`${pending ? 'Erasing' : 'Erased'} ${describe(erased)}. The bytes leave all files with the next scrub.`);
+  await showLog();
+}));
+byId('scrub').addEventListener('click', () => attempt(async (show) => {
+  let { scrub } = await ask({ scrub: { begin: true } });
+  while (show(describeScrub(scrub).sentence) && !describeScrub(scrub).isOver) {
+    await new Promise((resolve) => { setTimeout(resolve, POLL_MS); });
+    ({ scrub } = await ask({ scrub: { as_of_ms: scrub.as_of_ms } }));
+  }
+}));
+byId('erasures').addEventListener('toggle', () => showLog().catch((error) => { byId('erasure-log').textContent = error.message; }));
+
+export {};

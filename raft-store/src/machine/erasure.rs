@@ -1,0 +1,115 @@
+//! What erasures and scrubs change in the state, and what the state says about them.
+
+use std::sync::Arc;
+
+use loop_proto::{
+    content::ContentHash,
+    ids::{ForumId, MessageId},
+    sites::Scope,
+    v1,
+};
+
+use super::{
+    authors::Authors,
+    level,
+    record::Record,
+    sessions::SessionKey,
+    sites::{Entry, Key, Kind, Value},
+    state::HubState,
+    tombstones::{Tombstone, Tombstones},
+    uploads::Upload,
+};
+
+/// After so long, peers delete a file by the list of those that they keep: it comes each hour, and spares new files for an hour.
+const DELETED_FILE_AGE_S: u64 = 3 * 3600;
+
+/// One decided change.
+pub(super) enum ErasureChange {
+    Tombstone(Tombstone),
+    /// A retained record takes the place of the one with its id.
+    Redacted(Arc<Record>),
+    Authors(ForumId, v1::ChangeAuthors),
+}
+
+pub(super) fn evolve(state: &mut HubState, change: ErasureChange) {
+    match change {
+        ErasureChange::Tombstone(tombstone) => state.tombstones.add(tombstone, state.bounds.tombstones_max),
+        ErasureChange::Redacted(record) => {
+            state.aside.replace(&record);
+            state.tasks.replace(record);
+        }
+        ErasureChange::Authors(forum, change) => {
+            for author in change.add {
+                state.authors.add(forum, (author.user_id, author.first_message_id), state.bounds.authors_max);
+            }
+            change.remove.into_iter().for_each(|user| state.authors.remove(forum, user));
+        }
+    }
+}
+
+/// The group reaches [`level::ERASURE`].
+pub(super) fn begin(state: &mut HubState) {
+    for forum in state.forums.iter() {
+        state.authors.mark_unindexed(forum.id, state.next_user);
+    }
+    let scrub =
+        v1::Scrub { since_ms: state.now.0, first_message_id: state.next_message, ..Default::default() };
+    state.sites.store(Arc::new(Entry::of(Scope::GROUP, Value::Scrub(Box::new(scrub)))));
+}
+
+/// Notes the files of deleted images, so that the next scrub takes them from the peers' disks.
+pub(super) fn note_deleted(state: &mut HubState, uploads: &[Arc<Upload>]) {
+    for file in uploads.iter().flat_map(|upload| upload.files()) {
+        if state.level >= level::ERASURE && !state.is_blocked(file.hash) {
+            let entry = deleted_file(state, file.hash).until(state.now.seconds() + DELETED_FILE_AGE_S);
+            state.sites.store(Arc::new(entry));
+        }
+    }
+}
+
+/// The entry that blocks a file.
+pub(super) fn deleted_file(state: &HubState, hash: ContentHash) -> Entry {
+    let file = v1::DeletedFile { sha256: hash.to_bytes(), at_ms: state.now.0 };
+    Entry::new(Scope::GROUP, file_key(hash).id, Value::DeletedFile(Box::new(file)))
+}
+
+fn file_key(hash: ContentHash) -> Key {
+    Key { scope: Scope::GROUP, kind: Kind::DeletedFile, id: std::array::from_fn(|at| hash.0[at]) }
+}
+
+impl HubState {
+    /// What was deleted.
+    pub const fn tombstones(&self) -> &Tombstones {
+        &self.tombstones
+    }
+
+    /// Who has left something in which forum.
+    pub const fn authors(&self) -> &Authors {
+        &self.authors
+    }
+
+    /// The newest scrub; `None`: the group's level has none.
+    pub fn scrub(&self) -> Option<&v1::Scrub> {
+        match &self.sites.get(&Key::new(Scope::GROUP, Kind::Scrub, 0))?.value {
+            Value::Scrub(scrub) => Some(scrub),
+            _ => None,
+        }
+    }
+
+    /// Whether an operator has erased an image with this file.
+    pub fn is_blocked(&self, hash: ContentHash) -> bool {
+        self.sites.get(&file_key(hash)).is_some_and(|entry| entry.expires_at_s == 0)
+    }
+
+    /// A user's sessions in one portion, of [`super::sessions::PORTIONS`].
+    pub fn sessions_of(&self, user: u32, portion: usize) -> impl Iterator<Item = SessionKey> {
+        let own = self.sessions.of_portion(portion).filter(move |session| session.user_id == user);
+        own.filter_map(|session| SessionKey::parse(&session.id))
+    }
+
+    /// The messages that a user has begun and not finished, shown or not.
+    pub fn unfinished_of(&self, user: u32) -> impl Iterator<Item = (ForumId, MessageId)> {
+        let own = self.open_messages.iter().filter(move |(_, message)| message.author == Some(user));
+        own.map(|(id, message)| (message.forum, id))
+    }
+}

@@ -1,0 +1,74 @@
+//! What was erased stays so.
+
+use loop_proto::v1::PeerState;
+
+use super::{begin, mixed::strikes, secs, strike};
+use crate::world::{
+    Failure, World,
+    faults::{self, Kind},
+    operator::Order,
+    visitor::eraser::Stage,
+    volunteers::Exit,
+};
+
+/// The peer that misses the erasure.
+const OLD: usize = 0;
+/// The one that does not.
+const NEW: usize = 1;
+/// One that has no forum at first.
+const BESIDES: usize = 2;
+
+/// A peer is away during an erasure, and for longer than the log is kept. Then its copy is the only one, and serves hubs that have lost
+/// their windows. The other copy returns, and faults of all kinds follow, with moves and a scrub every few seconds.
+pub(super) fn erasure(world: &mut World) -> Result<(), Failure> {
+    world.tune(|tuning| (tuning.retained_records, tuning.replicas, tuning.peer_grace_s) = (200, 2, 600));
+    begin(world)?;
+    let [old, new, besides] = [OLD, NEW, BESIDES].map(|peer| world.peer_id(peer).expect("it has joined"));
+    until(world, "the newest level", |world| world.ledger.is_drafting())?;
+    world.desk.order(Order::State(besides, PeerState::Paused));
+    world.desk.order(Order::EraseWithin(9000));
+    until(world, "the operator is done", |world| world.desk.is_idle())?;
+    let stage = world.add_eraser();
+    until(world, "written", |_| *stage.lock() == Stage::Written)?;
+    world.run_for(secs(5))?;
+
+    world.leaves(OLD, Exit::Power);
+    world.run_for(secs(15))?;
+    *stage.lock() = Stage::Regretted;
+    until(world, "erased", |_| *stage.lock() == Stage::Erased)?;
+    let erased_at = world.ledger.newest();
+    until(world, "the log has moved on", |world| world.ledger.trimmed_through() > erased_at)?;
+    *stage.lock() = Stage::Reading;
+    world.run_for(secs(10))?;
+
+    world.leaves(NEW, Exit::Power);
+    world.returns(OLD);
+    until(world, "outdated", |world| {
+        world.ledger.assignments().values().any(|held| held.outdated.contains(&old))
+    })?;
+    strike(world, Kind::CrashAllHubs, (500, 2000), (3000, 4000))?;
+    world.expects_gaps = true;
+    world.desk.order(Order::State(new, PeerState::Removed));
+    until(world, "served with a gap", |world| {
+        world.ledger.assignments().values().all(|held| held.replicas.contains(&old))
+    })?;
+    world.run_for(secs(10))?;
+    world.desk.order(Order::State(new, PeerState::Active));
+    world.run_for(secs(5))?;
+    world.returns(NEW);
+    world.run_for(secs(60))?;
+    world.expects_gaps = false;
+
+    world.desk.order(Order::State(besides, PeerState::Active));
+    world.add_visitors(2);
+    strike(world, Kind::MoveForum, (500, 2000), (500, 2000))?;
+    strikes(world, &faults::ALL, 10)?;
+    if world.ledger.scrubbed_through() < erased_at {
+        return Err(Failure("no scrub has followed the erasure".into()));
+    }
+    Ok(())
+}
+
+fn until(world: &mut World, what: &str, holds: impl Fn(&World) -> bool) -> Result<(), Failure> {
+    world.run_until(what, secs(300), |world| holds(world).then_some(()).ok_or_else(|| "not yet".into()))
+}
