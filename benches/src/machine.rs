@@ -71,6 +71,8 @@ impl Machine {
 
     /// Leaves all of it in a snapshot, for a hub at these addresses to go on from. How many bytes that has.
     pub async fn leave_to(mut self, hub: HubNode) -> Result<u64> {
+        let now = loop_proto::ids::HubTime(std::time::UNIX_EPOCH.elapsed()?.as_millis() as u64);
+        self.apply(writers::scrub(HUB, now)).await?;
         let members = Membership::new(vec![BTreeSet::from([HUB])], BTreeMap::from([(HUB, hub)]))?;
         self.append(iter::once(EntryPayload::Membership(members))).await?;
         Ok(self.machine.get_snapshot_builder().await.build_snapshot().await?.snapshot.size())

@@ -21,6 +21,7 @@ enum Kind {
     Write,
     Answer,
     Trim,
+    Scrub,
 }
 
 fn command(kind: Kind, number: u64, at: HubTime, body: Body) -> v1::Command {
@@ -42,6 +43,19 @@ pub fn founding(forums: u32) -> impl Iterator<Item = v1::Command> {
     });
     let all = [raise, found].into_iter().chain(register).chain(open);
     (0..).zip(all).map(|(number, body)| command(Kind::Founding, number, HubTime(1), body))
+}
+
+/// A scrub that changes nothing. These writes are from 1970, so a hub that goes on from them would at once shrink its state by a real one.
+pub fn scrub(hub_id: u64, at: HubTime) -> impl Iterator<Item = v1::Command> {
+    use v1::erasure_step::Step;
+    let steps = [
+        Step::Begin(v1::BeginScrub::default()),
+        Step::Redact(v1::RedactRecords { as_of_ms: at.0, last: true, ..Default::default() }),
+        Step::Confirm(v1::ConfirmScrub { hub_id, as_of_ms: at.0 }),
+    ];
+    (0..).zip(steps).map(move |(number, step)| {
+        command(Kind::Scrub, number, at, Body::ErasureStep(v1::ErasureStep { step: Some(step) }))
+    })
 }
 
 /// When the write of this number comes. There are 2,000 in a second, so that receipts are forgotten by count and by age.

@@ -118,11 +118,14 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         }
         if Some(wanted) != shown.retention {
             if !asked.off && !asked.yes {
-                let means = RetentionView(v1::RetentionInfo { retention: Some(wanted), proposed_decay_s: 0 })
-                    .sentences()
-                    .join(" ");
+                let means =
+                    RetentionView(v1::RetentionInfo { retention: Some(wanted), ..Default::default() })
+                        .sentences()
+                        .join(" ");
                 self.confirm(
-                    &format!("{means} That holds for those that are there, too, and cannot be undone."),
+                    &format!(
+                        "The new setting would be: {means} Existing messages go too, which cannot be undone."
+                    ),
                     "erase",
                 )?;
             }

@@ -14,7 +14,7 @@ pub enum EraseCommand {
         /// The message's id, or a link to it
         #[arg(value_name = "ID|LINK")]
         message: String,
-        /// Its forum's name, or a link to that forum. A link to the message needs none
+        /// Its forum's name or id, or a link to that forum. A link to the message needs none
         #[arg(long, value_name = "FORUM")]
         name: Option<String>,
         /// Whether it is done

@@ -108,6 +108,7 @@ const namesOf = async (paths) => (await get('assist/names', [['paths', paths.joi
 
 /** Stops keeping and offering pictures that have been deleted. */
 async function revalidate() {
+  setTimeout(revalidate, REVALIDATE_MS);
   const asked = [...named].slice(0, NAMED_MAX);
   const existing = client && asked.length && (await get('assist/names', [['paths', asked.map(([path]) => path).join(',')]])).value;
   if (existing) {
@@ -147,7 +148,7 @@ const pageOf = (fields, known) => ({ ...known, url: new URL(`search?${new URLSea
 function install() {
   const views = ['scroller', 'search'].map(byId).map((root) => ({ root, observer: new IntersectionObserver(approach, { root, rootMargin: NEAR }) }));
   listOptions.set('img_hash', '1');
-  setInterval(revalidate, REVALIDATE_MS);
+  setTimeout(revalidate, REVALIDATE_MS);
   received.on((value) => remember(value?.img_hash));
 
   media.showPicture = (image, url) => {

@@ -10,7 +10,7 @@
  */
 
 const POLL_MS = 1000;
-const LOG_LENGTH = 100;
+const CACHED = ' Browsers that have shown an image may keep it in their cache for a day.';
 
 const byId = (/** @type {string} */ id) => /** @type {HTMLInputElement} */ (document.getElementById(id));
 const [kind, what, forum, said, confirmation] = ['erase-kind', 'erase-what', 'erase-forum', 'erase-said', 'erase-confirm'].map(byId);
@@ -76,7 +76,7 @@ function describeScrub(progress) {
 }
 
 async function showLog() {
-  const { log } = await ask({ list_erasures: { limit: LOG_LENGTH } });
+  const { log } = await ask({ list_erasures: {} });
   const lines = log.map(({ at_s: at, detail }) => `${new Date(at * 1000).toLocaleString()}: ${detail}`);
   byId('erasure-log').replaceChildren(...(lines.length ? lines : ['Nothing yet.']).map((textContent) => Object.assign(document.createElement('li'), { textContent })));
 }
@@ -96,7 +96,7 @@ byId('erasure').addEventListener('submit', (event) => {
 confirmation.addEventListener('click', () => attempt(async (show) => {
   what.focus();
   const { erased, pending } = await erase(false);
-  show(`${pending ? 'Erasing' : 'Erased'} ${describe(erased)}. The bytes leave all files with the next scrub.`);
+  show(`${pending ? 'Erasing' : 'Erased'} ${describe(erased)}. The bytes leave all files with the next scrub.${erased.images ? CACHED : ''}`);
   await showLog();
 }));
 byId('scrub').addEventListener('click', () => attempt(async (show) => {

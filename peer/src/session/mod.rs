@@ -80,6 +80,10 @@ use work::{Ended, Worker};
 
 /// Work streams that break before a single record, in a row, after which records are polled instead.
 const EARLY_BREAKS_MAX: u32 = 3;
+const CAPABILITIES: [v1::Capability; 5] = {
+    use v1::Capability::{CompleteText, DraftedWrites, KeptInPages, NormalizedSearch, Scrub};
+    [KeptInPages, NormalizedSearch, CompleteText, DraftedWrites, Scrub]
+};
 /// Refusals in a row that only a person can end, after which it asks seldom. One may be a hub's error, for a moment.
 const REFUSED_MAX: u32 = 3;
 /// A stream that lived this long works, even if no record came.
@@ -350,15 +354,7 @@ impl Session {
             name: if self.config.is_named { self.config.name.clone() } else { String::new() },
             network: self.config.network.clone(),
             keeps_outdated: true,
-            capabilities: [
-                v1::Capability::KeptInPages,
-                v1::Capability::NormalizedSearch,
-                v1::Capability::CompleteText,
-                v1::Capability::DraftedWrites,
-                v1::Capability::Scrub,
-            ]
-            .map(i32::from)
-            .into(),
+            capabilities: CAPABILITIES.map(i32::from).into(),
         };
         let opening = async {
             let mut link = Link::dial(&self.io, hub).await?;

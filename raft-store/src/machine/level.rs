@@ -3,7 +3,7 @@
 //! A group begins at the first level and is raised to a newer one when all its hubs know it. What `apply` does at a level
 //! never changes: a version that decides otherwise, keeps more, or reads more in a command does so from a new level on.
 
-use loop_proto::v1::{self, command::Body};
+use loop_proto::v1::{self, RemoveMessages, command::Body};
 
 use super::settable::Settable;
 
@@ -155,9 +155,8 @@ pub const fn needed(body: &Body) -> u32 {
         Body::SetBounds(set) => of_bounds(set.bounds.as_slice()),
         Body::DraftTask(_) => DRAFTS,
         Body::ReviseMessage(_) => CONVERSATIONS,
-        Body::ErasureStep(_) => ERASURE,
+        Body::ErasureStep(_) | Body::RemoveMessages(RemoveMessages { expired_before_s: 1.., .. }) => ERASURE,
         Body::ChangeSites(change) if has_entry_of_erasure(change.store.as_slice()) => ERASURE,
-        Body::RemoveMessages(removal) if removal.expired_before_s != 0 => ERASURE,
         Body::ChangeSites(_) | Body::ScreenedTask(_) | Body::HoldMessage(_) => SITES,
         Body::SignInUser(_) | Body::RemoveMessages(_) => SITES,
         Body::LogIn(log_in) if !log_in.language.is_empty() => CONVERSATIONS,

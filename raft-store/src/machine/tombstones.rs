@@ -22,15 +22,21 @@ pub enum UserTombstone {
 #[derive(Clone, Copy)]
 pub(super) enum Tombstone {
     Message(ForumKey, u32),
-    /// All messages of a forum before a time, in seconds.
-    Expired(ForumKey, u32),
+    /// The messages of a forum before a time, in seconds, from one id through another. The ids keep it from covering an earlier forum of
+    /// the same name, which a backup may have.
+    Expired {
+        forum: ForumKey,
+        before_s: u32,
+        first: u32,
+        last: u32,
+    },
     User(u32, UserTombstone),
 }
 
 /// Takes the place of a forum in the keys of users.
 const USERS: u64 = 0;
-/// Takes the place of a message in the key of a forum's expiry.
-const EXPIRY: u32 = 0;
+/// Take the place of a message in the keys of a forum's expiry. Values only grow, so the first id is stored inverted.
+const EXPIRY: [u32; 3] = [0, u32::MAX - 1, u32::MAX];
 
 /// All tombstones. A clone costs a pointer.
 #[derive(Clone, Default, PartialEq)]
@@ -53,14 +59,18 @@ impl Tombstones {
 
     /// Whether a finished message was deleted, other than for its age.
     pub fn has_message(&self, forum: ForumKey, id: u32) -> bool {
-        id != EXPIRY
+        !EXPIRY.contains(&id)
             && self.0.contains_key(&(of_forum(forum), id))
             && !breakage::is_on(Breakage::TombstonesIgnored)
     }
 
-    /// The time before which a forum's messages were deleted for their age, in seconds; 0: none were.
-    pub fn expired_before_s(&self, forum: ForumKey) -> u64 {
-        self.0.get(&(of_forum(forum), EXPIRY)).map_or(0, |at_s| (*at_s).into())
+    /// Whether a message from this time was deleted, for its age or otherwise.
+    pub fn covers(&self, forum: ForumKey, id: u32, at_s: u64) -> bool {
+        let expiry = || {
+            let [before_s, first, last] = EXPIRY.map(|key| self.0.get(&(of_forum(forum), key)).copied());
+            Some(at_s < before_s?.into() && (!first?..=last?).contains(&id))
+        };
+        self.has_message(forum, id) || expiry() == Some(true)
     }
 
     /// How much of a user was erased.
@@ -71,11 +81,18 @@ impl Tombstones {
 
     /// At the limit, the deletion holds without a tombstone.
     pub(super) fn add(&mut self, tombstone: Tombstone, most: u64) {
-        let (key, value) = match tombstone {
-            Tombstone::Message(forum, id) => ((of_forum(forum), id), 0),
-            Tombstone::Expired(forum, before_s) => ((of_forum(forum), EXPIRY), before_s),
-            Tombstone::User(user, extent) => ((USERS, user), extent as u32),
-        };
+        match tombstone {
+            Tombstone::Message(forum, id) => self.raise((of_forum(forum), id), 0, most),
+            Tombstone::User(user, extent) => self.raise((USERS, user), extent as u32, most),
+            Tombstone::Expired { forum, before_s, first, last } => {
+                for (key, value) in EXPIRY.into_iter().zip([before_s, !first, last]) {
+                    self.raise((of_forum(forum), key), value, most);
+                }
+            }
+        }
+    }
+
+    fn raise(&mut self, key: (u64, u32), value: u32, most: u64) {
         let known = self.0.get(&key).copied();
         if known.is_some() || (self.len() as u64) < most {
             self.0.insert(key, value.max(known.unwrap_or(0)));
@@ -89,5 +106,21 @@ impl Tombstones {
 
     pub(super) fn put_words(&mut self, [of, rest]: [u64; 2]) {
         self.0.insert((of, (rest >> 32) as u32), rest as u32);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_expiry_covers_only_the_ids_that_have_expired() {
+        let (forum, mut tombstones) = (ForumKey::of_name(b"tea"), Tombstones::default());
+        tombstones.add(Tombstone::Expired { forum, before_s: 100, first: 50, last: 60 }, 10);
+        tombstones.add(Tombstone::Expired { forum, before_s: 200, first: 55, last: 70 }, 10);
+        let covered = [(49, 1), (50, 1), (70, 199), (65, 200), (71, 1)]
+            .map(|(id, at_s)| tombstones.covers(forum, id, at_s));
+        assert_eq!(covered, [false, true, true, false, false]);
+        assert!(!tombstones.covers(ForumKey::of_name(b"coffee"), 50, 1));
     }
 }

@@ -183,10 +183,10 @@ fn of_a_repair_only_that_is_appended_which_the_fingerprints_confirm() {
         facts.filter_map(|fact| fact.kind).collect()
     };
     assert_eq!(repair(vec![row(2, "changed"), row(3, "made up")], vec![1]), []);
-    let hidden = v1::MessageHidden { id: 4, forum_id: 178, finished: true };
+    let removed = v1::MessageRemoved { id: 4, forum_id: 178 };
     assert_eq!(
         repair(vec![row(1, "one"), row(3, "made up")], vec![2, 4]),
-        [Row::MessageStored(row(1, "one")), Row::MessageHidden(hidden)]
+        [Row::MessageStored(row(1, "one")), Row::MessageRemoved(removed)]
     );
 }
 

@@ -15,16 +15,16 @@ async function takeDown(operator, link) {
   await page.locator('#erase-said').filter({ hasText: /would erase 1 message.*an insult/ }).waitFor();
   await page.locator('#erase-confirm').click();
   await page.locator('#erase-said').filter({ hasText: /^Erased/ }).waitFor();
+  await page.locator('#erasure-log').filter({ hasText: /message \d+ in f\d+/ }).waitFor({ state: 'attached' });
   await page.locator('#scrub').click();
   await page.locator('#erase-said').filter({ hasText: /^Every hub/ }).waitFor();
-  assert.match(await page.locator('#erasure-log').textContent(), /message \d+ in f\d+/);
 }
 
 async function erasesSelf(someone, title) {
   await someone.comesToFront();
   await someone.place.locator('#erase-title').filter({ hasText: title }).click();
   await someone.place.locator('#erase-form button').click();
-  await said(someone, 'Done.');
+  await said(someone, /has been deleted|still being deleted/);
   await someone.place.locator('#my-data').waitFor({ state: 'hidden' });
   await someone.place.locator('#settings-close').click();
 }
@@ -53,6 +53,8 @@ export default async (person, { email }) => {
   await ann.comesToFront();
   await ann.place.locator('#settings-open').click();
   await ann.place.locator('#retention').fill('30');
+  assert.equal(await ann.place.locator('#retention-form').evaluate((form) => form.checkValidity()), false, 'not without her consent');
+  await ann.place.locator('#expiry').check();
   await ann.place.locator('#retention').press('Enter');
   await said(ann, 'Saved.');
   await ann.page.reload();

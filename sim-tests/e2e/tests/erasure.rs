@@ -245,3 +245,36 @@ async fn messages_expire_only_once_the_owner_has_said_so() -> Result<()> {
     assert_eq!(files_with(&hub.data_dir(), b"short-lived"), Vec::<PathBuf>::new());
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_keeps_authors_erasable_and_brings_back_no_retention_and_no_address() -> Result<()> {
+    let (hub, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let (ann, gone) = (
+        Person::with_account(&hub.url, "Ann", 1).await?,
+        Person::with_account(&hub.url, ERASED[0], 2).await?,
+    );
+    let (site, removed) = (ann.create_site(json!({})).await?, gone.create_site(json!({})).await?);
+    let forum = format!("{site}/chat");
+    for forum in [&forum, FORUMS[0]] {
+        ann.post(forum, KEPT).await?;
+    }
+    let retention =
+        async |flags: &str| hub.done(format!("erase retention --name {forum} {flags}").trim()).await;
+    hub.done(&format!("erase retention --site {site} --keep 1h --yes")).await?;
+    assert_eq!(retention("").await?["site_seconds"], 3600);
+    let backup = folder.path().join("backup").display().to_string();
+    hub.done(&format!("backup {backup}")).await?;
+
+    hub.done(&format!("erase retention --site {site} --off")).await?;
+    gone.act(&removed, "", json!({"remove_site": {}})).await?;
+    gone.act("", "", json!({"erase_self": {}})).await?;
+    hub.done(&format!("forum close --name {} --yes", FORUMS[0])).await?;
+    hub.done(&format!("restore {backup}")).await?;
+    assert_eq!(retention("").await?["site_seconds"], 0);
+    assert_eq!(hub.done(&format!("erase user {} --dry-run", gone.email())).await.ok(), None);
+    let own = ann.act("", "", json!({"export_data": {}})).await?.to_string();
+    assert_eq!(own.matches(KEPT).count(), 2, "{own}");
+    hub.done("erase wait").await?;
+    assert_eq!(files_with(&hub.data_dir(), gone.email().as_bytes()), Vec::<PathBuf>::new());
+    Ok(())
+}

@@ -99,10 +99,11 @@ impl Calls {
     ) -> Result<(), CallError> {
         while !download.is_over() {
             let page = self.windows.messages_above(from, forum, download.after(), deadline).await;
-            let (messages, is_complete) = page.map_err(|error| match error {
-                CallError::NoPeer => CallError::NotNow(NOT_IN_ORDER),
-                error => error,
-            })?;
+            let (messages, is_complete) =
+                page.map(|page| (page.messages, page.is_complete)).map_err(|error| match error {
+                    CallError::NoPeer => CallError::NotNow(NOT_IN_ORDER),
+                    error => error,
+                })?;
             messages.into_iter().for_each(|message| download.take(message));
             if is_complete {
                 break;

@@ -46,7 +46,7 @@ pub(super) fn check(state: &HubState, user: u32) -> Result<(), SiteError> {
     let mut owned = state.sites().of_staff(user).filter(|site| state.owner_of(*site) == Some(user));
     match owned.next() {
         Some(site) => Err(SiteError::Conflict(format!(
-            "this account owns the site {}: remove the site first, or have the operator transfer it",
+            "this account owns the site {}: remove the site first, or transfer it (for operators: `hubctl site transfer`)",
             site.site_id()
         ))),
         None => Ok(()),
@@ -144,6 +144,18 @@ pub(super) async fn pick_entries<T>(calls: &Calls, pick: impl Fn(&Arc<Entry>) ->
     picked
 }
 
+/// The images that are certainly a user's. Those of another group's backup keep their names, and so that group's user ids. Where these
+/// overlap with ours, an image goes only with its messages.
+pub(super) fn images_of(state: &HubState, group: u64, user: u32) -> Vec<UploadName> {
+    let overlaps = |entry: &Arc<Entry>| {
+        matches!(&entry.value, Value::Restoration(of) if of.users_raised != 0
+            && (of.user_first..=of.user_last).contains(&user)
+            && of.group_id != group)
+    };
+    let is_ambiguous = state.sites().of_kind(Scope::GROUP, Kind::Restoration).any(overlaps);
+    state.uploads().names_of(user).filter(|_| !is_ambiguous).collect()
+}
+
 /// Removes images from every message that shows them. `block`: their bytes are refused from then on.
 pub(super) async fn erase_images(
     calls: &Calls,
@@ -185,9 +197,9 @@ async fn erase_from_hubs(calls: &Calls, job: &v1::UserErasure) -> Option<()> {
     for session in sessions_of(calls, user).await {
         propose(calls, Body::LogOut(v1::LogOut { session_id: session.as_str().to_owned() })).await?;
     }
-    let (images, unfinished): (Vec<_>, Vec<_>) = calls
-        .log
-        .read(|state| (state.uploads().names_of(user).collect(), state.unfinished_of(user).collect()));
+    let group = calls.log.group_id();
+    let (images, unfinished): (Vec<_>, Vec<_>) =
+        calls.log.read(|state| (images_of(state, group, user), state.unfinished_of(user).collect()));
     if !job.keep_messages {
         erase_images(calls, &images, false).await.ok()?;
     }

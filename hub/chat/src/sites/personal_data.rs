@@ -42,6 +42,7 @@ pub(super) async fn export(cx: &Context<'_>, from: v1::ExportPosition) -> Reply 
 async fn profile(cx: &Context<'_>, user_id: u32) -> v1::PersonalData {
     let records =
         erasure::pick_entries(cx.calls, |entry| Some((entry.key.scope, record(entry, user_id)?))).await;
+    let group = cx.calls.log.group_id();
     cx.read(|state| {
         let account = state.accounts().of_user(user_id);
         let session_name = || state.session(cx.session_id()).map(|session| session.name.clone());
@@ -58,7 +59,7 @@ async fn profile(cx: &Context<'_>, user_id: u32) -> v1::PersonalData {
             name: account.map(|account| account.name.clone()).or_else(session_name).unwrap_or_default(),
             language: account.map(|account| account.language.clone()).unwrap_or_default(),
             registered_at_s: account.map_or(0, |account| account.opened_at.seconds()),
-            images: state.uploads().names_of(user_id).map(address).collect(),
+            images: erasure::images_of(state, group, user_id).into_iter().map(address).collect(),
             sites: records.into_iter().map(named).collect(),
             ..Default::default()
         }

@@ -17,6 +17,7 @@ use tokio::{task::yield_now, time::Instant};
 use super::{
     context::{Context, NO_SITE, Reply},
     purge::{CLIENT, PORTION, remove_expired},
+    takedown::by_id,
     walk::PAGE_WITHIN,
 };
 use crate::calls::Calls;
@@ -30,7 +31,10 @@ fn target(cx: &Context<'_>) -> Result<(Scope, Option<ForumId>), SiteError> {
     if cx.call.request.forum.is_empty() {
         return Ok((cx.require_site(SiteRole::Owner)?.0, None));
     }
-    let key = cx.forum()?;
+    let key = cx
+        .read(|state| by_id(state, &cx.call.request.forum))
+        .filter(|_| cx.role == SiteRole::Operator)
+        .unwrap_or(cx.forum()?);
     let (forum, scope) = cx.read(|state| (state.forum_by_key(key), state.scope_of(key)));
     if cx.role != SiteRole::Operator && Some(cx.require(SiteRole::Owner)?) != scope {
         return Err(NO_SITE);
@@ -46,10 +50,13 @@ pub(super) async fn show(cx: &Context<'_>) -> Reply {
         }
         _ => None,
     };
-    let retention = Some(cx.read(|state| state.sites().retention(scope)));
+    let (retention, site_seconds) = cx.read(|state| {
+        let site = forum.and_then(|_| state.sites().of_forum(ForumKey(scope.0)));
+        (Some(state.sites().retention(scope)), site.map_or(0, |site| state.sites().retention(site).seconds))
+    });
     let proposed_decay_s = row.and_then(|row| row.decays_at_s).unwrap_or(0);
     Ok(v1::SiteReply {
-        retention: Some(v1::RetentionInfo { retention, proposed_decay_s }),
+        retention: Some(v1::RetentionInfo { retention, proposed_decay_s, site_seconds }),
         ..Default::default()
     })
 }
@@ -62,11 +69,8 @@ pub(super) async fn set(cx: &Context<'_>, retention: v1::Retention) -> Reply {
     if retention.decays_at_s != 0 && forum.is_none() {
         return Err(SiteError::Invalid("only a forum has a decay date".to_owned()));
     }
-    let entry = Entry::of(scope, Value::Retention(retention));
-    match retention == v1::Retention::default() {
-        true => cx.change(scope, 0, [], vec![entry.to_wire()]).await?,
-        false => cx.change(scope, 0, [entry], Vec::new()).await?,
-    }
+    // Also one that keeps messages for good is stored, so that no restore puts an older one in its place.
+    cx.change(scope, 0, [Entry::of(scope, Value::Retention(retention))], Vec::new()).await?;
     let v1::Retention { seconds, decays_at_s } = retention;
     let detail = format!("{} seconds: {seconds}; decays_at_s: {decays_at_s}", cx.call.request.forum);
     if let Some((site, event)) =
@@ -131,7 +135,8 @@ impl Expiry {
                 .windows
                 .messages_below(CLIENT, forum, below, Instant::now() + PAGE_WITHIN)
                 .await
-                .ok()?;
+                .ok()
+                .filter(|page| !page.is_refuted)?;
             remove_expired(calls, forum, page.messages.iter().map(|row| row.id).collect(), before_s).await?;
             match page.messages.last().filter(|_| !page.is_complete) {
                 Some(last) => below = (last.shouted_at_s, last.id),

@@ -6,7 +6,7 @@ use loop_atomjump::{author_and_text, normalize};
 use loop_hub_consensus::log::PROPOSE_WITHIN;
 use loop_hub_gateway::SiteError;
 use loop_proto::{
-    ids::ForumKey,
+    ids::{ForumId, ForumKey},
     php_params::{Limits, Params},
     sites::Scope,
     uploads::UploadName,
@@ -89,10 +89,18 @@ fn locate(forum: &str, message: &str) -> Result<(ForumKey, u32), SiteError> {
     }
 }
 
+/// The forum that an id such as `f178` means, unless a forum has that name.
+pub(super) fn by_id(state: &HubState, name: &str) -> Option<ForumKey> {
+    let forum = state.forum(ForumId::new(name.strip_prefix('f')?.parse().ok()?)?)?;
+    state.forum_by_key(ForumKey::of_name(name.as_bytes())).is_none().then_some(forum.key)
+}
+
 pub(super) async fn erase_message(cx: &Context<'_>, asked: v1::EraseMessage) -> Reply {
     require_operator(cx)?;
     let (key, id) = locate(&cx.call.request.forum, &asked.message)?;
     let (forum, is_known) = cx.read(|state| {
+        let is_named = key == ForumKey::of_name(cx.call.request.forum.as_bytes());
+        let key = by_id(state, &cx.call.request.forum).filter(|_| is_named).unwrap_or(key);
         check_room(state)?;
         if state.tombstones().has_message(key, id) {
             return Err(SiteError::NotFound("this message has been deleted already"));
@@ -112,12 +120,7 @@ pub(super) async fn erase_message(cx: &Context<'_>, asked: v1::EraseMessage) -> 
         Ok(None) => return Err(NO_MESSAGE),
         Err(error) => return Err(error.into()),
     };
-    let (author, text) = author_and_text(&row);
-    let excerpt = if row.text.is_empty() {
-        String::new()
-    } else {
-        format!("{author}: {text}").chars().take(EXCERPT_CHARS).collect()
-    };
+    let excerpt = author_and_text(&row).1.chars().take(EXCERPT_CHARS).collect();
     if !asked.dry_run {
         let removal =
             v1::RemoveMessages { forum_id: forum.get(), message_ids: vec![id], expired_before_s: 0 };
@@ -164,14 +167,15 @@ pub(super) async fn erase_image(cx: &Context<'_>, asked: v1::EraseImage) -> Repl
     }
     if !asked.dry_run {
         erasure::erase_images(cx.calls, &names, true).await.map_err(|error| not_changed(&error))?;
-        let detail = format!("an image of user {}, uploaded {} times", name.user, names.len());
+        let detail = format!("an image of user {}; uploads of it: {}", name.user, names.len());
         cx.change(Scope::GROUP, 0, [event(cx, "erase_image", detail)], Vec::new()).await?;
     }
     report(v1::ErasureReport { user_id: name.user, images: names.len() as u32, ..Default::default() }, false)
 }
 
 fn find_user(state: &HubState, typed: &str) -> Result<u32, SiteError> {
-    let typed = typed.trim();
+    // Mail programs copy an address as `Ann <ann@example.org>`.
+    let typed = typed.rsplit('<').next().unwrap_or(typed).trim().trim_end_matches('>');
     if typed.contains('@') {
         let account = normalize::address(typed).and_then(|email| state.accounts().get(&email));
         return account
@@ -189,12 +193,13 @@ fn find_user(state: &HubState, typed: &str) -> Result<u32, SiteError> {
 
 pub(super) async fn erase_user(cx: &Context<'_>, asked: v1::EraseUser) -> Reply {
     require_operator(cx)?;
+    let group = cx.calls.log.group_id();
     let (mut erased, authors) = cx.read(|state| {
         let user_id = find_user(state, &asked.user)?;
         erasure::check(state, user_id).and_then(|()| check_room(state))?;
         let account =
             state.accounts().of_user(user_id).map(|account| account.email.clone()).unwrap_or_default();
-        let images = state.uploads().usage_of(user_id).0 as u32;
+        let images = erasure::images_of(state, group, user_id).len() as u32;
         Ok::<_, SiteError>((
             v1::ErasureReport { user_id, account, images, ..Default::default() },
             state.authors().clone(),

@@ -45,10 +45,18 @@ impl Walk {
             rows.retain(|row| row.id > self.after);
             rows
         } else {
-            let (rows, is_complete) =
-                calls.windows.messages_above(from, self.forum, self.after, deadline).await?;
-            self.end = (is_complete || rows.is_empty()).then_some(Ok(()));
-            rows
+            let mut page = calls.windows.messages_above(from, self.forum, self.after, deadline).await?;
+            self.end = (page.is_complete || page.messages.is_empty()).then_some(Ok(()));
+            // A peer must not choose what is erased by naming other authors. The rest waits for an honest page.
+            if page.is_refuted {
+                let known =
+                    calls.log.read(|state| state.known_messages(self.forum)).ok_or(CallError::NoPeer)?;
+                page.messages.retain(|row| {
+                    known.with_ids(row.id..=row.id).any(|print| *print == known.fingerprint(row))
+                });
+                self.end = Some(Err(CallError::NoPeer));
+            }
+            page.messages
         };
         self.after = rows.iter().map(|row| row.id).max().unwrap_or(self.after);
         rows.retain(|row| row.active);

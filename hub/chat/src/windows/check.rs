@@ -46,6 +46,8 @@ pub struct Page {
     pub is_complete: bool,
     /// The hubs know all that should be on it, and it is that.
     pub is_verified: bool,
+    /// Whether the hubs' fingerprints contradict it, and no peer had a better one.
+    pub is_refuted: bool,
     /// What its sender has said and signed. `None`: it has signed nothing.
     pub said: Option<v1::SignedStatement>,
 }
@@ -59,8 +61,8 @@ impl Page {
 
     /// Blanks deleted messages, which a copy with a gap or a dishonest peer may still send. They keep their places, by which the next page
     /// is asked for.
-    pub fn without(mut self, is_deleted: impl Fn(u32) -> bool) -> Self {
-        for row in self.messages.iter_mut().filter(|row| is_deleted(row.id)) {
+    pub fn without(mut self, is_deleted: impl Fn(&v1::MessageStored) -> bool) -> Self {
+        for row in self.messages.iter_mut().filter(|row| is_deleted(row)) {
             let (id, forum_id, shouted_at_s, status) =
                 (row.id, row.forum_id, row.shouted_at_s, v1::MessageStatus::Typing.into());
             *row = v1::MessageStored { id, forum_id, shouted_at_s, status, ..Default::default() };
@@ -117,7 +119,16 @@ pub(super) fn page(
     // A full page says nothing of what is below it: whoever wants to hide that would say that it is the last.
     let complete = complete && messages.len() < asked.limit;
     let forum = forum.map(with_plain_title);
-    Ok(Page { as_of, forum, subscriptions, messages, is_complete: complete, is_verified: false, said })
+    Ok(Page {
+        as_of,
+        forum,
+        subscriptions,
+        messages,
+        is_complete: complete,
+        is_verified: false,
+        is_refuted: false,
+        said,
+    })
 }
 
 fn check_newest(asked: Asked, before: Option<Position>, reply: &v1::RowsReply) -> Result<(), &'static str> {

@@ -220,7 +220,16 @@ mod tests {
     fn page(ids: &[u32], is_complete: bool) -> Page {
         let messages = ids.iter().copied().map(message).collect();
         let (forum, subscriptions, said) = Default::default();
-        Page { as_of: 9, forum, subscriptions, messages, is_complete, is_verified: false, said }
+        Page {
+            as_of: 9,
+            forum,
+            subscriptions,
+            messages,
+            is_complete,
+            is_verified: false,
+            is_refuted: false,
+            said,
+        }
     }
 
     fn facts(kind: Kind) -> v1::Facts {

@@ -392,8 +392,11 @@ impl Windows {
             .cache
             .state
             .read(|state| Some((state.tombstones().clone(), state.forum(question.forum)?.key)));
-        let is_deleted =
-            |id| deleted.as_ref().is_some_and(|(tombstones, key)| tombstones.has_message(*key, id));
+        let is_deleted = |row: &loop_proto::v1::MessageStored| {
+            deleted
+                .as_ref()
+                .is_some_and(|(tombstones, key)| tombstones.covers(*key, row.id, row.shouted_at_s))
+        };
         Ok((peer, page.harmless().without(is_deleted)))
     }
 }

@@ -88,17 +88,17 @@ impl Windows {
         Ok(older)
     }
 
-    /// Messages of a forum above an id, the lowest first, from a replica and no window; and whether these are the last ones.
+    /// Messages of a forum above an id, the lowest first, from a replica and no window.
     pub async fn messages_above(
         &self,
         from: IpAddr,
         forum: ForumId,
         id: u32,
         deadline: Instant,
-    ) -> Result<(Vec<v1::MessageStored>, bool), CallError> {
+    ) -> Result<Page, CallError> {
         let _turn = self.turn(from, deadline).await?;
         let (_, page) = self.page(forum, Which::Above(id), PAGE_MESSAGES, deadline).await?;
-        Ok((page.messages, page.is_complete))
+        Ok(page)
     }
 
     /// One message: from the window, or else from a replica.

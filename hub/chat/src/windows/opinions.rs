@@ -122,6 +122,7 @@ impl Opinions {
             page.messages.retain(|row| !outdated.contains(&row.id));
         }
         if !found.is_none() {
+            page.is_refuted = true;
             return ((peer, page), Word::Wrong(found));
         }
         page.is_verified = is_all_known;

@@ -58,6 +58,7 @@ fn the_longest_rows_of_a_forum_fit_into_the_least_memory_for_windows() {
         messages: (1..=LOADED_MESSAGES).map(message).collect(),
         is_complete: true,
         is_verified: false,
+        is_refuted: false,
         said: None,
     };
     page.keep_within(LOADED_BYTES_MAX);

@@ -180,6 +180,16 @@ impl AgreedLog {
         self.group.shortage().is_some()
     }
 
+    /// The group's id; 0: it has none yet.
+    pub fn group_id(&self) -> u64 {
+        self.state()
+            .membership()
+            .nodes()
+            .map(|(_, node)| node.group_id)
+            .find(|group| *group != 0)
+            .unwrap_or(0)
+    }
+
     /// Whether this hub has the disk space that it keeps free.
     pub fn has_disk_space(&self) -> bool {
         !self.group.disk().is_short

@@ -54,10 +54,15 @@ impl View for ErasedView {
     fn text_within(&self, _now_ms: u64, _width: Width) -> String {
         const BYTES: &str =
             "The bytes leave all files with the next scrub; `hubctl erase wait` has that done now.";
+        let cached = if self.report.images > 0 {
+            "Browsers that have shown an image may keep it in their cache for a day.\n"
+        } else {
+            ""
+        };
         match (self.dry_run, self.pending) {
             (true, _) => format!("Would erase {}.\n", self.summary()),
             (false, true) => format!("Erasing {}; the hubs go on by themselves.\n{BYTES}\n", self.summary()),
-            (false, false) => format!("Erased {}.\n{BYTES}\n", self.summary()),
+            (false, false) => format!("Erased {}.\n{BYTES}\n{cached}", self.summary()),
         }
     }
 }
@@ -116,7 +121,11 @@ impl RetentionView {
     pub fn sentences(&self) -> Vec<String> {
         let v1::Retention { seconds, decays_at_s } = self.0.retention.unwrap_or_default();
         let date = |at_s: u64| httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(at_s));
-        let age = Remaining((seconds != 0).then_some(seconds.into())).to_string().replace("another ", "");
+        let is_sites = self.0.site_seconds != 0 && !(1..self.0.site_seconds).contains(&seconds);
+        let (seconds, why) =
+            if is_sites { (self.0.site_seconds, ", as the site has set") } else { (seconds, "") };
+        let age =
+            Remaining((seconds != 0).then_some(seconds.into())).to_string().replace("another ", "") + why;
         let proposed_s = self.0.proposed_decay_s;
         let sentences = [
             (seconds != 0 || decays_at_s == 0).then(|| format!("Messages are kept {age}.")),

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use loop_atomjump::{import::Raised, traces};
+use loop_atomjump::{import::Raised, normalize, traces};
 use loop_proto::{
     content::ContentHash,
     ids::ForumKey,
@@ -80,13 +80,22 @@ impl Erased {
         ids
     }
 
-    pub fn has_message(&self, forum: ForumKey, id: u32) -> bool {
+    fn has_message(&self, forum: ForumKey, id: u32) -> bool {
+        self.covers(forum, id, u64::MAX)
+    }
+
+    fn covers(&self, forum: ForumKey, id: u32, at_s: u64) -> bool {
         let raise = |raised: &Raised, id: u32| {
             (raised.had.message_first..=raised.had.message_last)
                 .contains(&id)
                 .then(|| id.saturating_add(raised.messages))
         };
-        self.ids(id, raise).into_iter().any(|id| self.tombstones.has_message(forum, id))
+        self.ids(id, raise).into_iter().any(|id| self.tombstones.covers(forum, id, at_s))
+    }
+
+    /// Whether a user of the backup is this one here.
+    pub fn is_same_user(&self, of_backup: u32, here: u32) -> bool {
+        self.ids(of_backup, Raised::user).contains(&here)
     }
 
     pub fn of_user(&self, user: u32) -> Option<UserTombstone> {
@@ -108,8 +117,7 @@ impl Erased {
                 ) {
                     *row = left;
                 }
-                self.has_message(forum, row.id)
-                    || row.shouted_at_s < self.tombstones.expired_before_s(forum)
+                self.covers(forum, row.id, row.shouted_at_s)
                     || row.author_id.is_some_and(|user| self.has_all_of(user))
             }
             (Some(Row::SubscriptionStored(row)), _) => self.of_user(row.user_id).is_some(),
@@ -132,10 +140,19 @@ impl Erased {
             || image.forums.is_empty() && !image.messages.is_empty() && image.messages.iter().all(is_deleted)
     }
 
-    /// Whether an entry of a site stays out. A ban outlasts an erasure, but not the name in it.
-    pub fn has_entry(&self, entry: &mut v1::SiteEntry) -> bool {
+    /// Whether an entry of a site stays out. A ban outlasts an erasure, but not the name in it. An event may name anybody.
+    pub fn has_entry(&self, state: &HubState, entry: &mut v1::SiteEntry) -> bool {
         let is_about = entry.users_mut().into_iter().any(|user| self.of_user(*user).is_some());
         match &mut entry.value {
+            Some(Value::Event(event)) => {
+                let is_gone = |text: &str| {
+                    normalize::address(text).is_some_and(|email| state.accounts().get(&email).is_none())
+                };
+                let user = |text: &str| text.rsplit_once("(user ")?.1.split_once(')')?.0.parse().ok();
+                let is_erased =
+                    |text: &str| is_gone(text) || user(text).is_some_and(|user| self.of_user(user).is_some());
+                return is_erased(&event.actor) || is_erased(&event.detail);
+            }
             Some(Value::Ban(ban)) if is_about => ban.name.clear(),
             Some(Value::Site(_) | Value::Purge(_) | Value::Erasure(_)) => {}
             _ => return is_about,

@@ -162,8 +162,7 @@ impl Import<'_> {
     }
 
     fn erased(&self) -> Erased {
-        let nodes = self.cx.log.state().membership();
-        let own = nodes.nodes().map(|(_, node)| node.group_id).find(|group| *group != 0).unwrap_or(0);
+        let own = self.cx.log.group_id();
         self.cx.log.read(|state| Erased::of(state, own, &self.state))
     }
 
@@ -256,7 +255,7 @@ impl Import<'_> {
     async fn sites(&self, mut part: v1::SiteEntries) -> Result<LeftOut, Status> {
         fresh(self.cx).await?;
         let erased = self.erased();
-        part.entries.retain_mut(|entry| !erased.has_entry(entry));
+        self.cx.log.read(|state| part.entries.retain_mut(|entry| !erased.has_entry(state, entry)));
         for change in self.cx.log.read(|state| sites::restore(state, &self.raised(), part.entries)) {
             match self.propose(Body::ChangeSites(change), None).await {
                 Err(no) if no.code() == Code::ResourceExhausted => {
@@ -322,12 +321,13 @@ impl Import<'_> {
     }
 
     /// Makes a user of the file who they are here, if that is certain: whoever reads the mail of an address could have had a new password
-    /// for the old account sent there.
+    /// for the old account sent there, and a backup of this group has the same user.
     async fn join(&mut self, email: &str, user_id: u32) -> Result<bool, Status> {
         fresh(self.cx).await?;
+        let erased = self.erased();
         let known = self.cx.log.read(|state| {
-            let account = state.accounts().get(email).filter(|account| account.is_confirmed)?;
-            Some(account.user)
+            let account = state.accounts().get(email)?;
+            (account.is_confirmed || erased.is_same_user(user_id, account.user)).then_some(account.user)
         });
         let Some(joins_user_id) = known.filter(|_| self.state.joined.len() < JOINED_MAX) else {
             return Ok(false);

@@ -11,8 +11,14 @@ import { saveFile } from './download.js';
 
 const DAY_SECONDS = 86_400;
 
-const [days, decay, withMessages] = ['retention', 'decay', 'erase-messages'].map(inputById);
+const [days, decay, consent, withMessages] = ['retention', 'decay', 'expiry', 'erase-messages'].map(inputById);
 let decaysAt = 0;
+
+// A slip of the finger must not delete a forum's history.
+[days, decay].forEach((input) => input.addEventListener('input', () => {
+  Object.assign(consent, { checked: false, required: Number(days.value) > 0 || decay.checked });
+  byId('expiry-wish').hidden = !consent.required;
+}));
 
 export function showErasure() {
   const hasAccount = Boolean(account.standing?.email);
@@ -29,6 +35,7 @@ export async function showRetention() {
     decaysAt = confirmed || info.proposed_decay_s;
     days.value = days.value === days.defaultValue ? String(seconds / DAY_SECONDS || '') : days.value;
     days.defaultValue = days.value;
+    days.placeholder = String(info.site_seconds / DAY_SECONDS || text('for-good'));
     decay.checked = confirmed > 0;
     byId('decay-wish').hidden = !decaysAt;
     byId('decay-date').textContent = text('decay', new Date(decaysAt * 1000).toLocaleString(page.language));
@@ -65,5 +72,5 @@ export async function eraseSelf() {
   }
   store.names(/\/draft/).forEach((name) => store.set(name, null));
   byId('erasure').removeAttribute('open');
-  return [await account.logOut(), text(reply.pending ? 'still-deleting' : 'done')];
+  return [await account.logOut(), text(reply.pending ? 'still-deleting' : 'erased')];
 }

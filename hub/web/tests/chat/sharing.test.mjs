@@ -49,3 +49,16 @@ test('only the newest hashes are remembered, and the hub is asked for others aga
   assert.deepEqual([await pathsAskedFor(pathOf(0)), await pathsAskedFor(pathOf(3000))], [[], []]);
   assert.deepEqual(await pathsAskedFor(pathOf(1)), [pathOf(1)]);
 });
+
+test('a picture that the hub has deleted is no longer kept or offered', async () => {
+  const { Client } = await import('../../assist/client.js');
+  const forgotten = [];
+  Client.prototype.forget = (hashes) => forgotten.push(...hashes);
+  const existing = hub.answer;
+  hub.answer = () => ({ status: 503 });
+  await advance(40 * 60_000);
+  assert.deepEqual(forgotten, [], 'a hub that fails says nothing');
+  hub.answer = ({ paths }) => existing({ paths: paths.split(',').filter((path) => path !== '/images/2999.jpg').join(',') });
+  await advance(40 * 60_000);
+  assert.deepEqual(forgotten, ['2999']);
+});

@@ -49,6 +49,7 @@ use tasks::trim_tasks;
 
 /// Decides one command.
 pub(super) fn decide(state: &HubState, Stamped { request, command, .. }: Stamped) -> Decided {
+    use forums::move_primary;
     match command {
         Command::OpenForum(command) => forums::open_forum(state, &command),
         Command::AppendTask(command) => tasks::append_task(state, request, command),
@@ -58,9 +59,7 @@ pub(super) fn decide(state: &HubState, Stamped { request, command, .. }: Stamped
         Command::Erasure(step) => erasure::decide(state, step),
         Command::AnswerTask(command) => answers::answer_task(state, request, command),
         Command::RegisterPeer(command) => peers::register_peer(state, command),
-        Command::MovePrimary { forum, to, expected_epoch } => {
-            forums::move_primary(state, request, forum, to, expected_epoch)
-        }
+        Command::MovePrimary { forum, to, expected_epoch: at } => move_primary(state, request, forum, to, at),
         Command::TrimTasks { through, durable_watermark } => trim_tasks(state, through, durable_watermark),
         Command::InvitePeer(command) => invitations::invite_peer(state, request, &command),
         Command::AnswerInvitation(command) => invitations::answer_invitation(state, &command),

@@ -267,10 +267,12 @@ fn remove_messages(state: &HubState, forum: ForumId, ids: &[MessageId], expired_
     let body = RecordBody::Facts(FactsBody::with(forum.epoch, &facts));
     let record = Record::new(next_record(state, 0)?, state.now, Some(forum.id), body);
     let mut steps = message_steps(state, forum.id, None, &facts.facts);
-    if expired_before_s != 0 {
+    let numbers = ids.iter().map(|id| id.get());
+    if let Some((first, last)) = numbers.clone().min().zip(numbers.max()).filter(|_| expired_before_s != 0) {
         steps.retain(|step| !matches!(step, Change::Erasure(_)));
         let before_s = u32::try_from(expired_before_s).unwrap_or(u32::MAX);
-        steps.push(Change::Erasure(ErasureChange::Tombstone(Tombstone::Expired(forum.key, before_s))));
+        let expired = Tombstone::Expired { forum: forum.key, before_s, first, last };
+        steps.push(Change::Erasure(ErasureChange::Tombstone(expired)));
     }
     let appended = Change::FactsAppended { record, facts: facts.facts, proposal: None, name: 0 };
     Ok(Decision::done(std::iter::once(appended).chain(steps).collect()))

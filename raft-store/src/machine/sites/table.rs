@@ -275,7 +275,9 @@ impl Sites {
             Value::Forum(_) => assign(&mut self.by_forum, ForumKey(id), scope, enters),
             Value::Identity(identity) => assign(&mut self.by_identity, identity.user_id, scope, enters),
             Value::Purge(_) | Value::Erasure(_) => toggle(&mut self.purges, entry.key, enters),
-            Value::Retention(_) => toggle(&mut self.retaining, scope, enters),
+            Value::Retention(retention) if *retention != v1::Retention::default() => {
+                toggle(&mut self.retaining, scope, enters)
+            }
             _ => {}
         }
     }
