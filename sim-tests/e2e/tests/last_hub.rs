@@ -43,6 +43,11 @@ async fn what_the_last_hub_has_becomes_a_new_group() -> Result<()> {
     for lost in (0..3).filter(|at| *at != left) {
         system.cluster.kill(Who::Hub(lost)).await?;
     }
+    // A peer that has answered no task since it started, which is usual, cannot be given tasks without a majority.
+    for peer in 0..3 {
+        system.cluster.kill(Who::Peer(peer)).await?;
+        system.cluster.start_one(Who::Peer(peer))?;
+    }
     let (name, own) = (format!("peer-{}", primary + 1), u64::try_from(left)? + 1);
     eventually("with the last hub", SOON, || async {
         let peers = done(&system, left, "peers").await?;

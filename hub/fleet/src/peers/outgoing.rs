@@ -1,6 +1,10 @@
 //! What a peer is sent of its own accord: greeting, the forums it holds, the log from its cursor on, heartbeats.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem::take,
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use loop_net::{queue::Gone, rtt};
@@ -11,6 +15,7 @@ use loop_proto::{
     v1::{self, hub_to_peer::Kind},
 };
 use loop_raft_store::machine::{HubState, Record, Replica, level};
+use prost::Message;
 use tokio::{
     task::yield_now,
     time::{Instant, MissedTickBehavior, interval},
@@ -30,16 +35,34 @@ const RENEWALS_MAX: u32 = 100_000;
 /// Forums described in one go.
 const DESCRIBED_AT_ONCE: usize = 1024;
 
+/// What a peer may do on one connection.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Access {
+    /// It also executes tasks.
+    Full,
+    /// It gives rows and copies, and hears of no open task: it may have answered them before a restart, and without a
+    /// majority this hub cannot raise their epoch.
+    ReadOnly,
+}
+
+/// Why a hub stops feeding a peer that is still there.
+enum Stop {
+    Trimmed(Trimmed),
+    /// A read-only peer can be fenced now.
+    MajorityIsBack,
+}
+
 /// Writes the stream of a peer that has said `hello`, until it is gone.
-pub(super) async fn run(cx: PeersContext, connection: Arc<PeerConnection>, hello: v1::Hello) {
+pub(super) async fn run(cx: PeersContext, connection: Arc<PeerConnection>, hello: v1::Hello, access: Access) {
     let mut gone = connection.gone.subscribe();
     let why = tokio::select! {
         biased;
         () = cx.shutdown.cancelled() => "this hub is shutting down",
         _ = gone.wait_for(|gone| *gone) => "this connection has ended",
         why = partition::wait_until_cut_off(&cx, connection.peer) => why,
-        sent = send_all(&cx, &connection, &hello) => match sent {
-            Ok(Trimmed { trimmed_through }) => {
+        sent = send_all(&cx, &connection, &hello, access) => match sent {
+            Ok(Stop::MajorityIsBack) => "this hub reaches a majority again: connect anew",
+            Ok(Stop::Trimmed(Trimmed { trimmed_through })) => {
                 tracing::warn!(
                     peer = %connection.peer, cursor = hello.cursor, trimmed_through,
                     "the records this peer needs are gone: it was away longer than the log is kept"
@@ -58,10 +81,12 @@ async fn send_all(
     cx: &PeersContext,
     connection: &Arc<PeerConnection>,
     hello: &v1::Hello,
-) -> Result<Trimmed, Gone> {
+    access: Access,
+) -> Result<Stop, Gone> {
     let (peer, cursor) = (connection.peer, hello.cursor);
     // A peer may hold very many forums: they are gone through when the state is not locked any more.
-    let (greeting, holders) = cx.log.read(|state| (greet(cx, state), Holders::of(state, peer)));
+    let (greeting, mut holders) = cx.log.read(|state| (greet(cx, state), Holders::of(state, peer)));
+    let withheld = (access == Access::ReadOnly).then(|| holders.withhold_tasks());
     let mut told_hubs = greeting.hubs.clone();
     connection.send(Kind::Welcome(greeting)).await?;
     let mut held = HeldForums::now(&holders.state, peer).with(&connection.capabilities);
@@ -84,10 +109,17 @@ async fn send_all(
             Some(far) => far.next(&*cx.index, cx.log.state(), &mut held, at).await,
             None => feed::next(cx.log.state(), &cx.mesh.presence, connection, &mut held, at),
         };
-        let feed_batch = match next {
+        let mut feed_batch = match next {
             Ok(feed_batch) => feed_batch,
-            Err(trimmed) => return Ok(trimmed),
+            Err(trimmed) => return Ok(Stop::Trimmed(trimmed)),
         };
+        if let Some(withheld) = &withheld {
+            if feed_batch.through > withheld.as_of || cx.log.freshness().has_quorum() {
+                return Ok(Stop::MajorityIsBack);
+            }
+            withheld.remove_from(&mut feed_batch.records);
+            feed_batch.invited_to.iter_mut().for_each(|forum| withheld.remove_from(&mut forum.open_tasks));
+        }
         at = feed_batch.through;
         connection.sends(at);
         if !feed_batch.records.is_empty() {
@@ -112,15 +144,23 @@ async fn send_all(
                     told = Some(at);
                     connection.send(Kind::Records(v1::RecordBatch { records: Vec::new(), through: at })).await?;
                 }
-                let newest = cx.log.read(HubState::newest);
-                let hubs = changed_hubs(cx, &mut told_hubs);
-                let next_secret = renewal(cx, connection, &mut renews_at);
-                let (sent_us, rtt_us) = (connection.stamp(), connection.rtt().map_or(0, rtt::to_wire));
-                let heartbeat = v1::HubHeartbeat { newest, at_ms: cx.io.now_ms(), hubs, next_secret, sent_us, rtt_us };
-                connection.send(Kind::Heartbeat(heartbeat)).await?;
+                connection.send(Kind::Heartbeat(next_heartbeat(cx, connection, &mut told_hubs, &mut renews_at))).await?;
             }
         }
     }
+}
+
+fn next_heartbeat(
+    cx: &PeersContext,
+    connection: &PeerConnection,
+    told_hubs: &mut Vec<String>,
+    renews_at: &mut Instant,
+) -> v1::HubHeartbeat {
+    let newest = cx.log.read(HubState::newest);
+    let hubs = changed_hubs(cx, told_hubs);
+    let next_secret = renewal(cx, connection, renews_at);
+    let (sent_us, rtt_us) = (connection.stamp(), connection.rtt().map_or(0, rtt::to_wire));
+    v1::HubHeartbeat { newest, at_ms: cx.io.now_ms(), hubs, next_secret, sent_us, rtt_us }
 }
 
 /// The hash of the secret that is to follow the one that the peer has had for long; empty: none is known yet. `None`: it keeps the one it
@@ -147,7 +187,27 @@ struct Holders {
     open_tasks: BTreeMap<TaskId, Arc<Record>>,
 }
 
+/// The open tasks that a read-only peer does not hear of. Its next connection describes them.
+struct Withheld {
+    tasks: BTreeSet<u64>,
+    /// The newest record then. A later one may be a task too.
+    as_of: u64,
+}
+
+impl Withheld {
+    fn remove_from(&self, records: &mut Vec<Bytes>) {
+        records.retain(|record| {
+            !v1::Record::decode(record.clone()).is_ok_and(|record| self.tasks.contains(&record.id))
+        });
+    }
+}
+
 impl Holders {
+    fn withhold_tasks(&mut self) -> Withheld {
+        let tasks = take(&mut self.open_tasks).into_keys().map(TaskId::get).collect();
+        Withheld { tasks, as_of: self.state.newest() }
+    }
+
     /// Goes through the peer's forums or through all tasks, whichever are fewer: the state is locked meanwhile.
     fn of(state: &HubState, peer: PeerId) -> Self {
         let shared = |task: &Arc<Record>| (task.id, task.clone());
@@ -238,5 +298,19 @@ mod tests {
             assert!(none.forums(peer(1), 1).await[0].open_tasks.is_empty(), "the feed brings them");
             assert!(others.forums(peer(2), newest).await.is_empty());
         }
+    }
+
+    #[tokio::test]
+    async fn a_read_only_peer_is_told_of_its_forums_and_of_no_open_task() {
+        let log = Log::new();
+        let newest = log.state.newest();
+        let mut holders = Holders::of(&log.state, peer(1));
+        let withheld = holders.withhold_tasks();
+        let other = Bytes::from(v1::Record { id: newest + 1, ..Default::default() }.encode_to_vec());
+        let mut fed = vec![log.state.open_tasks().next().unwrap().encoded.clone(), other.clone()];
+        withheld.remove_from(&mut fed);
+        assert_eq!((fed, withheld.as_of), (vec![other], newest));
+        let forums = holders.forums(peer(1), newest).await;
+        assert_eq!(forums.iter().map(|forum| forum.open_tasks.len()).collect::<Vec<_>>(), [0]);
     }
 }

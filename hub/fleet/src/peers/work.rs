@@ -7,7 +7,7 @@ use futures::{
     stream::{self, BoxStream},
 };
 use loop_atomjump::Rule;
-use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError};
+use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError, Stale};
 use loop_net::{queue::Queue, rtt::RTT_MAX};
 use loop_proto::{
     ids::{ForumId, PeerId},
@@ -25,7 +25,8 @@ use super::{
     full_resync::{AT_ONCE, restart_replicas},
     joining::rename,
     lines::Lines,
-    outgoing, reports,
+    outgoing::{self, Access},
+    reports,
 };
 use crate::{
     breaches::{Case, note_breach},
@@ -74,15 +75,13 @@ pub(super) async fn accept(
             if let Some(secret) = secret {
                 rename(&cx.log, secret, &hello).await;
             }
-            let ready = (hello.missing_from == 0 || restart_replicas(&cx, peer, &hello).await)
-                && (!hello.restarted || fence_restarted_peer(&cx, peer).await);
-            if !ready {
+            let Some(access) = admit(&cx, peer, &hello).await else {
                 connection.gone.send_replace(true);
                 return;
-            }
+            };
             connection.sends(hello.cursor);
             connection.advance_cursor(hello.cursor);
-            outgoing::run(cx, connection, hello).await;
+            outgoing::run(cx, connection, hello, access).await;
         }
     });
     tokio::spawn(async move {
@@ -115,13 +114,25 @@ async fn catch_up_with(cx: &PeersContext, cursor: u64) -> Result<(), Status> {
     }
 }
 
+/// Puts into the log what must be there before the peer is greeted. `None`: not now, the peer comes again.
+async fn admit(cx: &PeersContext, peer: PeerId, hello: &v1::Hello) -> Option<Access> {
+    if hello.missing_from != 0 && !restart_replicas(cx, peer, hello).await {
+        return None;
+    }
+    if !hello.restarted {
+        return Some(Access::Full);
+    }
+    match cx.log.fresh(cx.log.deadline(cx.config.peer_heartbeat * CATCH_UP_HEARTBEATS_MAX)).await {
+        Ok(()) => fence_restarted_peer(cx, peer).await.then_some(Access::Full),
+        // The last hub of a group needs this peer's copies for its backup.
+        Err(Stale::NoLeader) => Some(Access::ReadOnly),
+        Err(_) => None,
+    }
+}
+
 /// A restarted peer no longer knows what it had answered, and such an answer may still be on its way into the log: a
 /// second execution must not mix with it. A new epoch refuses the old answers. `false`: not now, the peer comes again.
 async fn fence_restarted_peer(cx: &PeersContext, peer: PeerId) -> bool {
-    let deadline = Instant::now() + PROPOSE_WITHIN;
-    if cx.log.fresh(deadline).await.is_err() {
-        return false;
-    }
     let forums: Vec<(u32, u64)> = cx.log.read(|state| {
         let own = state.forums_of(peer).filter(|f| f.primary == peer && !f.open_tasks.is_empty());
         own.map(|forum| (forum.id.get(), forum.epoch.0)).collect()
