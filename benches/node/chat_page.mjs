@@ -37,10 +37,21 @@ const entries = (page, type) => page.evaluate((wanted) => {
 }, type);
 
 /**
+ * Loads a page that embeds the widget.
+ * @param {Page} page
+ * @param {string} hub
+ */
+async function visitHost(page, hub) {
+  const body = `<!doctype html><link rel="icon" href="data:,"><p>${'Text. '.repeat(500)}</p><script src="embed.js" data-forum="${FORUM}" async></script>`;
+  await page.route('**/host', (route) => route.fulfill({ contentType: 'text/html', body }));
+  await page.goto(`${hub}/host`, { waitUntil: 'networkidle' });
+}
+
+/**
  * @param {Browser} browser
  * @param {string} hub
  */
-async function measureLoading(browser, hub) {
+async function measureBytes(browser, hub) {
   const page = await browser.newPage();
   /** @type {Promise<number>[]} */
   const sizes = [];
@@ -49,26 +60,39 @@ async function measureLoading(browser, hub) {
     const all = await Promise.all(sizes.splice(0));
     return `${all.reduce((sum, size) => sum + size, 0)} bytes in ${all.length} requests`;
   };
-  const body = `<!doctype html><link rel="icon" href="data:,"><p>${'Text. '.repeat(500)}</p><script src="embed.js" data-forum="${FORUM}" async></script>`;
-  await page.route('**/host', (route) => route.fulfill({ contentType: 'text/html', body }));
-  await page.goto(`${hub}/host`, { waitUntil: 'networkidle' });
+  await visitHost(page, hub);
   const shift = (await entries(page, 'layout-shift')).reduce((sum, { value }) => sum + value, 0);
   console.log(`closed widget: ${await transferred()}, layout shift ${shift}`);
+  await page.locator('.opener').click();
+  await page.frameLocator('iframe').locator('#messages .message').first().waitFor();
+  await page.waitForTimeout(SETTLE_MS);
+  console.log(`open chat: ${await transferred()}`);
+  await page.close();
+}
 
-  // Requests are held, and answered together: each such wave is one round trip.
+/**
+ * Requests are held, and answered together: each such wave is one round trip.
+ * @param {Browser} browser
+ * @param {string} hub
+ */
+async function measureRoundTrips(browser, hub) {
+  const page = await browser.newPage();
+  await visitHost(page, hub);
   /** @type {(() => Promise<void>)[]} */
   const held = [];
   await page.route('**/*', (route) => held.push(() => route.continue()));
   await page.locator('.opener').click();
+  // A locator in the frame would wait for its page, which is held.
+  const shownMessages = () => page.frames().find((frame) => frame.url().includes('search-secure.php'))?.locator('#messages .message').count();
   let waves = 0;
-  for (await page.waitForTimeout(SETTLE_MS); !(await page.frameLocator('iframe').locator('#messages .message').count()); waves += 1) {
+  for (await page.waitForTimeout(SETTLE_MS); !(await shownMessages()); waves += 1) {
     if (!held.length) {
       throw new Error('the chat shows no messages, and asks for none');
     }
     await Promise.all(held.splice(0).map((answer) => answer()));
     await page.waitForTimeout(SETTLE_MS);
   }
-  console.log(`open chat: ${await transferred()}, first messages ${waves - 1} round trips after its page`);
+  console.log(`first messages: ${waves - 1} round trips after the chat's page`);
   await page.close();
 }
 
@@ -83,6 +107,8 @@ async function measureScrolling(browser, hub) {
     await page.locator('#more:not([aria-busy])').dispatchEvent('click');
     await page.waitForFunction((count) => document.querySelectorAll('#messages > li').length >= count, Math.min(shown + 500, MESSAGES), { polling: 200 });
   }
+  // The last messages are painted after they are counted.
+  await page.waitForTimeout(SETTLE_MS);
   const start = await page.evaluate(() => performance.now());
   const { frames, ms } = await page.locator('#scroller').evaluate(async (scroller) => {
     const begun = performance.now();
@@ -101,6 +127,7 @@ async function measureScrolling(browser, hub) {
 
 await withHubAndBrowser(process.argv[2], async (hub, browser) => {
   await fill(hub);
-  await measureLoading(browser, hub);
+  await measureBytes(browser, hub);
+  await measureRoundTrips(browser, hub);
   await measureScrolling(browser, hub);
 });

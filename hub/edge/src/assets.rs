@@ -176,7 +176,7 @@ fn widget() -> String {
         ("badge.js", include_str!("../../web/widget/badge.js")),
         ("view.js", include_str!("../../web/widget/view.js")),
     ];
-    let script = linker::link(&modules, &["main.js"]).replacen("{ en: 'TEXTS' }", &format!("{{{texts}}}"), 1);
+    let script = linker::link(&modules, &["main.js"]).replacen("{en:'TEXTS'}", &format!("{{{texts}}}"), 1);
     format!("(()=>{{'use strict';{}}})();\n", linker::compact(&script))
 }
 

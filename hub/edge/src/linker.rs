@@ -62,6 +62,19 @@ pub fn compact(mut script: &str) -> String {
     compacted
 }
 
+/// Compacts each line that has only words, punctuation and plain strings. Lines stay lines, so errors can still be found.
+fn compact_simple_lines(script: &str) -> String {
+    let (mut compacted, mut is_in_template) = (String::new(), false);
+    for line in script.lines() {
+        let joins_signs = line.contains("+ +") || line.contains("- -");
+        let is_simple = !is_in_template && !joins_signs && !line.contains(['/', '`', '\\', '$']);
+        compacted += &if is_simple { compact(line) } else { line.to_owned() };
+        compacted.push('\n');
+        is_in_template ^= line.matches('`').count() % 2 == 1;
+    }
+    compacted
+}
+
 struct Linker<'a> {
     modules: &'a [(&'a str, &'a str)],
     /// The paths of the modules in `script`; a module's constant is named after its position here.
@@ -102,6 +115,7 @@ impl Linker<'_> {
         }
         let number = self.linked.len();
         self.linked.extend(self.importers.pop());
+        let body = compact_simple_lines(&body);
         let _ = writeln!(
             self.script,
             "const module{number} = (() => {{\n{body}return {{ {} }};\n}})();",
@@ -142,9 +156,9 @@ mod tests {
             ("x/a.js", "// Why.\nimport { B } from '../b.js';\n\n/**\n * What.\n */\nexport function a() {}"),
             ("b.js", "export class B {}"),
         ];
-        let expected = "const module0 = (() => {\nclass B {}\nreturn { B };\n})();\n\
-            const module1 = (() => {\nconst { B } = module0;\nfunction a() {}\nreturn { a };\n})();\n\
-            const module2 = (() => {\nconst { a } = module1;\nconst { B } = module0;\na(B);\nreturn {  };\n})();\n";
+        let expected = "const module0 = (() => {\nclass B{}\nreturn { B };\n})();\n\
+            const module1 = (() => {\nconst{B}=module0;\nfunction a(){}\nreturn { a };\n})();\n\
+            const module2 = (() => {\nconst{a}=module1;\nconst{B}=module0;\na(B);\nreturn {  };\n})();\n";
         assert_eq!(link(&modules, &["main.js"]), expected);
     }
 
@@ -159,6 +173,12 @@ mod tests {
             compact("const a = /** @type {A} */ (b) ?? 'c, d';\nreturn `e ${f}`;"),
             "const a=(b)??'c, d';return`e ${f}`;"
         );
+    }
+
+    #[test]
+    fn lines_that_compacting_could_change_stay_as_they_are() {
+        let kept = "a = / b/;\nc = `d\ne , f\ng`;\nh = 'i\\' , j';\nk = l - -m;\nlet $n;\n";
+        assert_eq!(compact_simple_lines(&format!("{kept}o = p('q , r');")), format!("{kept}o=p('q , r');\n"));
     }
 
     #[test]

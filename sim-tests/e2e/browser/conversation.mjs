@@ -48,6 +48,8 @@ export async function converse(ann, ben, round) {
 async function mention(ann, ben) {
   await ben.type('thanks @an');
   await ben.place.locator('#mentions li').filter({ hasText: 'Ann Lee' }).waitFor();
+  const edges = await ben.place.locator('#mentions li, #mentions .avatar').evaluateAll((all) => all.map((one) => one.getBoundingClientRect().left));
+  assert.ok(edges[1] >= edges[0], 'the avatar is inside its row');
   await ben.place.locator('#message').press('Enter');
   assert.equal(await ben.place.locator('#message').inputValue(), 'thanks @Ann Lee ');
   await ben.place.locator('#message').press('Enter');
