@@ -26,6 +26,9 @@ const HISTORY_AFTER_S: u64 = 3600;
 /// Held messages from one network address. Once the inbox is half full, each address gets one, so that a flood leaves room for others.
 const HELD_PER_ADDRESS_MAX: usize = 20;
 
+/// A site's settings, which a write looks up once. A forum outside sites has none.
+type Settings<'a> = Option<&'a v1::SiteSettings>;
+
 impl HubState {
     /// Checks what holds for all that a visitor does: bans, and whether it takes an account.
     pub fn check_standing(&self, session_id: &str, sender: &v1::Sender, now: HubTime) -> Result<(), Denial> {
@@ -33,6 +36,17 @@ impl HubState {
         if self.site_role(scope, session_id) > SiteRole::Visitor {
             return Ok(());
         }
+        self.check_visitor(self.settings(scope), session_id, sender, now)
+    }
+
+    fn check_visitor(
+        &self,
+        settings: Settings<'_>,
+        session_id: &str,
+        sender: &v1::Sender,
+        now: HubTime,
+    ) -> Result<(), Denial> {
+        let scope = scope(sender);
         let user = self.user_of(session_id);
         let own = user.and_then(|user| self.sites.get(&Key::new(scope, Kind::Ban, user.into())));
         let bans = own.into_iter().chain(self.sites.at_address(scope, Kind::Ban, sender.address));
@@ -48,22 +62,32 @@ impl HubState {
         let has_account = self.session(session_id).is_some_and(|session| {
             !session.email.is_empty() || self.sites.of_identity(session.user_id) == Some(scope)
         });
-        let wants_account = self.settings(scope).is_some_and(|settings| settings.accounts_only);
+        let wants_account = settings.is_some_and(|settings| settings.accounts_only);
         if wants_account && !has_account { Err(Denial::AccountsOnly) } else { Ok(()) }
     }
 
     /// Checks a message: also blocks, slow mode, and the newcomers' budget.
     pub fn admit(&self, session_id: &str, sender: &v1::Sender, now: HubTime) -> Result<(), Denial> {
+        self.admit_under(self.settings(scope(sender)), session_id, sender, now)
+    }
+
+    pub(super) fn admit_under(
+        &self,
+        settings: Settings<'_>,
+        session_id: &str,
+        sender: &v1::Sender,
+        now: HubTime,
+    ) -> Result<(), Denial> {
         let (scope, user) = (scope(sender), self.user_of(session_id));
         if sender.approved || self.site_role(scope, session_id) > SiteRole::Visitor {
             return Ok(());
         }
-        self.check_standing(session_id, sender, now)?;
+        self.check_visitor(settings, session_id, sender, now)?;
         let is_blocked = |user| self.sites.get(&Key::of_block(scope, sender.recipient, user)).is_some();
         if sender.recipient != 0 && user.is_some_and(is_blocked) {
             return Err(Denial::Blocked);
         }
-        let pause_ms = self.settings(scope).map_or(0, |settings| u64::from(settings.slow_mode_s) * 1000);
+        let pause_ms = settings.map_or(0, |settings| u64::from(settings.slow_mode_s) * 1000);
         let last_at_ms = (pause_ms > 0).then(|| self.last_message_ms(scope, user, sender.address)).flatten();
         let wait_ms = last_at_ms.map_or(0, |at_ms| (at_ms + pause_ms).saturating_sub(now.0));
         if wait_ms > 0 {
@@ -77,7 +101,7 @@ impl HubState {
             return Err(Denial::InboxFull);
         }
         match sender.has_proof
-            || !self.is_newcomer(scope, session_id, now)
+            || !self.is_newcomer_under(settings, scope, session_id, now)
             || self.spend(scope, user, now).is_some()
         {
             true => Ok(()),
@@ -108,7 +132,17 @@ impl HubState {
 
     /// Whether a session's messages come out of the budget for visitors without history.
     pub fn is_newcomer(&self, scope: Scope, session_id: &str, now: HubTime) -> bool {
-        if self.settings(scope).is_none_or(|settings| settings.allow_floods) {
+        self.is_newcomer_under(self.settings(scope), scope, session_id, now)
+    }
+
+    pub(super) fn is_newcomer_under(
+        &self,
+        settings: Settings<'_>,
+        scope: Scope,
+        session_id: &str,
+        now: HubTime,
+    ) -> bool {
+        if settings.is_none_or(|settings| settings.allow_floods) {
             return false;
         }
         // All robots are one user, so none of them earns a history.
@@ -157,7 +191,7 @@ impl HubState {
             && self.has_room_in(scope, Kind::Held, bytes)
     }
 
-    fn settings(&self, scope: Scope) -> Option<&v1::SiteSettings> {
+    fn settings(&self, scope: Scope) -> Settings<'_> {
         self.sites.site(scope)?.settings.as_ref()
     }
 }
