@@ -61,12 +61,22 @@ fn report(erased: v1::ErasureReport, pending: bool) -> Reply {
     Ok(v1::SiteReply { erased: Some(erased), pending, ..Default::default() })
 }
 
+/// The query of a link to the chat, also where a mail filter or a search engine has made that link a parameter of its own.
+fn query_of(text: &str) -> Option<String> {
+    let query = match text.to_ascii_lowercase().find(".php%3f") {
+        Some(at) if !text[..at].contains("uniqueFeedbackId=") && !text[..at].contains("passcode=") => {
+            percent_decode_str(text[at..].split('&').next()?).decode_utf8_lossy()
+        }
+        _ => text.into(),
+    };
+    // Mail programs put links into brackets, and escape them as HTML.
+    Some(query.split_once(".php?")?.1.split(['#', '>', ' ']).next()?.replace("&amp;", "&"))
+}
+
 /// The forum and the message that a name or a link, and an id or a link, say.
 fn locate(forum: &str, message: &str) -> Result<(ForumKey, u32), SiteError> {
     let parameter = |text: &str, names: &[&str]| {
-        // Mail programs put links into brackets, and escape them as HTML.
-        let query = text.split_once(".php?")?.1.split(['#', '>', ' ']).next()?.replace("&amp;", "&");
-        let params = Params::parse(query.as_bytes(), b"", Limits::default()).ok()?;
+        let params = Params::parse(query_of(text)?.as_bytes(), b"", Limits::default()).ok()?;
         names.iter().find_map(|name| params.non_empty(name)).map(<[u8]>::to_vec)
     };
     let name =
@@ -245,7 +255,11 @@ mod tests {
     #[test]
     fn a_message_is_found_by_what_a_complaint_has() {
         let link = "https://chat.example.org/search-secure.php?uniqueFeedbackId=ab%2Fchat";
+        let wrapped = "https://filter.example/?url=https%3A%2F%2Fchat.example.org%2Fsearch-secure.php\
+                       %3FuniqueFeedbackId%3Dab%252Fchat%26mid%3D2870&data=05%7C02&mid=1";
         let found = [
+            ("", wrapped.to_owned()),
+            ("", format!("{link}&mid=2870&clientremoteurl=https%3A%2F%2Fshop.example%2Findex.php%3Fmid%3D1")),
             ("ab/chat", "2870".to_owned()),
             (link, " m2870 ".to_owned()),
             ("", format!("{link}&mid=2870")),
