@@ -1,6 +1,6 @@
 //! The folders of sled's databases: `sled`, then `sled-1`, `sled-2` and so on.
 //!
-//! sled keeps the bytes of removed keys for as long as it likes, so a scrub copies the log into a new database. That one counts from the
+//! sled keeps the bytes of removed keys for as long as it likes, so a scrub moves the log into a new database. That one counts from the
 //! moment when the file `sled-N.unfinished` beside it is gone.
 
 use std::{
@@ -31,7 +31,7 @@ pub(super) fn list(dir: &Path) -> io::Result<Vec<u64>> {
     Ok(names.iter().filter_map(|name| generation(name.to_str()?)).collect())
 }
 
-/// The generation that counts. Deletes what an interrupted copy has left of others.
+/// The generation that counts. Deletes what an interrupted scrub has left of others.
 pub(super) fn recover(dir: &Path) -> io::Result<u64> {
     let finished = list(dir)?.into_iter().filter(|generation| !marker(dir, *generation).exists());
     let current = finished.max().unwrap_or(0);

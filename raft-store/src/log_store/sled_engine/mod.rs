@@ -38,8 +38,6 @@ const TREE_INDEXES: u64 = 65_536;
 /// Keys removed in one batch; larger ones stall writers and cost memory.
 const REMOVES_MAX: usize = 64;
 
-/// Entries that are in memory at once while the log is copied.
-const COPIED_AT_ONCE: u64 = 256;
 const META_TREE: &str = "meta";
 const META_KEY: &str = "meta";
 /// There while entries from the stored index on are being removed.
@@ -69,8 +67,14 @@ pub(super) struct SledEngine {
     dirty: bool,
     generation: u64,
     cache_bytes: u64,
-    /// The log is copied into a new generation once the entries below this index are purged.
-    rotated_at: Option<u64>,
+    successor: Option<Box<Successor>>,
+}
+
+/// The next generation. It gets the same appends and truncations, so no write has to wait for a copy when it takes over.
+struct Successor {
+    engine: SledEngine,
+    /// It takes over once the entries below this index are purged.
+    first: u64,
 }
 
 impl SledEngine {
@@ -109,7 +113,7 @@ impl SledEngine {
             dirty: true,
             generation,
             cache_bytes,
-            rotated_at: None,
+            successor: None,
         };
         let recovered = engine.recover()?;
         engine.do_sync()?;
@@ -221,7 +225,7 @@ impl SledEngine {
             }
             put.map_err(|error| self.sled(error))?;
         }
-        Ok(())
+        self.successor.as_mut().map_or(Ok(()), |successor| successor.engine.do_append(records))
     }
 
     fn do_truncate(&mut self, next: u64) -> Result<(), LogError> {
@@ -239,7 +243,7 @@ impl SledEngine {
             self.truncate_tree(&tree, next)?;
         }
         self.meta_tree.remove(TRUNCATE_KEY).map_err(sled)?;
-        Ok(())
+        self.successor.as_mut().map_or(Ok(()), |successor| successor.engine.do_truncate(next))
     }
 
     fn do_save_meta(&mut self, meta: &Meta) -> Result<(), LogError> {
@@ -258,41 +262,45 @@ impl SledEngine {
         Ok(())
     }
 
-    /// Goes on in a new database that has only the entries that are not purged.
-    fn copy_to_next_generation(&mut self) -> Result<(), LogError> {
-        let (dir, generation) = (self.dir.clone(), self.generation + 1);
-        generations::begin(&dir, generation).map_err(LogError::io(&dir, "begin a new database"))?;
-        let db = open_db(&dir, generation, self.cache_bytes)?;
-        let (mut next, _) = Self::load(&dir, (generation, self.cache_bytes), db)?;
+    fn do_rotate(&mut self, first: u64) -> Result<(), LogError> {
+        let io = LogError::io(&self.dir, "begin a new database");
+        // An earlier successor has entries that must go too. It may still write to its folder, so the number is not used again.
+        let abandoned = self.successor.take().map(|successor| successor.engine);
+        let generation = abandoned.as_ref().map_or(self.generation, |engine| engine.generation) + 1;
+        generations::recover(&self.dir)
+            .and_then(|_| generations::begin(&self.dir, generation))
+            .map_err(io)?;
+        abandoned.into_iter().for_each(Self::close_in_background);
+        let db = open_db(&self.dir, generation, self.cache_bytes)?;
+        let (engine, _) = Self::load(&self.dir, (generation, self.cache_bytes), db)?;
+        self.successor = Some(Box::new(Successor { engine, first }));
+        Ok(())
+    }
+
+    /// Goes on in the next generation, and deletes this one.
+    fn switch_to(&mut self, mut next: Self) -> Result<(), LogError> {
         if let Some(meta) = self.meta_tree.get(META_KEY).map_err(|error| self.sled(error))? {
             next.do_save_meta(&read_meta(&meta).ok_or_else(|| self.damaged_meta())?)?;
         }
-        let mut from = self.first_kept;
-        loop {
-            let mut records = Vec::new();
-            self.sled_reader().walk(from..from + COPIED_AT_ONCE, |record| {
-                records.push(record);
-                true
-            })?;
-            let Some(last) = records.last() else { break };
-            from = last.index + 1;
-            next.do_append(&records)?;
-        }
         next.do_sync()?;
-        generations::commit(&dir, generation).map_err(LogError::io(&dir, "switch to the new database"))?;
+        generations::commit(&self.dir, next.generation)
+            .map_err(LogError::io(&self.dir, "switch to the new database"))?;
 
         // Readers share the map of trees, so the new engine keeps that one.
         std::mem::swap(&mut *self.trees.write(), &mut *next.trees.write());
         std::mem::swap(&mut self.trees, &mut next.trees);
-        let old = std::mem::replace(self, next);
-        // The disk frees a deleted file when it is closed, and no write should wait for that.
-        drop(std::thread::Builder::new().name("raft-log-close".into()).spawn(move || drop(old)));
+        std::mem::replace(self, next).close_in_background();
         Ok(())
     }
 
+    /// The disk frees a deleted file when it is closed, and no write should wait for that.
+    fn close_in_background(self) {
+        drop(std::thread::Builder::new().name("raft-log-close".into()).spawn(move || drop(self)));
+    }
+
     fn do_release(&mut self) -> Result<(), LogError> {
-        if self.rotated_at.is_some_and(|next| next <= self.first_kept) {
-            return self.copy_to_next_generation();
+        if let Some(successor) = self.successor.take_if(|successor| successor.first <= self.first_kept) {
+            self.switch_to(successor.engine)?;
         }
         let home = self.first_kept / TREE_INDEXES;
         let gone: Vec<u64> = self.trees.read().range(..home).map(|(number, _)| *number).collect();
@@ -331,8 +339,7 @@ impl LogEngine for SledEngine {
     }
 
     fn rotate(&mut self, next: u64) -> Result<(), LogError> {
-        self.rotated_at = Some(next);
-        Ok(())
+        guarded(&self.dir.clone(), || self.do_rotate(next))
     }
 
     fn reader(&self) -> Arc<dyn EngineReader> {

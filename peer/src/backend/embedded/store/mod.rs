@@ -15,6 +15,7 @@ mod rows;
 mod schema;
 mod snapshot;
 mod wholeness;
+mod writeback;
 mod writer;
 
 use std::{
@@ -58,6 +59,8 @@ pub struct Store {
     lock: Mutex<Option<File>>,
     /// The cursor at which this process has last rewritten the database.
     vacuumed_at: Mutex<Option<u64>>,
+    /// For early writeback. It stays open, because closing it would release the locks that SQLite has on the same file.
+    database: File,
 }
 
 impl Store {
@@ -67,7 +70,7 @@ impl Store {
         files::make_folder(dir).map_err(fatal)?;
         let lock = files::lock(dir)?;
         // SQLite gives the files it makes beside this one the same rights.
-        files::open_private(&dir.join(DATABASE)).map_err(fatal)?;
+        let database = files::open_private(&dir.join(DATABASE)).map_err(fatal)?;
         let mut connection = Connection::open(dir.join(DATABASE)).map_err(failed)?;
         schema::prepare(&mut connection)?;
         if mode == WriteMode::WhenTold {
@@ -78,7 +81,7 @@ impl Store {
         let writer = Writer::start(connection, cursor, mode)?;
         snapshot::sweep(dir).map_err(fatal)?;
         let (readers, lock) = (Mutex::new(Vec::new()), Mutex::new(Some(lock)));
-        Ok(Self { dir: dir.to_owned(), writer, mode, readers, lock, vacuumed_at: Mutex::default() })
+        Ok(Self { dir: dir.to_owned(), writer, mode, readers, lock, vacuumed_at: Mutex::default(), database })
     }
 
     /// Queues rows and the cursor, in order. Waits only while the queue is full.
@@ -299,6 +302,12 @@ impl Store {
     ///
     /// `secure_delete` would not do: it misses what earlier releases have deleted, and the copies that SQLite leaves when it moves rows.
     pub fn scrub(&self, through: u64) -> Result<(), BackendError> {
+        let log = File::open(self.dir.join("loop.sqlite3-wal"));
+        let files: Vec<&File> = log.iter().chain([&self.database]).collect();
+        writeback::sync_during(&files, || self.rewrite(through))
+    }
+
+    fn rewrite(&self, through: u64) -> Result<(), BackendError> {
         let mut vacuumed_at = self.vacuumed_at.lock();
         if *vacuumed_at < Some(through) {
             *vacuumed_at = Some(self.writer.run_alone(
