@@ -70,7 +70,9 @@ fn compact_simple_lines(script: &str) -> String {
         let is_simple = !is_in_template && !joins_signs && !line.contains(['/', '`', '\\', '$']);
         compacted += &if is_simple { compact(line) } else { line.to_owned() };
         compacted.push('\n');
-        is_in_template ^= line.matches('`').count() % 2 == 1;
+        let is_string =
+            !is_in_template && line.starts_with('\'') && line.trim_end_matches(',').ends_with('\'');
+        is_in_template ^= !is_string && line.matches('`').count() % 2 == 1;
     }
     compacted
 }
@@ -177,7 +179,7 @@ mod tests {
 
     #[test]
     fn lines_that_compacting_could_change_stay_as_they_are() {
-        let kept = "a = / b/;\nc = `d\ne , f\ng`;\nh = 'i\\' , j';\nk = l - -m;\nlet $n;\n";
+        let kept = "a = / b/;\n'`',\nc = `d\ne , f\ng`;\nh = 'i\\' , j';\nk = l - -m;\nlet $n;\n";
         assert_eq!(compact_simple_lines(&format!("{kept}o = p('q , r');")), format!("{kept}o=p('q , r');\n"));
     }
 

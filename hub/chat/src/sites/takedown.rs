@@ -64,7 +64,9 @@ fn report(erased: v1::ErasureReport, pending: bool) -> Reply {
 /// The query of a link to the chat, also where a mail filter or a search engine has made that link a parameter of its own.
 fn query_of(text: &str) -> Option<String> {
     let query = match text.to_ascii_lowercase().find(".php%3f") {
-        Some(at) if !text[..at].contains("uniqueFeedbackId=") && !text[..at].contains("passcode=") => {
+        Some(at)
+            if !["uniqueFeedbackId=", "passcode=", "mid="].iter().any(|own| text[..at].contains(own)) =>
+        {
             percent_decode_str(text[at..].split('&').next()?).decode_utf8_lossy()
         }
         _ => text.into(),
@@ -259,6 +261,7 @@ mod tests {
                        %3FuniqueFeedbackId%3Dab%252Fchat%26mid%3D2870&data=05%7C02&mid=1";
         let found = [
             ("", wrapped.to_owned()),
+            ("ab/chat", "search-secure.php?mid=2870&clientremoteurl=index.php%3Fmid%3D1".to_owned()),
             ("", format!("{link}&mid=2870&clientremoteurl=https%3A%2F%2Fshop.example%2Findex.php%3Fmid%3D1")),
             ("ab/chat", "2870".to_owned()),
             (link, " m2870 ".to_owned()),
