@@ -111,6 +111,8 @@ async function tell(name, browser, free) {
   }
   for (const someone of people) {
     if (await someone.goes()) {
+      // The next story gets this window, and expects the usual size.
+      await someone.page.setViewportSize({ width: 1280, height: 720 });
       free.push(someone);
     }
   }
