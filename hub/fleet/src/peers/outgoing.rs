@@ -24,7 +24,7 @@ use tokio::{
 use super::{
     catch_up::CatchUp,
     context::PeersContext,
-    feed::{self, HeldForums, Trimmed},
+    feed::{self, FeedBatch, HeldForums, Trimmed},
     kept_files, partition, scrub_orders,
 };
 use crate::mesh::connection::PeerConnection;
@@ -113,12 +113,10 @@ async fn send_all(
             Ok(feed_batch) => feed_batch,
             Err(trimmed) => return Ok(Stop::Trimmed(trimmed)),
         };
-        if let Some(withheld) = &withheld {
-            if feed_batch.through > withheld.as_of || cx.log.freshness().has_quorum() {
-                return Ok(Stop::MajorityIsBack);
-            }
-            withheld.remove_from(&mut feed_batch.records);
-            feed_batch.invited_to.iter_mut().for_each(|forum| withheld.remove_from(&mut forum.open_tasks));
+        match &withheld {
+            Some(withheld) if withheld.is_over(cx, &feed_batch) => return Ok(Stop::MajorityIsBack),
+            Some(withheld) => withheld.filter(&mut feed_batch),
+            None => {}
         }
         at = feed_batch.through;
         connection.sends(at);
@@ -195,6 +193,15 @@ struct Withheld {
 }
 
 impl Withheld {
+    fn is_over(&self, cx: &PeersContext, next: &FeedBatch) -> bool {
+        next.through > self.as_of || cx.log.freshness().has_quorum()
+    }
+
+    fn filter(&self, next: &mut FeedBatch) {
+        self.remove_from(&mut next.records);
+        next.invited_to.iter_mut().for_each(|forum| self.remove_from(&mut forum.open_tasks));
+    }
+
     fn remove_from(&self, records: &mut Vec<Bytes>) {
         records.retain(|record| {
             !v1::Record::decode(record.clone()).is_ok_and(|record| self.tasks.contains(&record.id))
