@@ -1,5 +1,5 @@
-//! Forums from outside the group: a checkpoint, or the dump of a server with all that were on it. Each becomes rows of this folder by
-//! itself, and nobody else hears of it.
+//! Forums from outside the group: a checkpoint, or the dump of a server with all that were on it. They become rows of this folder, and
+//! nobody else hears of it.
 
 use std::{
     borrow::Cow,
@@ -18,7 +18,7 @@ use super::{
     digest::digest,
     dump::{DumpFiles, ImportOptions},
     format::Table,
-    install::{Watcher, each_row},
+    install::Watcher,
     staging::{FileFailure, Staged, plan},
     values::NOT_UTF8,
 };
@@ -179,7 +179,7 @@ impl EmbeddedBackend {
         Ok(())
     }
 
-    /// Takes the staged forums one by one. `name` is their file or folder.
+    /// Takes the staged forums that have no obstacle. `name` is their file or folder.
     fn take_all(
         &self,
         dump: &Staged,
@@ -190,8 +190,7 @@ impl EmbeddedBackend {
         let named = |left| (name.to_owned(), left);
         let strays = rows_left(Table::Message, dump.strays, "tbl_layer has no row of their forum");
         outcome.left_out.extend(strays.map(named));
-        let written = Arc::new(AtomicU64::new(0));
-        let mut concerned = BTreeSet::new();
+        let (mut taken, mut concerned) = (Vec::new(), BTreeSet::new());
         let forums = dump.forums.iter().filter_map(|forum| ForumId::new(*forum));
         for (done, forum) in forums.enumerate() {
             watch.forum(forum, done, dump.forums.len());
@@ -207,10 +206,13 @@ impl EmbeddedBackend {
                 }));
                 continue;
             }
-            let users = self.take(forum.get(), dump, &written, watcher)?;
-            outcome.forums.push(Imported { forum, digest, users: users.len() as u64 });
+            let users = dump.rows.lock().users_of(forum.get())?;
+            taken.push(Imported { forum, digest, users: users.len() as u64 });
             concerned.extend(users);
         }
+        let forums = taken.iter().map(|imported| imported.forum.get()).collect();
+        self.take(forums, concerned.iter().copied().collect(), dump, watcher)?;
+        outcome.forums.extend(taken);
         let users = dump.rows.lock().user_ids()?;
         let others = users.iter().filter(|user| !concerned.contains(user)).count() as u64;
         let others = rows_left(Table::User, others, "they have to do with no forum that was taken");
@@ -231,26 +233,41 @@ impl EmbeddedBackend {
         Ok(is_clashing.then_some("one of its messages has the number of another forum's here"))
     }
 
-    /// Exchanges the forum's rows for those of the dump at once, which holds up everything else. The users it concerns.
+    /// Replaces the rows of `forums` with those of the dump, in one transaction. `forums` and `users` ascend.
+    ///
+    /// Messages are written in the order of their ids. A server's forums are interleaved, so writing one forum after the other would
+    /// rewrite a page of the table for each message.
     fn take(
         &self,
-        forum: u32,
+        forums: Vec<u32>,
+        users: Vec<u32>,
         dump: &Staged,
-        written: &Arc<AtomicU64>,
         watcher: &Watcher<'_>,
-    ) -> Result<Vec<u32>, BackendError> {
-        let users = dump.rows.lock().users_of(forum)?;
-        let (rows, concerned, done) = (Arc::clone(&dump.rows), users.clone(), Arc::clone(written));
-        let walk = move |install: &mut dyn FnMut(Change) -> Result<(), BackendError>| {
-            each_row(&rows.lock(), (forum, &concerned), &mut |row| {
+    ) -> Result<(), BackendError> {
+        let written = Arc::new(AtomicU64::new(0));
+        let (rows, wanted, done) = (Arc::clone(&dump.rows), forums.clone(), Arc::clone(&written));
+        let walk = move |write: &mut dyn FnMut(Change) -> Result<(), BackendError>| {
+            let rows = rows.lock();
+            let mut install = |row| {
                 done.fetch_add(1, Ordering::Relaxed);
-                install(row)
-            })
+                write(row)
+            };
+            for forum in &wanted {
+                rows.forum(*forum)?.map(Change::Forum).into_iter().try_for_each(&mut install)?;
+                rows.subscriptions(*forum)?
+                    .into_iter()
+                    .map(Change::Subscription)
+                    .try_for_each(&mut install)?;
+            }
+            rows.each_user(&users, |user| install(Change::NewUser(user)))?;
+            rows.each_message_of_all(&wanted, &mut |message| install(Change::Message(message)))
         };
         let tick = || watcher.tell(true, written.load(Ordering::Relaxed), dump.count);
-        self.store.replace_forum(forum, walk, &tick)?;
-        self.forget(Some(forum));
-        Ok(users)
+        self.store.replace_forums(forums.clone(), walk, &tick)?;
+        for forum in forums {
+            self.forget(Some(forum));
+        }
+        Ok(())
     }
 }
 

@@ -91,7 +91,7 @@ impl VerifiedCheckpoint {
 }
 
 /// A forum's rows and the users it concerns. What else there is is left there.
-pub fn each_row<E: From<BackendError>>(
+fn each_row<E: From<BackendError>>(
     rows: &Snapshot,
     (forum, users): (u32, &[u32]),
     visit: &mut dyn FnMut(Change) -> Result<(), E>,

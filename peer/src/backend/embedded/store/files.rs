@@ -13,6 +13,10 @@ use crate::backend::BackendError;
 
 /// The database; SQLite puts its own files beside it.
 pub const DATABASE: &str = "loop.sqlite3";
+/// SQLite's write-ahead log.
+pub const WAL: &str = "loop.sqlite3-wal";
+/// SQLite's index of that log.
+pub const WAL_INDEX: &str = "loop.sqlite3-shm";
 /// Locked by whoever uses the folder.
 pub const LOCK: &str = "lock";
 

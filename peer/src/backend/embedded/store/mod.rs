@@ -34,7 +34,7 @@ use tokio::sync::watch;
 
 use crate::backend::{BackendError, Joining};
 use error::failed;
-use files::DATABASE;
+use files::{DATABASE, WAL, WAL_INDEX};
 use writer::{Alarm, Writer};
 
 pub use aside::{remove_set_aside, set_aside, was_any_set_aside};
@@ -271,18 +271,20 @@ impl Store {
         self.writer.run(move |connection| write(connection).map_err(failed))
     }
 
-    /// Makes the rows `walk` comes by the forum's, all in one transaction. `tick` is called now and then meanwhile.
-    pub fn replace_forum(
+    /// Makes the rows `walk` comes by those of `forums`, all in one transaction. `tick` is called now and then meanwhile.
+    pub fn replace_forums(
         &self,
-        forum: u32,
+        forums: Vec<u32>,
         walk: impl FnOnce(&mut dyn FnMut(Change) -> Result<(), BackendError>) -> Result<(), BackendError>
         + Send
         + 'static,
         tick: &dyn Fn(),
     ) -> Result<(), BackendError> {
         let work = move |connection: &Connection| {
-            joining::keep_rows(connection, forum).map_err(failed)?;
-            while joining::delete_some(connection, forum).map_err(failed)? > 0 {}
+            for forum in forums {
+                joining::keep_rows(connection, forum).map_err(failed)?;
+                while joining::delete_some(connection, forum).map_err(failed)? > 0 {}
+            }
             walk(&mut |row| rows::add(connection, &row).map(drop).map_err(failed))
         };
         self.writer.run_watched(work, tick)
@@ -302,7 +304,7 @@ impl Store {
     ///
     /// `secure_delete` would not do: it misses what earlier releases have deleted, and the copies that SQLite leaves when it moves rows.
     pub fn scrub(&self, through: u64) -> Result<(), BackendError> {
-        let log = File::open(self.dir.join("loop.sqlite3-wal"));
+        let log = File::open(self.dir.join(WAL));
         let files: Vec<&File> = log.iter().chain([&self.database]).collect();
         writeback::sync_during(&files, || self.rewrite(through))
     }
@@ -329,7 +331,7 @@ impl Store {
     /// Bytes of the database's files, without free pages: new rows fill those first.
     pub fn disk_bytes(&self) -> u64 {
         let size = |name: &str| fs::metadata(self.dir.join(name)).map_or(0, |meta| meta.len());
-        size(DATABASE).min(self.writer.used_bytes()) + size("loop.sqlite3-wal") + size("loop.sqlite3-shm")
+        size(DATABASE).min(self.writer.used_bytes()) + size(WAL) + size(WAL_INDEX)
     }
 
     /// Writes what is queued, stops the writer and leaves the folder. Dropping without this loses what is queued, never a part of it.

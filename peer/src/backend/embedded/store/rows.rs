@@ -75,6 +75,11 @@ pub fn messages(
     statement.query_map(params![json(ids), forum], read_message)?.collect()
 }
 
+/// The query for all messages, by id. [`read_message`] reads its rows.
+pub fn all_messages(connection: &Connection) -> rusqlite::Result<rusqlite::Statement<'_>> {
+    connection.prepare(&format!("SELECT {MESSAGE_COLUMNS} FROM tbl_ssshout ORDER BY int_ssshout_id"))
+}
+
 /// A list of numbers as SQLite takes it in one parameter.
 fn json(ids: &[u32]) -> String {
     format!("{ids:?}")
@@ -313,7 +318,8 @@ fn insert_forum(connection: &Connection, verb: &str, forum: &v1::ForumStored) ->
     statement.execute(values)
 }
 
-fn read_message(row: &Row<'_>) -> rusqlite::Result<v1::MessageStored> {
+/// A row of `MESSAGE_COLUMNS`.
+pub fn read_message(row: &Row<'_>) -> rusqlite::Result<v1::MessageStored> {
     let is_typing = row.get_ref(6)?.as_str()? == "typing";
     Ok(v1::MessageStored {
         id: row.get(0)?,

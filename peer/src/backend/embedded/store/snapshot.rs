@@ -79,6 +79,22 @@ impl Snapshot {
         Ok(())
     }
 
+    /// The messages of all `forums`, which ascend, by id. It reads the whole table once.
+    pub fn each_message_of_all(
+        &self,
+        forums: &[u32],
+        visit: &mut dyn FnMut(v1::MessageStored) -> Result<(), BackendError>,
+    ) -> Result<(), BackendError> {
+        let mut statement = rows::all_messages(&self.connection).map_err(failed)?;
+        for message in statement.query_map([], rows::read_message).map_err(failed)? {
+            let message = message.map_err(failed)?;
+            if forums.binary_search(&message.forum_id).is_ok() {
+                visit(message)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Those of these users that are known; `ids` ascend, and so do they.
     pub fn each_user<E: From<BackendError>>(
         &self,

@@ -30,3 +30,26 @@ pub fn sync_during<T>(files: &[&File], work: impl FnOnce() -> T) -> T {
         work()
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_panic_of_the_work_ends_the_syncing_and_reaches_the_caller() {
+        let file = tempfile::tempfile().unwrap();
+        assert!(std::panic::catch_unwind(|| sync_during(&[&file], || panic!("the rewrite fails"))).is_err());
+    }
+
+    #[test]
+    fn a_failing_sync_leaves_the_work_its_result() {
+        let (pipe, _writer) = std::io::pipe().unwrap();
+        let pipe = File::from(std::os::fd::OwnedFd::from(pipe));
+        assert!(pipe.sync_data().is_err());
+        let work = || {
+            thread::sleep(INTERVAL * 4);
+            7
+        };
+        assert_eq!(sync_during(&[&pipe], work), 7);
+    }
+}
