@@ -177,7 +177,7 @@ fn widget() -> String {
         ("view.js", include_str!("../../web/widget/view.js")),
     ];
     let script = linker::link(&modules, &["main.js"]).replacen("{en:'TEXTS'}", &format!("{{{texts}}}"), 1);
-    format!("(()=>{{'use strict';{}}})();\n", linker::compact(&script))
+    format!("(()=>{{'use strict';{script}}})();\n")
 }
 
 fn prepare(files: impl Iterator<Item = (&'static str, Bytes)>) -> Assets {

@@ -36,45 +36,65 @@ fn without_casts(line: &str) -> impl Iterator<Item = &str> {
         .chain(parts.map(|part| part.split_once("*/").expect("a cast ends").1.trim_start()))
 }
 
-/// Also drops all other comments, and spaces beside punctuation. Only for scripts without nested templates, and without spaces or quotes in
-/// their regular expressions.
-pub fn compact(mut script: &str) -> String {
-    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+/// Drops the remaining comments, and all white space that does not keep two tokens apart. Statements must end with semicolons.
+fn compact(mut script: &str) -> String {
+    let is_word = |c: char| c.is_alphanumeric() || matches!(c, '_' | '$');
     let mut compacted = String::new();
+    // For each open brace, whether it began a placeholder of a template.
+    let mut braces = Vec::new();
     while let Some(first) = script.chars().next() {
         let rest = &script[first.len_utf8()..];
-        script = match first {
-            '/' if rest.starts_with('*') => rest.split_once("*/").expect("a comment ends").1,
-            '\'' | '"' | '`' => {
-                let (quoted, rest) = rest.split_once(first).expect("a string ends");
-                compacted.push(first);
-                compacted.extend(quoted.lines());
-                compacted.push(first);
-                rest
+        let ends_placeholder = first == '}' && braces.pop().expect("a brace is open");
+        let follows_operand =
+            compacted.ends_with(|c| is_word(c) || matches!(c, ')' | ']')) && !compacted.ends_with("return");
+        let kept = match first {
+            '/' if rest.starts_with('*') => {
+                script = rest.split_once("*/").expect("a comment ends").1;
+                continue;
             }
-            ' ' | '\n' if !(compacted.ends_with(is_word) && rest.starts_with(is_word)) => rest,
-            _ => {
-                compacted.push(first);
-                rest
+            '/' if rest.starts_with('/') => {
+                script = rest.split_once('\n').expect("a line ends").1;
+                continue;
             }
+            ' ' | '\n' => {
+                script = rest;
+                let joins = |class: fn(char) -> bool| compacted.ends_with(class) && rest.starts_with(class);
+                if joins(is_word) || joins(|c| matches!(c, '+' | '-')) {
+                    compacted.push(' ');
+                }
+                continue;
+            }
+            '/' if !follows_operand => literal_len(rest, &["/"]),
+            '\'' | '"' => literal_len(rest, &[&script[..1]]),
+            _ if first == '`' || ends_placeholder => literal_len(rest, &["`", "${"]),
+            _ => 0,
         };
+        let (token, after) = script.split_at(first.len_utf8() + kept);
+        if token.ends_with('{') {
+            braces.push(kept > 0);
+        }
+        compacted += token;
+        script = after;
     }
     compacted
 }
 
-/// Compacts each line that has only words, punctuation and plain strings. Lines stay lines, so errors can still be found.
-fn compact_simple_lines(script: &str) -> String {
-    let (mut compacted, mut is_in_template) = (String::new(), false);
-    for line in script.lines() {
-        let joins_signs = line.contains("+ +") || line.contains("- -");
-        let is_simple = !is_in_template && !joins_signs && !line.contains(['/', '`', '\\', '$']);
-        compacted += &if is_simple { compact(line) } else { line.to_owned() };
-        compacted.push('\n');
-        let is_string =
-            !is_in_template && line.starts_with('\'') && line.trim_end_matches(',').ends_with('\'');
-        is_in_template ^= !is_string && line.matches('`').count() % 2 == 1;
+/// The length of the rest of a string, template or regular expression, with the first of `ends` that is not escaped.
+fn literal_len(rest: &str, ends: &[&str]) -> usize {
+    let (mut chars, mut is_in_class) = (rest.char_indices(), false);
+    while let Some((at, c)) = chars.next() {
+        match c {
+            '\\' => drop(chars.next()),
+            '[' | ']' if ends == ["/"] => is_in_class = c == '[',
+            _ if is_in_class => {}
+            _ => {
+                if let Some(end) = ends.iter().find(|end| rest[at..].starts_with(**end)) {
+                    return at + end.len();
+                }
+            }
+        }
     }
-    compacted
+    panic!("a literal does not end: {rest:.60}")
 }
 
 struct Linker<'a> {
@@ -117,12 +137,10 @@ impl Linker<'_> {
         }
         let number = self.linked.len();
         self.linked.extend(self.importers.pop());
-        let body = compact_simple_lines(&body);
-        let _ = writeln!(
-            self.script,
-            "const module{number} = (() => {{\n{body}return {{ {} }};\n}})();",
-            exports.join(", ")
-        );
+        let module =
+            format!("const module{number} = (() => {{\n{body}return {{ {} }};\n}})();", exports.join(", "));
+        // One line for each module, so that an error's position names it.
+        let _ = writeln!(self.script, "{}", compact(&module));
         number
     }
 }
@@ -158,9 +176,9 @@ mod tests {
             ("x/a.js", "// Why.\nimport { B } from '../b.js';\n\n/**\n * What.\n */\nexport function a() {}"),
             ("b.js", "export class B {}"),
         ];
-        let expected = "const module0 = (() => {\nclass B{}\nreturn { B };\n})();\n\
-            const module1 = (() => {\nconst{B}=module0;\nfunction a(){}\nreturn { a };\n})();\n\
-            const module2 = (() => {\nconst{a}=module1;\nconst{B}=module0;\na(B);\nreturn {  };\n})();\n";
+        let expected = "const module0=(()=>{class B{}return{B};})();\n\
+            const module1=(()=>{const{B}=module0;function a(){}return{a};})();\n\
+            const module2=(()=>{const{a}=module1;const{B}=module0;a(B);return{};})();\n";
         assert_eq!(link(&modules, &["main.js"]), expected);
     }
 
@@ -178,9 +196,16 @@ mod tests {
     }
 
     #[test]
-    fn lines_that_compacting_could_change_stay_as_they_are() {
-        let kept = "a = / b/;\n'`',\nc = `d\ne , f\ng`;\nh = 'i\\' , j';\nk = l - -m;\nlet $n;\n";
-        assert_eq!(compact_simple_lines(&format!("{kept}o = p('q , r');")), format!("{kept}o=p('q , r');\n"));
+    fn compacting_leaves_literals_and_signs_as_they_are() {
+        for (script, compacted) in [
+            ("a = / '[/ ]\\/ /g;", "a=/ '[/ ]\\/ /g;"),
+            ("return / b /.test(c) / d / e;", "return/ b /.test(c)/d/e;"),
+            ("f = `g ,\n${h({ i: `j ${k} ` })} } `;", "f=`g ,\n${h({i:`j ${k} `})} } `;"),
+            ("l = 'm\\' , `n';", "l='m\\' , `n';"),
+            ("o = p - -q; // Why's that?\nlet $r;", "o=p- -q;let $r;"),
+        ] {
+            assert_eq!(compact(script), compacted);
+        }
     }
 
     #[test]
