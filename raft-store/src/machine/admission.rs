@@ -26,87 +26,108 @@ const HISTORY_AFTER_S: u64 = 3600;
 /// Held messages from one network address. Once the inbox is half full, each address gets one, so that a flood leaves room for others.
 const HELD_PER_ADDRESS_MAX: usize = 20;
 
-/// A site's settings, which a write looks up once. A forum outside sites has none.
-type Settings<'a> = Option<&'a v1::SiteSettings>;
+/// A session that wants to write in a scope, with all that is looked up once for the checks.
+pub(super) struct Applicant<'a> {
+    state: &'a HubState,
+    scope: Scope,
+    session_id: &'a str,
+    now: HubTime,
+    /// A forum outside sites has none.
+    settings: Option<&'a v1::SiteSettings>,
+    /// The version of those settings; 0 outside sites.
+    pub site_version: u64,
+    /// `None` before the session's first write.
+    pub user: Option<u32>,
+    is_staff: bool,
+}
 
-impl HubState {
-    /// Checks what holds for all that a visitor does: bans, and whether it takes an account.
-    pub fn check_standing(&self, session_id: &str, sender: &v1::Sender, now: HubTime) -> Result<(), Denial> {
-        let scope = scope(sender);
-        if self.site_role(scope, session_id) > SiteRole::Visitor {
-            return Ok(());
-        }
-        self.check_visitor(self.settings(scope), session_id, sender, now)
+impl<'a> Applicant<'a> {
+    pub fn new(state: &'a HubState, scope: Scope, session_id: &'a str, now: HubTime) -> Self {
+        let (site_version, settings) =
+            state.sites.site(scope).map_or((0, None), |site| (site.version, site.settings.as_ref()));
+        let (user, is_staff) =
+            (state.user_of(session_id), state.site_role(scope, session_id) > SiteRole::Visitor);
+        Self { state, scope, session_id, now, settings, site_version, user, is_staff }
     }
 
-    fn check_visitor(
-        &self,
-        settings: Settings<'_>,
-        session_id: &str,
-        sender: &v1::Sender,
-        now: HubTime,
-    ) -> Result<(), Denial> {
-        let scope = scope(sender);
-        let user = self.user_of(session_id);
-        let own = user.and_then(|user| self.sites.get(&Key::new(scope, Kind::Ban, user.into())));
-        let bans = own.into_iter().chain(self.sites.at_address(scope, Kind::Ban, sender.address));
+    fn check_standing(&self, sender: &v1::Sender) -> Result<(), Denial> {
+        if self.is_staff {
+            return Ok(());
+        }
+        let (sites, scope) = (&self.state.sites, self.scope);
+        let own = self.user.and_then(|user| sites.get(&Key::new(scope, Kind::Ban, user.into())));
+        let bans = own.into_iter().chain(sites.at_address(scope, Kind::Ban, sender.address));
         // The strictest one, and of those the longest.
         let strictest = bans
-            .filter_map(|entry| in_force(entry, now))
+            .filter_map(|entry| in_force(entry, self.now))
             .max_by_key(|(mute, left)| (!mute, left.0.unwrap_or(u64::MAX)));
         match strictest.filter(|_| !breakage::is_on(Breakage::BanIgnored)) {
             Some((false, left)) => return Err(Denial::Banned(left)),
             Some((true, left)) if !sender.to_staff => return Err(Denial::Muted(left)),
             _ => {}
         }
-        let has_account = self.session(session_id).is_some_and(|session| {
-            !session.email.is_empty() || self.sites.of_identity(session.user_id) == Some(scope)
-        });
-        let wants_account = settings.is_some_and(|settings| settings.accounts_only);
-        if wants_account && !has_account { Err(Denial::AccountsOnly) } else { Ok(()) }
+        let has_account = || {
+            self.state.session(self.session_id).is_some_and(|session| {
+                !session.email.is_empty() || sites.of_identity(session.user_id) == Some(scope)
+            })
+        };
+        let wants_account = self.settings.is_some_and(|settings| settings.accounts_only);
+        if wants_account && !has_account() { Err(Denial::AccountsOnly) } else { Ok(()) }
     }
 
-    /// Checks a message: also blocks, slow mode, and the newcomers' budget.
-    pub fn admit(&self, session_id: &str, sender: &v1::Sender, now: HubTime) -> Result<(), Denial> {
-        self.admit_under(self.settings(scope(sender)), session_id, sender, now)
-    }
-
-    pub(super) fn admit_under(
-        &self,
-        settings: Settings<'_>,
-        session_id: &str,
-        sender: &v1::Sender,
-        now: HubTime,
-    ) -> Result<(), Denial> {
-        let (scope, user) = (scope(sender), self.user_of(session_id));
-        if sender.approved || self.site_role(scope, session_id) > SiteRole::Visitor {
+    pub fn admit(&self, sender: &v1::Sender) -> Result<(), Denial> {
+        if sender.approved || self.is_staff {
             return Ok(());
         }
-        self.check_visitor(settings, session_id, sender, now)?;
-        let is_blocked = |user| self.sites.get(&Key::of_block(scope, sender.recipient, user)).is_some();
+        self.check_standing(sender)?;
+        let Self { state, scope, user, now, .. } = *self;
+        let is_blocked = |user| state.sites.get(&Key::of_block(scope, sender.recipient, user)).is_some();
         if sender.recipient != 0 && user.is_some_and(is_blocked) {
             return Err(Denial::Blocked);
         }
-        let pause_ms = settings.map_or(0, |settings| u64::from(settings.slow_mode_s) * 1000);
-        let last_at_ms = (pause_ms > 0).then(|| self.last_message_ms(scope, user, sender.address)).flatten();
+        let pause_ms = self.settings.map_or(0, |settings| u64::from(settings.slow_mode_s) * 1000);
+        let last_at_ms = (pause_ms > 0).then(|| state.last_message_ms(scope, user, sender.address)).flatten();
         let wait_ms = last_at_ms.map_or(0, |at_ms| (at_ms + pause_ms).saturating_sub(now.0));
         if wait_ms > 0 {
             return Err(Denial::SlowMode(wait_ms.div_ceil(1000)));
         }
         // Otherwise the oldest one leaves the inbox, and stays in its forum.
         if sender.to_staff
-            && !self.has_room_in(scope, Kind::Private, 0)
-            && self.sites.usage(scope, Kind::Private).0 == 0
+            && !state.has_room_in(scope, Kind::Private, 0)
+            && state.sites.usage(scope, Kind::Private).0 == 0
         {
             return Err(Denial::InboxFull);
         }
-        match sender.has_proof
-            || !self.is_newcomer_under(settings, scope, session_id, now)
-            || self.spend(scope, user, now).is_some()
-        {
+        match sender.has_proof || !self.is_newcomer() || state.spend(scope, user, now).is_some() {
             true => Ok(()),
             false => Err(Denial::Pressure(String::new())),
         }
+    }
+
+    pub fn is_newcomer(&self) -> bool {
+        if self.is_staff || self.settings.is_none_or(|settings| settings.allow_floods) {
+            return false;
+        }
+        // All robots are one user, so none of them earns a history.
+        let Some(user) = self.user.filter(|user| *user != 0) else { return true };
+        let has_history = |member: &v1::SiteMember| {
+            member.approved || member.first_at_s + HISTORY_AFTER_S <= self.now.seconds()
+        };
+        let sites = &self.state.sites;
+        !sites.member(self.scope, user).is_some_and(has_history)
+            && sites.of_identity(user) != Some(self.scope)
+    }
+}
+
+impl HubState {
+    /// Checks what holds for all that a visitor does: bans, and whether it takes an account.
+    pub fn check_standing(&self, session_id: &str, sender: &v1::Sender, now: HubTime) -> Result<(), Denial> {
+        Applicant::new(self, scope(sender), session_id, now).check_standing(sender)
+    }
+
+    /// Checks a message: also blocks, slow mode, and the newcomers' budget.
+    pub fn admit(&self, session_id: &str, sender: &v1::Sender, now: HubTime) -> Result<(), Denial> {
+        Applicant::new(self, scope(sender), session_id, now).admit(sender)
     }
 
     /// When a user wrote last. A first message follows that of the newest user at its address, for a new session costs nothing.
@@ -132,26 +153,7 @@ impl HubState {
 
     /// Whether a session's messages come out of the budget for visitors without history.
     pub fn is_newcomer(&self, scope: Scope, session_id: &str, now: HubTime) -> bool {
-        self.is_newcomer_under(self.settings(scope), scope, session_id, now)
-    }
-
-    pub(super) fn is_newcomer_under(
-        &self,
-        settings: Settings<'_>,
-        scope: Scope,
-        session_id: &str,
-        now: HubTime,
-    ) -> bool {
-        if settings.is_none_or(|settings| settings.allow_floods) {
-            return false;
-        }
-        // All robots are one user, so none of them earns a history.
-        let Some(user) = self.user_of(session_id).filter(|user| *user != 0) else { return true };
-        let has_history =
-            |member: &v1::SiteMember| member.approved || member.first_at_s + HISTORY_AFTER_S <= now.seconds();
-        !self.sites.member(scope, user).is_some_and(has_history)
-            && self.sites.of_identity(user) != Some(scope)
-            && self.site_role(scope, session_id) == SiteRole::Visitor
+        Applicant::new(self, scope, session_id, now).is_newcomer()
     }
 
     /// The budget after one more message of a newcomer; `None` if it is used up.
@@ -189,10 +191,6 @@ impl HubState {
         let allowed = if count < count_max / 2 && used < bytes_max / 2 { HELD_PER_ADDRESS_MAX } else { 1 };
         self.sites.at_address(scope, Kind::Held, address).take(allowed).count() < allowed
             && self.has_room_in(scope, Kind::Held, bytes)
-    }
-
-    fn settings(&self, scope: Scope) -> Settings<'_> {
-        self.sites.site(scope)?.settings.as_ref()
     }
 }
 

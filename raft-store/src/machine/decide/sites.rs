@@ -143,16 +143,15 @@ fn screen(state: &HubState, sender: &v1::Sender, task: &AppendTask, mut decision
     };
     let (scope, key, now) = (admission::scope(sender), known_forum(state, task.forum)?.key, state.now);
     let session_id = task.session.as_ref().map_or("", SessionKey::as_str);
-    let site = state.sites.site(scope);
-    let (version, settings) = site.map_or((0, None), |site| (site.version, site.settings.as_ref()));
-    if state.scope_of(key) != Some(scope) || version != sender.site_version {
+    let applicant = admission::Applicant::new(state, scope, session_id, now);
+    if state.scope_of(key) != Some(scope) || applicant.site_version != sender.site_version {
         return Err(outdated());
     }
-    state.admit_under(settings, session_id, sender, now).map_err(|_| outdated())?;
+    applicant.admit(sender).map_err(|_| outdated())?;
 
-    let known = state.user_of(session_id);
+    let known = applicant.user;
     let user_id = known.map_or_else(|| next_user(state), Ok)?;
-    if !sender.approved && state.is_newcomer_under(settings, scope, session_id, now) {
+    if !sender.approved && applicant.is_newcomer() {
         let spent = state.spend(scope, known, now);
         decision.changes.extend(spent.map(|budget| stored(Entry::of(scope, Value::Budget(budget)))));
     }
