@@ -84,6 +84,14 @@ pub struct Invitation {
     pub cut_over_at: Option<TaskId>,
 }
 
+impl Invitation {
+    /// Whether the target would be one copy too many beside the `serving` ones, as when a replaced copy was taken back meanwhile.
+    /// A target that only starts again has its place already.
+    pub fn exceeds(&self, serving: u64, replicas_max: u64) -> bool {
+        self.replaces.is_none() && self.cause != Cause::Behind && serving >= replicas_max
+    }
+}
+
 /// All open invitations, and those that ended last.
 #[derive(Clone, Default, PartialEq)]
 pub struct Invitations {

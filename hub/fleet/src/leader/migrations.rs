@@ -108,9 +108,8 @@ impl Migrations {
             && joining.stage == JoinStage::CatchingUp
             && forum.newest_record.saturating_sub(at.cursor()) <= CLOSE
         {
-            // A replaced copy may have been taken back meanwhile. The machine would then refuse one more for ever.
-            let adds_copy = invitation.replaces.is_none() && invitation.cause != Cause::Behind;
-            if adds_copy && forum.serving().count() as u64 >= state.bounds().replicas_max {
+            // The machine would refuse this cut-over for ever.
+            if invitation.exceeds(forum.serving().count() as u64, state.bounds().replicas_max) {
                 return Some(give_up(invitation));
             }
             return Some(cut_over(invitation, at.cursor()));

@@ -216,8 +216,7 @@ pub(super) fn cut_over(state: &HubState, forum: ForumId, invitation: TaskId, thr
         return Err(rejection(RejectionCode::NotCaughtUp, through, least));
     }
     let (served, max) = (forum.serving().count() as u64, state.bounds.replicas_max);
-    // Whoever only starts again has its place already; a replaced one may have been taken back meanwhile.
-    if invitation.replaces.is_none() && invitation.cause != Cause::Behind && served >= max {
+    if invitation.exceeds(served, max) {
         return Err(rejection(RejectionCode::BadReplicas, served + 1, max));
     }
     let id = next_record(state, 0)?;
