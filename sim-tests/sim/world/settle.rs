@@ -97,15 +97,15 @@ impl World {
         Duration::from_millis(self.tuning.lock().empty_forum_age_ms) + GONE_WITHIN * self.shape.pace.patience
     }
 
-    /// Whether each forum in which there is nothing is closed, where that does not take longer than a run, and no honest peer that is
-    /// there has anything of one that is closed. A peer that has claimed a copy which it never got keeps its old rows.
+    /// Whether each forum in which there is nothing is closed, where that does not take longer than a run, and no peer that is
+    /// there has anything of one that is closed. Only a peer that has claimed a copy which it never got keeps its old rows.
     fn has_no_abandoned_forum(&self) -> Result<(), String> {
         let empty = self.ledger.empty();
         if !empty.is_empty() && self.closed_within() < LONGEST_ABANDONED {
             return Err(format!("there is nothing in forums {empty:?}"));
         }
         for peer in self.peers_in() {
-            let Some(held) = self.disk_of(peer)?.filter(|_| !self.peers[peer].tamper.lied()) else {
+            let Some(held) = self.disk_of(peer)?.filter(|_| !self.peers[peer].tamper.faked()) else {
                 continue;
             };
             if let Some(forum) =
