@@ -30,20 +30,21 @@ export default async (person) => {
   assert.deepEqual(order, SAID);
 
   // Sent, and the answer is lost; then the page is loaded anew.
-  let answers = 0;
-  await ann.page.route(/index\.php/, async (route) => {
-    if (new URLSearchParams(route.request().postData()).get('typing') === 'off') {
-      await route.fetch();
-      answers += 1;
-      await route.abort();
-    } else {
-      await route.continue();
-    }
+  // The page's own `fetch` loses it, because Firefox's driver cannot read the body of a request.
+  await ann.page.evaluate(() => {
+    const send = window.fetch;
+    window.fetch = async (url, options) => {
+      const answer = await send(url, options);
+      if (new URLSearchParams(options.body).get('typing') !== 'off') {
+        return answer;
+      }
+      window.hasLostAnswer = true;
+      throw new TypeError('the answer is lost');
+    };
   });
   await ann.say('heard, and not answered');
   await ben.sees('heard, and not answered');
-  assert.ok(answers > 0);
-  await ann.page.unrouteAll({ behavior: 'ignoreErrors' });
+  await ann.page.waitForFunction(() => window.hasLostAnswer);
   await ann.page.reload();
   await ann.sees('heard, and not answered');
   await waiting.first().waitFor({ state: 'detached' });

@@ -56,6 +56,8 @@ export default async (person, { forum }) => {
   await ben.page.goto(`${hubs[1]}/embed?forum`);
   const name = ben.page.locator('#forum');
   assert.equal(await name.inputValue(), offered);
+  // Only a window with the focus tells a field that it has lost it.
+  await ben.comesToFront();
   await name.fill('');
   assert.equal(await ben.page.locator('#line').inputValue(), '');
   await name.blur();

@@ -9,8 +9,12 @@ import { chromium, firefox } from 'playwright-core';
 const CHROMIUM = process.env.CHROMIUM || '/usr/bin/chromium';
 // Names the program, for `make browsers`. It is driven by WebDriver BiDi, so any build will do.
 export const { FIREFOX } = process.env;
-// Its driver's keys and clicks do not reach a frame in another process.
-const PREFERENCES = { 'fission.webContentIsolationStrategy': 0 };
+const PREFERENCES = {
+  // Its driver's keys and clicks do not reach a frame in another process.
+  'fission.webContentIsolationStrategy': 0,
+  // Scrollbars take no room, as on phones and in headless Chromium.
+  'ui.useOverlayScrollbars': 1,
+};
 const FLAGS = [
   '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking',
   '--disable-component-update', '--disable-sync', '--disable-dev-shm-usage',
@@ -128,8 +132,8 @@ export class Person {
     page.setDefaultTimeout(PATIENCE);
     const someone = new Person(page);
     page.on('pageerror', ({ message }) => {
-      // Firefox reports as errors what a policy forbids, and that it keeps no cookie for a frame of another site.
-      if (!/^Cookie .* cross-site context/.test(message)) {
+      // Firefox reports as errors what a policy forbids, that it keeps no cookie for a frame of another site, and that a hub is away.
+      if (!/^Cookie .* cross-site context|^Firefox can.t establish a connection|CORS request did not succeed/.test(message)) {
         someone.troubles.push(`${message.includes('violates the following directive') ? 'policy' : 'error'}: ${message}`);
       }
     });
