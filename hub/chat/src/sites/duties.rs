@@ -44,7 +44,7 @@ async fn resume(calls: &Calls, raft: &HubRaftNode) {
     // For each deletion, the forums that it is through with.
     let mut progress: BTreeMap<Key, BTreeSet<ForumKey>> = BTreeMap::new();
     loop {
-        sleep(CHECK_INTERVAL).await;
+        calls.log.next_tick(CHECK_INTERVAL).await;
         if !raft.is_leader() || breakage::is_on(Breakage::PurgeNotResumed) {
             progress.clear();
             continue;

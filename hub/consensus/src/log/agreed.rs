@@ -11,7 +11,7 @@ use loop_proto::{
 };
 use loop_raft_store::{adapter::StateReader, machine::HubState};
 use parking_lot::Mutex;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, Sleep, sleep, timeout_at};
 
 use super::{
     change::Change,
@@ -82,6 +82,12 @@ impl AgreedLog {
     /// When this hub last knew what was agreed.
     pub const fn freshness(&self) -> &Arc<Freshness> {
         &self.freshness
+    }
+
+    /// Sleeps for about `period`, until the wall clock shows a multiple of it. Periodic checks that use this wake an idle hub together
+    /// (timer coalescing), so their periods should be multiples of 200 ms.
+    pub fn next_tick(&self, period: Duration) -> Sleep {
+        sleep(until_next_tick(self.io.now_ms(), period))
     }
 
     /// The time that answers are for: never before what the hubs have agreed on.
@@ -198,5 +204,22 @@ impl AgreedLog {
     /// What waits for the leader, and what may.
     pub fn held(&self) -> [(&'static str, (usize, usize)); 4] {
         self.proposer.held()
+    }
+}
+
+/// The time until the next multiple of `period` that is at least half a period away, so that two checks never come at once.
+fn until_next_tick(now_ms: u64, period: Duration) -> Duration {
+    let period_ms = millis(period);
+    Duration::from_millis((now_ms + period_ms / 2).next_multiple_of(period_ms) - now_ms)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ticks_fall_on_multiples_of_the_period_and_keep_half_of_it_apart() {
+        let until = |now_ms| millis(until_next_tick(now_ms, Duration::from_millis(200)));
+        assert_eq!([1000, 1003, 1100, 1101, 1199].map(until), [200, 197, 100, 299, 201]);
     }
 }

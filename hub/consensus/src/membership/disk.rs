@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use loop_net::disk;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::entry::{Membership, transfer_leadership};
 use crate::{
@@ -33,7 +33,7 @@ impl Membership {
             {
                 hand_over_from = Instant::now() + HAND_OVER_AGAIN;
             }
-            sleep(LOOK_EVERY).await;
+            self.log.next_tick(LOOK_EVERY).await;
         }
     }
 

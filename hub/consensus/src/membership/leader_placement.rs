@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use super::entry::{Membership, transfer_leadership_to};
 use crate::group::LinkMatrix;
 
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(400);
 /// How long another hub must have been better. Outlasts a restart, and a change of distance that only some hubs have measured yet.
 const BETTER_FOR: Duration = Duration::from_secs(10);
 /// How long a hub that has handed over does not do so again, so that a link that comes and goes cannot pass the lead to and fro.
@@ -61,7 +61,7 @@ impl Membership {
     pub async fn place_leader(self) {
         let mut better_since = None;
         loop {
-            sleep(CHECK_INTERVAL).await;
+            self.log.next_tick(CHECK_INTERVAL).await;
             let Some(successor) = self.better_leader() else {
                 better_since = None;
                 continue;

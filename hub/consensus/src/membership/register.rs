@@ -11,19 +11,18 @@ use loop_raft_store::{
     raft_types::{HubNode, Membership},
 };
 use openraft::{ChangeMembers, async_runtime::watch::WatchReceiver};
-use tokio::time::sleep;
 
 use super::reconfigure::Changes;
 use crate::{group::Group, log::AgreedLog, raft::HubRaftNode};
 
 /// How often it is looked at.
-const LOOK_AGAIN: Duration = Duration::from_millis(500);
+const LOOK_AGAIN: Duration = Duration::from_millis(400);
 
 /// Keeps what is agreed of the hubs true, while this one leads. Not before all hubs have the group's newest feature level: an
 /// older version would lose what it does not know, and the group its name.
 pub async fn register(changes: Changes, raft: HubRaftNode, group: Arc<Group>, log: AgreedLog) {
     loop {
-        sleep(LOOK_AGAIN).await;
+        log.next_tick(LOOK_AGAIN).await;
         if !raft.is_leader() || log.read(HubState::level) < level::FOLDERS {
             continue;
         }

@@ -14,7 +14,7 @@ use std::{
 use loop_proto::v1::{self, erasure_step::Step};
 use loop_raft_store::{adapter::SnapshotInbox, log_store::WeakLogStore, raft_types::HubRaft};
 use openraft::RaftMetrics;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::HubRaftNode;
 use crate::log::{AgreedLog, PROPOSE_WITHIN};
@@ -37,7 +37,7 @@ impl Scrubber {
     /// Runs for as long as the hub does.
     pub async fn run(self, hub_id: u64, raft: HubRaftNode, log: AgreedLog) {
         loop {
-            sleep(CHECK_INTERVAL).await;
+            log.next_tick(CHECK_INTERVAL).await;
             let due = log.read(|state| {
                 let scrub = state.scrub().filter(|scrub| scrub.redacted)?;
                 let is_done =

@@ -23,7 +23,7 @@ use super::{
 /// How often the leader looks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// The same with a single peer, from which nobody can take a forum over. An idle server wakes less often.
-const SINGLE_PEER_INTERVAL: Duration = Duration::from_millis(250);
+const SINGLE_PEER_INTERVAL: Duration = Duration::from_millis(200);
 /// How often it is looked whether the log is to be trimmed.
 const TRIM_EVERY: Duration = Duration::from_millis(500);
 /// What a new leader gives links and peers to show up before it holds anybody's absence against them, beyond four round trips.
@@ -49,7 +49,7 @@ async fn lead(cx: LeaderContext) {
         if cx.raft.is_leader() {
             duties.get_or_insert_with(|| Duties::new(predecessor)).step(&cx).await;
             if cx.log.read(|state| state.peers().take(2).count() == 1) {
-                look.reset_after(SINGLE_PEER_INTERVAL);
+                look.reset_at(cx.log.next_tick(SINGLE_PEER_INTERVAL).deadline());
             }
             continue;
         }

@@ -6,7 +6,6 @@
 use std::time::Duration;
 
 use loop_proto::ids::PeerId;
-use tokio::time::sleep;
 
 use super::context::PeersContext;
 
@@ -19,7 +18,7 @@ const FAILED_CHECKS: u32 = 4;
 pub(super) async fn wait_until_cut_off(cx: &PeersContext, peer: PeerId) -> &'static str {
     let mut failed_checks = 0;
     loop {
-        sleep(CHECK_INTERVAL).await;
+        cx.log.next_tick(CHECK_INTERVAL).await;
         let Some(why) = why_cut_off(cx) else {
             failed_checks = 0;
             continue;

@@ -12,7 +12,7 @@ use loop_raft_store::machine::{
     Forum, HubState, Replica,
     sites::{Kind as EntryKind, Value},
 };
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::{context::PeersContext, kept_files};
 use crate::mesh::connection::PeerConnection;
@@ -34,7 +34,7 @@ pub(super) async fn tell(cx: PeersContext, connection: Arc<PeerConnection>) {
         tokio::select! {
             biased;
             _ = gone.wait_for(|gone| *gone) => return,
-            () = sleep(CHECK_INTERVAL) => {}
+            () = cx.log.next_tick(CHECK_INTERVAL) => {}
         }
         let Some(scrubbed_ms) = connection.scrubbed_as_of_ms() else { continue };
         let now_ms = cx.log.now().0;

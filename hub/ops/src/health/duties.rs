@@ -26,7 +26,7 @@ use super::{
 };
 
 /// How often gRPC's health service is told.
-const TELL_EVERY: Duration = Duration::from_millis(250);
+const TELL_EVERY: Duration = Duration::from_millis(200);
 /// How often the group is checked for problems to log.
 const LOG_EVERY: Duration = Duration::from_millis(400);
 /// How often all forums are looked at.
@@ -87,7 +87,7 @@ impl Health {
         let mut trouble: Option<(bool, Seldom)> = None;
         let mut has_warned = false;
         loop {
-            sleep(LOG_EVERY).await;
+            self.log.next_tick(LOG_EVERY).await;
             let facts = self.facts();
             let Some(problem) = problems::of_group(&facts).filter(|_| !facts.voters.is_empty()) else {
                 if std::mem::take(&mut has_warned) {
@@ -214,7 +214,7 @@ impl Health {
             }
             tokio::select! {
                 () = shutdown.cancelled() => {}
-                () = sleep(TELL_EVERY) => {}
+                () = self.log.next_tick(TELL_EVERY) => {}
             }
         }
     }

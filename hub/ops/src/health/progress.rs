@@ -9,7 +9,7 @@ use loop_hub_consensus::{log::IndexHistory, raft::is_majority};
 use loop_proto::v1;
 use loop_raft_store::{machine::HubState, raft_types::HubRaft};
 use openraft::{Instant as _, RaftMetrics, ServerState, async_runtime::watch::WatchReceiver};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::seen::Health;
 
@@ -53,7 +53,7 @@ impl Health {
         // The term that this hub leads in, the last entry that it had applied when that began, and its log since.
         let mut led: Option<(u64, Option<u64>, IndexHistory)> = None;
         loop {
-            sleep(SAMPLE_INTERVAL).await;
+            self.log.next_tick(SAMPLE_INTERVAL).await;
             self.records.lock().record(Instant::now(), self.log.read(HubState::newest), TASK_OVERDUE);
             let metrics = self.raft.metrics().borrow_watched().clone();
             led = led.filter(|(term, ..)| *term == metrics.current_term);
