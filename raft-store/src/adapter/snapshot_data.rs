@@ -78,6 +78,9 @@ impl Read for FileReader {
     }
 }
 
+/// One sync of a whole snapshot would hold up the log's syncs on the same disk for as long as it takes.
+const BYTES_PER_SYNC: u64 = 4 << 20;
+
 /// Writes to a file from `start` on, and sums up.
 pub(super) struct FileWriter<'a> {
     pub file: &'a dyn File,
@@ -96,7 +99,11 @@ impl Write for FileWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.file.write_at(bytes, self.start + self.len)?;
         self.hasher.update(bytes);
+        let before = self.len;
         self.len += bytes.len() as u64;
+        if before / BYTES_PER_SYNC != self.len / BYTES_PER_SYNC {
+            self.file.sync_data()?;
+        }
         Ok(bytes.len())
     }
 
