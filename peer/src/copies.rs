@@ -223,8 +223,10 @@ impl WatchImport for Watched {
     }
 
     fn forum(&self, forum: ForumId, done: usize, all: usize) {
-        let place = if all > 1 { format!(", {} of {all}", done + 1) } else { String::new() };
-        self.0.set_message(format!("importing {forum}{place}"));
+        match done + 1 {
+            place if place < all => self.0.set_message(format!("checking {forum}, {place} of {all}")),
+            _ => self.0.set_message("importing"),
+        }
     }
 }
 

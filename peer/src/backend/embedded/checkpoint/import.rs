@@ -103,7 +103,7 @@ pub struct ImportFailure {
 pub trait WatchImport: Sync {
     /// How far it is with the whole file.
     fn progress(&self, progress: Progress);
-    /// A forum's turn has come. So many of all are done.
+    /// A forum is checked, after `done` of `all`. They are written together once the last one is.
     fn forum(&self, forum: ForumId, done: usize, all: usize);
 }
 

@@ -126,6 +126,7 @@ impl EmbeddedBackend {
             return self.stage_checkpoint(text, watcher).map_err(failed);
         }
         let rows = self.new_scratch().map_err(|error| failed(error.into()))?;
+        let indexes = rows.defer_indexes().map_err(|error| failed(error.into()))?;
         let mut sink =
             Sink { backend: self, rows, count: 0, clashing: BTreeSet::new(), watcher, read: &read };
         let mut notes = Vec::new();
@@ -140,6 +141,7 @@ impl EmbeddedBackend {
             notes.push((file.name.clone(), noted));
         }
         check_completeness(batch, &mut notes)?;
+        sink.rows.build_indexes(indexes).map_err(|error| failed(error.into()))?;
         sink.finish(notes, batch.is_only).map_err(failed)
     }
 

@@ -3,6 +3,7 @@
 //! Owns the files and what is durable. Never knows what a row means, nor which rows are in memory.
 
 mod aside;
+mod bulk_load;
 mod change;
 mod changes;
 mod disk;
@@ -33,6 +34,7 @@ use rusqlite::{Connection, OpenFlags};
 use tokio::sync::watch;
 
 use crate::backend::{BackendError, Joining};
+use bulk_load::DeferredIndexes;
 use error::failed;
 use files::{DATABASE, WAL, WAL_INDEX};
 use writer::{Alarm, Writer};
@@ -285,7 +287,9 @@ impl Store {
                 joining::keep_rows(connection, forum).map_err(failed)?;
                 while joining::delete_some(connection, forum).map_err(failed)? > 0 {}
             }
-            walk(&mut |row| rows::add(connection, &row).map(drop).map_err(failed))
+            let indexes = DeferredIndexes::defer(connection).map_err(failed)?;
+            walk(&mut |row| rows::add(connection, &row).map(drop).map_err(failed))?;
+            indexes.build(connection).map_err(failed)
         };
         self.writer.run_watched(work, tick)
     }

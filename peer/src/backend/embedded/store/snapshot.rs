@@ -12,6 +12,7 @@ use loop_proto::v1;
 use rusqlite::{Connection, OpenFlags};
 
 use super::{
+    bulk_load::DeferredIndexes,
     change::Change,
     error::{NO_ROOM, failed},
     files, rows, schema,
@@ -109,9 +110,11 @@ impl Snapshot {
 
     /// The users a forum concerns: authors, whom is whispered to, subscribers, the group. Ascending.
     pub fn users_of(&self, forum: u32) -> Result<Vec<u32>, BackendError> {
-        let sql = "SELECT int_author_id FROM tbl_ssshout WHERE int_layer_id = ?1 AND int_author_id IS NOT NULL \
-             UNION SELECT int_whisper_to_id FROM tbl_ssshout \
-             WHERE int_layer_id = ?1 AND int_whisper_to_id IS NOT NULL \
+        // Materialised, so that the forum's messages are read once.
+        let sql = "WITH pairs (author, recipient) AS MATERIALIZED \
+             (SELECT DISTINCT int_author_id, int_whisper_to_id FROM tbl_ssshout WHERE int_layer_id = ?1) \
+             SELECT author FROM pairs WHERE author IS NOT NULL \
+             UNION SELECT recipient FROM pairs WHERE recipient IS NOT NULL \
              UNION SELECT int_user_id FROM tbl_layer_subscription WHERE int_layer_id = ?1 \
              UNION SELECT int_group_id FROM tbl_layer WHERE int_layer_id = ?1 AND int_group_id IS NOT NULL";
         self.ids(sql, [forum])
@@ -171,6 +174,16 @@ impl Scratch {
         // One transaction for all: it is never committed, and read by its own connection only.
         scratch.connection.execute_batch("BEGIN")?;
         Ok(scratch)
+    }
+
+    /// Until [`Self::build_indexes`], rows of many forums are added faster, and looking for a forum's messages is slow.
+    pub fn defer_indexes(&self) -> Result<DeferredIndexes, BackendError> {
+        DeferredIndexes::defer(&self.connection).map_err(failed)
+    }
+
+    /// Ends [`Self::defer_indexes`].
+    pub fn build_indexes(&self, indexes: DeferredIndexes) -> Result<(), BackendError> {
+        indexes.build(&self.connection).map_err(failed)
     }
 
     /// Adds a row. False: there is one of its key.
