@@ -37,33 +37,26 @@ fn without_casts(line: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Drops the remaining comments, and all white space that does not keep two tokens apart. Statements must end with semicolons.
+/// A slash divides behind a name or a closing bracket, and begins a regular expression anywhere else.
 fn compact(mut script: &str) -> String {
     let is_word = |c: char| c.is_alphanumeric() || matches!(c, '_' | '$');
     let mut compacted = String::new();
     // For each open brace, whether it began a placeholder of a template.
     let mut braces = Vec::new();
     while let Some(first) = script.chars().next() {
+        if let Some(rest) = after_blank(script) {
+            let joins = |class: fn(char) -> bool| compacted.ends_with(class) && rest.starts_with(class);
+            if joins(is_word) || joins(|c| matches!(c, '+' | '-')) {
+                compacted.push(' ');
+            }
+            script = rest;
+            continue;
+        }
         let rest = &script[first.len_utf8()..];
         let ends_placeholder = first == '}' && braces.pop().expect("a brace is open");
         let follows_operand =
             compacted.ends_with(|c| is_word(c) || matches!(c, ')' | ']')) && !compacted.ends_with("return");
         let kept = match first {
-            '/' if rest.starts_with('*') => {
-                script = rest.split_once("*/").expect("a comment ends").1;
-                continue;
-            }
-            '/' if rest.starts_with('/') => {
-                script = rest.split_once('\n').expect("a line ends").1;
-                continue;
-            }
-            ' ' | '\n' => {
-                script = rest;
-                let joins = |class: fn(char) -> bool| compacted.ends_with(class) && rest.starts_with(class);
-                if joins(is_word) || joins(|c| matches!(c, '+' | '-')) {
-                    compacted.push(' ');
-                }
-                continue;
-            }
             '/' if !follows_operand => literal_len(rest, &["/"]),
             '\'' | '"' => literal_len(rest, &[&script[..1]]),
             _ if first == '`' || ends_placeholder => literal_len(rest, &["`", "${"]),
@@ -77,6 +70,12 @@ fn compact(mut script: &str) -> String {
         script = after;
     }
     compacted
+}
+
+/// What follows the space, line break or comment that `script` begins with, if it does.
+fn after_blank(script: &str) -> Option<&str> {
+    let behind = |begin, end| Some(script.strip_prefix(begin)?.split_once(end).expect("a comment ends").1);
+    script.strip_prefix([' ', '\n']).or_else(|| behind("/*", "*/")).or_else(|| behind("//", "\n"))
 }
 
 /// The length of the rest of a string, template or regular expression, with the first of `ends` that is not escaped.
@@ -203,6 +202,7 @@ mod tests {
             ("f = `g ,\n${h({ i: `j ${k} ` })} } `;", "f=`g ,\n${h({i:`j ${k} `})} } `;"),
             ("l = 'm\\' , `n';", "l='m\\' , `n';"),
             ("o = p - -q; // Why's that?\nlet $r;", "o=p- -q;let $r;"),
+            ("if (s) t(); else // Why.\nu(typeof/* v */w);", "if(s)t();else u(typeof w);"),
         ] {
             assert_eq!(compact(script), compacted);
         }
