@@ -27,7 +27,11 @@ impl DeferredIndexes {
 
     /// Builds them, in the same transaction.
     pub fn build(self, connection: &Connection) -> rusqlite::Result<()> {
-        self.0.iter().try_for_each(|sql| connection.execute_batch(sql))
+        // The sorter takes as much memory as the page cache may, so the two share what the cache had.
+        let cache_size: i64 = connection.pragma_query_value(None, "cache_size", |row| row.get(0))?;
+        connection.pragma_update(None, "cache_size", cache_size / 2)?;
+        let built = self.0.iter().try_for_each(|sql| connection.execute_batch(sql));
+        built.and(connection.pragma_update(None, "cache_size", cache_size))
     }
 }
 
