@@ -42,6 +42,8 @@ export default async (person, { email }) => {
   // What others write in her forum she deletes; they delete their own.
   await ben.say('buy my pills');
   await cleo.sees('buy my pills');
+  // A notice of typing that goes late would move the message away from under the pointer.
+  await Promise.all([ann, cleo].map((someone) => someone.seesNoMore('Typing...')));
   await cleo.item('buy my pills').hover();
   await cleo.item('buy my pills').locator('.reply').waitFor();
   assert.equal(await cleo.item('buy my pills').locator('.delete').isVisible(), false);
