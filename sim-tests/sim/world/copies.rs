@@ -200,8 +200,11 @@ impl World {
                     proven: !doubts || self.has_stayed(other),
                 });
             }
+            // A peer that has only claimed a copy may still have old rows with the same messages, but does not serve from them.
+            let is_only_claimed = self.has_faked(peer) && before.unconfirmed.contains(&peer);
             // An outdated one lacks something, even if that is no message.
             let live = !before.outdated.contains(&peer)
+                && !is_only_claimed
                 && self.is_surely_connected(peer)
                 && self.is_complete(forum, peer)?;
             let ended = Ended { record, forum, peer, live, wanted: self.wanted(), others };
