@@ -3,8 +3,7 @@ import assert from 'node:assert/strict';
 
 /** Presses a button of a message's toolbar. */
 export async function act(someone, words, action) {
-  await someone.comesToFront();
-  await someone.item(words).hover();
+  await someone.pointsAt(words);
   await someone.item(words).locator(`#actions .${action}`).click();
 }
 
@@ -41,7 +40,7 @@ export async function converse(ann, ben, round) {
   await ann.place.locator('#message').press('Enter');
   await ben.item(`${answer} with a correction`).locator('.edited').waitFor();
   assert.equal(await ben.item(answer).locator('.quote').count(), 1, 'it is still a reply');
-  await ben.item(answer).hover();
+  await ben.pointsAt(answer);
   assert.equal(await ben.item(answer).locator('.edit').isVisible(), false, 'only its author edits it');
 }
 
@@ -60,7 +59,7 @@ async function mention(ann, ben) {
 async function replyPrivately(ann, ben) {
   await ben.item('answer 1').locator('.author').click();
   await ben.say('between us');
-  await ben.item('between us').hover();
+  await ben.pointsAt('between us');
   await ben.item('between us').locator('.edit').waitFor();
   assert.equal(await ben.item('between us').locator('.reply').isVisible(), false);
   await ben.place.locator('#whisper-cancel').click();

@@ -41,8 +41,7 @@ export default async (person, { email }) => {
   await ben.say('words of Ben');
   await ann.sees('words of Ben');
 
-  await ann.comesToFront();
-  await ann.item('an insult').hover();
+  await ann.pointsAt('an insult');
   const link = await ann.item('an insult').locator('.permalink').evaluate((anchor) => anchor.href);
   await operator.comesToFront();
   await operator.page.goto(link);

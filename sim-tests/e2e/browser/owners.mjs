@@ -42,12 +42,10 @@ export default async (person, { email }) => {
   // What others write in her forum she deletes; they delete their own.
   await ben.say('buy my pills');
   await cleo.sees('buy my pills');
-  // A notice of typing that goes late would move the message away from under the pointer.
-  await Promise.all([ann, cleo].map((someone) => someone.seesNoMore('Typing...')));
-  await cleo.item('buy my pills').hover();
+  await cleo.pointsAt('buy my pills');
   await cleo.item('buy my pills').locator('.reply').waitFor();
   assert.equal(await cleo.item('buy my pills').locator('.delete').isVisible(), false);
-  await ann.item('buy my pills').hover();
+  await ann.pointsAt('buy my pills');
   const button = ann.item('buy my pills').locator('.delete');
   // Asked whether she means it, she has some seconds for a second press.
   await button.dblclick();

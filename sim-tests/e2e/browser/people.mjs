@@ -47,10 +47,12 @@ const site = createServer(({ url }, response) => {
 
 let answers = null; // of whoever runs the stories
 let hasFailed = false; // one of them: the others end with the browser, and that is no news
+let hasKilledHubs = false; // the current story, which is then told alone
 
 /** Asks them for something that a browser cannot do, such as `kill hub 1`, and waits until it is done. */
 export async function please(wish) {
   answers ??= createInterface({ input: process.stdin });
+  hasKilledHubs ||= /^kill .*hub/.test(wish);
   console.log(`please ${wish}`);
   await once(answers, 'line');
 }
@@ -120,6 +122,7 @@ async function tell(name, browser, free) {
       free.push(someone);
     }
   }
+  hasKilledHubs = false;
   console.log(`${name}: ${((performance.now() - begun) / 1000).toFixed(1)} s`);
 }
 
@@ -133,7 +136,8 @@ export class Person {
     const someone = new Person(page);
     page.on('pageerror', ({ message }) => {
       // Firefox reports as errors what a policy forbids, that it keeps no cookie for a frame of another site, and that a hub is away.
-      if (!/^Cookie .* cross-site context|^Firefox can.t establish a connection|CORS request did not succeed/.test(message)) {
+      const isHubAway = hasKilledHubs && /^Firefox can.t establish a connection|CORS request did not succeed/.test(message);
+      if (!isHubAway && !/^Cookie .* cross-site context/.test(message)) {
         someone.troubles.push(`${message.includes('violates the following directive') ? 'policy' : 'error'}: ${message}`);
       }
     });
@@ -333,6 +337,16 @@ export class Person {
   /** The item with this text. */
   item(text) {
     return this.place.locator('#messages > li').filter({ hasText: text });
+  }
+
+  /** Moves the pointer to the item with this text, which shows its toolbar. */
+  async pointsAt(text) {
+    await this.comesToFront();
+    const item = this.item(text);
+    await item.waitFor();
+    // A notice of typing that goes later would move the item away from under the pointer.
+    await this.place.locator('#messages > li.typing:visible').first().waitFor({ state: 'detached' });
+    await item.hover();
   }
 
   /** Waits until exactly one item has this text. Resolves with the time, in milliseconds. */
