@@ -4,7 +4,7 @@
 //! trip. The proxy listens only while its target does, so dialling a dead target fails with "connection refused".
 //!
 //! It is faster than a real network in two ways. The local kernel answers `connect`, so both success and refusal are
-//! immediate. And there is no loss, jitter or slow start. Timers add about a millisecond in each direction.
+//! immediate. And there is no loss, jitter or slow start.
 
 use std::{
     io,
@@ -22,12 +22,14 @@ use tokio::{
     },
     runtime::Builder,
     sync::{Semaphore, mpsc, watch},
-    task::JoinSet,
+    task::{JoinSet, spawn_blocking},
     time::{Instant, MissedTickBehavior, interval, sleep, sleep_until},
 };
 
 /// The proxy's port opens and closes at most this long after the target's.
 const PROBE_EVERY: Duration = Duration::from_millis(5);
+/// The end of a delay that a thread sleeps.
+const TIMER_SLACK: Duration = Duration::from_millis(2);
 
 const CHUNK_BYTES_MAX: usize = 64 << 10;
 /// Bytes in flight in one direction of a connection. At a round trip of 300 ms, this allows over 100 MB a second.
@@ -170,7 +172,7 @@ async fn forward(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, profile: LinkPro
     };
     let write = async {
         while let Some((due, bytes, _permit)) = in_flight.recv().await {
-            sleep_until(due).await;
+            sleep_precisely_until(due).await;
             if bytes.is_empty() {
                 break;
             }
@@ -179,6 +181,17 @@ async fn forward(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, profile: LinkPro
         to.shutdown().await
     };
     tokio::try_join!(read, write).map(drop)
+}
+
+/// tokio's timers fire up to two milliseconds late, which would count as the product's latency.
+async fn sleep_precisely_until(due: Instant) {
+    if let Some(early) = due.checked_sub(TIMER_SLACK).filter(|early| *early > Instant::now()) {
+        sleep_until(early).await;
+    }
+    if due > Instant::now() {
+        // It fails only when the runtime ends.
+        let _ = spawn_blocking(move || thread::sleep(due.duration_since(Instant::now()))).await;
+    }
 }
 
 #[cfg(test)]
