@@ -201,7 +201,8 @@ impl World {
                 });
             }
             // A peer that has only claimed a copy may still have old rows with the same messages, but does not serve from them.
-            let is_only_claimed = self.has_faked(peer) && before.unconfirmed.contains(&peer);
+            let is_only_claimed = before.unconfirmed.contains(&peer)
+                && self.peer_of(peer).is_some_and(|peer| self.peers[peer].tamper.faked_forum(forum));
             // An outdated one lacks something, even if that is no message.
             let live = !before.outdated.contains(&peer)
                 && !is_only_claimed

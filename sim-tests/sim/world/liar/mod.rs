@@ -5,7 +5,7 @@
 
 mod content;
 
-use std::{io, pin::Pin, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, io, pin::Pin, sync::Arc, time::Duration};
 
 use futures::{Stream, StreamExt};
 use hyper_util::rt::TokioIo;
@@ -103,8 +103,8 @@ struct Inner {
     lie: Option<Lie>,
     /// Since it lied for the first time, every connection goes through somebody who could change words.
     ever: bool,
-    /// It has said that it has a copy that it had not.
-    faked: bool,
+    /// The forums of which it has said that it has a copy that it had not.
+    faked: BTreeSet<u32>,
     rng: StdRng,
     told: u64,
 }
@@ -116,7 +116,7 @@ impl MessageTamper {
     /// An honest one.
     pub fn new(seed: u64) -> Self {
         let rng = StdRng::seed_from_u64(seed);
-        Self(Arc::new(Mutex::new(Inner { lie: None, ever: false, faked: false, rng, told: 0 })))
+        Self(Arc::new(Mutex::new(Inner { lie: None, ever: false, faked: BTreeSet::new(), rng, told: 0 })))
     }
 
     /// Lies from now on, or no more. Connections that exist are to be broken for it to begin.
@@ -133,7 +133,12 @@ impl MessageTamper {
 
     /// Whether it ever said that it has a copy that it had not.
     pub fn faked(&self) -> bool {
-        self.0.lock().faked
+        !self.0.lock().faked.is_empty()
+    }
+
+    /// Whether it ever said so of this forum.
+    pub fn faked_forum(&self, forum: u32) -> bool {
+        self.0.lock().faked.contains(&forum)
     }
 
     fn tells(&self, lie: Lie) -> bool {
@@ -249,7 +254,7 @@ impl Inner {
         let mut said = vec![(Duration::ZERO, message)];
         if let Some(seeded) = accepted {
             self.told += 1;
-            self.faked = true;
+            self.faked.insert(seeded.forum_id);
             // The hub must have taken the first word before it hears the second.
             let kind = Some(Kind::Seeded(seeded));
             said.push((Duration::from_millis(100), v1::PeerToHub { kind }));
