@@ -153,7 +153,7 @@ impl HubState {
 
     /// Whether a session's messages come out of the budget for visitors without history.
     pub fn is_newcomer(&self, scope: Scope, session_id: &str, now: HubTime) -> bool {
-        Applicant::new(self, scope, session_id, now).is_newcomer()
+        self.sites.site(scope).is_some() && Applicant::new(self, scope, session_id, now).is_newcomer()
     }
 
     /// The budget after one more message of a newcomer; `None` if it is used up.

@@ -18,7 +18,7 @@ use super::{
     digest::digest,
     dump::{DumpFiles, ImportOptions},
     format::Table,
-    install::Watcher,
+    install::{Watcher, each_row},
     staging::{FileFailure, Staged, plan},
     values::NOT_UTF8,
 };
@@ -247,20 +247,10 @@ impl EmbeddedBackend {
         let written = Arc::new(AtomicU64::new(0));
         let (rows, wanted, done) = (Arc::clone(&dump.rows), forums.clone(), Arc::clone(&written));
         let walk = move |write: &mut dyn FnMut(Change) -> Result<(), BackendError>| {
-            let rows = rows.lock();
-            let mut install = |row| {
+            each_row(&rows.lock(), (&wanted, &users), &mut |row| {
                 done.fetch_add(1, Ordering::Relaxed);
                 write(row)
-            };
-            for forum in &wanted {
-                rows.forum(*forum)?.map(Change::Forum).into_iter().try_for_each(&mut install)?;
-                rows.subscriptions(*forum)?
-                    .into_iter()
-                    .map(Change::Subscription)
-                    .try_for_each(&mut install)?;
-            }
-            rows.each_user(&users, |user| install(Change::NewUser(user)))?;
-            rows.each_message_of_all(&wanted, &mut |message| install(Change::Message(message)))
+            })
         };
         let tick = || watcher.tell(true, written.load(Ordering::Relaxed), dump.count);
         self.store.replace_forums(forums.clone(), walk, &tick)?;

@@ -90,20 +90,26 @@ impl VerifiedCheckpoint {
     }
 }
 
-/// A forum's rows and the users it concerns. What else there is is left there.
-fn each_row<E: From<BackendError>>(
+/// The rows of `forums` and of `users`, which both ascend. What else there is is left there.
+pub(super) fn each_row<E: From<BackendError>>(
     rows: &Snapshot,
-    (forum, users): (u32, &[u32]),
+    (forums, users): (&[u32], &[u32]),
     visit: &mut dyn FnMut(Change) -> Result<(), E>,
 ) -> Result<(), E> {
-    if let Some(row) = rows.forum(forum)? {
-        visit(Change::Forum(row))?;
-    }
-    for row in rows.subscriptions(forum)? {
-        visit(Change::Subscription(row))?;
+    for forum in forums {
+        if let Some(row) = rows.forum(*forum)? {
+            visit(Change::Forum(row))?;
+        }
+        for row in rows.subscriptions(*forum)? {
+            visit(Change::Subscription(row))?;
+        }
     }
     rows.each_user(users, |user| visit(Change::NewUser(user)))?;
-    rows.each_message(forum, |message| visit(Change::Message(message)))
+    let visit = |message| visit(Change::Message(message));
+    match forums {
+        [forum] => rows.each_message(*forum, visit),
+        _ => rows.each_message_of_all(forums, visit),
+    }
 }
 
 /// Whether the rows that came are those of which a file of ours speaks at its end.
@@ -260,7 +266,7 @@ impl EmbeddedBackend {
             watcher.tell(true, done, proven.rows_count());
             Ok(())
         };
-        each_row::<InstallError>(&proven.rows, (forum, &proven.users), &mut |row| {
+        each_row::<InstallError>(&proven.rows, (&[forum], &proven.users), &mut |row| {
             bytes += weight(&row);
             slice.push(row);
             if slice.len() >= SLICE_ROWS || bytes >= SLICE_BYTES {

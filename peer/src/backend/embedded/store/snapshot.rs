@@ -81,11 +81,11 @@ impl Snapshot {
     }
 
     /// The messages of all `forums`, which ascend, by id. It reads the whole table once.
-    pub fn each_message_of_all(
+    pub fn each_message_of_all<E: From<BackendError>>(
         &self,
         forums: &[u32],
-        visit: &mut dyn FnMut(v1::MessageStored) -> Result<(), BackendError>,
-    ) -> Result<(), BackendError> {
+        mut visit: impl FnMut(v1::MessageStored) -> Result<(), E>,
+    ) -> Result<(), E> {
         let mut statement = rows::all_messages(&self.connection).map_err(failed)?;
         for message in statement.query_map([], rows::read_message).map_err(failed)? {
             let message = message.map_err(failed)?;
