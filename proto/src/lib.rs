@@ -21,6 +21,7 @@ pub mod session;
 pub mod shown;
 pub mod sites;
 pub mod time;
+pub mod unlinked;
 pub mod uploads;
 pub mod words;
 

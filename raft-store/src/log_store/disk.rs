@@ -156,12 +156,12 @@ impl Dir for RealDir {
     fn create(&self, name: &str) -> io::Result<Arc<dyn File>> {
         let mut options = fs::OpenOptions::new();
         options.read(true).write(true).create_new(true).mode(FILE_MODE);
-        Ok(Arc::new(RealFile(options.open(self.path.join(name))?)))
+        Ok(RealFile::new(options.open(self.path.join(name))?, &self.path))
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
         let file = fs::OpenOptions::new().read(true).write(true).open(self.path.join(name))?;
-        Ok(Arc::new(RealFile(file)))
+        Ok(RealFile::new(file, &self.path))
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
@@ -177,7 +177,22 @@ impl Dir for RealDir {
     }
 }
 
-struct RealFile(fs::File);
+/// A file, and the directory that it was opened in.
+struct RealFile(fs::File, PathBuf);
+
+impl RealFile {
+    fn new(file: fs::File, dir: &Path) -> Arc<Self> {
+        // Keeps the contents if the file is deleted and another handle is dropped. Without locks, none is shrunk.
+        let _ = file.lock_shared();
+        Arc::new(Self(file, dir.to_owned()))
+    }
+}
+
+impl Drop for RealFile {
+    fn drop(&mut self) {
+        loop_proto::unlinked::free_in_background(&self.0, &self.1);
+    }
+}
 
 impl File for RealFile {
     fn size(&self) -> io::Result<u64> {
@@ -246,6 +261,25 @@ mod tests {
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!([mode(&data), mode(&log)], [0o700; 2]);
         assert_eq!([mode(&log.join("f")), mode(&log.join(LOCK))], [0o600; 2]);
+    }
+
+    #[test]
+    fn removed_file_stays_whole_until_its_last_handle_is_dropped() {
+        const SIZE: u64 = 32 << 20;
+        let temp = tempfile::tempdir().unwrap();
+        let dir = RealDir::open(temp.path()).unwrap();
+        let (first, second) = (dir.create("f").unwrap(), dir.open("f").unwrap());
+        let observer = fs::File::open(temp.path().join("f")).unwrap();
+        let size_after_a_while = || {
+            std::thread::sleep(Duration::from_millis(200));
+            observer.metadata().unwrap().len()
+        };
+        first.set_size(SIZE).unwrap();
+        dir.remove("f").unwrap();
+        drop(first);
+        assert_eq!(size_after_a_while(), SIZE);
+        drop(second);
+        assert!((0..150).any(|_| size_after_a_while() < SIZE));
     }
 
     #[test]

@@ -92,7 +92,7 @@ impl SledEngine {
     ) -> Result<(Self, Recovered), LogError> {
         let folder = generations::folder(dir, generation);
         let io = |what| LogError::io(dir, what);
-        let file = fs::File::open(folder.join("db")).map_err(io("open sled's file"))?;
+        let file = fs::File::options().write(true).open(folder.join("db")).map_err(io("open sled's file"))?;
         let sled = |error| sled_error(dir, None, error);
         let meta_tree = db.open_tree(META_TREE).map_err(sled)?;
         let mut trees = BTreeMap::new();
@@ -293,8 +293,10 @@ impl SledEngine {
         Ok(())
     }
 
-    /// The disk frees a deleted file when it is closed, and no write should wait for that.
+    /// Closes a deleted generation, which no write should wait for.
     fn close_in_background(self) {
+        // sled holds a lock on its file for as long as it uses it.
+        loop_proto::unlinked::free_in_background(&self.file, &self.dir);
         drop(std::thread::Builder::new().name("raft-log-close".into()).spawn(move || drop(self)));
     }
 

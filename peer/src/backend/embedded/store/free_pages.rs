@@ -7,9 +7,6 @@ use std::time::Duration;
 
 use rusqlite::Connection;
 
-use super::error::failed;
-use crate::backend::BackendError;
-
 /// Free bytes that are kept, because new rows will soon fill them.
 const KEPT_BYTES: u64 = 1 << 20;
 /// Pages that one transaction returns, so that writes never wait long.
@@ -101,20 +98,10 @@ pub fn convert_at_start(connection: &Connection) {
 
 fn convert(connection: &Connection) {
     tracing::info!("compacting the database once, to return the space of deleted forums");
-    if let Err(error) = vacuum(connection) {
+    // It takes twice the size of the database in free space, and a failure changes nothing.
+    if let Err(error) = connection.execute_batch("PRAGMA auto_vacuum = INCREMENTAL; VACUUM") {
         tracing::warn!(%error, "the database was not compacted; new rows will use its free space");
     }
-}
-
-/// Writes the database anew. It takes twice its size in free space, and a failure changes nothing.
-pub fn vacuum(connection: &Connection) -> Result<(), BackendError> {
-    connection.execute_batch("PRAGMA auto_vacuum = INCREMENTAL; VACUUM").map_err(|error| match failed(error) {
-        BackendError::Fatal(error) => {
-            tracing::warn!(%error, "the database cannot be rewritten: is there room in the folder for temporary files?");
-            BackendError::Unavailable("the database cannot be rewritten")
-        }
-        other => other,
-    })
 }
 
 fn is_incremental(connection: &Connection) -> rusqlite::Result<bool> {
@@ -122,7 +109,7 @@ fn is_incremental(connection: &Connection) -> rusqlite::Result<bool> {
 }
 
 /// Moves the log into the database, and shrinks both files. False: a reader is in the way, and is not waited for.
-pub fn truncate(connection: &Connection) -> rusqlite::Result<bool> {
+fn truncate(connection: &Connection) -> rusqlite::Result<bool> {
     connection.busy_timeout(Duration::ZERO)?;
     let is_busy = connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get::<_, bool>(0));
     connection.busy_timeout(BUSY_TIMEOUT)?;

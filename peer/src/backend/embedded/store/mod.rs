@@ -12,6 +12,8 @@ mod facts;
 mod files;
 mod free_pages;
 mod joining;
+mod readers;
+mod rewrite;
 mod rows;
 mod schema;
 mod snapshot;
@@ -22,6 +24,7 @@ mod writer;
 use std::{
     fs::{self, File},
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use loop_proto::{
@@ -30,13 +33,14 @@ use loop_proto::{
     v1,
 };
 use parking_lot::Mutex;
-use rusqlite::{Connection, OpenFlags};
+use rusqlite::Connection;
 use tokio::sync::watch;
 
 use crate::backend::{BackendError, Joining};
 use bulk_load::DeferredIndexes;
 use error::failed;
 use files::{DATABASE, WAL, WAL_INDEX};
+use readers::Readers;
 use writer::{Alarm, Writer};
 
 pub use aside::{remove_set_aside, set_aside, was_any_set_aside};
@@ -48,21 +52,16 @@ pub use snapshot::{Scratch, Snapshot};
 pub use wholeness::{Wholeness, is_format_1, is_in_use, look_over};
 pub use writer::WriteMode;
 
-/// Reader connections kept open; more are opened when needed and closed after.
-const READERS_KEPT: usize = 4;
-
 /// The database of one peer.
 pub struct Store {
     dir: PathBuf,
     writer: Writer,
     mode: WriteMode,
-    readers: Mutex<Vec<Connection>>,
+    readers: Arc<Readers>,
     /// Held while the folder is ours.
     lock: Mutex<Option<File>>,
-    /// The cursor at which this process has last rewritten the database.
-    vacuumed_at: Mutex<Option<u64>>,
-    /// For early writeback. It stays open, because closing it would release the locks that SQLite has on the same file.
-    database: File,
+    /// The cursor at which this process has last rewritten the database. Locked during a rewrite.
+    rewritten_at: Mutex<Option<u64>>,
 }
 
 impl Store {
@@ -71,19 +70,16 @@ impl Store {
         let fatal = |error: std::io::Error| files::refused(dir, &error);
         files::make_folder(dir).map_err(fatal)?;
         let lock = files::lock(dir)?;
+        // First, because what was left may have filled the disk.
+        snapshot::sweep(dir).map_err(fatal)?;
         // SQLite gives the files it makes beside this one the same rights.
-        let database = files::open_private(&dir.join(DATABASE)).map_err(fatal)?;
-        let mut connection = Connection::open(dir.join(DATABASE)).map_err(failed)?;
-        schema::prepare(&mut connection)?;
-        if mode == WriteMode::WhenTold {
-            connection.pragma_update(None, "synchronous", "OFF").map_err(failed)?;
-        }
+        files::open_private(&dir.join(DATABASE)).map_err(fatal)?;
+        let connection = writer::connect(&dir.join(DATABASE), mode)?;
         free_pages::convert_at_start(&connection);
         let cursor = rows::cursor(&connection).map_err(failed)?;
         let writer = Writer::start(connection, cursor, mode)?;
-        snapshot::sweep(dir).map_err(fatal)?;
-        let (readers, lock) = (Mutex::new(Vec::new()), Mutex::new(Some(lock)));
-        Ok(Self { dir: dir.to_owned(), writer, mode, readers, lock, vacuumed_at: Mutex::default(), database })
+        let (readers, lock) = (Arc::new(Readers::new(dir.join(DATABASE))), Mutex::new(Some(lock)));
+        Ok(Self { dir: dir.to_owned(), writer, mode, readers, lock, rewritten_at: Mutex::default() })
     }
 
     /// Queues rows and the cursor, in order. Waits only while the queue is full.
@@ -208,7 +204,8 @@ impl Store {
 
     /// Everything that is on disk now, unchanged for as long as it is looked at.
     pub fn snapshot(&self) -> Result<Snapshot, BackendError> {
-        self.noticed(open_reader(&self.dir.join(DATABASE)).and_then(Snapshot::begin).map_err(failed))
+        let _no_rewrite = self.rewritten_at.lock();
+        self.noticed(readers::open(&self.dir.join(DATABASE)).and_then(Snapshot::begin).map_err(failed))
     }
 
     /// Hands `look` what is on disk once everything queued so far is there, and nothing later. Not waited for; `look`
@@ -221,7 +218,7 @@ impl Store {
         let (mode, alarm) = (self.mode, self.writer.alarm());
         self.writer.queue_job(Box::new(move |_| {
             // The snapshot is of this moment; what is written from here on is not in it.
-            let snapshot = open_reader(&path).and_then(Snapshot::begin).map_err(failed)?;
+            let snapshot = readers::open(&path).and_then(Snapshot::begin).map_err(failed)?;
             let look = move || look_at(snapshot, look, &alarm);
             match mode {
                 WriteMode::WhenTold => look(),
@@ -304,32 +301,23 @@ impl Store {
         self.dir.join(format!("{name}{}", snapshot::SCRATCH))
     }
 
-    /// Rewrites the database and empties its log, so that neither has a byte of what was deleted up to `through`. Writes wait meanwhile.
+    /// Rewrites the database, so that no file has a byte of what was deleted up to `through`. Writes wait meanwhile.
     ///
     /// `secure_delete` would not do: it misses what earlier releases have deleted, and the copies that SQLite leaves when it moves rows.
     pub fn scrub(&self, through: u64) -> Result<(), BackendError> {
-        let log = File::open(self.dir.join(WAL));
-        let files: Vec<&File> = log.iter().chain([&self.database]).collect();
-        writeback::sync_during(&files, || self.rewrite(through))
-    }
-
-    fn rewrite(&self, through: u64) -> Result<(), BackendError> {
-        let mut vacuumed_at = self.vacuumed_at.lock();
-        if *vacuumed_at < Some(through) {
-            *vacuumed_at = Some(self.writer.run_alone(
-                |connection| {
-                    if joining::has_discards(connection).map_err(failed)? {
-                        return Err(BackendError::Unavailable("rows are still being deleted"));
-                    }
-                    free_pages::vacuum(connection)?;
-                    rows::cursor(connection).map_err(failed)
-                },
-                &|| {},
-            )?);
+        let mut rewritten_at = self.rewritten_at.lock();
+        if *rewritten_at < Some(through) {
+            let (dir, readers, mode) = (self.dir.clone(), Arc::clone(&self.readers), self.mode);
+            let work = move |connection: &mut Connection| {
+                if joining::has_discards(connection).map_err(failed)? {
+                    return Err(BackendError::Unavailable("rows are still being deleted"));
+                }
+                rewrite::rewrite(connection, &dir, &readers, mode)?;
+                rows::cursor(connection).map_err(failed)
+            };
+            *rewritten_at = Some(self.writer.run_alone(work, &|| {})?);
         }
-        let is_empty =
-            self.writer.run_alone(|connection| free_pages::truncate(connection).map_err(failed), &|| {})?;
-        is_empty.then_some(()).ok_or(BackendError::Unavailable("a copy is being read from the database"))
+        Ok(())
     }
 
     /// Bytes of the database's files, without free pages: new rows fill those first.
@@ -341,23 +329,13 @@ impl Store {
     /// Writes what is queued, stops the writer and leaves the folder. Dropping without this loses what is queued, never a part of it.
     pub fn close(&self) {
         // The last connection folds the log into the database, which a reader cannot.
-        self.readers.lock().clear();
+        self.readers.close_idle();
         self.writer.close();
         drop(self.lock.lock().take());
     }
 
     fn read<T>(&self, query: impl FnOnce(&Connection) -> rusqlite::Result<T>) -> Result<T, BackendError> {
-        let kept = self.readers.lock().pop();
-        let connection = match kept {
-            Some(connection) => connection,
-            None => open_reader(&self.dir.join(DATABASE)).map_err(failed)?,
-        };
-        let result = self.noticed(query(&connection).map_err(failed));
-        let mut readers = self.readers.lock();
-        if readers.len() < READERS_KEPT {
-            readers.push(connection);
-        }
-        result
+        self.noticed(self.readers.read(query).map_err(failed))
     }
 }
 
@@ -366,14 +344,6 @@ fn look_at(snapshot: Snapshot, look: impl FnOnce(Snapshot) -> Result<(), Backend
         tracing::error!(%error, "rows that were to be looked at cannot be read");
         alarm.hear(&error);
     }
-}
-
-fn open_reader(path: &Path) -> rusqlite::Result<Connection> {
-    let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-    let connection = Connection::open_with_flags(path, flags)?;
-    connection.busy_timeout(std::time::Duration::from_secs(5))?;
-    connection.set_prepared_statement_cache_capacity(32);
-    Ok(connection)
 }
 
 /// Whether the forum still waits for a checkpoint, and for one of this invitation.

@@ -1,6 +1,7 @@
 //! Looks whether a folder's database is whole, and whether somebody uses it. Changes nothing, and may be done beside a running peer.
 
 use std::{
+    os::unix::fs::MetadataExt,
     path::Path,
     sync::mpsc::{self, RecvTimeoutError},
     thread,
@@ -34,7 +35,14 @@ pub fn look_over(dir: &Path, within: Duration) -> Result<Wholeness, BackendError
     if !path.try_exists().map_err(|error| refused(dir, &error))? {
         return Ok(Wholeness::Absent);
     }
-    let connection = Connection::open_with_flags(&path, OpenFlags::SQLITE_OPEN_READ_ONLY).map_err(failed)?;
+    let inode = || path.metadata().map(|meta| meta.ino()).ok();
+    let before = inode();
+    // A scrub can replace the file before SQLite has locked it. The old file does not fit the new log.
+    check(&path, within).or_else(|error| if inode() == before { Err(error) } else { check(&path, within) })
+}
+
+fn check(path: &Path, within: Duration) -> Result<Wholeness, BackendError> {
+    let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).map_err(failed)?;
     connection.busy_timeout(Duration::from_secs(1)).map_err(failed)?;
     schema::version(&connection)?;
     match first_damage(&connection, within) {

@@ -4,6 +4,7 @@
 
 use std::{
     fs::File,
+    io,
     sync::mpsc::{self, RecvTimeoutError},
     thread,
     time::Duration,
@@ -12,22 +13,21 @@ use std::{
 /// SQLite writes a few megabytes in this time.
 const INTERVAL: Duration = Duration::from_millis(5);
 
-/// Runs `work`, and syncs `files` again and again meanwhile. Durability does not depend on this: `work` syncs by itself.
-pub fn sync_during<T>(files: &[&File], work: impl FnOnce() -> T) -> T {
+/// Runs `work`, and syncs `file` again and again meanwhile, and once more at the end. Fails if any sync has.
+pub fn sync_during<T>(file: &File, work: impl FnOnce() -> T) -> io::Result<T> {
     let (working, done) = mpsc::channel::<()>();
     thread::scope(|scope| {
-        // Dropped with this closure, also in a panic, which ends the thread before the scope waits for it.
-        let _working = working;
         let sync = move || {
             while done.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                // SQLite hears of the same error at its own sync.
-                let _ = files.iter().try_for_each(|file| file.sync_data());
+                file.sync_data()?;
             }
+            file.sync_all()
         };
-        if let Err(error) = thread::Builder::new().name("writeback".into()).spawn_scoped(scope, sync) {
-            tracing::debug!(%error, "the database is rewritten without early writeback");
-        }
-        work()
+        let syncing = thread::Builder::new().name("writeback".into()).spawn_scoped(scope, sync)?;
+        let result = work();
+        // Also dropped in a panic, which ends the thread before the scope waits for it.
+        drop(working);
+        syncing.join().expect("syncing does not panic").map(|()| result)
     })
 }
 
@@ -38,18 +38,14 @@ mod tests {
     #[test]
     fn a_panic_of_the_work_ends_the_syncing_and_reaches_the_caller() {
         let file = tempfile::tempfile().unwrap();
-        assert!(std::panic::catch_unwind(|| sync_during(&[&file], || panic!("the rewrite fails"))).is_err());
+        assert!(std::panic::catch_unwind(|| sync_during(&file, || panic!("the rewrite fails"))).is_err());
     }
 
     #[test]
-    fn a_failing_sync_leaves_the_work_its_result() {
+    fn a_failing_sync_is_reported() {
         let (pipe, _writer) = std::io::pipe().unwrap();
         let pipe = File::from(std::os::fd::OwnedFd::from(pipe));
-        assert!(pipe.sync_data().is_err());
-        let work = || {
-            thread::sleep(INTERVAL * 4);
-            7
-        };
-        assert_eq!(sync_during(&[&pipe], work), 7);
+        assert!(sync_during(&pipe, || 7).is_err());
+        assert_eq!(sync_during(&tempfile::tempfile().unwrap(), || 7).unwrap(), 7);
     }
 }

@@ -3,6 +3,7 @@
 //! Or nobody by itself, for a simulation: the same queue and the same transactions, made when the owner says so.
 
 use std::{
+    path::Path,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
@@ -22,7 +23,7 @@ use super::{
     disk::{Disk, Job, Message, Progress, QUEUE_BATCHES, Shared, write_group},
     error::{NO_ROOM, failed},
     free_pages::{Pages, Reclaimer},
-    joining,
+    joining, schema,
 };
 use crate::backend::BackendError;
 
@@ -290,6 +291,16 @@ impl Drop for Writer {
     }
 }
 
+/// Opens the one connection that writes, and brings the tables up to date.
+pub fn connect(path: &Path, mode: WriteMode) -> Result<Connection, BackendError> {
+    let mut connection = Connection::open(path).map_err(failed)?;
+    schema::prepare(&mut connection)?;
+    if mode == WriteMode::WhenTold {
+        connection.pragma_update(None, "synchronous", "OFF").map_err(failed)?;
+    }
+    Ok(connection)
+}
+
 /// Does `work` as one transaction, or nothing of it.
 fn in_transaction<T>(
     connection: &mut Connection,
@@ -305,7 +316,7 @@ fn in_transaction<T>(
 mod tests {
     use loop_proto::v1;
 
-    use super::{super::schema, *};
+    use super::*;
 
     fn message(id: u32) -> Change {
         let text = "x".repeat(10_000);
