@@ -77,7 +77,7 @@ impl ScrubView {
         let late = [&self.0.hubs[..], &self.0.peers].concat();
         if !late.is_empty() {
             return Some(format!(
-                "{} have not confirmed it yet, and go on by themselves: see their logs",
+                "still waiting for {}: each goes on by itself, and its log says what it waits for",
                 clean(&late.join(", "))
             ));
         }
