@@ -117,7 +117,7 @@ impl RealDir {
 }
 
 /// Makes a directory and its missing parents so that all of them last.
-fn make_dirs(path: &Path) -> io::Result<()> {
+pub(super) fn make_dirs(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         return Ok(());
     }

@@ -28,7 +28,7 @@ use self::{
     guard::guarded,
 };
 use super::{
-    disk::sync_dir,
+    disk::{make_dirs, sync_dir},
     engine::{EngineReader, LogEngine, Meta, Record, Recovered, decode_meta, encode_meta},
     error::{Corruption, LogError},
 };
@@ -80,6 +80,8 @@ struct Successor {
 impl SledEngine {
     /// Opens the log in `dir`, which may be empty, and checks every entry.
     pub fn open(dir: &Path, cache_bytes: u64) -> Result<(Self, Recovered), LogError> {
+        // With a simulated disk, nothing else makes the real directory.
+        make_dirs(dir).map_err(LogError::io(dir, "make the directory"))?;
         let generation = generations::recover(dir).map_err(LogError::io(dir, "find sled's folder"))?;
         let db = open_db(dir, generation, cache_bytes)?;
         guarded(dir, || Self::load(dir, (generation, cache_bytes), db))
@@ -304,6 +306,10 @@ impl SledEngine {
         if let Some(successor) = self.successor.take_if(|successor| successor.first <= self.first_kept) {
             self.switch_to(successor.engine)?;
         }
+        // Writes would wait while trees are dropped one by one, and the switch deletes this whole database anyway.
+        if self.successor.is_some() {
+            return Ok(());
+        }
         let home = self.first_kept / TREE_INDEXES;
         let gone: Vec<u64> = self.trees.read().range(..home).map(|(number, _)| *number).collect();
         for number in gone {
@@ -501,5 +507,46 @@ fn sled_error(dir: &Path, index: Option<u64>, error: sled::Error) -> LogError {
         sled::Error::Io(error) => LogError::io(dir, "use sled")(error),
         sled::Error::Corruption { .. } => corrupt(dir, index, "sled finds damage".into()),
         error => corrupt(dir, index, format!("sled gave up: {error}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use loop_proto::v1::LogId;
+
+    use super::*;
+
+    const CACHE_BYTES: u64 = 1 << 20;
+
+    fn purge_below(engine: &mut SledEngine, first: u64) {
+        let purged = Some(LogId { index: first - 1, ..LogId::default() });
+        engine.save_meta(&Meta { purged, ..Meta::default() }).unwrap();
+        engine.sync().unwrap();
+        engine.release().unwrap();
+    }
+
+    #[test]
+    fn open_makes_a_missing_directory() {
+        let temp = tempfile::tempdir().unwrap();
+        let dir = temp.path().join("hub/log");
+        SledEngine::open(&dir, CACHE_BYTES).unwrap();
+        assert!(exists(&dir));
+    }
+
+    #[test]
+    fn purge_during_a_scrub_leaves_old_trees_to_the_switch() {
+        let temp = tempfile::tempdir().unwrap();
+        let (mut engine, _) = SledEngine::open(temp.path(), CACHE_BYTES).unwrap();
+        let record = |index| Record { index, bytes: "entry".into() };
+        let trees = |engine: &SledEngine| engine.trees.read().keys().copied().collect::<Vec<_>>();
+        engine.append(&[record(TREE_INDEXES - 1), record(TREE_INDEXES)]).unwrap();
+        engine.rotate(TREE_INDEXES + 1).unwrap();
+        engine.append(&[record(TREE_INDEXES + 1)]).unwrap();
+
+        purge_below(&mut engine, TREE_INDEXES);
+        assert_eq!(trees(&engine), [0, 1]);
+
+        purge_below(&mut engine, TREE_INDEXES + 1);
+        assert_eq!((trees(&engine), generations::list(temp.path()).unwrap()), (vec![1], vec![1]));
     }
 }
