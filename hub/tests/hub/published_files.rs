@@ -189,6 +189,27 @@ async fn without_a_peer_that_takes_it_nothing_is_published_and_that_is_said() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_file_is_published_although_the_only_connection_to_a_peer_breaks_meanwhile() {
+    let dir = tempfile::tempdir().unwrap();
+    let hub = LoneHub::start(&dir.path().join("hub")).await;
+    let publish = format!("static publish {}", site(dir.path(), &[("a.js", "let a;")]));
+    let (asked, mut was_asked) = tokio::sync::mpsc::unbounded_channel();
+    let silent = move |_| asked.send(()).ok().and(None);
+    let first = Volunteer::join_with(&hub, "first", Arc::new(silent)).await;
+    let keeper = Arc::new(Keeper::default());
+    let replaced = async {
+        was_asked.recv().await;
+        let second = Volunteer::join_with(&hub, "second", keeper.answers(honest)).await;
+        drop(first);
+        second
+    };
+    let ((code, text), _second) = tokio::join!(ctl(&hub, &publish), replaced);
+    assert_eq!(code, 0, "{text}");
+    assert_eq!(hub.get("/a.js").await, (200, "let a;".to_owned()));
+    hub.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn whoever_sends_other_bytes_than_were_published_is_suspended_and_browsers_get_the_right_ones() {
     let dir = tempfile::tempdir().unwrap();
     let hub = LoneHub::start(&dir.path().join("hub")).await;

@@ -76,7 +76,7 @@ impl Content {
             };
             let asked_at = Instant::now();
             let reply = self.ask(peer, at, rows_request::Kind::Content(part)).await;
-            let content = reply.ok_or(Failure::Away)?.content;
+            let content = reply.map_err(|_| Failure::Away)?.content;
             // Whoever has the file has all of it: less would never end, more is of another one. Earlier versions know no length.
             let left = size - body.len();
             if ![length, PIECE_BYTES_MAX].map(|most| left.min(most)).contains(&content.len()) {

@@ -1,6 +1,6 @@
 //! Handing a file to peers, so that it is there when this hub is not.
 
-use std::ops::Range;
+use std::{ops::Range, time::Duration};
 
 use bytes::Bytes;
 use futures::future::join_all;
@@ -11,13 +11,19 @@ use loop_proto::{
     v1::{self, rows_request},
 };
 use loop_raft_store::machine::{ContentFile, HubState, Peer, PeerState};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
-use super::{parts::Content, piece_size};
+use super::{
+    parts::{AskError, Content},
+    piece_size,
+};
 use crate::mesh::presence::PeerLocation;
 
 /// How many peers are asked to keep a file before it is given up.
 const CANDIDATES_MAX: usize = 9;
+/// How often peers are asked again when none has kept a file. The only one with room may be between two connections.
+const RETRIES: usize = 2;
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Files of a peer that takes its list in one message. The rest of that message is for files that are on their way.
 const UNPAGED_FILES_MAX: u64 = KEPT_MAX as u64 - 1_000;
 
@@ -59,6 +65,18 @@ struct Candidate {
 impl Content {
     /// Has up to three peers keep the file: an anchor first, and of different owners where there are some. Who has it on disk now.
     pub async fn hand_out(&self, upload: &Upload) -> Vec<PeerId> {
+        for _ in 0..RETRIES {
+            if let Some(holders) = self.try_hand_out(upload).await {
+                return holders;
+            }
+            sleep(RETRY_DELAY).await;
+        }
+        self.try_hand_out(upload).await.unwrap_or_default()
+    }
+
+    /// `None`: nobody has kept it, but somebody who was not connected may.
+    async fn try_hand_out(&self, upload: &Upload) -> Option<Vec<PeerId>> {
+        let mut missed_a_peer = !self.has_peers();
         let mut candidates = self.candidates(&upload.path, upload.body.len() as u64);
         self.shuffle(&mut candidates);
         let mut kept: Vec<Candidate> = Vec::new();
@@ -70,9 +88,11 @@ impl Content {
             }
             asked += next.len();
             let answers = join_all(next.iter().map(|candidate| self.give(upload, candidate.peer))).await;
-            kept.extend(next.into_iter().zip(answers).filter(|(_, kept)| *kept).map(|(next, _)| next));
+            missed_a_peer |= answers.contains(&Err(AskError::Disconnected));
+            kept.extend(next.into_iter().zip(answers).filter(|(_, kept)| kept.is_ok()).map(|(next, _)| next));
         }
-        kept.into_iter().map(|candidate| candidate.peer).collect()
+        let holders: Vec<PeerId> = kept.into_iter().map(|candidate| candidate.peer).collect();
+        (!holders.is_empty() || !missed_a_peer).then_some(holders)
     }
 
     /// Has one more peer keep a file that others have, an anchor if `to_anchor`. Who that is.
@@ -92,12 +112,12 @@ impl Content {
             let question =
                 v1::ContentPiece { sha256, size: file.size, path: path.clone(), ..Default::default() };
             match self.say(question, peer, &at).await {
-                Some(true) => return Some(peer),
-                Some(false) => {}
-                None => continue,
+                Ok(true) => return Some(peer),
+                Ok(false) => {}
+                Err(_) => continue,
             }
             let body = self.fetch(&path, file).await.ok()?;
-            return self.give(&Upload { path, hash: file.hash, body }, peer).await.then_some(peer);
+            return self.give(&Upload { path, hash: file.hash, body }, peer).await.is_ok().then_some(peer);
         }
         None
     }
@@ -132,38 +152,32 @@ impl Content {
         has_room && !status.disk_short && peer.state == PeerState::Active && state.suspended_ms(peer.id) == 0
     }
 
-    /// Whether the peer has the whole file on disk. It is asked first: it may have it, or have no room.
-    async fn give(&self, upload: &Upload, peer: PeerId) -> bool {
-        let Some(at) = self.mesh.presence.find(peer) else { return false };
-        match self.say(upload.piece(0..0), peer, &at).await {
-            Some(false) => {}
-            told => return told == Some(true),
+    /// Succeeds when the peer has the whole file on disk. It is asked first: it may have it, or have no room.
+    async fn give(&self, upload: &Upload, peer: PeerId) -> Result<(), AskError> {
+        let at = self.mesh.presence.find(peer).ok_or(AskError::Disconnected)?;
+        if self.say(upload.piece(0..0), peer, &at).await? {
+            return Ok(());
         }
         let (mut through, mut length) = (0, piece_size::FIRST);
         while through < upload.body.len() {
             let from = through;
             through = (from + length).min(upload.body.len());
             let said_at = Instant::now();
-            match self.say(upload.piece(from..through), peer, &at).await {
-                Some(true) => return true,
-                Some(false) => {
-                    length = piece_size::after(
-                        through - from,
-                        said_at.elapsed().saturating_sub(self.mesh.rtt_to(&at)),
-                    )
-                }
-                None => return false,
+            if self.say(upload.piece(from..through), peer, &at).await? {
+                return Ok(());
             }
+            length =
+                piece_size::after(through - from, said_at.elapsed().saturating_sub(self.mesh.rtt_to(&at)));
         }
-        false
+        Err(AskError::Refused)
     }
 
-    /// Sends a piece; whether the file is whole there now. `None`: the peer does not take it.
-    async fn say(&self, piece: v1::ContentPiece, peer: PeerId, at: &PeerLocation) -> Option<bool> {
+    /// Sends a piece; whether the file is whole there now.
+    async fn say(&self, piece: v1::ContentPiece, peer: PeerId, at: &PeerLocation) -> Result<bool, AskError> {
         let path = piece.path.clone();
         let reply = self.ask(peer, at, rows_request::Kind::Keep(piece)).await;
-        if reply.is_none() {
-            tracing::info!(%peer, path, "a peer does not keep a published file");
+        if let Err(why) = reply {
+            tracing::info!(%peer, path, ?why, "a peer does not keep a published file");
         }
         reply.map(|reply| reply.kept)
     }

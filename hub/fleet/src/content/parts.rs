@@ -81,11 +81,24 @@ impl Content {
         peer: PeerId,
         at: &PeerLocation,
         kind: rows_request::Kind,
-    ) -> Option<v1::RowsReply> {
+    ) -> Result<v1::RowsReply, AskError> {
         let request = v1::RowsRequest { kind: Some(kind), ..v1::RowsRequest::default() };
         let asked = self.mesh.ask_rows(peer, at, request);
-        timeout(PIECE_WITHIN, asked).await.ok().flatten().filter(|reply| !reply.refused)
+        match timeout(PIECE_WITHIN, asked).await {
+            Ok(Some(reply)) if reply.refused => Err(AskError::Refused),
+            Ok(Some(reply)) => Ok(reply),
+            Ok(None) => Err(AskError::Disconnected),
+            Err(_) => Err(AskError::TimedOut),
+        }
     }
+}
+
+/// Why a peer has not done what it was asked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum AskError {
+    Refused,
+    Disconnected,
+    TimedOut,
 }
 
 /// SHA-256.
