@@ -298,6 +298,7 @@ impl Parts {
             allowance: self.allowance.clone(),
             traces: self.traces.clone(),
             transfer: self.transfer.clone(),
+            work: self.env.sink(),
             shutdown: self.shutdown.clone(),
         }
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use loop_hub_consensus::log::{AgreedLog, TaskIndex};
 use loop_net::{io::Io, traces::Traces};
+use loop_raft_store::log_store::Sink;
 use tokio_util::sync::CancellationToken;
 
 use super::allowance::Allowance;
@@ -37,6 +38,8 @@ pub struct PeersContext {
     pub traces: Traces,
     /// Copies on their way between peers.
     pub transfer: Transfer,
+    /// Runs walks over all forums of a peer.
+    pub work: Sink,
     /// Ends all streams.
     pub shutdown: CancellationToken,
 }

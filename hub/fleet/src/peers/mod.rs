@@ -15,6 +15,7 @@ mod joining;
 mod kept_files;
 mod lines;
 mod mount;
+mod open_tasks;
 mod outgoing;
 mod partition;
 mod reports;

@@ -3,37 +3,36 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem::take,
+    pin::pin,
     sync::Arc,
+    time::Duration,
 };
 
 use bytes::Bytes;
 use loop_net::{queue::Gone, rtt};
 use loop_proto::{
     breakage::{self, Breakage},
-    ids::{ForumId, PeerId, TaskId},
+    ids::{PeerId, TaskId},
     time::millis,
     v1::{self, hub_to_peer::Kind},
 };
-use loop_raft_store::machine::{HubState, Record, Replica, level};
+use loop_raft_store::machine::{Forum, HubState, Record, Replica, level};
 use prost::Message;
 use tokio::{
     task::yield_now,
-    time::{Instant, MissedTickBehavior, interval},
+    time::{Instant, MissedTickBehavior, interval, timeout},
 };
 
 use super::{
     catch_up::CatchUp,
     context::PeersContext,
     feed::{self, FeedBatch, HeldForums, Trimmed},
-    kept_files, partition, scrub_orders,
+    kept_files, open_tasks, partition, scrub_orders,
 };
 use crate::mesh::connection::PeerConnection;
 
 /// Most looks at whether a peer should have another secret, in the time for which it keeps one: each answer is an entry of the log.
 const RENEWALS_MAX: u32 = 100_000;
-
-/// Forums described in one go.
-const DESCRIBED_AT_ONCE: usize = 1024;
 
 /// What a peer may do on one connection.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -87,22 +86,20 @@ async fn send_all(
     // A peer may hold very many forums: they are gone through when the state is not locked any more.
     let (greeting, mut holders) = cx.log.read(|state| (greet(cx, state), Holders::of(state, peer)));
     let withheld = (access == Access::ReadOnly).then(|| holders.withhold_tasks());
-    let mut told_hubs = greeting.hubs.clone();
+    let (mut told_hubs, mut renews_at) = (greeting.hubs.clone(), Instant::now());
+    let mut beat = || next_heartbeat(cx, connection, &mut told_hubs, &mut renews_at);
     connection.send(Kind::Welcome(greeting)).await?;
-    let mut held = HeldForums::now(&holders.state, peer).with(&connection.capabilities);
-    let mut catch_up = CatchUp::of(&holders.state, peer, cursor);
-    for forum in holders.forums(peer, cursor).await {
-        describe(connection, forum, hello.in_parts).await?;
-    }
-    connection.was_greeted();
-    tokio::spawn(kept_files::tell(cx.clone(), connection.clone()));
-    tokio::spawn(scrub_orders::tell(cx.clone(), connection.clone()));
+    let gone = connection.gone.subscribe();
+    let walk = cx.work.run(move || holders.walk(peer, cursor, || *gone.borrow()));
+    let walked = with_heartbeats(connection, cx.config.peer_heartbeat, &mut beat, walk).await?;
+    let (forums, held, mut catch_up) = walked.ok().flatten().ok_or(Gone)?;
+    let mut held = held.with(&connection.capabilities);
+    finish_greeting(cx, connection, forums, hello.in_parts).await?;
     // The first batch is sent even if it is empty: it tells the peer that it has caught up.
     let newest = cx.log.read(HubState::newest);
     let (mut at, mut told) = (if breakage::is_on(Breakage::FeedSkipsToLive) { newest } else { cursor }, None);
     let mut heartbeat = interval(cx.config.peer_heartbeat);
     heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut renews_at = Instant::now();
     loop {
         catch_up = catch_up.filter(|far| at < far.through());
         let next = match &mut catch_up {
@@ -142,8 +139,40 @@ async fn send_all(
                     told = Some(at);
                     connection.send(Kind::Records(v1::RecordBatch { records: Vec::new(), through: at })).await?;
                 }
-                connection.send(Kind::Heartbeat(next_heartbeat(cx, connection, &mut told_hubs, &mut renews_at))).await?;
+                connection.send(Kind::Heartbeat(beat())).await?;
             }
+        }
+    }
+}
+
+/// Describes the peer's forums, and starts what may only be said after that.
+async fn finish_greeting(
+    cx: &PeersContext,
+    connection: &Arc<PeerConnection>,
+    forums: Vec<v1::ForumState>,
+    in_parts: bool,
+) -> Result<(), Gone> {
+    for forum in forums {
+        describe(connection, forum, in_parts).await?;
+    }
+    connection.was_greeted();
+    tokio::spawn(kept_files::tell(cx.clone(), connection.clone()));
+    tokio::spawn(scrub_orders::tell(cx.clone(), connection.clone()));
+    Ok(())
+}
+
+/// Waits for `job` without falling silent: a peer leaves a hub that it does not hear for a few heartbeats.
+async fn with_heartbeats<T>(
+    connection: &PeerConnection,
+    period: Duration,
+    mut beat: impl FnMut() -> v1::HubHeartbeat,
+    job: impl Future<Output = T>,
+) -> Result<T, Gone> {
+    let mut job = pin!(job);
+    loop {
+        match timeout(period, &mut job).await {
+            Ok(done) => return Ok(done),
+            Err(_) => connection.send(Kind::Heartbeat(beat())).await?,
         }
     }
 }
@@ -215,37 +244,30 @@ impl Holders {
         Withheld { tasks, as_of: self.state.newest() }
     }
 
-    /// Goes through the peer's forums or through all tasks, whichever are fewer: the state is locked meanwhile.
     fn of(state: &HubState, peer: PeerId) -> Self {
-        let shared = |task: &Arc<Record>| (task.id, task.clone());
-        let open_tasks = if state.holdings(peer).replicas < state.open_tasks().len() {
-            let own = state.forums_of(peer).flat_map(|forum| &forum.open_tasks);
-            own.filter_map(|task| state.open_task(*task)).map(shared).collect()
-        } else {
-            state.open_tasks().map(shared).collect()
-        };
-        Self { state: state.forums_only(), open_tasks }
+        Self { state: state.forums_only(), open_tasks: open_tasks::covering(state, peer) }
     }
 
-    /// All forums that `peer` holds, in whichever role. Nothing else is kept for a peer that reads them slowly.
-    async fn forums(self, peer: PeerId, cursor: u64) -> Vec<v1::ForumState> {
-        let ids: Vec<ForumId> = self.state.forums_of(peer).map(|forum| forum.id).collect();
-        let mut forums = Vec::with_capacity(ids.len());
-        for feed_batch in ids.chunks(DESCRIBED_AT_ONCE) {
-            forums.extend(feed_batch.iter().filter_map(|id| self.forum(*id, peer, cursor)));
-            yield_now().await;
-        }
-        forums
+    /// All that takes a walk over the forums of `peer`, which lasts seconds if they are a million. The state is given up then: nothing
+    /// else is kept for a peer that reads slowly. It stops when the peer `is_gone`, or one that keeps connecting would pile up walks.
+    fn walk(
+        self,
+        peer: PeerId,
+        cursor: u64,
+        is_gone: impl Fn() -> bool,
+    ) -> Option<(Vec<v1::ForumState>, HeldForums, Option<CatchUp>)> {
+        let described = |forum| (!is_gone()).then(|| self.forum(forum, peer, cursor));
+        let forums = self.state.forums_of(peer).map(described).collect::<Option<_>>()?;
+        Some((forums, HeldForums::now(&self.state, peer), CatchUp::of(&self.state, peer, cursor)))
     }
 
-    fn forum(&self, id: ForumId, peer: PeerId, cursor: u64) -> Option<v1::ForumState> {
-        let forum = self.state.forum(id)?;
+    fn forum(&self, forum: &Forum, peer: PeerId, cursor: u64) -> v1::ForumState {
         // A peer that is to get a copy is sent no records from before its invitation.
         let joining = forum.replica(peer).and_then(Replica::joining);
         let open_through = joining.map_or(cursor, |joining| joining.invitation.get().max(cursor));
         let (assignment, as_of) = (forum.assignment(), self.state.newest());
         let open_task = |task: TaskId| self.open_tasks.get(&task);
-        Some(feed::forum_state(forum, &assignment, as_of, open_through, open_task))
+        feed::forum_state(forum, &assignment, as_of, open_through, open_task)
     }
 }
 
@@ -285,13 +307,25 @@ fn changed_hubs(cx: &PeersContext, told: &mut Vec<String>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use futures::StreamExt;
+    use loop_net::queue::Queue;
+
     use super::{
         super::feed::tests::{Log, peer},
         *,
     };
 
-    #[tokio::test]
-    async fn a_peer_is_told_of_its_forums_as_they_were_when_it_was_greeted() {
+    fn described(holders: Holders, peer: PeerId, cursor: u64) -> Vec<v1::ForumState> {
+        holders.walk(peer, cursor, || false).unwrap().0
+    }
+
+    #[test]
+    fn the_walk_ends_when_the_peer_is_gone() {
+        assert!(Holders::of(&Log::new().state, peer(1)).walk(peer(1), 0, || true).is_none());
+    }
+
+    #[test]
+    fn a_peer_is_told_of_its_forums_as_they_were_when_it_was_greeted() {
         let mut log = Log::new();
         // First there are as many open tasks as forums, then more.
         for open in 1..=2 {
@@ -299,16 +333,16 @@ mod tests {
             let (all, none, others) = (greeted(), greeted(), Holders::of(&log.state, peer(2)));
             let newest = log.state.newest();
             log.step(0);
-            let forums = all.forums(peer(1), newest).await;
+            let forums = described(all, peer(1), newest);
             let told: Vec<_> = forums.iter().map(|forum| (forum.as_of, forum.open_tasks.len())).collect();
             assert_eq!(told, [(newest, open)]);
-            assert!(none.forums(peer(1), 1).await[0].open_tasks.is_empty(), "the feed brings them");
-            assert!(others.forums(peer(2), newest).await.is_empty());
+            assert!(described(none, peer(1), 1)[0].open_tasks.is_empty(), "the feed brings them");
+            assert!(described(others, peer(2), newest).is_empty());
         }
     }
 
-    #[tokio::test]
-    async fn a_read_only_peer_is_told_of_its_forums_and_of_no_open_task() {
+    #[test]
+    fn a_read_only_peer_is_told_of_its_forums_and_of_no_open_task() {
         let log = Log::new();
         let newest = log.state.newest();
         let mut holders = Holders::of(&log.state, peer(1));
@@ -317,7 +351,21 @@ mod tests {
         let mut fed = vec![log.state.open_tasks().next().unwrap().encoded.clone(), other.clone()];
         withheld.remove_from(&mut fed);
         assert_eq!((fed, withheld.as_of), (vec![other], newest));
-        let forums = holders.forums(peer(1), newest).await;
+        let forums = described(holders, peer(1), newest);
         assert_eq!(forums.iter().map(|forum| forum.open_tasks.len()).collect::<Vec<_>>(), [0]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_peer_hears_heartbeats_for_as_long_as_its_forums_are_walked() {
+        let period = Duration::from_millis(250);
+        for (takes_ms, heartbeats) in [(0, 0), (2_100, 8)] {
+            let (tx, sent) = Queue::new(16, 1024);
+            let connection = PeerConnection::new(peer(1), 1, &v1::Hello::default(), 0, None, tx);
+            let walk = tokio::time::sleep(Duration::from_millis(takes_ms));
+            with_heartbeats(&connection, period, v1::HubHeartbeat::default, walk).await.unwrap();
+            drop(connection);
+            let heard: Vec<_> = sent.map(|message| message.kind).collect().await;
+            assert_eq!(heard, vec![Some(Kind::Heartbeat(v1::HubHeartbeat::default())); heartbeats]);
+        }
     }
 }

@@ -25,6 +25,7 @@ use super::{
     full_resync::{AT_ONCE, restart_replicas},
     joining::rename,
     lines::Lines,
+    open_tasks,
     outgoing::{self, Access},
     reports,
 };
@@ -133,13 +134,10 @@ async fn admit(cx: &PeersContext, peer: PeerId, hello: &v1::Hello) -> Option<Acc
 /// A restarted peer no longer knows what it had answered, and such an answer may still be on its way into the log: a
 /// second execution must not mix with it. A new epoch refuses the old answers. `false`: not now, the peer comes again.
 async fn fence_restarted_peer(cx: &PeersContext, peer: PeerId) -> bool {
-    let forums: Vec<(u32, u64)> = cx.log.read(|state| {
-        let own = state.forums_of(peer).filter(|f| f.primary == peer && !f.open_tasks.is_empty());
-        own.map(|forum| (forum.id.get(), forum.epoch.0)).collect()
-    });
+    let forums = cx.log.read(|state| open_tasks::forums_awaiting(state, peer));
     // A few at a time: each has its own while, however many there are, and people's writes get in between.
-    let moves = forums.into_iter().map(|(forum_id, expected_epoch)| async move {
-        let renew = v1::MovePrimary { forum_id, to_peer: peer.get(), expected_epoch };
+    let moves = forums.into_iter().map(|(forum, epoch)| async move {
+        let renew = v1::MovePrimary { forum_id: forum.get(), to_peer: peer.get(), expected_epoch: epoch.0 };
         let moved = cx.log.propose(command::Body::MovePrimary(renew), PROPOSE_WITHIN).await;
         // A refusal means that somebody else has raised the epoch, which serves as well.
         matches!(moved, Ok(()) | Err(ProposeError::Rejected(_)))
