@@ -39,7 +39,6 @@ async function isFaultless(someone, what, ways = [WIDE, PHONE]) {
 
 export default async (person, { forum }) => {
   const [ann, ben] = [await person('Ann'), await person('Ben')];
-  ann.isMarked = true;
   await ben.open(2);
   await ben.say('hello http://elsewhere.example/cat.jpg and http://elsewhere.example/');
   await ben.sees('hello');

@@ -31,7 +31,6 @@ async function erasesSelf(someone, title) {
 
 export default async (person, { email }) => {
   const [ann, ben, operator] = [await person('Ann'), await person('Ben'), await person('the operator')];
-  ben.isMarked = operator.isMarked = true;
   await ann.open(1);
   await ann.say('words of Ann');
   await ann.sees('words of Ann');

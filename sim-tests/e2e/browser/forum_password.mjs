@@ -41,7 +41,6 @@ export default async (person, { email }) => {
 
   // Ann has forgotten it, and is in another browser.
   const away = await person('Ann away');
-  away.isMarked = true;
   await away.page.goto(away.address(3));
   await away.place.locator('#lock-log-in').click();
   await away.place.locator('#email-opt').fill(email('ann'));

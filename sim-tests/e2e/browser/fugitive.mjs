@@ -9,7 +9,6 @@ const FILE = `${hub}/embed.js`; // any that the hub has
 /** Opens a page with nothing but that client. */
 async function runs(someone) {
   const { page } = someone;
-  someone.isMarked = true;
   // It looks for its server at port 80 of its own machine, and names a STUN server in a way that browsers take no more.
   await page.addInitScript((server) => {
     const { RTCPeerConnection: Connection, WebSocket: Socket } = window;

@@ -66,13 +66,12 @@ export async function tellAll(steps) {
   const browser = FIREFOX
     ? await firefox.launch({ channel: 'moz-firefox', executablePath: FIREFOX, firefoxUserPrefs: PREFERENCES })
     : await chromium.launch({ executablePath: CHROMIUM, args: FLAGS, headless: true });
-  const free = []; // people who have gone, for the next ones
   try {
     for (const names of steps) {
       const left = [...names];
       const tellOn = async () => {
         while (left.length) {
-          await tell(left.shift(), browser, free);
+          await tell(left.shift(), browser);
         }
       };
       // In Firefox only one window has the focus.
@@ -85,15 +84,14 @@ export async function tellAll(steps) {
 }
 
 /** Tells one story. Fails if any page had an error. */
-async function tell(name, browser, free) {
+async function tell(name, browser) {
   const begun = performance.now();
   console.log(`now told: ${name}`);
   const { default: story } = await import(`./${name}.mjs`);
   const forum = `${FORUMS}_${name}`;
   const people = [];
   const person = async (called) => {
-    const someone = free.pop() ?? await Person.come(browser);
-    someone.enters(forum, called);
+    const someone = await Person.come(browser, forum, called);
     people.push(someone);
     return someone;
   };
@@ -115,25 +113,20 @@ async function tell(name, browser, free) {
     }
     throw error;
   }
-  for (const someone of people) {
-    if (await someone.goes()) {
-      // The next story gets this window, and expects the usual size.
-      await someone.page.setViewportSize({ width: 1280, height: 720 });
-      free.push(someone);
-    }
-  }
+  // A context is never used again: its cookies would let one story decide who the people of the next are.
+  await Promise.all(people.map(({ page }) => page.context().close()));
   hasKilledHubs = false;
   console.log(`${name}: ${((performance.now() - begun) / 1000).toFixed(1)} s`);
 }
 
 /** One person and their page. */
 export class Person {
-  static async come(browser) {
+  static async come(browser, forum, name) {
     // Browsers pass pictures to one another on this machine only where a page may use the microphone: else they do not tell its address.
     const context = await browser.newContext(FIREFOX ? {} : { reducedMotion: 'reduce', permissions: ['microphone', 'camera'] });
     const page = await context.newPage();
     page.setDefaultTimeout(PATIENCE);
-    const someone = new Person(page);
+    const someone = new Person(page, forum, name);
     page.on('pageerror', ({ message }) => {
       // Firefox reports as errors what a policy forbids, that it keeps no cookie for a frame of another site, and that a hub is away.
       const isHubAway = hasKilledHubs && /^Firefox can.t establish a connection|CORS request did not succeed/.test(message);
@@ -155,31 +148,12 @@ export class Person {
     return someone;
   }
 
-  constructor(page) {
+  constructor(page, forum, name) {
     this.page = page;
-    this.enters('', '');
-  }
-
-  /** Comes into a story, in which they have this name. */
-  enters(forum, name) {
     this.forum = forum;
     this.name = name;
-    this.place = this.page;
+    this.place = page;
     this.troubles = [];
-    // Whether their browser is not any more as others are: it knows a name or an account, or has another size.
-    this.isMarked = false;
-  }
-
-  /** Leaves the story. Whether somebody else can have their browser, which takes seconds to open where much else is done. */
-  async goes() {
-    if (this.isMarked || this.page.isClosed()) {
-      await this.page.context().close();
-      return false;
-    }
-    ['request', 'response'].forEach((event) => this.page.removeAllListeners(event));
-    await this.page.unrouteAll({ behavior: 'ignoreErrors' });
-    await this.page.goto('about:blank');
-    return true;
   }
 
   /** The address of the forum's page on a hub, counted from 1. */
@@ -215,7 +189,6 @@ export class Person {
 
   /** Says who they are in the settings. The hub may make an account of it. */
   async logIn(address, password) {
-    this.isMarked = true;
     await this.place.locator('#settings-open').click();
     await this.place.locator('#email-opt').fill(address);
     await this.place.locator('#pd').fill(password);
@@ -227,7 +200,6 @@ export class Person {
 
   /** Gives themselves a name. */
   async isCalled(name) {
-    this.isMarked = true;
     await this.place.locator('#settings-open').click();
     await this.place.locator('#your-name').fill(name);
     await this.place.locator('#your-name').press('Enter');
@@ -237,7 +209,6 @@ export class Person {
 
   /** Opens the page of those who run the hubs. */
   async looksAfterHubs() {
-    this.isMarked = true;
     await this.page.goto(operators);
     await this.page.locator('#token').fill(TOKEN);
     await this.page.locator('#token').press('Enter');

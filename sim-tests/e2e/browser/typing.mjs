@@ -7,7 +7,6 @@ const LOST_AFTER = 330_000; // milliseconds
 export default async (person) => {
   const [ann, ben] = [await person('Ann'), await person('Ben')];
   // In these browsers time can be made to go by.
-  ann.isMarked = ben.isMarked = true;
   await Promise.all([ann, ben].map(({ page }) => page.clock.install()));
   await Promise.all([ann.open(1), ben.open(2)]);
 

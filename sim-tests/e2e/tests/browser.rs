@@ -21,10 +21,10 @@ use crate::{
     uploads::SOON,
 };
 
-/// Those that take longest begin first, after `erasure`, which needs browsers that have no history.
+/// Those that take longest begin first.
 /// Alone are told where it is measured how soon a message is seen, and where hubs are killed.
 const STORIES: [&str; 5] = [
-    "erasure,unread,site,accessible,widget,account,conversation,input,front_page,owners,embed,typing,whisper,drafts,forum_password,picture,reading,policy",
+    "unread,site,accessible,widget,erasure,account,conversation,input,front_page,owners,embed,typing,whisper,drafts,forum_password,picture,reading,policy",
     "post_and_read",
     "all_hubs_away",
     "deserted",
