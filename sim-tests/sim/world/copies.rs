@@ -200,12 +200,13 @@ impl World {
                     proven: !doubts || self.has_stayed(other),
                 });
             }
-            // A peer that has only claimed a copy may still have old rows with the same messages, but does not serve from them.
-            let is_only_claimed = before.unconfirmed.contains(&peer)
-                && self.peer_of(peer).is_some_and(|peer| self.peers[peer].tamper.faked_forum(forum));
+            // Hubs must refuse a new copy that was only claimed, or whose digest was false, whatever rows are on that disk.
+            let tamper = self.peer_of(peer).map(|peer| &self.peers[peer].tamper);
+            let lied = tamper.is_some_and(|tamper| tamper.take_misreport(forum) || tamper.faked_forum(forum));
+            let is_refused = lied && before.unconfirmed.contains(&peer);
             // An outdated one lacks something, even if that is no message.
             let live = !before.outdated.contains(&peer)
-                && !is_only_claimed
+                && !is_refused
                 && self.is_surely_connected(peer)
                 && self.is_complete(forum, peer)?;
             let ended = Ended { record, forum, peer, live, wanted: self.wanted(), others };

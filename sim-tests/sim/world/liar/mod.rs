@@ -105,6 +105,8 @@ struct Inner {
     ever: bool,
     /// The forums of which it has said that it has a copy that it had not.
     faked: BTreeSet<u32>,
+    /// The forums of whose present copy it has reported a false digest.
+    misreported: BTreeSet<u32>,
     rng: StdRng,
     told: u64,
 }
@@ -116,7 +118,8 @@ impl MessageTamper {
     /// An honest one.
     pub fn new(seed: u64) -> Self {
         let rng = StdRng::seed_from_u64(seed);
-        Self(Arc::new(Mutex::new(Inner { lie: None, ever: false, faked: BTreeSet::new(), rng, told: 0 })))
+        let (faked, misreported) = Default::default();
+        Self(Arc::new(Mutex::new(Inner { lie: None, ever: false, faked, misreported, rng, told: 0 })))
     }
 
     /// Lies from now on, or no more. Connections that exist are to be broken for it to begin.
@@ -139,6 +142,11 @@ impl MessageTamper {
     /// Whether it ever said so of this forum.
     pub fn faked_forum(&self, forum: u32) -> bool {
         self.0.lock().faked.contains(&forum)
+    }
+
+    /// Whether it has reported a false digest of a copy that now ends. A later copy begins without that.
+    pub fn take_misreport(&self, forum: u32) -> bool {
+        self.0.lock().misreported.remove(&forum)
     }
 
     fn tells(&self, lie: Lie) -> bool {
@@ -210,7 +218,11 @@ impl MessageTamper {
                 _ => false,
             },
             Lie::FalseDigest => match &mut message.kind {
-                Some(Kind::Audit(report)) => content::garble(&mut report.digest, &mut inner.rng),
+                Some(Kind::Audit(report)) => {
+                    let lied = content::garble(&mut report.digest, &mut inner.rng);
+                    inner.misreported.extend(lied.then_some(report.forum_id));
+                    lied
+                }
                 _ => false,
             },
             Lie::FalseCopy => false,
