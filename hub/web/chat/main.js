@@ -27,11 +27,12 @@ async function start() {
     connectWidget();
   }
   const brought = await failover.arrive();
+  composer.start(brought?.draft);
   await site.signIn();
   site.startPolling();
   account.restore();
   unread.reload();
-  composer.start(brought?.draft);
+  composer.allowSending();
   attachments.unpack(brought?.pictures ?? []);
   outbox.start(brought?.waiting ?? []);
   drawPending();

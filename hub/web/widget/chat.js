@@ -53,7 +53,8 @@ export function createChat(options, forum, target, hubs, changed) {
     // A lazy frame may wait for long before it loads.
     let isWatched = !target;
     next.onload = () => {
-      if (takesFocus) {
+      // The visitor may be in the field already, and would lose it.
+      if (takesFocus && /** @type {ShadowRoot} */ (next.getRootNode()).activeElement !== next) {
         next.focus();
       }
       if (!isWatched && timer >= 0) {

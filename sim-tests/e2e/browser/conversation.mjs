@@ -71,9 +71,7 @@ async function replyPrivately(ann, ben) {
 
 /** The hub's answer is held back, so the message can only have come from the page itself. */
 async function sendSlowly(ann) {
-  let release;
-  const released = new Promise((resolve) => { release = resolve; });
-  await ann.page.route('**/index.php*', (route) => released.then(() => route.continue()));
+  const release = await ann.holdsBack('**/index.php*');
   await ann.say('on its way');
   await ann.place.locator('#waiting li').filter({ hasText: 'on its way' }).filter({ hasText: 'Sending…' }).waitFor();
   release();

@@ -20,4 +20,14 @@ export default async (person) => {
   await ann.page.reload();
   await ann.sees('between you and me');
   assert.equal(await ann.place.locator('#message').inputValue(), '', 'what was sent is no draft');
+
+  // On a slow line the field is there before the script.
+  await ann.type('from before');
+  const release = await ann.holdsBack('**/front/chat.js*');
+  // Firefox's driver would wait for the script in a reload of its own.
+  await Promise.all([ann.page.waitForRequest('**/front/chat.js*'), ann.page.evaluate(() => { setTimeout(() => window.location.reload()); })]);
+  await ann.type('typed early');
+  release();
+  await ann.place.locator('#whisper-banner').waitFor();
+  assert.equal(await ann.place.locator('#message').inputValue(), 'from before\ntyped early');
 };

@@ -76,4 +76,15 @@ export default async (person, { forum }) => {
   await ben.sees('from the shop');
   const colour = await ben.place.locator('#send').evaluate((button) => getComputedStyle(button).backgroundColor);
   assert.equal(colour, 'rgb(255, 210, 63)');
+
+  // A busy page hears that the frame has loaded when Ann is in the field already. She stays there.
+  const busy = 'Object.defineProperty(HTMLIFrameElement.prototype, "onload", { set(handler) { window.hearLoad = handler; } })';
+  await ann.visits(`<script>${busy}</script>${line(forum)}`);
+  await ann.opensChat();
+  await ann.place.locator('#message').click();
+  await ann.type('still here');
+  await ann.page.evaluate(() => window.hearLoad());
+  await ben.say('meanwhile');
+  await ann.sees('meanwhile');
+  assert.equal(await ann.place.locator('body').evaluate(() => document.activeElement.id), 'message');
 };

@@ -60,9 +60,7 @@ async function files(ann, ben) {
   await isTold('still picture');
   await ann.place.locator('#pictures .remove').click();
 
-  let release;
-  const released = new Promise((resolve) => { release = resolve; });
-  await ann.page.route('**/upload-photo.php*', (route) => released.then(() => route.continue()));
+  const release = await ann.holdsBack('**/upload-photo.php*');
   await choose('logo.svg', 'image/svg+xml', Buffer.from(SVG));
   await ann.say('a drawing');
   await isTold('as soon as the picture has arrived');

@@ -231,6 +231,14 @@ export class Person {
     await this.place.locator('#messages > li').first().waitFor();
   }
 
+  /** Holds back their requests to such addresses. Resolves with a function that lets those and all later ones go. */
+  async holdsBack(pattern) {
+    let release;
+    const released = new Promise((resolve) => { release = resolve; });
+    await this.page.route(pattern, (route) => released.then(() => route.continue()));
+    return release;
+  }
+
   /** Types without sending. Only the last key is pressed: each takes its time. */
   async type(text) {
     const entry = this.place.locator('#message');

@@ -81,8 +81,16 @@ export default async (person, { email }) => {
 
   // The site's server vouches for a name.
   await ben.visits(shop(` data-token="${token(key, { sub: 7, name: 'Benedict' })}"`));
-  await ben.opensChat();
+  // Ben writes before the hub has signed him in. His words wait in the field.
+  const signIn = await ben.holdsBack('**/site');
+  ben.place = ben.page.frameLocator('iframe');
+  await ben.comesToFront();
+  await Promise.all([ben.page.waitForRequest('**/site'), ben.page.locator('.opener').click()]);
   await ben.say('signed in');
+  await ben.place.locator('#composer-said').filter({ hasText: 'Connecting' }).waitFor();
+  signIn();
+  await ben.settled();
+  await ben.place.locator('#message').press('Enter');
   await ann.item('signed in').locator('.author').filter({ hasText: 'Benedict' }).waitFor();
   await ben.visits(shop());
   await ben.opensChat();

@@ -46,6 +46,8 @@ let replyTo = null;
 let editing = null;
 /** Enter was pressed while a picture was on its way. */
 let isQueued = false;
+/** Until single sign-on has answered, a message would be sent as somebody else. */
+let hasSession = false;
 let timer = 0;
 
 const words = () => compose(entry.value, attachments.urls());
@@ -123,8 +125,10 @@ async function saveEdit(edited) {
 function commit() {
   closeMentions();
   rested();
-  isQueued = attachments.isBusy();
-  if (isQueued) {
+  isQueued = hasSession && attachments.isBusy();
+  if (!hasSession) {
+    say(notice, text('connecting'));
+  } else if (isQueued) {
     say(notice, text('sends-after-upload'));
   } else if (room() < 0) {
     say(notice, text('too-long', -room()), true);
@@ -160,7 +164,14 @@ export const composer = {
   /** @param {Draft | null | undefined} brought From the page of another hub. */
   start(brought) {
     const stored = loadDraft();
-    show(brought ?? stored);
+    const kept = brought ?? stored ?? { text: '', whisperTo: null, pictures: [] };
+    // The field can be typed in before this script has arrived, and that may have been stored by now.
+    show({ ...kept, text: [...new Set([kept.text, entry.value])].filter(Boolean).join('\n') });
+  },
+
+  allowSending() {
+    hasSession = true;
+    say(notice, '');
   },
 
   /**
@@ -213,7 +224,7 @@ form.addEventListener('submit', (event) => {
   entry.focus();
 });
 entry.addEventListener('input', () => {
-  if (entry.value && !editing) {
+  if (hasSession && entry.value && !editing) {
     typing.continue();
   } else {
     typing.pause();
