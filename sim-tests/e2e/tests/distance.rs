@@ -9,7 +9,8 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use loop_admin::Admin;
+use loop_admin::{Admin, AdminError};
+use loop_proto::{ids::ForumKey, v1::show_forum_request::Which};
 use loop_sim_tests::{
     client::Visitor,
     expect::{eventually, unique},
@@ -140,7 +141,11 @@ impl Launcher {
     }
 
     fn admin(&self) -> Result<Admin> {
-        let hubs = ALL.map(|hub| self.field(hub, "ops"));
+        self.admin_at(&ALL)
+    }
+
+    fn admin_at(&self, hubs: &[u64]) -> Result<Admin> {
+        let hubs: Vec<String> = hubs.iter().map(|hub| self.field(*hub, "ops")).collect();
         Ok(Admin::new(&hubs, Duration::from_secs(10))?.with_token(self.token()?.into())?)
     }
 
@@ -172,6 +177,26 @@ pub fn kept_folder() -> Result<tempfile::TempDir> {
     Ok(folder)
 }
 
+/// A follower learns of a commit half a round trip after the leader has acknowledged it, and must not answer from before it.
+async fn assert_operators_read_their_writes(launcher: &Launcher) -> Result<()> {
+    let leader_id = leader(&launcher.admin()?).await;
+    let (leader, follower) = (launcher.admin_at(&[leader_id])?, launcher.admin_at(&[leader_id % 3 + 1])?);
+    let mut conversation = Conversation::new();
+    conversation.post_at_each(&launcher.urls(&[leader_id]), 1).await?;
+    let key = ForumKey::of_name(conversation.forum.as_bytes());
+    let forum = follower.forum(Which::Key(key.0.to_vec().into())).await?.forum_id;
+
+    leader.close_forum(forum).await?;
+    let (shown, listed) = tokio::join!(follower.forum(Which::ForumId(forum)), follower.forums(None, 100));
+    assert!(matches!(shown, Err(AdminError::NotFound(_))), "{shown:?}");
+    assert!(listed?.0.iter().all(|other| other.forum_id != forum), "f{forum} is still listed");
+
+    let peer = leader.peers().await?[0].peer_id;
+    leader.trust_peer(peer, "Ann").await?;
+    assert_eq!(follower.peers().await?[0].owner, "Ann");
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn hubs_150_ms_apart_survive_restart_failover_and_removal() -> Result<()> {
     let folder = kept_folder()?;
@@ -180,6 +205,8 @@ async fn hubs_150_ms_apart_survive_restart_failover_and_removal() -> Result<()> 
     let mut conversation = Conversation::new();
     let fastest = conversation.post_at_each(&hubs, 2).await?;
     assert!(fastest >= Duration::from_millis(150), "a post took only {fastest:?}");
+
+    assert_operators_read_their_writes(&launcher).await?;
 
     for kills_leader in [false, true] {
         let mut writing = conversation.start_posting(&hubs, 4).await;

@@ -335,6 +335,16 @@ pub(super) async fn fresh(cx: &AdminContext) -> Result<(), Status> {
     cx.log.fresh(Instant::now() + FRESH_WITHIN).await.map_err(behind)
 }
 
+/// The context for a read that shows every change acknowledged before it, through whichever hub.
+///
+/// A hub that knows it has no majority does not wait, because operators need its own state most during an outage.
+pub(super) async fn caught_up(cx: &AdminContext) -> &AdminContext {
+    if cx.log.freshness().has_quorum() {
+        let _ = fresh(cx).await;
+    }
+    cx
+}
+
 /// Waits until this hub has applied a change that it has proposed: a forecast from before would report no problem.
 async fn applied(cx: &AdminContext) -> Result<(), Status> {
     fresh(cx).await.map_err(|_| {

@@ -9,7 +9,7 @@ use loop_raft_store::machine::join_codes::{self, HUB_VALID_MS_MAX, MakeJoinCode,
 use tonic::Status;
 
 use super::{
-    changes::{check_owner, fresh, propose},
+    changes::{check_owner, propose},
     context::AdminContext,
     refusal::Asked,
 };
@@ -88,9 +88,7 @@ fn reply(
     v1::MakeJoinCodeReply { code: format!("{}/{code}", hubs.join(",")), info: Some(info) }
 }
 
-pub(super) async fn list(cx: &AdminContext) -> v1::ListJoinCodesReply {
-    // Where no hub leads, what this one knows has to do.
-    let _ = fresh(cx).await;
+pub(super) fn list(cx: &AdminContext) -> v1::ListJoinCodesReply {
     let now = cx.log.now();
     let codes = cx.log.read(|state| {
         let newest_first = state.join_codes().iter().rev();

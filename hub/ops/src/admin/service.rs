@@ -9,8 +9,12 @@ use loop_proto::v1::{
 use tonic::{Request, Response, Status, Streaming, service::Routes};
 
 use super::{
-    accounts, bounds, changes, content, context::AdminContext, copies, evidence, import, invitations,
-    join_codes, limits, lists, members, people, plan, projection, realtime, sites, verify,
+    accounts, bounds,
+    changes::{self, caught_up},
+    content,
+    context::AdminContext,
+    copies, evidence, import, invitations, join_codes, limits, lists, members, people, plan, projection,
+    realtime, sites, verify,
 };
 
 /// Serves operators.
@@ -37,10 +41,11 @@ macro_rules! dispatch {
 
 dispatch! { |cx, call|
     status(StatusRequest) -> StatusReply = members::status(cx);
-    list_peers(ListPeersRequest) -> ListPeersReply = v1::ListPeersReply { peers: lists::peers(cx).await };
+    list_peers(ListPeersRequest) -> ListPeersReply =
+        v1::ListPeersReply { peers: lists::peers(caught_up(cx).await).await };
     list_tasks(ListTasksRequest) -> ListTasksReply =
-        v1::ListTasksReply { tasks: lists::tasks(cx, call.into_inner()) };
-    ids(IdsRequest) -> IdsReply = lists::ids(cx);
+        v1::ListTasksReply { tasks: lists::tasks(caught_up(cx).await, call.into_inner()) };
+    ids(IdsRequest) -> IdsReply = lists::ids(caught_up(cx).await);
     add_hub(AddHubRequest) -> AddHubReply = members::add_hub(cx, call).await?;
     remove_hub(RemoveHubRequest) -> RemoveHubReply = members::remove_hub(cx, &call).await?;
     move_forum(MoveForumRequest) -> MoveForumReply = changes::move_forum(cx, call.into_inner()).await?;
@@ -60,9 +65,11 @@ dispatch! { |cx, call|
     remove_account(RemoveAccountRequest) -> RemoveAccountReply =
         accounts::remove_account(cx, call.into_inner()).await?;
     import(ImportRequest) -> ImportReply = import::import(cx, call.into_inner()).await?;
-    list_accounts(ListAccountsRequest) -> ListAccountsReply = people::list(cx, call.into_inner()).await?;
+    list_accounts(ListAccountsRequest) -> ListAccountsReply =
+        people::list(for_page(cx, call.get_ref().after == 0).await, call.into_inner()).await?;
     manage_site(SiteRequest) -> SiteReply = sites::manage(cx, call.into_inner()).await?;
-    list_site_entries(ListSiteEntriesRequest) -> SiteEntries = sites::entries(cx, call.into_inner()).await?;
+    list_site_entries(ListSiteEntriesRequest) -> SiteEntries =
+        sites::entries(for_page(cx, call.get_ref().after.is_none()).await, call.into_inner());
     list_held_back(ListHeldBackRequest) -> ListHeldBackReply = limits::list(cx, call.get_ref());
     list_evidence(ListEvidenceRequest) -> ListEvidenceReply = evidence::list(cx);
     change_peer_state(ChangePeerStateRequest) -> ChangePeerStateReply =
@@ -72,18 +79,19 @@ dispatch! { |cx, call|
         join_codes::make(cx, call.into_inner()).await?;
     make_hub_code(MakeHubCodeRequest) -> MakeJoinCodeReply =
         join_codes::make_for_hub(cx, call.into_inner().valid_ms).await?;
-    list_join_codes(ListJoinCodesRequest) -> ListJoinCodesReply = join_codes::list(cx).await;
+    list_join_codes(ListJoinCodesRequest) -> ListJoinCodesReply = join_codes::list(caught_up(cx).await);
     revoke_join_code(RevokeJoinCodeRequest) -> RevokeJoinCodeReply =
         join_codes::revoke(cx, call.into_inner()).await?;
     list_invitations(ListInvitationsRequest) -> ListInvitationsReply =
-        invitations::list(cx, call.into_inner());
+        invitations::list(caught_up(cx).await, call.into_inner());
     show_plan(ShowPlanRequest) -> ShowPlanReply = plan::show(cx, &call).await?;
     carry_out_plan(CarryOutPlanRequest) -> CarryOutPlanReply = plan::carry_out(cx, &call).await?;
     verify_forum(VerifyForumRequest) -> VerifyForumReply = verify::verify(cx, call.into_inner()).await?;
-    list_bounds(ListBoundsRequest) -> ListBoundsReply = bounds::list(cx);
+    list_bounds(ListBoundsRequest) -> ListBoundsReply = bounds::list(caught_up(cx).await);
     change_bounds(ChangeBoundsRequest) -> ListBoundsReply = bounds::change(cx, call.into_inner()).await?;
     list_content(ListContentRequest) -> ListContentReply = content::list(cx, call.into_inner()).await?;
-    list_images(ListImagesRequest) -> ListImagesReply = content::images(cx, call.into_inner());
+    list_images(ListImagesRequest) -> ListImagesReply =
+        content::images(for_page(cx, call.get_ref().after.is_none()).await, call.into_inner());
     read_content(ReadContentRequest) -> ReadContentReply = content::read(cx, &call.into_inner().path).await?;
     publish_content(PublishContentRequest) -> PublishContentReply =
         content::publish(cx, call.into_inner()).await?;
@@ -101,7 +109,8 @@ dispatch! { |cx, call|
     type CopyForumStream = CopyStream;
 
     async fn list_forums(&self, request: Request<v1::ListForumsRequest>) -> Answer<v1::ListForumsReply> {
-        let mut reply = lists::forums(&self.cx, *request.get_ref()).await;
+        let cx = for_page(&self.cx, request.get_ref().after == 0).await;
+        let mut reply = lists::forums(cx, *request.get_ref()).await;
         if request.get_ref().for_backup {
             reply.forums.iter_mut().for_each(|forum| {
                 forum.people = people::with_password(&self.cx, forum.forum_id);
@@ -111,7 +120,7 @@ dispatch! { |cx, call|
     }
 
     async fn show_forum(&self, request: Request<v1::ShowForumRequest>) -> Answer<v1::ForumInfo> {
-        let mut info = lists::forum(&self.cx, request.get_ref().clone())?;
+        let mut info = lists::forum(caught_up(&self.cx).await, request.get_ref().clone())?;
         let (id, with_people) = (info.forum_id, request.get_ref().people);
         let people = async { if with_people { people::of_forum(&self.cx, id).await } else { None } };
         (info.blocked, info.people) = join!(plan::blocked(&self.cx, &request, id), people);
@@ -134,6 +143,11 @@ dispatch! { |cx, call|
         content::upload(&self.cx, request.into_inner()).await.map(Response::new)
     }
 }}
+
+/// Only the first page of a list catches up: a backup has hundreds of pages, and each would cost a round trip between hubs.
+async fn for_page(cx: &AdminContext, is_first: bool) -> &AdminContext {
+    if is_first { caught_up(cx).await } else { cx }
+}
 
 /// Adds the operators' service, behind the guard of `cx`.
 pub fn mount(routes: Routes, cx: AdminContext) -> Routes {

@@ -41,14 +41,8 @@ async fn scrub(cx: &AdminContext, asked: v1::ScrubRequest) -> Result<v1::ScrubPr
 }
 
 /// As many entries as fit into one piece of a backup. It needs no leader, because a backup may be made without a majority.
-pub(super) async fn entries(
-    cx: &AdminContext,
-    request: v1::ListSiteEntriesRequest,
-) -> Result<v1::SiteEntries, Status> {
+pub(super) fn entries(cx: &AdminContext, request: v1::ListSiteEntriesRequest) -> v1::SiteEntries {
     let after = request.after.and_then(Entry::from_wire).map(|entry| entry.key);
-    if after.is_none() {
-        let _ = fresh(cx).await;
-    }
     let mut bytes = 0;
     let has_room = |entry: &&std::sync::Arc<Entry>| {
         let before = bytes;
@@ -64,7 +58,7 @@ pub(super) async fn entries(
             .map(|entry| entry.to_wire())
             .collect()
     });
-    Ok(v1::SiteEntries { entries })
+    v1::SiteEntries { entries }
 }
 
 /// The commands that restore entries of a backup, with the ids that users and messages have here. What the group has stays as it is.
