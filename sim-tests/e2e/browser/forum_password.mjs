@@ -24,10 +24,14 @@ export default async (person, { email }) => {
   assert.ok(isSeen);
 
   const addresses = ben.asksFor();
-  await ben.page.goto(ben.address(2));
-  const password = ben.place.locator('#forumpass');
+  // On a slow line the form is there before the script, and must not replace the page with the hub's bare answer.
+  const release = await ben.holdsBack('**/front/chat.js*');
+  await ben.page.goto(ben.address(2), { waitUntil: 'commit' });
+  const [password, open] = [ben.place.locator('#forumpass'), ben.place.locator('#lock [type=submit]')];
   await password.fill('open barley');
-  await password.press('Enter');
+  assert.ok(await open.isDisabled());
+  release();
+  await open.click();
   await ben.place.locator('#lock-said').filter({ hasText: 'not the password' }).waitFor();
   assert.equal(await ben.item('for readers').count(), 0);
   await password.fill('open sesame');

@@ -166,7 +166,8 @@ export const composer = {
     const stored = loadDraft();
     const kept = brought ?? stored ?? { text: '', whisperTo: null, pictures: [] };
     // The field can be typed in before this script has arrived, and that may have been stored by now.
-    show({ ...kept, text: [...new Set([kept.text, entry.value])].filter(Boolean).join('\n') });
+    const merged = [...new Set([(kept.edit ?? kept).text, entry.value])].filter(Boolean).join('\n');
+    show(kept.edit ? { ...kept, edit: { ...kept.edit, text: merged } } : { ...kept, text: merged });
   },
 
   allowSending() {

@@ -210,6 +210,8 @@ async function saveMessages() {
 function bind([id, action]) {
   const element = document.getElementById(id);
   const control = /** @type {HTMLButtonElement} */ (element?.querySelector('[type=submit]') ?? element);
+  // A form that shows before this script has arrived is disabled until now, or the browser would submit it by itself.
+  control?.removeAttribute('disabled');
   element?.addEventListener(element instanceof HTMLFormElement ? 'submit' : 'click', async (event) => {
     event.preventDefault();
     control.disabled = true;
