@@ -14,7 +14,7 @@ import { unread } from './state/unread.js';
 import { startActions } from './view/actions.js';
 import { attachments } from './view/attachments.js';
 import { composer } from './view/composer.js';
-import { startFrame } from './view/frame.js';
+import { focusField, startFrame } from './view/frame.js';
 import { startModeration } from './view/moderation.js';
 import { startPanels } from './view/panels.js';
 import { drawPending } from './view/pending.js';
@@ -28,6 +28,7 @@ async function start() {
   }
   const brought = await failover.arrive();
   composer.start(brought?.draft);
+  focusField();
   await site.signIn();
   site.startPolling();
   account.restore();

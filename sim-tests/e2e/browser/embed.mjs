@@ -87,4 +87,13 @@ export default async (person, { forum }) => {
   await ben.say('meanwhile');
   await ann.sees('meanwhile');
   assert.equal(await ann.place.locator('body').evaluate(() => document.activeElement.id), 'message');
+
+  // On a slow line Ben clicks on the field before the script has arrived. It gets the focus when it can be written in.
+  const release = await ben.holdsBack('**/front/chat.js*');
+  await ben.visits(line(forum));
+  await ben.comesToFront();
+  await ben.page.locator('.opener').click();
+  await ben.place.locator('#message:disabled').click({ force: true });
+  release();
+  await ben.place.locator('#message:focus').waitFor();
 };

@@ -241,7 +241,7 @@ export class Person {
 
   /** Types without sending. Only the last key is pressed: each takes its time. */
   async type(text) {
-    const entry = this.place.locator('#message');
+    const entry = this.place.locator('#message:enabled');
     await entry.focus();
     await this.page.keyboard.insertText(text.slice(0, -1));
     await entry.press(text.at(-1));
@@ -257,7 +257,7 @@ export class Person {
   /** Puts a text into the field at once. Firefox's driver would press each key, and Enter for each line break. */
   async fills(text) {
     await this.comesToFront();
-    await this.place.locator('#message').evaluate((entry, value) => Object.assign(entry, { value }).dispatchEvent(new Event('input')), text);
+    await this.place.locator('#message:enabled').evaluate((entry, value) => Object.assign(entry, { value }).dispatchEvent(new Event('input')), text);
   }
 
   /** Types a message and presses Enter. Resolves with the time of the key, in milliseconds. */

@@ -164,10 +164,9 @@ export const composer = {
   /** @param {Draft | null | undefined} brought From the page of another hub. */
   start(brought) {
     const stored = loadDraft();
-    const kept = brought ?? stored ?? { text: '', whisperTo: null, pictures: [] };
-    // The field can be typed in before this script has arrived, and that may have been stored by now.
-    const merged = [...new Set([(kept.edit ?? kept).text, entry.value])].filter(Boolean).join('\n');
-    show(kept.edit ? { ...kept, edit: { ...kept.edit, text: merged } } : { ...kept, text: merged });
+    // The page comes with its field disabled, because text that is typed before this script has arrived could not be kept or sent.
+    entry.disabled = false;
+    show(brought ?? stored);
   },
 
   allowSending() {

@@ -54,7 +54,14 @@ export function startFrame() {
       tellParent({ close: true });
     }
   });
-  // Whoever has opened the pop-up can write at once.
-  const focusField = () => document.activeElement === document.body && !isTouch() && byId(page.isLocked ? 'forumpass' : 'message').focus();
-  window.addEventListener('focus', focusField, { once: true });
+}
+
+/** Lets a visitor who has opened the pop-up write at once. The field must be enabled by now. */
+export function focusField() {
+  const focus = () => document.activeElement === document.body && !isTouch() && byId(page.isLocked ? 'forumpass' : 'message').focus();
+  window.addEventListener('focus', focus, { once: true });
+  // The frame may have got the focus before its script.
+  if (page.options.has('widget') && document.hasFocus()) {
+    focus();
+  }
 }
