@@ -107,10 +107,12 @@ async function measureScrolling(browser, hub) {
     await page.locator('#more:not([aria-busy])').dispatchEvent('click');
     await page.waitForFunction((count) => document.querySelectorAll('#messages > li').length >= count, Math.min(shown + 500, MESSAGES), { polling: 200 });
   }
+  // The driver's search for an element is a long task of its own among so many, so it is done before the start.
+  const list = await page.locator('#scroller').evaluateHandle((element) => element);
   // The last messages are painted after they are counted.
   await page.waitForTimeout(SETTLE_MS);
   const start = await page.evaluate(() => performance.now());
-  const { frames, ms } = await page.locator('#scroller').evaluate(async (scroller) => {
+  const { frames, ms } = await list.evaluate(async (scroller) => {
     const begun = performance.now();
     let count = 0;
     for (scroller.scrollTop = 0; scroller.scrollTop + scroller.clientHeight < scroller.scrollHeight - 1; count += 1) {

@@ -258,8 +258,11 @@ setInterval(() => {
   if (today !== dayOf(Date.now() / 1000)) {
     today = dayOf(Date.now() / 1000);
     rows.forEach((row) => delete row.before);
+    list.draw();
+  } else if (timeline.messages.some((message) => message.isTyping)) {
+    // Drawing walks every row, and only a mark of typing expires by itself.
+    list.draw();
   }
-  list.draw();
   const [first, last] = [list.messageAt(scroll.itemAt('top')), list.messageAt(scroll.itemAt('bottom')) ?? timeline.messages.at(-1)];
   if (document.visibilityState !== 'visible') {
     return;

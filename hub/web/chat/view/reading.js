@@ -31,12 +31,23 @@ let announcer = 0;
 const isWatching = () => scroll.isAtEnd && document.visibilityState === 'visible';
 const addressed = () => unread.messages.filter((message) => account.isAddressed(message) && !visited.has(message.id));
 
+/**
+ * This runs on every scroll event, and setting even the same text would lay out the whole list again.
+ * @param {HTMLElement} button
+ * @param {string} label
+ */
+function setLabel(button, label) {
+  if (button.textContent !== label) {
+    button.textContent = label;
+  }
+}
+
 function showCounts() {
   const [count, forVisitor] = [unread.count(), addressed().length];
   newest.hidden = scroll.isAtEnd || !(count || scroll.isFar());
-  newest.textContent = count ? text(count === 1 ? 'one-new' : 'many-new', count) : text('to-newest');
+  setLabel(newest, count ? text(count === 1 ? 'one-new' : 'many-new', count) : text('to-newest'));
   forYou.hidden = scroll.isAtEnd || !forVisitor;
-  forYou.textContent = text('for-you', forVisitor);
+  setLabel(forYou, text('for-you', forVisitor));
   if (!page.isFramed) {
     document.title = count ? `(${count}${forVisitor ? ' @' : ''}) ${title}` : title;
   }
