@@ -1,28 +1,13 @@
 // What the widget and the chat cost a browser: `node chat_page.mjs PROGRAMS`. Bytes, layout shift, round trips, and long tasks.
+import { fill, loadAll } from '../../sim-tests/e2e/browser/history.mjs';
 import { withHubAndBrowser } from '../../sim-tests/e2e/browser/local.mjs';
 
 /** @import { Browser, Page } from '../../sim-tests/e2e/browser/local.mjs' */
 
 const FORUM = 'long';
 const MESSAGES = 5000;
-const WRITERS = 10;
 /** So long that the browser has made every request that needs no further answer. */
 const SETTLE_MS = 2000;
-
-/** @param {string} hub */
-async function fill(hub) {
-  await Promise.all(Array.from({ length: WRITERS }, async (_, writer) => {
-    for (let number = writer; number < MESSAGES; number += WRITERS) {
-      const message = `Message ${number} with **bold** text and a link, https://example.org/${number} ${'and more words '.repeat(number % 7)}`;
-      const fields = { passcode: FORUM, ses: `writer${writer}`, your_name: `Writer ${writer}`, msg_id: `${number + 1}`, message };
-      const body = new URLSearchParams({ action: 'ssshout', remoteapp: 'true', cs: '21633478', typing: 'off', ...fields });
-      const answer = await fetch(`${hub}/index.php`, { method: 'POST', body });
-      if (!(await answer.text()).includes('"sid"')) {
-        throw new Error(`message ${number} was not stored: ${answer.status}`);
-      }
-    }
-  }));
-}
 
 /**
  * Performance entries of a type since the page has loaded.
@@ -97,38 +82,66 @@ async function measureRoundTrips(browser, hub) {
 }
 
 /**
+ * Scrolls from the top to the end in equal steps, one in each frame.
+ * @param {Page} page
+ * @param {number} screens The length of a step.
+ */
+const sweep = (page, screens) => page.locator('#scroller').evaluate(async (scroller, step) => {
+  const [begun, ids] = [performance.now(), new Set()];
+  let frames = 0;
+  for (scroller.scrollTop = 0; scroller.scrollTop + scroller.clientHeight < scroller.scrollHeight - 1; frames += 1) {
+    scroller.scrollTop += step * scroller.clientHeight;
+    await new Promise(requestAnimationFrame);
+    scroller.querySelectorAll('#messages > li').forEach((item) => ids.add(item.getAttribute('data-id')));
+  }
+  return `${ids.size} messages drawn, ${((performance.now() - begun) / frames).toFixed(1)} ms a frame`;
+}, screens);
+
+/**
+ * Scrolls from the end to the top, while the pointer takes the toolbar from one message to another.
+ * @param {Page} page
+ */
+async function turnWheel(page) {
+  const scroller = await page.locator('#scroller').evaluateHandle((element) => element);
+  let steps = 0;
+  for (; await scroller.evaluate((element) => element.scrollTop); steps += 1) {
+    await page.mouse.move(200, 200 + 100 * (steps % 3));
+    await page.mouse.wheel(0, -1000);
+  }
+  return `${steps} steps`;
+}
+
+/**
  * @param {Browser} browser
  * @param {string} hub
  */
 async function measureScrolling(browser, hub) {
   const page = await browser.newPage({ viewport: { width: 400, height: 680 } });
   await page.goto(`${hub}/search-secure.php?uniqueFeedbackId=${FORUM}`);
-  for (let shown = 26; shown < MESSAGES; shown += 500) {
-    await page.locator('#more:not([aria-busy])').dispatchEvent('click');
-    await page.waitForFunction((count) => document.querySelectorAll('#messages > li').length >= count, Math.min(shown + 500, MESSAGES), { polling: 200 });
-  }
-  // The driver's search for an element is a long task of its own among so many, so it is done before the start.
-  const list = await page.locator('#scroller').evaluateHandle((element) => element);
-  // The last messages are painted after they are counted.
-  await page.waitForTimeout(SETTLE_MS);
-  const start = await page.evaluate(() => performance.now());
-  const { frames, ms } = await list.evaluate(async (scroller) => {
-    const begun = performance.now();
-    let count = 0;
-    for (scroller.scrollTop = 0; scroller.scrollTop + scroller.clientHeight < scroller.scrollHeight - 1; count += 1) {
-      scroller.scrollTop += scroller.clientHeight;
-      await new Promise(requestAnimationFrame);
-    }
-    return { frames: count, ms: performance.now() - begun };
+  await page.locator('#more').waitFor();
+  // A browser buffers only 200 long tasks.
+  const tasks = await page.evaluateHandle(() => {
+    const durations = /** @type {number[]} */ ([]);
+    new PerformanceObserver((list) => durations.push(...list.getEntries().map((task) => task.duration))).observe({ type: 'longtask' });
+    return durations;
   });
-  const tasks = await entries(page, 'longtask');
-  const summary = (/** @type {typeof tasks} */ some) => `${some.length} tasks above 50 ms${some.length ? `, the longest ${Math.max(...some.map((one) => one.duration))} ms` : ''}`;
-  console.log(`loading ${MESSAGES} messages: ${summary(tasks.filter((task) => task.startTime < start))}`);
-  console.log(`scrolling through them, a screen a frame: ${summary(tasks.filter((task) => task.startTime >= start))}; ${(ms / frames).toFixed(1)} ms a frame`);
+  /** @type {Record<string, () => Promise<string>>} */
+  const phases = {
+    loading: async () => `${await loadAll(page)} pages`,
+    'scrolling, a screen a frame': () => sweep(page, 1),
+    'the wheel, with a moving pointer': () => turnWheel(page),
+    'dragging the scrollbar, 10 screens a frame': () => sweep(page, 10),
+  };
+  for (const [name, run] of Object.entries(phases)) {
+    const result = await run();
+    await page.waitForTimeout(SETTLE_MS);
+    const long = await tasks.evaluate((durations) => durations.splice(0));
+    console.log(`${name}: ${result}; ${long.length} tasks above 50 ms${long.length ? `, the longest ${Math.max(...long)} ms` : ''}`);
+  }
 }
 
 await withHubAndBrowser(process.argv[2], async (hub, browser) => {
-  await fill(hub);
+  await fill(hub, FORUM, MESSAGES);
   await measureBytes(browser, hub);
   await measureRoundTrips(browser, hub);
   await measureScrolling(browser, hub);

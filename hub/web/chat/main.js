@@ -42,11 +42,11 @@ async function start() {
   startPanels();
   startSearch();
   startSettings();
-  account.refresh();
+  const firstRefresh = account.refresh();
 
   connection.failed.on(() => failover.consider(async () => ({ pictures: await attachments.pack(), draft: composer.draft(), waiting: outbox.pack() })));
   // A page that has loaded while the forum's peers were away does not know yet whether it has a password.
-  connection.restored.on(() => account.standing || account.refresh());
+  connection.restored.on(() => firstRefresh.then(() => (account.standing ? undefined : account.refresh())));
   feed.emptied.on(account.refresh);
   // A first message makes the visitor a user, and perhaps the owner of a new forum.
   let hasWritten = false;

@@ -178,7 +178,7 @@ async fn invite(cx: &AdminContext, id: RequestId, wanted: Wanted) -> Result<v1::
     };
     let v1::PeerInvited { invitation_id } = propose(cx, id, invite, Asked::Invite, Some(forum)).await?;
     tracing::info!(%forum, to = %target, ?replaces, invitation_id, "an operator moves a forum");
-    // Who asks this hub what has become of it shall find it here; if that takes too long it is there all the same.
+    // `keep_one_more` reads the invitation from the state of this hub. The move stands even if that is slow to catch up.
     let _ = fresh(cx).await;
     Ok(v1::MoveForumReply { invitation_id })
 }

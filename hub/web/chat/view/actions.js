@@ -2,14 +2,16 @@
 
 import { account } from '../state/account.js';
 import { react, remove } from '../state/changes.js';
+import { feed } from '../state/feed.js';
 import { page, text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { composer } from './composer.js';
 import { button, byId, h, stepOf } from './dom.js';
-import { CONTROLS, list } from './list.js';
+import { list } from './list.js';
 import { nameOf } from './message.js';
 import { labelModeration, moderate } from './moderation.js';
 import { goTo } from './reading.js';
+import { CONTROLS } from './row.js';
 import { scroll } from './scroll.js';
 
 /** @typedef {import('../core/timeline.js').Message} Message */
@@ -131,8 +133,13 @@ async function click({ target }) {
  * @returns {Element | null | undefined}
  */
 function nextFocus({ key, target }) {
-  const item = list.elementOf(list.messageAt(target)?.id ?? 0);
+  const message = list.messageAt(target);
+  const item = message && list.elementOf(message.id);
   const messages = byId('messages');
+  // The browser's own smooth scroll would aim at an end whose place is only estimated.
+  if (key === 'Home' || key === 'End') {
+    return key === 'Home' ? messages.firstElementChild : messages.lastElementChild;
+  }
   if (!item) {
     const isEntering = target === scroller && ['ArrowUp', 'ArrowDown', 'Enter'].includes(key);
     return isEntering ? scroll.itemAt('bottom') ?? messages.lastElementChild : null;
@@ -143,22 +150,20 @@ function nextFocus({ key, target }) {
     const at = controls.indexOf(/** @type {Element} */ (target));
     return controls.at(at < 0 ? Math.min(0, step) : (at + step) % controls.length);
   }
-  /** @type {Record<string, Element | null>} */
-  const moves = {
-    ArrowUp: item.previousElementSibling, ArrowDown: item.nextElementSibling, Home: messages.firstElementChild, End: messages.lastElementChild,
-    Escape: target === item ? null : item,
-  };
-  return moves[key];
+  if (key === 'ArrowUp' || key === 'ArrowDown') {
+    return list.neighbour(message, key === 'ArrowUp' ? -1 : 1);
+  }
+  return key === 'Escape' && target !== item ? item : null;
 }
 
 export function startActions() {
   let linked = Number(page.options.get('mid'));
   list.drawn.on(() => {
     // After the list has gone to the first unread message.
-    if (linked) {
+    if (linked && feed.isLoaded) {
       setTimeout(goTo, 0, linked);
+      linked = 0;
     }
-    linked = 0;
   });
   picker.append(...QUICK.map((emoji) => Object.assign(button('emoji', () => {}, emoji), { value: emoji, tabIndex: -1 })));
   scroller.addEventListener('click', click);

@@ -1,35 +1,37 @@
-// Shows the timeline, grouped by author and day. An element lasts as long as its message is unchanged, so focus and selection stay.
+// Shows the timeline. Only messages near the view have an element, which lasts while its message is unchanged, so focus and selection stay.
 
 import { format, plainText } from '../core/format.js';
 import { handleOf } from '../core/people.js';
 import { Signal } from '../core/signal.js';
-import { continues } from '../core/timeline.js';
+import { compare } from '../core/timeline.js';
+import { chooseRows } from '../core/windowing.js';
 import { account } from '../state/account.js';
 import { feed, timeline } from '../state/feed.js';
-import { page, text } from '../state/page.js';
+import { text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { byId, h } from './dom.js';
-import { avatar, badgeOf, nameOf, privateLabel, renderTime, renderWords } from './message.js';
+import { gaps } from './gaps.js';
+import { nameOf } from './message.js';
+import { dayOf, group, personalise, renderRow } from './row.js';
 import { scroll } from './scroll.js';
 
 /**
  * @typedef {import('../core/timeline.js').Message} Message
- * @typedef {{ message: Message, element: HTMLElement, shownAt: number, before?: Message | null, original?: Message | null }} Row
+ * @typedef {import('./row.js').Row} Row
  */
 
-/** New elements in one task, so that a page of older messages blocks no input. */
-const SLICE = 40;
+/** Besides a screenful, so many messages on each side of the reader have an element. */
+const REACH = 100;
+/** In pixels. */
+const ROW_HEIGHT_MIN = 24;
+/** The list is drawn again when the reader has passed so many messages. */
+const STEP = 10;
 /** Of somebody who types for longer, the browser is gone and could not say so. */
 const TYPING_MS = 300_000;
 const CHECK_EVERY_MS = 15_000;
-/** What can take the focus in a message. */
-export const CONTROLS = 'a, button, video, audio, iframe';
 
 const element = byId('messages');
 const empty = h('li', { className: 'empty' }, text('empty'));
-const clock = new Intl.DateTimeFormat(page.language, { timeStyle: 'short' });
-const calendar = new Intl.DateTimeFormat(page.language, { dateStyle: 'full' });
-const recent = new Intl.RelativeTimeFormat(page.language, { numeric: 'auto' });
 
 /** @type {Map<number, Row>} */
 const rows = new Map();
@@ -37,58 +39,16 @@ const rows = new Map();
 const originals = new Map();
 /** Names of several words, by which mentions are marked. */
 let longNames = /** @type {string[]} */ ([]);
+/** @type {WeakMap<Message, number>} */
+const typingSince = new WeakMap();
+/** The timeline as it was last drawn, without the marks of typing that are hidden. */
+let shown = /** @type {Message[]} */ ([]);
+/** The index in `shown` around which there are elements. */
+let centre = 0;
 let timer = 0;
-
-/** @param {number} at */
-const dayOf = (at) => new Date(1000 * at).setHours(0, 0, 0, 0);
-
-/** @param {number} at */
-function dayLabel(at) {
-  const days = Math.round((dayOf(at) - dayOf(Date.now() / 1000)) / 86_400_000);
-  const label = days === 0 || days === -1 ? recent.format(days, 'day') : calendar.format(Math.min(1000 * at, 2e14));
-  return label[0].toUpperCase() + label.slice(1);
-}
 
 /** @param {Message} message */
 export const excerptOf = (message) => plainText(format(message.tokens), text('picture')).trim().slice(0, 200);
-
-/** @param {Message} message */
-function render(message) {
-  const { author, isTyping, isPrivate } = message;
-  const name = author ? [h('button', { type: 'button', className: /^[ -ÿ]{0,16}$/.test(nameOf(author)) ? 'author' : 'author long', title: text('write-privately', nameOf(author)) }, nameOf(author))] : [];
-  const by = h('div', { className: 'by' }, ...name, ...(isPrivate ? [privateLabel()] : []), ...(isTyping ? [] : [renderTime(message.at, clock)]));
-  const item = h('li', { className: `message${isTyping ? ' typing' : ''}${isPrivate ? ' whisper' : ''}`, tabIndex: -1 }, avatar(author), by);
-  item.dataset.id = String(message.id);
-  if (message.replyTo) {
-    item.append(h('button', { type: 'button', className: 'quote' }, '…'));
-  }
-  item.append(renderWords(isTyping ? [{ kind: 'text', text: text('typing') }] : message.tokens, longNames));
-  if (message.isEdited) {
-    item.append(h('span', { className: 'edited' }, text('edited')));
-  }
-  if (message.reactions.length) {
-    item.append(h('div', { className: 'reactions' }, ...message.reactions.map(({ emoji, users }) => (
-      h('button', { type: 'button', className: 'reaction', value: emoji }, `${emoji} ${users.length}`)
-    ))));
-  }
-  // The list is one tab stop.
-  item.querySelectorAll(CONTROLS).forEach((control) => control.setAttribute('tabindex', '-1'));
-  return item;
-}
-
-/**
- * What depends on who the visitor is.
- * @param {Row} row
- */
-function personalise({ message, element: item }) {
-  item.querySelector('.role')?.remove();
-  item.querySelector('.author')?.after(...badgeOf(message.author));
-  item.classList.toggle('mine', account.wrote(message));
-  item.classList.toggle('for-you', !message.isPrivate && account.isAddressed(message));
-  item.querySelectorAll('.reaction').forEach((reaction, at) => {
-    reaction.setAttribute('aria-pressed', String(message.reactions[at]?.users.includes(account.user)));
-  });
-}
 
 /** @type {Set<Element>} */
 const quotesInView = new Set();
@@ -131,90 +91,149 @@ function showQuote(row) {
   }
 }
 
-/**
- * What depends on the message above.
- * @param {Row} row
- * @param {Message | undefined} before
- */
-function group(row, before) {
-  const isNewDay = !before || dayOf(before.at) !== dayOf(row.message.at);
-  row.before = before ?? null;
-  row.element.classList.toggle('goes-on', !isNewDay && continues(row.message, before));
-  if (isNewDay) {
-    row.element.dataset.day = dayLabel(row.message.at);
-  } else {
-    delete row.element.dataset.day;
+/** @param {Message} message */
+function isShown(message) {
+  if (!message.isTyping) {
+    return true;
   }
+  const since = typingSince.get(message) ?? Date.now();
+  typingSince.set(message, since);
+  return !account.wrote(message) && Date.now() - since <= TYPING_MS;
 }
 
-/** Returns whether all messages are shown. */
-function reconcile() {
-  const isHidden = (/** @type {Message} */ message) => message.isTyping
-    && (account.wrote(message) || Date.now() - (rows.get(message.id)?.shownAt ?? Date.now()) > TYPING_MS);
-  const shown = timeline.messages.filter((message) => !isHidden(message));
-  for (const [id, row] of rows) {
-    const message = timeline.byId.get(id);
-    if (!message || isHidden(message)) {
-      row.element.remove();
+/** The index in `shown` of the message at the top of the view, also where that is a gap. At the end, the last one. */
+function indexInView() {
+  const item = scroll.isAtEnd ? undefined : scroll.itemAt('top');
+  const message = list.messageAt(item);
+  return item && message ? shown.indexOf(message) - gaps.depthAt(item, scroll.edge('top')) : shown.length - 1;
+}
+
+/** The ids at the ends of the selected text. A selection that goes past the list ends with it. */
+function selectedIds() {
+  const selection = document.getSelection();
+  const selected = selection?.isCollapsed ? [] : [...element.children].filter((item) => selection?.containsNode(item, true));
+  return [selected[0], selected.at(-1)].map((item) => list.messageAt(item)?.id);
+}
+
+/** The ids of messages whose elements have a state that new ones would lack: the focus, a selection, a player that has begun. */
+function idsInUse() {
+  // A player that loads from other readers is in a frame.
+  const begun = [...element.querySelectorAll('video, audio, iframe')].filter((one) => {
+    const player = one instanceof HTMLIFrameElement ? one.contentDocument?.querySelector('video, audio') : one;
+    return /** @type {HTMLMediaElement | undefined} */ (player)?.readyState;
+  });
+  return [...[document.activeElement, ...begun].map((one) => list.messageAt(one)?.id), ...selectedIds()];
+}
+
+/**
+ * Makes or finds the element of a message, and puts it before another.
+ * @param {number} at Its index in `shown`.
+ * @param {HTMLElement | null} next
+ */
+function place(at, next) {
+  const message = shown[at];
+  let row = rows.get(message.id);
+  if (row?.message !== message) {
+    const old = row?.element;
+    row = { message, element: renderRow(message, longNames) };
+    rows.set(message.id, row);
+    personalise(row);
+    const hadFocus = old?.contains(document.activeElement);
+    old?.remove();
+    element.insertBefore(row.element, next);
+    if (hadFocus) {
+      row.element.focus({ preventScroll: true });
     }
-    if (!message) {
+  }
+  if (row.before !== (shown[at - 1] ?? null)) {
+    group(row, shown[at - 1]);
+  }
+  if (message.replyTo) {
+    showQuote(row);
+  }
+  return row.element;
+}
+
+/**
+ * Gives elements to the messages around one, and takes them from the others.
+ * @param {Message | undefined} middle It may be gone from the timeline.
+ * @param {number[]} [ids] These get elements too.
+ * @returns {HTMLElement | undefined} The element in the middle.
+ */
+function reconcile(middle, ids = []) {
+  const kept = new Set([...idsInUse(), ...ids]);
+  shown = timeline.messages.filter(isShown);
+  centre = Math.max(0, shown.findLastIndex((message) => !middle || compare(message, middle) <= 0));
+  const { indexes, isComplete } = chooseRows(shown, { centre, reach: REACH + window.innerHeight / ROW_HEIGHT_MIN, rendered: rows, kept });
+  const chosen = new Set(indexes.map((at) => shown[at].id));
+  for (const [id, row] of rows) {
+    if (!chosen.has(id)) {
+      row.element.remove();
       rows.delete(id);
     }
   }
-  let [budget, next] = [SLICE, /** @type {HTMLElement | null} */ (null)];
-  for (let at = shown.length - 1; at >= 0; at -= 1) {
-    const message = shown[at];
-    let row = rows.get(message.id);
-    if (row?.message !== message) {
-      if (--budget < 0) {
-        return false;
-      }
-      const old = row?.element;
-      row = { message, element: render(message), shownAt: Date.now() };
-      rows.set(message.id, row);
-      personalise(row);
-      const hadFocus = old?.contains(document.activeElement);
-      old?.remove();
-      element.insertBefore(row.element, next);
-      if (hadFocus) {
-        row.element.focus({ preventScroll: true });
-      }
-    } else if (!row.element.isConnected) {
-      element.insertBefore(row.element, next);
+  /** @type {import('./gaps.js').Gap[]} */
+  const found = [];
+  indexes.reduceRight((next, at, number) => {
+    const [item, count] = [place(at, next), number && at - indexes[number - 1] - 1];
+    if (count) {
+      found.push({ item, count, isAbove: at <= centre });
     }
-    if (row.before !== (shown[at - 1] ?? null)) {
-      group(row, shown[at - 1]);
-    }
-    if (message.replyTo) {
-      showQuote(row);
-    }
-    next = row.element;
-  }
+    return item;
+  }, /** @type {HTMLElement | null} */ (null));
+  gaps.replace(found);
   if (shown.length || !feed.isLoaded) {
     empty.remove();
   } else {
     element.append(empty);
   }
-  return true;
+  clearTimeout(timer);
+  timer = isComplete ? 0 : window.setTimeout(() => list.draw());
+  return list.elementOf(shown[centre]?.id);
 }
 
 export const list = {
-  /** All messages of the timeline have their elements. */
   drawn: new Signal(),
-  isDrawn: false,
 
-  draw() {
-    clearTimeout(timer);
-    scroll.keep(() => { list.isDrawn = reconcile(); });
-    if (list.isDrawn) {
-      findOriginals(false);
-      list.drawn.emit();
-    } else {
-      timer = window.setTimeout(list.draw);
-    }
+  /** @param {number[]} [ids] Messages that get an element until the next time, however far they are from the view. */
+  draw(ids) {
+    const middle = scroll.isAtEnd ? undefined : shown[indexInView()];
+    scroll.keep(() => reconcile(middle, ids));
+    findOriginals(false);
+    list.drawn.emit();
   },
 
-  /** @param {number} id */
+  /**
+   * Brings a message into view.
+   * @param {number} id
+   * @returns {HTMLElement | undefined} Its element, if the timeline has it.
+   */
+  scrollTo(id) {
+    const message = shown.find((one) => one.id === id);
+    const item = message && reconcile(message);
+    if (item) {
+      scroll.to(item);
+    }
+    return item;
+  },
+
+  /**
+   * The element of the message so many further down, which is made if need be.
+   * @param {Message} message
+   * @param {number} step
+   */
+  neighbour(message, step) {
+    const id = shown[shown.indexOf(message) + step]?.id;
+    if (id && !rows.has(id)) {
+      list.draw([id]);
+    }
+    return list.elementOf(id);
+  },
+
+  /**
+   * Messages far from the view have none.
+   * @param {number} id
+   */
   elementOf: (id) => rows.get(id)?.element,
 
   /**
@@ -229,6 +248,16 @@ export const list = {
     return [...new Map(authors.map((author) => [handleOf(author), author])).values()];
   },
 };
+
+scroll.changed.on(() => feed.isLoaded && Math.abs(indexInView() - centre) >= STEP && list.draw());
+
+// The browser copies after this event, and would leave out the selected messages that have no element.
+document.addEventListener('copy', () => {
+  const [first, last] = selectedIds().map((id) => shown.findIndex((message) => message.id === id));
+  if (first < last) {
+    list.draw(shown.slice(first, last).map(({ id }) => id));
+  }
+});
 
 feed.changed.on(() => {
   longNames = [account.name, ...list.people().map(handleOf)].filter((name) => name.includes(' ')).slice(0, 200);
@@ -255,12 +284,12 @@ site.changed.on(() => {
 
 let today = dayOf(Date.now() / 1000);
 setInterval(() => {
-  if (today !== dayOf(Date.now() / 1000)) {
+  const isNewDay = today !== dayOf(Date.now() / 1000);
+  if (isNewDay) {
     today = dayOf(Date.now() / 1000);
     rows.forEach((row) => delete row.before);
-    list.draw();
-  } else if (timeline.messages.some((message) => message.isTyping)) {
-    // Drawing walks every row, and only a mark of typing expires by itself.
+  }
+  if (isNewDay || shown.some((message) => message.isTyping)) {
     list.draw();
   }
   const [first, last] = [list.messageAt(scroll.itemAt('top')), list.messageAt(scroll.itemAt('bottom')) ?? timeline.messages.at(-1)];

@@ -66,17 +66,16 @@ function drawLine(id) {
 }
 
 function update() {
-  if (!feed.isLoaded || !list.isDrawn || (isOpening && feed.gap)) {
+  if (!feed.isLoaded || (isOpening && feed.gap)) {
     return;
   }
   const [first] = unread.messages;
   const isNews = first && isLineOld && (isOpening || !isWatching());
+  if (isOpening && first) {
+    list.scrollTo(first.id);
+  }
   drawLine(isNews ? first.id : line);
   isLineOld &&= !isNews;
-  const item = list.elementOf(line);
-  if (isOpening && item) {
-    scroll.to(item);
-  }
   isOpening = false;
   if (isWatching() && !feed.gap) {
     unread.markThrough(timeline.messages.findLast((message) => !message.isTyping));
@@ -101,12 +100,8 @@ function announce() {
 export async function goTo(id) {
   const target = timeline.byId.get(id) ?? await feed.find(id);
   while (target && !timeline.byId.has(id) && timeline.indexAfter(target) === 0 && await feed.readOlder());
-  while (!list.isDrawn) {
-    await new Promise((resolve) => { setTimeout(resolve, 50); });
-  }
-  const item = list.elementOf(id);
+  const item = list.scrollTo(id);
   if (item) {
-    scroll.to(item);
     item.focus({ preventScroll: true });
     item.animate({ backgroundColor: ['var(--flash)', 'var(--flash)', 'transparent'] }, 2000);
     update();

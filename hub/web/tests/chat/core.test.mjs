@@ -5,6 +5,7 @@ import { completions, displayName, initialsOf, mentions } from '../../chat/core/
 import { mayDouble, restore } from '../../chat/core/retry.js';
 import { compose, csvLine, lengthOf } from '../../chat/core/text.js';
 import { continues, END, START, Timeline } from '../../chat/core/timeline.js';
+import { chooseRows } from '../../chat/core/windowing.js';
 import { sent } from './browser.mjs';
 
 test('two people with the same made-up name can be told apart', () => {
@@ -57,4 +58,14 @@ test('a message that was typed for long arrives at the end', () => {
   const arrived = timeline.merge([sent(1, 'Typing...', { at: 2000 })], { at: 1500, id: 0 }, END);
   assert.deepEqual([timeline.messages, arrived].map((all) => all.map(({ id }) => id)), [[2, 1], [1]]);
   assert.equal(continues(timeline.messages[1], timeline.messages[0]), false, 'a long pause begins a new group');
+});
+
+test('rows are chosen around the reader in slices, beside both ends and those in use', () => {
+  const messages = Array.from({ length: 1000 }, (_, at) => ({ id: at + 1 }));
+  const range = (first, last) => Array.from({ length: last - first + 1 }, (_, at) => first + at);
+  const choose = (rendered) => chooseRows(messages, { centre: 500, reach: 20, rendered: new Set(rendered.map((at) => at + 1)), kept: new Set([8]) });
+  const first = choose([100]);
+  assert.deepEqual(first, { indexes: [0, 7, ...range(485, 514), 999], isComplete: false });
+  assert.deepEqual(choose(first.indexes), { indexes: [0, 7, ...range(480, 520), 999], isComplete: true });
+  assert.deepEqual(chooseRows([], { centre: 0, reach: 20, rendered: new Set(), kept: new Set() }), { indexes: [], isComplete: true });
 });

@@ -1,0 +1,112 @@
+// Ann reads a long chat. Only the messages near her view have elements, and she cannot tell: by scrolling, by keys, or when she copies.
+import assert from 'node:assert/strict';
+import { fill, loadAll } from './history.mjs';
+import { hubs } from './people.mjs';
+
+const MESSAGES = 600;
+const ELEMENTS_MAX = 300;
+
+/** Scrolls by steps until an end. Reports the ids that came into view, each fault, and how often the page corrected the position. */
+const travel = (page, step) => page.locator('#scroller').evaluate(async (scroller, pixels) => {
+  const trip = { ids: new Set(), faults: [], corrections: 0, elements: 0 };
+  const view = scroller.getBoundingClientRect();
+  const frame = () => new Promise((resolve) => { requestAnimationFrame(() => setTimeout(resolve)); });
+  const inView = () => [...document.querySelectorAll('#messages > li')].filter((item) => {
+    const { top, bottom } = item.getBoundingClientRect();
+    return bottom > view.top && top < view.bottom;
+  });
+  for (let before = -1; before !== scroller.scrollTop;) {
+    before = scroller.scrollTop;
+    const items = inView();
+    items.forEach((item) => trip.ids.add(item.dataset.id));
+    const watched = items.at(pixels < 0 ? 0 : -1);
+    scroller.scrollTop += pixels;
+    const [wanted, top] = [scroller.scrollTop, watched.getBoundingClientRect().top];
+    await frame();
+    if (Math.abs(watched.getBoundingClientRect().top - top) > 1) {
+      trip.faults.push(`message ${watched.dataset.id} has jumped`);
+    }
+    trip.corrections += Number(scroller.scrollTop !== wanted);
+    trip.elements = Math.max(trip.elements, document.querySelectorAll('#messages > li').length);
+  }
+  return { ...trip, ids: [...trip.ids].map(Number).sort((one, other) => one - other) };
+}, step);
+
+/** The message in the middle of the view, in the frame in which the view gets to a part of the scrollbar. */
+const jump = (page, part) => page.locator('#scroller').evaluate(async (scroller, share) => {
+  scroller.scrollTop = share * scroller.scrollHeight;
+  await new Promise(requestAnimationFrame);
+  const { top, height } = scroller.getBoundingClientRect();
+  const isNear = (item) => Math.abs(item.getBoundingClientRect().top - top - height / 2) < 100;
+  return Number([...document.querySelectorAll('#messages > li')].find(isNear)?.dataset.id);
+}, part);
+
+export default async (person, { forum }) => {
+  const [ann, ben] = [await person('Ann'), await person('Ben')];
+  await fill(hubs[0], forum, MESSAGES);
+  await ben.open(2);
+  await ben.say('the last one');
+  await ben.sees('the last one');
+  const { page } = ann;
+  await ann.open(1);
+  await ann.sees('the last one');
+  await ann.comesToFront();
+  await loadAll(page);
+  const row = (id) => page.locator(`#messages > li[data-id="${id}"]`);
+  const hasFocus = (id) => row(id).and(page.locator(':focus')).waitFor();
+
+  await page.locator('#newest').click();
+  const up = await travel(page, -500);
+  const { ids } = up;
+  assert.equal(ids.length, MESSAGES + 1, 'every message comes into view');
+  const down = await travel(page, 500);
+  assert.deepEqual(down.ids, ids);
+  for (const { faults, corrections, elements } of [up, down]) {
+    assert.deepEqual(faults, []);
+    assert.ok(elements <= ELEMENTS_MAX, `${elements} elements`);
+    assert.ok(corrections <= 3, `each of ${corrections} corrections would have ended a fling`);
+  }
+  for (const part of [0.3, 0.9, 0.5]) {
+    const at = ids.indexOf(await jump(page, part));
+    assert.ok(Math.abs(at / MESSAGES - part) < 0.2, `message ${at} is at ${part} of the scrollbar`);
+  }
+
+  await page.keyboard.press('Home');
+  await hasFocus(ids[0]);
+  await page.keyboard.press('ArrowDown');
+  await jump(page, 0.8);
+  await row(ids[2]).waitFor({ state: 'detached' });
+  await page.keyboard.press('ArrowDown');
+  await hasFocus(ids[2]);
+  await page.keyboard.press('End');
+  await hasFocus(ids.at(-1));
+  await page.keyboard.press('ArrowUp');
+  await hasFocus(ids.at(-2));
+
+  await row(ids.at(-5)).locator('.words').click({ position: { x: 1, y: 5 } });
+  await page.keyboard.down('Shift');
+  await jump(page, 0);
+  await row(ids[3]).locator('.words').click({ position: { x: 1, y: 5 } });
+  await page.keyboard.up('Shift');
+  await page.keyboard.press('Control+c');
+  const field = page.locator('#message');
+  await field.evaluate((entry) => entry.addEventListener('paste', (event) => {
+    event.preventDefault();
+    entry.dataset.pasted = event.clipboardData.getData('text/plain');
+  }));
+  await field.press('Control+v');
+  const pasted = await field.getAttribute('data-pasted');
+  assert.equal(pasted?.match(/Message \d+ with/g).length, MESSAGES + 1 - 3 - 5, 'all that she selected is copied');
+
+  const reading = await jump(page, 0.5);
+  const top = () => row(reading).evaluate((item) => item.getBoundingClientRect().top);
+  const before = await top();
+  await ben.say('something new');
+  await page.locator('#newest').filter({ hasText: '1 new message' }).waitFor();
+  assert.ok(Math.abs(await top() - before) < 2, 'nothing moves');
+
+  await ann.comesToFront();
+  await page.goto(`${ann.address(3)}&mid=${ids[250]}`);
+  await hasFocus(ids[250]);
+  assert.ok(await row(ids[250]).evaluate((item) => Math.abs(item.getBoundingClientRect().top - 150) < 100), 'a link leads to its message');
+};
