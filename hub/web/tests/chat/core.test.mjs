@@ -65,7 +65,10 @@ test('rows are chosen around the reader in slices, beside both ends and those in
   const range = (first, last) => Array.from({ length: last - first + 1 }, (_, at) => first + at);
   const choose = (rendered) => chooseRows(messages, { centre: 500, reach: 20, rendered: new Set(rendered.map((at) => at + 1)), kept: new Set([8]) });
   const first = choose([100]);
-  assert.deepEqual(first, { indexes: [0, 7, ...range(485, 514), 999], isComplete: false });
-  assert.deepEqual(choose(first.indexes), { indexes: [0, 7, ...range(480, 520), 999], isComplete: true });
-  assert.deepEqual(chooseRows([], { centre: 0, reach: 20, rendered: new Set(), kept: new Set() }), { indexes: [], isComplete: true });
+  assert.deepEqual(first, { indexes: [0, 7, ...range(497, 511), 999], isComplete: false });
+  assert.deepEqual(choose(choose(first.indexes).indexes), { indexes: [0, 7, ...range(480, 520), 999], isComplete: true });
+  for (const length of [0, 26]) {
+    const short = chooseRows(messages.slice(0, length), { centre: 0, reach: 100, rendered: new Set(), kept: new Set() });
+    assert.deepEqual(short, { indexes: range(0, length - 1), isComplete: true });
+  }
 });
