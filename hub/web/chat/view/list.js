@@ -249,7 +249,18 @@ export const list = {
   },
 };
 
-scroll.changed.on(() => feed.isLoaded && Math.abs(indexInView() - centre) >= STEP && list.draw());
+scroll.changed.on(() => {
+  const passed = Math.abs(indexInView() - centre);
+  if (passed < STEP) {
+    return;
+  }
+  // This is the task that paints the frame. It draws too only if the frame might show a gap.
+  if (timer || passed > REACH / 2) {
+    list.draw();
+  } else {
+    timer = window.setTimeout(() => list.draw());
+  }
+});
 
 // The browser copies after this event, and would leave out the selected messages that have no element.
 document.addEventListener('copy', () => {
