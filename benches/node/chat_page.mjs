@@ -88,13 +88,19 @@ async function measureRoundTrips(browser, hub) {
  */
 const sweep = (page, screens) => page.locator('#scroller').evaluate(async (scroller, step) => {
   const [begun, ids] = [performance.now(), new Set()];
-  let frames = 0;
-  for (scroller.scrollTop = 0; scroller.scrollTop + scroller.clientHeight < scroller.scrollHeight - 1; frames += 1) {
-    scroller.scrollTop += step * scroller.clientHeight;
+  let [frames, blank] = [0, 0];
+  for (; !frames || scroller.scrollTop + scroller.clientHeight < scroller.scrollHeight - 1; frames += 1) {
+    scroller.scrollTop = frames && scroller.scrollTop + step * scroller.clientHeight;
     await new Promise(requestAnimationFrame);
-    scroller.querySelectorAll('#messages > li').forEach((item) => ids.add(item.getAttribute('data-id')));
+    const view = scroller.getBoundingClientRect();
+    const seen = [...scroller.querySelectorAll('#messages > li')].filter((item) => {
+      const { top, bottom } = item.getBoundingClientRect();
+      return bottom > view.top && top < view.bottom;
+    });
+    seen.forEach((item) => ids.add(item.getAttribute('data-id')));
+    blank += Number(!seen.length);
   }
-  return `${ids.size} messages drawn, ${((performance.now() - begun) / frames).toFixed(1)} ms a frame`;
+  return `${ids.size} messages seen, ${blank} blank frames, ${((performance.now() - begun) / frames).toFixed(1)} ms a frame`;
 }, screens);
 
 /**
@@ -119,10 +125,9 @@ async function measureScrolling(browser, hub) {
   const page = await browser.newPage({ viewport: { width: 400, height: 680 } });
   await page.goto(`${hub}/search-secure.php?uniqueFeedbackId=${FORUM}`);
   await page.locator('#more').waitFor();
-  // A browser buffers only 200 long tasks.
   const tasks = await page.evaluateHandle(() => {
     const durations = /** @type {number[]} */ ([]);
-    new PerformanceObserver((list) => durations.push(...list.getEntries().map((task) => task.duration))).observe({ type: 'longtask' });
+    new PerformanceObserver((list) => durations.push(...list.getEntries().map((task) => task.duration))).observe({ type: 'longtask', buffered: true });
     return durations;
   });
   /** @type {Record<string, () => Promise<string>>} */

@@ -89,7 +89,7 @@ type Assets = BTreeMap<&'static str, Asset>;
 static USUAL: LazyLock<Assets> = LazyLock::new(|| {
     let made = [
         (CHAT_SCRIPT, linker::link(CHAT_MODULES, &["main.js"])),
-        (CHAT_STYLE, linker::strip(&STYLES.concat())),
+        (CHAT_STYLE, linker::compact_style(&STYLES.concat())),
         ("/embed.js", widget()),
         ("/front/sites.js", linker::link(&SITES_MODULES, &["main.js"])),
     ];
@@ -158,7 +158,7 @@ pub async fn compress_first_visit(page: Answer, request: &Parts) -> Answer {
     let (mut head, body) = page.into_parts();
     let plain = body.collect().await.map(|body| body.to_bytes()).unwrap_or_default();
     head.headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-    Answer::from_parts(head, AnswerBody::whole(gzip(&plain, Compression::new(3))))
+    Answer::from_parts(head, AnswerBody::whole(gzip(&plain, Compression::default())))
 }
 
 fn gzip(body: &[u8], level: Compression) -> Bytes {

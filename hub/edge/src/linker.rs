@@ -14,8 +14,15 @@ pub fn link(modules: &[(&str, &str)], entries: &[&str]) -> String {
     linker.script
 }
 
+/// Drops a style sheet's comments, and the white space around its punctuation. No string in it may contain such punctuation.
+pub fn compact_style(source: &str) -> String {
+    let spaced = [" {", "{ ", " }", "} ", "; ", ": ", ", "];
+    let line = strip(source).replace('\n', " ");
+    spaced.iter().fold(line, |style, mark| style.replace(mark, mark.trim())).replace(";}", "}")
+}
+
 /// Drops indentation, empty lines, type casts, and comments that have their lines to themselves.
-pub fn strip(source: &str) -> String {
+fn strip(source: &str) -> String {
     let (mut stripped, mut is_in_comment) = (String::new(), false);
     for line in source.lines().map(str::trim) {
         let opens = line.starts_with("/*") && line.find("*/").is_none_or(|end| end + 2 == line.len());
@@ -184,6 +191,12 @@ mod tests {
     #[test]
     fn code_behind_a_comment_stays() {
         assert_eq!(strip("  /** @type {A} */ (a).b();\n  /* c */\n* { d }"), "(a).b();\n* { d }\n");
+    }
+
+    #[test]
+    fn compacting_a_style_leaves_the_spaces_that_have_a_meaning() {
+        let style = "/* Why. */\n.a :is(b, c) {\n  top: calc(1px + 2%); margin: 0\n  auto;\n}\nd { e: f; }\n";
+        assert_eq!(compact_style(style), ".a :is(b,c){top:calc(1px + 2%);margin:0 auto}d{e:f}");
     }
 
     #[test]

@@ -5,6 +5,7 @@
  * @property {string} reader
  * @property {number} at
  * @property {number} after
+ * @property {string} [read] The id of the last message that was read. `after` moves on while messages are counted.
  * @property {string[]} hubs
  * @property {string} words The page's text for a count.
  * @property {boolean} [hasMore]

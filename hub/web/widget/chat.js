@@ -46,7 +46,7 @@ export function createChat(options, forum, target, hubs, changed) {
     const server = all[attempt % all.length];
     // What stands behind the `?` of somebody's page may be nobody else's business.
     const query = { uniqueFeedbackId: forum, server, clientremoteurl: location.origin + location.pathname, widget: target ? 'inline' : 'popup' };
-    const src = `${server}/search-secure.php?${new URLSearchParams({ ...query, ...view.parameters })}${options.token ? `#token=${options.token}` : ''}`;
+    const src = `${server}/search-secure.php?${new URLSearchParams({ ...query, read: marker?.read ?? '', ...view.parameters })}${options.token ? `#token=${options.token}` : ''}`;
     const next = /** @type {HTMLIFrameElement} */ (h('iframe', { title: view.label, loading: target ? 'lazy' : 'eager', src, allow: 'fullscreen' }));
     unload();
     const retry = () => { timer = window.setTimeout(load, READY_WITHIN_MS * (attempt + 1), attempt + 1, takesFocus); };
@@ -67,6 +67,10 @@ export function createChat(options, forum, target, hubs, changed) {
     };
     panel.prepend(frame = next);
     panel.hidden = false;
+    // While the button has the focus, a space typed too early would close the chat.
+    if (takesFocus) {
+      panel.focus();
+    }
     if (isWatched) {
       retry();
     }

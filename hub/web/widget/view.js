@@ -61,7 +61,7 @@ export function createView(options, target) {
   const badge = h('span', { class: 'badge', hidden: '', dir: 'ltr' });
   const bubble = h('path', { d: 'M5 4h14a2 2 0 0 1 2 2v9a2 2 0 0 1-2 2h-7l-5 4v-4H5a2 2 0 0 1-2-2V6a2 2 0 0 1 2-2Z' });
   const opener = h('button', { class: 'opener', title: label, 'aria-haspopup': 'dialog' }, h('svg', { viewBox: '0 0 24 24', 'aria-hidden': 'true' }, bubble), badge);
-  const panel = h('section', { role: target ? 'region' : 'dialog', 'aria-label': label, hidden: '' });
+  const panel = h('section', { role: target ? 'region' : 'dialog', 'aria-label': label, hidden: '', tabindex: '-1' });
   const all = h('div', { class: `all ${corner.replace('-', ' ')} ${theme}${color && ' coloured'}`, lang }, panel, opener);
   all.style.setProperty('--place', `${document.querySelectorAll(`[${MARK}=${corner}]`).length}`);
   all.style.setProperty('--own', color);

@@ -93,6 +93,7 @@ export default async (person, { forum }) => {
   await ben.visits(line(forum));
   await ben.comesToFront();
   await ben.page.locator('.opener').click();
+  await ben.page.keyboard.press('Space'); // it must not close the chat again
   await ben.place.locator('#message:disabled').click({ force: true });
   release();
   await ben.place.locator('#message:focus').waitFor();

@@ -1,5 +1,6 @@
 // Ann reads a long chat. Only the messages near her view have elements, and she cannot tell: by scrolling, by keys, or when she copies.
 import assert from 'node:assert/strict';
+import { act } from './conversation.mjs';
 import { fill, loadAll } from './history.mjs';
 import { hubs } from './people.mjs';
 
@@ -23,23 +24,26 @@ const travel = (page, step) => page.locator('#scroller').evaluate(async (scrolle
     scroller.scrollTop += pixels;
     const [wanted, top] = [scroller.scrollTop, watched.getBoundingClientRect().top];
     await frame();
-    if (Math.abs(watched.getBoundingClientRect().top - top) > 1) {
+    // A view that is almost at the end counts as there, and may be taken to it.
+    const isAtEnd = pixels > 0 && scroller.scrollTop + scroller.clientHeight >= scroller.scrollHeight - 1;
+    if (!isAtEnd && Math.abs(watched.getBoundingClientRect().top - top) > 1) {
       trip.faults.push(`message ${watched.dataset.id} has jumped`);
     }
-    trip.corrections += Number(scroller.scrollTop !== wanted);
+    trip.corrections += Number(!isAtEnd && scroller.scrollTop !== wanted);
     trip.elements = Math.max(trip.elements, document.querySelectorAll('#messages > li').length);
   }
   return { ...trip, ids: [...trip.ids].map(Number).sort((one, other) => one - other) };
 }, step);
 
-/** The message in the middle of the view, in the frame in which the view gets to a part of the scrollbar. */
-const jump = (page, part) => page.locator('#scroller').evaluate(async (scroller, share) => {
-  scroller.scrollTop = share * scroller.scrollHeight;
+/** Goes to a part of the scrollbar. Resolves with the message at a share of the view's height, in that very frame. */
+const jump = (page, part, share = 0.5) => page.locator('#scroller').evaluate(async (scroller, [ofList, ofView]) => {
+  scroller.scrollTop = ofList * scroller.scrollHeight;
   await new Promise(requestAnimationFrame);
   const { top, height } = scroller.getBoundingClientRect();
-  const isNear = (item) => Math.abs(item.getBoundingClientRect().top - top - height / 2) < 100;
-  return Number([...document.querySelectorAll('#messages > li')].find(isNear)?.dataset.id);
-}, part);
+  const y = top + ofView * height;
+  const item = [...document.querySelectorAll('#messages > li')].find((one) => one.getBoundingClientRect().bottom > y);
+  return item.getBoundingClientRect().top < y + 100 ? Number(item.dataset.id) : NaN;
+}, [part, share]);
 
 export default async (person, { forum }) => {
   const [ann, ben] = [await person('Ann'), await person('Ben')];
@@ -53,6 +57,7 @@ export default async (person, { forum }) => {
   await ann.comesToFront();
   await loadAll(page);
   const row = (id) => page.locator(`#messages > li[data-id="${id}"]`);
+  const topOf = (id) => row(id).evaluate((item) => item.getBoundingClientRect().top);
   const hasFocus = (id) => row(id).and(page.locator(':focus')).waitFor();
 
   await page.locator('#newest').click();
@@ -66,10 +71,15 @@ export default async (person, { forum }) => {
     assert.ok(elements <= ELEMENTS_MAX, `${elements} elements`);
     assert.ok(corrections <= 3, `each of ${corrections} corrections would have ended a fling`);
   }
-  for (const part of [0.3, 0.9, 0.5]) {
+  const lengths = new Set();
+  for (const part of [0.3, 0.9, 0.5, 0.4, 0.6]) {
     const at = ids.indexOf(await jump(page, part));
     assert.ok(Math.abs(at / MESSAGES - part) < 0.2, `message ${at} is at ${part} of the scrollbar`);
+    if (Math.abs(part - 0.5) < 0.15) {
+      lengths.add(await page.locator('#scroller').evaluate((scroller) => scroller.scrollHeight));
+    }
   }
+  assert.equal(lengths.size, 1, 'a change of length would let the scrollbar slip under the pointer');
 
   await page.keyboard.press('Home');
   await hasFocus(ids[0]);
@@ -99,14 +109,42 @@ export default async (person, { forum }) => {
   assert.equal(pasted?.match(/Message \d+ with/g).length, MESSAGES + 1 - 3 - 5, 'all that she selected is copied');
 
   const reading = await jump(page, 0.5);
-  const top = () => row(reading).evaluate((item) => item.getBoundingClientRect().top);
-  const before = await top();
+  const before = await topOf(reading);
   await ben.say('something new');
   await page.locator('#newest').filter({ hasText: '1 new message' }).waitFor();
-  assert.ok(Math.abs(await top() - before) < 2, 'nothing moves');
+  assert.ok(Math.abs(await topOf(reading) - before) < 2, 'nothing moves');
+
+  // A site may hide the chat's frame for a while, as in a tab of its page.
+  await page.locator('#chat').evaluate((chat) => { chat.hidden = true; });
+  await ben.say(`a tall one${'\nand a line'.repeat(40)}`);
+  await ann.item('a tall one').waitFor({ state: 'attached' });
+  await page.locator('#chat').evaluate((chat) => { chat.hidden = false; });
+  assert.ok(Math.abs(await topOf(reading) - before) < 2, 'nothing has moved while the list was hidden');
+
+  await ann.comesToFront();
+  const first = await jump(page, 0.6, 0);
+  const firstTop = await topOf(first);
+  await page.setViewportSize({ width: 360, height: 720 });
+  await page.waitForFunction(([id, y]) => {
+    const item = document.querySelector(`[data-id="${id}"]`);
+    return window.innerWidth === 360 && Math.abs(item?.getBoundingClientRect().top - y) < 2;
+  }, [first, firstTop]);
+
+  await page.locator('#scroller').press('End');
+  await page.waitForFunction(() => !document.title.startsWith('('));
+  await page.locator('#scroller').evaluate((scroller) => { scroller.scrollTop -= 100; });
+  const tallTop = () => ann.item('a tall one').locator('.words').evaluate((words) => words.getBoundingClientRect().top);
+  const tallBefore = await tallTop();
+  await act(ben, 'a tall one', 'react');
+  await ben.page.keyboard.press('Enter');
+  await ben.item('a tall one').locator('.reaction').waitFor();
+  await ann.item('a tall one').locator('.reaction').waitFor();
+  assert.ok(tallBefore < 0 && Math.abs(await tallTop() - tallBefore) < 2, 'a message that fills the view stays when it changes');
 
   await ann.comesToFront();
   await page.goto(`${ann.address(3)}&mid=${ids[250]}`);
   await hasFocus(ids[250]);
-  assert.ok(await row(ids[250]).evaluate((item) => Math.abs(item.getBoundingClientRect().top - 150) < 100), 'a link leads to its message');
+  assert.ok(Math.abs(await topOf(ids[250]) - 150) < 100, 'a link leads to its message');
+  await page.goto(`${ann.address(3)}&mid=999999999`);
+  await page.getByText('The original message is not available.').waitFor();
 };

@@ -48,6 +48,8 @@ export default async (person, { forum }) => {
   await ben.place.locator('#whisper-cancel').click();
   await ben.sees('only for her');
   await flood(ben, 101, (MISSED - 1) / 2);
+  // Some browsers give a frame of another site no storage. The widget knows where she was.
+  await ann.page.addInitScript(() => window.parent !== window && Object.keys(localStorage).filter((key) => key.includes('/read')).forEach((key) => localStorage.removeItem(key)));
   await ann.page.reload();
   await badge.filter({ hasText: `@ ${MISSED}` }).waitFor();
   assert.equal(await ann.page.title(), `(${MISSED} @) Shop`);

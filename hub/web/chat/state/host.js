@@ -22,7 +22,7 @@ function tellUnread() {
     unread.identify();
   }
   const { reader } = unread;
-  const marker = unread.marker && { at: unread.marker.at, after: unread.marker.id, words: text('unread') };
+  const marker = unread.marker && { at: unread.marker.at, after: unread.marker.id, read: String(unread.marker.id), words: text('unread') };
   const news = { unread: { count: unread.count(), isForYou: unread.messages.some(account.isAddressed) }, marker, reader, hubs: failover.hubs };
   if (JSON.stringify(news) !== told) {
     told = JSON.stringify(news);

@@ -5,6 +5,7 @@ import { compare, START } from '../core/timeline.js';
 import { account } from './account.js';
 import { get, identity } from './api.js';
 import { feed, timeline } from './feed.js';
+import { page } from './page.js';
 import { forumStore } from './storage.js';
 
 /**
@@ -17,9 +18,10 @@ let counted = /** @type {Place | null} */ (null);
 /** Unread messages above those that the timeline has room for. */
 let above = 0;
 
-/** Earlier pages stored only the id, whose time the hub tells. */
+/** Earlier pages stored only the id, whose time the hub tells. The widget passes one too, for frames that get no storage. */
 function storedMarker() {
-  const [id, place] = [Number(forumStore.get('read')), forumStore.get('read-place')];
+  const place = forumStore.get('read-place');
+  const id = Number(forumStore.get('read') ?? (place ? 0 : page.options.get('read')));
   return place && (place.id === id || !id) ? /** @type {Place} */ (place) : id ? { at: -1, id } : null;
 }
 

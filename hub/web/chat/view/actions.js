@@ -21,6 +21,7 @@ const QUICK = ['👍', '❤️', '😂', '🎉', '😮', '😢'];
 const CONFIRM_MS = 4000;
 
 const scroller = byId('scroller');
+const messages = byId('messages');
 const toolbar = byId('actions');
 const [picker, reactButton, replyButton, permalink, editButton, deleteButton, moderateButton] = /** @type {HTMLElement[]} */ ([...toolbar.children]);
 let timer = 0;
@@ -135,11 +136,6 @@ async function click({ target }) {
 function nextFocus({ key, target }) {
   const message = list.messageAt(target);
   const item = message && list.elementOf(message.id);
-  const messages = byId('messages');
-  // The browser's own smooth scroll would aim at an end whose place is only estimated.
-  if (key === 'Home' || key === 'End') {
-    return key === 'Home' ? messages.firstElementChild : messages.lastElementChild;
-  }
   if (!item) {
     const isEntering = target === scroller && ['ArrowUp', 'ArrowDown', 'Enter'].includes(key);
     return isEntering ? scroll.itemAt('bottom') ?? messages.lastElementChild : null;
@@ -156,12 +152,19 @@ function nextFocus({ key, target }) {
   return key === 'Escape' && target !== item ? item : null;
 }
 
+/** @param {number} id */
+async function followLink(id) {
+  if (!await goTo(id)) {
+    composer.complain(text(feed.hasRoom() ? 'quote-missing' : 'older-elsewhere'));
+  }
+}
+
 export function startActions() {
   let linked = Number(page.options.get('mid'));
   list.drawn.on(() => {
     // After the list has gone to the first unread message.
     if (linked && feed.isLoaded) {
-      setTimeout(goTo, 0, linked);
+      setTimeout(followLink, 0, linked);
       linked = 0;
     }
   });
@@ -180,10 +183,15 @@ export function startActions() {
   scroller.addEventListener('keydown', (event) => {
     // A pointer that rests on the list takes the toolbar to whatever scrolls under it.
     attach(event);
-    const next = nextFocus(event);
+    const end = event.shiftKey ? null : { Home: messages.firstElementChild, End: messages.lastElementChild }[event.key];
+    const next = end ?? nextFocus(event);
     if (next instanceof HTMLElement) {
       event.preventDefault();
       next.focus();
+    }
+    // The browser's own smooth scroll would aim at an end whose place is only estimated.
+    if (end) {
+      scroller.scrollTop = event.key === 'End' ? scroller.scrollHeight : 0;
     }
   });
   // Some browsers give a pressed button no focus, which would close the picker under the pointer.

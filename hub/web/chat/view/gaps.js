@@ -1,29 +1,38 @@
 // The room for messages that have no element: a margin above the next one that has.
 //
-// Their heights are estimates, so the view shifts when elements take the place of a gap above it. Correcting `scrollTop` would end a
-// fling or a smooth scroll. So the gaps above stretch or shrink instead, as long as that leaves the scrollbar roughly true.
+// Their heights are estimates, so the view and the list's length change when elements take the place of a gap. Correcting `scrollTop`
+// would end a fling, and with each new length Chromium lets the scrollbar slip under the pointer. So the remaining gaps stretch or
+// shrink instead, as long as that leaves the scrollbar roughly true.
 
 import { byId } from './dom.js';
 
-/** @typedef {{ item: HTMLElement, count: number, isAbove: boolean }} Gap `count` messages are left out before `item`. */
+/**
+ * @typedef {'above' | 'below'} Side Of the reader.
+ * @typedef {{ item: HTMLElement, count: number, side: Side }} Gap `count` messages are left out before `item`.
+ */
 
-/** Gaps stretch or shrink by at most this factor. */
+/** A message in a gap has at most so many times more or less room than the average element. */
 const STRETCH_MAX = 4;
 
 const list = byId('messages');
+/** Pixels for each message in a gap. */
+const estimates = { above: 64, below: 64 };
 /** @type {Gap[]} */
 let all = [];
-/** Pixels for a message in a gap below the reader, and in one above. */
-let [estimate, stretched] = [64, 64];
 
 /** @param {Gap} gap */
-const heightOf = ({ count, isAbove }) => count * (isAbove ? stretched : estimate);
+const heightOf = ({ count, side }) => count * estimates[side];
+/** @param {Gap[]} some */
+const countOf = (some) => some.reduce((sum, { count }) => sum + count, 0);
 
 function layOut() {
   all.forEach((gap) => { gap.item.style.marginTop = `calc(var(--top) + ${heightOf(gap)}px)`; });
 }
 
 export const gaps = {
+  /** With and without elements. */
+  messageCount: () => countOf(all) + list.childElementCount,
+
   /** @param {Gap[]} next */
   replace(next) {
     all.forEach(({ item }) => { item.style.marginTop = ''; });
@@ -42,20 +51,17 @@ export const gaps = {
   },
 
   /**
-   * Moves the reader's messages back by a shift. If that is too much, the estimate was bad, and is made again.
-   * @param {number} shift
+   * Takes pixels from the gaps of a side. If that is too much, their estimate was bad, and is made again.
+   * @param {Side} side
+   * @param {number} pixels
    */
-  absorb(shift) {
-    const above = all.reduce((sum, { count, isAbove }) => sum + (isAbove ? count : 0), 0);
-    if (!above) {
-      return;
+  shrink(side, pixels) {
+    const count = countOf(all.filter((gap) => gap.side === side));
+    if (count && pixels) {
+      const average = all.reduce((rest, gap) => rest - heightOf(gap), list.offsetHeight) / list.childElementCount;
+      const wanted = estimates[side] - pixels / count;
+      estimates[side] = wanted > average / STRETCH_MAX && wanted < average * STRETCH_MAX ? wanted : average;
+      layOut();
     }
-    const wanted = stretched - shift / above;
-    if (wanted > estimate / STRETCH_MAX && wanted < estimate * STRETCH_MAX) {
-      stretched = wanted;
-    } else {
-      stretched = estimate = all.reduce((rest, gap) => rest - heightOf(gap), list.offsetHeight) / list.childElementCount;
-    }
-    layOut();
   },
 };

@@ -45,6 +45,8 @@ const typingSince = new WeakMap();
 let shown = /** @type {Message[]} */ ([]);
 /** The index in `shown` around which there are elements. */
 let centre = 0;
+/** It only grows, because a hidden frame has no height. */
+let reach = REACH;
 let timer = 0;
 
 /** @param {Message} message */
@@ -103,6 +105,9 @@ function isShown(message) {
 
 /** The index in `shown` of the message at the top of the view, also where that is a gap. At the end, the last one. */
 function indexInView() {
+  if (scroll.isHidden() && !scroll.isAtEnd) {
+    return centre;
+  }
   const item = scroll.isAtEnd ? undefined : scroll.itemAt('top');
   const message = list.messageAt(item);
   return item && message ? shown.indexOf(message) - gaps.depthAt(item, scroll.edge('top')) : shown.length - 1;
@@ -115,14 +120,14 @@ function selectedIds() {
   return [selected[0], selected.at(-1)].map((item) => list.messageAt(item)?.id);
 }
 
-/** The ids of messages whose elements have a state that new ones would lack: the focus, a selection, a player that has begun. */
+/** The ids of messages whose elements have a state that new ones would lack: the focus, a selection, a started player, a revealed picture. */
 function idsInUse() {
   // A player that loads from other readers is in a frame.
   const begun = [...element.querySelectorAll('video, audio, iframe')].filter((one) => {
     const player = one instanceof HTMLIFrameElement ? one.contentDocument?.querySelector('video, audio') : one;
     return /** @type {HTMLMediaElement | undefined} */ (player)?.readyState;
   });
-  return [...[document.activeElement, ...begun].map((one) => list.messageAt(one)?.id), ...selectedIds()];
+  return [...[document.activeElement, ...begun, ...element.querySelectorAll('.revealed')].map((one) => list.messageAt(one)?.id), ...selectedIds()];
 }
 
 /**
@@ -151,7 +156,8 @@ function place(at, next) {
   if (message.replyTo) {
     showQuote(row);
   }
-  return row.element;
+  // Screen readers would count only the messages that have an element.
+  return Object.assign(row.element, { ariaPosInSet: String(at + 1), ariaSetSize: String(shown.length) });
 }
 
 /**
@@ -164,7 +170,8 @@ function reconcile(middle, ids = []) {
   const kept = new Set([...idsInUse(), ...ids]);
   shown = timeline.messages.filter(isShown);
   centre = Math.max(0, shown.findLastIndex((message) => !middle || compare(message, middle) <= 0));
-  const { indexes, isComplete } = chooseRows(shown, { centre, reach: REACH + window.innerHeight / ROW_HEIGHT_MIN, rendered: rows, kept });
+  reach = Math.max(reach, REACH + window.innerHeight / ROW_HEIGHT_MIN);
+  const { indexes, isComplete } = chooseRows(shown, { centre, reach, rendered: rows, kept });
   const chosen = new Set(indexes.map((at) => shown[at].id));
   for (const [id, row] of rows) {
     if (!chosen.has(id)) {
@@ -177,7 +184,7 @@ function reconcile(middle, ids = []) {
   indexes.reduceRight((next, at, number) => {
     const [item, count] = [place(at, next), number && at - indexes[number - 1] - 1];
     if (count) {
-      found.push({ item, count, isAbove: at <= centre });
+      found.push({ item, count, side: at <= centre ? 'above' : 'below' });
     }
     return item;
   }, /** @type {HTMLElement | null} */ (null));
@@ -193,10 +200,12 @@ function reconcile(middle, ids = []) {
 }
 
 export const list = {
+  /** Elements may have come or gone. */
   drawn: new Signal(),
 
   /** @param {number[]} [ids] Messages that get an element until the next time, however far they are from the view. */
   draw(ids) {
+    scroll.update();
     const middle = scroll.isAtEnd ? undefined : shown[indexInView()];
     scroll.keep(() => reconcile(middle, ids));
     findOriginals(false);
@@ -251,10 +260,11 @@ export const list = {
 
 scroll.changed.on(() => {
   const passed = Math.abs(indexInView() - centre);
-  if (passed < STEP) {
+  // Near the end, drawing would pull the view to it.
+  if (passed < (scroll.isAtEnd ? REACH : STEP)) {
     return;
   }
-  // This is the task that paints the frame. It draws too only if the frame might show a gap.
+  // This task also paints the frame, so drawing gets one of its own. It cannot wait if it is behind already, or after a jump.
   if (timer || passed > REACH / 2) {
     list.draw();
   } else {

@@ -62,7 +62,7 @@ function pictureLink(href, load) {
 /** @param {import('../core/markup.js').PictureToken} picture */
 function renderPicture({ src, href }) {
   const reveal = button('reveal', () => {
-    const shown = Object.assign(pictureLink(href, (image) => { image.src = src; }), { tabIndex: reveal.tabIndex });
+    const shown = Object.assign(pictureLink(href, (image) => { image.src = src; }), { tabIndex: reveal.tabIndex, className: 'picture revealed' });
     reveal.replaceWith(shown);
     shown.focus();
   }, text('show-picture', new URL(src).hostname));

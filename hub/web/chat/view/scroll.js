@@ -9,8 +9,9 @@ const NEAR = 48;
 
 const scroller = byId('scroller');
 const list = byId('messages');
-/** Where this module has last put the list. Any other position is the reader's doing. */
-let placedAt = -1;
+/** Where this module has last put or seen the list. Any other position is the reader's doing. */
+let knownTop = 0;
+let hasMoved = false;
 
 /** @param {Element} element */
 const topOf = (element) => element.getBoundingClientRect().top;
@@ -18,7 +19,7 @@ const topOf = (element) => element.getBoundingClientRect().top;
 /** @param {number} top */
 function place(top) {
   scroller.scrollTop = top;
-  placedAt = scroller.scrollTop;
+  knownTop = scroll.isHidden() ? knownTop : scroller.scrollTop;
 }
 
 export const scroll = {
@@ -30,6 +31,16 @@ export const scroll = {
 
   distance: () => scroller.scrollHeight - scroller.scrollTop - scroller.clientHeight,
   isFar: () => scroll.distance() > scroller.clientHeight,
+  /** In a hidden frame every position is 0, and the browser restores the real ones later. */
+  isHidden: () => !scroller.clientHeight,
+
+  /** Takes note of the reader's scrolling, whose event comes only with the next frame. */
+  update() {
+    if (!scroll.isHidden() && Math.abs(scroller.scrollTop - knownTop) >= 1) {
+      [knownTop, hasMoved] = [scroller.scrollTop, true];
+      scroll.isAtEnd = scroll.distance() < NEAR;
+    }
+  },
 
   /** @param {'top' | 'bottom'} edge */
   edge: (edge) => scroller.getBoundingClientRect()[edge],
@@ -64,20 +75,26 @@ export const scroll = {
 
   /**
    * Changes the list so that what the reader sees stays where it is.
-   * @param {() => Element | void} change May return what to put at the top, in case the view was in a gap or its messages are gone.
+   * @param {() => Element | void} change May return what to put at the top, in case the view was in a gap or its messages were deleted.
    */
   keep(change) {
     // Of a message the text is watched, because a name above it comes and goes with its neighbour.
     const first = scroll.isAtEnd ? undefined : scroll.itemAt('top');
     const seen = first && topOf(first) < scroll.edge('bottom') ? [first, first.nextElementSibling] : [];
-    const anchors = seen.flatMap((item) => item?.querySelector('.words') ?? []).map((words) => ({ element: words, top: topOf(words) }));
+    // An edit or a reaction gives a message a new element, so it is found again by its id. A mark of typing moves when it is finished.
+    const selectors = seen.flatMap((item) => (item?.matches('.message:not(.typing)') ? `[data-id="${item.getAttribute('data-id')}"] .words` : []));
+    const find = () => selectors.map((selector) => list.querySelector(selector));
+    const tops = [...find().map((words) => (words ? topOf(words) : 0)), scroll.edge('top')];
+    const [height, count] = [list.offsetHeight, gaps.messageCount()];
     const fallback = change();
-    const anchor = anchors.find(({ element }) => element.isConnected) ?? (fallback && { element: fallback, top: scroll.edge('top') });
+    const anchors = [...find(), fallback];
+    const anchor = anchors.find(Boolean);
     if (scroll.isAtEnd) {
       scroll.toEnd();
     } else if (anchor) {
-      const shift = () => topOf(anchor.element) - anchor.top;
-      gaps.absorb(shift());
+      const shift = () => topOf(anchor) - tops[anchors.indexOf(anchor)];
+      gaps.shrink('above', shift());
+      gaps.shrink('below', count === gaps.messageCount() ? list.getBoundingClientRect().height - height : 0);
       if (Math.abs(shift()) >= 0.5) {
         place(scroller.scrollTop + shift());
       }
@@ -85,19 +102,27 @@ export const scroll = {
   },
 };
 
+/** What the reader saw at the top after the last scroll. */
+let last = { item: /** @type {Element | undefined} */ (undefined), top: 0, width: 0 };
+
 scroller.addEventListener('scroll', () => {
-  // The event of our own scrolling comes a frame later, when the list may have grown.
-  const isReaders = Math.abs(scroller.scrollTop - placedAt) >= 1;
-  if (isReaders) {
-    placedAt = -1;
-    scroll.isAtEnd = scroll.distance() < NEAR;
-  }
+  scroll.update();
   scroll.changed.emit();
-  if (isReaders) {
+  const item = scroll.itemAt('top');
+  last = { item, top: item ? topOf(item) : 0, width: window.innerWidth };
+  if (hasMoved) {
+    hasMoved = false;
     scroll.moved.emit();
   }
 }, { passive: true });
-window.addEventListener('resize', () => scroll.changed.emit());
+
+// At another width, as when a phone is turned, all text wraps anew.
+window.addEventListener('resize', () => {
+  if (!scroll.isAtEnd && last.item?.isConnected && last.width !== window.innerWidth) {
+    place(scroller.scrollTop + topOf(last.item) - last.top);
+  }
+  scroll.changed.emit();
+});
 
 // The keyboard of a phone, a longer draft, a picture that has loaded.
 const sizes = new ResizeObserver(() => scroll.isAtEnd && scroll.toEnd());
