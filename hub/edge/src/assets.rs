@@ -177,7 +177,8 @@ fn widget() -> String {
         ("view.js", include_str!("../../web/widget/view.js")),
     ];
     let script = linker::link(&modules, &["main.js"]).replacen("{en:'TEXTS'}", &format!("{{{texts}}}"), 1);
-    format!("(()=>{{'use strict';{script}}})();\n")
+    // Only its style sheet has line breaks within a statement.
+    format!("(()=>{{'use strict';{}}})();\n", script.replace('\n', ""))
 }
 
 fn prepare(files: impl Iterator<Item = (&'static str, Bytes)>) -> Assets {

@@ -15,7 +15,7 @@ const READY_WITHIN_MS = 6000;
  */
 export function createChat(options, forum, target, hubs, changed) {
   const view = createView(options, target);
-  const { host, opener, panel } = view;
+  const { host, shadow, opener, panel } = view;
   /** @type {HTMLIFrameElement | null} */
   let frame = null;
   let marker = markerOf(forum);
@@ -39,22 +39,25 @@ export function createChat(options, forum, target, hubs, changed) {
    * @param {number} attempt
    * @param {boolean} [takesFocus]
    */
-  function load(attempt, takesFocus) {
+  function load(attempt, takesFocus = panel.contains(shadow.activeElement)) {
     // Each hub's address has its own session and drafts, so of several lines the same one is used each time, whichever runs first.
     const home = [...document.scripts].some(({ src }) => src === `${stored('')}/embed.js`) ? stored('') : stored('', hubs[0]);
     const all = [...new Set([home ?? hubs[0], ...hubs, ...marker?.hubs ?? []])];
     const server = all[attempt % all.length];
     // What stands behind the `?` of somebody's page may be nobody else's business.
-    const query = { uniqueFeedbackId: forum, server, clientremoteurl: location.origin + location.pathname, widget: target ? 'inline' : 'popup' };
-    const src = `${server}/search-secure.php?${new URLSearchParams({ ...query, read: marker?.read ?? '', ...view.parameters })}${options.token ? `#token=${options.token}` : ''}`;
+    const query = new URLSearchParams({
+      uniqueFeedbackId: forum, server, clientremoteurl: location.origin + location.pathname, widget: target ? 'inline' : 'popup',
+      read: (markerOf(forum) ?? marker)?.read ?? '', ...view.parameters,
+    });
+    const src = `${server}/search-secure.php?${query}${options.token ? `#token=${options.token}` : ''}`;
     const next = /** @type {HTMLIFrameElement} */ (h('iframe', { title: view.label, loading: target ? 'lazy' : 'eager', src, allow: 'fullscreen' }));
     unload();
-    const retry = () => { timer = window.setTimeout(load, READY_WITHIN_MS * (attempt + 1), attempt + 1, takesFocus); };
+    const retry = () => { timer = window.setTimeout(load, READY_WITHIN_MS * (attempt + 1), attempt + 1); };
     // A lazy frame may wait for long before it loads.
     let isWatched = !target;
     next.onload = () => {
-      // The visitor may be in the field already, and would lose it.
-      if (takesFocus && /** @type {ShadowRoot} */ (next.getRootNode()).activeElement !== next) {
+      // By now the visitor may be in the chat's field, or in one of the page.
+      if (shadow.activeElement === panel) {
         next.focus();
       }
       if (!isWatched && timer >= 0) {
@@ -91,6 +94,13 @@ export function createChat(options, forum, target, hubs, changed) {
     poll(forum, marker, show, polling.signal);
   }
 
+  function dismiss() {
+    if (!target) {
+      rest();
+      opener.focus();
+    }
+  }
+
   /** @param {MessageEvent} event */
   function hear({ source, data }) {
     if (!frame || source !== frame.contentWindow || !data) {
@@ -100,9 +110,8 @@ export function createChat(options, forum, target, hubs, changed) {
     timer = -1;
     if (data.ready) {
       opener.hidden = true;
-    } else if (data.close && !target) {
-      rest();
-      opener.focus();
+    } else if (data.close) {
+      dismiss();
     } else if (data.message) {
       api.dispatchEvent(new CustomEvent('message', { detail: data.message }));
     } else if (data.unread) {
@@ -134,7 +143,7 @@ export function createChat(options, forum, target, hubs, changed) {
     },
     destroy() {
       unload();
-      window.removeEventListener('message', hear);
+      removeEventListener('message', hear);
       host.remove();
       changed();
     },
@@ -143,11 +152,13 @@ export function createChat(options, forum, target, hubs, changed) {
   host.dataset.forum = forum;
   // Another chat opens in this corner.
   host.addEventListener(MARK, () => target || api.close());
+  // The panel has the focus while the chat loads. A space would scroll the page.
+  panel.onkeydown = ({ key }) => (key === 'Escape' ? dismiss() : key !== ' ');
   opener.onclick = () => (frame ? api.close() : api.open());
-  window.addEventListener('message', hear);
+  addEventListener('message', hear);
   view.showUnread(unread);
   // A column of text, and the chat beside it.
-  if (target || ('open' in options && window.matchMedia('(min-width:1184px)').matches)) {
+  if (target || ('open' in options && matchMedia('(min-width:1184px)').matches)) {
     load(0);
   } else {
     rest();

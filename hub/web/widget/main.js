@@ -75,7 +75,7 @@ function watchPage() {
 
   const later = () => { timer ||= window.setTimeout(sync, SETTLE_MS); };
   new MutationObserver(later).observe(document, { childList: true, subtree: true });
-  window.addEventListener('popstate', later);
+  addEventListener('popstate', later);
   return (/** @type {string} */ source) => {
     sources.add(source);
     // The page's own scripts, and an element to fill, may come behind the line.

@@ -93,5 +93,5 @@ export function createView(options, target) {
     opener.setAttribute('aria-label', count ? `${label}, ${words.replace('{}', shown)}` : label);
   }
 
-  return { host, opener, panel, label, showUnread, parameters: { lang, theme, color: color.slice(1), title: options.title ?? '' } };
+  return { host, shadow, opener, panel, label, showUnread, parameters: { lang, theme, color: color.slice(1), title: options.title ?? '' } };
 }

@@ -93,7 +93,11 @@ export default async (person, { forum }) => {
   await ben.visits(line(forum));
   await ben.comesToFront();
   await ben.page.locator('.opener').click();
-  await ben.page.keyboard.press('Space'); // it must not close the chat again
+  // Meanwhile Escape closes the chat, and a space does not.
+  await ben.page.keyboard.press('Escape');
+  await ben.page.locator('iframe').waitFor({ state: 'detached' });
+  await ben.page.keyboard.press('Enter');
+  await ben.page.keyboard.press('Space');
   await ben.place.locator('#message:disabled').click({ force: true });
   release();
   await ben.place.locator('#message:focus').waitFor();

@@ -1,6 +1,5 @@
 // Ann reads a long chat. Only the messages near her view have elements, and she cannot tell: by scrolling, by keys, or when she copies.
 import assert from 'node:assert/strict';
-import { act } from './conversation.mjs';
 import { fill, loadAll } from './history.mjs';
 import { hubs } from './people.mjs';
 
@@ -123,21 +122,22 @@ export default async (person, { forum }) => {
 
   await ann.comesToFront();
   const first = await jump(page, 0.6, 0);
-  const firstTop = await topOf(first);
   await page.setViewportSize({ width: 360, height: 720 });
-  await page.waitForFunction(([id, y]) => {
-    const item = document.querySelector(`[data-id="${id}"]`);
-    return window.innerWidth === 360 && Math.abs(item?.getBoundingClientRect().top - y) < 2;
-  }, [first, firstTop]);
+  await page.waitForFunction((id) => {
+    const [own, view] = [`[data-id="${id}"]`, '#scroller'].map((selector) => document.querySelector(selector).getBoundingClientRect());
+    return window.innerWidth === 360 && own.top < view.top + 20 && own.bottom > view.top - 2;
+  }, first);
 
   await page.locator('#scroller').press('End');
   await page.waitForFunction(() => !document.title.startsWith('('));
   await page.locator('#scroller').evaluate((scroller) => { scroller.scrollTop -= 100; });
   const tallTop = () => ann.item('a tall one').locator('.words').evaluate((words) => words.getBoundingClientRect().top);
   const tallBefore = await tallTop();
-  await act(ben, 'a tall one', 'react');
+  // A pointer would have to scroll to this toolbar, and would take it to another message on the way.
+  await ben.comesToFront();
+  await ben.item('a tall one').focus();
+  await ben.item('a tall one').locator('#actions .react').dispatchEvent('click');
   await ben.page.keyboard.press('Enter');
-  await ben.item('a tall one').locator('.reaction').waitFor();
   await ann.item('a tall one').locator('.reaction').waitFor();
   assert.ok(tallBefore < 0 && Math.abs(await tallTop() - tallBefore) < 2, 'a message that fills the view stays when it changes');
 

@@ -43,6 +43,16 @@ export default async (person) => {
   await news.waitFor({ state: 'hidden' });
   assert.equal(await ann.item('something new').getAttribute('data-line'), 'New');
 
+  // The field grows with her draft, and the list still follows.
+  for (let lines = 0; lines < 6; lines += 1) {
+    await ann.type('a line');
+    await ann.page.keyboard.press('Shift+Enter');
+  }
+  await ben.say('during her draft');
+  await ann.sees('during her draft');
+  assert.ok(await scroller.evaluate((element) => element.scrollHeight - element.scrollTop - element.clientHeight < 2), 'she is at the end');
+  await ann.fills('');
+
   // She goes away, and comes back.
   await ann.page.goto('about:blank');
   await ben.say('while she was away');

@@ -49,7 +49,7 @@ export default async (person, { forum }) => {
   await ben.sees('only for her');
   await flood(ben, 101, (MISSED - 1) / 2);
   // Some browsers give a frame of another site no storage. The widget knows where she was.
-  await ann.page.addInitScript(() => window.parent !== window && Object.keys(localStorage).filter((key) => key.includes('/read')).forEach((key) => localStorage.removeItem(key)));
+  await ann.page.addInitScript(() => location.search.includes('widget=') && Object.keys(localStorage).filter((key) => key.includes('/read')).forEach((key) => localStorage.removeItem(key)));
   await ann.page.reload();
   await badge.filter({ hasText: `@ ${MISSED}` }).waitFor();
   assert.equal(await ann.page.title(), `(${MISSED} @) Shop`);
@@ -60,4 +60,13 @@ export default async (person, { forum }) => {
   await ann.place.locator('#messages > li:focus').filter({ hasText: 'only for her' }).waitFor();
   await ann.place.locator('#newest').click();
   await ann.page.waitForFunction(() => document.title === 'Shop');
+  await ann.closesChat();
+
+  // Nothing is read in a frame that the site does not show yet.
+  await flood(ben, 301, 50);
+  await ann.visits(`<iframe hidden width="400" height="500" src="${ann.address(1)}"></iframe>`);
+  await ann.item('missed 301.').waitFor({ state: 'attached' });
+  await ann.page.locator('iframe').evaluate((frame) => { frame.hidden = false; });
+  await ann.place.locator('#newest').filter({ hasText: '50 new messages' }).waitFor();
+  assert.ok(await isInView(ann.item('missed 301.')));
 };

@@ -21,7 +21,11 @@ let above = 0;
 /** Earlier pages stored only the id, whose time the hub tells. The widget passes one too, for frames that get no storage. */
 function storedMarker() {
   const place = forumStore.get('read-place');
-  const id = Number(forumStore.get('read') ?? (place ? 0 : page.options.get('read')));
+  const read = forumStore.get('read') ?? (place ? null : page.options.get('read'));
+  if (read === '0') {
+    return START;
+  }
+  const id = Number(read);
   return place && (place.id === id || !id) ? /** @type {Place} */ (place) : id ? { at: -1, id } : null;
 }
 

@@ -71,8 +71,12 @@ function rested() {
 
 function changed() {
   say(byId('left'), room() < FEW_LEFT ? String(room()) : '', room() < 0);
+  // The list must not grow while the field is measured: the browser would scroll it, which looks like the reader's doing.
+  const box = /** @type {HTMLElement} */ (entry.parentElement);
+  box.style.minHeight = `${box.offsetHeight}px`;
   entry.style.height = 'auto';
   entry.style.height = `${entry.scrollHeight + entry.offsetHeight - entry.clientHeight}px`;
+  box.style.minHeight = '';
   send.disabled = attachments.isBusy() || room() < 0;
   clearTimeout(timer);
   timer = window.setTimeout(rested, RESTED_MS);

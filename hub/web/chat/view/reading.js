@@ -28,7 +28,7 @@ const visited = new Set();
 let unheard = [];
 let announcer = 0;
 
-const isWatching = () => scroll.isAtEnd && document.visibilityState === 'visible';
+const isWatching = () => scroll.isAtEnd && !scroll.isHidden() && document.visibilityState === 'visible';
 const addressed = () => unread.messages.filter((message) => account.isAddressed(message) && !visited.has(message.id));
 
 /**
@@ -66,7 +66,7 @@ function drawLine(id) {
 }
 
 function update() {
-  if (!feed.isLoaded || (isOpening && feed.gap)) {
+  if (!feed.isLoaded || (isOpening && (feed.gap || scroll.isHidden()))) {
     return;
   }
   const [first] = unread.messages;
@@ -127,6 +127,8 @@ list.drawn.on(() => {
 });
 unread.changed.on(showCounts);
 document.addEventListener('visibilitychange', update);
+// A frame has no event for being shown.
+new IntersectionObserver(update).observe(byId('scroller'));
 scroll.moved.on(() => {
   const last = list.messageAt(scroll.itemAt('bottom')?.previousElementSibling);
   // Passing a message that is for the visitor does not count as reading it.

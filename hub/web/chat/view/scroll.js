@@ -102,14 +102,14 @@ export const scroll = {
   },
 };
 
-/** What the reader saw at the top after the last scroll. */
-let last = { item: /** @type {Element | undefined} */ (undefined), top: 0, width: 0 };
+/** The message at the top after the last scroll, and the share of it that was above the view. */
+let last = { item: /** @type {HTMLElement | undefined} */ (undefined), share: 0, width: 0 };
 
 scroller.addEventListener('scroll', () => {
   scroll.update();
   scroll.changed.emit();
   const item = scroll.itemAt('top');
-  last = { item, top: item ? topOf(item) : 0, width: window.innerWidth };
+  last = { item, share: item ? (scroll.edge('top') - topOf(item)) / item.offsetHeight : 0, width: window.innerWidth };
   if (hasMoved) {
     hasMoved = false;
     scroll.moved.emit();
@@ -119,7 +119,7 @@ scroller.addEventListener('scroll', () => {
 // At another width, as when a phone is turned, all text wraps anew.
 window.addEventListener('resize', () => {
   if (!scroll.isAtEnd && last.item?.isConnected && last.width !== window.innerWidth) {
-    place(scroller.scrollTop + topOf(last.item) - last.top);
+    place(scroller.scrollTop + topOf(last.item) + last.share * last.item.offsetHeight - scroll.edge('top'));
   }
   scroll.changed.emit();
 });
