@@ -71,11 +71,13 @@ function update() {
   }
   const [first] = unread.messages;
   const isNews = first && isLineOld && (isOpening || !isWatching());
-  if (isOpening && first) {
-    list.scrollTo(first.id);
-  }
+  const item = isOpening && first && list.scrollTo(first.id);
   drawLine(isNews ? first.id : line);
   isLineOld &&= !isNews;
+  // The line has taken room above its message.
+  if (item) {
+    scroll.to(item);
+  }
   isOpening = false;
   if (isWatching() && !feed.gap) {
     unread.markThrough(timeline.messages.findLast((message) => !message.isTyping));
