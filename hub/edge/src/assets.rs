@@ -41,9 +41,11 @@ const SITES_MODULES: [(&str, &str); 5] = [
 const FAVICON: &[u8] = include_bytes!("../../web/favicon.svg");
 
 /// Files compiled in: path, content.
-const ASSETS: [(&str, &[u8]); 10] = [
+const ASSETS: [(&str, &[u8]); 12] = [
     ("/front/sites.css", include_bytes!("../../web/sites/style.css")),
     ("/front/close.js", include_bytes!("../../web/front/close.js")),
+    ("/front/popup.js", include_bytes!("../../web/front/popup.js")),
+    ("/front/popup.css", include_bytes!("../../web/front/popup.css")),
     ("/front/site.css", include_bytes!("../../web/front/site.css")),
     ("/front/embed-page.js", include_bytes!("../../web/front/embed-page.js")),
     ("/embed.d.ts", include_bytes!("../../web/widget/embed.d.ts")),

@@ -235,6 +235,9 @@ async fn every_page_of_a_hub_has_a_strict_policy() {
         }
     }
     assert_eq!(server.get("/api/front/close.js").await.status, 200);
+    for released in ["/front/popup.js", "/front/popup.css"] {
+        assert!(server.get(released).await.text().contains("chat-frame"), "{released}");
+    }
     server.stop().await;
 }
 
