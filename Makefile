@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help run build test lint verify fix screenshot bench against corpus sim churn anonymous alerts drill images upgrade release months seeds breakages stories browsers storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help run build quick test lint verify fix screenshot bench against corpus sim churn anonymous alerts drill images upgrade release months seeds breakages simulations stories browsers storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -61,19 +61,24 @@ build:
 	@scripts/install-tools.sh build
 	@cargo build --locked --bins
 
+quick: ## Lint and test what has changed; also STORY=name, SCENARIO=name SEED=1, SINCE=commit
+	@scripts/install-tools.sh test
+	@scripts/quick $(addprefix --since=,$(SINCE)) $(addprefix --story=,$(STORY)) $(addprefix --seed=,$(SEED)) \
+	    $(if $(filter file,$(origin SCENARIO)),,--scenario=$(SCENARIO))
+
 test: ## Install missing test tools, then run the tests
-	@start=$$SECONDS; trap 'echo "make test took $$((SECONDS - start)) s"' EXIT; \
-	scripts/install-tools.sh build; \
+	@scripts/install-tools.sh build; \
 	{ scripts/install-tools.sh test; vm/check; deb/check; proto/check; } & checks=$$!; \
 	cargo build --locked --workspace --bins --tests; \
-	wait $$checks; \
-	cargo nextest run --locked --workspace --test-threads $$((2 * $$(nproc)))
+	wait $$checks || { echo "make test: the installation of tools, vm/check, deb/check or proto/check has failed" >&2; exit 1; }; \
+	scripts/nextest --workspace; \
+	echo "make test took $$SECONDS s"
 
 lint: ## Run linters and type checkers on the files that release 6f0cca18 did not have
 	@scripts/install-tools.sh test
 	@scripts/lint
 
-verify: ## Run all checks for a change: formatting, clippy, licences, documentation, tests. Changes no files
+verify: ## Run all that CI runs, and check formatting, clippy, licences and documentation. Changes no files
 	@scripts/install-tools.sh verify
 	cargo fmt --all --check
 	cargo clippy --locked --workspace --lib --bins -- -D warnings
@@ -82,12 +87,12 @@ verify: ## Run all checks for a change: formatting, clippy, licences, documentat
 	promtool test rules hub/tests/alerts.yml
 	deb/check --lintian
 	RUSTDOCFLAGS="-D warnings --cfg tokio_unstable" cargo doc --locked --workspace --no-deps --quiet
-	@$(MAKE) --no-print-directory test
+	CARGO_INCREMENTAL=$${CARGO_INCREMENTAL:-1} .ci/run
 
 fix: ## Format, apply clippy's fixes, and regenerate the pages of options and promises
 	cargo clippy --workspace --all-targets --features loop-benches/criterion --fix --allow-dirty --allow-staged
 	cargo fmt --all
-	UPDATE_EXPECT=1 cargo test --quiet --package loop-sim-tests --test lint pages_of
+	UPDATE_EXPECT=1 cargo test --quiet --workspace --test lint pages_of
 
 screenshot: build ## Take the README's picture of the chat: docs/images/chat.png
 	@scripts/install-tools.sh test
@@ -99,10 +104,13 @@ clean: ## Delete everything that was built or downloaded, but not ./data
 
 ### More tests
 
-stories: ## Run all simulations and tests of complete systems, not only the part in `make test`: 50 minutes
+simulations: ## Run all fixed seeds, all deliberate bugs and the coverage check, optimised and with assertions
 	@scripts/install-tools.sh test
+	@SIM_PART=all SIM_FRESH_RUNS=$${SIM_FRESH_RUNS:-12} scripts/nextest --cargo-profile sim --package loop-sim-tests --test simulations
+
+stories: simulations ## The same, and the tests of complete systems at full size
 	@cargo build --locked --workspace --bins --tests
-	@SIM_ALL=1 SIM_FRESH_RUNS=$${SIM_FRESH_RUNS:-12} cargo nextest run --locked --workspace -E 'binary(/^(simulations|e2e)/)'
+	@SIM_PART=all scripts/nextest --workspace -E 'binary(/^e2e/)'
 
 browsers: ## Tell the browser stories with hubs 150 ms apart, in Chromium and in Firefox
 	@scripts/install-tools.sh browsers
@@ -168,6 +176,7 @@ upgrade: ## Upgrade the newest release, or FROM=commit, one process at a time, w
 
 release: ## Add HEAD, or COMMIT=commit, to the releases that `make test` checks: records its data and interfaces
 	@scripts/install-tools.sh test
+	@cargo build --locked --workspace --bins --tests
 	@programs=$$(scripts/build-commit.sh $(COMMIT)); \
 	$(TARGET)/python/bin/python3 sim-tests/e2e/releases/release.py --programs "$$programs" add $(COMMIT)
 

@@ -24,7 +24,9 @@ if [ ! -d "$programs" ]; then
     (cd "$target/$out" && find . -mindepth 2 -maxdepth 2 ! -path './incremental/*' ! -name '*loop[-_]*' ! -name '*workspace[-_]hack*' \
         -exec cp --archive --link --parents --target-directory "$folder/built/$out" {} +)
     # Cargo reads its settings where it is started, and reuses these crates only with the same settings.
-    CARGO_INCREMENTAL=0 cargo build --locked --profile "$profile" --manifest-path "$folder/tree/Cargo.toml" --target-dir "$folder/built" \
+    # Only a build for measurements needs the commit's own profile.
+    sed -n '/^\[profile\.dev\]/,/^\[profile\.sim\]/p' Cargo.toml | sed '$d' >"$folder/profile.toml"
+    CARGO_INCREMENTAL=0 cargo build --config "$folder/profile.toml" --locked --profile "$profile" --manifest-path "$folder/tree/Cargo.toml" --target-dir "$folder/built" \
         "${@/#/--package=}" --bins >&2
     find "$folder/built/$out" -maxdepth 1 -type f -executable -exec mv --target-directory "$folder/programs" {} +
     mv "$folder/programs" "$programs"

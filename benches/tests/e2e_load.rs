@@ -258,33 +258,96 @@ fn assert_hot(news: &[Value]) {
     assert_eq!(grown, Some(4), "the busy forum gets its further replica: {news:#?}");
 }
 
-/// What is run, and what must have come of it.
-type Workload = (String, fn(&[Value]));
+fn suite(engine: &str) -> String {
+    format!("run --engine {engine} {SUITE} {PATIENT_WITH_PEERS}")
+}
 
 #[tokio::test]
-async fn every_workload_has_successes_and_no_failure() {
-    let suite = |engine: &str| format!("run --engine {engine} {SUITE} {PATIENT_WITH_PEERS}");
-    let all: [Workload; 18] = [
-        (suite("sled"), |rows| assert_suite("sled", rows)),
-        (suite("segment"), |rows| assert_suite("segment", rows)),
-        (HOT.to_owned(), assert_hot),
-        (format!("{PROJECTION} {PATIENT_WITH_PEERS}"), assert_projection),
-        (format!("{OBSERVERS} {PATIENT_WITH_PEERS}"), assert_observers),
-        (format!("{READS} {PATIENT_WITH_PEERS}"), assert_reads),
-        (PROJECTION_CAP.to_owned(), assert_projection_cap),
-        (format!("{WATCH} {PATIENT_WITH_PEERS}"), assert_watch),
-        (MEET.to_owned(), assert_meet),
-        (format!("{OVERLOAD} {PATIENT_WITH_PEERS}"), assert_overload),
-        (MIGRATE.to_owned(), assert_migrate),
-        (GAP.to_owned(), assert_gap),
-        (WAN.to_owned(), assert_wan),
-        (PHP.to_owned(), assert_php),
-        (SNAPSHOT.to_owned(), assert_snapshot),
-        (FEED.to_owned(), assert_feed),
-        (AGAINST.to_owned(), assert_against),
-        (DRAFTS.to_owned(), assert_drafts),
-    ];
-    for (arguments, check) in all {
-        check(&load(&arguments).await.lines());
-    }
+async fn suite_sled_succeeds() {
+    assert_suite("sled", &load(&suite("sled")).await.lines());
+}
+
+#[tokio::test]
+async fn suite_segment_succeeds() {
+    assert_suite("segment", &load(&suite("segment")).await.lines());
+}
+
+#[tokio::test]
+async fn hot_succeeds() {
+    assert_hot(&load(HOT).await.lines());
+}
+
+#[tokio::test]
+async fn projection_succeeds() {
+    assert_projection(&load(&format!("{PROJECTION} {PATIENT_WITH_PEERS}")).await.lines());
+}
+
+#[tokio::test]
+async fn observers_succeeds() {
+    assert_observers(&load(&format!("{OBSERVERS} {PATIENT_WITH_PEERS}")).await.lines());
+}
+
+#[tokio::test]
+async fn reads_succeeds() {
+    assert_reads(&load(&format!("{READS} {PATIENT_WITH_PEERS}")).await.lines());
+}
+
+#[tokio::test]
+async fn projection_cap_succeeds() {
+    assert_projection_cap(&load(PROJECTION_CAP).await.lines());
+}
+
+#[tokio::test]
+async fn watch_succeeds() {
+    assert_watch(&load(&format!("{WATCH} {PATIENT_WITH_PEERS}")).await.lines());
+}
+
+#[tokio::test]
+async fn meet_succeeds() {
+    assert_meet(&load(MEET).await.lines());
+}
+
+#[tokio::test]
+async fn overload_succeeds() {
+    assert_overload(&load(&format!("{OVERLOAD} {PATIENT_WITH_PEERS}")).await.lines());
+}
+
+#[tokio::test]
+async fn migrate_succeeds() {
+    assert_migrate(&load(MIGRATE).await.lines());
+}
+
+#[tokio::test]
+async fn gap_succeeds() {
+    assert_gap(&load(GAP).await.lines());
+}
+
+#[tokio::test]
+async fn wan_succeeds() {
+    assert_wan(&load(WAN).await.lines());
+}
+
+#[tokio::test]
+async fn php_succeeds() {
+    assert_php(&load(PHP).await.lines());
+}
+
+#[tokio::test]
+async fn snapshot_succeeds() {
+    assert_snapshot(&load(SNAPSHOT).await.lines());
+}
+
+#[tokio::test]
+async fn feed_succeeds() {
+    assert_feed(&load(FEED).await.lines());
+}
+
+#[tokio::test]
+async fn against_succeeds() {
+    assert_against(&load(AGAINST).await.lines());
+}
+
+#[tokio::test]
+async fn drafts_succeeds() {
+    assert_drafts(&load(DRAFTS).await.lines());
 }

@@ -1,4 +1,4 @@
-//! A hub: receives requests, agrees on them with the other hubs, and lets peers execute them.
+//! A hub: executes requests, agrees on them with the other hubs, and stores forums on peers.
 //!
 //! This crate holds the configuration and assembles the wings, which are crates of their own (see ARCHITECTURE.md).
 

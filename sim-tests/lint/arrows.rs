@@ -8,7 +8,7 @@ use std::{
 
 use loop_sim_tests::{
     imports::Imports,
-    source::{CFG_TEST, Source, files, find, repository, tokens},
+    source::{CFG_TEST, Source, files, find, repository},
 };
 use serde_json::Value;
 
@@ -84,8 +84,7 @@ fn proto_raft_store_and_peer_use_only_proto_and_their_own_folder() {
 }
 
 /// With `test = false` in its Cargo.toml a program is compiled and linked once less, and a test in it would never run.
-#[test]
-fn what_is_compiled_without_its_tests_has_none() {
+pub fn what_is_compiled_without_its_tests_has_none() {
     let packages = packages();
     let without = packages.iter().flat_map(|package| list(&package["targets"])).filter(|target| {
         target["test"] == false && ["lib", "bin"].iter().any(|kind| target["kind"][0] == *kind)
@@ -93,8 +92,9 @@ fn what_is_compiled_without_its_tests_has_none() {
     let mut seen = 0;
     for target in without {
         for file in Imports::read(Path::new(text(&target["src_path"]))).unwrap().files() {
-            let tokens = tokens(&Source::read(file).unwrap().text);
-            let tests = find(&tokens, &["#", "[", "test", "]"]).chain(find(&tokens, &CFG_TEST)).count();
+            let source = Source::read(file).unwrap();
+            let tokens = source.tokens();
+            let tests = find(tokens, &["#", "[", "test", "]"]).chain(find(tokens, &CFG_TEST)).count();
             assert_eq!(tests, 0, "{} has tests, and its Cargo.toml says `test = false`", file.display());
             seen += 1;
         }
@@ -102,8 +102,7 @@ fn what_is_compiled_without_its_tests_has_none() {
     assert!(seen > 0, "cargo names no such target: does it call them otherwise now?");
 }
 
-#[test]
-fn no_two_files_use_one_another_in_a_circle() {
+pub fn no_two_files_use_one_another_in_a_circle() {
     let (mut packages, mut wrong, mut seen) = (packages(), Vec::new(), 0);
     packages.retain(|package| !["loop-sim-tests", "loop-benches"].contains(&text(&package["name"])));
     let targets = packages.iter().flat_map(|package| list(&package["targets"]));
@@ -116,8 +115,7 @@ fn no_two_files_use_one_another_in_a_circle() {
     report("circles; move what both need into a file below both, or to where it belongs", wrong);
 }
 
-#[test]
-fn the_pure_cores_know_no_clock_no_chance_and_no_outside() {
+pub fn the_pure_cores_know_no_clock_no_chance_and_no_outside() {
     let mut wrong = Vec::new();
     for folder in PURE {
         let paths = files(&repository().join(folder), &[".rs"]).unwrap_or_default();

@@ -11,7 +11,7 @@ use expect_test::expect_file;
 use loop_sim_tests::{
     markdown::{Block, Document},
     reference::page,
-    source::{Function, Source, files, find, functions, repository, tokens, words},
+    source::{Function, Source, files, find, functions, repository},
     system::binary,
 };
 
@@ -50,8 +50,7 @@ pub fn report(what: &str, found: Vec<String>) {
     assert!(found.is_empty(), "{what}:\n  {}\n", found.join("\n  "));
 }
 
-#[test]
-fn files_stay_small_enough_to_read() {
+pub fn files_stay_small_enough_to_read() {
     let mut long = Vec::new();
     for source in shipped_sources().iter().filter(|source| source.text.lines().count() > FILE_LINES_MAX) {
         let lines = source.shipped_lines();
@@ -68,11 +67,10 @@ fn files_stay_small_enough_to_read() {
     report(&format!("files of more than {FILE_LINES_MAX} lines; split them by idea"), long);
 }
 
-#[test]
-fn functions_stay_small_enough_to_read() {
+pub fn functions_stay_small_enough_to_read() {
     let mut long = Vec::new();
     for source in &shipped_sources() {
-        for Function { name, line, lines } in functions(&source.shipped_code()) {
+        for Function { name, line, lines } in functions(&source.split_tests().0) {
             if lines > FUNCTION_LINES_MAX {
                 long.push(format!("{}:{line}: {name} has {lines} lines", short(&source.path).display()));
             }
@@ -81,23 +79,21 @@ fn functions_stay_small_enough_to_read() {
     report(&format!("functions of more than {FUNCTION_LINES_MAX} lines"), long);
 }
 
-#[test]
-fn every_file_says_what_it_owns() {
+pub fn every_file_says_what_it_owns() {
     let (shipped, all) = (shipped_sources(), rust_sources());
     let sources = shipped.iter().chain(all.iter().filter(|source| source.is_story()));
     let without = sources.filter(|source| !source.has_header());
     report("files without a //! header", without.map(|s| short(&s.path).display().to_string()).collect());
 }
 
-#[test]
-fn nothing_is_left_for_later() {
+pub fn nothing_is_left_for_later() {
     let mut found = Vec::new();
     for source in rust_sources() {
-        let (path, tokens) = (short(&source.path), tokens(&source.text));
+        let (path, tokens) = (short(&source.path), source.tokens());
         for banned in
             [&["#", "[", "ignore"], &["todo", "!", "("], &["unimplemented", "!", "("], &["dbg", "!", "("]]
         {
-            let lines = find(&tokens, banned).map(|at| tokens[at].line);
+            let lines = find(tokens, banned).map(|at| tokens[at].line);
             found.extend(lines.map(|line| format!("{}:{line}: {}", path.display(), banned.concat())));
         }
         // `make test` has no pass of rustdoc over every package to look for them.
@@ -114,12 +110,11 @@ fn nothing_is_left_for_later() {
     report("left for later", found);
 }
 
-#[test]
-fn no_file_permits_unsafe_code() {
+pub fn no_file_permits_unsafe_code() {
     let mut unsafe_code = Vec::new();
-    for Source { path, code, .. } in rust_sources() {
-        let found = words(&code).filter(|(_, word)| *word == "unsafe");
-        unsafe_code.extend(found.map(|(line, _)| format!("{}:{line}", short(&path).display())));
+    for source in rust_sources() {
+        let found = source.tokens().iter().filter(|token| token.text == "unsafe");
+        unsafe_code.extend(found.map(|token| format!("{}:{}", short(&source.path).display(), token.line)));
     }
     report("unsafe code", unsafe_code);
 }
@@ -213,10 +208,9 @@ fn paths_and_options_in_documents_exist() {
     report("paths and options that there are not", wrong);
 }
 
-#[test]
-fn tests_that_are_said_to_show_something_exist() {
+pub fn tests_that_are_said_to_show_something_exist() {
     let sources = rust_sources();
-    let functions = sources.iter().flat_map(|source| functions(&source.code));
+    let functions = sources.iter().flat_map(|source| functions(source.tokens()));
     let all: BTreeSet<String> = functions.map(|function| function.name).collect();
     let documents = documents();
     let is_test = |code: &str| code.contains('_') && code.chars().all(|c| c.is_alphanumeric() || c == '_');

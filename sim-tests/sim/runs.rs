@@ -8,10 +8,13 @@ use std::{
     io,
     path::Path,
     process::{Child, Command, Stdio},
+    thread::sleep,
+    time::Duration,
 };
 
 use loop_proto::breakage::Breakage;
 use parking_lot::Mutex;
+use rustix::process::{Pid, Signal, kill_process};
 
 use crate::world::report::Outcome;
 
@@ -30,6 +33,18 @@ impl Order<'_> {
     /// Runs it with `program`, the simulation, and waits.
     pub fn run(&self, program: &Path) -> io::Result<Outcome> {
         self.finish(self.start(program)?)
+    }
+
+    /// The same, but stops the process several times for longer than `h2` remembers a reset stream, which is a second.
+    pub fn run_with_pauses(&self, program: &Path) -> io::Result<Outcome> {
+        let child = self.start(program)?;
+        for _ in 0..5 {
+            sleep(Duration::from_millis(500));
+            kill_process(Pid::from_child(&child), Signal::STOP)?;
+            sleep(Duration::from_millis(1100));
+            kill_process(Pid::from_child(&child), Signal::CONT)?;
+        }
+        self.finish(child)
     }
 
     fn start(&self, program: &Path) -> io::Result<Child> {

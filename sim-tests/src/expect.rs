@@ -7,19 +7,28 @@ use tokio::time::{Instant, sleep};
 /// How often a condition is looked at again.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// Asks again until `ask` is `Ok` and returns what it gave. Panics with the last error after `within`.
+/// Asks again until `ask` is `Ok` and returns what it gave. Panics with the last error after `within`, or as soon as a hub or
+/// peer has failed. The owner of that process then prints its log.
 pub async fn eventually<T, E, F>(what: &str, within: Duration, mut ask: impl FnMut() -> F) -> T
 where
     E: Display,
     F: Future<Output = Result<T, E>>,
 {
     let start = Instant::now();
+    let mut failed = Vec::new();
     loop {
         match ask().await {
             Ok(value) => return value,
             Err(error) if start.elapsed() >= within => panic!("not {what} within {within:?}: {error}"),
-            Err(_) => sleep(LOOK_EVERY).await,
+            Err(error) => {
+                // A test that expects the exit has collected it by its next attempt.
+                let before = std::mem::replace(&mut failed, crate::children::failed());
+                if let Some(child) = before.iter().find(|child| failed.contains(child)) {
+                    panic!("not {what}, because {child}: {error}");
+                }
+            }
         }
+        sleep(LOOK_EVERY).await;
     }
 }
 

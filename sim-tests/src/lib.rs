@@ -7,6 +7,7 @@
 const _: () =
     assert!(cfg!(tokio_unstable), "unset RUSTFLAGS: it hides --cfg tokio_unstable of .cargo/config.toml");
 
+mod children;
 pub mod client;
 pub mod ended;
 pub mod expect;

@@ -1,34 +1,30 @@
-//! What is too much for each `make test` is taken in parts: another one for each commit, and all of it with `make stories`.
+//! What is too much for each `make test` is taken in parts, which rotate daily. `SIM_PART` names another day, or `all`.
 
 use std::{
-    process::Command,
+    env,
     time::{SystemTime, UNIX_EPOCH},
 };
 
-/// A number that is another one for each commit, and the same wherever that is tested: what fails can be looked into. Without a
-/// repository, by the clock.
-pub fn of_commit() -> u64 {
-    let head =
-        Command::new("git").args(["rev-parse", "HEAD"]).output().ok().filter(|out| out.status.success());
-    let number = head.and_then(|out| {
-        let text = String::from_utf8(out.stdout).ok()?;
-        u64::from_str_radix(text.get(..12)?, 16).ok()
-    });
-    let by_clock = || {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
-        u64::from(now.subsec_nanos())
+/// The number that selects the part: `SIM_PART`, or the days since 1970 in UTC. It is printed, so that a failure can be repeated.
+pub fn number() -> u64 {
+    let number = match env::var("SIM_PART").ok().filter(|_| !is_all()) {
+        Some(text) => {
+            text.parse().unwrap_or_else(|_| panic!("SIM_PART is {text:?}: give a number, or `all`"))
+        }
+        None => SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs() / 86_400,
     };
-    number.unwrap_or_else(by_clock)
+    println!("SIM_PART={number}");
+    number
 }
 
-/// Whether everything is to be run (`make stories`), and not only this commit's part.
+/// Whether everything is to be run, and not only a part.
 pub fn is_all() -> bool {
-    std::env::var_os("SIM_ALL").is_some()
+    env::var("SIM_PART").is_ok_and(|part| part == "all")
 }
 
-/// Leaves those of a list that are this commit's, where so many commits have all of it between them.
+/// Leaves today's part of a list, so that `parts` days in a row have all of it.
 pub fn one_in<T>(parts: u64, all: Vec<T>) -> Vec<T> {
-    let (is_all, part) = (is_all(), of_commit() % parts);
+    let (is_all, part) = (is_all(), number() % parts);
     let numbered = all.into_iter().zip(0u64..);
     numbered.filter(|(_, number)| is_all || number % parts == part).map(|(one, _)| one).collect()
 }

@@ -1,8 +1,14 @@
 //! Which ports the hubs listen on. Owns the check that they are free, made before anything is started.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::{
+    env,
+    fs::File,
+    io::{Seek, Write},
+    net::{Ipv4Addr, SocketAddr},
+};
 
 use rand::RngExt;
+use tokio::net::TcpSocket;
 
 use super::LocalError;
 
@@ -10,6 +16,10 @@ use super::LocalError;
 /// and started again must find its port free, and an outgoing connection could have taken it meanwhile.
 const FREE_FIRST: u16 = 10_240;
 const FREE_LAST: u16 = 32_767;
+
+/// A test slot owns the same columns of every thousand ports, because `--classic-config` also listens up to 3,000 above its port.
+const SLOT_COLUMNS: u64 = 20;
+const SLOT_THOUSANDS: std::ops::Range<u64> = 11..29;
 
 /// Attempts at finding one free port.
 const ATTEMPTS_MAX: u32 = 1_000;
@@ -32,7 +42,7 @@ pub fn free(count: u16, taken: &[u16]) -> Result<Vec<u16>, LocalError> {
         if attempts > ATTEMPTS_MAX {
             return Err(LocalError::NoFreePort(ATTEMPTS_MAX));
         }
-        let port = any_port();
+        let port = next_in_test_slot().unwrap_or_else(any_port);
         if !taken.contains(&port) && !found.contains(&port) && is_free(port) {
             found.push(port);
         }
@@ -41,9 +51,26 @@ pub fn free(count: u16, taken: &[u16]) -> Result<Vec<u16>, LocalError> {
 }
 
 /// Whether a listener on loopback could be opened now.
-#[expect(clippy::disallowed_methods, reason = "opened only to see whether it can be, and closed at once")]
 pub(super) fn is_free(port: u16) -> bool {
-    TcpListener::bind(loopback(port)).is_ok()
+    // The probe must not listen: a child that another thread is just starting would inherit it, and hold the port for a moment.
+    let probe = |socket: TcpSocket| socket.set_reuseaddr(true).and_then(|()| socket.bind(loopback(port)));
+    TcpSocket::new_v4().and_then(probe).is_ok()
+}
+
+/// Under nextest, the next port of this test's block. No other test takes it before it is bound, or while its server restarts.
+#[expect(clippy::disallowed_methods, reason = "a test's child processes inherit its slot")]
+fn next_in_test_slot() -> Option<u16> {
+    let slot = env::var("NEXTEST_TEST_GLOBAL_SLOT").ok()?.parse::<u64>().ok()? % (1000 / SLOT_COLUMNS);
+    // The length of this file is a counter that processes share without a lock, because appending is atomic.
+    let path = env::temp_dir().join(format!("loop-ports-{}-{slot}", rustix::process::getuid().as_raw()));
+    let mut counter = File::options().create(true).append(true).open(path).ok()?;
+    counter.write_all(b".").ok()?;
+    Some(port_in_block(slot, counter.stream_position().ok()?))
+}
+
+fn port_in_block(slot: u64, count: u64) -> u16 {
+    let thousand = SLOT_THOUSANDS.start + count / SLOT_COLUMNS % (SLOT_THOUSANDS.end - SLOT_THOUSANDS.start);
+    u16::try_from(thousand * 1000 + slot * SLOT_COLUMNS + count % SLOT_COLUMNS).expect("below 29,000")
 }
 
 /// The loopback address with this port.
@@ -58,7 +85,20 @@ fn any_port() -> u16 {
 
 #[cfg(test)]
 mod tests {
+    use std::{collections::BTreeMap, net::TcpListener};
+
     use super::*;
+
+    #[test]
+    fn test_slots_share_no_port() {
+        let mut owners = BTreeMap::new();
+        for (slot, count) in (0..50).flat_map(|slot| (0..1000).map(move |count| (slot, count))) {
+            for port in [0, 3000].map(|above| port_in_block(slot, count) + above) {
+                assert!((FREE_FIRST..=FREE_LAST).contains(&port), "{port}");
+                assert_eq!(*owners.entry(port).or_insert(slot), slot, "{port}");
+            }
+        }
+    }
 
     #[test]
     fn a_range_stays_within_the_numbers_there_are() {

@@ -18,6 +18,9 @@ use crate::lone_hub::{eventually, exchange, free_port, get, metrics};
 async fn two_places() -> [SocketAddr; 2] {
     eventually(|| async {
         let first = free_port().await;
+        if free_port().await.port() != first.port() + 1 {
+            return Err("the next port is not this test's".to_owned());
+        }
         for above in [0, 1, 1000, 1001, 2000, 2001, 3000, 3001] {
             let port = first.port().checked_add(above).ok_or("there is no port so far above it")?;
             TcpListener::bind((first.ip(), port)).await.map_err(|error| error.to_string())?;

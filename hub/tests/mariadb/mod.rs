@@ -9,10 +9,8 @@
 
 use std::{
     fs::File,
-    net::{Ipv4Addr, TcpListener},
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
-    sync::atomic::{AtomicU32, Ordering},
     time::{Duration, Instant},
 };
 
@@ -49,7 +47,7 @@ impl MariaDb {
 
     fn prepare_with(settings: [&'static [&'static str]; 2]) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let port = free_port();
+        let port = loop_local::free_ports(1, &[]).unwrap()[0];
         let mut install = Command::new("mariadb-install-db");
         install.args(["--no-defaults", "--auth-root-authentication-method=normal", "--skip-test-db"]);
         install.args(settings[0]).arg(own_tmp(dir.path()));
@@ -190,19 +188,6 @@ impl Drop for MariaDb {
             // Nothing of it is kept.
             let _ = server.kill();
             let _ = server.wait();
-        }
-    }
-}
-
-/// Not one of those that the system gives to whoever asks for any: it is seconds until the server starts, and it may be killed and started
-/// again. By the process, so that tests at the same time do not choose the same.
-fn free_port() -> u16 {
-    static TRIED: AtomicU32 = AtomicU32::new(0);
-    loop {
-        let number = std::process::id().wrapping_mul(16).wrapping_add(TRIED.fetch_add(1, Ordering::Relaxed));
-        let port = 10_240 + (number % 20_000) as u16;
-        if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
-            return port;
         }
     }
 }

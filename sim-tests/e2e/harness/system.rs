@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context, Result};
 use loop_admin::Admin;
-use loop_local::{LocalCluster, LocalConfig, LocalError, Who};
+use loop_local::{LocalCluster, LocalConfig, Who};
 use loop_proto::{
     ids::ForumKey,
     v1::{ForumInfo, show_forum_request::Which},
@@ -71,12 +71,7 @@ impl System {
         let mut config = LocalConfig::on_free_ports(folder.path());
         config.admin_token = Some(ADMIN_TOKEN.to_owned());
         change(&mut config);
-        let mut start = LocalCluster::start(config.clone()).await;
-        // Another test may have taken a port since it was seen to be free.
-        while matches!(start, Err(LocalError::PortInUse { .. })) {
-            start = LocalCluster::start(config.clone()).await;
-        }
-        let cluster = start?;
+        let cluster = LocalCluster::start(config).await?;
         Ok(Self { cluster, folder, is_well: false })
     }
 

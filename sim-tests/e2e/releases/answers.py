@@ -26,6 +26,7 @@ BROWSERS_PATHS = [
     "/index.php?{}&action=ssshout&remoteapp=true&cs=21633478&typing=off&msg_id=7&message=again",
     *["/api/session?{}", "/api/search?{}&q=hello", "/download.php?{}", "/download.php?{}&format=csv"],
     *["/socket.io/?EIO=4&transport=polling", "/socket.io/?EIO=3&transport=polling", "/assist/client.js", "/devices"],
+    *["/sites", "/embed.d.ts", "/front/popup.js", "/front/popup.css"],
 ]
 OPERATORS_PATHS = ["/", "/healthz", "/readyz", "/api/summary", "/api/forums", "/api/plan", "/api/titles"]
 
@@ -38,9 +39,10 @@ HUBCTL = [
     *[f"forum post {FORUM} hi", f"forum tail {FORUM} --limit 1", "forum read-only f178", "forum read-only f178 --off"],
     *["invite --owner ann", "invite list", "accounts list", "realtime users", "realtime connections", "realtime storm"],
     *["forum close f178", "peer trust p1", "bounds set records=2000000"],
-    *["peer list", "peer show p1", "forum list", "hub list"],
+    *["peer list", "peer show p1", "forum list", "hub list", "site list", "erase log"],
 ]
 # Releases contradict one another here, so scripts name theirs with --compat.
+NEED_COMPAT = {"e4db57e", "6f0cca18"}
 HUBCTL_WITH_COMPAT = ["peer drain p3", "peer remove p3 --yes", "hub remove h3"]
 
 # Exit codes and statuses that a busy or young group may give for a moment. They must not be recorded as its interface.
@@ -181,7 +183,7 @@ def check(programs: Path, release: Path, work: Path) -> None:
         require(not missed, f"{name}: {'; '.join(missed)}")
 
     asked = set()
-    for name, ask in probes(programs, work, port, ["--compat", release.name]):
+    for name, ask in probes(programs, work, port, ["--compat", release.name] if release.name in NEED_COMPAT else []):
         if name in recorded:
             # A young group needs a moment until all is well.
             eventually(partial(compare, name, ask))

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import tomllib
 from collections.abc import Callable
 from pathlib import Path
 
@@ -41,6 +42,11 @@ def git(*words: str) -> bytes:
     return subprocess.run(["git", "-C", REPOSITORY, *words], capture_output=True, check=True).stdout
 
 
+def version(commit: str) -> tuple[int, ...]:
+    manifest = tomllib.loads(git("show", f"{commit}:Cargo.toml").decode())
+    return tuple(map(int, manifest["workspace"]["package"]["version"].split(".")))
+
+
 def add(name: str, programs: Path, buf: Path) -> None:
     """Runs the release's own programs, and keeps what they show in a folder of its name."""
     commit = git("rev-parse", "--verify", f"{name}^{{commit}}").decode().strip()
@@ -48,6 +54,8 @@ def add(name: str, programs: Path, buf: Path) -> None:
         sys.exit(f"release.py: name the release by its commit, such as {commit[:8]}")
     if name in releases():
         sys.exit(f"release.py: {name} is already in {LIST}")
+    if version(commit) <= max(map(version, releases())):
+        sys.exit(f"release.py: the version in Cargo.toml of {name} must be higher than that of every release")
     with tempfile.TemporaryDirectory() as temporary:
         work, out = Path(temporary), Path(temporary, "out")
         out.mkdir()

@@ -6,6 +6,7 @@ import shutil
 from pathlib import Path
 from typing import Any
 
+import moderated
 from system import System, eventually, includes, move_to_free_ports, pack, require, run, succeed, unpack
 from visitor import Visitor, fetch
 
@@ -36,7 +37,7 @@ def record_stopped(programs: Path, work: Path, out: Path) -> dict[str, Any]:
         converse(system, range(16))
         whisper_and_delete(system)
         succeed(system.hubctl("peer", "pause", "p2"))
-        contents = begin_draft(system) | describe(system) | record_accounts_and_files(system, work)
+        contents = moderated.record(system) | begin_draft(system) | describe(system) | record_accounts_and_files(system, work)
         has_backup = system.hubctl("backup", "--help").returncode == 0
         if has_backup:
             succeed(system.hubctl("backup", backup))
@@ -62,7 +63,7 @@ def record_crashed(programs: Path, work: Path) -> dict[str, Any]:
     with System(programs, data, *flags, env=SMALL_LOG) as system:
         converse(system, range(90, 92))
         whisper_and_delete(system)
-        contents = begin_draft(system) | describe(system)
+        contents = moderated.record(system) | begin_draft(system) | describe(system)
         system.crash()
     for peer in (work / "behind").iterdir():
         shutil.rmtree(data / peer.name)
@@ -144,6 +145,7 @@ def check_whole(system: System, recorded: dict[str, Any]) -> None:
     for kind in ("forums", "peers"):
         require(found[kind] == recorded[kind], f"the {kind} were {recorded[kind]}, and are {found[kind]}")
     check_account(system, recorded)
+    moderated.check(system, recorded, has_sessions=True)
     if "published" in recorded:
         eventually(lambda: require(fetch(system.hub() + recorded["published"]).body == PUBLISHED.encode(), "no file"))
 
@@ -190,3 +192,4 @@ def check_backup(programs: Path, release: Path, work: Path) -> None:
         stranger = Visitor(system.hub(), STRANGER)
         compare_messages(recorded["messages"][STRANGER], {forum: stranger.read(forum) for forum in FORUMS})
         check_account(system, recorded)
+        moderated.check(system, recorded, has_sessions=False)

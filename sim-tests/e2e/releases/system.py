@@ -2,9 +2,7 @@
 
 import json
 import os
-import random
 import signal
-import socket
 import subprocess
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -67,18 +65,8 @@ def succeed(done: subprocess.CompletedProcess[str]) -> str:
 
 
 def free_ports(count: int) -> list[int]:
-    """Ports below those of outgoing connections, which could take one at any time."""
-    ports: list[int] = []
-    for port in random.sample(range(10_240, 32_000), 1000):
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        ports.append(port)
-        if len(ports) == count:
-            return ports
-    raise OSError("too few ports are free")
+    target = Path(__file__).resolve().parents[3] / os.environ.get("CARGO_TARGET_DIR", "target")
+    return [int(port) for port in succeed(run([target / "debug/free-ports", str(count)])).split()]
 
 
 def pack(folder: Path, archive: Path) -> None:

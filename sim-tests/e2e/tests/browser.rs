@@ -52,8 +52,11 @@ async fn people_chat_through_every_hub_and_go_on_when_theirs_is_gone() -> Result
     // Operators look at one that stays when the first is killed.
     let (hubs, operators) = (system.hubs(), system.ops(1));
     let forums = unique("ajps_browser_");
+    // `make quick STORY=…` sets it.
+    let only = env::var("BROWSER_STORY").ok();
+    let steps = only.as_deref().map_or(STORIES.to_vec(), |story| vec![story]);
     let stories =
-        browser::tell_with_help(&STORIES, &hubs, &operators, &forums, async |wish: &str| -> Result<()> {
+        browser::tell_with_help(&steps, &hubs, &operators, &forums, async |wish: &str| -> Result<()> {
             match wish {
                 "kill hub 1" => system.cluster.kill(Who::Hub(0)).await?,
                 "kill all hubs" => {

@@ -107,7 +107,7 @@ enum Victim {
     Leader,
 }
 
-/// One or two are killed, each at another step: five commits have all nine ways between them, and `make stories` has all.
+/// One or two are killed, each at another step: five days have all nine ways between them, and `make stories` has all.
 fn kills() -> Vec<(Victim, Moment)> {
     let victims = [Victim::Source, Victim::Target, Victim::Leader].into_iter();
     let moments = [Moment::Invited, Moment::Seeding, Moment::CutOver];

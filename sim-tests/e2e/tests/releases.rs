@@ -6,6 +6,9 @@ use loop_sim_tests::{source::repository, system::binary};
 
 use crate::programs::python;
 
+#[path = "../releases/eed0c6ca/program.rs"]
+mod eed0c6ca;
+
 fn run(script: &str, arguments: &[&str]) {
     let programs = binary("loop-hub").with_file_name("");
     let status = Command::new(python().unwrap())
@@ -26,6 +29,11 @@ fn stored_data_of_every_release_opens_whole() {
 #[test]
 fn interfaces_of_every_release_still_work() {
     run("release.py", &["check", "options", "answers", "clients"]);
+}
+
+#[tokio::test]
+async fn rust_program_of_a_release_still_works() {
+    eed0c6ca::main(tempfile::tempdir().unwrap().path()).await.unwrap();
 }
 
 #[test]

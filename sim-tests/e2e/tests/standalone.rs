@@ -141,3 +141,11 @@ async fn standalone_grows_into_a_group_that_needs_no_volunteer() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+#[should_panic(expected = "(loop-hub) has died")]
+async fn dead_hub_fails_its_test_at_once() {
+    let mut hub = Installation::hub().unwrap();
+    hub.start("--no-such-flag").unwrap();
+    hub.ready().await;
+}

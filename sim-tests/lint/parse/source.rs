@@ -3,23 +3,25 @@
 //! Uses tokens instead of a syntax tree, so that the rules also apply inside macros.
 
 use std::{
+    collections::BTreeMap,
     fs, io,
     path::{Path, PathBuf},
+    sync::{Arc, OnceLock},
 };
 
+use parking_lot::Mutex;
 use proc_macro2::{Delimiter, Spacing, Span, TokenStream, TokenTree};
 
 /// The tokens of the attribute that keeps an item out of programs.
 pub const CFG_TEST: [&str; 7] = ["#", "[", "cfg", "(", "test", ")", "]"];
 
 /// A word, a literal with its quotes, a bracket, `::`, or one character of other punctuation.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub struct Token {
     /// As it is written.
     pub text: String,
     /// Counted from 1.
     pub line: usize,
-    offset: usize,
     /// The number of brackets around it.
     depth: usize,
 }
@@ -31,8 +33,7 @@ pub struct Source {
     pub path: PathBuf,
     /// Its text.
     pub text: String,
-    /// The text with comments, strings and characters blanked, byte for byte in the same place.
-    pub code: String,
+    tokens: Arc<OnceLock<Vec<Token>>>,
 }
 
 /// One function with a body.
@@ -47,15 +48,26 @@ pub struct Function {
 }
 
 impl Source {
-    /// Reads a file.
+    /// Reads a file. A process parses each text once, however often it is read.
     pub fn read(path: &Path) -> io::Result<Self> {
-        Ok(Self::new(path, fs::read_to_string(path)?))
+        static PARSED: Mutex<BTreeMap<String, Arc<OnceLock<Vec<Token>>>>> = Mutex::new(BTreeMap::new());
+        let text = fs::read_to_string(path)?;
+        let tokens = Arc::clone(PARSED.lock().entry(text.clone()).or_default());
+        Ok(Self { path: path.into(), text, tokens })
     }
 
     /// Takes a text for the file at `path`.
     pub fn new(path: impl Into<PathBuf>, text: impl Into<String>) -> Self {
-        let text = text.into();
-        Self { path: path.into(), code: blank_around(&tokens(&text), &text), text }
+        Self { path: path.into(), text: text.into(), tokens: Arc::default() }
+    }
+
+    /// Its tokens. There are none if its brackets or quotes do not match, which the compiler reports.
+    pub fn tokens(&self) -> &[Token] {
+        self.tokens.get_or_init(|| {
+            let mut tokens = Vec::new();
+            flatten(self.text.parse().unwrap_or_default(), 0, &mut tokens);
+            tokens
+        })
     }
 
     /// Whether it is one of cargo's own test or bench files.
@@ -70,17 +82,12 @@ impl Source {
 
     /// Returns the tokens that ship, and the items under `#[cfg(test)]`.
     pub fn split_tests(&self) -> (Vec<Token>, Vec<Vec<Token>>) {
-        let (mut shipped, mut tests) = (tokens(&self.text), Vec::new());
+        let (mut shipped, mut tests) = (self.tokens().to_vec(), Vec::new());
         while let Some(start) = { find(&shipped, &CFG_TEST).next() } {
             let test = start..start + item(&shipped[start..]).len();
             tests.push(shipped.drain(test).collect());
         }
         (shipped, tests)
-    }
-
-    /// [`Self::code`] with what stands under `#[cfg(test)]` blanked too.
-    pub fn shipped_code(&self) -> String {
-        blank_around(&self.split_tests().0, &self.text)
     }
 
     /// Lines of code and comments outside `#[cfg(test)]`.
@@ -90,7 +97,7 @@ impl Source {
 
     /// The possible files of the modules that are declared under `#[cfg(test)]`.
     pub fn test_modules(&self) -> Vec<PathBuf> {
-        let tests = if self.code.contains("cfg(test)") { self.split_tests().1 } else { Vec::new() };
+        let tests = if self.text.contains("cfg(test)") { self.split_tests().1 } else { Vec::new() };
         let modules = tests.iter().filter_map(|test| match test.as_slice() {
             [.., keyword, name, end] if keyword.text == "mod" && end.text == ";" => Some((test, name)),
             _ => None,
@@ -110,31 +117,8 @@ impl Source {
     }
 }
 
-/// The tokens of a text. There are none if its brackets or quotes do not match, which the compiler reports.
-pub fn tokens(text: &str) -> Vec<Token> {
-    let mut tokens = Vec::new();
-    flatten(text.parse().unwrap_or_default(), 0, &mut tokens);
-    tokens
-}
-
-fn blank_around(tokens: &[Token], text: &str) -> String {
-    let mut code = vec![b' '; text.len()];
-    text.match_indices('\n').for_each(|(at, _)| code[at] = b'\n');
-    for Token { text: token, offset, .. } in tokens {
-        // A doc comment becomes tokens that the text does not have.
-        if text[*offset..].starts_with(token)
-            && !token.contains('"')
-            && (token == "'" || !token.ends_with('\''))
-        {
-            code[*offset..offset + token.len()].copy_from_slice(token.as_bytes());
-        }
-    }
-    String::from_utf8(code).expect("whole tokens between blanks")
-}
-
 fn flatten(stream: TokenStream, depth: usize, tokens: &mut Vec<Token>) {
-    let token =
-        |text, span: Span| Token { text, line: span.start().line, offset: span.byte_range().start, depth };
+    let token = |text, span: Span| Token { text, line: span.start().line, depth };
     let is_colon = |tree: &TokenTree| matches!(tree, TokenTree::Punct(mark) if mark.as_char() == ':');
     let mut trees = stream.into_iter().peekable();
     while let Some(tree) = trees.next() {
@@ -179,22 +163,13 @@ fn lines(item: &[Token]) -> usize {
 }
 
 /// Every function with a body.
-pub fn functions(code: &str) -> Vec<Function> {
-    let tokens = tokens(code);
-    let all = find(&tokens, &["fn"]).map(|at| item(&tokens[at..]));
+pub fn functions(tokens: &[Token]) -> Vec<Function> {
+    let all = find(tokens, &["fn"]).map(|at| item(&tokens[at..]));
     // `fn(u8)` is a type.
     let with_body = all.filter(|item| item[1].text != "(" && item[item.len() - 1].text == "}");
     with_body
         .map(|item| Function { name: item[1].text.clone(), line: item[0].line, lines: lines(item) })
         .collect()
-}
-
-/// The identifiers and keywords of blanked code, with their lines from 1.
-pub fn words(code: &str) -> impl Iterator<Item = (usize, &str)> {
-    let is_gap = |c: char| !(c.is_alphanumeric() || c == '_');
-    let all =
-        code.lines().zip(1..).flat_map(move |(line, at)| line.split(is_gap).map(move |word| (at, word)));
-    all.filter(|(_, word)| !word.is_empty())
 }
 
 /// The repository's folder.
@@ -229,16 +204,16 @@ pub fn files(folder: &Path, endings: &[&str]) -> io::Result<Vec<PathBuf>> {
 #[test]
 fn comments_and_literals_are_not_code() {
     let text = "let a = \"fn x() {\"; // fn y() {\n/* { /* nested */ { */ let c = '{'; r#\"}\"#; loop {}";
-    let code = Source::new("x.rs", text).code;
-    assert_eq!((code.len(), code.matches('{').count(), code.contains("fn")), (text.len(), 1, false));
-    assert_eq!(words(&code).last(), Some((2, "loop")));
+    let source = Source::new("x.rs", text);
+    let lines = |word| find(source.tokens(), &[word]).map(|at| source.tokens()[at].line).collect::<Vec<_>>();
+    assert_eq!(["{", "fn", "loop"].map(lines), [vec![2], vec![], vec![2]]);
 }
 
 #[test]
 fn functions_are_found_with_their_length() {
     let text = "pub async fn one<T: Fn(u8) -> u8>(x: [u8; 3]) -> T\nwhere T: Copy {\n  a\n}\n\
                 trait A { fn two(&self); fn three() {} }\ntype F = fn (u8) -> u8;\nm! { fn four(a in b) {} }";
-    let found = functions(text);
+    let found = functions(Source::new("x.rs", text).tokens());
     let found: Vec<_> = found.iter().map(|found| (&*found.name, found.line, found.lines)).collect();
     assert_eq!(found, [("one", 1, 4), ("three", 5, 1), ("four", 7, 1)]);
 }
@@ -247,7 +222,7 @@ fn functions_are_found_with_their_length() {
 fn what_stands_under_cfg_test_does_not_ship() {
     let text = "fn a() {}\n#[cfg(test)]\nuse b::c;\n#[cfg(test)]\nmod tests {\n fn t() {}\n}\nfn z() {}\n";
     let source = Source::new("x.rs", text);
-    let names: Vec<_> = functions(&source.shipped_code()).into_iter().map(|found| found.name).collect();
+    let names: Vec<_> = functions(&source.split_tests().0).into_iter().map(|found| found.name).collect();
     assert_eq!(names, ["a", "z"]);
     assert_eq!(source.shipped_lines(), 2);
 }

@@ -7,7 +7,7 @@ use std::{
     path::PathBuf,
     process::ExitCode,
     sync::atomic::{AtomicUsize, Ordering},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use anyhow::{Context, Result, bail};
@@ -26,6 +26,9 @@ use loop_sim_tests::{
         scenario::{self, SCENARIOS},
     },
 };
+use mad_turmoil::time::SimClocksGuard;
+use metrics_exporter_prometheus::PrometheusBuilder;
+use rustix::time::{ClockId, Timespec, clock_gettime};
 
 /// Runs simulated clusters. Ends with 0 if all went well, with 1 if a run failed, with 2 if it could not run.
 #[derive(Parser)]
@@ -70,6 +73,32 @@ fn breakages() -> PossibleValuesParser {
 
 const ALL: &str = "all";
 
+/// Measures real time by asking the kernel, because `mad_turmoil` replaces the C library's clock in this program.
+struct Stopwatch(Timespec);
+
+impl Stopwatch {
+    fn start() -> Self {
+        Self(clock_gettime(ClockId::Monotonic))
+    }
+
+    fn elapsed(&self) -> Duration {
+        (Self::start().0 - self.0).try_into().expect("the clock is monotonic")
+    }
+}
+
+/// Makes the system's clock follow the simulation. `h2` forgets reset streams by it, so a pause of this process would change the run.
+fn simulated_clocks() -> Result<SimClocksGuard> {
+    let clocks = SimClocksGuard::init();
+    // The first recorder of metrics calibrates itself in a busy loop, which ends only if the clock advances meanwhile.
+    tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?.block_on(async {
+        let calibration = tokio::task::spawn_blocking(|| PrometheusBuilder::new().build_recorder());
+        while !calibration.is_finished() {
+            tokio::time::advance(Duration::from_millis(1)).await;
+        }
+    });
+    Ok(clocks)
+}
+
 fn main() -> ExitCode {
     runs::step_back();
     ended("sim", start(&Args::parse()))
@@ -95,8 +124,10 @@ fn start(args: &Args) -> Result<bool> {
 }
 
 fn one(args: &Args, scenario: &scenario::Scenario, seed: u64, broken: Option<Breakage>) -> Result<bool> {
-    let began = Instant::now();
+    let began = Stopwatch::start();
+    let clocks = simulated_clocks()?;
     let outcome = report::run(scenario, seed, args.trace, broken);
+    drop(clocks);
     if args.json {
         println!("{}", serde_json::to_string(&outcome)?);
     } else {
@@ -158,7 +189,7 @@ fn own_program() -> Result<PathBuf> {
 }
 
 fn many(args: &Args, broken: Option<Breakage>) -> Result<bool> {
-    let began = Instant::now();
+    let began = Stopwatch::start();
     let seeds = args.first..args.first.saturating_add(args.seeds);
     let orders = seeds.map(|seed| Order { scenario: &args.scenario, seed, broken });
     let mut tally = Tally::default();
@@ -211,7 +242,7 @@ fn conclude(tally: &Tally, wall: Duration) {
 
 /// Switches on each bug in turn. False: one was not noticed.
 fn hunt_all(args: &Args) -> Result<bool> {
-    let (program, began) = (own_program()?, Instant::now());
+    let (program, began) = (own_program()?, Stopwatch::start());
     let before = args.write.as_ref().and_then(|path| std::fs::read_to_string(path).ok());
     let before = hunt::read_list(&before.unwrap_or_default());
     let (mut left, looked_for) = (Breakage::ALL.iter(), AtomicUsize::new(0));

@@ -29,7 +29,7 @@ fn is_noticed(found: &Found) -> bool {
         || hunt::hunt(program(), 1, found.breakage, |_| {}).expect("the simulation starts").is_some()
 }
 
-/// `make stories` looks for all of them, `make test` for a part, another one for each commit.
+/// `make simulations` looks for all of them, `make test` for a part, another one for each day.
 #[test]
 fn bugs_are_noticed() {
     let mut left = part_of(listed());

@@ -1,8 +1,8 @@
 //! The same seed gives the same run, byte for byte. Everything else the simulation says rests on it.
 
-use loop_sim_tests::world::report::commit;
+use loop_sim_tests::{runs::Order, world::report::commit};
 
-use crate::support::{part_of, run};
+use crate::support::{part_of, program, run};
 
 /// Two processes, so that neither the state of this one nor where its memory lies can help.
 #[test]
@@ -10,7 +10,8 @@ fn one_seed_is_one_run() {
     let runs =
         vec![("chaos", 5), ("failover", 4), ("sick-disks", 7), ("liars", 8), ("bit-rot", 9), ("chaos", 6)];
     for (scenario, seed) in part_of(runs) {
-        let (one, other) = (run(scenario, seed), run(scenario, seed));
+        let one = run(scenario, seed);
+        let other = Order { scenario, seed, broken: None }.run_with_pauses(program()).unwrap();
         if one.digest == other.digest && one.events == other.events {
             assert_eq!(one, other, "{scenario} {seed}: the same events and another outcome");
             continue;

@@ -1,5 +1,5 @@
 //! Populations of volunteers over days, modelled: what is promised of each is kept, and the same seed is the same run. `make test`
-//! takes a part of them, another one for each commit, `make stories` all; `make months` runs the same for weeks.
+//! takes a part of them, another one for each day, `make simulations` all; `make months` runs the same for weeks.
 
 use std::collections::VecDeque;
 

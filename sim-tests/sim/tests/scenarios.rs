@@ -1,17 +1,17 @@
-//! Every story from fixed seeds, and seeds that every commit brings anew. `make stories` runs all fixed ones, which together must have
-//! seen everything they are there to see; that takes long, so `make test` runs a part of them, another one for each commit.
+//! Every story from fixed seeds, and seeds that every day brings anew. `make simulations` runs all fixed ones, which together must have
+//! seen everything they are there to see; that takes long, so `make test` runs a part of them, another one for each day.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use loop_sim_tests::{
-    runs,
+    part, runs,
     world::{
         report::{Outcome, sometimes},
         scenario::{PARTS, PATTERN_PARTS, SCENARIOS},
     },
 };
 
-use crate::support::{JOBS, is_all, must_be_fine, of_commit, part_of};
+use crate::support::{JOBS, is_all, must_be_fine, part_of};
 
 /// Seeds of chaos among the fixed ones.
 const CHAOS_SEEDS: std::ops::RangeInclusive<u64> = 1..=6;
@@ -48,10 +48,10 @@ fn fixed_seeds_end_well() {
     let mut runs = VecDeque::from(part_of(all));
     let outcomes = run_all(|| runs.pop_front());
     assert!(!outcomes.is_empty(), "nothing was run");
-    // Coverage is a property of all fixed seeds together, so it is a check of `make stories` only.
+    // Coverage is a property of all fixed seeds together, so it is a check of `make simulations` only.
     if is_all() {
         let never = uncovered(&outcomes);
-        assert!(never.is_empty(), "`make stories`: no fixed seed covers {never:#?}");
+        assert!(never.is_empty(), "`make simulations`: no fixed seed covers {never:#?}");
     }
 }
 
@@ -76,7 +76,7 @@ fn fresh_seeds_end_well() {
     });
     assert!(runs > 0, "SIM_FRESH_RUNS is 0, so this test would check nothing");
     // Six digits: somebody may have to type it.
-    let first = of_commit() % 1_000_000;
+    let first = part::number() * 100 % 1_000_000;
     // Chaos every other time, each story in its turn in between.
     let stories = SCENARIOS.iter().map(|scenario| scenario.name).filter(|name| *name != "chaos");
     let mut turns = stories.cycle().skip(usize::try_from(first).unwrap_or(0) % SCENARIOS.len());

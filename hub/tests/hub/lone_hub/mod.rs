@@ -5,10 +5,7 @@
 use std::{
     net::{Ipv4Addr, SocketAddr},
     path::Path,
-    sync::{
-        Arc, OnceLock,
-        atomic::{AtomicU32, Ordering},
-    },
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -27,7 +24,7 @@ use loop_proto::{
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     sync::mpsc,
     task::JoinHandle,
     time::{Instant, sleep, timeout},
@@ -60,14 +57,7 @@ pub fn metrics() -> PrometheusHandle {
 
 /// Not one of those that the system gives to outgoing connections, which could take it before the hub does.
 pub async fn free_port() -> SocketAddr {
-    static TRIED: AtomicU32 = AtomicU32::new(0);
-    loop {
-        let number = std::process::id().wrapping_mul(16) + TRIED.fetch_add(1, Ordering::Relaxed);
-        let port = 10_240 + (number % 20_000) as u16;
-        if let Ok(listener) = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await {
-            return listener.local_addr().unwrap();
-        }
-    }
+    (Ipv4Addr::LOCALHOST, loop_local::free_ports(1, &[]).unwrap()[0]).into()
 }
 
 impl LoneHub {

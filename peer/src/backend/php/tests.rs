@@ -44,7 +44,7 @@ struct Php {
 
 impl Php {
     fn start(dir: &Path, database: &str) -> Self {
-        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+        let address = format!("127.0.0.1:{}", loop_local::free_ports(1, &[]).unwrap()[0]);
         let executed = dir.join("executed");
         let mut server = Command::new("php");
         server.args(["-S", &address, concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/atomjump.php")]);

@@ -1,8 +1,8 @@
-//! Runs seeds as `make sim` does, and says which ones are this commit's.
+//! Runs seeds as `make sim` does, and says which ones are today's.
 
 use std::path::Path;
 
-pub use loop_sim_tests::part::{is_all, of_commit, one_in};
+pub use loop_sim_tests::part::{is_all, one_in};
 use loop_sim_tests::{runs::Order, world::report::Outcome};
 
 /// Runs at once: each is one thread.
@@ -28,10 +28,10 @@ pub fn must_be_fine(scenario: &str, seed: u64) -> Outcome {
     outcome
 }
 
-/// So many commits have all fixed seeds between them, in parts that take about equally long.
+/// So many days have all fixed seeds between them, in parts that take about equally long.
 const PARTS: u64 = 11;
 
-/// Leaves those of a list that are this commit's: at least one.
+/// Leaves those of a list that are today's: at least one.
 pub fn part_of<T>(all: Vec<T>) -> Vec<T> {
     one_in(PARTS.min(all.len() as u64), all)
 }
