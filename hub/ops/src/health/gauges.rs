@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use loop_proto::v1;
 use metrics::gauge;
 
 use super::{
@@ -62,6 +63,18 @@ pub(super) fn set_hubs(facts: &Facts, gauged: &mut BTreeSet<u64>) {
     }
 }
 
+/// Counts the problems of the finished report, so that one without a gauge of its own can alert too.
+pub(super) fn set_problems(report: &v1::HealthReport) {
+    for (urgency, count) in by_urgency(report) {
+        gauge!("loop_problems", "urgency" => urgency).set(count as f64);
+    }
+}
+
+fn by_urgency(report: &v1::HealthReport) -> [(&'static str, u64); 2] {
+    let urgent = (report.problems.len() as u64).saturating_sub(report.not_urgent);
+    [("urgent", urgent), ("not_urgent", report.not_urgent)]
+}
+
 fn set_forums(walked: &Walked) {
     for (live, forums) in LIVE.into_iter().zip(walked.census.by_live) {
         gauge!("loop_forums", "live" => live).set(forums as f64);
@@ -71,4 +84,17 @@ fn set_forums(walked: &Walked) {
     gauge!("loop_forums_under_replicated_overdue").set(walked.overdue as f64);
     gauge!("loop_forums_under_replicated_longest_seconds")
         .set(walked.longest.unwrap_or_default().as_secs_f64());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn problems_are_counted_by_urgency_and_notes_are_not() {
+        let mut report = v1::HealthReport { notes: vec![String::new()], ..Default::default() };
+        assert_eq!(by_urgency(&report), [("urgent", 0), ("not_urgent", 0)]);
+        (report.problems, report.not_urgent) = (vec![String::new(); 3], 1);
+        assert_eq!(by_urgency(&report), [("urgent", 2), ("not_urgent", 1)]);
+    }
 }

@@ -64,6 +64,7 @@ impl Health {
         if report.quorum {
             self.add_copies(&mut report, facts.peers_connected > 0);
         }
+        gauges::set_problems(&report);
         report
     }
 
