@@ -141,6 +141,9 @@ fn try_main() -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     if check {
+        if let Some(warning) = log_filter::filter_warning(&config.log) {
+            eprintln!("loop-hub: {warning}");
+        }
         println!("the configuration is fine");
         return Ok(ExitCode::SUCCESS);
     }

@@ -13,6 +13,7 @@ use loop_device::{
     config::{Config, Options},
     passphrase, pdf, run,
 };
+use loop_net::log_filter;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tracing_subscriber::EnvFilter;
@@ -59,11 +60,14 @@ fn start(cli: Cli) -> anyhow::Result<()> {
         return clap_mangen::generate_to(Cli::command(), dir).with_context(|| dir.display().to_string());
     }
     let config = Config::read(cli.options)?;
-    let filter =
-        EnvFilter::try_new(&config.log).with_context(|| format!("--log `{}` is no filter", config.log))?;
+    let filter = EnvFilter::try_new(log_filter::normalize(&config.log))
+        .with_context(|| format!("--log `{}` is no filter", config.log))?;
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr).with_ansi(false);
     // Of a line that cannot be written it would say so in the same place, and panic: a full disk is no reason to stop.
     log.log_internal_errors(false).init();
+    if let Some(warning) = log_filter::filter_warning(&config.log) {
+        tracing::warn!("{warning}");
+    }
     let passphrase = passphrase::of(&config.data_dir, config.passphrase_file.as_deref())
         .context("the passphrase cannot be read")?;
     let program = std::env::current_exe().context("this program cannot be found")?;

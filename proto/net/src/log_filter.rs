@@ -2,7 +2,10 @@
 
 use std::io;
 
-use tracing_subscriber::{EnvFilter, filter::ParseError};
+use tracing_subscriber::{
+    EnvFilter,
+    filter::{LevelFilter, ParseError},
+};
 
 /// Those that speak with other machines. Some write a line for each of a few bytes that anybody can send, or many a second while another
 /// hub is away: in the end the disk would be full of them.
@@ -11,7 +14,56 @@ const TALKATIVE: [&str; 7] = ["engineioxide", "h2", "hyper", "openraft", "rustls
 /// The filter for a program's log, where `wanted` is asked for. Of these crates that means errors only, unless it names them.
 pub fn log_filter(wanted: &str) -> String {
     let quiet = TALKATIVE.map(|name| format!("{name}=error"));
-    format!("error,{},{wanted}", quiet.join(","))
+    format!("error,{},{}", quiet.join(","), normalize(wanted))
+}
+
+/// Rewrites `wanted` so that `EnvFilter` reads it as it was meant.
+///
+/// `EnvFilter` takes any unknown word for a target, and then logs nothing else. Such a word is kept, because it may name a
+/// library, but the default level applies beside it.
+pub fn normalize(wanted: &str) -> String {
+    let directives = wanted.split(',').map(str::trim).map(|directive| match directive.rsplit_once('=') {
+        Some((target, name)) => format!("{target}={}", level(name).unwrap_or(name)),
+        None => level(directive).unwrap_or(directive).to_owned(),
+    });
+    let filter = directives.collect::<Vec<_>>().join(",");
+    let has_level = filter.split(',').any(|directive| level(directive).is_some());
+    if has_level || unknown_word(wanted).is_none() { filter } else { format!("info,{filter}") }
+}
+
+/// What to tell the operator if `wanted` has a word that is probably a mistake.
+pub fn filter_warning(wanted: &str) -> Option<String> {
+    let word = unknown_word(wanted)?;
+    Some(format!(
+        "--log: `{word}` is neither a level nor a known target: use off, error, warn, info, debug or trace, or TARGET=LEVEL"
+    ))
+}
+
+/// The level that `name` means here, in syslog or in other common loggers.
+fn level(name: &str) -> Option<&str> {
+    match name.to_ascii_lowercase().as_str() {
+        "" => None,
+        "none" | "silent" => Some("off"),
+        "err" | "errors" | "crit" | "critical" | "fatal" | "severe" | "alert" | "emerg" | "quiet" => {
+            Some("error")
+        }
+        "warning" | "warnings" => Some("warn"),
+        "notice" | "information" | "informational" => Some("info"),
+        "verbose" => Some("debug"),
+        _ => name.parse::<LevelFilter>().is_ok().then_some(name),
+    }
+}
+
+fn unknown_word(wanted: &str) -> Option<&str> {
+    let mut bare =
+        wanted.split(',').map(str::trim).filter(|word| !word.is_empty() && !word.contains(['=', '[']));
+    bare.find(|word| level(word).is_none() && !is_target(word))
+}
+
+fn is_target(word: &str) -> bool {
+    let is_path = word.split("::").flat_map(str::chars).all(|c| c.is_ascii_alphanumeric() || c == '_');
+    let is_ours = word.starts_with("loop_") || matches!(word, "loop" | "classic");
+    is_path && (is_ours || word.contains("::") || TALKATIVE.contains(&word))
 }
 
 /// The form of log lines.
@@ -35,5 +87,31 @@ pub fn start_log(wanted: &str, format: LogFormat) -> Result<(), ParseError> {
         LogFormat::Json => log.with_writer(io::stderr).json().flatten_event(true).init(),
         LogFormat::Bare => log.without_time().with_level(false).with_target(false).init(),
     }
+    if let Some(warning) = filter_warning(wanted) {
+        tracing::warn!("{warning}");
+    }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn other_names_of_levels_are_understood_and_unknown_words_do_not_silence_the_log() {
+        for (wanted, meant, warns) in [
+            ("warning", "warn", false),
+            ("CRITICAL, loop_hub=Warning", "error,loop_hub=warn", false),
+            ("INFO", "INFO", false),
+            ("off", "off", false),
+            ("loop_hub,openraft,axum::serve", "loop_hub,openraft,axum::serve", false),
+            ("wran", "info,wran", true),
+            ("loop-hub", "info,loop-hub", true),
+            ("debug,wran", "debug,wran", true),
+        ] {
+            assert_eq!(normalize(wanted), meant);
+            assert_eq!(filter_warning(wanted).is_some(), warns, "{wanted}");
+            assert!(EnvFilter::try_new(log_filter(wanted)).is_ok(), "{wanted}");
+        }
+    }
 }
