@@ -138,3 +138,12 @@ groups:
         annotations:
           summary: "The mail server refuses mail of the hub at {{ $labels.instance }}"
           description: "People get no links to new passwords. The hub's log has what the server says; check --smtp-url and --mail-from."
+
+      - alert: LoopStatusReportsProblems
+        # This covers problems without a rule of their own. It is a ticket, so that a fault with such a rule does not page twice.
+        expr: loop_problems{urgency=~"urgent|not_urgent"} > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The hub at {{ $labels.instance }} reports {{ $value }} problems ({{ $labels.urgency }})"
+          description: "`hubctl --hub` with its address, `status`, names them and says what to do."

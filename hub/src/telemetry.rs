@@ -25,6 +25,16 @@ const METRICS: &[(Kind, &str, &str)] = &[
         "1 if a leader with a majority of hubs has answered this hub within two election times and eight round trips, else 0.",
     ),
     (Gauge, "loop_ready", "1 if this hub would serve a read and a write now, as /readyz says, else 0."),
+    (
+        Gauge,
+        "loop_problems",
+        "Problems that hubctl status reports at this hub, by urgency: urgent, not_urgent.",
+    ),
+    (
+        Gauge,
+        "loop_certificate_expiry_timestamp_seconds",
+        "When the certificate that this hub shows to browsers expires, in Unix time; NaN if never.",
+    ),
     (Gauge, "loop_hubs", "Voting members of the group of hubs."),
     (Gauge, "loop_hubs_reachable", "Voting members this hub reaches, itself included."),
     (Gauge, "loop_committing", "1 if the group commits entries now, and this hub hears of it, else 0."),

@@ -9,6 +9,8 @@ tests:
     input_series:
       - { series: 'up{job="loop", instance="h1"}', values: "1x180" }
       - { series: 'loop_ready{instance="h1"}', values: "1x180" }
+      - { series: 'loop_problems{instance="h1", urgency="urgent"}', values: "0x180" }
+      - { series: 'loop_problems{instance="h1", urgency="not_urgent"}', values: "0x180" }
       - { series: 'loop_hubs{instance="h1"}', values: "3x180" }
       - { series: 'loop_hubs_reachable{instance="h1"}', values: "3x180" }
       - { series: 'loop_hubs_replicating{instance="h1"}', values: "3x180" }
@@ -31,6 +33,19 @@ tests:
       - { series: 'loop_mails_total{instance="h1", outcome="refused"}', values: "2x180" }
     promql_expr_test:
       - { expr: "count(ALERTS) or vector(0)", eval_time: 3h, exp_samples: [{ labels: "{}", value: 0 }] }
+
+  - name: status reports two problems that last and one that passes
+    interval: 1m
+    input_series:
+      - { series: 'loop_ready{instance="h1"}', values: "1x20" }
+      - { series: 'loop_problems{instance="h1", urgency="urgent"}', values: "1x20" }
+      - { series: 'loop_problems{instance="h1", urgency="not_urgent"}', values: "1x20" }
+      - { series: 'loop_problems{instance="h2", urgency="urgent"}', values: "1x10 0x9" }
+    promql_expr_test:
+      - expr: 'count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[20m]))'
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="LoopStatusReportsProblems"}', value: 2 }
 
   - name: a hub answers but does not replicate
     interval: 1m

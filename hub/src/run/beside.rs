@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use loop_hub_chat::mail::Mailer;
-use loop_hub_ops::{doctor::time_left, health::Beside};
+use loop_hub_ops::{doctor::lifetime_left, health::Beside};
 use loop_hub_projection::Projection;
 use loop_net::{
     doctor::{Line, Verdict},
     io::Io,
     tls::Https,
 };
+use metrics::gauge;
 
 /// Says what is not well in these. `is_given`: an authority gives the certificate, because the hub asks for it.
 pub fn beside(
@@ -27,8 +28,11 @@ pub fn beside(
     })
 }
 
-/// What browsers have against the certificate that they are shown, or will have soon.
+/// What browsers have against the certificate that they are shown, or will have soon. Sets the gauge of its expiry.
 fn certificate(https: &Https, is_given: bool, now_s: u64) -> Option<String> {
+    let until_s = https.good_until();
+    gauge!("loop_certificate_expiry_timestamp_seconds")
+        .set(until_s.map_or(f64::NAN, |until_s| until_s as f64));
     if is_given && https.is_self_made() {
         return Some(
             "browsers warn people of this hub, because no authority has given it a certificate yet: one must reach it at port 443 of \
@@ -36,7 +40,7 @@ fn certificate(https: &Https, is_given: bool, now_s: u64) -> Option<String> {
                 .to_owned(),
         );
     }
-    let Line { verdict, said, remedy, .. } = time_left(https.good_until(), now_s);
+    let Line { verdict, said, remedy, .. } = lifetime_left(https.good_from(), until_s, now_s);
     (verdict != Verdict::Fine).then(|| format!("the certificate for browsers: {said}; {remedy}"))
 }
 
@@ -61,5 +65,10 @@ mod tests {
         assert!(told(true, until_s - 15 * DAY_S).contains("no authority has given"));
         assert!(told(false, until_s - 3 * DAY_S).contains("ends in 3 days"));
         assert!(told(false, until_s + DAY_S).contains("browsers refuse it"));
+
+        let recorder = metrics_exporter_prometheus::PrometheusBuilder::new().build_recorder();
+        metrics::with_local_recorder(&recorder, || told(true, until_s));
+        let rendered = recorder.handle().render();
+        assert!(rendered.contains(&format!("_expiry_timestamp_seconds {until_s}")), "{rendered}");
     }
 }

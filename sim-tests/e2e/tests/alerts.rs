@@ -87,7 +87,11 @@ async fn alerts_are_silent_while_all_is_well_and_each_fault_is_shown_by_its_own(
     a_peer_lies(&system).await?;
     mail_is_refused(&system).await?;
     there_is_no_room_for_another_forum(&system).await?;
-    told(&prometheus, &["LoopPeerBrokeRule", "LoopMailRefused", "LoopNearlyFull"]).await;
+    told(
+        &prometheus,
+        &["LoopPeerBrokeRule", "LoopMailRefused", "LoopNearlyFull", "LoopStatusReportsProblems"],
+    )
+    .await;
 
     writeln!(settings, "min-free-mib = {MORE_THAN_THERE_IS_MIB}")?;
     system.cluster.restart(Who::Hub(2)).await?;

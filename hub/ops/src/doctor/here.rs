@@ -23,8 +23,12 @@ use rustix::process::geteuid;
 
 use super::config::DoctorConfig;
 
-/// A certificate that is good for less than this should have been renewed: those that renew themselves do so a month before.
-const RENEWED_BEFORE_S: u64 = 14 * DAY_S;
+/// Renewal is overdue in the last of this many parts of a certificate's lifetime. ACME clients renew when a third is left,
+/// so they have had half of that time to try.
+const LIFETIME_PARTS: u64 = 6;
+/// Two weeks are enough to renew by hand, so a certificate for years is not reported for months.
+const OVERDUE_MAX_S: u64 = 14 * DAY_S;
+const HOUR_S: u64 = 3600;
 const DAY_S: u64 = 86_400;
 /// What is looked at.
 const CERTIFICATE: &str = "certificate";
@@ -183,9 +187,9 @@ fn certificate(config: &DoctorConfig, now_s: u64) -> Option<Line> {
         ));
     }
     if files.is_self_made() != Ok(true) {
-        return Some(match files.good_until() {
-            Ok(until_s) => time_left(until_s, now_s),
-            Err(why) => Line::wrong(CERTIFICATE, why, ""),
+        return Some(match (files.good_from(), files.good_until()) {
+            (Ok(from_s), Ok(until_s)) => lifetime_left(from_s, until_s, now_s),
+            (Err(why), _) | (_, Err(why)) => Line::wrong(CERTIFICATE, why, ""),
         });
     }
     let remedy = match is_given {
@@ -199,25 +203,41 @@ fn certificate(config: &DoctorConfig, now_s: u64) -> Option<Line> {
     ))
 }
 
-/// For how long browsers go on taking a certificate that is good until then; `None`: for ever.
+/// [`lifetime_left`] for a certificate whose beginning is unknown. It counts as long-lived.
 pub fn time_left(until_s: Option<u64>, now_s: u64) -> Line {
+    lifetime_left(0, until_s, now_s)
+}
+
+/// For how long browsers go on taking a certificate that is good from `from_s` until `until_s`; `None`: for ever.
+pub fn lifetime_left(from_s: u64, until_s: Option<u64>, now_s: u64) -> Line {
     let until_s = until_s.unwrap_or(u64::MAX);
     let Some(left_s) = until_s.checked_sub(now_s) else {
-        let days = (now_s - until_s) / DAY_S;
         return Line::wrong(
             CERTIFICATE,
-            format!("it ended {days} days ago, and browsers refuse it"),
+            format!("it ended {} ago, and browsers refuse it", days_or_hours(now_s - until_s)),
             "renew it; a running hub takes the new files by itself",
         );
     };
-    if left_s >= RENEWED_BEFORE_S {
+    if left_s >= OVERDUE_MAX_S {
         return Line::fine(CERTIFICATE, "browsers will take it for more than two weeks");
+    }
+    if left_s >= until_s.saturating_sub(from_s) / LIFETIME_PARTS {
+        return Line::fine(CERTIFICATE, format!("browsers will take it for {}", days_or_hours(left_s)));
     }
     Line::note(
         CERTIFICATE,
-        format!("it ends in {} days", left_s / DAY_S),
+        format!("it ends in {}", days_or_hours(left_s)),
         "look whether it is being renewed; a running hub takes the new files by itself",
     )
+}
+
+fn days_or_hours(seconds: u64) -> String {
+    match seconds / HOUR_S {
+        0 => "less than an hour".to_owned(),
+        1 => "an hour".to_owned(),
+        hours @ 2..48 => format!("{hours} hours"),
+        _ => format!("{} days", seconds / DAY_S),
+    }
 }
 
 /// Whether somebody is there who could send mail.
@@ -251,6 +271,22 @@ mod tests {
     use loop_net::doctor::Verdict;
 
     use super::*;
+
+    #[test]
+    fn renewal_is_overdue_in_the_last_sixth_of_the_lifetime_and_for_two_weeks_at_most() {
+        let until_s = 20_000 * DAY_S;
+        for (lifetime_days, left_s, verdict, said) in [
+            (6, 6 * DAY_S, Verdict::Fine, "for 6 days"),
+            (6, DAY_S, Verdict::Fine, "for 24 hours"),
+            (6, DAY_S - 1, Verdict::Note, "ends in 23 hours"),
+            (45, 8 * DAY_S, Verdict::Fine, "for 8 days"),
+            (90, 13 * DAY_S, Verdict::Note, "ends in 13 days"),
+            (3650, 15 * DAY_S, Verdict::Fine, "two weeks"),
+        ] {
+            let line = lifetime_left(until_s - lifetime_days * DAY_S, Some(until_s), until_s - left_s);
+            assert!(line.verdict == verdict && line.said.contains(said), "{line:?}");
+        }
+    }
 
     #[test]
     fn a_port_that_a_running_hub_has_is_no_trouble_and_one_of_another_machine_is() {

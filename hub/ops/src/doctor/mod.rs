@@ -12,7 +12,7 @@ use loop_hub_consensus::environment::Environment;
 use loop_net::doctor::Report;
 
 pub use config::DoctorConfig;
-pub use here::time_left;
+pub use here::{lifetime_left, time_left};
 
 /// Looks at this machine, and at the way to each of the other hubs. `file`: where the settings are from, if that is a file.
 pub async fn examine(config: &DoctorConfig, env: &Environment, file: Option<&Path>) -> Report {

@@ -55,6 +55,11 @@ impl CertificateFiles {
         self.read().and_then(|texts| self.certified(&texts)).map(drop)
     }
 
+    /// From when browsers take the certificate, Unix time in seconds.
+    pub fn good_from(&self) -> Result<u64, String> {
+        good_from(&self.own()?)
+    }
+
     /// Until when browsers take the certificate, Unix time in seconds; `None`: for ever.
     pub fn good_until(&self) -> Result<Option<u64>, String> {
         good_until(&self.own()?)
@@ -72,10 +77,7 @@ impl CertificateFiles {
             let name = ServerName::try_from(name).map_err(|error| error.to_string())?;
             let is_named =
                 verify_server_name(&ParsedCertificate::try_from(&own).map_err(told)?, &name).is_ok();
-            let from = match wrong_with(&own, &RootCertStore::empty(), BEGINNING_OF_TIME)? {
-                Some(CertificateError::NotValidYetContext { not_before, .. }) => not_before.as_secs(),
-                _ => 0,
-            };
+            let from = good_from(&own)?;
             let until = good_until(&own)?.unwrap_or(LAST_SECOND);
             let is_old = now_s >= until - until.saturating_sub(from) / 3;
             Ok::<_, String>(is_old || !is_named || is_self_made(&own)?)
@@ -121,6 +123,14 @@ impl CertificateFiles {
         let certified = CertifiedKey::from_der(chain, key, &provider());
         certified.map_err(|error| format!("{chain_at} and {key_at}: {error}"))
     }
+}
+
+/// The first second at which a certificate is good.
+fn good_from(own: &CertificateDer<'_>) -> Result<u64, String> {
+    Ok(match wrong_with(own, &RootCertStore::empty(), BEGINNING_OF_TIME)? {
+        Some(CertificateError::NotValidYetContext { not_before, .. }) => not_before.as_secs(),
+        _ => 0,
+    })
 }
 
 /// The last second at which a certificate is good; `None`: it has none.
@@ -222,6 +232,12 @@ impl Https {
             .with_cert_resolver(newest.clone());
         config.alpn_protocols = [HTTP2, HTTP1, ACME].map(<[u8]>::to_vec).into();
         Ok(Self { config, newest })
+    }
+
+    /// From when browsers take the certificate that they are shown, Unix time in seconds.
+    pub fn good_from(&self) -> u64 {
+        let shown = self.newest.certificate.read().clone();
+        shown.cert.first().and_then(|own| good_from(own).ok()).unwrap_or(0)
     }
 
     /// Until when browsers take the certificate that they are shown, Unix time in seconds; `None`: for ever.
@@ -341,6 +357,7 @@ mod tests {
         let given = params.signed_by(&own, &*authority).unwrap();
         files.replace(&given.pem(), &own.serialize_pem()).unwrap();
         assert!(!files.is_due("chat.example", day(59)) && files.is_due("chat.example", day(60)));
+        assert_eq!(files.good_from(), Ok(day(0)));
         assert!(files.is_due("www.example", day(0)));
     }
 
