@@ -66,7 +66,7 @@ async fn starttls_is_used_on_this_machine_and_a_refused_mail_shows_in_status() {
     let mut encrypted = self_signed(folder.path()).accept(plain).await.unwrap();
     assert_eq!(converse(&mut encrypted, "").await, "MAIL");
     drop(encrypted);
-    told(hub.ops, "/readyz", "has refused the latest mail (it says 554)").await;
+    told(hub.ops, "/readyz", "has refused the latest mail (it says 554 relay access denied)").await;
     hub.stop().await;
 }
 

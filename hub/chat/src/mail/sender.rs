@@ -180,8 +180,8 @@ impl Mailer {
         }
         let (_, why) = self.refused.lock().clone().filter(|(at, _)| at.elapsed() < REFUSAL_SHOWN)?;
         Some(format!(
-            "the mail server has refused the latest mail ({why}): check the login in --smtp-url and the sender in \
-             --mail-from; the server's log shows whether only the recipient was wrong"
+            "the mail server has refused the latest mail ({why}): unless only the recipient was wrong, check that \
+             --smtp-url may send as --mail-from, and that the sender's domain has SPF or DKIM records"
         ))
     }
 
@@ -402,7 +402,7 @@ fn about(asked: &AskedMail) -> About {
     }
 }
 
-/// `why`: by which code, if the mail server has said one.
+/// `why`: the mail server's answer, if it has not taken the mail.
 fn note(kind: &'static str, outcome: &'static str, why: &str) {
     counter!("loop_mails_total", "kind" => kind, "outcome" => outcome).increment(1);
     tracing::info!(kind, outcome, why, "a mail was due");

@@ -1,9 +1,9 @@
-//! One conversation with a mail server, and what its answers mean for a mail. What it says is never repeated: addresses are in it.
+//! One conversation with a mail server, and what its answers mean for a mail. Its words are repeated only without addresses and links.
 
-use std::time::Duration;
+use std::{error::Error as _, time::Duration};
 
 use lettre::{
-    Message,
+    Address, Message,
     transport::smtp::{
         Error,
         authentication::{Credentials, DEFAULT_MECHANISMS},
@@ -20,6 +20,10 @@ use crate::config::{Encryption, MailServer};
 const CONNECTED_WITHIN: Duration = Duration::from_secs(10);
 /// Longest wait for a greeting with all that belongs to it, and for a mail to be taken. Servers look at what they take.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
+/// Most characters of an answer that are repeated. Large providers explain a refusal in several lines.
+const ANSWER_CHARS_MAX: usize = 400;
+/// A shorter secret is hidden only as a whole word, because it is part of many ordinary words.
+const DISTINCT_BYTES_MIN: usize = 5;
 
 /// What has become of a mail.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,7 +46,11 @@ impl Conversation {
     pub async fn begin(server: &MailServer, name: &str) -> Result<Self, String> {
         match timeout(ANSWERED_WITHIN, connect(server, name)).await {
             Ok(Ok(connection)) => Ok(Self(connection)),
-            Ok(Err(error)) => Err(reason(&error)),
+            Ok(Err(error)) => {
+                let login =
+                    server.login.iter().flat_map(|(user, password)| [user.as_str(), password.expose()]);
+                Err(reason(&error, &login.collect::<Vec<_>>()))
+            }
             Err(_) => Err("it does not answer in time".to_owned()),
         }
     }
@@ -50,10 +58,14 @@ impl Conversation {
     /// Hands over a mail.
     pub async fn hand_over(&mut self, letter: &Message) -> Outcome {
         let text = letter.formatted();
+        // Some servers name a mailbox without its domain.
+        let mailboxes: Vec<&str> = letter.envelope().to().iter().map(Address::user).collect();
         match timeout(ANSWERED_WITHIN, self.0.send(letter.envelope(), &text)).await {
             Ok(Ok(_)) => Outcome::Sent,
-            Ok(Err(error)) if error.is_transient() => Outcome::Later(reason(&error)),
-            Ok(Err(error)) if error.is_permanent() || error.is_client() => Outcome::Refused(reason(&error)),
+            Ok(Err(error)) if error.is_transient() => Outcome::Later(reason(&error, &mailboxes)),
+            Ok(Err(error)) if error.is_permanent() || error.is_client() => {
+                Outcome::Refused(reason(&error, &mailboxes))
+            }
             Ok(Err(_)) | Err(_) => Outcome::Unknown,
         }
     }
@@ -81,7 +93,7 @@ async fn connect(server: &MailServer, name: &str) -> Result<AsyncSmtpConnection,
                 .dangerous_accept_invalid_hostnames(true)
                 .build()?;
             if let Err(error) = connection.starttls(any, &hello).await {
-                tracing::warn!(why = reason(&error), "STARTTLS has failed, so mail is sent unencrypted");
+                tracing::warn!(why = reason(&error, &[]), "STARTTLS has failed, so mail is sent unencrypted");
                 connection = open(None).await?;
             }
         }
@@ -99,10 +111,55 @@ async fn connect(server: &MailServer, name: &str) -> Result<AsyncSmtpConnection,
     Ok(connection)
 }
 
-fn reason(error: &Error) -> String {
+fn reason(error: &Error, secrets: &[&str]) -> String {
     match error.status() {
-        Some(code) => format!("it says {code}"),
+        Some(code) => {
+            let text = error.source().map(ToString::to_string).unwrap_or_default();
+            format!("it says {}", redacted(&code.to_string(), &text, secrets))
+        }
         None if error.is_response() => "what it says is no SMTP".to_owned(),
         None => error.to_string(),
+    }
+}
+
+/// An answer as one line for operators, without addresses, `secrets` and links. A spam filter may quote a password link.
+fn redacted(code: &str, text: &str, secrets: &[&str]) -> String {
+    // A syntax error may quote the command, and that of a login has the password in Base64.
+    if code.starts_with("50") {
+        return code.to_owned();
+    }
+    let bare = |word: &str| word.trim_matches(|c: char| !c.is_alphanumeric()).to_lowercase();
+    let secrets: Vec<String> =
+        secrets.iter().flat_map(|secret| secret.split_whitespace()).map(bare).collect();
+    let is_private = |word: &str| {
+        let letters = bare(word);
+        let has = |secret: &String| {
+            letters == *secret || (secret.len() >= DISTINCT_BYTES_MIN && letters.contains(secret.as_str()))
+        };
+        word.contains(['@', '%']) || word.contains("://") || letters.contains('?') || secrets.iter().any(has)
+    };
+    let mut words = vec![code];
+    words.extend(text.split_whitespace().map(|word| if is_private(word) { "…" } else { word }));
+    words.join(" ").chars().filter(|c| !c.is_control()).take(ANSWER_CHARS_MAX).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_keeps_its_reason_and_loses_what_is_private() {
+        for (code, text, shown) in [
+            ("550", "5.7.26 Authenticate with\r\nSPF or DKIM", "550 5.7.26 Authenticate with SPF or DKIM"),
+            ("550", "5.1.1 <bob@example.org>: unknown", "550 5.1.1 … unknown"),
+            ("550", "Ann... cannot be found", "550 … cannot be found"),
+            ("554", "spam: https://chat.example/link?code=1", "554 spam: …"),
+            ("535", "wrong password=hunter2", "535 wrong …"),
+            ("500", "AUTH PLAIN AGEAYg== is unknown", "500"),
+            ("554", "", "554"),
+        ] {
+            assert_eq!(redacted(code, text, &["ann", "hunter2"]), shown);
+        }
+        assert_eq!(redacted("550", &"é".repeat(1000), &[]).chars().count(), ANSWER_CHARS_MAX);
     }
 }
