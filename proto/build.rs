@@ -29,7 +29,7 @@ const SECRET: [&str; 14] = [
 ];
 
 /// Methods that a released service has gained. They get a default body, so that its implementations still compile.
-const ADDED_METHODS: [&str; 9] = [
+const ADDED_METHODS: [&str; 11] = [
     "reply",
     "edit",
     "react",
@@ -39,6 +39,8 @@ const ADDED_METHODS: [&str; 9] = [
     "make_hub_code",
     "list_images",
     "read_content",
+    "check_forum",
+    "check_files",
 ];
 
 fn add_default_bodies(generated: &Path) -> Result<(), Box<dyn Error>> {
@@ -78,6 +80,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "sites",
         "site_state",
         "import",
+        "integrity",
         "join",
         "logins",
         "log",

@@ -187,6 +187,7 @@ impl Parts {
             spawn(async move { health.run(down).await }),
             spawn(self.sites().run_duties(self.raft.clone())),
             spawn(leader::run(self.leader())),
+            spawn(admin::run_checks(self.admin())),
             spawn(self.mesh.realtime.clone().tell_lists(self.shutdown.clone())),
             spawn(self.mesh.realtime.clone().take_care(self.shutdown.clone())),
         ];

@@ -15,6 +15,8 @@ pub const ROWS_BYTES_MAX: usize = 48 << 10;
 
 /// The one in a backup that says who has an account, whose forums are, and what their passwords are compared with.
 pub const PEOPLE: &str = "people.loop";
+/// The header by which a hub says that it checks every message of the copy that it sends for a backup.
+pub const VERIFIED_HEADER: &str = "loop-verified";
 
 /// Longest piece, bytes.
 const PART_BYTES_MAX: usize = 64 << 10;

@@ -13,7 +13,7 @@ pub fn number() -> u64 {
         }
         None => SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs() / 86_400,
     };
-    println!("SIM_PART={number}");
+    println!("SIM_PART={}", if is_all() { "all".to_owned() } else { number.to_string() });
     number
 }
 

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use loop_proto::v1;
+use loop_proto::{import_file::VERIFIED_HEADER, v1};
 use tokio::time::timeout;
-use tonic::{Request, Streaming};
+use tonic::{Code, Request, Streaming};
 
 use super::{
     admin::{Admin, Client},
@@ -22,6 +22,7 @@ pub struct ForumCopy {
     /// What it is, and what its bytes come to.
     pub header: v1::CheckpointHeader,
     chunks: Streaming<v1::CheckpointChunk>,
+    is_verified: bool,
 }
 
 impl Admin {
@@ -30,17 +31,25 @@ impl Admin {
     pub async fn copy_forum(&self, forum_id: u32, without_majority: bool) -> Result<ForumCopy, AdminError> {
         let patient = self.waiting(self.within.saturating_add(BEGINS_WITHIN));
         let copy = |mut hub: Client, request: Request<v1::CopyForumRequest>| async move {
-            hub.copy_forum(request).await
+            let response = hub.copy_forum(request).await?;
+            let is_verified = response.metadata().contains_key(VERIFIED_HEADER);
+            Ok(response.map(|chunks| (chunks, is_verified)))
         };
-        let mut chunks = patient.ask(v1::CopyForumRequest { forum_id, without_majority }, copy).await?;
+        let (mut chunks, is_verified) =
+            patient.ask(v1::CopyForumRequest { forum_id, without_majority }, copy).await?;
         let header = next(&mut chunks).await?.and_then(|first| first.header);
         let header = header.ok_or_else(|| broken("it does not say what it is"))?;
-        Ok(ForumCopy { header, chunks })
+        Ok(ForumCopy { header, chunks, is_verified })
     }
 }
 
 impl ForumCopy {
-    /// Its next bytes; `None`: no more come.
+    /// Whether the hub checks every message against its fingerprint.
+    pub fn is_verified(&self) -> bool {
+        self.is_verified
+    }
+
+    /// Its next bytes; `None`: no more come. A damaged copy ends with [`AdminError::Unequal`] after its last bytes.
     pub async fn next(&mut self) -> Result<Option<Bytes>, AdminError> {
         Ok(next(&mut self.chunks).await?.map(|chunk| chunk.data))
     }
@@ -50,7 +59,10 @@ async fn next(
     chunks: &mut Streaming<v1::CheckpointChunk>,
 ) -> Result<Option<v1::CheckpointChunk>, AdminError> {
     let next = timeout(IDLE_MAX, chunks.message()).await.map_err(|_| broken("it stands still"))?;
-    next.map_err(|status| broken(status.message()))
+    next.map_err(|status| match status.code() {
+        Code::DataLoss => AdminError::Unequal(status.message().to_owned()),
+        _ => broken(status.message()),
+    })
 }
 
 fn broken(why: &str) -> AdminError {

@@ -25,6 +25,8 @@ const ACCOUNTS_PAGE: u32 = 10_000;
 
 /// How long replicas may take to compute their digests: a large forum takes seconds.
 const VERIFY_WITHIN: Duration = Duration::from_secs(60);
+/// A forum may have millions of messages, on distant peers.
+const CHECK_WITHIN: Duration = Duration::from_secs(3600);
 
 /// How long an upload may take: peers may be on slow lines.
 const UPLOAD_WITHIN: Duration = Duration::from_secs(300);
@@ -396,6 +398,31 @@ impl Admin {
         let request = v1::VerifyForumRequest { forum_id, within_ms };
         let patient = self.waiting(self.within.saturating_add(within));
         ask!(patient, verify_forum, request)
+    }
+
+    /// Whether the first hub that answers can check copies. Those up to release `eed0c6ca` cannot.
+    pub async fn can_check(&self) -> Result<bool, AdminError> {
+        // No forum has this id, so a hub that knows the question refuses it at once.
+        let ask = |mut hub: Client, request| async move {
+            match hub.check_forum(request).await {
+                Err(status) if status.code() == tonic::Code::Unimplemented => Ok(tonic::Response::new(false)),
+                Err(status) if status.code() != tonic::Code::InvalidArgument => Err(status),
+                _ => Ok(tonic::Response::new(true)),
+            }
+        };
+        self.ask(v1::CheckForumRequest::default(), ask).await
+    }
+
+    /// Compares every serving copy of a forum with the hubs' fingerprints, and repairs the bad ones if asked to.
+    pub async fn check_forum(&self, forum_id: u32, repair: bool) -> Result<v1::ForumCheck, AdminError> {
+        let patient = self.waiting(self.within.saturating_add(CHECK_WITHIN));
+        ask!(patient, check_forum, v1::CheckForumRequest { forum_id, repair })
+    }
+
+    /// Checks and repairs the copies of some images and published files. `after` is empty, or `next` of the previous reply.
+    pub async fn check_files(&self, after: String) -> Result<v1::FilesCheck, AdminError> {
+        let patient = self.waiting(self.within.saturating_add(CHECK_WITHIN));
+        ask!(patient, check_files, v1::CheckFilesRequest { after })
     }
 
     /// How far the rows in MySQL are, of the first hub that answers.

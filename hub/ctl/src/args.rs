@@ -93,6 +93,20 @@ pub enum Release {
     Format2,
 }
 
+// Programs may match `Command` exhaustively, so it gets no new variants. This type is not exported, and can.
+#[derive(Clone, Debug, Subcommand)]
+#[non_exhaustive]
+pub enum DataCommand {
+    /// Erase a message, an image or a person from every hub and peer, or set for how long messages are kept
+    #[command(subcommand)]
+    Erase(EraseCommand),
+    /// Check all copies of forums, images and published files now, and repair the damaged ones
+    ///
+    /// The hubs also do this by themselves, once a week. Exit codes: 0 all is intact or was repaired, 1 damage
+    /// remains, 6 some copies could not be checked.
+    Check,
+}
+
 /// What can be asked.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Command {
@@ -193,9 +207,9 @@ pub enum Command {
         #[arg(long, requires = "carry_out")]
         yes: bool,
     },
-    /// Compare all replicas of a forum at one position of the log
+    /// Compare all replicas of a forum with one another, and with what was written
     ///
-    /// Exit codes: 0 all answered and are equal, 1 they differ, 6 some did not answer in time and the others
+    /// Exit codes: 0 all answered and are equal, 1 one differs, 6 some did not answer in time and the others
     /// are equal, 7 there is only one replica, so nothing was compared.
     Verify {
         /// The forum, such as `12` or `f12`
@@ -209,7 +223,7 @@ pub enum Command {
     ///
     /// The backup contains all messages, including private ones, and accounts with password hashes. What is
     /// unchanged since the newest backup beside DIR is linked from there, and each backup is complete by itself.
-    /// Exit code 6: something is missing, because none of its peers sent a copy.
+    /// Every copy is verified. Exit code 6: something is missing or damaged, because no peer sent a good copy.
     Backup {
         /// A new or empty folder
         #[arg(value_name = "DIR")]
@@ -222,9 +236,9 @@ pub enum Command {
     /// Add the forums, accounts, images and published files of a backup to this group
     ///
     /// Messages, accounts, owners and passwords of forums are restored; people must log in again. If this is
-    /// interrupted, run it again: it continues. Forums that already have messages in this group are left out.
-    /// Needs the program loop-peer on this machine, and free space in the folder for twice the size of the
-    /// backup.
+    /// interrupted, run it again: it continues. In a group that is in use, it repairs what is damaged and keeps
+    /// what was written since. Needs the program loop-peer on this machine, and free space for twice the size of
+    /// the backup: in its folder, or in TMPDIR if that is read-only. Exit code 1: something was left out.
     Restore {
         /// The folder with the backup
         #[arg(value_name = "DIR")]
@@ -268,9 +282,9 @@ pub enum Command {
     /// Create and manage sites: their settings, moderators, bans and inboxes, and who may make them
     #[command(subcommand)]
     Site(SiteCommand),
-    /// Erase a message, an image or a person from every hub and peer, or set for how long messages are kept
-    #[command(subcommand)]
-    Erase(EraseCommand),
+    /// `erase`, and the other commands about stored data.
+    #[command(flatten)]
+    Erase(DataCommand),
     /// List accounts and the forums they own
     #[command(subcommand)]
     Accounts(AccountsCommand),

@@ -25,7 +25,7 @@ use super::{
     backup_files::{FileBackup, INDEX},
     backup_folder::{CONTENTS, Previous, SUMS},
     progress,
-    view::{BackupView, IdsView, Kept, Missing},
+    view::{BackupView, IdsView, Kept, Missing, Verification},
 };
 
 /// Copies made at once. A peer gives four.
@@ -143,22 +143,33 @@ impl Backup<'_> {
     }
 
     async fn keep(&self, admin: &Admin, forum: u32) -> Result<Made, AdminError> {
-        let mut tries = 0;
+        let (mut tries, mut damaged) = (0, None);
         let made = loop {
             tries += 1;
             match self.copy(admin, forum).await {
+                Ok(kept) if kept.verification == Verification::Damaged && tries < TRIES => {
+                    damaged = Some(kept);
+                    // Each copy may have damage of its own. If this fails, the next attempt still gets another peer's.
+                    if !self.without_majority {
+                        let _ = admin.check_forum(forum, true).await;
+                    }
+                }
                 Ok(kept) => break Made::Kept(kept),
                 Err(Trouble::Here(error)) => return Err(error),
                 Err(Trouble::There(error)) if self.was_closed(&error) => break Made::Closed,
                 Err(Trouble::There(error)) if tries == TRIES => {
-                    break Made::Missing(Missing { forum, why: in_a_line(&error) });
+                    break damaged.map_or_else(
+                        || Made::Missing(Missing { forum, why: in_a_line(&error) }),
+                        Made::Kept,
+                    );
                 }
                 Err(Trouble::There(_)) => sleep(AGAIN_AFTER).await,
             }
         };
-        if !matches!(made, Made::Kept(_)) {
-            // There may be none: it may never have begun.
-            let _ = fs::remove_file(self.part(forum));
+        // There is one only if the last attempt broke off.
+        let _ = fs::remove_file(self.part(forum));
+        if matches!(made, Made::Closed) {
+            let _ = fs::remove_file(self.part(forum).with_extension(""));
         }
         Ok(made)
     }
@@ -181,11 +192,19 @@ impl Backup<'_> {
         let here = |error: io::Error| Trouble::Here(unwritable(&part, &error));
         let mut file = create(&part).map_err(here)?;
         let (mut hash, mut bytes) = (Sha256::new(), 0);
-        while let Some(data) = copy.next().await.map_err(Trouble::There)? {
+        let verification = loop {
+            let data = match copy.next().await {
+                Ok(Some(data)) => data,
+                Ok(None) if copy.is_verified() => break Verification::Fingerprints,
+                Ok(None) if self.without_majority => break Verification::Unverified,
+                Ok(None) => break compare_with_others(admin, &mut copy.header).await,
+                Err(AdminError::Unequal(_)) => break Verification::Damaged,
+                Err(error) => return Err(Trouble::There(error)),
+            };
             file.write_all(&data).map_err(here)?;
             hash.update(&data);
             bytes += data.len() as u64;
-        }
+        };
         let (header, sha256) = (&copy.header, hash.finalize());
         if bytes != header.bytes || sha256[..] != header.sha256[..] {
             let why = "what has come is not what was promised".to_owned();
@@ -200,6 +219,7 @@ impl Backup<'_> {
             messages: header.restored.unwrap_or(header.messages),
             record: header.cursor,
             digest: HEXLOWER.encode(&header.digest),
+            verification,
         })
     }
 
@@ -212,6 +232,27 @@ impl Backup<'_> {
             sums.push_str(&format!("{}  {name}\n", HEXLOWER.encode(&Sha256::digest(content)[..])));
         }
         private_file::replace(&self.dir.join(SUMS), sums.as_bytes())
+    }
+}
+
+/// Compares a copy that fingerprints do not cover with the forum's replicas.
+async fn compare_with_others(admin: &Admin, header: &mut v1::CheckpointHeader) -> Verification {
+    let forum = admin.forum(v1::show_forum_request::Which::ForumId(header.forum_id)).await;
+    let is_outdated = !forum.is_ok_and(|forum| forum.newest_record <= header.cursor);
+    let Ok(reply) = admin.verify_forum(header.forum_id).await else { return Verification::Unverified };
+    let digests: Vec<_> =
+        reply.replicas.iter().map(|copy| &copy.digest).filter(|digest| !digest.is_empty()).collect();
+    let equal = digests.iter().filter(|digest| ***digest == header.digest).count();
+    if equal > 1 && equal * 2 > digests.len() {
+        // The comparison is itself a record, which must not make the forum look changed to the next backup.
+        header.cursor = reply.record_id;
+        return Verification::Compared;
+    }
+    // Replicas that agree with one another may have got a message since the copy was made.
+    if digests.iter().all(|digest| *digest == if is_outdated { digests[0] } else { &header.digest }) {
+        Verification::Unverified
+    } else {
+        Verification::Damaged
     }
 }
 

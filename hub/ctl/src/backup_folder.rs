@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     fs::{self, File},
     io::{self, Read},
-    os::unix::fs::MetadataExt,
+    os::unix::fs::{DirBuilderExt, MetadataExt},
     path::{Path, PathBuf},
 };
 
@@ -13,7 +13,7 @@ use loop_admin::AdminError;
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
 
-use super::view::Kept;
+use super::view::{Kept, Verification};
 
 /// Hashes of all files, as `sha256sum --check` reads them. Written last.
 pub const SUMS: &str = "SHA256SUMS";
@@ -66,9 +66,11 @@ impl Previous {
         })
     }
 
-    /// Takes over the copy of a forum, if that has all records up to `newest_record`.
+    /// Takes over the copy of a forum, if that was verified and has all records up to `newest_record`.
     pub fn link_forum(&self, forum: u32, newest_record: u64, to: &Path) -> Option<Kept> {
-        let kept = self.forums.get(&forum).filter(|kept| kept.record >= newest_record)?;
+        let is_verified =
+            |kept: &&Kept| matches!(kept.verification, Verification::Fingerprints | Verification::Compared);
+        let kept = self.forums.get(&forum).filter(is_verified).filter(|kept| kept.record >= newest_record)?;
         self.link(&kept.file, &kept.sha256, to).then(|| kept.clone())
     }
 
@@ -83,7 +85,12 @@ impl Previous {
 /// Fails unless the backup is finished, and every file in it is as it was written.
 pub fn verify(backup: &Path) -> Result<(), AdminError> {
     let shown = backup.display();
-    let sums = fs::read_to_string(backup.join(SUMS)).map_err(|_| {
+    let sums = fs::read_to_string(backup.join(SUMS)).map_err(|error| {
+        if error.kind() == io::ErrorKind::PermissionDenied {
+            return AdminError::Usage(format!(
+                "cannot read {shown}: {error}; only the user who made a backup may read it"
+            ));
+        }
         AdminError::Usage(format!(
             "there is no finished backup in {shown}: name a folder that `hubctl backup` has written"
         ))
@@ -100,6 +107,20 @@ pub fn verify(backup: &Path) -> Result<(), AdminError> {
         )));
     }
     Ok(())
+}
+
+/// Where a restore keeps its own files: in the backup, or in a private temporary folder if that is read-only. It is the same for each
+/// attempt, so that an interrupted one continues.
+pub fn work_folder(backup: &Path) -> io::Result<PathBuf> {
+    if rustix::fs::access(backup, rustix::fs::Access::WRITE_OK).is_ok() {
+        return Ok(backup.to_owned());
+    }
+    let folder = std::env::temp_dir().join(format!("hubctl-restore-{}", hash_of(&backup.join(SUMS))?));
+    fs::DirBuilder::new().recursive(true).mode(0o700).create(&folder)?;
+    if fs::symlink_metadata(&folder)?.uid() != rustix::process::geteuid().as_raw() {
+        return Err(io::Error::other(format!("{} belongs to another user", folder.display())));
+    }
+    Ok(folder)
 }
 
 fn hash_of(path: &Path) -> io::Result<String> {

@@ -8,6 +8,7 @@ mod args;
 mod backup;
 mod backup_files;
 mod backup_folder;
+mod check;
 mod compat;
 mod confirm;
 mod drain;

@@ -25,10 +25,11 @@ use super::{
     backup::Backup,
     backup_files::{Entry, read_index},
     backup_folder::{self, Contents},
+    check::check,
     folder,
     import::{group, import_with, open},
     restore_files::{FileRestore, count_differing},
-    view::{Compared, RestoredView},
+    view::{CheckView, Compared, RestoredView},
 };
 
 /// What hubs take, beside the backup until they have all of it.
@@ -63,24 +64,41 @@ impl Restore<'_> {
         let first = Bytes::from(first.encode_to_vec());
         let index = read_index(self.dir)?;
         let has_files = index.is_some();
-        let (index, file) = (index.unwrap_or_default(), self.for_hubs(self.dir).await?);
-        let files = FileRestore::new(self.dir, &index);
+        let work = backup_folder::work_folder(self.dir).map_err(|error| {
+            AdminError::Usage(format!(
+                "the backup is read-only, and there is no temporary folder: {error}; name one in TMPDIR"
+            ))
+        })?;
+        let damage =
+            if admin.can_check().await? { check(admin, self.watched).await? } else { CheckView::default() };
+        let progress = work.join(format!("{FOR_HUBS}.progress"));
+        // A backup that was restored to its end is read once more if there is something to repair.
+        if damage.lost() > 0 && !work.join(FOR_HUBS).exists() {
+            let _ = fs::remove_file(&progress);
+        }
+        let (index, file) = (index.unwrap_or_default(), self.for_hubs(self.dir, &work).await?);
+        let files = FileRestore::new(self.dir, &index, &damage.lost_files);
         let with_images = async |key: Bytes, state: Bytes| files.images_of(admin, &key, &state).await;
         let imported =
             import_with(admin, &file, self.watched, first.clone(), with_images).await?.without_forums();
         let images = if has_files { Some(files.other_images(admin, &first).await?) } else { None };
         files.published(admin).await?;
+        let still_damaged = if damage.lost() > 0 { check(admin, self.watched).await?.lost() } else { 0 };
         let took_s = begun.elapsed().as_secs();
         let published = has_files.then(|| index.iter().filter(|entry| entry.image.is_none()).count());
         let compared = if self.drill { Some(self.compare(admin, &file, index).await?) } else { None };
         // Whoever may not delete it has it twice.
         let _ = fs::remove_file(&file);
-        Ok(RestoredView { imported, images, published, lacks, took_s, compared })
+        // The next attempt must not take this one for complete.
+        if imported.is_incomplete() {
+            let _ = fs::remove_file(&progress);
+        }
+        Ok(RestoredView { imported, images, published, lacks, still_damaged, took_s, compared })
     }
 
     /// The file for hubs of a backup. One that is there is whole, and of an attempt that was interrupted.
-    async fn for_hubs(&self, backup: &Path) -> Result<PathBuf, AdminError> {
-        let (file, rows, people) = (backup.join(FOR_HUBS), backup.join(ROWS), backup.join(PEOPLE));
+    async fn for_hubs(&self, backup: &Path, work: &Path) -> Result<PathBuf, AdminError> {
+        let (file, rows, people) = (work.join(FOR_HUBS), work.join(ROWS), backup.join(PEOPLE));
         if file.exists() {
             return Ok(file);
         }
@@ -117,7 +135,7 @@ impl Restore<'_> {
 
     /// Backs up what was restored, and compares that with what was handed over.
     async fn compare(&self, admin: &Admin, given: &Path, files: Vec<Entry>) -> Result<Compared, AdminError> {
-        let dir = self.dir.join(AGAIN);
+        let dir = given.with_file_name(AGAIN);
         // There is one if a drill was interrupted.
         let _ = fs::remove_dir_all(&dir);
         let backup =
@@ -125,7 +143,7 @@ impl Restore<'_> {
         if let Some(why) = backup.run(admin).await?.problem() {
             return Err(AdminError::Unfinished(why));
         }
-        let restored = self.for_hubs(&dir).await?;
+        let restored = self.for_hubs(&dir, &dir).await?;
         let read = |file: &Path| Seen::read(file).map_err(|error| folder::unreadable(file, &error));
         let given = read(given)?;
         let files_differing =

@@ -30,20 +30,22 @@ const AT_ONCE: usize = 3;
 pub struct FileRestore<'a> {
     dir: &'a Path,
     entries: &'a [Entry],
+    /// Paths of which the group has only bad copies.
+    damaged: BTreeSet<&'a str>,
     /// Images by the key of each forum that shows them; under the empty key, those that none does.
     by_forum: BTreeMap<&'a str, Vec<(&'a Entry, &'a Image)>>,
 }
 
 impl<'a> FileRestore<'a> {
     /// Of the backup in `dir`, which has this index.
-    pub fn new(dir: &'a Path, entries: &'a [Entry]) -> Self {
+    pub fn new(dir: &'a Path, entries: &'a [Entry], damaged: &'a [String]) -> Self {
         let mut by_forum: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (entry, image) in entries.iter().filter_map(|entry| Some((entry, entry.image.as_ref()?))) {
             for key in image.forums.keys().map(String::as_str).chain(image.forums.is_empty().then_some("")) {
                 by_forum.entry(key).or_default().push((entry, image));
             }
         }
-        Self { dir, entries, by_forum }
+        Self { dir, entries, damaged: damaged.iter().map(String::as_str).collect(), by_forum }
     }
 
     /// Restores the images of the forum with this key, which the import in `state` has just opened.
@@ -79,10 +81,11 @@ impl<'a> FileRestore<'a> {
             file.iter().flat_map(|file| &file.holders).any(|peer| connected.contains(peer))
         };
         let held = |image: v1::Upload| {
-            Some((
-                UploadName::of_wire(&image.name?).path(Variant::Small),
-                is_held(&image.small) && is_held(&image.large),
-            ))
+            let name = UploadName::of_wire(&image.name?);
+            let is_damaged = [Variant::Small, Variant::Large]
+                .into_iter()
+                .any(|size| self.damaged.contains(name.path(size).as_str()));
+            Some((name.path(Variant::Small), !is_damaged && is_held(&image.small) && is_held(&image.large)))
         };
         let known: BTreeMap<String, bool> = list_images(admin, held).await?.into_iter().collect();
         let images = self.entries.iter().filter_map(|entry| Some((entry, entry.image.as_ref()?)));
@@ -96,7 +99,8 @@ impl<'a> FileRestore<'a> {
     pub async fn published(&self, admin: &Admin) -> Result<(), AdminError> {
         let known = admin.content("").await?.into_iter().filter_map(|info| {
             let entry = info.entry?;
-            Some((entry.path, (info.holders_connected == 0).then(|| HEXLOWER.encode(&entry.sha256))))
+            let is_lost = info.holders_connected == 0 || self.damaged.contains(entry.path.as_str());
+            Some((entry.path, is_lost.then(|| HEXLOWER.encode(&entry.sha256))))
         });
         let known: BTreeMap<String, Option<String>> = known.collect();
         let is_due = |entry: &&Entry| {

@@ -19,8 +19,9 @@ use serde_json::Value;
 
 use super::{
     amount::Setting,
-    args::{Args, Command, Release},
+    args::{Args, Command, DataCommand, Release},
     backup::Backup,
+    check::check,
     compat,
     drain::Drain,
     environment::{Environment, Run},
@@ -114,6 +115,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Command::Migrations { watch, interval_ms } => self.migrations(*watch, *interval_ms).await,
             Command::Plan { carry_out, yes } => self.plan(*carry_out, *yes).await,
             Command::Verify { forum, within } => self.verify(forum.0.get(), *within).await,
+            Command::Erase(DataCommand::Check) => self.check().await,
             Command::Backup { dir, without_majority } => self.backup(dir, *without_majority).await,
             Command::Restore { dir, drill } => self.restore(dir, *drill).await,
             Command::Bounds(command) => self.bounds(command).await,
@@ -123,7 +125,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                 self.print(&view)
             }
             Command::Account(command) => self.account(command).await,
-            Command::Erase(command) => self.erase(command).await,
+            Command::Erase(DataCommand::Erase(command)) => self.erase(command).await,
             Command::Site(command) => self.site(command).await,
             Command::Accounts(command) => self.accounts(command).await,
             Command::Limits { limit } => self.limits(*limit).await,
@@ -391,6 +393,12 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         self.print_titled(&Named::new(view, peers, &names)).await
     }
 
+    async fn check(&mut self) -> Result<(), AdminError> {
+        let view = check(&self.admin, self.is_watched()).await?;
+        self.print(&view)?;
+        view.problem().map_or(Ok(()), Err)
+    }
+
     async fn backup(&mut self, dir: &Path, without_majority: bool) -> Result<(), AdminError> {
         let backup = Backup { dir, without_majority, now_ms: self.env.now_ms, watched: self.is_watched() };
         let view = backup.run(&self.admin).await?;
@@ -409,7 +417,13 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         let names = self.names().await?;
         let verified = self.admin.verify_forum_within(forum, within);
         let verified = awaited("comparing all copies", self.is_watched(), verified).await?;
-        let view = VerifyView::new(forum, verified, &names);
+        let mut view = VerifyView::new(forum, verified, &names);
+        if view.verdict != Verdict::Unanswered && self.admin.can_check().await? {
+            view.add_check(
+                &awaited("checking all copies", self.is_watched(), self.admin.check_forum(forum, false))
+                    .await?,
+            );
+        }
         self.print_titled(&view).await?;
         match (view.problem(), view.verdict) {
             (None, _) => Ok(()),

@@ -8,6 +8,7 @@ pub mod content;
 pub mod hooks;
 pub mod hub_service;
 pub mod identity;
+pub mod integrity;
 pub mod leader;
 pub mod mesh;
 pub mod peers;

@@ -18,7 +18,8 @@ use crate::lone_hub::{eventually, exchange, free_port, get, metrics};
 async fn two_places() -> [SocketAddr; 2] {
     eventually(|| async {
         let first = free_port().await;
-        if free_port().await.port() != first.port() + 1 {
+        // Without nextest, ports are drawn at random and nobody owns the next one.
+        if std::env::var_os("NEXTEST").is_some() && free_port().await.port() != first.port() + 1 {
             return Err("the next port is not this test's".to_owned());
         }
         for above in [0, 1, 1000, 1001, 2000, 2001, 3000, 3001] {

@@ -4,9 +4,9 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::{self, DirBuilder, File, OpenOptions},
-    io::{self, Read, Write},
+    io::{self, Read},
     ops::RangeBounds,
-    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt},
     path::{Path, PathBuf},
     sync::atomic::{AtomicU64, Ordering},
     time::UNIX_EPOCH,
@@ -142,19 +142,20 @@ impl ContentStore {
             return Ok(true);
         }
         let mut inside = self.inside.lock();
-        if offset == 0 {
+        // Two uploads of the same bytes share one part, and either may finish it.
+        if offset > 0 && inside.whole.contains_key(&hash) && !inside.parts.contains(&(hash, size)) {
+            return Ok(true);
+        }
+        if offset == 0 && !(inside.parts.contains(&(hash, size)) && self.part(hash).exists()) {
             let bytes_max = if is_picture(path) { self.image_bytes_max() } else { self.bytes_max };
             self.begin(&mut inside, hash, size, bytes_max)?;
-            if data.is_empty() && size > 0 {
-                return Ok(false);
-            }
         }
         let through = offset + data.len() as u64;
         let begun = inside.parts.contains(&(hash, size));
-        if !begun || through > size || fs::metadata(self.part(hash))?.len() != offset {
+        if !begun || through > size || fs::metadata(self.part(hash))?.len() < offset {
             return Err(NotKept::OutOfOrder);
         }
-        OpenOptions::new().append(true).open(self.part(hash))?.write_all(data)?;
+        OpenOptions::new().write(true).open(self.part(hash))?.write_all_at(data, offset)?;
         if through < size {
             return Ok(false);
         }
@@ -343,10 +344,19 @@ mod tests {
             Err(NotKept::Disk(_) | NotKept::OutOfOrder)
         ));
         store.keep(&piece(b"whole", 0, b"who")).unwrap();
-        assert!(matches!(store.keep(&piece(b"whole", 2, b"ole")), Err(NotKept::OutOfOrder)));
+        assert!(matches!(store.keep(&piece(b"whole", 4, b"e")), Err(NotKept::OutOfOrder)));
         assert!(matches!(store.keep(&piece(b"whole", 3, b"lex")), Err(NotKept::OutOfOrder)));
         assert_eq!(store.read(hash_of(b"whole")), None);
         assert!(store.keep(&piece(b"whole", 3, b"le")).unwrap());
+    }
+
+    #[test]
+    fn two_uploads_of_the_same_file_both_succeed() {
+        let (_dir, store) = store(100);
+        let pieces: [(_, &[u8]); 6] = [(0, b""), (0, b"who"), (0, b""), (0, b"wh"), (3, b"le"), (2, b"ole")];
+        let kept = pieces.map(|(offset, data)| store.keep(&piece(b"whole", offset, data)).unwrap());
+        assert_eq!(kept, [false, false, false, false, true, true]);
+        assert_eq!((store.read(hash_of(b"whole")), store.bytes()), (Some(b"whole".to_vec()), 5));
     }
 
     #[test]

@@ -30,6 +30,7 @@ pub struct Installation {
     program: &'static str,
     arguments: String,
     folder: TempDir,
+    preload: Option<PathBuf>,
     /// Where a hub serves browsers, as `http://host:port`.
     pub url: String,
 }
@@ -50,6 +51,12 @@ impl Installation {
         self
     }
 
+    /// The same with a library in `LD_PRELOAD`.
+    pub fn preloading(mut self, library: PathBuf) -> Self {
+        self.preload = Some(library);
+        self
+    }
+
     /// A standalone server that is ready.
     pub async fn standalone() -> Result<Self> {
         let mut hub = Self::hub()?;
@@ -60,7 +67,7 @@ impl Installation {
 
     fn new(program: &'static str, arguments: String, url: String) -> Result<Self> {
         let folder = tempfile::Builder::new().prefix("loop-e2e-").tempdir()?;
-        Ok(Self { child: None, program, arguments, folder, url })
+        Ok(Self { child: None, program, arguments, folder, preload: None, url })
     }
 
     /// Starts it with these flags beside its own, and with those of its earlier starts.
@@ -69,6 +76,7 @@ impl Installation {
         let log = File::create(self.folder.path().join("log"))?;
         let mut command = Command::new(LocalConfig::new("").binary(self.program)?);
         command.args(self.arguments.split_whitespace()).arg("--data-dir").arg(self.data_dir());
+        command.envs(self.preload.iter().map(|library| ("LD_PRELOAD", library)));
         self.child = Some(command.stdout(log.try_clone()?).stderr(log).kill_on_drop(true).spawn()?);
         Ok(())
     }

@@ -115,3 +115,19 @@ async fn image_limit_warns_then_refuses_with_the_reason() -> Result<()> {
     fetch(&hub.url, &first).await?;
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn equal_images_are_restored_onto_a_slow_disk() -> Result<()> {
+    let (old, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let backup = folder.path().join("backup").display().to_string();
+    for _ in 0..2 {
+        share(&old.url, &Visitor::arrive(&old.url, "ajps_same").await?, 1).await?;
+    }
+    old.done(&format!("backup {backup}")).await?;
+    let mut new = Installation::hub()?.preloading(crate::machines::library(folder.path()).await?);
+    new.start("--standalone")?;
+    new.ready().await;
+    fs::write(new.data_dir().with_extension("slow"), "")?;
+    assert_eq!(new.done(&format!("restore --drill {backup}")).await?["images"], 2);
+    Ok(())
+}

@@ -67,7 +67,7 @@ async fn a_machine_with_a_bad_disk_or_clock_says_so_and_nobody_loses_anything() 
 }
 
 /// Compiles what makes the trouble.
-async fn library(folder: &Path) -> Result<PathBuf> {
+pub async fn library(folder: &Path) -> Result<PathBuf> {
     let (source, made) = (folder.join("trouble.c"), folder.join("trouble.so"));
     fs::write(&source, include_str!("trouble.c"))?;
     let mut compile = Command::new("cc");

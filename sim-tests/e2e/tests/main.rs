@@ -22,6 +22,7 @@ mod guides;
 mod hostile;
 mod hostile_connections;
 mod hostile_peer;
+mod integrity;
 mod kill;
 mod last_hub;
 mod local;

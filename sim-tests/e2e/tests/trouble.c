@@ -3,6 +3,7 @@
  *
  *   DIR.full       no file in it takes a byte more
  *   DIR.failing    no file in it can be synced
+ *   DIR.slow       a sync of an image or a published file takes three seconds
  *   DIR.tomorrow   the clock on the wall is a day ahead */
 
 #define _GNU_SOURCE
@@ -88,8 +89,15 @@ static int fails(int fd) {
     return 1;
 }
 
+static int is_content(int fd) {
+    char link[64], path[4096] = "";
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    return readlink(link, path, sizeof path - 1) > 0 && strstr(path, "/content");
+}
+
 int fsync(int fd) {
     REAL(fsync);
+    if (concerns(fd, "slow") && is_content(fd)) sleep(3);
     return fails(fd) ? -1 : real(fd);
 }
 int fdatasync(int fd) {

@@ -79,7 +79,7 @@ fn fresh_seeds_end_well() {
     let first = part::number() * 100 % 1_000_000;
     // Chaos every other time, each story in its turn in between.
     let stories = SCENARIOS.iter().map(|scenario| scenario.name).filter(|name| *name != "chaos");
-    let mut turns = stories.cycle().skip(usize::try_from(first).unwrap_or(0) % SCENARIOS.len());
+    let mut turns = stories.cycle().skip(usize::try_from(part::number() * 2).unwrap_or(0) % SCENARIOS.len());
     let mut number = 0;
     let outcomes = run_all(|| {
         if number == runs {

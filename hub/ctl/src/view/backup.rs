@@ -65,6 +65,24 @@ pub struct Kept {
     pub record: u64,
     /// The same for the same rows, whoever has them: `hubctl verify` shows it.
     pub digest: String,
+    /// How its messages were verified.
+    #[serde(default)]
+    pub verification: Verification,
+}
+
+/// What is known about the messages in a forum's copy.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Verification {
+    /// They match the hubs' fingerprints.
+    Fingerprints,
+    /// Some have no fingerprint, and most copies of the forum equal this one.
+    Compared,
+    /// Some have no fingerprint, and there was no copy to compare with.
+    #[default]
+    Unverified,
+    /// They contradict the fingerprints or other copies, and no peer sent better ones.
+    Damaged,
 }
 
 /// A forum of which there is no copy.
@@ -95,11 +113,18 @@ impl BackupView {
         });
         let files = (!self.files.missing.is_empty()).then(|| {
             format!(
-                "{} images or published files are missing, because no peer that has them is connected: backup.json lists them",
+                "{} images or published files are missing, because no connected peer has a good copy: backup.json lists them",
                 self.files.missing.len()
             )
         });
-        self.lacks.extend([missing, short, files].into_iter().flatten());
+        let damaged = self.forums_with(Verification::Damaged).map(|forums| {
+            format!("no peer has sent a good copy of {forums}, so this backup has a damaged one: keep your earlier backups, and see `hubctl check`")
+        });
+        self.lacks.extend([missing, short, damaged, files].into_iter().flatten());
+    }
+
+    fn forums_with(&self, verification: Verification) -> Option<String> {
+        some_of(self.forums.iter().filter(|kept| kept.verification == verification).map(|kept| kept.forum))
     }
 }
 
@@ -123,8 +148,12 @@ impl View for BackupView {
         let (messages, bytes): (u64, u64) = forums
             .iter()
             .fold((0, 0), |(messages, bytes), kept| (messages + kept.messages, bytes + kept.bytes));
-        let missing: String =
+        let mut missing: String =
             missing.iter().map(|one| format!("no copy of f{}: {}\n", one.forum, one.why)).collect();
+        missing.extend(self.forums_with(Verification::Damaged).map(|forums| format!("DAMAGED: {forums}\n")));
+        missing.extend(self.forums_with(Verification::Unverified).map(|forums| {
+            format!("not verified: {forums}, for lack of fingerprints and of a second copy to compare with\n")
+        }));
         format!(
             "folder    {folder}\nforums    {}\nmessages  {messages}\naccounts  {accounts}\nimages    {images}\n\
              published {published}\nsize      {}\n{}{missing}\

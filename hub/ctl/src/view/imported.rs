@@ -43,6 +43,16 @@ struct Totals {
 }
 
 impl ImportedView {
+    /// Whether something was left out that has not been erased.
+    pub(crate) fn is_incomplete(&self) -> bool {
+        self.imported.as_ref().is_some_and(|totals| totals.forums_left_out + totals.accounts_left_out > 0)
+    }
+
+    /// How many forums this run has opened.
+    pub(crate) fn forums_opened(&self) -> Option<u64> {
+        self.imported.as_ref().map(|totals| totals.forums)
+    }
+
     /// How many forums the group had already.
     pub fn forums_left_out(&self) -> u64 {
         self.imported.as_ref().map_or(0, |totals| totals.forums_left_out)

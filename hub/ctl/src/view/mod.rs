@@ -10,6 +10,7 @@ mod backup;
 mod blocked;
 mod bounds;
 mod changed;
+mod check;
 mod content;
 mod doctor;
 mod drain;
@@ -41,13 +42,14 @@ mod top;
 mod verify;
 
 pub use accounts::{AccountRemoved, AccountView, AccountsView};
-pub use backup::{BackupView, FilesKept, Kept, Missing};
+pub use backup::{BackupView, FilesKept, Kept, Missing, Verification};
 pub use blocked::{BlockedView, Lacking};
 pub use bounds::BoundsView;
 pub use changed::{
     ForumClosed, HubRemoved, Invited, OwnerChanged, PasswordReset, PeerChanged, PeerTrusted, ReplicasChanged,
     WritersChanged, sole_copies_text,
 };
+pub use check::CheckView;
 pub use content::{Change, ContentView, PublishedView, RemovedView};
 pub use doctor::DoctorView;
 pub use drain::{DrainView, Moving};

@@ -16,6 +16,8 @@ pub struct RestoredView {
     pub published: Option<usize>,
     /// What the backup said that it lacks.
     pub lacks: Vec<String>,
+    /// Damaged messages and files of the group that the backup could not repair.
+    pub still_damaged: u64,
     /// How long that took, seconds.
     pub took_s: u64,
     /// Nothing: it was no drill.
@@ -38,6 +40,22 @@ pub struct Compared {
 impl RestoredView {
     /// What is not as it was, in a sentence with what that means.
     pub fn problem(&self) -> Option<String> {
+        let problems = [
+            self.drill_problem(),
+            self.imported.is_incomplete().then(|| "a part of the backup was left out".to_owned()),
+            (!self.lacks.is_empty()).then(|| format!("the backup is not whole: {}", self.lacks.join("; "))),
+            (self.still_damaged > 0).then(|| {
+                format!(
+                    "this backup has no good copy of {} damaged messages or files: `hubctl check` lists them. Restore an earlier \
+                     backup, or give them up with `hubctl erase`",
+                    self.still_damaged
+                )
+            }),
+        ];
+        problems.into_iter().flatten().reduce(|all, next| format!("{all}; {next}"))
+    }
+
+    fn drill_problem(&self) -> Option<String> {
         let Compared { forums, differing, accounts_differ, files_differing } = self.compared.as_ref()?;
         let some: Vec<String> = differing.iter().take(10).map(|forum| format!("f{forum}")).collect();
         let what = [
@@ -48,8 +66,7 @@ impl RestoredView {
         ];
         let what = what.into_iter().flatten().collect::<Vec<_>>().join(" and ");
         if what.is_empty() {
-            return (!self.lacks.is_empty())
-                .then(|| format!("the backup is not whole: {}", self.lacks.join("; ")));
+            return None;
         }
         Some(format!(
             "{what} are not as in the backup. Where people write, or have written before, they cannot be: a drill needs a group \
@@ -81,7 +98,7 @@ impl View for RestoredView {
                         files.saturating_sub(*files_differing)
                     ),
                 };
-                match imported.forums_left_out() {
+                match imported.forums_opened().map_or(0, |opened| (*forums as u64).saturating_sub(opened)) {
                     0 => text,
                     had => {
                         text + &format!("          not restored, because the group had them before: {had}\n")
@@ -109,8 +126,16 @@ mod tests {
             imported.add(totals, String::new(), 9);
             let compared =
                 Some(Compared { forums: 2, differing: vec![], accounts_differ: false, files_differing: 0 });
-            RestoredView { imported, images: None, published: None, lacks: vec![], took_s: 1, compared }
-                .text(0)
+            RestoredView {
+                imported,
+                images: None,
+                published: None,
+                lacks: vec![],
+                still_damaged: 0,
+                took_s: 1,
+                compared,
+            }
+            .text(0)
         };
         assert!(text(0).ends_with("compared  2 of 2 forums are as in the backup, message by message\n"));
         assert!(text(1).ends_with("not restored, because the group had them before: 1\n"), "{}", text(1));

@@ -21,7 +21,7 @@ use super::{
 pub enum Verdict {
     /// All replicas answered and have the same rows.
     Equal,
-    /// Two of those that answered have different ones.
+    /// Two of those that answered have different ones, or one contradicts the hubs' fingerprints.
     Differ,
     /// Those that answered are equal; others did not.
     Unanswered,
@@ -46,6 +46,9 @@ struct ReplicaView {
     /// Nothing where the replica has not answered.
     digest: Option<String>,
     messages: Option<u64>,
+    /// How many of its messages contradict the hubs' fingerprints, if that was checked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    wrong_messages: Option<u64>,
     /// The same as a line that its peer has signed.
     said: Option<Said>,
     #[serde(skip)]
@@ -62,6 +65,7 @@ impl VerifyView {
                 connected: replica.connected,
                 digest: answered.then(|| HEXLOWER.encode(&replica.digest)),
                 messages: answered.then_some(replica.messages),
+                wrong_messages: None,
                 said: replica.said.map(Said::from),
                 shown: names.with_id(replica.peer_id),
             }
@@ -71,11 +75,34 @@ impl VerifyView {
         Self { forum, record: reply.record_id, equal: verdict == Verdict::Equal, verdict, replicas }
     }
 
+    /// Fingerprints outrank any majority of copies.
+    pub fn add_check(&mut self, check: &v1::ForumCheck) {
+        for replica in &mut self.replicas {
+            let checked = check.replicas.iter().find(|copy| copy.peer_id == replica.peer && copy.answered);
+            replica.wrong_messages = checked.map(|copy| copy.wrong);
+        }
+        if !self.damaged().is_empty() {
+            (self.verdict, self.equal) = (Verdict::Differ, false);
+        }
+    }
+
+    fn damaged(&self) -> Vec<&str> {
+        self.replicas
+            .iter()
+            .filter(|replica| replica.wrong_messages > Some(0))
+            .map(|replica| replica.shown.as_str())
+            .collect()
+    }
+
     /// In one sentence, with what to do; `None`: all replicas are equal.
     pub fn problem(&self) -> Option<String> {
         let forum = self.forum;
         Some(match self.verdict {
             Verdict::Equal => return None,
+            Verdict::Differ if !self.damaged().is_empty() => format!(
+                "replicas of f{forum} differ from what was written: {}; `hubctl check` repairs them from a good copy, `hubctl restore` from a backup",
+                self.damaged().join(", ")
+            ),
             Verdict::Differ => {
                 let odd = self.odd_ones();
                 let who = if odd.is_empty() {

@@ -8,19 +8,23 @@ use metrics::counter;
 use tokio::time::Instant;
 
 use super::{
-    parts::{Content, hash_of},
+    parts::{AskError, Content, PIECE_WITHIN, hash_of},
     piece_size,
 };
 use crate::mesh::presence::PeerLocation;
 
 /// How many peers are asked for a file before browsers are told to come again.
 const ATTEMPTS_MAX: usize = 2;
+/// Files that wait for a check. Others are noticed again by their next reader, or by the weekly check.
+const SUSPECTS_MAX: usize = 256;
 
 /// Why a peer's bytes are not shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Failure {
-    /// It has them no more, or does not answer.
+pub(super) enum Failure {
+    /// It does not answer.
     Away,
+    /// It does not have them, or has found them damaged.
+    Missing,
     /// They cannot be the file's.
     Lie,
 }
@@ -28,14 +32,22 @@ enum Failure {
 impl Content {
     /// The bytes of a published file. Whoever asks says how long it may take, the wait for a place included.
     pub async fn fetch(&self, path: &str, file: &ContentFile) -> Result<Bytes, CallError> {
-        let path = untold(path);
+        let (full_path, path) = (path, untold(path));
         let Ok(_place) = self.fetches.acquire().await else { return Err(CallError::Overloaded) };
         for (peer, at) in self.holders(file) {
             counter!("loop_content_asked_total").increment(1);
             match self.get_from(peer, &at, path, file).await {
                 Ok(bytes) => return Ok(bytes),
                 Err(Failure::Lie) => self.note_lie(peer).await,
-                Err(Failure::Away) => tracing::debug!(%peer, path, "a peer does not give a published file"),
+                Err(Failure::Missing) if file.holders.contains(&peer) => {
+                    let mut suspects = self.suspects.lock();
+                    if suspects.len() < SUSPECTS_MAX {
+                        suspects.insert(full_path.to_owned());
+                    }
+                }
+                Err(Failure::Away | Failure::Missing) => {
+                    tracing::debug!(%peer, path, "a peer does not give a published file")
+                }
             }
         }
         Err(CallError::NoPeer)
@@ -56,7 +68,7 @@ impl Content {
         asked
     }
 
-    async fn get_from(
+    pub(super) async fn get_from(
         &self,
         peer: PeerId,
         at: &PeerLocation,
@@ -75,8 +87,10 @@ impl Content {
                 length: u32::try_from(length).unwrap_or(u32::MAX),
             };
             let asked_at = Instant::now();
-            let reply = self.ask(peer, at, rows_request::Kind::Content(part)).await;
-            let content = reply.map_err(|_| Failure::Away)?.content;
+            let reply = self.ask(peer, at, rows_request::Kind::Content(part), PIECE_WITHIN).await;
+            let content = reply
+                .map_err(|error| if error == AskError::Refused { Failure::Missing } else { Failure::Away })?
+                .content;
             // Whoever has the file has all of it: less would never end, more is of another one. Earlier versions know no length.
             let left = size - body.len();
             if ![length, PIECE_BYTES_MAX].map(|most| left.min(most)).contains(&content.len()) {

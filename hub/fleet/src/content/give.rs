@@ -14,14 +14,15 @@ use loop_raft_store::machine::{ContentFile, HubState, Peer, PeerState};
 use tokio::time::{Instant, sleep};
 
 use super::{
-    parts::{AskError, Content},
+    parts::{AskError, Content, PIECE_WITHIN},
     piece_size,
 };
 use crate::mesh::presence::PeerLocation;
 
 /// How many peers are asked to keep a file before it is given up.
 const CANDIDATES_MAX: usize = 9;
-/// How often peers are asked again when none has kept a file. The only one with room may be between two connections.
+/// How often peers are asked again when none has kept a file. The only one with room may be between two connections,
+/// or have a slow disk, so each attempt waits twice as long for an answer.
 const RETRIES: usize = 2;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Files of a peer that takes its list in one message. The rest of that message is for files that are on their way.
@@ -65,17 +66,17 @@ struct Candidate {
 impl Content {
     /// Has up to three peers keep the file: an anchor first, and of different owners where there are some. Who has it on disk now.
     pub async fn hand_out(&self, upload: &Upload) -> Vec<PeerId> {
-        for _ in 0..RETRIES {
-            if let Some(holders) = self.try_hand_out(upload).await {
+        for attempt in 0..RETRIES {
+            if let Some(holders) = self.try_hand_out(upload, PIECE_WITHIN * (1 << attempt)).await {
                 return holders;
             }
             sleep(RETRY_DELAY).await;
         }
-        self.try_hand_out(upload).await.unwrap_or_default()
+        self.try_hand_out(upload, PIECE_WITHIN * (1 << RETRIES)).await.unwrap_or_default()
     }
 
-    /// `None`: nobody has kept it, but somebody who was not connected may.
-    async fn try_hand_out(&self, upload: &Upload) -> Option<Vec<PeerId>> {
+    /// `None`: nobody has kept it, but somebody who was slow or not connected may.
+    async fn try_hand_out(&self, upload: &Upload, within: Duration) -> Option<Vec<PeerId>> {
         let mut missed_a_peer = !self.has_peers();
         let mut candidates = self.candidates(&upload.path, upload.body.len() as u64);
         self.shuffle(&mut candidates);
@@ -87,8 +88,11 @@ impl Content {
                 break;
             }
             asked += next.len();
-            let answers = join_all(next.iter().map(|candidate| self.give(upload, candidate.peer))).await;
-            missed_a_peer |= answers.contains(&Err(AskError::Disconnected));
+            let answers =
+                join_all(next.iter().map(|candidate| self.give(upload, candidate.peer, within))).await;
+            missed_a_peer |= answers
+                .iter()
+                .any(|answer| matches!(answer, Err(AskError::Disconnected | AskError::TimedOut)));
             kept.extend(next.into_iter().zip(answers).filter(|(_, kept)| kept.is_ok()).map(|(next, _)| next));
         }
         let holders: Vec<PeerId> = kept.into_iter().map(|candidate| candidate.peer).collect();
@@ -111,13 +115,17 @@ impl Content {
             // Asked before it is fetched: nobody's line shall carry what nobody has room for.
             let question =
                 v1::ContentPiece { sha256, size: file.size, path: path.clone(), ..Default::default() };
-            match self.say(question, peer, &at).await {
+            match self.say(question, peer, &at, PIECE_WITHIN).await {
                 Ok(true) => return Some(peer),
                 Ok(false) => {}
                 Err(_) => continue,
             }
             let body = self.fetch(&path, file).await.ok()?;
-            return self.give(&Upload { path, hash: file.hash, body }, peer).await.is_ok().then_some(peer);
+            return self
+                .give(&Upload { path, hash: file.hash, body }, peer, PIECE_WITHIN)
+                .await
+                .is_ok()
+                .then_some(peer);
         }
         None
     }
@@ -153,9 +161,9 @@ impl Content {
     }
 
     /// Succeeds when the peer has the whole file on disk. It is asked first: it may have it, or have no room.
-    async fn give(&self, upload: &Upload, peer: PeerId) -> Result<(), AskError> {
+    pub(super) async fn give(&self, upload: &Upload, peer: PeerId, within: Duration) -> Result<(), AskError> {
         let at = self.mesh.presence.find(peer).ok_or(AskError::Disconnected)?;
-        if self.say(upload.piece(0..0), peer, &at).await? {
+        if self.say(upload.piece(0..0), peer, &at, within).await? {
             return Ok(());
         }
         let (mut through, mut length) = (0, piece_size::FIRST);
@@ -163,7 +171,7 @@ impl Content {
             let from = through;
             through = (from + length).min(upload.body.len());
             let said_at = Instant::now();
-            if self.say(upload.piece(from..through), peer, &at).await? {
+            if self.say(upload.piece(from..through), peer, &at, within).await? {
                 return Ok(());
             }
             length =
@@ -173,9 +181,15 @@ impl Content {
     }
 
     /// Sends a piece; whether the file is whole there now.
-    async fn say(&self, piece: v1::ContentPiece, peer: PeerId, at: &PeerLocation) -> Result<bool, AskError> {
+    async fn say(
+        &self,
+        piece: v1::ContentPiece,
+        peer: PeerId,
+        at: &PeerLocation,
+        within: Duration,
+    ) -> Result<bool, AskError> {
         let path = piece.path.clone();
-        let reply = self.ask(peer, at, rows_request::Kind::Keep(piece)).await;
+        let reply = self.ask(peer, at, rows_request::Kind::Keep(piece), within).await;
         if let Err(why) = reply {
             tracing::info!(%peer, path, ?why, "a peer does not keep a published file");
         }

@@ -3,6 +3,7 @@
 //! Which path has which hash is agreed; who really has the bytes is not, so peers are asked, and what they send is
 //! nobody's to see before its size and SHA-256 are right.
 
+mod check;
 mod copies;
 mod fetch;
 mod give;

@@ -1,6 +1,6 @@
 //! What fetching and handing out share: the bounds, and how one peer is asked.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use loop_atomjump::Rule;
 use loop_hub_consensus::log::AgreedLog;
@@ -10,6 +10,7 @@ use loop_proto::{
     ids::PeerId,
     v1::{self, rows_request},
 };
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
@@ -26,7 +27,7 @@ const FETCHES_MAX: usize = 8;
 /// Files being uploaded at once, each at most 8 MiB.
 const UPLOADS_MAX: usize = 4;
 /// How long a peer may take for one piece of a file.
-const PIECE_WITHIN: Duration = Duration::from_secs(5);
+pub(super) const PIECE_WITHIN: Duration = Duration::from_secs(5);
 
 /// The way to the bytes of published files.
 pub struct Content {
@@ -35,6 +36,8 @@ pub struct Content {
     pub(super) log: AgreedLog,
     pub(super) fetches: Semaphore,
     uploads: Arc<Semaphore>,
+    /// Paths of files that a holder has failed to deliver.
+    pub(super) suspects: Mutex<BTreeSet<String>>,
 }
 
 impl Content {
@@ -46,6 +49,7 @@ impl Content {
             log,
             fetches: Semaphore::new(FETCHES_MAX),
             uploads: Arc::new(Semaphore::new(UPLOADS_MAX)),
+            suspects: Mutex::default(),
         })
     }
 
@@ -81,10 +85,11 @@ impl Content {
         peer: PeerId,
         at: &PeerLocation,
         kind: rows_request::Kind,
+        within: Duration,
     ) -> Result<v1::RowsReply, AskError> {
         let request = v1::RowsRequest { kind: Some(kind), ..v1::RowsRequest::default() };
         let asked = self.mesh.ask_rows(peer, at, request);
-        match timeout(PIECE_WITHIN, asked).await {
+        match timeout(within, asked).await {
             Ok(Some(reply)) if reply.refused => Err(AskError::Refused),
             Ok(Some(reply)) => Ok(reply),
             Ok(None) => Err(AskError::Disconnected),

@@ -8,7 +8,8 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{HubState, Replica};
 
-use super::{context::LeaderContext, copy_check::count_errors};
+use super::context::LeaderContext;
+use crate::integrity::Checker;
 
 /// The other serving copies, if none of the `witnesses` is confirmed: then any digest may be a liar's.
 pub(super) fn rivals(
@@ -38,11 +39,16 @@ pub(super) async fn arbitrate(
     peer: PeerId,
     rivals: Vec<PeerId>,
 ) -> Vec<PeerId> {
-    let mut errors = BTreeMap::new();
-    for copy in std::iter::once(peer).chain(rivals) {
-        errors.insert(copy, count_errors(cx, forum, copy).await);
-    }
     let is_checkable = cx.log.read(|state| state.known_messages(forum).is_some());
+    let (mut checker, mut errors) = (Checker::new(&cx.log, &cx.mesh, forum), BTreeMap::new());
+    for copy in std::iter::once(peer).chain(rivals) {
+        let wrong = if is_checkable {
+            checker.inspect(copy).await.ok().map(|report| report.wrong as usize)
+        } else {
+            Some(0)
+        };
+        errors.insert(copy, wrong);
+    }
     // One that is connected and slow may be the honest one. One that never answers is removed in its own turn.
     let may_return = |copy: PeerId| !cx.log.read(|state| is_lost(state, copy, cx));
     let best = best_copies(peer, &errors, is_checkable, may_return);

@@ -30,6 +30,7 @@ use super::{
 };
 use crate::{
     breaches::{Case, note_breach},
+    integrity::Checker,
     placement::balance::Fault,
 };
 
@@ -215,6 +216,7 @@ async fn confirm(
         Compared::Differs | Compared::Alone => 0,
         Compared::Equal => {
             silences.lock().remove(&peer);
+            repair_inherited_damage(cx, forum, peer, others).await;
             record_id
         }
     };
@@ -230,6 +232,34 @@ async fn confirm(
     let confirm = v1::ConfirmReplica { forum_id, peer_id, audit_record };
     if propose(cx, forum, command::Body::ConfirmReplica(confirm)).await {
         tracing::info!(%forum, %peer, ?compared, "a new copy was compared");
+    }
+}
+
+/// A copy that equals its source has the source's damage too. Both are repaired before a good copy can be removed in their favour.
+async fn repair_inherited_damage(
+    cx: &LeaderContext,
+    forum: ForumId,
+    peer: PeerId,
+    others: &BTreeSet<PeerId>,
+) {
+    if cx.log.read(|state| state.forum(forum).is_none_or(|forum| forum.gap.is_some())) {
+        return;
+    }
+    let mut donors = others.iter().copied().collect();
+    match Checker::new(&cx.log, &cx.mesh, forum).repair(peer, &mut donors).await {
+        Ok(report) if report.wrong > 0 => {
+            tracing::warn!(%forum, %peer, report.wrong, report.lost, "a new copy was made from a damaged one");
+            let details = format!(
+                "its new copy had {} wrong messages, like the one that it was made from",
+                report.wrong
+            );
+            cx.mesh.evidence.note(
+                cx.log.now(),
+                Case { forum: forum.get(), details, is_proven: false, ..Case::of(peer, Rule::Rows) },
+            );
+        }
+        Ok(_) => {}
+        Err(error) => tracing::info!(%forum, %peer, %error, "a new copy was only compared, not checked"),
     }
 }
 

@@ -11,7 +11,6 @@ mod board;
 mod closing;
 mod confirming;
 mod context;
-mod copy_check;
 mod duties;
 mod kept;
 mod migrations;

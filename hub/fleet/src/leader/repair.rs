@@ -1,33 +1,19 @@
 //! Repairs forums whose serving copies lack records: compares these copies with the fingerprints of the forum's messages, fetches what
 //! is missing from donors, and hides what was deleted. A complete donor is not asked: the plan lets it serve, and then its
 //! copy is compared in the same way.
-//!
-//! Believes no donor: a row is taken if it has the message's fingerprint, which the log checks once more.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::Bound::{Excluded, Unbounded},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
-use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError, Stale};
-use loop_hub_gateway::CallError;
+use loop_hub_consensus::log::PROPOSE_WITHIN;
 use loop_proto::{
-    ids::{ForumId, ForumKey, PeerId, TaskId},
-    import_file::ROWS_BYTES_MAX,
+    ids::{ForumId, PeerId, TaskId},
     v1::{self, command},
 };
-use loop_raft_store::machine::{
-    Donor, Forum, HubState, KnownMessages, command::REPAIRED_MAX, tombstones::Tombstones,
-};
-use prost::Message;
+use loop_raft_store::machine::{Donor, Forum, HubState};
 use tokio::{task::JoinSet, time::Instant};
 
-use super::{
-    context::LeaderContext,
-    copy_check::{Difference, Missing, PAGE_WITHIN, difference, read_page},
-    watch::Present,
-};
+use super::{context::LeaderContext, watch::Present};
+use crate::integrity::{CheckError, Checker};
 
 /// How often it is looked for forums with a gap.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -132,224 +118,46 @@ enum Failed {
     Overtaken,
     #[error("the hubs do not have the fingerprints of all its messages, so they cannot tell what is missing")]
     Unknown,
-    #[error("a serving copy shows more messages than were ever written")]
-    TooMany,
-    #[error("a serving copy does not answer: {0}")]
-    Rows(#[from] CallError),
     #[error(transparent)]
-    Stale(#[from] Stale),
-    #[error(transparent)]
-    NotAgreed(#[from] ProposeError),
+    Check(#[from] CheckError),
 }
 
 async fn run(cx: LeaderContext, repair: Repair) -> ForumId {
     let forum = repair.forum;
-    let mut pass = Pass { cx: &cx, repair, patience: BTreeMap::new(), restored: 0, hidden: 0 };
-    let outcome = pass.run().await;
-    let Pass { restored, hidden, .. } = pass;
-    match outcome {
-        Ok(0) => tracing::info!(%forum, restored, hidden, "a forum that had a gap has all its messages"),
-        Ok(missing) => {
-            tracing::warn!(%forum, restored, hidden, missing, "a forum lacks messages that no connected peer has")
-        }
-        Err(error) => tracing::warn!(%forum, restored, hidden, %error, "could not repair a forum"),
+    match pass(&cx, repair).await {
+        Ok(0) => tracing::info!(%forum, "a forum that had a gap has all its messages"),
+        Ok(missing) => tracing::warn!(%forum, missing, "a forum lacks messages that no connected peer has"),
+        Err(error) => tracing::warn!(%forum, %error, "could not repair a forum"),
     }
     forum
 }
 
-/// A repair under way, and how many messages it has changed.
-struct Pass<'a> {
-    cx: &'a LeaderContext,
-    /// Without the donors that have failed to answer: they may have something still.
-    repair: Repair,
-    /// For how long each peer is still waited for. One that sends a row at a time would keep other forums from their turn.
-    patience: BTreeMap<PeerId, Duration>,
-    restored: u64,
-    hidden: u64,
-}
-
-/// What is agreed about the forum at one moment.
-struct Agreed {
-    known: Option<KnownMessages>,
-    is_covered: bool,
-    /// No copy has more messages.
-    messages_max: u64,
-    tombstones: Tombstones,
-    key: ForumKey,
-}
-
-impl Pass<'_> {
-    /// Returns how many messages are still missing.
-    async fn run(&mut self) -> Result<u64, Failed> {
-        // Each of them: one alone could show rows that the others lack.
-        let (mut missing, mut unread) = (0, Ok(()));
-        for peer in self.repair.serving.clone() {
-            match self.mend(peer).await {
-                Ok(left) => missing = missing.max(left),
-                // One bad copy does not keep the others from being mended.
-                Err(error @ (Failed::Rows(_) | Failed::TooMany)) => unread = Err(error),
-                Err(error) => return Err(error),
-            }
-        }
-        unread?;
-        // Nobody can say whether messages without a fingerprint are there, unless the copy has missed no record.
-        let Agreed { known, is_covered, .. } = self.agreed()?;
-        if !is_covered && !known.is_some_and(|known| known.is_complete()) {
-            return Err(Failed::Unknown);
-        }
-        let (forum_id, gap_record) = (self.repair.forum.get(), self.repair.gap.get());
-        let exhausted = self.repair.donors.iter().map(|peer| peer.get()).collect();
-        let note = v1::NoteRepair { forum_id, gap_record, missing, exhausted };
-        self.cx.log.propose(command::Body::NoteRepair(note), PROPOSE_WITHIN).await?;
-        Ok(missing)
-    }
-
-    /// Goes through one serving copy. What it repairs, it repairs for all. Returns how many messages are still missing.
-    async fn mend(&mut self, peer: PeerId) -> Result<u64, Failed> {
-        let (mut after, mut read, mut left) = (0, 0, 0);
-        while after < u32::MAX {
-            let before = self.agreed()?.known;
-            let (rows, last) = self.page(peer, after).await?;
-            // The rows may hold what this hub has not applied yet.
-            self.cx.log.fresh(Instant::now() + PAGE_WITHIN).await?;
-            let Agreed { known: now, messages_max, tombstones, key, .. } = self.agreed()?;
-            read += rows.len() as u64;
-            if read > messages_max {
-                return Err(Failed::TooMany);
-            }
-            let ids = rows.iter().map(|row| row.id);
-            let mut deleted: BTreeSet<u32> = ids.filter(|id| tombstones.has_message(key, *id)).collect();
-            let compared =
-                before.zip(now).map(|(before, now)| (difference([&before, &now], &rows, (after, last)), now));
-            deleted.extend(compared.iter().flat_map(|(difference, _)| &difference.deleted));
-            self.hide(&Vec::from_iter(deleted)).await?;
-            if let Some((Difference { missing, .. }, now)) = compared {
-                left += self.restore(&now, missing).await?;
-            }
-            after = last;
-        }
-        Ok(left)
-    }
-
-    fn agreed(&self) -> Result<Agreed, Failed> {
-        let agreed = self.cx.log.read(|state| {
-            let forum = state.forum(self.repair.forum)?;
-            let gap = forum.gap.as_ref().filter(|gap| gap.record == self.repair.gap)?;
-            Some(Agreed {
-                known: state.known_messages(forum.id),
-                is_covered: gap.is_covered,
-                tombstones: state.tombstones().clone(),
-                key: forum.key,
-                messages_max: forum.tasks_appended + forum.occupancy.finished_ever,
-            })
-        });
-        agreed.ok_or(Failed::Overtaken)
-    }
-
-    /// A peer's next messages above an id, and up to which id these are all that it has.
-    async fn page(&mut self, peer: PeerId, after: u32) -> Result<(Vec<v1::MessageStored>, u32), CallError> {
-        let patience = self.patience.entry(peer).or_insert(PAGE_WITHIN);
-        read_page(self.cx, (self.repair.forum, peer), after, patience).await
-    }
-
-    async fn hide(&mut self, deleted: &[u32]) -> Result<(), Failed> {
-        for hidden in deleted.chunks(REPAIRED_MAX) {
-            self.propose(Vec::new(), hidden.to_vec()).await?;
-            self.hidden += hidden.len() as u64;
-        }
-        Ok(())
-    }
-
-    /// Asks one donor after the other for what is still missing. Returns how many messages none of them has.
-    async fn restore(&mut self, known: &KnownMessages, mut missing: Missing) -> Result<u64, Failed> {
-        for donor in self.repair.donors.clone() {
-            let mut after = 0;
-            while let Some((next, _)) = missing.range((Excluded(after), Unbounded)).next() {
-                let Ok((rows, last)) = self.page(donor, next - 1).await else {
-                    self.repair.donors.retain(|other| *other != donor);
-                    break;
-                };
-                let is_missing =
-                    |row: &v1::MessageStored| missing.get(&row.id) == Some(&known.fingerprint(row));
-                let found: Vec<_> =
-                    rows.into_iter().filter(is_missing).map(loop_atomjump::restored).collect();
-                for row in &found {
-                    missing.remove(&row.id);
-                }
-                self.restored += found.len() as u64;
-                for restored in portions(found) {
-                    self.propose(restored, Vec::new()).await?;
-                }
-                after = last;
-            }
-        }
-        Ok(missing.len() as u64)
-    }
-
-    async fn propose(&self, restored: Vec<v1::MessageStored>, hidden: Vec<u32>) -> Result<(), ProposeError> {
-        let repair = v1::RepairMessages { forum_id: self.repair.forum.get(), restored, hidden };
-        self.cx.log.propose(command::Body::RepairMessages(repair), PROPOSE_WITHIN).await
-    }
-}
-
-/// The rows in their order, as many together as one record holds.
-fn portions(rows: Vec<v1::MessageStored>) -> Vec<Vec<v1::MessageStored>> {
-    let (mut portions, mut bytes): (Vec<Vec<_>>, usize) = (Vec::new(), 0);
-    for row in rows {
-        let size = row.encoded_len();
-        match portions.last_mut().filter(|last| last.len() < REPAIRED_MAX && bytes + size <= ROWS_BYTES_MAX) {
-            Some(last) => {
-                bytes += size;
-                last.push(row);
-            }
-            None => {
-                bytes = size;
-                portions.push(vec![row]);
-            }
+/// Returns how many messages are still missing.
+async fn pass(cx: &LeaderContext, repair: Repair) -> Result<u64, Failed> {
+    let Repair { forum, gap, serving, mut donors } = repair;
+    let mut checker = Checker::new(&cx.log, &cx.mesh, forum);
+    // Each of them: one alone could show rows that the others lack.
+    let (mut missing, mut unread) = (0, Ok(()));
+    for peer in serving {
+        match checker.repair(peer, &mut donors).await {
+            Ok(report) => missing = missing.max(report.lost),
+            // One bad copy does not keep the others from being mended.
+            Err(error @ CheckError::Unreadable(_)) => unread = Err(error),
+            Err(error) => return Err(error.into()),
         }
     }
-    portions
-}
-
-#[cfg(test)]
-mod tests {
-    use loop_proto::v1::{command::Body, fact::Kind};
-    use loop_raft_store::machine::level;
-
-    use super::*;
-    use crate::placement::balance::world::{World, forum};
-
-    fn row(id: u32, text: &str) -> v1::MessageStored {
-        let (text, status) = (text.to_owned(), v1::MessageStatus::Final.into());
-        v1::MessageStored { id, forum_id: forum(1).get(), active: true, text, status, ..Default::default() }
+    unread?;
+    // Nobody can say whether messages without a fingerprint are there, unless the copy has missed no record.
+    let is_known = cx.log.read(|state| {
+        let open = state.forum(forum)?.gap.as_ref().filter(|open| open.record == gap)?;
+        Some(open.is_covered || state.known_messages(forum).is_some_and(|known| known.is_complete()))
+    });
+    if !is_known.ok_or(Failed::Overtaken)? {
+        return Err(Failed::Unknown);
     }
-
-    fn store(world: &mut World, rows: &[v1::MessageStored]) -> KnownMessages {
-        let rows = rows.iter().map(|row| v1::Fact { kind: Some(Kind::MessageStored(row.clone())) }).collect();
-        world.apply(Body::StoreRows(v1::StoreRows { forum_id: forum(1).get(), rows, newest_record: 0 }));
-        world.state.known_messages(forum(1)).unwrap()
-    }
-
-    #[test]
-    fn a_page_lacks_what_is_absent_or_older_on_it_and_not_what_has_changed_since_it_was_asked_for() {
-        let mut world = World::new(1);
-        world.apply(Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }));
-        world.open(&[1]);
-        let before = store(&mut world, &[1, 2, 3, 5, 8].map(|id| row(id, "sent")));
-        let now = store(&mut world, &[row(5, "changed meanwhile"), row(6, "new")]);
-        let page = [row(1, "sent"), row(3, "typ"), row(4, "deleted"), row(7, "deleted")];
-        let Difference { missing, deleted } = difference([&before, &now], &page, (0, 7));
-        assert_eq!((missing.into_keys().collect::<Vec<_>>(), deleted), (vec![2, 3], vec![4, 7]));
-    }
-
-    #[test]
-    fn rows_are_restored_in_portions_that_fit_into_a_record() {
-        let sizes = |count, bytes| {
-            let rows = (0..count).map(|id| row(id, &"x".repeat(bytes))).collect();
-            portions(rows).iter().map(Vec::len).collect::<Vec<_>>()
-        };
-        assert_eq!(sizes(0, 0), [0; 0]);
-        assert_eq!(sizes(600, 0), [REPAIRED_MAX, 88]);
-        assert_eq!(sizes(7, 15 << 10), [3, 3, 1]);
-    }
+    // Donors that failed to answer have left the list, because they may still have something.
+    let exhausted = donors.iter().map(|peer| peer.get()).collect();
+    let note = v1::NoteRepair { forum_id: forum.get(), gap_record: gap.get(), missing, exhausted };
+    cx.log.propose(command::Body::NoteRepair(note), PROPOSE_WITHIN).await.map_err(CheckError::from)?;
+    Ok(missing)
 }

@@ -54,6 +54,8 @@ struct Holders {
     /// Those that may get more files.
     takers: BTreeSet<PeerId>,
     anchors: BTreeSet<PeerId>,
+    /// How many copies a forum gets.
+    replicas: usize,
 }
 
 /// Where the next look goes on.
@@ -95,6 +97,7 @@ impl Spreading {
                     cx.content.takes_files(state, peer, u64::from(peer.is_anchor()) * UPLOAD_BYTES_MAX)
                 }),
                 anchors: those(&Peer::is_anchor),
+                replicas: cx.config.policy.replicas_in(state),
             };
             holders.leaving.extend(lost);
             self.look(state, &holders)
@@ -144,7 +147,8 @@ impl Holders {
         let holders = || file.holders.iter().copied();
         let staying = || holders().filter(|peer| !self.leaving.contains(peer));
         let can_take = |peer: &PeerId| self.takers.contains(peer) && !file.holders.contains(peer);
-        let is_short = staying().count() < COPIES_MIN && self.takers.iter().any(can_take);
+        let is_short = staying().count() < self.replicas.clamp(COPIES_MIN, HOLDERS_MAX)
+            && self.takers.iter().any(can_take);
         let lacks_anchor =
             !staying().any(|peer| self.anchors.contains(&peer)) && self.anchors.iter().any(can_take);
         if !(is_short || lacks_anchor) || !holders().any(|peer| self.connected.contains(&peer)) {

@@ -34,11 +34,16 @@ impl Transfer {
         let wanted = wanted(request.forum_id, request.invitation_id, request.offset, request.sha256)?;
         let place = self.relays.enter(wanted.forum_id)?;
         let sources = source::choose(self, caller, &wanted).await?;
-        self.open_one_of(sources, &wanted, &caller.to_string(), place).await
+        Ok(self.open_one_of(sources, &wanted, &caller.to_string(), place).await?.1)
     }
 
     /// Gets a forum's copy for an operator, with all in it that this hub has applied.
     pub async fn keep(&self, forum: ForumId) -> Result<CopyStream, Status> {
+        Ok(self.keep_with_source(forum).await?.1)
+    }
+
+    /// The same, with the peer that sends it.
+    pub async fn keep_with_source(&self, forum: ForumId) -> Result<(PeerId, CopyStream), Status> {
         let place = self.relays.enter(forum.get())?;
         let gone = || Status::not_found(format!("{forum} has been closed"));
         let (through, sources) = source::to_keep(self, forum).ok_or_else(gone)?;
@@ -52,7 +57,7 @@ impl Transfer {
         wanted: &Wanted,
         caller: &str,
         place: Place,
-    ) -> Result<CopyStream, Status> {
+    ) -> Result<(PeerId, CopyStream), Status> {
         let mut refusal = Status::unavailable("no peer that could give this copy is connected; ask again");
         for (peer, at) in sources {
             let opened = match at {
@@ -60,7 +65,7 @@ impl Transfer {
                 PeerLocation::Remote { hub: other, .. } => from_there(self, other, peer, wanted).await,
             };
             match opened {
-                Ok(chunks) => return Ok(watched(self, place, chunks)),
+                Ok(chunks) => return Ok((peer, watched(self, place, chunks))),
                 Err(status) => {
                     tracing::info!(caller, source = %peer, why = status.message(), "a peer gave no copy");
                     let still_at_it = status.code() == Code::DeadlineExceeded;

@@ -63,7 +63,12 @@ pub(super) fn to_keep(transfer: &Transfer, forum: ForumId) -> Option<(u64, Vec<S
         Some((forum.newest_facts, serving, compared))
     })?;
     let mut sources = transfer.mesh.presence.find_all(serving);
-    sources.sort_by_key(|(peer, at)| (!compared.contains(peer), at.load(), *peer));
+    // A backup that has got a bad copy asks again, and must then get another peer's.
+    let cases = transfer.mesh.evidence.cases();
+    let suspected_at = |peer: PeerId| {
+        cases.iter().find(|seen| (seen.case.peer, seen.case.forum) == (peer, forum.get())).map(|seen| seen.at)
+    };
+    sources.sort_by_key(|(peer, at)| (suspected_at(*peer), !compared.contains(peer), at.load(), *peer));
     Some((through, sources))
 }
 

@@ -16,6 +16,7 @@ use tonic::{Status, Streaming};
 
 use super::{
     changes::{fresh, propose},
+    checks::file_at,
     context::AdminContext,
     page::page,
     refusal::Asked,
@@ -64,12 +65,7 @@ pub(super) fn images(cx: &AdminContext, request: v1::ListImagesRequest) -> v1::L
 
 /// The bytes of a published file or a shared image.
 pub(super) async fn read(cx: &AdminContext, path: &str) -> Result<v1::ReadContentReply, Status> {
-    let find = || {
-        cx.log.read(|state| {
-            let image = UploadName::of_path(path).and_then(|(name, size)| state.uploads().get(name, size));
-            image.or_else(|| state.manifest().get(path)).cloned()
-        })
-    };
+    let find = || cx.log.read(|state| file_at(state, path));
     // A backup leaves out what is not found, so this hub must not be behind when it says that.
     if find().is_none() {
         fresh(cx).await?;
@@ -77,7 +73,8 @@ pub(super) async fn read(cx: &AdminContext, path: &str) -> Result<v1::ReadConten
     let file = find().ok_or_else(|| Status::not_found("nothing is served at this path"))?;
     let data = cx.content.fetch(path, &file).await;
     Ok(v1::ReadContentReply {
-        data: data.map_err(|_| Status::failed_precondition("no peer that has the file is connected"))?,
+        data: data
+            .map_err(|_| Status::failed_precondition("no connected peer has a good copy of the file"))?,
     })
 }
 
@@ -123,8 +120,8 @@ pub(super) async fn upload(
     let holders = cx.content.hand_out(&upload).await;
     if holders.is_empty() {
         return Err(Status::failed_precondition(format!(
-            "no peer has taken {}, so nobody could serve it: see with `hubctl peers` who is connected, and have their \
-             volunteers give room with --content-mib",
+            "no peer has taken {}, so nobody could serve it: the peers are away (`hubctl peers`), have no room (--content-mib, or \
+             a hub's --anchor-disk-mib), or their disks do not answer; the hub's log says which",
             upload.path
         )));
     }

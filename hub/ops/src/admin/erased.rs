@@ -3,12 +3,12 @@
 //! A restore gives messages and users new ids, so each one is noted. A row of a backup has then had several ids here, and a tombstone
 //! under any of them counts.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, ops::RangeInclusive};
 
 use loop_atomjump::{import::Raised, normalize, traces};
 use loop_proto::{
     content::ContentHash,
-    ids::ForumKey,
+    ids::{ForumId, ForumKey},
     sites::Scope,
     v1::{self, fact::Kind as Row},
 };
@@ -23,7 +23,9 @@ use loop_raft_store::machine::{
 pub(super) struct Erased {
     tombstones: Tombstones,
     /// The backup is of this group, so its ids were ours.
-    is_own: bool,
+    pub is_own: bool,
+    /// The highest id of a message in the backup.
+    message_last: u32,
     /// Earlier restores in their order: whether each was of this group, or else of the same one as this backup; and its new ids.
     restores: Vec<(bool, Raised)>,
 }
@@ -66,6 +68,7 @@ impl Erased {
         Self {
             tombstones: state.tombstones().clone(),
             is_own: is_own(source, last),
+            message_last: last,
             restores: restores.collect(),
         }
     }
@@ -78,6 +81,41 @@ impl Erased {
             ids.extend(before.into_iter().filter_map(|id| raise(raised, id)));
         }
         ids
+    }
+
+    /// The same, where earlier restores have joined the accounts that `current` joins. They did not record that.
+    pub fn joined(mut self, current: &Raised) -> Self {
+        self.restores.iter_mut().for_each(|(_, raised)| raised.joined.clone_from(&current.joined));
+        self
+    }
+
+    /// The ranges of ids that the backup's messages have had here.
+    pub fn message_ranges(&self) -> impl Iterator<Item = RangeInclusive<u32>> {
+        let restored = self.restores.iter().map(|(_, Raised { had, messages, .. })| {
+            had.message_first.saturating_add(*messages)..=had.message_last.saturating_add(*messages)
+        });
+        self.is_own.then_some(0..=self.message_last).into_iter().chain(restored).filter(|ids| !ids.is_empty())
+    }
+
+    /// A message of the backup under each of the ids that it has had here.
+    pub fn versions(&self, row: &v1::MessageStored, forum: ForumId) -> Vec<v1::MessageStored> {
+        let mut versions =
+            Vec::from_iter(self.is_own.then(|| v1::MessageStored { forum_id: forum.get(), ..row.clone() }));
+        for (was_own, raised) in &self.restores {
+            for before in if *was_own { versions.clone() } else { vec![row.clone()] } {
+                if let Some(Row::MessageStored(after)) =
+                    raised.row(Row::MessageStored(before), Some(forum), u64::MAX)
+                {
+                    versions.push(after);
+                }
+            }
+        }
+        versions
+    }
+
+    /// Whether a forum of the backup is this one here. Ids of forums are never used twice.
+    pub fn is_same_forum(&self, of_backup: u32, here: ForumId) -> bool {
+        self.is_own && of_backup == here.get()
     }
 
     fn has_message(&self, forum: ForumKey, id: u32) -> bool {

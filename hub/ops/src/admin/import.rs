@@ -24,6 +24,8 @@ use super::{
     changes::{TRIED_FOR, fresh, not_made},
     context::AdminContext,
     erased::{self, Erased},
+    id_ranges::{SPARE, raised, users_raised},
+    merge::{self, Merge},
     refusal::Asked,
     sites,
 };
@@ -31,8 +33,6 @@ use super::{
 /// The longest row that hubs show below [`level::COMPLETE_TEXT`].
 const EARLY_ROW_BYTES_MAX: usize = 16 << 10;
 
-/// Numbers left free in a group that has given some out already: people go on writing until it is agreed which are set apart.
-const SPARE: u32 = 10_000;
 /// How often it is tried to set numbers apart before people have taken some of them.
 const TRIES: usize = 5;
 /// Most people who are joined with who they are here: they are told with each piece.
@@ -272,7 +272,6 @@ impl Import<'_> {
     async fn account(&mut self, account: v1::ImportAccount) -> Result<LeftOut, Status> {
         let user = self.raised().user(account.user_id).ok_or_else(damaged)?;
         if self.erased().of_user(account.user_id).is_some() {
-            self.totals().accounts_left_out += 1;
             return Ok(Some(format!(
                 "the account of user {}: it has been erased since the backup",
                 account.user_id
@@ -282,6 +281,10 @@ impl Import<'_> {
             None => "that is no e-mail address an account can have".to_owned(),
             Some(email) => {
                 let password = self.seal(&account.password_hash).await?;
+                let displaces = self.state.backup_of.is_some()
+                    && self.cx.log.read(|state| state.accounts().get(&email).is_some())
+                    && merge::displace_early_account(self.cx, &self.erased(), &email, account.user_id)
+                        .await?;
                 let confirmed = account.confirmed;
                 let open = v1::OpenAccount { email: email.clone(), user_id: user, password, confirmed };
                 let is_taken = match self.propose(Body::OpenAccount(open), None).await {
@@ -294,7 +297,9 @@ impl Import<'_> {
                 };
                 if is_taken {
                     self.totals().accounts += 1;
-                    return Ok(None);
+                    return Ok(displaces.then(|| {
+                        format!("the new, unconfirmed account of {email:?}: the backup's has replaced it")
+                    }));
                 }
                 format!(
                     "there is one of this address here. It gets what the old one had only if its owner has confirmed the address, and in \
@@ -349,8 +354,24 @@ impl Import<'_> {
             let forum = state.forum(state.forum_by_key(key)?)?;
             Some((forum.id, forum.occupancy.has_finished(), forum.open_tasks.is_empty()))
         });
+        // What was written behind a password here stays behind one.
+        let is_in_use = matches!(known, Some((_, true, _)));
         // In a migration, the forum is from an interrupted attempt. It is opened again below, and keeps its id.
         match known.filter(|_| !self.state.is_migration) {
+            Some((forum, true, _)) if self.state.backup_of.is_some() => {
+                match merge::decide(self.cx, &self.erased(), forum, row.id).await? {
+                    Merge::Repair => return Ok(None),
+                    Merge::AddHistory => {}
+                    Merge::Refuse(why) => {
+                        self.totals().forums_left_out += 1;
+                        return Ok(Some(format!(
+                            "forum {} of the backup, {:?}: {forum} has its name here, and {why}. `hubctl forum close {forum}` deletes that one; \
+                         then restore again",
+                            row.id, row.title
+                        )));
+                    }
+                }
+            }
             Some((forum, true, _)) => {
                 self.totals().forums_left_out += 1;
                 return Ok(Some(format!(
@@ -367,7 +388,8 @@ impl Import<'_> {
             None => {}
         }
         let forum = self.open(key, &row).await?;
-        let (forum_id, password) = (forum.get(), Some(password));
+        let (forum_id, password) =
+            (forum.get(), Some(password).filter(|password| !password.is_empty() || !is_in_use));
         let change = v1::ChangeForum { forum_id, owner: Some(0), password, ..Default::default() };
         self.propose(Body::ChangeForum(change), Some(forum)).await?;
         let title = row.title.clone();
@@ -422,7 +444,7 @@ impl Import<'_> {
         let forum = match (part.forum_key.is_empty(), ForumId::new(self.state.forum_id)) {
             (true, _) => None,
             (false, Some(forum)) => Some(forum),
-            (false, None) => return Ok(None),
+            (false, None) => return self.repair(part).await,
         };
         let is_long = |row: &v1::Fact| row.encoded_len() > EARLY_ROW_BYTES_MAX;
         if part.rows.iter().any(is_long) && self.cx.log.read(HubState::level) < level::COMPLETE_TEXT {
@@ -443,6 +465,7 @@ impl Import<'_> {
         match if part.rows.is_empty() { Ok(()) } else { self.store(forum, part.rows).await } {
             Err(no) if no.code() == Code::NotFound => {
                 self.state.forum_id = 0;
+                self.totals().forums_left_out += 1;
                 return Ok(Some("the rest of a forum: it was closed while it was imported".to_owned()));
             }
             stored => stored?,
@@ -452,6 +475,22 @@ impl Import<'_> {
         let Some(forum) = forum.filter(|_| !deleted.is_empty()) else { return Ok(None) };
         self.release_images(forum, &deleted).await?;
         Ok(Some(format!("{} messages of {forum}: they have been deleted since the backup", deleted.len())))
+    }
+
+    async fn repair(&mut self, part: v1::ImportRows) -> Result<LeftOut, Status> {
+        let Some(merge::Repaired { forum, messages, left_out }) =
+            merge::repair(self.cx, &self.erased().joined(&self.raised()), part).await?
+        else {
+            return Ok(None);
+        };
+        let totals = self.totals();
+        totals.messages += messages;
+        // A forum comes in many parts, and must not count once for each.
+        totals.forums_left_out = totals.forums_left_out.max(u64::from(left_out > 0));
+        Ok((left_out > 0).then(|| {
+            format!("{left_out} messages of {forum}: the forum here comes from another backup, or none of its peers answers. `hubctl forum close \
+                 {forum}` deletes it; then restore again")
+        }))
     }
 
     /// Images are restored before their messages, and go with these.
@@ -518,24 +557,6 @@ fn naming(email: &str, password: String, name: &str) -> Option<v1::LogIn> {
     Some(v1::LogIn { session_id, email, password, opens: true, name, ..Default::default() })
 }
 
-/// By how much numbers from `first` on have to be higher where `next` is the next one; `None`: there are not as many.
-fn raised(next: u64, first: u32) -> Option<u32> {
-    if first == 0 || next <= u64::from(first) {
-        return Some(0);
-    }
-    u32::try_from(next - u64::from(first)).ok()?.checked_add(SPARE)
-}
-
-/// By how much numbers of users have to be higher, and below which one; 0: all. The first users of a server are below those of any group.
-/// The others keep their numbers where they can: pages in which its forums are name people by them.
-fn users_raised(next: u64, (first, last): (u32, u32), spare: u32) -> Option<(u32, u32)> {
-    let by = raised(next, first)?;
-    let below = u32::try_from(next).ok().and_then(|next| next.checked_add(spare));
-    let below = below.filter(|below| by > 0 && *below <= last);
-    // The low ones go behind all the others.
-    Some(below.map_or((by, 0), |below| (last - first + 1, below)))
-}
-
 fn too_high() -> Status {
     Status::failed_precondition(TOO_HIGH)
 }
@@ -554,19 +575,5 @@ mod tests {
         assert_eq!(named("Ann <b>B.</b>\u{1b}\n").as_deref(), Some("Ann B."));
         assert_eq!(named(&"n".repeat(1000)).map(|name| name.len()), Some(100));
         assert_eq!((named("<b></b>"), named("\n")), (None, None));
-    }
-
-    #[test]
-    fn numbers_stay_as_they_are_until_one_of_them_was_given_out() {
-        assert_eq!(raised(2867, 0), Some(0));
-        assert_eq!(raised(2867, 2867), Some(0));
-        assert_eq!(raised(2868, 2867), Some(1 + SPARE));
-        assert_eq!(raised(1 << 32, 1), None);
-
-        assert_eq!(users_raised(414, (414, 500), 0), Some((0, 0)));
-        assert_eq!(users_raised(414, (1, 500), 0), Some((500, 414)), "1 becomes 501, and 414 stays");
-        assert_eq!(users_raised(414, (1, 413), 0), Some((413 + SPARE, 0)), "none can stay");
-        assert_eq!(users_raised(414, (1, 500), SPARE), Some((413 + SPARE, 0)), "people come meanwhile");
-        assert_eq!(users_raised(414, (0, 0), 0), Some((0, 0)), "there are none");
     }
 }

@@ -11,7 +11,7 @@ use tonic::{Request, Response, Status, Streaming, service::Routes};
 use super::{
     accounts, bounds,
     changes::{self, caught_up},
-    content,
+    checks, content,
     context::AdminContext,
     copies, evidence, import, invitations, join_codes, limits, lists, members, people, plan, projection,
     realtime, sites, verify,
@@ -87,6 +87,9 @@ dispatch! { |cx, call|
     show_plan(ShowPlanRequest) -> ShowPlanReply = plan::show(cx, &call).await?;
     carry_out_plan(CarryOutPlanRequest) -> CarryOutPlanReply = plan::carry_out(cx, &call).await?;
     verify_forum(VerifyForumRequest) -> VerifyForumReply = verify::verify(cx, call.into_inner()).await?;
+    check_forum(CheckForumRequest) -> ForumCheck =
+        checks::forum(cx, changes::forum_id(call.get_ref().forum_id)?, call.get_ref().repair).await?;
+    check_files(CheckFilesRequest) -> FilesCheck = checks::files(cx, &call.get_ref().after).await?;
     list_bounds(ListBoundsRequest) -> ListBoundsReply = bounds::list(caught_up(cx).await);
     change_bounds(ChangeBoundsRequest) -> ListBoundsReply = bounds::change(cx, call.into_inner()).await?;
     list_content(ListContentRequest) -> ListContentReply = content::list(cx, call.into_inner()).await?;
@@ -133,7 +136,7 @@ dispatch! { |cx, call|
     }
 
     async fn copy_forum(&self, request: Request<v1::CopyForumRequest>) -> Answer<CopyStream> {
-        copies::copy(&self.cx, request.into_inner()).await.map(Response::new)
+        copies::copy(&self.cx, request.into_inner()).await
     }
 
     async fn upload_content(

@@ -64,6 +64,7 @@ impl Health {
         if report.quorum {
             self.add_copies(&mut report, facts.peers_connected > 0);
         }
+        self.damage.lock().add_to(&mut report);
         gauges::set_problems(&report);
         report
     }

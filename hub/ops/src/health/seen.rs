@@ -12,7 +12,7 @@ use loop_proto::{ids::ForumId, v1};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::{below::Below, census::Census, files::FileCensus};
+use super::{below::Below, census::Census, damage::Damage, files::FileCensus};
 
 /// Forums named that have been short of copies for too long.
 const OVERDUE_NAMED: usize = 3;
@@ -40,6 +40,8 @@ pub struct Health {
     pub(super) gauged: Mutex<BTreeSet<u64>>,
     /// What the last walk over all files has found.
     pub(super) files: Mutex<FileCensus>,
+    /// What checks of copies have found.
+    pub(crate) damage: Mutex<Damage>,
     walked: Mutex<Option<Arc<Walked>>>,
 }
 
@@ -63,8 +65,22 @@ impl Health {
         raft: HubRaftNode,
         beside: Beside,
     ) -> Arc<Self> {
-        let (below, last, records, gauged, files, walked) = Default::default();
-        Arc::new(Self { log, mesh, raft, config, fleet, beside, below, last, records, gauged, files, walked })
+        let (below, last, records, gauged, files, damage, walked) = Default::default();
+        Arc::new(Self {
+            log,
+            mesh,
+            raft,
+            config,
+            fleet,
+            beside,
+            below,
+            last,
+            records,
+            gauged,
+            files,
+            damage,
+            walked,
+        })
     }
 
     /// For how long a forum that has too few live copies has had too few; zero if that was not seen yet.

@@ -12,6 +12,7 @@ mod install;
 mod lexer;
 mod people;
 mod reader;
+mod rows;
 mod staging;
 mod values;
 
@@ -28,6 +29,7 @@ pub use import::{ImportFailure, ImportOutcome, ImportReport, Imported, LeftOut, 
 use install::{Watcher, check_bytes, length, refused};
 pub use people::People;
 use reader::Content;
+pub use rows::read_checkpoint;
 
 impl EmbeddedBackend {
     /// The forum of this id that has rows here, or the one whose name hashes to this key.

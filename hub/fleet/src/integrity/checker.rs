@@ -1,0 +1,271 @@
+//! Reads peers' copies of one forum page by page, and puts right rows into the log where a copy has wrong ones.
+//!
+//! No source is believed: a row is taken only if it has the message's fingerprint, which the log checks once more.
+
+use std::{
+    collections::BTreeMap,
+    ops::Bound::{Excluded, Unbounded},
+    time::Duration,
+};
+
+use loop_hub_consensus::log::{AgreedLog, PROPOSE_WITHIN, ProposeError, Stale};
+use loop_proto::{
+    ids::{ForumId, PeerId},
+    import_file::ROWS_BYTES_MAX,
+    v1::{self, command, rows_request},
+};
+use loop_raft_store::machine::{Forum, HubState, KnownMessages, command::REPAIRED_MAX};
+use prost::Message;
+use tokio::time::{Instant, timeout};
+
+use super::difference::{Difference, Missing, difference};
+use crate::mesh::Mesh;
+
+/// About 150 kilobytes, behind which readers on the same connection wait.
+const PAGE_ROWS: u32 = 500;
+const PAGE_WITHIN: Duration = Duration::from_secs(10);
+/// A full page earns the time for the next one, so a peer that sends one row at a time cannot hold up a check.
+const PATIENCE_PER_ROW: Duration = Duration::from_millis(20);
+const LOST_IDS_MAX: usize = 100;
+
+/// Why a check ended early.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum CheckError {
+    /// The peer is away, is too slow, or sends what cannot be a page of this forum.
+    #[error("{0} does not send its copy")]
+    Unreadable(PeerId),
+    /// The forum no longer exists.
+    #[error("the forum has been closed")]
+    Closed,
+    /// No leader answers.
+    #[error(transparent)]
+    Stale(#[from] Stale),
+    /// The log did not take a repair.
+    #[error(transparent)]
+    NotAgreed(#[from] ProposeError),
+}
+
+/// What was found in one copy.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CopyReport {
+    /// Messages that were missing, altered, or shown although they were deleted.
+    pub wrong: u64,
+    /// Messages without a fingerprint.
+    pub unverified: u64,
+    /// Messages that a repair found at no donor.
+    pub lost: u64,
+    /// The first of these.
+    pub lost_ids: Vec<u32>,
+}
+
+/// A peer's messages above some id.
+struct Page {
+    rows: Vec<v1::MessageStored>,
+    /// The peer has no other message up to this id.
+    last: u32,
+}
+
+/// Checks the copies of one forum.
+pub struct Checker<'a> {
+    log: &'a AgreedLog,
+    mesh: &'a Mesh,
+    forum: ForumId,
+    /// For how long each peer is still waited for.
+    patience: BTreeMap<PeerId, Duration>,
+}
+
+impl<'a> Checker<'a> {
+    /// Works on any hub.
+    pub fn new(log: &'a AgreedLog, mesh: &'a Mesh, forum: ForumId) -> Self {
+        Self { log, mesh, forum, patience: BTreeMap::new() }
+    }
+
+    /// Checks a copy, and changes nothing.
+    pub async fn inspect(&mut self, peer: PeerId) -> Result<CopyReport, CheckError> {
+        self.walk(peer, None).await
+    }
+
+    /// Checks a copy, and repairs it from `donors`; those that do not answer leave the list. The log brings each repair to all copies.
+    pub async fn repair(&mut self, peer: PeerId, donors: &mut Vec<PeerId>) -> Result<CopyReport, CheckError> {
+        self.walk(peer, Some(donors)).await
+    }
+
+    /// Repairs a copy with those of `rows` that it needs, such as a backup's. Returns how many these are.
+    pub async fn repair_with(&mut self, peer: PeerId, rows: &[v1::MessageStored]) -> Result<u64, CheckError> {
+        let (mut after, mut restored) = (0, 0);
+        while let Some(next) = rows.iter().map(|row| row.id).filter(|id| *id > after).min() {
+            let (page, mut found) = self.compare(peer, next - 1).await?;
+            restored += self.restore(rows, &mut found.missing).await?;
+            after = page.last;
+        }
+        Ok(restored)
+    }
+
+    async fn walk(
+        &mut self,
+        peer: PeerId,
+        mut donors: Option<&mut Vec<PeerId>>,
+    ) -> Result<CopyReport, CheckError> {
+        let (mut after, mut read, mut report) = (0, 0, CopyReport::default());
+        while after < u32::MAX {
+            let (mut page, mut found) = self.compare(peer, after).await?;
+            if found.wrong() > 0 {
+                // A message may have come and gone, or changed and changed back, while the page was on its way.
+                (page, found) = self.compare(peer, after).await?;
+            }
+            read += page.rows.len() as u64;
+            if read
+                > self.read(|_, forum| forum.tasks_appended + forum.occupancy.finished_ever)?
+                    + u64::from(PAGE_ROWS)
+            {
+                return Err(CheckError::Unreadable(peer));
+            }
+            report.wrong += found.wrong();
+            report.unverified += found.unverified;
+            if let Some(donors) = &mut donors {
+                for hidden in found.deleted.chunks(REPAIRED_MAX) {
+                    self.propose(Vec::new(), hidden.to_vec()).await?;
+                }
+                self.fetch_missing(donors, &mut found.missing).await?;
+                report.lost += found.missing.len() as u64;
+                report.lost_ids.extend(found.missing.keys().take(LOST_IDS_MAX - report.lost_ids.len()));
+            }
+            after = page.last;
+        }
+        Ok(report)
+    }
+
+    async fn compare(&mut self, peer: PeerId, after: u32) -> Result<(Page, Difference), CheckError> {
+        let before = self.known()?;
+        let page = self.page(peer, after).await?;
+        // The rows may hold what this hub has not applied yet.
+        self.log.fresh(Instant::now() + PAGE_WITHIN).await?;
+        let mut found = match before.zip(self.known()?) {
+            Some((before, now)) => difference([&before, &now], &page.rows, (after, page.last)),
+            None => Difference { unverified: page.rows.len() as u64, ..Difference::default() },
+        };
+        if found.unverified > 0 {
+            let (tombstones, key) = self.read(|state, forum| (state.tombstones().clone(), forum.key))?;
+            found
+                .deleted
+                .extend(page.rows.iter().map(|row| row.id).filter(|id| tombstones.has_message(key, *id)));
+        }
+        Ok((page, found))
+    }
+
+    /// Only the order of the rows is checked here, because a damaged row must not make the rest of its copy unreadable.
+    async fn page(&mut self, peer: PeerId, after: u32) -> Result<Page, CheckError> {
+        let (forum_id, fence) = (self.forum.get(), self.read(|_, forum| forum.newest_record)?);
+        let wanted = v1::ForumRows {
+            forum_id,
+            limit: PAGE_ROWS,
+            after_id: Some(after),
+            even_if_outdated: true,
+            ..Default::default()
+        };
+        let request = v1::RowsRequest { id: 0, fence, kind: Some(rows_request::Kind::Forum(wanted)) };
+        let at = self.mesh.presence.find(peer).ok_or(CheckError::Unreadable(peer))?;
+        let (patience, asked_at) = (self.patience.entry(peer).or_insert(PAGE_WITHIN), Instant::now());
+        let reply = timeout(PAGE_WITHIN.min(*patience), self.mesh.ask_rows(peer, &at, request)).await;
+        let is_page = |reply: &v1::RowsReply| {
+            let ids = std::iter::once(after).chain(reply.messages.iter().map(|row| row.id));
+            !reply.refused
+                && reply.as_of >= fence
+                && (usize::from(!reply.complete)..=PAGE_ROWS as usize).contains(&reply.messages.len())
+                && ids.is_sorted_by(|one, next| one < next)
+                && reply.messages.iter().all(|row| row.active && row.forum_id == forum_id)
+        };
+        let v1::RowsReply { messages: rows, complete, .. } =
+            reply.ok().flatten().filter(is_page).ok_or(CheckError::Unreadable(peer))?;
+        *patience = patience.saturating_sub(asked_at.elapsed()) + PATIENCE_PER_ROW * rows.len() as u32;
+        Ok(Page { last: rows.last().filter(|_| !complete).map_or(u32::MAX, |row| row.id), rows })
+    }
+
+    /// Asks one donor after the other for what is still missing.
+    async fn fetch_missing(
+        &mut self,
+        donors: &mut Vec<PeerId>,
+        missing: &mut Missing,
+    ) -> Result<(), CheckError> {
+        for donor in donors.clone() {
+            let mut after = 0;
+            while let Some((next, _)) = missing.range((Excluded(after), Unbounded)).next() {
+                let Ok(page) = self.page(donor, next - 1).await else {
+                    donors.retain(|other| *other != donor);
+                    break;
+                };
+                self.restore(&page.rows, missing).await?;
+                after = page.last;
+            }
+        }
+        Ok(())
+    }
+
+    /// Moves the messages that `rows` have intact from `missing` into the log. Returns their number.
+    async fn restore(&self, rows: &[v1::MessageStored], missing: &mut Missing) -> Result<u64, CheckError> {
+        let Some(known) = self.known()? else { return Ok(0) };
+        let is_missing = |row: &&v1::MessageStored| {
+            missing.get(&row.id).is_some_and(|right| *right == known.fingerprint(row))
+        };
+        let found: Vec<_> = rows.iter().filter(is_missing).cloned().map(loop_atomjump::restored).collect();
+        let count = found.iter().filter_map(|row| missing.remove(&row.id)).count();
+        for restored in batches(found) {
+            self.propose(restored, Vec::new()).await?;
+        }
+        Ok(count as u64)
+    }
+
+    async fn propose(&self, restored: Vec<v1::MessageStored>, hidden: Vec<u32>) -> Result<(), CheckError> {
+        let repair = v1::RepairMessages { forum_id: self.forum.get(), restored, hidden };
+        self.log.propose(command::Body::RepairMessages(repair), PROPOSE_WITHIN).await?;
+        // The fence of the next page must include this repair.
+        Ok(self.log.fresh(Instant::now() + PAGE_WITHIN).await?)
+    }
+
+    fn known(&self) -> Result<Option<KnownMessages>, CheckError> {
+        self.read(|state, forum| state.known_messages(forum.id))
+    }
+
+    fn read<T>(&self, look: impl FnOnce(&HubState, &Forum) -> T) -> Result<T, CheckError> {
+        self.log.read(|state| Some(look(state, state.forum(self.forum)?))).ok_or(CheckError::Closed)
+    }
+}
+
+/// The rows in their order, as many together as one record holds.
+fn batches(rows: Vec<v1::MessageStored>) -> Vec<Vec<v1::MessageStored>> {
+    let (mut batches, mut bytes): (Vec<Vec<_>>, usize) = (Vec::new(), 0);
+    for row in rows {
+        let size = row.encoded_len();
+        match batches.last_mut().filter(|last| last.len() < REPAIRED_MAX && bytes + size <= ROWS_BYTES_MAX) {
+            Some(last) => {
+                bytes += size;
+                last.push(row);
+            }
+            None => {
+                bytes = size;
+                batches.push(vec![row]);
+            }
+        }
+    }
+    batches
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rows_are_restored_in_batches_that_fit_into_a_record() {
+        let sizes = |count, bytes| {
+            let rows = (0..count)
+                .map(|id| v1::MessageStored { id, text: "x".repeat(bytes), ..Default::default() })
+                .collect();
+            batches(rows).iter().map(Vec::len).collect::<Vec<_>>()
+        };
+        assert_eq!(sizes(0, 0), [0; 0]);
+        assert_eq!(sizes(600, 0), [REPAIRED_MAX, 88]);
+        assert_eq!(sizes(7, 15 << 10), [3, 3, 1]);
+    }
+}

@@ -1,0 +1,111 @@
+//! Checks the very bytes of a backup's copy while they pass through this hub: a peer may answer questions truly and still send a false copy.
+
+use std::io::{self, Read};
+
+use bytes::{Buf, Bytes};
+use futures::{StreamExt, stream};
+use loop_hub_fleet::{integrity::count_wrong, transfer::CopyStream};
+use loop_peer::backend::embedded::read_checkpoint;
+use loop_proto::{
+    digest::Digester,
+    ids::ForumKey,
+    v1::{self, fact::Kind},
+};
+use loop_raft_store::machine::KnownMessages;
+use tokio::sync::mpsc;
+use tonic::Status;
+
+const CHUNKS_WAITING_MAX: usize = 4;
+const BATCH_ROWS: usize = 1024;
+
+/// What a copy must match.
+pub(super) struct Expected {
+    pub header: v1::CheckpointHeader,
+    pub key: ForumKey,
+    /// The fingerprints from before and after the copy was made.
+    pub known: Option<(KnownMessages, KnownMessages)>,
+}
+
+impl Expected {
+    /// Passes on all of `chunks`, because a damaged copy may be the only one. If it is wrong, the stream ends with `refuse`'s status.
+    pub fn guard(
+        self,
+        chunks: CopyStream,
+        refuse: impl FnOnce(String) -> Status + Send + 'static,
+    ) -> CopyStream {
+        let (sender, waiting) = mpsc::channel(CHUNKS_WAITING_MAX);
+        let verdict =
+            tokio::task::spawn_blocking(move || self.verify(ChunkReader { waiting, current: Bytes::new() }));
+        let next = async |state: Option<(CopyStream, mpsc::Sender<Bytes>)>| {
+            let (mut chunks, sender) = state?;
+            let chunk = chunks.next().await?;
+            if let Ok(chunk) = &chunk {
+                // The verifier stops reading when it has seen enough.
+                let _ = sender.send(chunk.data.clone()).await;
+            }
+            let state = chunk.is_ok().then_some((chunks, sender));
+            Some((chunk, state))
+        };
+        let end = stream::once(async move {
+            match verdict.await {
+                Ok(verdict) => verdict.err().map(|why| Err(refuse(why))),
+                Err(error) => Some(Err(Status::internal(error.to_string()))),
+            }
+        });
+        stream::unfold(Some((chunks, sender)), next).chain(end.filter_map(std::future::ready)).boxed()
+    }
+
+    fn verify(&self, bytes: impl Read) -> Result<(), String> {
+        let (mut digester, mut batch, mut has_forum) = (Digester::default(), Vec::new(), false);
+        let (mut after, mut last, mut wrong) = (0, 0, 0);
+        let count = |rows: &[_], ids| {
+            self.known.as_ref().map_or(0, |(before, now)| count_wrong([before, now], rows, ids))
+        };
+        for row in read_checkpoint(bytes, self.header.forum_id) {
+            let row = row.map_err(|error| error.to_string())?;
+            match &row {
+                Kind::ForumStored(row) if row.passcode.eq_ignore_ascii_case(&self.key.to_hex()) => {
+                    has_forum = true
+                }
+                Kind::ForumStored(_) => return Err("it has the name of another forum".to_owned()),
+                Kind::MessageStored(row) if row.id <= last => {
+                    return Err("its messages are out of order".to_owned());
+                }
+                Kind::MessageStored(row) => {
+                    if batch.len() == BATCH_ROWS {
+                        wrong += count(&std::mem::take(&mut batch), (after, last));
+                        after = last;
+                    }
+                    last = row.id;
+                    batch.extend(row.active.then(|| row.clone()));
+                }
+                _ => {}
+            }
+            digester.add(row);
+        }
+        match wrong + count(&batch, (after, u32::MAX)) {
+            0 if !has_forum => Err("it lacks the forum's own row".to_owned()),
+            0 if digester.finish().sha256[..] != self.header.digest[..] => {
+                Err("its rows do not have the announced digest".to_owned())
+            }
+            0 => Ok(()),
+            wrong => Err(format!("{wrong} of its messages are missing, altered or deleted")),
+        }
+    }
+}
+
+/// The chunks as a blocking reader.
+struct ChunkReader {
+    waiting: mpsc::Receiver<Bytes>,
+    current: Bytes,
+}
+
+impl Read for ChunkReader {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while self.current.is_empty() {
+            let Some(next) = self.waiting.blocking_recv() else { return Ok(0) };
+            self.current = next;
+        }
+        (&mut self.current).reader().read(buffer)
+    }
+}

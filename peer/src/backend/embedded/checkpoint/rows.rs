@@ -1,0 +1,24 @@
+//! The rows of a checkpoint, for a hub that checks them on their way into a backup.
+
+use std::io::{self, Read};
+
+use loop_proto::v1::fact::Kind;
+
+use super::{
+    lexer::Stop,
+    reader::{Content, Reader},
+};
+use crate::backend::embedded::store::Change;
+
+/// The rows that a forum's digest covers, in the order of its checkpoint. Callers must stop at the first error.
+pub fn read_checkpoint(bytes: impl Read, forum: u32) -> impl Iterator<Item = io::Result<Kind>> {
+    let mut reader = Reader::new(bytes, Content::Forum(Some(forum)));
+    std::iter::from_fn(move || reader.next_row().transpose()).filter_map(|row| match row {
+        Ok(Change::Forum(row)) => Some(Ok(Kind::ForumStored(row))),
+        Ok(Change::Subscription(row)) => Some(Ok(Kind::SubscriptionStored(row))),
+        Ok(Change::Message(row)) => Some(Ok(Kind::MessageStored(row))),
+        Ok(_) => None,
+        Err(Stop::Io(error)) => Some(Err(error)),
+        Err(Stop::Refused { line, reason }) => Some(Err(io::Error::other(format!("line {line}: {reason}")))),
+    })
+}
