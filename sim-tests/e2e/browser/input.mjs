@@ -12,6 +12,9 @@ const drawn = async ({ page }, ...how) => Buffer.from(await page.evaluate(([widt
   return canvas.toDataURL('image/png').split(',')[1];
 }, how), 'base64');
 
+// A hub may take a minute for an image, and an unoptimised one on a busy machine needs much of that for two million pixels.
+const UPLOADED_WITHIN = 65_000;
+
 /** Its size and its first pixel, as Ben's browser shows the file behind a message's picture. */
 async function opened(ben, words) {
   return ben.item(words).locator('a.picture').evaluate(async ({ href }) => {
@@ -20,7 +23,7 @@ async function opened(ben, words) {
     const context = document.createElement('canvas').getContext('2d');
     context.drawImage(image, 0, 0);
     return { size: [image.naturalWidth, image.naturalHeight], pixel: [...context.getImageData(0, 0, 1, 1).data] };
-  });
+  }, undefined, { timeout: UPLOADED_WITHIN });
 }
 
 async function keys(ann, ben) {
