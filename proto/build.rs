@@ -29,8 +29,9 @@ const SECRET: [&str; 14] = [
 ];
 
 /// Methods that a released service has gained. They get a default body, so that its implementations still compile.
-const ADDED_METHODS: [&str; 11] = [
+const ADDED_METHODS: &[&str] = &[
     "reply",
+    "clock",
     "edit",
     "react",
     "manage_site",
@@ -45,7 +46,7 @@ const ADDED_METHODS: [&str; 11] = [
 
 fn add_default_bodies(generated: &Path) -> Result<(), Box<dyn Error>> {
     let mut code = fs::read_to_string(generated)?;
-    for method in ADDED_METHODS {
+    for &method in ADDED_METHODS {
         // The client's methods are `pub`, so only the trait's follow the indentation directly.
         let start = code.find(&format!("  async fn {method}(")).ok_or(method)?;
         let end = start + code[start..].find(';').ok_or(method)?;
@@ -81,6 +82,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "site_state",
         "import",
         "integrity",
+        "clock",
         "join",
         "logins",
         "log",

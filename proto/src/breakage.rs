@@ -158,6 +158,12 @@ breakages! {
     DraftIgnoresForum = "draft-ignores-forum",
     /// A draft is taken although others have taken or left its author's name since.
     DraftIgnoresNames = "draft-ignores-names",
+    /// A jump of the hubs' clocks counts as time that has passed.
+    JumpBelieved = "jump-believed",
+    /// A new copy is confirmed because it equals its source, whatever the fingerprints say.
+    SeedUnchecked = "seed-unchecked",
+    /// Background checks find a damaged copy, and leave it as it is.
+    DamageLeft = "damage-left",
 }
 
 impl Breakage {

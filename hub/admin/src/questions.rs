@@ -425,6 +425,11 @@ impl Admin {
         ask!(patient, check_files, v1::CheckFilesRequest { after })
     }
 
+    /// The hubs' time and its jumps. With `confirm`, says first that their clocks are right.
+    pub async fn clock(&self, confirm: bool) -> Result<v1::ClockReply, AdminError> {
+        ask!(self, clock, v1::ClockRequest { confirm })
+    }
+
     /// How far the rows in MySQL are, of the first hub that answers.
     pub async fn projection(&self) -> Result<v1::ShowProjectionReply, AdminError> {
         ask!(self, show_projection, v1::ShowProjectionRequest {})

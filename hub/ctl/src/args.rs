@@ -105,6 +105,25 @@ pub enum DataCommand {
     /// The hubs also do this by themselves, once a week. Exit codes: 0 all is intact or was repaired, 1 damage
     /// remains, 6 some copies could not be checked.
     Check,
+    /// Show the hubs' time, or confirm it after a jump
+    #[command(subcommand)]
+    Clock(ClockCommand),
+}
+
+#[derive(Clone, Copy, Debug, Subcommand)]
+#[non_exhaustive]
+pub enum ClockCommand {
+    /// Show the time by the hubs' clocks, and how much of it was jumped over
+    Show,
+    /// Say that the hubs' clocks are right
+    ///
+    /// After the hubs were off, or their clocks have jumped, retention and bans do not count the time in between. This makes it
+    /// count, so messages that are old enough are erased at once.
+    Confirm {
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
 }
 
 /// What can be asked.

@@ -19,7 +19,7 @@ use serde_json::Value;
 
 use super::{
     amount::Setting,
-    args::{Args, Command, DataCommand, Release},
+    args::{Args, ClockCommand, Command, DataCommand, Release},
     backup::Backup,
     check::check,
     compat,
@@ -39,8 +39,8 @@ use super::{
     },
     table::Width,
     view::{
-        AccountRemoved, AccountView, AccountsView, BoundsView, CodeRevoked, ContentView, DoctorView,
-        EvidenceView, HubInviteView, HubRemoved, HubsView, IdsView, InvitationsView, InviteView,
+        AccountRemoved, AccountView, AccountsView, BoundsView, ClockView, CodeRevoked, ContentView,
+        DoctorView, EvidenceView, HubInviteView, HubRemoved, HubsView, IdsView, InvitationsView, InviteView,
         JoinCodesView, LimitsView, MigrationsView, Named, PasswordReset, PeerChanged, PeerTrusted, PeersView,
         ProjectionRebuilt, ProjectionVerified, ProjectionView, RealtimeConnectionsView, RealtimeUsersView,
         RemovedView, SaidView, StatusView, StormView, TasksView, Verdict, VerifyView, sole_copies_text,
@@ -116,6 +116,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Command::Plan { carry_out, yes } => self.plan(*carry_out, *yes).await,
             Command::Verify { forum, within } => self.verify(forum.0.get(), *within).await,
             Command::Erase(DataCommand::Check) => self.check().await,
+            Command::Erase(DataCommand::Clock(command)) => self.clock(*command).await,
             Command::Backup { dir, without_majority } => self.backup(dir, *without_majority).await,
             Command::Restore { dir, drill } => self.restore(dir, *drill).await,
             Command::Bounds(command) => self.bounds(command).await,
@@ -391,6 +392,17 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         let view = MigrationsView::new(open, None, now_ms);
         let (peers, names) = (view.peers(), self.names().await?);
         self.print_titled(&Named::new(view, peers, &names)).await
+    }
+
+    async fn clock(&mut self, command: ClockCommand) -> Result<(), AdminError> {
+        let mut view = ClockView::from(self.admin.clock(false).await?);
+        if let ClockCommand::Confirm { yes } = command {
+            if !yes {
+                self.confirm(&view.warning(), "yes")?;
+            }
+            view = ClockView::from(self.admin.clock(true).await?);
+        }
+        self.print(&view)
     }
 
     async fn check(&mut self) -> Result<(), AdminError> {

@@ -13,6 +13,7 @@ use loop_proto::{
 };
 
 use super::{
+    clock::STEP_MAX_MS,
     sites::{Entry, Key, Kind, SiteRole, Value},
     state::HubState,
 };
@@ -59,7 +60,7 @@ impl<'a> Applicant<'a> {
         let bans = own.into_iter().chain(sites.at_address(scope, Kind::Ban, sender.address));
         // The strictest one, and of those the longest.
         let strictest = bans
-            .filter_map(|entry| in_force(entry, self.now))
+            .filter_map(|entry| self.state.in_force(entry, self.now))
             .max_by_key(|(mute, left)| (!mute, left.0.unwrap_or(u64::MAX)));
         match strictest.filter(|_| !breakage::is_on(Breakage::BanIgnored)) {
             Some((false, left)) => return Err(Denial::Banned(left)),
@@ -130,6 +131,26 @@ impl HubState {
         Applicant::new(self, scope(sender), session_id, now).admit(sender)
     }
 
+    /// When a ban ends, in seconds; 0: never. Unconfirmed jumps of the time since it began do not count towards its length.
+    pub fn ban_ends_at_s(&self, entry: &Entry) -> u64 {
+        match &entry.value {
+            Value::Ban(ban) if entry.expires_at_s != 0 => {
+                let skipped_ms = self.clock.skipped_since(HubTime(ban.at_s.saturating_mul(1000)));
+                entry.expires_at_s.saturating_add(skipped_ms / 1000)
+            }
+            _ => entry.expires_at_s,
+        }
+    }
+
+    /// Whether a ban only mutes, and how long it lasts; `None` if it is over.
+    fn in_force(&self, entry: &Entry, now: HubTime) -> Option<(bool, Remaining)> {
+        let Value::Ban(ban) = &entry.value else { return None };
+        // A hub's clock may have made a jump that is not in the log yet.
+        let now = now.min(HubTime(self.now.0.saturating_add(STEP_MAX_MS)));
+        let left = (entry.expires_at_s != 0).then(|| self.ban_ends_at_s(entry).saturating_sub(now.seconds()));
+        (left != Some(0)).then_some((ban.mute, Remaining(left)))
+    }
+
     /// When a user wrote last. A first message follows that of the newest user at its address, for a new session costs nothing.
     fn last_message_ms(&self, scope: Scope, user: Option<u32>, address: u64) -> Option<u64> {
         let neighbour = || match &self.sites.at_address(scope, Kind::Member, address).next_back()?.value {
@@ -197,11 +218,4 @@ impl HubState {
 /// Commands are checked for its length when they are read.
 pub(super) fn scope(sender: &v1::Sender) -> Scope {
     Scope::from_bytes(&sender.scope).unwrap_or(Scope::GROUP)
-}
-
-/// Whether a ban only mutes, and how long it lasts; `None` if it is over.
-fn in_force(entry: &Entry, now: HubTime) -> Option<(bool, Remaining)> {
-    let Value::Ban(ban) = &entry.value else { return None };
-    let left = (entry.expires_at_s != 0).then(|| entry.expires_at_s.saturating_sub(now.seconds()));
-    (left != Some(0)).then_some((ban.mute, Remaining(left)))
 }

@@ -125,6 +125,7 @@ pub enum Command {
     ReviseMessage(Box<ReviseMessage>),
     Site(Box<SiteCommand>),
     Erasure(v1::erasure_step::Step),
+    SetClock(v1::SetClock),
 }
 
 /// Gives a forum its id, its replicas and its row.
@@ -202,6 +203,7 @@ impl TryFrom<v1::command::Body> for Command {
             Body::SignInUser(wire) => site(wire)?,
             Body::RemoveMessages(wire) => site(wire)?,
             Body::ErasureStep(wire) => Self::Erasure(erasure::step(wire)?),
+            Body::SetClock(wire) => Self::SetClock(wire),
             Body::AnswerTask(wire) => Self::AnswerTask(wire.try_into()?),
             Body::RegisterPeer(wire) => Self::RegisterPeer(wire.try_into()?),
             Body::MovePrimary(wire) => move_primary(&wire)?,

@@ -4,8 +4,7 @@
 use std::sync::Arc;
 
 use loop_proto::{
-    breakage::{self, Breakage},
-    ids::{EmailKey, ForumId, HubTime, MessageId, PeerId, RequestId},
+    ids::{EmailKey, ForumId, MessageId, PeerId, RequestId},
     sites::Scope,
     v1,
 };
@@ -15,6 +14,7 @@ use super::{
     accounts::Account,
     aside::Kept,
     bounds::Bounds,
+    clock::{self, ClockChange},
     content::ContentFile,
     erasure::{self, ErasureChange},
     event::Event,
@@ -114,6 +114,8 @@ pub(super) enum Change {
     SiteEntryRemoved(Key),
     /// What an erasure or a scrub changes.
     Erasure(ErasureChange),
+    /// The log's time is set back, or confirmed.
+    Clock(ClockChange),
     /// Other bounds.
     BoundsSet(Bounds),
     /// What a new group begins with has been said.
@@ -140,17 +142,6 @@ pub(super) struct Upkeep {
     pub messages: Vec<(MessageId, Arc<Record>)>,
     /// The entries of sites that have expired.
     pub site_entries: Vec<Key>,
-}
-
-/// Longest step of the log's time that counts as time that has passed. More is a group without requests, where nothing is
-/// lost by remembering for longer, or a leader's wrong clock.
-const STEP_MAX_MS: u64 = 60_000;
-
-/// Moves the log's time forward; it never falls, whatever clock a new leader has.
-pub(super) fn advance_time(state: &mut HubState, at: HubTime) {
-    let step_ms = at.0.saturating_sub(state.now.0);
-    state.skew_ms = state.skew_ms.saturating_add(step_ms.saturating_sub(STEP_MAX_MS));
-    state.now = if breakage::is_on(Breakage::TimeFalls) { at } else { state.now.max(at) };
 }
 
 /// Makes one change and says what happened.
@@ -211,6 +202,7 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
         Change::SiteEntryStored(entry) => state.sites.store(entry),
         Change::SiteEntryRemoved(key) => state.sites.remove(&key),
         Change::Erasure(change) => erasure::evolve(state, change),
+        Change::Clock(change) => clock::evolve(state, change),
         Change::BoundsSet(bounds) => state.bounds = bounds,
         Change::Founded => state.founded = true,
         Change::LevelRaised { to, proposal } => raise_level(state, to, proposal),

@@ -238,7 +238,7 @@ impl HubState {
         if last.is_some_and(|last| u64::from(last.get()) >= self.next_message) {
             return Err("the next message id was given out before");
         }
-        if self.records_after(0).last().is_some_and(|record| record.at > self.now) {
+        if self.records_after(0).last().is_some_and(|record| record.at > self.monotonic_time()) {
             return Err("a record lies in the future");
         }
         let past = |session: &Session| {

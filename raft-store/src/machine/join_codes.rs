@@ -113,6 +113,8 @@ pub(super) enum CodeStep {
     Redeemed(u32, [u8; 32]),
     /// An operator has taken this one back.
     Revoked(u32),
+    /// It was made while the clocks were ahead, and counts as made at this time.
+    Redated(u32, HubTime),
     /// This one made room.
     Forgotten(u32),
 }
@@ -187,6 +189,12 @@ impl JoinCodes {
             CodeStep::Revoked(number) => {
                 if let Some(code) = self.codes.get_mut(&number) {
                     code.is_revoked = true;
+                }
+            }
+            CodeStep::Redated(number, made_at) => {
+                if let Some(code) = self.codes.get_mut(&number) {
+                    let valid_ms = code.expires_at.0.saturating_sub(code.made_at.0);
+                    (code.made_at, code.expires_at) = (made_at, HubTime(made_at.0.saturating_add(valid_ms)));
                 }
             }
             CodeStep::Forgotten(number) => drop(self.codes.remove(&number)),

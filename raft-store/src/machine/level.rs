@@ -93,8 +93,10 @@ pub const CONVERSATIONS: u32 = 18;
 pub const SITES: u32 = 19;
 /// From here on deletions leave tombstones, users can be erased, messages can expire, and files are scrubbed.
 pub const ERASURE: u32 = 20;
+/// From here on jumps of the log's time do not count until they are confirmed, and can be taken back.
+pub const CLOCK_JUMPS: u32 = 21;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 20;
+pub const KNOWN: u32 = 21;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;
@@ -153,6 +155,7 @@ const fn has_entry_of_erasure(mut entries: &[v1::SiteEntry]) -> bool {
 pub const fn needed(body: &Body) -> u32 {
     match body {
         Body::SetBounds(set) => of_bounds(set.bounds.as_slice()),
+        Body::SetClock(_) => CLOCK_JUMPS,
         Body::DraftTask(_) => DRAFTS,
         Body::ReviseMessage(_) => CONVERSATIONS,
         Body::ErasureStep(_) | Body::RemoveMessages(RemoveMessages { expired_before_s: 1.., .. }) => ERASURE,

@@ -10,6 +10,7 @@ pub mod aside;
 pub mod attendance;
 pub mod authors;
 pub mod bounds;
+mod clock;
 pub mod command;
 pub mod content;
 mod decide;
@@ -57,6 +58,7 @@ pub use accounts::{Account, Accounts};
 pub use aside::Aside;
 pub use attendance::Attendance;
 pub use bounds::Bounds;
+pub use clock::Clock;
 pub use command::{Command, Stamped, Unreadable};
 pub use content::{ContentFile, Manifest};
 pub use drafts::DraftBasis;
@@ -90,7 +92,7 @@ pub struct Applied {
 /// Applies one committed command: decides, changes `state`, then does what time and bounds make due.
 pub fn apply(state: &mut HubState, stamped: Stamped) -> Applied {
     let mut events = Vec::new();
-    evolve::advance_time(state, stamped.at);
+    clock::advance(state, stamped.at);
     let kind = match decide::decide(state, stamped) {
         Ok(decision) => {
             for change in decision.changes {

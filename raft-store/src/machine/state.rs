@@ -13,6 +13,7 @@ use super::{
     aside::Aside,
     authors::Authors,
     bounds::Bounds,
+    clock::Clock,
     content::Manifest,
     fingerprints::{Fingerprints, KnownMessages},
     forum::{Forum, Forums},
@@ -46,6 +47,7 @@ pub struct HubState {
     pub(super) now: HubTime,
     /// Of the log's time, what it jumped over, milliseconds: time in which nobody is known to have waited.
     pub(super) skew_ms: u64,
+    pub(super) clock: Clock,
     pub(super) next_message: u64,
     pub(super) next_user: u64,
     pub(super) directory_newest: u64,
@@ -134,6 +136,7 @@ impl HubState {
             level: level::FIRST,
             now: HubTime::default(),
             skew_ms: 0,
+            clock: Clock::default(),
             next_message: u64::from(bounds.message_id_first.max(1)),
             next_user: u64::from(bounds.user_id_first.max(1)),
             directory_newest: 0,

@@ -10,6 +10,7 @@ mod anonymous;
 mod backups;
 mod balance;
 mod browser;
+mod clock;
 mod closing;
 mod conversations;
 mod distance;

@@ -44,6 +44,8 @@ pub async fn hubctl_shows_a_running_system(system: &System) -> Result<()> {
         vec!["invite", "list"],
         vec!["evidence"],
         vec!["bounds", "show"],
+        vec!["clock", "show"],
+        vec!["check"],
         vec!["static", "list"],
         vec!["realtime", "users"],
         vec!["realtime", "connections"],

@@ -1,5 +1,5 @@
-//! Record ids are dense. Message ids are unique over all forums and increase in log order, time never falls; and
-//! what was acknowledged before another message's id was asked for has the smaller id.
+//! Record ids are dense. Message ids are unique over all forums and increase in log order, time falls only by what
+//! it was set back; and what was acknowledged before another message's id was asked for has the smaller id.
 
 use std::collections::BTreeMap;
 
@@ -12,6 +12,8 @@ use super::{Commit, Invariant};
 pub struct DenseAndIncreasingIds {
     newest: u64,
     newest_at_ms: u64,
+    set_back_ms: u64,
+    fallen_ms: u64,
     newest_message: u32,
     /// The largest id acknowledged so far, by when: both grow.
     acked: BTreeMap<u64, u64>,
@@ -22,17 +24,23 @@ impl Invariant for DenseAndIncreasingIds {
         "ids are dense and increase"
     }
 
+    fn on_set_back(&mut self, total_ms: u64) -> Result<(), String> {
+        self.set_back_ms = self.set_back_ms.max(total_ms);
+        Ok(())
+    }
+
     fn on_record(&mut self, record: &v1::Record) -> Result<(), String> {
         if record.id != self.newest + 1 {
             return Err(format!("record {} follows {}", record.id, self.newest));
         }
-        if record.at_ms < self.newest_at_ms {
+        let fallen_ms = self.fallen_ms + self.newest_at_ms.saturating_sub(record.at_ms);
+        if fallen_ms > self.set_back_ms {
             return Err(format!(
                 "record {} is of {} ms, after {}",
                 record.id, record.at_ms, self.newest_at_ms
             ));
         }
-        (self.newest, self.newest_at_ms) = (record.id, record.at_ms);
+        (self.newest, self.newest_at_ms, self.fallen_ms) = (record.id, record.at_ms, fallen_ms);
         if let Some(Body::Task(v1::Task { message_id: Some(id), .. })) = record.body {
             if id <= self.newest_message {
                 return Err(format!("message {id} was given after {}", self.newest_message));
@@ -75,6 +83,8 @@ mod tests {
         assert!(rule.on_record(&task(3, 5, Some(4))).is_err());
         assert!(rule.on_record(&task(2, 4, Some(4))).is_err());
         assert!(rule.on_record(&task(2, 5, Some(3))).is_err());
+        assert_eq!(rule.on_set_back(2).and(rule.on_record(&task(3, 3, None))), Ok(()));
+        assert!(rule.on_record(&task(4, 2, None)).is_err());
     }
 
     #[test]

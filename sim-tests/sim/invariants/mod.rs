@@ -305,6 +305,11 @@ pub trait Invariant: Send {
         Ok(())
     }
 
+    /// The log's time has been set back by so many milliseconds in all. Told before the records that follow it.
+    fn on_set_back(&mut self, _total_ms: u64) -> Result<(), String> {
+        Ok(())
+    }
+
     /// A browser was given its session id.
     fn on_session(&mut self, _id: &str) -> Result<(), String> {
         Ok(())

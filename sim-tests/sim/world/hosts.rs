@@ -33,7 +33,7 @@ use super::{
 };
 
 /// What the hubs' clocks show when a run begins, Unix milliseconds.
-const EPOCH_MS: u64 = 1_795_000_000_000;
+pub(super) const EPOCH_MS: u64 = 1_795_000_000_000;
 const TOKEN: &str = "simulated-token";
 /// For how long a peer is suspended that lies for the first time: runs are short.
 const SUSPENSION_MS: u64 = 500;

@@ -244,6 +244,9 @@ impl Ledger {
     /// A hub's state at an index of Raft's log is every hub's state there, whatever led to it: a log or a snapshot. States that
     /// differ go on to differ, so some of the indexes tell.
     fn stepped(&self, hub: u64, state: &HubState, applied_index: u64) {
+        if state.clock().set_back_ms() > 0 {
+            self.invariants.each(|invariant| invariant.on_set_back(state.clock().set_back_ms()));
+        }
         {
             let mut inner = self.inner.lock();
             inner.settings = (state.level(), state.bounds().records_max);

@@ -115,6 +115,8 @@ pub struct World {
     roster: Roster,
     tuning: Arc<Mutex<Tuning>>,
     peers: Vec<PeerHost>,
+    /// Peers on whose disks a row has rotted.
+    rotten: BTreeSet<usize>,
     volunteers: Volunteers,
     /// Who is there, by the world's own knowledge.
     presence: Presence,
@@ -186,6 +188,7 @@ impl World {
             roster: Roster::default(),
             tuning: Arc::new(Mutex::new(tuning)),
             peers: Vec::new(),
+            rotten: BTreeSet::new(),
             volunteers: Volunteers::default(),
             presence: Presence::default(),
             copies: Copies::default(),

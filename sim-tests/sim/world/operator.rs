@@ -68,6 +68,8 @@ pub enum Order {
     LiveCopies,
     /// Take a hub out of the group, for ever.
     RemoveHub(u64),
+    /// Say that the hubs' clocks are right.
+    ConfirmClock,
     /// Publish a file, and look at it as a browser does.
     ShowFile,
     /// No order of an operator's: what a hub proposes that led until a moment ago, and does not know who has gone since.
@@ -319,6 +321,9 @@ impl Operator {
                 }
                 self.desk.0.lock().removed.insert(node_id);
                 Ok("done".into())
+            }
+            Order::ConfirmClock => {
+                Ok(format!("{:?}", hub.clock(signed(v1::ClockRequest { confirm: true })).await?.get_ref()))
             }
             Order::ShowFile => self.show_file(hub).await,
         }

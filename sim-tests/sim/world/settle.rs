@@ -85,7 +85,10 @@ impl World {
     /// the rule about copies says so first.
     fn only_liars_are_found_out(&self) -> Result<(), Failure> {
         let found_out = self.logged.lock().found_out.clone();
-        let is_honest = |id: &u32| self.peer_of(*id).is_some_and(|peer| !self.peers[peer].tamper.lied());
+        let is_honest = |id: &u32| {
+            self.peer_of(*id)
+                .is_some_and(|peer| !self.peers[peer].tamper.lied() && !self.rotten.contains(&peer))
+        };
         match found_out.into_iter().find(is_honest) {
             Some(peer) => Err(Failure(format!("only liars are found out: peer {peer} was"))),
             None => Ok(()),

@@ -97,7 +97,7 @@ impl News {
                     break;
                 }
             }
-            self.written.retain(|_, at| until.saturating_sub(at.0) < QUIET_MS);
+            self.written.retain(|_, at| until.abs_diff(at.0) < QUIET_MS);
             yield_now().await;
         }
         heard
@@ -114,7 +114,7 @@ impl News {
             return None;
         }
         let before = self.written.insert((forum, to), record.at);
-        let was_quiet = before.is_none_or(|before| record.at.0.saturating_sub(before.0) >= QUIET_MS);
+        let was_quiet = before.is_none_or(|before| record.at.0.abs_diff(before.0) >= QUIET_MS);
         was_quiet.then(|| Said { record: record.id.get(), forum, task, to, message })
     }
 }

@@ -1,4 +1,5 @@
-//! What the leader does for deletions: finishes those that other hubs have begun, enforces retention, and indexes old forums.
+//! What the leader does for deletions: finishes those that other hubs have begun, enforces retention, corrects dates in the
+//! future, and indexes old forums.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,6 +22,7 @@ use tokio::time::{Instant, sleep};
 use super::{
     erasure,
     purge::{self, CLIENT},
+    redating::Redating,
     retention::Expiry,
     walk::Walk,
 };
@@ -72,10 +74,12 @@ async fn resume(calls: &Calls, raft: &HubRaftNode) {
 
 async fn maintain(calls: &Calls, raft: &HubRaftNode) {
     let (mut expiry, mut indexed_through, mut pause) = (Expiry::default(), None, CHECK_INTERVAL);
+    let mut redating = Redating::default();
     loop {
         sleep(pause).await;
         let begun = Instant::now();
         if raft.is_leader() {
+            redating.pass(calls).await;
             expiry.enforce(calls).await;
             let backlog: Vec<ForumId> = calls
                 .log

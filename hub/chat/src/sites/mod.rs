@@ -8,6 +8,7 @@ mod moderation;
 mod ownership;
 mod personal_data;
 mod purge;
+mod redating;
 mod retention;
 mod service;
 mod settings;

@@ -157,7 +157,9 @@ fn ban_info(entry: &Entry) -> Option<v1::BanInfo> {
 
 pub(super) fn list_bans(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
     let (scope, sites) = (cx.require(SiteRole::Moderator)?, cx.read(|state| state.sites().clone()));
-    let bans = sites.of_kind(scope, Kind::Ban).filter_map(|entry| ban_info(entry));
+    let bans = sites.of_kind(scope, Kind::Ban).filter_map(|entry| {
+        Some(v1::BanInfo { until_s: cx.read(|state| state.ban_ends_at_s(entry)), ..ban_info(entry)? })
+    });
     let mut bans: Vec<_> = bans.filter(|ban| ban.until_s == 0 || ban.until_s > cx.now.seconds()).collect();
     bans.sort_by_key(|ban| Reverse(ban.at_s));
     let (bans, more) = page(bans, asked);

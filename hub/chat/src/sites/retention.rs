@@ -81,10 +81,11 @@ pub(super) async fn set(cx: &Context<'_>, retention: v1::Retention) -> Reply {
     show(cx).await
 }
 
-/// The time before which messages have expired; 0: none have.
-fn cutoff_s(retention: v1::Retention, now_s: u64) -> u64 {
-    let by_age = if retention.seconds == 0 { 0 } else { now_s.saturating_sub(retention.seconds.into()) };
-    by_age.max(if retention.decays_at_s <= now_s { retention.decays_at_s } else { 0 })
+/// The time before which messages have expired; 0: none have. `seen_ago_s` gives the time since which the hubs have seen an age pass, and
+/// `confirmed_s` is a date that has surely come.
+fn cutoff_s(retention: v1::Retention, seen_ago_s: impl Fn(u32) -> u64, confirmed_s: u64) -> u64 {
+    let by_age = if retention.seconds == 0 { 0 } else { seen_ago_s(retention.seconds) };
+    by_age.max(if retention.decays_at_s <= confirmed_s { retention.decays_at_s } else { 0 })
 }
 
 /// What a leader remembers between two passes.
@@ -98,10 +99,13 @@ impl Expiry {
     /// Deletes the messages that have expired. Fingerprints say which these are, so mostly no peer is needed.
     pub async fn enforce(&mut self, calls: &Calls) {
         self.asked_at.retain(|_, at| at.elapsed() < ASK_PEERS_EVERY);
-        let (sites, now_s) = (calls.log.read(|state| state.sites().clone()), calls.log.now().seconds());
+        let sites = calls.log.read(|state| state.sites().clone());
         let mut looked_at = 0_usize;
         for scope in sites.retaining() {
-            let before_s = cutoff_s(sites.retention(scope), now_s);
+            let before_s = calls.log.read(|state| {
+                let seen_ago_s = |age_s| state.seen_ago(u64::from(age_s) * 1000).seconds();
+                cutoff_s(sites.retention(scope), seen_ago_s, state.confirmed_time().seconds())
+            });
             let own = sites.site(scope).is_none().then_some(scope.0);
             for key in sites
                 .of_kind(scope, Kind::Forum)
@@ -154,7 +158,9 @@ mod tests {
 
     #[test]
     fn a_decay_date_counts_once_it_has_come() {
-        let cutoff = |seconds, decays_at_s| cutoff_s(v1::Retention { seconds, decays_at_s }, 1000);
+        let cutoff = |seconds, decays_at_s| {
+            cutoff_s(v1::Retention { seconds, decays_at_s }, |age_s| 1000 - u64::from(age_s), 1000)
+        };
         assert_eq!(
             [cutoff(0, 0), cutoff(60, 0), cutoff(0, 1001), cutoff(0, 990), cutoff(60, 990), cutoff(60, 500)],
             [0, 940, 0, 990, 990, 940]

@@ -33,7 +33,7 @@ impl Question {
     /// For at most so many messages as this state has them; `None`: there is no such forum.
     pub fn new(state: &HubState, forum: ForumId, which: Which, limit: usize) -> Option<Self> {
         let fence = state.forum(forum)?.newest_record;
-        let latest_s = state.now().seconds().saturating_add(AHEAD_S);
+        let latest_s = state.monotonic_time().seconds().saturating_add(AHEAD_S);
         let (before, after_id) = match which {
             Which::Newest(before) => (before, None),
             Which::Above(id) => (None, Some(id)),

@@ -100,6 +100,16 @@ impl AgreedLog {
         HubTime(at_ms.saturating_add(millis(now.duration_since(at)))).max(agreed)
     }
 
+    /// The same on the scale that never falls, which the times of scrubs are on.
+    pub fn monotonic_now(&self) -> HubTime {
+        HubTime(self.now().0.saturating_add(self.read(|state| state.clock().set_back_ms())))
+    }
+
+    /// The time by most hubs' clocks, even if the log is ahead of it; `None`: too few of them are known.
+    pub fn clocks(&self) -> Option<HubTime> {
+        self.group.now_ms(self.read(HubState::now).0).map(HubTime)
+    }
+
     /// The deadline for catching up with the log: `patience` from now, plus the round trips that a read index takes.
     pub fn deadline(&self, patience: Duration) -> Instant {
         Instant::now() + patience + self.group.rtt() * 4

@@ -75,8 +75,9 @@ impl LeaderIntake {
                 continue;
             }
             let (mut asked, mut commands) = (Vec::new(), Vec::new());
-            let (level, log_ms) = self.state.read(|state| (state.level(), state.now().0));
-            let at_ms = self.now_ms(log_ms);
+            let (level, log_ms, set_back_ms) =
+                self.state.read(|state| (state.level(), state.now().0, state.clock().set_back_ms()));
+            let at_ms = self.stamp_ms(log_ms, set_back_ms);
             for ask in batch.drain(..) {
                 let vote = self.lead.hears(ask.vote, &tx);
                 match ask.kind {
@@ -115,10 +116,12 @@ impl LeaderIntake {
         self.traces.begin("append", write.and_then(|write| RequestId::from_bytes(&write.request_id)))
     }
 
-    /// The time for commands that come now.
-    fn now_ms(&self, log_ms: u64) -> u64 {
+    /// The time for commands that come now. It is on the scale that never falls, so one that is under way while the log's time is set
+    /// back does not move it forward again.
+    fn stamp_ms(&self, log_ms: u64, set_back_ms: u64) -> u64 {
+        let monotonic = |at_ms: u64| at_ms.saturating_add(set_back_ms);
         let (own_ms, group_ms) = (self.group.own_clock_ms(), self.group.now_ms(log_ms));
-        self.stamps.lock().next(log_ms, own_ms, group_ms, Instant::now())
+        self.stamps.lock().next(monotonic(log_ms), monotonic(own_ms), group_ms.map(monotonic), Instant::now())
     }
 }
 

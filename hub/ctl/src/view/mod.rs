@@ -11,6 +11,7 @@ mod blocked;
 mod bounds;
 mod changed;
 mod check;
+mod clock;
 mod content;
 mod doctor;
 mod drain;
@@ -50,6 +51,7 @@ pub use changed::{
     WritersChanged, sole_copies_text,
 };
 pub use check::CheckView;
+pub use clock::ClockView;
 pub use content::{Change, ContentView, PublishedView, RemovedView};
 pub use doctor::DoctorView;
 pub use drain::{DrainView, Moving};

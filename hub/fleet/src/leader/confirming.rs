@@ -242,7 +242,9 @@ async fn repair_inherited_damage(
     peer: PeerId,
     others: &BTreeSet<PeerId>,
 ) {
-    if cx.log.read(|state| state.forum(forum).is_none_or(|forum| forum.gap.is_some())) {
+    if cx.log.read(|state| state.forum(forum).is_none_or(|forum| forum.gap.is_some()))
+        || breakage::is_on(Breakage::SeedUnchecked)
+    {
         return;
     }
     let mut donors = others.iter().copied().collect();

@@ -8,6 +8,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use super::{
     attendance::AttendanceDuty,
     balancing::Balancer,
+    clock::ClockDuty,
     closing::Closing,
     confirming::Confirming,
     context::LeaderContext,
@@ -67,6 +68,7 @@ struct Duties {
     predecessor: Option<u64>,
     is_settled: bool,
     trimmed_at: Instant,
+    clock: ClockDuty,
     watch: Watch,
     takeover: Takeover,
     attendance: AttendanceDuty,
@@ -88,6 +90,7 @@ impl Duties {
             predecessor,
             is_settled: false,
             trimmed_at: now,
+            clock: ClockDuty::default(),
             watch: Watch::default(),
             takeover: Takeover::default(),
             attendance: AttendanceDuty::default(),
@@ -103,6 +106,7 @@ impl Duties {
     }
 
     async fn step(&mut self, cx: &LeaderContext) {
+        self.clock.step(cx).await;
         let leading_for = self.leading_since.elapsed();
         self.is_settled |= leading_for >= SETTLE + cx.mesh.group.rtt() * 4;
         if !self.is_settled {

@@ -8,6 +8,7 @@ mod arbitration;
 mod attendance;
 mod balancing;
 mod board;
+mod clock;
 mod closing;
 mod confirming;
 mod context;

@@ -23,7 +23,7 @@ pub(super) struct Scrubbing(JoinSet<Option<()>>);
 impl Scrubbing {
     pub(super) fn step(&mut self, cx: &LeaderContext) {
         self.0.try_join_next();
-        let now_ms = cx.log.now().0;
+        let now_ms = cx.log.monotonic_now().0;
         let is_due = cx.log.read(|state| {
             let scrub = state.scrub()?;
             // The last third is for the peers, which take turns.

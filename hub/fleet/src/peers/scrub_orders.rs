@@ -37,7 +37,7 @@ pub(super) async fn tell(cx: PeersContext, connection: Arc<PeerConnection>) {
             () = cx.log.next_tick(CHECK_INTERVAL) => {}
         }
         let Some(scrubbed_ms) = connection.scrubbed_as_of_ms() else { continue };
-        let now_ms = cx.log.now().0;
+        let now_ms = cx.log.monotonic_now().0;
         let Some(as_of_ms) = cx.log.read(|state| due(state, peer, scrubbed_ms.max(ordered_ms), now_ms))
         else {
             continue;

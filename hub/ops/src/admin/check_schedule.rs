@@ -7,7 +7,11 @@ use std::{collections::BTreeMap, time::Duration};
 use futures::future::BoxFuture;
 use loop_atomjump::Rule;
 use loop_hub_fleet::breaches::Seen;
-use loop_proto::{ids::ForumId, v1};
+use loop_proto::{
+    breakage::{self, Breakage},
+    ids::ForumId,
+    v1,
+};
 use loop_raft_store::machine::HubState;
 use tokio::time::{Instant, sleep};
 use tonic::Code;
@@ -118,7 +122,7 @@ fn next_hour(done: Option<u64>, now: u64) -> Option<u64> {
 }
 
 async fn check_forum(cx: &AdminContext, forum: ForumId) -> Option<v1::ForumCheck> {
-    match paced(checks::forum(cx, forum, true)).await {
+    match paced(checks::forum(cx, forum, !breakage::is_on(Breakage::DamageLeft))).await {
         Ok(check) => Some(check),
         Err(closed) if closed.code() == Code::NotFound => {
             cx.health.damage.lock().note_forum(forum, &v1::ForumCheck::default());

@@ -10,6 +10,7 @@ mod bounds;
 mod changes;
 mod check_schedule;
 mod checks;
+mod clock;
 mod content;
 mod context;
 mod copies;

@@ -11,7 +11,7 @@ use tonic::{Request, Response, Status, Streaming, service::Routes};
 use super::{
     accounts, bounds,
     changes::{self, caught_up},
-    checks, content,
+    checks, clock, content,
     context::AdminContext,
     copies, evidence, import, invitations, join_codes, limits, lists, members, people, plan, projection,
     realtime, sites, verify,
@@ -90,6 +90,7 @@ dispatch! { |cx, call|
     check_forum(CheckForumRequest) -> ForumCheck =
         checks::forum(cx, changes::forum_id(call.get_ref().forum_id)?, call.get_ref().repair).await?;
     check_files(CheckFilesRequest) -> FilesCheck = checks::files(cx, &call.get_ref().after).await?;
+    clock(ClockRequest) -> ClockReply = clock::serve(cx, call.into_inner()).await?;
     list_bounds(ListBoundsRequest) -> ListBoundsReply = bounds::list(caught_up(cx).await);
     change_bounds(ChangeBoundsRequest) -> ListBoundsReply = bounds::change(cx, call.into_inner()).await?;
     list_content(ListContentRequest) -> ListContentReply = content::list(cx, call.into_inner()).await?;

@@ -6,6 +6,7 @@
 
 mod below;
 mod census;
+mod clock;
 mod damage;
 mod duties;
 mod files;

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use super::{
     census::{Sample, add_some},
+    clock,
     files::FileCensus,
     gauges,
     problems::{self, Ailing, Copies, Disks, Facts, NamedPeer},
@@ -63,6 +64,9 @@ impl Health {
         // Whoever is cut off cannot know which copies others see.
         if report.quorum {
             self.add_copies(&mut report, facts.peers_connected > 0);
+        }
+        if let Some(clocks) = self.log.clocks().filter(|_| report.quorum) {
+            self.log.read(|state| clock::add_to(&mut report, state, clocks));
         }
         self.damage.lock().add_to(&mut report);
         gauges::set_problems(&report);

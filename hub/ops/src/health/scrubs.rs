@@ -46,8 +46,9 @@ impl Health {
     pub(super) fn overdue_erasures(&self) -> Option<String> {
         let now_ms = self.log.now().0;
         let (due_ms, unfinished) = self.log.read(|state| {
-            let due_ms = now_ms.checked_sub(state.bounds().erase_within_ms)?;
-            (state.scrub()?.since_ms < due_ms).then(|| (due_ms, count_older(state, due_ms / 1000)))
+            let date_ms = now_ms.checked_sub(state.bounds().erase_within_ms)?;
+            let due_ms = date_ms + state.clock().set_back_ms();
+            (state.scrub()?.since_ms < due_ms).then(|| (due_ms, count_older(state, date_ms / 1000)))
         })?;
         let v1::ScrubProgress { hubs, peers, .. } = self.scrub_progress(due_ms);
         let mut late: Vec<String> = hubs.into_iter().chain(peers).collect();

@@ -29,7 +29,8 @@ pub(super) fn decide(state: &HubState, step: Step) -> Decided {
     let scrub = state.scrub().ok_or_else(|| rejection(RejectionCode::Level, 0, state.level.into()))?;
     Ok(Decision::done(match step {
         Step::Begin(v1::BeginScrub { urgent }) => {
-            let (as_of_ms, through_record) = (state.now.0.max(scrub.as_of_ms + 1), state.newest());
+            let (as_of_ms, through_record) =
+                (state.monotonic_time().0.max(scrub.as_of_ms + 1), state.newest());
             vec![stored(v1::Scrub { as_of_ms, through_record, urgent, redacted: false, ..scrub.clone() })]
         }
         Step::Redact(command) => redact(state, scrub, &command)?,

@@ -4,6 +4,7 @@
 mod accounts;
 mod answers;
 mod aside;
+mod clock;
 mod closing;
 mod content;
 mod decision;
@@ -57,6 +58,7 @@ pub(super) fn decide(state: &HubState, Stamped { request, command, .. }: Stamped
         Command::ReviseMessage(command) => revisions::revise_message(state, *command),
         Command::Site(command) => sites::decide(state, request, *command),
         Command::Erasure(step) => erasure::decide(state, step),
+        Command::SetClock(command) => Ok(clock::set_clock(state, command)),
         Command::AnswerTask(command) => answers::answer_task(state, request, command),
         Command::RegisterPeer(command) => peers::register_peer(state, command),
         Command::MovePrimary { forum, to, expected_epoch: at } => move_primary(state, request, forum, to, at),
@@ -135,7 +137,11 @@ pub(super) fn upkeep(state: &HubState) -> Option<Upkeep> {
         proposals: state.receipts.proposals_due(elapsed_time, bounds, LAPSED_PER_APPLY_MAX),
         uploads: state.uploads.due(elapsed_time, LAPSED_PER_APPLY_MAX),
         messages: abandoned_messages(state),
-        site_entries: state.sites.expired(state.now.seconds()).take(LAPSED_PER_APPLY_MAX).collect(),
+        site_entries: state
+            .sites
+            .expired(state.confirmed_time().seconds())
+            .take(LAPSED_PER_APPLY_MAX)
+            .collect(),
     };
     let idle = upkeep.trim_through.is_none()
         && upkeep.sessions == 0

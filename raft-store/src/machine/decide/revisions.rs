@@ -30,7 +30,14 @@ pub(super) fn revise_message(state: &HubState, command: ReviseMessage) -> Decide
     check_room_aside(state, forum.id)?;
     let known = state.known_messages(forum.id);
     let before = known.as_ref().and_then(|known| known.with_ids(id.get()..=id.get()).next());
-    if !before.is_some_and(|before| before.hash == fingerprint && before.place().0 == message.shouted_at_s) {
+    // Only a message from a time that the log was set back from may get another date.
+    let is_dated = |at_s: u64| {
+        at_s == message.shouted_at_s
+            || state.clock.set_back_ms() > 0
+                && at_s > state.now.seconds()
+                && message.shouted_at_s == state.clock.set_back_to().seconds()
+    };
+    if !before.is_some_and(|before| before.hash == fingerprint && is_dated(before.place().0)) {
         return Err(rejection(RejectionCode::NotCaughtUp, 0, forum.newest_record));
     }
     let facts = v1::Facts { facts: vec![v1::Fact { kind: Some(Kind::MessageStored(message)) }] };

@@ -12,6 +12,7 @@ use super::{
         accounts::Account,
         aside::Kept,
         attendance::Attendance,
+        clock::Clock,
         content::ContentFile,
         fingerprints::{Fingerprint, Known},
         forum::Forum,
@@ -34,10 +35,10 @@ use super::{
     },
     framing::{put, put_bytes, put_session},
     wire::{
-        AccountFrame, AnsweredFrame, AsideFrame, AskedMailFrame, AttendanceFrame, BreachFrame, DrainingFrame,
-        ForumFrame, GapFrame, Head, InvitationFrame, JoinCodeFrame, JoinCodesFrame, KnownFrame,
-        LastSaidFrame, MadeFrame, MailFrame, OpenFrame, OpenMessageFrame, PeerFrame, ProposalFrame,
-        RecentChangesFrame, ReplicaFrame, RoleFrame, WordsFrame,
+        AccountFrame, AnsweredFrame, AsideFrame, AskedMailFrame, AttendanceFrame, BreachFrame, ClockFrame,
+        DrainingFrame, ForumFrame, GapFrame, Head, InvitationFrame, JoinCodeFrame, JoinCodesFrame,
+        KnownFrame, LastSaidFrame, MadeFrame, MailFrame, OpenFrame, OpenMessageFrame, PeerFrame,
+        ProposalFrame, RecentChangesFrame, ReplicaFrame, RoleFrame, WordsFrame,
     },
 };
 
@@ -155,6 +156,11 @@ pub(super) fn head_but_for_tasks(state: &HubState) -> Head {
         invitations_open: counts.invitations_open as u64,
         invitations_ended: counts.invitations_ended as u64,
         skew_ms: state.skew_ms,
+        clock: (state.clock != Clock::default()).then(|| ClockFrame {
+            jumps: state.clock.jumps.iter().flat_map(|jump| [jump.end_ms, jump.length_ms]).collect(),
+            set_back_ms: state.clock.set_back_ms,
+            set_back_to_ms: state.clock.set_back_to.0,
+        }),
         open_messages: (counts.open_messages + state.open_messages.lapsed_len()) as u64,
         next_forum: state.forums.next_id(),
         content_files: counts.content_files as u64,

@@ -7,6 +7,7 @@ use super::{
         accounts::Account,
         aside::Kept,
         attendance::Attendance,
+        clock::{Clock, Jump},
         content::ContentFile,
         fingerprints::{Fingerprint, Known},
         forum::{Access, Forum, Forums},
@@ -33,7 +34,7 @@ use super::{
     error::BadSnapshot,
     framing::Reader,
     wire::{
-        AccountFrame, AnsweredFrame, AsideFrame, AttendanceFrame, ForumFrame, GapFrame, Head,
+        AccountFrame, AnsweredFrame, AsideFrame, AttendanceFrame, ClockFrame, ForumFrame, GapFrame, Head,
         InvitationFrame, JoinCodesFrame, KnownFrame, LastSaidFrame, MadeFrame, MailFrame, OpenFrame,
         OpenMessageFrame, PeerFrame, ProposalFrame, ReplicaFrame, RoleFrame, SessionFrame, WordsFrame,
     },
@@ -61,6 +62,7 @@ pub(super) fn state(frames: &mut Reader<'_>, known: u32) -> Read<HubState> {
     }
     state.now = HubTime(head.now_ms);
     state.skew_ms = head.skew_ms;
+    state.clock = head.clock.as_ref().map(read_clock).transpose()?.unwrap_or_default();
     state.next_message = head.next_message;
     state.next_user = head.next_user;
     state.directory_newest = head.directory_newest;
@@ -557,4 +559,13 @@ fn fingerprints(bytes: &[u8]) -> Vec<Fingerprint> {
 
 const fn bad(what: &'static str) -> BadSnapshot {
     BadSnapshot::Content(what)
+}
+
+fn read_clock(frame: &ClockFrame) -> Read<Clock> {
+    let (pairs, rest) = frame.jumps.as_chunks();
+    let jumps: Vec<Jump> = pairs.iter().map(|&[end_ms, length_ms]| Jump { end_ms, length_ms }).collect();
+    if !rest.is_empty() {
+        return Err(bad("a jump of the time has no length"));
+    }
+    Ok(Clock { jumps, set_back_ms: frame.set_back_ms, set_back_to: HubTime(frame.set_back_to_ms) })
 }

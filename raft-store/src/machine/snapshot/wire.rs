@@ -87,6 +87,20 @@ pub(super) struct Head {
     pub tombstones: u64,
     #[prost(uint64, tag = "35")]
     pub authors: u64,
+    /// Left out while the log's time has never jumped.
+    #[prost(message, optional, tag = "36")]
+    pub clock: Option<ClockFrame>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct ClockFrame {
+    /// The end and the length of each unconfirmed jump, in milliseconds.
+    #[prost(uint64, repeated, tag = "1")]
+    pub jumps: Vec<u64>,
+    #[prost(uint64, tag = "2")]
+    pub set_back_ms: u64,
+    #[prost(uint64, tag = "3")]
+    pub set_back_to_ms: u64,
 }
 
 /// Some tombstones, or some entries of the index of authors: two numbers of each.

@@ -16,9 +16,11 @@ mod moves;
 mod outdated;
 mod peers;
 mod phased;
+mod rot;
 mod sessions;
 mod sites;
 mod unconfirmed;
+mod wrong_clocks;
 
 use std::time::Duration;
 
@@ -138,6 +140,14 @@ pub const SCENARIOS: &[Scenario] = &[
     Scenario::new("power-cuts", "any machine at any moment, all hubs at once too", mixed::power_cuts),
     Scenario::new("sick-disks", "slow, full, failing disks of one hub after another", mixed::sick_disks),
     Scenario::new("clocks", "clocks jump by up to an hour, both ways", mixed::clocks),
+    Scenario::new(
+        "wrong-clocks",
+        "clocks are wrong by hours or years, and nothing expires early",
+        wrong_clocks::wrong_clocks,
+    )
+    .in_a(drafts::unvisited),
+    Scenario::new("rot", "rows rot on peers' disks; they do not spread, and are repaired", rot::rot)
+        .in_a(rot::shape),
     Scenario::new("migration", "forums move while everything goes wrong around them", moves::migration),
     Scenario::new("drain", "peers are emptied while everybody writes", peers::drain),
     Scenario::new("sled", "hubs that keep their logs in sled are lost and come back", hubs::sled),

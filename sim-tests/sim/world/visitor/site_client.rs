@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use super::exchange;
@@ -22,6 +22,17 @@ pub(super) struct Client {
 }
 
 impl World {
+    /// Somebody writes so many messages into a forum that no other visitor knows, and leaves.
+    pub fn add_writer(&mut self, messages: u64) {
+        let mut client = self.site_client(306);
+        self.sim.client("writer", async move {
+            for number in 0..messages {
+                client.until_served(&post("ajps_quiet", "writer", number), "\r\n").await;
+            }
+            Ok(())
+        });
+    }
+
     pub(super) fn site_client(&self, seed: u64) -> Client {
         Client {
             oracle: self.oracle.clone(),
@@ -37,6 +48,22 @@ impl Client {
         let body = request.to_string();
         let rest = format!("loop-session: {session}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
         serde_json::from_str(&self.until_served("POST /site", &rest).await.1).unwrap_or_default()
+    }
+
+    /// Logs in, and makes a site that takes floods. Returns the owner's session and the site's id.
+    pub async fn open_site(&mut self) -> turmoil::Result<(String, String)> {
+        let log_in = "GET /confirm.php?ses=owner&email-opt=ann@example.org&pd=correct-horse";
+        let head = self.until_served(log_in, "\r\n").await.0;
+        let owner =
+            head.lines().find_map(|line| line.strip_prefix("loop-session: ")).ok_or("no new session")?;
+        let made = self.site(owner, json!({"action": {"create": {"name": "Tea"}}})).await;
+        let site = made["sites"][0]["id"].as_str().ok_or("no site")?;
+        self.site(
+            owner,
+            json!({"site": site, "action": {"configure": {"name": "Tea", "allow_floods": true}}}),
+        )
+        .await;
+        Ok((owner.to_owned(), site.to_owned()))
     }
 
     /// Through the next hub. The head and body of an answer with status 200.

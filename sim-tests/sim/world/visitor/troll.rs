@@ -39,15 +39,7 @@ impl World {
 }
 
 async fn run(mut client: Client, stage: Arc<Mutex<Stage>>) -> turmoil::Result {
-    let log_in = "GET /confirm.php?ses=owner&email-opt=ann@example.org&pd=correct-horse";
-    let head = client.until_served(log_in, "\r\n").await.0;
-    let owner =
-        head.lines().find_map(|line| line.strip_prefix("loop-session: ")).ok_or("no new session")?.to_owned();
-    let made = client.site(&owner, json!({"action": {"create": {"name": "Tea"}}})).await;
-    let site = made["sites"][0]["id"].as_str().ok_or("no site")?.to_owned();
-    client
-        .site(&owner, json!({"site": site, "action": {"configure": {"name": "Tea", "allow_floods": true}}}))
-        .await;
+    let (owner, site) = client.open_site().await?;
     let forum = format!("{site}/chat");
     for (number, session) in
         (1..=MESSAGES + 1).zip(std::iter::once("bystander").chain(std::iter::repeat(NAME)))
