@@ -27,12 +27,14 @@ impl HubState {
     pub fn check_invariants(&self) -> Result<(), BrokenInvariant> {
         self.peers.check(self.elapsed_time()).map_err(BrokenInvariant)?;
         self.forums.check(self.elapsed_time()).map_err(BrokenInvariant)?;
-        self.tasks.check().map_err(BrokenInvariant)?;
+        self.tasks.check(self.clock.set_back_ms()).map_err(BrokenInvariant)?;
         self.receipts.check(self.tasks.open_tasks().len()).map_err(BrokenInvariant)?;
         self.sessions.check().map_err(BrokenInvariant)?;
         self.accounts.check(self.next_user).map_err(BrokenInvariant)?;
         self.mail.check(self.elapsed_time(), self.newest()).map_err(BrokenInvariant)?;
-        self.join_codes.check(self.now, |peer| self.peer(peer).is_some()).map_err(BrokenInvariant)?;
+        self.join_codes
+            .check(self.monotonic_time(), |peer| self.peer(peer).is_some())
+            .map_err(BrokenInvariant)?;
         self.sites.check(|key| self.forum_by_key(key).is_some()).map_err(BrokenInvariant)?;
         self.check_messages().map_err(BrokenInvariant)?;
         self.invitations.check().map_err(BrokenInvariant)?;

@@ -137,14 +137,17 @@ impl Tasks {
         }
     }
 
-    pub(super) fn check(&self) -> Result<(), &'static str> {
+    /// `set_back_ms` is the sum of all steps by which the log's time was set back.
+    pub(super) fn check(&self, set_back_ms: u64) -> Result<(), &'static str> {
         let dense = |(at, record): (usize, &Arc<Record>)| {
             record.id.get().checked_sub(self.trimmed_through) == Some(at as u64 + 1)
         };
         if !self.log.iter_from(0).enumerate().all(dense) {
             return Err("the log is not dense");
         }
-        if !self.log.iter_from(0).zip(self.log.iter_from(1)).all(|(a, b)| a.at <= b.at) {
+        let falls =
+            self.log.iter_from(0).zip(self.log.iter_from(1)).map(|(a, b)| a.at.0.saturating_sub(b.at.0));
+        if falls.fold(0, u64::saturating_add) > set_back_ms {
             return Err("time falls along the log");
         }
         if self.log.iter_from(0).map(|record| record.bytes()).sum::<u64>() != self.log_bytes {
