@@ -11,7 +11,17 @@ use prost::Message;
 use tonic_prost_build::{Builder, FileDescriptorSet};
 
 /// Messages with sessions, passwords, join codes or names of forums in them: they cannot be printed.
-const SECRET: [&str; 14] = [
+const SECRET: &[&str] = &[
+    "SendMessageRequest",
+    "SendMessageReply",
+    "ListMessagesRequest",
+    "MessageLocator",
+    "SearchMessagesRequest",
+    "CountMessagesRequest",
+    "CountMessagesReply",
+    "ForumCount",
+    "SetTypingRequest",
+    "EventsRequest",
     "EnrolReply",
     "OpenSessionReply",
     "LogInRequest",
@@ -33,6 +43,13 @@ const ADDED_METHODS: &[&str] = &[
     "reply",
     "clock",
     "edit",
+    "send_message",
+    "list_messages",
+    "get_message",
+    "delete_message",
+    "search_messages",
+    "count_messages",
+    "set_typing",
     "react",
     "manage_site",
     "list_site_entries",
@@ -55,10 +72,31 @@ fn add_default_bodies(generated: &Path) -> Result<(), Box<dyn Error>> {
     Ok(fs::write(generated, code)?)
 }
 
-/// Pages and hubctl use the messages of `sites.proto` as JSON.
+/// Pages, programs and hubctl use the messages of `sites.proto` and `forum.proto` as JSON. The latter leave out what is absent.
 fn with_json(mut generator: Builder, descriptors: &FileDescriptorSet) -> Builder {
-    let file = descriptors.file.iter().filter(|file| file.name().ends_with("/sites.proto"));
-    for message in file.flat_map(|file| &file.message_type) {
+    let messages = |name: &'static str| {
+        descriptors
+            .file
+            .iter()
+            .filter(move |file| file.name().ends_with(name))
+            .flat_map(|file| &file.message_type)
+    };
+    for message in messages("/forum.proto") {
+        for field in &message.field {
+            let is_list = field.label().as_str_name() == "LABEL_REPEATED";
+            let absent = match message.name() {
+                "ForumEvent" if is_list => "Vec::is_empty",
+                _ if field.proto3_optional() || !is_list && !field.type_name().is_empty() => {
+                    "Option::is_none"
+                }
+                _ => continue,
+            };
+            let path = format!(".loop.p2p.v1.{}.{}", message.name(), field.name());
+            generator =
+                generator.field_attribute(path, format!("#[serde(skip_serializing_if = {absent:?})]"));
+        }
+    }
+    for message in messages("/sites.proto").chain(messages("/forum.proto")) {
         let path = format!(".loop.p2p.v1.{}", message.name());
         generator = generator
             .type_attribute(&path, "#[derive(serde::Serialize, serde::Deserialize)]")
@@ -114,7 +152,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             .boxed(".loop.p2p.v1.Command.body.screened_task")
             .boxed(".loop.p2p.v1.Command.body.hold_message");
     let generator = with_json(generator, &descriptors);
-    generator.bytes(".").skip_debug(SECRET).compile_fds(descriptors)?;
+    generator.bytes(".").skip_debug(SECRET.iter().copied()).compile_fds(descriptors)?;
     if grpc {
         add_default_bodies(&out.join("r#loop.p2p.v1.rs"))?;
     }

@@ -63,6 +63,13 @@ pub fn details(code: i32, message: &str, reason: &str, retry_after_s: Option<u64
     Status { code, message: message.to_owned(), details }.encode_to_vec()
 }
 
+/// The reason in what [`details`] has made.
+pub fn reason(details: &[u8]) -> Option<String> {
+    let info =
+        Status::decode(details).ok()?.details.into_iter().find(|any| any.type_url.ends_with(".ErrorInfo"))?;
+    Some(ErrorInfo::decode(info.value.as_slice()).ok()?.reason)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -79,6 +79,15 @@ impl OnApplied {
         keys.into_iter().for_each(|key| watchers.changed(key));
     }
 
+    fn tell_journal(&self, forum: ForumId, record: &Arc<Record>) {
+        let watchers = &self.browsers.watchers;
+        if !watchers.is_empty()
+            && let Some(key) = self.reader.read(|state| Some(state.forum(forum)?.key))
+        {
+            watchers.record(key, record);
+        }
+    }
+
     fn tell_browsers(&self, record: &Record) {
         match &record.body {
             RecordBody::Task(task) => self.browsers.waiters.appended(task.request_id, record.id),
@@ -102,7 +111,11 @@ impl ApplySink for OnApplied {
             match event {
                 Event::RecordAppended(record) => {
                     self.tell_browsers(record);
-                    shown.extend(record.forum.filter(|_| matches!(record.body, RecordBody::Facts(_))));
+                    if let Some(forum) = record.forum.filter(|_| matches!(record.body, RecordBody::Facts(_)))
+                    {
+                        shown.push(forum);
+                        self.tell_journal(forum, record);
+                    }
                 }
                 Event::ForumOpened(forum) | Event::RowsReplaced(forum) => shown.push(*forum),
                 Event::PeerStateChanged(peer) => self.part_from_unwanted(*peer),

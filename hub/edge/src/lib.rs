@@ -10,6 +10,7 @@
 
 mod answer;
 mod answer_body;
+mod api;
 mod assets;
 mod assist;
 mod base_url;

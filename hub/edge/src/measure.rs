@@ -8,7 +8,8 @@ use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use parking_lot::RwLock;
 
 /// The endpoints that depend on the cluster, and so can fail with 5xx.
-const FALLIBLE: [&str; 21] = [
+const FALLIBLE: [&str; 22] = [
+    "api",
     "assist",
     "chat_page",
     "clear_pass",

@@ -106,7 +106,7 @@ impl<'a> RequestPath<'a> {
             "/search" => Route::Search,
             "/revise" => Route::Revise,
             "/site" => Route::Site,
-            "/sites" if !self.api => Route::SitesPage,
+            "/sites" => Route::SitesPage,
             "/unread" => Route::Unread,
             "/download" => Route::Peer(Endpoint::Download),
             "/session" => Route::Peer(Endpoint::Session),

@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     answer::{self, Answer, in_time},
     answer_body::AnswerBody,
+    api::{self, Api},
     assets, assist, base_url,
     body::{Bodies, BodyError, Form, waits_for_continue},
     config::HttpConfig,
@@ -25,7 +26,7 @@ use super::{
     forms, mail_links, measure,
     mount::Mounts,
     pages, payment, plugins,
-    programs::{self, ForumRpc, ForumServer, SiteServer, Way},
+    programs::{self, ForumRpc, Services, Way},
     readiness,
     route::{self, RequestPath, Route},
     sender,
@@ -50,7 +51,7 @@ pub struct Edge {
     uploads: Uploads,
     slots: Slots,
     watching: Watching,
-    forums: Option<(ForumServer, SiteServer)>,
+    services: Option<Services>,
     answers: measure::Answers,
 }
 
@@ -80,10 +81,7 @@ impl Edge {
         let watching = Watching::new(config.lasting_max, shutdown);
         let served = |forums| ForumRpc::among(watching.clone(), forums, env.clone(), &config);
         Ok(Self {
-            forums: mounts
-                .forums
-                .as_ref()
-                .map(|forums| (served(forums.clone()).server(), served(forums.clone()).site_server())),
+            services: mounts.forums.clone().map(served).map(Services::new),
             rules,
             statics: Arc::new(Statics::new(&config, gateway.clone(), mounts.assist.is_some())?),
             bodies: Bodies::new(config.form_bytes_max, config.form_bytes_total_max, config.body_timeout),
@@ -103,9 +101,9 @@ impl Edge {
         let began = Instant::now();
         let _held = self.answers.begin();
         let is_of_page = programs::web::is_call(&request);
-        if let Some(forums) = self.forums.as_ref().filter(|_| is_of_page || programs::is_call(&request)) {
-            let answer = self.program(forums.clone(), request).await;
-            self.answers.note("forum_service", programs::class(&answer), None, began.elapsed());
+        if let Some(services) = self.services.as_ref().filter(|_| is_of_page || programs::is_call(&request)) {
+            let answer = self.program(services, request).await;
+            self.answers.note("forum_service", programs::status::class(&answer), None, began.elapsed());
             let answer = if is_of_page { programs::web::to_page(answer) } else { answer };
             return answer::dated(answer, self.env.unix_seconds());
         }
@@ -140,11 +138,7 @@ impl Edge {
     }
 
     /// A program's call, which is bounded as a browser's form is.
-    async fn program(
-        &self,
-        (forums, sites): (ForumServer, SiteServer),
-        request: Request<Incoming>,
-    ) -> Answer {
+    async fn program(&self, services: &Services, request: Request<Incoming>) -> Answer {
         if programs::reflection::is_path(request.uri().path()) {
             return match self.watching.enter(self.sender(&request)) {
                 Some(place) => programs::reflection::answer(request, place).await,
@@ -166,10 +160,7 @@ impl Edge {
             Err(error) => return programs::malformed(error),
         };
         match self.slots.take(Wanted::of_program(parts.uri.path())) {
-            Some(_slot) if parts.uri.path().starts_with(programs::web::SITES_PATH) => {
-                programs::answer(sites, parts, way, form.bytes.clone()).await
-            }
-            Some(_slot) => programs::answer(forums, parts, way, form.bytes.clone()).await,
+            Some(_slot) => services.answer(parts, way, form.bytes.clone()).await,
             None => programs::overloaded(),
         }
     }
@@ -205,9 +196,16 @@ impl Edge {
     }
 
     async fn dispatch(&self, parts: &Parts, body: Incoming) -> Answered {
+        if let Some(Services { rpc, .. }) = self.services.as_ref().filter(|_| api::is_path(parts.uri.path()))
+        {
+            let Self { rules, bodies, uploads, slots, .. } = self;
+            let mut unread = Some(body);
+            let answer = Api { rpc, rules, bodies, uploads, slots }.answer(parts, &mut unread).await;
+            return simple(answer, "api", unread);
+        }
         if parts.method == Method::OPTIONS {
             let path = parts.uri.path();
-            let of_all_sites = match self.forums.is_some() && programs::web::is_path(path) {
+            let of_all_sites = match self.services.is_some() && programs::web::is_path(path) {
                 true => Some(programs::web::SENT),
                 false => {
                     route::is_for_all_sites(RequestPath::of(path).route(false)).then_some("last-event-id")

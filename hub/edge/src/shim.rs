@@ -13,7 +13,7 @@
 //! * A write without a forum name writes nothing: a commit is answered as a read that carries no `sid`, a removal
 //!   with the empty string. So is a commit without the right `cs` or with nothing to be seen in it, a removal without a
 //!   message id, and anything sent as HEAD.
-//! * Robots have no session, so all of them are one to whoever keeps messages. They say something, and neither begin a message nor go on with
+//! * Robots have no session unless a parameter names one, so all of them are one to whoever keeps messages. They say something, and neither begin a message nor go on with
 //!   one nor remove any: it could be another one's.
 //! * Only a commit that writes opens a forum nobody has opened.
 
@@ -33,6 +33,7 @@ use loop_proto::{
 };
 
 use super::{
+    api,
     base_url::{self, BadHost},
     environment::Environment,
     jsonp::{BadCallback, Callback},
@@ -161,7 +162,7 @@ pub enum Refusal {
 
 /// Looks at method, length, path and host.
 pub fn head<'a>(parts: &'a Parts, rules: &Rules) -> Result<Head<'a>, Refusal> {
-    if !matches!(parts.method, Method::GET | Method::HEAD | Method::POST) {
+    if !matches!(parts.method, Method::GET | Method::HEAD | Method::POST) && !api::is_path(parts.uri.path()) {
         return Err(Refusal::Method);
     }
     let length = parts.uri.path().len() + parts.uri.query().map_or(0, str::len);
@@ -387,8 +388,10 @@ fn visitor<'a>(
     Ok((cookies, session))
 }
 
-fn is_by_robot(headers: &HeaderMap) -> bool {
-    headers.get(http::header::USER_AGENT).is_some_and(|agent| is_robot(agent.as_bytes()))
+/// A program that names its session is somebody, whatever it calls itself.
+fn is_by_robot(headers: &HeaderMap, params: &Params) -> bool {
+    params.non_empty("ses").is_none()
+        && headers.get(http::header::USER_AGENT).is_some_and(|agent| is_robot(agent.as_bytes()))
 }
 
 /// Robots are nobody.
@@ -399,7 +402,7 @@ fn session_of(
     cookies: &Cookies<'_>,
     env: &dyn Environment,
 ) -> Result<Session, Refusal> {
-    if is_by_robot(headers) {
+    if is_by_robot(headers, params) {
         return Ok(Session::none());
     }
     let is_link = is_link(headers);
@@ -439,12 +442,12 @@ fn forum_of(endpoint: Endpoint, params: &Params) -> Option<&[u8]> {
 fn writes(endpoint: Endpoint, params: &Params, headers: &HeaderMap) -> bool {
     match endpoint {
         Endpoint::Shout if params.get("cs") != Some(CHECKSUM) => false,
-        Endpoint::Shout if is_by_robot(headers) => {
+        Endpoint::Shout if is_by_robot(headers, params) => {
             params.get("typing") != Some(b"on") && !says_nothing(params)
         }
         // Whoever went on with a message and leaves nothing of it takes it back.
         Endpoint::Shout => !says_nothing(params) || message_id(params.get("shout_id")).is_some(),
-        Endpoint::HideMessage => message_id(params.get("mid")).is_some() && !is_by_robot(headers),
+        Endpoint::HideMessage => message_id(params.get("mid")).is_some() && !is_by_robot(headers, params),
         _ => false,
     }
 }

@@ -215,15 +215,18 @@ fn a_commit_sent_again_is_the_same_request_and_nothing_else_is() {
 #[test]
 fn robots_have_no_session_and_leave_nothing_behind() {
     let robot = [("user-agent", "Googlebot/2.1"), ("cookie", "PHPSESSID=abc")];
-    let read = call_with("GET", "/search-chat.php?passcode=f&ses=abc", &robot, "");
+    let read = call_with("GET", "/search-chat.php?passcode=f", &robot, "");
     assert_eq!(read.call.request.session_id, "");
     assert!(!read.reply.session.set_cookie && read.call.opens.is_none());
+    let named = call_with("GET", "/search-chat.php?passcode=f&ses=abc", &robot, "");
+    assert_eq!(named.reply.named, "abc", "an explicit session counts");
 }
 
 #[test]
 fn robots_say_something_and_touch_no_message_that_is_there() {
     let by = |agent: &str, url: &str| {
-        let call = call_with("GET", url, &[("user-agent", agent)], "");
+        let url = url.replace("&ses=", "&unused=");
+        let call = call_with("GET", &url, &[("user-agent", agent)], "");
         (call.door, call.call.creates_message, call.call.named_message)
     };
     let (robot, phone) = ("Googlebot/2.1", "Mozilla/5.0 (Linux; Android 11; CUBOT_NOTE_20)");

@@ -13,11 +13,23 @@ use crate::{
     shim::Head,
 };
 
-/// Serves the request of a client that names this session, or none.
+/// Who sends a request about a site.
+pub struct Client<'a> {
+    /// The id of its session; empty: it has none.
+    pub session: &'a [u8],
+    /// The key of a bot's session, which has no id.
+    pub bot_key: Option<String>,
+    /// Its address.
+    pub from: IpAddr,
+    /// This hub's address.
+    pub base_url: String,
+}
+
+/// Serves a client's request.
 pub async fn serve(
     forums: &dyn Forums,
     request: v1::SiteRequest,
-    (session, from, base_url): (&[u8], IpAddr, String),
+    Client { session, bot_key, from, base_url }: Client<'_>,
     env: &dyn Environment,
     within: Duration,
 ) -> Result<v1::SiteReply, SiteError> {
@@ -25,8 +37,8 @@ pub async fn serve(
     let (mut named, none) = (Params::default(), Params::default());
     named.set("ses", session);
     let sessions = [choose(&named), choose(&none)];
-    let visitor =
-        Some(SiteVisitor { session_id: sessions[0].key(), next_session_id: sessions[1].key(), from });
+    let session_id = bot_key.unwrap_or_else(|| sessions[0].key());
+    let visitor = Some(SiteVisitor { session_id, next_session_id: sessions[1].key(), from });
     let mut reply = in_time(
         forums.site(SiteCall { request, visitor, base_url }, within),
         within,
@@ -60,7 +72,8 @@ pub async fn answer(
     let under_api =
         parts.uri.path().ends_with("/api/site").then(|| head.base_url.strip_suffix("/api")).flatten();
     let base_url = under_api.unwrap_or(&head.base_url).to_owned();
-    let error = match serve(forums, request, (session, head.from, base_url), env, within).await {
+    let client = Client { session, bot_key: None, from: head.from, base_url };
+    let error = match serve(forums, request, client, env, within).await {
         Ok(reply) => {
             return answer::json(
                 StatusCode::OK,

@@ -32,7 +32,10 @@ impl Wanted {
     /// Of a program's call, by its path.
     pub fn of_program(path: &str) -> Self {
         match path.rsplit('/').next() {
-            Some("Read" | "Watch") => Self::Look,
+            Some(
+                "Read" | "Watch" | "ListMessages" | "GetMessage" | "SearchMessages" | "CountMessages"
+                | "Follow" | "Poll",
+            ) => Self::Look,
             _ => Self::Change,
         }
     }

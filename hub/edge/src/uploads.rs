@@ -25,7 +25,7 @@ use tokio::sync::Semaphore;
 
 use super::{
     answer::{self, Answer},
-    body::{Bodies, waits_for_continue},
+    body::{Bodies, BodyError, Form, waits_for_continue},
     config::HttpConfig,
     session::Session,
     shim::{self, Head},
@@ -84,32 +84,43 @@ impl Uploads {
         if session.secret().is_empty() {
             return answer::sentence(StatusCode::FORBIDDEN, "robots share no pictures");
         }
-        let from = counted(head.from).map(|from| (from, PACE));
-        let too_many = |wait| answer::unserved(&CallError::TooFast(seconds(wait)));
-        if let Err(wait) = self.taken.look(1, from.as_slice()) {
-            return too_many(wait);
+        if let Err(error) = self.check_pace(head.from) {
+            return answer::unserved(&error);
         }
         let is_sent = |body: &mut Incoming| parts.method == Method::POST && !body.is_end_stream();
         let Some(body) = unread.take_if(is_sent) else { return told(None, "") };
-        let form = match self.bodies.read(body, head.from, waits_for_continue(&parts.headers)).await {
+        let form = match self.read(body, parts, head.from).await {
             Ok(form) => form,
             Err(error) => return answer::body_refused(error),
         };
         let sent = picture_in(&parts.headers, form.bytes.clone()).await;
         let Some(sent) = sent else { return told(None, "") };
-        // Only now: whoever sends slowly keeps no place from others. The form's share of memory is kept until the picture is stored.
-        let Ok(_place) = self.places.try_acquire() else { return answer::crowded() };
-        // Others may have come from there meanwhile.
-        if let Err(wait) = self.taken.take(1, from.as_slice()) {
-            return too_many(wait);
-        }
-        let key = session.key();
-        let stored = self.gateway.upload(&key, sent, self.within);
-        match answer::in_time(stored, self.within, CallError::Timeout).await {
+        match self.store(sent, &session.key(), head.from).await {
             Ok(path) => told(Some(&format!("{}{path}", head.base_url)), "The picture has been uploaded."),
             Err(UploadError::Refused(why)) => told(None, &why),
             Err(UploadError::Unserved(error)) => answer::unserved(&error),
         }
+    }
+
+    /// Refuses an address that has sent too many, before its next one is read.
+    pub fn check_pace(&self, from: IpAddr) -> Result<(), CallError> {
+        let from = counted(from).map(|from| (from, PACE));
+        self.taken.look(1, from.as_slice()).map_err(|wait| CallError::TooFast(seconds(wait)))
+    }
+
+    /// Reads a body with a picture. Keep it until that is stored, for it holds the picture's share of memory.
+    pub async fn read(&self, body: Incoming, parts: &Parts, from: IpAddr) -> Result<Form, BodyError> {
+        self.bodies.read(body, from, waits_for_continue(&parts.headers)).await
+    }
+
+    /// Stores a picture for the session with this key. Returns its path.
+    pub async fn store(&self, picture: Bytes, key: &str, from: IpAddr) -> Result<String, UploadError> {
+        // Only now: whoever sends slowly keeps no place from others.
+        let _place = self.places.try_acquire().map_err(|_| CallError::Overloaded)?;
+        // Others may have come from there meanwhile.
+        let from = counted(from).map(|from| (from, PACE));
+        self.taken.take(1, from.as_slice()).map_err(|wait| CallError::TooFast(seconds(wait)))?;
+        answer::in_time(self.gateway.upload(key, picture, self.within), self.within, CallError::Timeout).await
     }
 }
 

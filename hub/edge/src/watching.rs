@@ -16,11 +16,12 @@ use loop_net::{
     places::{self, Places},
     timed_io::UntilClosed,
 };
+use loop_proto::v1;
 use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use super::measure::Held;
-use crate::gateway::Change;
+use crate::gateway::{Change, Events, SharedEvent};
 
 /// Without a change for so long, a sign of life is sent: less than the minute after which common proxies drop what is silent.
 pub const BEAT_EVERY: Duration = Duration::from_secs(15);
@@ -97,6 +98,29 @@ pub fn events(changes: BoxStream<'static, Change>, place: Place) -> BoxStream<'s
         Some((bytes, (changes, place)))
     });
     beginning.chain(following.take_until(over)).boxed()
+}
+
+/// The same for typed events. Those that wait go out in one write. After an error the client comes back, and is told the reason then.
+pub fn typed_events(events: Events, place: Place) -> BoxStream<'static, Bytes> {
+    let (beginning, over) = (stream::iter([beginning(place.number)]), place.over());
+    let following = events.filter_map(move |batch| {
+        let _held = &place;
+        std::future::ready(batch.ok().map(|batch| joined(&batch)))
+    });
+    beginning.chain(following.take_until(over)).boxed()
+}
+
+fn joined(batch: &[Arc<SharedEvent>]) -> Bytes {
+    match batch {
+        [only] => only.encoded(typed_event).clone(),
+        all => all.iter().map(|one| &one.encoded(typed_event)[..]).collect::<Vec<_>>().concat().into(),
+    }
+}
+
+fn typed_event(event: &v1::ForumEvent) -> Bytes {
+    let id = event.cursor.as_ref().map(|cursor| format!("id: {cursor}\n")).unwrap_or_default();
+    let json = serde_json::to_string(event).expect("it has only plain values");
+    format!("{id}data: {json}\n\n").into()
 }
 
 /// The first thing a browser is sent: how many milliseconds it waits before it comes back.

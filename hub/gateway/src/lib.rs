@@ -3,19 +3,23 @@
 
 pub mod chat_admin;
 pub mod desk;
+mod messages;
 
 use std::{net::IpAddr, time::Duration};
 
 use bytes::Bytes;
 use futures::{future::BoxFuture, stream::BoxStream};
-use loop_atomjump::{Answer, options::Outcome};
+use loop_atomjump::{Answer, find::Wanted, options::Outcome};
 use loop_proto::{
+    bots::BotToken,
     content::ContentHash,
     ids::{ForumKey, MessageId, RequestId},
     php_params::Params,
     sites::Denial,
     v1,
 };
+
+pub use self::messages::{Anchor, EventCursor, Events, MessageError, Sent, SharedEvent, Span};
 
 /// How long a client waits for a write by default, before it is told that the write is pending.
 pub const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -462,6 +466,80 @@ pub trait Forums: Send + Sync + 'static {
         _within: Duration,
     ) -> BoxFuture<'_, Result<loop_atomjump::Unread, CallError>> {
         Box::pin(async { Err(CallError::Upgrading) })
+    }
+
+    /// Has a message or a typing notice written, if what it names exists.
+    fn send(&self, _call: ClientCall, _within: Duration) -> BoxFuture<'_, Result<Sent, MessageError>> {
+        Box::pin(async { Err(CallError::Upgrading.into()) })
+    }
+
+    /// A page of at most `limit` messages.
+    fn list(
+        &self,
+        _call: ClientCall,
+        _page: (Span, usize),
+        _within: Duration,
+    ) -> BoxFuture<'_, Result<v1::MessagePage, MessageError>> {
+        Box::pin(async { Err(CallError::Upgrading.into()) })
+    }
+
+    /// One message.
+    fn get(
+        &self,
+        _call: ClientCall,
+        _id: MessageId,
+        _within: Duration,
+    ) -> BoxFuture<'_, Result<v1::ChatMessage, MessageError>> {
+        Box::pin(async { Err(CallError::Upgrading.into()) })
+    }
+
+    /// The same as [`Self::hide`], but refused unless the message is deleted by it.
+    fn delete(
+        &self,
+        _call: ClientCall,
+        _id: MessageId,
+        _within: Duration,
+    ) -> BoxFuture<'_, Result<(), MessageError>> {
+        Box::pin(async { Err(CallError::Upgrading.into()) })
+    }
+
+    /// The wanted page of a search, and then the pages that it names.
+    fn find(
+        &self,
+        _call: ClientCall,
+        _wanted: Wanted,
+        _within: Duration,
+    ) -> BoxFuture<'_, Result<Vec<v1::SearchPage>, MessageError>> {
+        Box::pin(async { Err(CallError::Upgrading.into()) })
+    }
+
+    /// Counts the messages of each call's forum. The counts have no names.
+    fn count(
+        &self,
+        _calls: Vec<ClientCall>,
+        _within: Duration,
+    ) -> BoxFuture<'_, Result<Vec<v1::ForumCount>, MessageError>> {
+        Box::pin(async { Err(CallError::Upgrading.into()) })
+    }
+
+    /// What has changed since a cursor, or changes from now on. A page with a `seat` counts among those who show the forum.
+    fn events(
+        &self,
+        _call: ClientCall,
+        _cursor: Option<EventCursor>,
+        _seat: Option<u64>,
+        _within: Duration,
+    ) -> BoxFuture<'_, Result<Events, MessageError>> {
+        Box::pin(async { Err(CallError::Upgrading.into()) })
+    }
+
+    /// The right of a bot, whose session exists from then on; `None`: the token is unknown, or revoked.
+    fn authenticate(
+        &self,
+        _token: BotToken,
+        _within: Duration,
+    ) -> BoxFuture<'_, Result<Option<v1::BotRight>, MessageError>> {
+        Box::pin(async { Err(CallError::Upgrading.into()) })
     }
 
     /// Serves a request about a site.

@@ -3,15 +3,19 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use loop_atomjump::{Revision, Unread, options::Outcome};
+use loop_atomjump::{Revision, Unread, find::Wanted, options::Outcome};
 use loop_hub_chat::sites::Sites;
 use loop_hub_edge::gateway::{
-    CallError, ClientCall, Followed, ForumError, Forums, Identified, ReviseError, SiteCall, SiteError,
+    CallError, ClientCall, EventCursor, Events, Followed, ForumError, Forums, Identified, MessageError,
+    ReviseError, Sent, SiteCall, SiteError, Span,
 };
-use loop_proto::{ids::MessageId, v1};
+use loop_proto::{bots::BotToken, ids::MessageId, v1};
 use tokio::time::Instant;
 
 use super::gateway::HubGateway;
+
+/// A longer page may need more than a hub keeps of a forum.
+const CHEAP_PAGE_MAX: usize = 100;
 
 impl Forums for HubGateway {
     fn post(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<MessageId, ForumError>> {
@@ -85,6 +89,99 @@ impl Forums for HubGateway {
             let may_ask = move || self.limits.read_of_peers(&call).is_ok();
             self.calls.unread(counted, marker, may_ask, Instant::now() + within).await
         })
+    }
+
+    fn send(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Sent, MessageError>> {
+        Box::pin(async move {
+            self.limits.write(&call)?;
+            self.calls.send(call, Instant::now() + within).await
+        })
+    }
+
+    fn list(
+        &self,
+        call: ClientCall,
+        page: (Span, usize),
+        within: Duration,
+    ) -> BoxFuture<'_, Result<v1::MessagePage, MessageError>> {
+        Box::pin(async move {
+            match page {
+                (Span::Newest, ..=CHEAP_PAGE_MAX) => self.limits.read(&call)?,
+                _ => self.limits.read_of_peers(&call)?,
+            }
+            self.calls.list(call, page, Instant::now() + within).await
+        })
+    }
+
+    fn get(
+        &self,
+        call: ClientCall,
+        id: MessageId,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<v1::ChatMessage, MessageError>> {
+        Box::pin(async move {
+            self.limits.read_of_peers(&call)?;
+            self.calls.get(call, id, Instant::now() + within).await
+        })
+    }
+
+    fn delete(
+        &self,
+        call: ClientCall,
+        id: MessageId,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<(), MessageError>> {
+        Box::pin(async move {
+            self.limits.write(&call)?;
+            self.calls.delete(call, id, Instant::now() + within).await
+        })
+    }
+
+    fn find(
+        &self,
+        call: ClientCall,
+        wanted: Wanted,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Vec<v1::SearchPage>, MessageError>> {
+        Box::pin(async move {
+            self.limits.read_of_peers(&call)?;
+            self.calls.search_pages(call, wanted, Instant::now() + within).await
+        })
+    }
+
+    fn count(
+        &self,
+        calls: Vec<ClientCall>,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Vec<v1::ForumCount>, MessageError>> {
+        Box::pin(async move {
+            // An index page costs as much as one look into a forum's history.
+            calls.first().map(|call| self.limits.read_of_peers(call)).transpose()?;
+            self.calls.count(calls, Instant::now() + within).await
+        })
+    }
+
+    fn events(
+        &self,
+        call: ClientCall,
+        cursor: Option<EventCursor>,
+        seat: Option<u64>,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Events, MessageError>> {
+        Box::pin(async move {
+            self.limits.read(&call)?;
+            self.calls.clone().events(call, cursor, seat, Instant::now() + within).await
+        })
+    }
+
+    fn authenticate(
+        &self,
+        token: BotToken,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Option<v1::BotRight>, MessageError>> {
+        Box::pin(
+            async move { Ok(Sites(self.calls.clone()).authenticate(&token, Instant::now() + within).await?) },
+        )
     }
 
     fn site(&self, call: SiteCall, within: Duration) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {

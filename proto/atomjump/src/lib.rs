@@ -21,6 +21,7 @@ mod language;
 mod limits;
 mod list;
 mod markup;
+mod message;
 mod name_holders;
 mod names;
 pub mod new_rows;
@@ -48,7 +49,7 @@ pub use endpoints::{
     Answer, download, find,
     follow::{Followed, follow},
     options,
-    said::{Page, author_and_text, older},
+    said::{Page, author_and_text, older, viewer},
     shout::{
         CHECKSUM, DEGREES_CHARS_MAX, MESSAGE_CHARS_KEPT, NAME_CHARS_MAX, chosen_name, clean_name,
         is_to_group, made_up_name, repeated_since, says_nothing,
@@ -62,6 +63,7 @@ pub use language::{Language, Words};
 pub use limits::{FieldError, PASSWORD_BYTES_MAX, check_fields};
 pub use list::{KeptList, ListForm};
 pub use markup::is_harmless;
+pub use message::{Audience, Author, Message, People, State, post};
 pub use name_holders::{NAME_HOLDERS_MAX, NameHolders};
 pub use names::look as look_of_name;
 pub use pictures::{end_with_pictures, name_pictures};

@@ -3,10 +3,11 @@
 use loop_proto::v1;
 
 use crate::{
-    annotations::{Annotations, is_emoji},
+    annotations::is_emoji,
     call::Call,
     endpoints::{said, search},
     limits::{FieldError, check_message},
+    message::Message,
     new_rows,
     request::Request,
     session::Session,
@@ -102,7 +103,7 @@ impl<'a> Reviser<'a> {
             Revision::Edit(_) if !self.may_write || !self.viewer.is_own(row) => {
                 return Err(RevisionError::NotAuthor);
             }
-            Revision::Edit(text) if said::author_and_text(row).1 == text => return Ok(None),
+            Revision::Edit(text) if Message::from_row(row).text == text => return Ok(None),
             Revision::Edit(text) => self.edit(row, text),
             Revision::React { emoji, is_on } => self.react(row, emoji, *is_on)?,
         };
@@ -113,18 +114,13 @@ impl<'a> Reviser<'a> {
     }
 
     fn edit(&self, row: &v1::MessageStored, typed: &str) -> v1::MessageStored {
-        let author =
-            Author { ip: &row.author_address, user: row.author_id, name: said::author_and_text(row).0 };
+        let mut message = Message::from_row(row);
+        let author = Author { ip: &row.author_address, user: row.author_id, name: message.author.shown };
         let (base_url, pays) = (&self.request.base_url, self.request.has_payment_page);
         let links = Links { base_url, user: row.author_id, message: Some(row.id), pays };
         let shouted = text::shouted(author, typed, links, Rules::Complete);
-        let annotations = Annotations { is_edited: true, ..Annotations::split(&row.html).1 };
-        v1::MessageStored {
-            text: shouted.text,
-            html: annotations.join(shouted.html),
-            sentiment: None,
-            ..row.clone()
-        }
+        (message.markup, message.is_edited) = (&shouted.html, true);
+        v1::MessageStored { text: shouted.text.clone(), sentiment: None, ..message.to_row() }
     }
 
     fn react(
@@ -134,8 +130,8 @@ impl<'a> Reviser<'a> {
         is_on: bool,
     ) -> Result<v1::MessageStored, RevisionError> {
         let user = self.viewer.user.ok_or(RevisionError::NotFound)?;
-        let (body, mut annotations) = Annotations::split(&row.html);
-        let reactions = &mut annotations.reactions;
+        let mut message = Message::from_row(row);
+        let reactions = &mut message.reactions;
         // Keyboards differ in whether they add the selector for a coloured glyph.
         let plain = |emoji: &str| emoji.replace('\u{fe0f}', "");
         match reactions.iter_mut().find(|reaction| plain(&reaction.emoji) == plain(emoji)) {
@@ -148,7 +144,7 @@ impl<'a> Reviser<'a> {
         if is_on && (reactions.len() > EMOJI_MAX || count > REACTIONS_MAX) {
             return Err(RevisionError::Full);
         }
-        Ok(v1::MessageStored { html: annotations.join(body.to_owned()), ..row.clone() })
+        Ok(message.to_row())
     }
 }
 
@@ -185,7 +181,7 @@ mod tests {
         assert_eq!(revise(8, &liked, &edit), Err(RevisionError::NotAuthor));
         let edited = revise(7, &liked, &edit).unwrap().unwrap();
         assert_eq!(edited.text, "Ann ➁: <b>hello");
-        let (body, annotations) = Annotations::split(&edited.html);
+        let (body, annotations) = crate::annotations::Annotations::split(&edited.html);
         assert!(body.ends_with("Ann ➁</a>:&nbsp;&lt;b>hello"), "{body}");
         assert_eq!((annotations.is_edited, &annotations.reactions[0].user_ids[..]), (true, &[8][..]));
         assert_eq!(revise(7, &edited, &edit), Ok(None));

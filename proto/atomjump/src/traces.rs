@@ -2,11 +2,11 @@
 
 use loop_proto::v1;
 
-use crate::annotations::{Annotations, Reply};
+use crate::{annotations::Reply, message::Message};
 
 /// The reactions to a message.
 pub fn reactions(row: &v1::MessageStored) -> Vec<v1::Reaction> {
-    Annotations::split(&row.html).1.reactions
+    Message::from_row(row).reactions
 }
 
 /// The author of a message and all who have reacted to it.
@@ -22,12 +22,12 @@ pub fn without_traces(
     is_erased: impl Fn(u32) -> bool,
     is_deleted: impl Fn(u32) -> bool,
 ) -> Option<v1::MessageStored> {
-    let (body, before) = Annotations::split(&row.html);
+    let before = Message::from_row(row);
     let mut after = before.clone();
     after.reactions.iter_mut().for_each(|reaction| reaction.user_ids.retain(|user| !is_erased(*user)));
     after.reply =
         after.reply.map(|reply| if is_deleted(reply.id) { Reply::new(reply.id, "") } else { reply });
-    (after != before).then(|| v1::MessageStored { html: after.join(body.to_owned()), ..row.clone() })
+    (after.reactions != before.reactions || after.reply != before.reply).then(|| after.to_row())
 }
 
 #[cfg(test)]

@@ -235,6 +235,11 @@ impl KnownMessages {
         behind.take_while(move |known| end.is_none_or(|end| known.place() < end))
     }
 
+    /// Their number.
+    pub fn count(&self) -> usize {
+        self.known.len
+    }
+
     /// Whether any of them stands before this place.
     pub fn has_before(&self, place: Place) -> bool {
         self.between(Place::default(), Some(place)).next().is_some()

@@ -95,6 +95,8 @@ pub const SITES: u32 = 19;
 pub const ERASURE: u32 = 20;
 /// From here on jumps of the log's time do not count until they are confirmed, and can be taken back.
 pub const CLOCK_JUMPS: u32 = 21;
+/// From here on sites can have bots.
+pub const BOTS: u32 = 21;
 /// The newest level that this version knows.
 pub const KNOWN: u32 = 21;
 
@@ -151,6 +153,18 @@ const fn has_entry_of_erasure(mut entries: &[v1::SiteEntry]) -> bool {
     false
 }
 
+const fn has_bots(mut entries: &[v1::SiteEntry]) -> bool {
+    while let [entry, rest @ ..] = entries {
+        if let Some(v1::site_entry::Value::Site(site)) = &entry.value
+            && !site.bots.is_empty()
+        {
+            return true;
+        }
+        entries = rest;
+    }
+    false
+}
+
 /// The level that a command needs. Every command is named, so that whoever adds one decides.
 pub const fn needed(body: &Body) -> u32 {
     match body {
@@ -159,6 +173,7 @@ pub const fn needed(body: &Body) -> u32 {
         Body::DraftTask(_) => DRAFTS,
         Body::ReviseMessage(_) => CONVERSATIONS,
         Body::ErasureStep(_) | Body::RemoveMessages(RemoveMessages { expired_before_s: 1.., .. }) => ERASURE,
+        Body::ChangeSites(change) if has_bots(change.store.as_slice()) => BOTS,
         Body::ChangeSites(change) if has_entry_of_erasure(change.store.as_slice()) => ERASURE,
         Body::ChangeSites(_) | Body::ScreenedTask(_) | Body::HoldMessage(_) => SITES,
         Body::SignInUser(_) | Body::RemoveMessages(_) => SITES,

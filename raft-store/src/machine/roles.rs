@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use loop_atomjump::Role;
 use loop_proto::{
+    bots,
     ids::{ForumId, ForumKey},
     sites::Scope,
     v1,
@@ -14,7 +15,7 @@ use super::{
     forum::Access,
     level,
     sessions::{SessionKey, Visitor},
-    sites::{SiteRole, Sites},
+    sites::{Key, Kind, SiteRole, Sites, Value},
     state::HubState,
 };
 
@@ -50,6 +51,10 @@ impl HubState {
     pub fn role_of(&self, session: Option<&v1::SessionRecord>, forum: ForumId) -> Role {
         let Some(forum) = self.forum(forum) else { return Role::default() };
         let role = forum.access.role_of(forum.id, session);
+        let is_bot = || self.bot(self.sites.of_forum(forum.key)?, &session?.id);
+        if forum.is_private() && is_bot().is_some() {
+            return Role::Reader;
+        }
         let user = session.filter(|session| !session.email.is_empty()).map(|session| session.user_id);
         let in_site =
             user.and_then(|user| Some(SiteRole::of(self.sites.site(self.sites.of_forum(forum.key)?)?, user)));
@@ -101,8 +106,36 @@ impl HubState {
         }
     }
 
+    /// The site's bot that acts in this session.
+    pub fn bot(&self, site: Scope, session_id: &str) -> Option<&v1::SiteBot> {
+        // Every write asks, and few sessions begin like a bot's.
+        self.sites
+            .site(Some(site).filter(|_| session_id.starts_with(bots::KEY_PREFIX))?)?
+            .bots
+            .iter()
+            .find(|bot| bot.session_id == session_id)
+    }
+
+    /// A site's bots, each with its user.
+    pub fn bots(&self, site: Scope) -> impl Iterator<Item = (u32, &v1::SiteBot)> {
+        self.sites.site(site).into_iter().flat_map(|site| &site.bots).map(move |bot| {
+            let identity = self.sites.get(&Key {
+                scope: site,
+                kind: Kind::Identity,
+                id: bots::subject(&bot.session_id),
+            });
+            match identity.map(|entry| &entry.value) {
+                Some(Value::Identity(identity)) => (identity.user_id, bot),
+                _ => (0, bot),
+            }
+        })
+    }
+
     /// A session's role in a scope. Only one that is logged in has its user's.
     pub fn site_role(&self, scope: Scope, session_id: &str) -> SiteRole {
+        if self.bot(scope, session_id).is_some_and(|bot| bot.right() == v1::BotRight::Moderate) {
+            return SiteRole::Moderator;
+        }
         let session = self.session(session_id).filter(|session| !session.email.is_empty());
         session.map_or(SiteRole::Visitor, |session| self.user_role(scope, session.user_id))
     }

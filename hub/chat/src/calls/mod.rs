@@ -1,9 +1,13 @@
 //! One client call each, from request to answer.
 
+mod describe;
 mod download;
 pub mod downloads;
 mod drafts;
+mod events;
+mod journal;
 pub mod limits;
+mod messages;
 mod parts;
 mod plugins;
 mod programs;

@@ -16,6 +16,9 @@ use super::{
 };
 use crate::windows::{HubView, Missing};
 
+/// Where a message stands in its forum: its second and its id.
+pub(super) type Place = (u64, u32);
+
 impl Calls {
     /// Has a message written, and says which one it is.
     pub fn post(&self, call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<MessageId, ForumError>> {
@@ -43,7 +46,11 @@ impl Calls {
         })
     }
 
-    async fn execute(&self, mut call: ClientCall, deadline: Instant) -> Result<Committed, CallError> {
+    pub(super) async fn execute(
+        &self,
+        mut call: ClientCall,
+        deadline: Instant,
+    ) -> Result<Committed, CallError> {
         self.check_room(&call)?;
         let (pictures, span) = (pictures_in(&call), self.traced(&call));
         let committed = self.commit(&mut call, &pictures, false, deadline).await;
@@ -91,11 +98,24 @@ impl Calls {
             None => None,
         };
         let before = before.map(|(at_s, id)| (at_s, id.saturating_add(asked.is_inclusive().into())));
+        self.page_between(call, asked, forum, (None, before), limit, deadline).await
+    }
+
+    /// The same before a place. With a place to begin `after`, it has the oldest messages between the two.
+    pub(super) async fn page_between<'a>(
+        &self,
+        call: &ClientCall,
+        asked: &'a Call,
+        forum: ForumId,
+        (after, before): (Option<Place>, Option<Place>),
+        limit: usize,
+        deadline: Instant,
+    ) -> Result<Option<Page<'a>>, CallError> {
         let begin = |session: Session<'_>, view: &HubView<'_>| {
             if session.is_shut_out_of(view.forum()) {
                 return Ok::<_, Missing>(None);
             }
-            let mut page = Page::begin(asked, session, view, limit);
+            let mut page = Page::begin(asked, session, view, limit).behind(after);
             let Some(window) = view.window else { return Ok(Some((page, None))) };
             window.active_before(before).for_each(|message| page.take(message));
             Ok(Some((page, window.below().map(|(floor, _)| floor))))

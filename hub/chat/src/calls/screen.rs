@@ -1,5 +1,6 @@
 //! Applies a site's rules to a write, and stores what follows from them: held messages, new forums, and moderators' deletions.
 
+use loop_atomjump::People;
 use loop_hub_consensus::log::ProposeError;
 use loop_hub_gateway::{CallError, ClientCall};
 use loop_proto::{
@@ -9,12 +10,12 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     HubState,
-    sites::{Entry, SiteRole, Value},
+    sites::{Entry, Value},
 };
 use metrics::counter;
 use tokio::time::Instant;
 
-use super::{parts::Calls, refused::not_agreed};
+use super::{describe::Describer, parts::Calls, refused::not_agreed};
 use crate::screening::{FORUM_NAME_BYTES_MAX, Hold, Screening, Verdict};
 
 impl Calls {
@@ -108,7 +109,7 @@ impl Calls {
             let (key, session_id) = (call.forum?, &call.request.session_id);
             let site = state.sites().of_forum(key).filter(|_| state.moderates(session_id, forum))?;
             let detail = format!("{} in {}", call.params.text("mid")?, state.sites().forum(site, key)?.name);
-            let actor = state.session(session_id)?.email.clone();
+            let actor = crate::sites::actor(state, site, session_id);
             Some(state.sites().next_event(site, now, random, actor, "delete_message", detail))
         };
         let Some(event) =
@@ -137,12 +138,10 @@ impl Calls {
         messages: impl IntoIterator<Item = &'a mut v1::ForumMessage>,
     ) {
         self.log.read(|state| {
-            let Some(scope) = forum.and_then(|key| state.scope_of(key)) else { return };
+            let people = People::default();
+            let describer = Describer::new(state, forum, &people);
             for message in messages {
-                let role = state.user_role(scope, message.author_id);
-                if role > SiteRole::Visitor {
-                    role.name().clone_into(&mut message.author_role);
-                }
+                describer.role(message.author_id).unwrap_or_default().clone_into(&mut message.author_role);
             }
         });
     }

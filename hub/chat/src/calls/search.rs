@@ -8,9 +8,9 @@ use data_encoding::HEXLOWER;
 use futures::future::BoxFuture;
 use loop_atomjump::{
     Answer, Call, Session,
-    find::{Search, Wanted},
+    find::{FoundPage, Search, Wanted},
 };
-use loop_hub_gateway::{CallError, ClientCall};
+use loop_hub_gateway::{CallError, ClientCall, ForumError, MessageError};
 use loop_net::turns::Turns;
 use loop_proto::{
     ids::ForumId,
@@ -87,23 +87,60 @@ impl Calls {
             self.reads_in(&mut asked, forum);
             let was_closed = |forum| self.log.read(|state| state.was_closed(forum));
             let found = self.find(&call, (&asked, &wanted), forum, deadline).await;
-            match found {
+            let found = match found {
                 // In this moment: there is nothing in it any more.
                 Err(_) if forum.is_some_and(was_closed) => {
                     self.find(&call, (&asked, &wanted), None, deadline).await
                 }
                 found => found,
-            }
+            };
+            let picture = |name: UploadName| {
+                let known = |file: &ContentFile| (file.hash, file.size);
+                self.log.read(|state| state.uploads().get(name, Variant::Small).map(known))
+            };
+            Ok(found?.answer(picture, |page| match wanted.by_sha224 {
+                true => HEXLOWER.encode(&Sha224::digest(page)),
+                false => HEXLOWER.encode(&Sha256::digest(page)),
+            }))
         })
     }
 
-    async fn find(
+    /// The same search with typed messages: the wanted page, and then those that it names.
+    pub fn search_pages(
+        &self,
+        mut call: ClientCall,
+        wanted: Wanted,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Vec<v1::SearchPage>, MessageError>> {
+        Box::pin(async move {
+            let mut asked = decoded(&mut call);
+            self.log.fresh(deadline).await.map_err(CallError::from)?;
+            let forum = self.forum_of(&call);
+            self.reads_in(&mut asked, forum);
+            let search = self.find(&call, (&asked, &wanted), forum, deadline).await?;
+            if forum.is_some() && search.is_shut_out() {
+                return Err(ForumError::ShutOut.into());
+            }
+            let (found, mut pages) = (Vec::from_iter(search.pages()), Vec::new());
+            for FoundPage { rows, more, unsearched, .. } in found {
+                pages.push(v1::SearchPage {
+                    messages: self.describe(&call, rows, deadline).await?,
+                    more,
+                    unsearched,
+                    next: Vec::new(),
+                });
+            }
+            Ok(pages)
+        })
+    }
+
+    async fn find<'a>(
         &self,
         call: &ClientCall,
-        (asked, wanted): (&Call, &Wanted),
+        (asked, wanted): (&'a Call, &'a Wanted),
         forum: Option<ForumId>,
         deadline: Instant,
-    ) -> Result<Answer, CallError> {
+    ) -> Result<Search<'a>, CallError> {
         let begin = |session: Session<'_>, view: &HubView<'_>| {
             let mut search = Search::begin(asked, wanted, session, view);
             if !view.is_verified {
@@ -120,14 +157,7 @@ impl Calls {
         {
             self.find_below(&mut search, wanted, (forum, floor), (call.from, deadline)).await;
         }
-        let picture = |name: UploadName| {
-            let known = |file: &ContentFile| (file.hash, file.size);
-            self.log.read(|state| state.uploads().get(name, Variant::Small).map(known))
-        };
-        Ok(search.answer(picture, |page| match wanted.by_sha224 {
-            true => HEXLOWER.encode(&Sha224::digest(page)),
-            false => HEXLOWER.encode(&Sha256::digest(page)),
-        }))
+        Ok(search)
     }
 
     /// Goes on below a message. Where that takes too long, or nobody can be asked, what was found is shown all the same.

@@ -1,15 +1,19 @@
 //! Browsers that watch forums: wakes them when something in theirs has changed.
 //!
-//! Soft state of the hub that holds the connections. Says that there is something new, never what: that is read when it is shown.
+//! Soft state of the hub that holds the connections. Says that there is something new; what it is, is read when it is shown, from the
+//! forum's window or its journal.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use loop_proto::ids::ForumKey;
+use loop_raft_store::machine::Record;
 use parking_lot::Mutex;
 use tokio::{
     sync::watch,
     time::{Instant, sleep_until},
 };
+
+use super::journal::Journal;
 
 /// For each browser that watches the same forum, whoever is shown something waits this long before it looks again. So a forum
 /// that thousands watch and hundreds write in costs its hub a part of one processor, however often it changes.
@@ -24,6 +28,7 @@ pub struct Watchers(Mutex<HashMap<ForumKey, Watched>>);
 /// A forum that browsers watch.
 struct Watched {
     told: Arc<watch::Sender<()>>,
+    journal: Arc<Mutex<Journal>>,
     /// How many of them there are. Receivers say less: two that leave at once both still count the other's.
     places: usize,
 }
@@ -34,25 +39,33 @@ pub struct Place {
     forum: ForumKey,
     told: Arc<watch::Sender<()>>,
     changes: watch::Receiver<()>,
+    journal: Arc<Mutex<Journal>>,
     looked_at: Instant,
 }
 
 impl Watchers {
     /// Watches a forum from now on.
     pub fn enter(self: &Arc<Self>, forum: ForumKey) -> Place {
-        let (told, changes) = {
+        let (told, changes, journal) = {
             let mut all = self.0.lock();
-            let begin = || Watched { told: Arc::new(watch::Sender::new(())), places: 0 };
+            let begin =
+                || Watched { told: Arc::new(watch::Sender::new(())), journal: Arc::default(), places: 0 };
             let watched = all.entry(forum).or_insert_with(begin);
             watched.places += 1;
-            (watched.told.clone(), watched.told.subscribe())
+            (watched.told.clone(), watched.told.subscribe(), watched.journal.clone())
         };
-        Place { watchers: self.clone(), forum, told, changes, looked_at: Instant::now() }
+        Place { watchers: self.clone(), forum, told, changes, journal, looked_at: Instant::now() }
     }
 
     /// Whether nobody watches anything.
     pub fn is_empty(&self) -> bool {
         self.0.lock().is_empty()
+    }
+
+    /// Facts of a forum have joined the log.
+    pub(crate) fn record(&self, forum: ForumKey, record: &Arc<Record>) {
+        let journal = self.0.lock().get(&forum).map(|watched| watched.journal.clone());
+        journal.inspect(|journal| journal.lock().push(record));
     }
 
     /// Something has changed in a forum.
@@ -67,12 +80,17 @@ impl Watchers {
     /// Anything may have changed.
     pub fn all_changed(&self) {
         for watched in self.0.lock().values() {
+            *watched.journal.lock() = Journal::default();
             watched.told.send_replace(());
         }
     }
 }
 
 impl Place {
+    pub(super) fn journal(&self) -> &Mutex<Journal> {
+        &self.journal
+    }
+
     /// Waits for a change since the last [`Self::looks`].
     pub async fn changed(&mut self) {
         // The sender is kept beside the receiver, so this cannot fail.

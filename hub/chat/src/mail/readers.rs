@@ -101,10 +101,7 @@ impl Readers {
             "" => language.say("nobody"),
             name => name,
         };
-        // AtomJump puts the name in front of what is said.
-        let after_name =
-            message.text.strip_prefix(&message.author_name).and_then(|rest| rest.split_once(": "));
-        let text = after_name.map_or(message.text.as_str(), |(_, text)| text);
+        let text = loop_atomjump::Message::from_row(message).text;
         let link = |name: Vec<u8>| {
             let name = percent_encode(&name, NON_ALPHANUMERIC);
             format!("{}/search-secure.php?uniqueFeedbackId={name}", self.public_url)

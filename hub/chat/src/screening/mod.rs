@@ -7,7 +7,7 @@ mod pressure;
 mod verdict;
 
 pub use pressure::Pressure;
-pub use verdict::{Hold, Screening, Verdict, address_hash, check_revision, scope_of, set_recipient};
+pub use verdict::{Hold, Screening, Verdict, address_hash, check_revision, scope_of};
 
 /// Longest name of a site's forum. Hubs store these.
 pub const FORUM_NAME_BYTES_MAX: usize = 1024;

@@ -2,12 +2,14 @@
 
 use std::net::IpAddr;
 
-use loop_atomjump::{Revision, chosen_name, clean_name, message_id, says_nothing};
+use loop_atomjump::{
+    Revision, clean_name,
+    post::{Post, Recipient, remove_name, set_recipient},
+};
 use loop_hub_gateway::ClientCall;
 use loop_net::callers::network;
 use loop_proto::{
     ids::{ForumKey, HubTime, MessageId},
-    php_params,
     sites::{Denial, Scope},
     v1::{self, Endpoint},
 };
@@ -46,18 +48,6 @@ pub fn address_hash(state: &HubState, scope: Scope, name: Option<&[u8]>, from: I
     mac.as_ref().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
 
-/// Makes a request private to one user.
-pub fn set_recipient(request: &mut v1::ClientRequest, user: u32) {
-    remove_fields(request, &[b"whisper_to", b"whisper_site"]);
-    request.form = [&request.form, format!("&whisper_to=%3A{user}").as_bytes()].concat().into();
-}
-
-fn remove_fields(request: &mut v1::ClientRequest, names: &[&[u8]]) {
-    for fields in [&mut request.query, &mut request.form] {
-        *fields = php_params::without(fields, |name, _| names.contains(&name)).into();
-    }
-}
-
 /// Checks an edit or a reaction. An edit cannot wait for approval, so one that would be held is refused.
 pub fn check_revision(
     state: &HubState,
@@ -67,10 +57,12 @@ pub fn check_revision(
 ) -> Result<(), Denial> {
     let Some(screening) = Screening::of(state, call, now)? else { return Ok(()) };
     let session_id = &call.request.session_id;
-    let sender = v1::Sender { to_staff: false, ..screening.sender(call) };
+    let sender = v1::Sender { to_staff: false, ..screening.sender(call, &Post::default()) };
     state.check_standing(session_id, &sender, now)?;
     match (revision, screening.settings()) {
-        (Revision::Edit(text), Some(settings)) if screening.is_visitor(session_id) => {
+        (Revision::Edit(text), Some(settings))
+            if screening.is_visitor(session_id) && !screening.is_bot(session_id) =>
+        {
             filters::reason_to_hold(settings, "", text).map_or(Ok(()), |_| Err(Denial::NeedsApproval))
         }
         _ => Ok(()),
@@ -116,7 +108,8 @@ impl<'a> Screening<'a> {
         if call.request.endpoint() != Endpoint::Shout || self.state.request(call.request_id).is_some() {
             return Ok(Verdict::Publish(None));
         }
-        if says_nothing(&call.params) {
+        let post = Post::from_form(&call.params);
+        if post.says_nothing() {
             return Ok(self.withdrawal(call));
         }
         if self
@@ -127,29 +120,29 @@ impl<'a> Screening<'a> {
         {
             return Ok(Verdict::Hold(None));
         }
-        let sender = self.sender(call);
+        let sender = self.sender(call, &post);
         self.complete(call, &sender);
-        if call.params.get("typing") == Some(b"on") {
-            let is_shown = self.is_typing_shown(call, &sender, pressure);
+        if post.is_typing {
+            let is_shown = self.is_typing_shown(call, &post, &sender, pressure);
             return Ok(if is_shown { Verdict::Publish(None) } else { Verdict::Ignore });
         }
-        let Some(reason) = self.reason_to_hold(call, &sender, pressure)? else {
+        let Some(reason) = self.reason_to_hold(call, &post, &sender, pressure)? else {
             return Ok(Verdict::Publish(Some(sender)));
         };
         // Moderators would read what is not meant for them.
-        if is_private(call) && !sender.to_staff {
+        if post.is_private() && !sender.to_staff {
             return Err(Denial::NeedsApproval);
         }
         if !self.state.has_room_to_hold(self.scope, sender.address, 0) {
             return Err(Denial::InboxFull);
         }
-        let message = Some(held_message(call, sender, reason));
+        let message = Some(held_message(call, post, sender, reason));
         Ok(Verdict::Hold(Some(Box::new(v1::HoldMessage { scope: self.scope.to_bytes(), message }))))
     }
 
     /// An empty message takes back a notice of typing. No rule applies to that, so it must do nothing else.
     fn withdrawal(&self, call: &mut ClientCall) -> Verdict {
-        remove_fields(&mut call.request, &[b"your_name"]);
+        remove_name(&mut call.request);
         let forum = call.forum.and_then(|key| self.state.forum_by_key(key));
         match forum.zip(call.named_message) {
             Some((forum, id)) if self.state.is_typing(&call.request.session_id, forum, id) => {
@@ -167,26 +160,21 @@ impl<'a> Screening<'a> {
         self.state.site_role(self.scope, session_id) == SiteRole::Visitor
     }
 
+    /// The owner has made it, so what it writes needs no approval.
+    fn is_bot(&self, session_id: &str) -> bool {
+        self.state.bot(self.scope, session_id).is_some()
+    }
+
     fn is_signed_in(&self, session_id: &str) -> bool {
         self.state.user_of(session_id).is_some_and(|user| self.state.sites().of_identity(user).is_some())
     }
 
-    fn sender(&self, call: &ClientCall) -> v1::Sender {
-        let (session_id, text) =
-            (&call.request.session_id, |field| call.params.text(field).unwrap_or_default());
+    fn sender(&self, call: &ClientCall, post: &Post) -> v1::Sender {
+        let session_id = &call.request.session_id;
         let kept = self.state.session(session_id).map_or("", |session| &session.name);
-        let name = match self.is_signed_in(session_id) {
-            true => kept.to_owned(),
-            false => chosen_name(&call.params, kept).unwrap_or_default(),
-        };
-
-        let to = text("whisper_to");
-        let to_all_staff = is_private(call) && text("whisper_site").trim() == to.trim();
-        let user = to
-            .split(',')
-            .next()
-            .and_then(|first| message_id(Some(first.split_once(':')?.1.trim().as_bytes())));
-        let recipient = user.filter(|_| !to_all_staff).map_or(0, MessageId::get);
+        let name = if self.is_signed_in(session_id) { kept.to_owned() } else { post.shown_name(kept) };
+        let to_all_staff = post.recipient == Recipient::Staff;
+        let recipient = if let Recipient::User(user) = post.recipient { user } else { 0 };
         let is_staff = self.site.is_some_and(|site| SiteRole::of(site, recipient) > SiteRole::Visitor);
         let proof = self.site.zip(call.params.text("proof"));
         v1::Sender {
@@ -207,7 +195,7 @@ impl<'a> Screening<'a> {
     fn complete(&self, call: &mut ClientCall, sender: &v1::Sender) {
         let Some(site) = self.site else { return };
         if self.is_signed_in(&call.request.session_id) {
-            remove_fields(&mut call.request, &[b"your_name"]);
+            remove_name(&mut call.request);
         }
         // Not to the forum's subscribers, who need not be of the staff. Moderators read it in the inbox.
         if sender.to_staff && sender.recipient == 0 {
@@ -216,13 +204,19 @@ impl<'a> Screening<'a> {
     }
 
     /// A notice shows a name, so it must be one that a message could show.
-    fn is_typing_shown(&self, call: &ClientCall, sender: &v1::Sender, pressure: &Pressure) -> bool {
+    fn is_typing_shown(
+        &self,
+        call: &ClientCall,
+        post: &Post,
+        sender: &v1::Sender,
+        pressure: &Pressure,
+    ) -> bool {
         let session_id = &call.request.session_id;
         let is_newcomer = self.state.is_newcomer(self.scope, session_id, self.now);
         let is_admitted =
             self.state.admit(session_id, &v1::Sender { has_proof: true, ..sender.clone() }, self.now).is_ok();
         is_admitted
-            && matches!(self.rule_to_hold(call, sender), Ok(None))
+            && matches!(self.rule_to_hold(call, post, sender), Ok(None))
             && (!is_newcomer || self.member(session_id).is_some() && pressure.allows_typing(self.scope))
     }
 
@@ -233,6 +227,7 @@ impl<'a> Screening<'a> {
     fn reason_to_hold(
         &self,
         call: &ClientCall,
+        post: &Post,
         sender: &v1::Sender,
         pressure: &Pressure,
     ) -> Result<Option<&'static str>, Denial> {
@@ -246,7 +241,7 @@ impl<'a> Screening<'a> {
             Err(Denial::Pressure(_)) => true,
             Err(denial) => return Err(denial),
         };
-        let by_rule = self.rule_to_hold(call, sender)?;
+        let by_rule = self.rule_to_hold(call, post, sender)?;
         if by_rule.is_some() || !is_over_budget {
             return Ok(by_rule);
         }
@@ -260,46 +255,44 @@ impl<'a> Screening<'a> {
     }
 
     /// What the site's settings say of a visitor's message.
-    fn rule_to_hold(&self, call: &ClientCall, sender: &v1::Sender) -> Result<Option<&'static str>, Denial> {
+    fn rule_to_hold(
+        &self,
+        call: &ClientCall,
+        post: &Post,
+        sender: &v1::Sender,
+    ) -> Result<Option<&'static str>, Denial> {
         let session_id = &call.request.session_id;
         let Some(settings) = self.settings().filter(|_| self.is_visitor(session_id)) else { return Ok(None) };
         if filters::imitates_badge(&sender.name) && !self.is_signed_in(session_id) {
             return Err(Denial::Name);
         }
         // A recipient who is named only by an address could not block the sender.
-        if is_private(call) && !sender.to_staff && sender.recipient == 0 {
+        if post.is_private() && !sender.to_staff && sender.recipient == 0 {
             return Err(Denial::Blocked);
         }
-        if sender.to_staff {
+        if sender.to_staff || self.is_bot(session_id) {
             return Ok(None);
         }
         if settings.hold_first && !self.member(session_id).is_some_and(|member| member.published) {
             return Ok(Some("first"));
         }
-        let text =
-            ["message", "reply_name"].map(|field| call.params.text(field).unwrap_or_default()).join(" ");
-        Ok(filters::reason_to_hold(settings, &sender.name, &text))
+        Ok(filters::reason_to_hold(settings, &sender.name, &format!("{} {}", post.text, post.reply_name)))
     }
 }
 
-fn is_private(call: &ClientCall) -> bool {
-    call.params.text("whisper_to").is_some_and(|to| !to.trim().is_empty())
-}
-
-fn held_message(call: &ClientCall, sender: v1::Sender, reason: &str) -> v1::HeldMessage {
-    let text = |field| call.params.text(field).unwrap_or_default();
+fn held_message(call: &ClientCall, post: Post, sender: v1::Sender, reason: &str) -> v1::HeldMessage {
     v1::HeldMessage {
         forum: String::from_utf8_lossy(call.forum_name().unwrap_or_default()).into_owned(),
         session_id: call.request.session_id.clone(),
         name: sender.name,
         address: sender.address,
         sessionless: sender.sessionless,
-        text: text("message"),
+        text: post.text,
         reason: reason.to_owned(),
         to_staff: sender.to_staff,
         recipient: sender.recipient,
-        reply_to: message_id(call.params.get("reply_to")).map_or(0, MessageId::get),
-        reply_name: clean_name(&text("reply_name")),
+        reply_to: post.reply_to.map_or(0, MessageId::get),
+        reply_name: clean_name(&post.reply_name),
         base_url: call.request.base_url.clone(),
         payment_page: call.request.payment_page,
         // The log fills these in.

@@ -108,8 +108,8 @@ impl<'a> Context<'a> {
         let random = self.calls.log.new_request();
         self.read(|state| {
             state.sites().site(scope)?;
-            let actor = state.session(self.session_id()).map_or("operator", |session| &session.email);
-            Some(state.sites().next_event(scope, self.now, random, actor.to_owned(), action, detail.into()))
+            let actor = actor(state, scope, self.session_id());
+            Some(state.sites().next_event(scope, self.now, random, actor, action, detail.into()))
         })
     }
 
@@ -152,6 +152,14 @@ impl<'a> Context<'a> {
 
     pub async fn catch_up(&self) -> Result<(), SiteError> {
         Ok(self.calls.log.fresh(self.deadline).await.map_err(CallError::from)?)
+    }
+}
+
+/// Who acts in this session, as a site's log names them.
+pub(crate) fn actor(state: &HubState, site: Scope, session_id: &str) -> String {
+    match state.bot(site, session_id) {
+        Some(bot) => format!("{} (bot)", bot.name),
+        None => state.session(session_id).map_or("operator", |session| &session.email).to_owned(),
     }
 }
 

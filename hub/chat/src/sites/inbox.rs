@@ -9,20 +9,22 @@ use std::{
 
 use data_encoding::HEXLOWER;
 use futures::{StreamExt, stream};
-use loop_atomjump::{CHECKSUM, author_and_text};
+use loop_atomjump::{
+    Message,
+    post::{Post, set_recipient},
+};
 use loop_hub_gateway::{CallError, ClientCall, Opening, SiteError};
 use loop_proto::{
-    ids::{ForumKey, RequestId},
-    php_params::{Limits, Params},
+    ids::{ForumKey, MessageId, RequestId},
+    php_params::{self, Limits, Params},
     sites::Scope,
     v1::{self, Endpoint},
 };
 use loop_raft_store::machine::sites::{Entry, Key, Kind, SiteRole, Value};
-use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 use tokio::time::Instant;
 
 use super::context::{Context, Reply, page};
-use crate::{calls::Committed, screening::set_recipient};
+use crate::calls::Committed;
 
 const KINDS: [(Kind, &str); 3] = [(Kind::Held, "held"), (Kind::Report, "report"), (Kind::Private, "private")];
 /// Texts that have not come by then are listed as unavailable.
@@ -87,13 +89,12 @@ async fn item(
     let Some((forum, forum_id)) = forum else { return item };
     match cx.calls.windows.find_message(forum_id, message_id, until).await {
         Ok(Some(row)) if row.active && row.author_id.unwrap_or(0) == user_id => {
-            let (author, text) = author_and_text(&row);
-            let private = !row.whisper_to_address.is_empty();
+            let message = Message::from_row(&row);
             v1::InboxItem {
                 forum,
-                author: author.to_owned(),
-                text: text.to_owned(),
-                private,
+                author: message.author.shown.to_owned(),
+                text: message.text.to_owned(),
+                private: message.is_private(),
                 state: String::new(),
                 ..item
             }
@@ -170,19 +171,11 @@ pub(super) async fn approve(cx: &Context<'_>, id: &str) -> Reply {
 
 /// The call that its author has made.
 fn replay(held: &v1::HeldMessage, request_id: RequestId) -> ClientCall {
-    // The name is decoded twice.
-    let (name, reply_to) =
-        (percent_encode(held.name.as_bytes(), NON_ALPHANUMERIC).to_string(), held.reply_to.to_string());
-    let fields = [
-        ("cs", CHECKSUM),
-        ("passcode", held.forum.as_bytes()),
-        ("your_name", name.as_bytes()),
-        ("message", held.text.as_bytes()),
-        ("reply_to", if held.reply_to == 0 { b"" } else { reply_to.as_bytes() }),
-        ("reply_name", held.reply_name.as_bytes()),
-    ];
-    let form =
-        fields.map(|(name, value)| format!("{name}={}", percent_encode(value, NON_ALPHANUMERIC))).join("&");
+    let mut post = Post::new(&held.name, &held.text);
+    (post.reply_to, post.reply_name) = (MessageId::new(held.reply_to), held.reply_name.clone());
+    let fields = post.to_form();
+    let fields = fields.iter().map(|(name, value)| (*name, value.as_slice()));
+    let form = php_params::form(fields.chain([("passcode", held.forum.as_bytes())]));
     ClientCall {
         forum: Some(ForumKey::of_name(held.forum.as_bytes())),
         request_id,

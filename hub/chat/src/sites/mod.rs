@@ -1,5 +1,6 @@
 //! Serves the requests of `sites.proto`, for every way in.
 
+mod bots;
 mod context;
 mod duties;
 mod erasure;
@@ -17,4 +18,5 @@ mod token;
 mod visitors;
 mod walk;
 
+pub(crate) use context::actor;
 pub use service::Sites;

@@ -90,6 +90,7 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
         settings: Some(settings),
         keys: vec![new_key(cx)],
         secret: [cx.random(), cx.random()].concat().into(),
+        bots: Vec::new(),
     };
     let scope = Scope::new_site(cx.random());
     cx.change(scope, 0, [Entry::of(scope, Value::Site(Box::new(site)))], Vec::new()).await?;
@@ -137,7 +138,18 @@ fn info(cx: &Context<'_>, state: &HubState, scope: Scope, role: SiteRole) -> Opt
         keys: if role >= SiteRole::Owner { site.keys.clone() } else { Vec::new() },
         forums: count(Kind::Forum),
         inbox: count(Kind::Held) + count(Kind::Report) + count(Kind::Private),
+        bots: list_bots(state, scope),
     })
+}
+
+fn list_bots(state: &HubState, site: Scope) -> Vec<v1::BotInfo> {
+    let info = |(user_id, bot): (u32, &v1::SiteBot)| v1::BotInfo {
+        user_id,
+        name: bot.name.clone(),
+        right: bot.right().name().to_owned(),
+        created_at_s: bot.created_at_s,
+    };
+    state.bots(site).map(info).collect()
 }
 
 /// A scope's owner and moderators, as somebody with this role sees them.
@@ -155,7 +167,7 @@ pub(super) fn staff(state: &HubState, scope: Scope, role: SiteRole) -> Vec<v1::S
 }
 
 /// Changes a site's record, unless somebody else has meanwhile. `edit` returns the detail for the log.
-async fn update(
+pub(super) async fn update(
     cx: &Context<'_>,
     (role, action): (SiteRole, &str),
     edit: impl FnOnce(&mut v1::SiteRecord) -> Result<String, SiteError>,

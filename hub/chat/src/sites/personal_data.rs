@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loop_atomjump::{author_and_text, traces};
+use loop_atomjump::{Message, traces};
 use loop_hub_gateway::SiteError;
 use loop_proto::{uploads::Variant, v1};
 use loop_raft_store::machine::sites::{Entry, SiteRole, Value};
@@ -123,13 +123,13 @@ async fn add_forums(
 
 fn add_message(part: &mut v1::PersonalForum, row: &v1::MessageStored, user: u32) {
     if row.author_id == Some(user) && row.status() == v1::MessageStatus::Final {
-        let ((name, text), private) = (author_and_text(row), !row.whisper_to_address.is_empty());
+        let message = Message::from_row(row);
         part.messages.push(v1::PersonalMessage {
             id: row.id,
             at_s: row.shouted_at_s,
-            name: name.to_owned(),
-            text: text.to_owned(),
-            private,
+            name: message.author.shown.to_owned(),
+            text: message.text.to_owned(),
+            private: message.is_private(),
         });
     }
     let own = traces::reactions(row).into_iter().filter(|reaction| reaction.user_ids.contains(&user));

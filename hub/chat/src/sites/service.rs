@@ -6,6 +6,7 @@ use futures::future::BoxFuture;
 use loop_hub_consensus::raft::HubRaftNode;
 use loop_hub_gateway::{CallError, SiteCall, SiteError};
 use loop_proto::{
+    bots::BotToken,
     ids::ForumKey,
     v1::{self, site_request::Action},
 };
@@ -13,6 +14,7 @@ use loop_raft_store::machine::{HubState, level};
 use tokio::time::Instant;
 
 use super::{
+    bots,
     context::{Context, Reply},
     duties, inbox, moderation, ownership, personal_data, retention, takedown, visitors,
 };
@@ -43,6 +45,15 @@ impl Sites {
         })
     }
 
+    /// The right of the bot with this token, whose session exists from then on; `None`: the token is unknown, or revoked.
+    pub async fn authenticate(
+        &self,
+        token: &BotToken,
+        deadline: Instant,
+    ) -> Result<Option<v1::BotRight>, CallError> {
+        bots::authenticate(&self.0, token, deadline).await
+    }
+
     /// The origins whose pages may frame a forum's chat; empty: all.
     pub fn origins(&self, name: &[u8]) -> Vec<String> {
         let origins = |state: &HubState| {
@@ -66,6 +77,7 @@ const fn level_of(action: &Action) -> u32 {
             level::ERASURE
         }
         Action::ExportData(_) | Action::SetRetention(_) => level::ERASURE,
+        Action::CreateBot(_) | Action::RevokeBot(_) => level::BOTS,
         _ => level::SITES,
     }
 }
@@ -110,5 +122,7 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::SetRetention(asked) => retention::set(cx, asked).await,
         Action::ExportData(from) => personal_data::export(cx, from).await,
         Action::EraseSelf(asked) => personal_data::erase(cx, asked).await,
+        Action::CreateBot(asked) => bots::create(cx, asked).await,
+        Action::RevokeBot(asked) => bots::revoke(cx, asked.user_id).await,
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loop_atomjump::{author_and_text, normalize};
+use loop_atomjump::{Message, normalize};
 use loop_hub_consensus::log::PROPOSE_WITHIN;
 use loop_hub_gateway::SiteError;
 use loop_proto::{
@@ -132,7 +132,7 @@ pub(super) async fn erase_message(cx: &Context<'_>, asked: v1::EraseMessage) -> 
         Ok(None) => return Err(NO_MESSAGE),
         Err(error) => return Err(error.into()),
     };
-    let excerpt = author_and_text(&row).1.chars().take(EXCERPT_CHARS).collect();
+    let excerpt = Message::from_row(&row).text.chars().take(EXCERPT_CHARS).collect();
     if !asked.dry_run {
         let removal =
             v1::RemoveMessages { forum_id: forum.get(), message_ids: vec![id], expired_before_s: 0 };

@@ -28,15 +28,21 @@ pub(super) struct Identity {
 struct Claims {
     #[serde(default)]
     sub: Value,
-    name: Option<String>,
-    exp: Option<f64>,
-    nbf: Option<f64>,
+    #[serde(default)]
+    name: Value,
+    #[serde(default)]
+    exp: Value,
+    #[serde(default)]
+    nbf: Value,
 }
 
 /// The error tells a site's developer what is wrong, and nothing of the token.
 pub(super) fn verify(token: &str, keys: &[String], site: &str, now_s: u64) -> Result<Identity, &'static str> {
     let Claims { sub, name, exp, nbf } = decode(token, keys, site)?;
-    let (now_s, exp) = (now_s as f64, exp.ok_or("exp is missing")?);
+    let seconds =
+        |claim: Value, wrong| if claim.is_null() { Ok(None) } else { claim.as_f64().map(Some).ok_or(wrong) };
+    let exp = seconds(exp, "exp must be a number of seconds, without quotes")?.ok_or("exp is missing")?;
+    let (now_s, nbf) = (now_s as f64, seconds(nbf, "nbf must be a number of seconds, without quotes")?);
     if exp + LEEWAY_S < now_s {
         return Err("it has expired");
     }
@@ -52,7 +58,8 @@ pub(super) fn verify(token: &str, keys: &[String], site: &str, now_s: u64) -> Re
         Value::Number(sub) => sub.to_string(),
         _ => return Err("sub must name the user"),
     };
-    let name = name.filter(|name| name.chars().count() <= NAME_CHARS_MAX).map(|name| clean_name(&name));
+    let name = if name.is_null() { None } else { Some(name.as_str().ok_or("name must be a string")?) };
+    let name = name.filter(|name| name.chars().count() <= NAME_CHARS_MAX).map(clean_name);
     let name = name.filter(|name| !name.trim().is_empty()).ok_or("name must have 1 to 100 characters")?;
     let hash = Sha256::new().chain_update(site).chain_update(sub).finalize();
     Ok(Identity { subject: *hash.first_chunk().expect("SHA-256 has 32 bytes"), name })

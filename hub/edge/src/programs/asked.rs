@@ -7,21 +7,25 @@ use std::{
 };
 
 use http::{HeaderValue, Method, Uri, header::ORIGIN};
-use loop_atomjump::CHECKSUM;
+use loop_atomjump::post::{Post, Recipient};
 use loop_net::callers::CameFrom;
 use loop_proto::{
+    bots::BotToken,
     credentials::{FORUM_KEY, PROOF, SESSION},
-    ids::{ForumKey, MessageId, UserId, is_session_id},
+    ids::{ForumKey, MessageId, is_session_id},
     php_params,
+    session::SessionSecret,
     v1::{self, Endpoint},
 };
-use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 use tonic::{Request, Status, metadata::MetadataMap};
 
+use super::status;
 use crate::{
     environment::Environment,
+    request_id::{self, Commit},
     route::{RequestPath, Route},
-    shim::{self, Call, Door, Head, Parsed},
+    shim::{self, Call, Door, Head, Parsed, Refusal},
+    sites::Client,
 };
 
 /// The script of AtomJump's that a program's requests are for.
@@ -35,6 +39,8 @@ const PAGE: usize = 25;
 const PAGE_MAX: usize = 100;
 /// Most messages of a bookmark.
 const BOOKMARK_MAX: usize = 1000;
+
+const SESSION_SOURCES: &str = "OpenSession gives one, and so does POST /api/v1/sessions";
 
 /// By which way a program has reached this hub.
 #[derive(Clone, Debug)]
@@ -58,6 +64,8 @@ pub struct Caller {
     origin: Option<HeaderValue>,
     /// As the parameter `proof`.
     proof: Vec<u8>,
+    /// The token of a bot, which takes the place of a session.
+    pub token: Option<BotToken>,
 }
 
 /// Interceptor that accepts a forum's key in place of its name. For the operators' port only: elsewhere the name is the permission.
@@ -70,7 +78,7 @@ pub fn accept_forum_key(mut request: Request<()>) -> Result<Request<()>, Status>
 }
 
 impl Caller {
-    /// Whoever makes this call.
+    /// Whoever makes this call. A token is not checked yet.
     pub fn of<T>(request: &Request<T>) -> Result<Self, Status> {
         let unknown = || {
             let from = request.extensions().get::<CameFrom>();
@@ -78,35 +86,52 @@ impl Caller {
             Way { base_url: String::new(), pays: false, from }
         };
         let way = request.extensions().get::<Way>().cloned().unwrap_or_else(unknown);
-        let session = match request.metadata().get(SESSION) {
-            None => String::new(),
-            Some(id) if is_session_id(id.as_bytes()) => String::from_utf8_lossy(id.as_bytes()).into_owned(),
-            Some(_) => {
-                return Err(Status::unauthenticated(
-                    "what is in the metadata loop-session is no session: OpenSession gives one",
-                ));
+        let value = |name| request.metadata().get(name).map(|value| value.as_bytes());
+        let token = value("authorization").and_then(BotToken::of_header);
+        let session = match (&token, value(SESSION)) {
+            (Some(token), _) => token.resend_secret(),
+            (None, None) => String::new(),
+            (None, Some(id)) if is_session_id(id) => String::from_utf8_lossy(id).into_owned(),
+            (None, Some(_)) => {
+                return Err(Status::unauthenticated(format!(
+                    "what is in loop-session is no session: {SESSION_SOURCES}"
+                )));
             }
         };
-        let value = |name| request.metadata().get(name).map(|value| value.as_bytes());
         let origin = value("origin").and_then(|origin| HeaderValue::from_bytes(origin).ok());
         let proof = value(PROOF).unwrap_or_default().to_vec();
-        Ok(Self { way, session, forum_key: request.extensions().get().copied(), origin, proof })
+        Ok(Self { way, session, forum_key: request.extensions().get().copied(), origin, proof, token })
     }
 
-    /// Its session's id, its address, and this hub's.
-    pub fn client(&self) -> (&[u8], IpAddr, String) {
-        (self.session.as_bytes(), self.way.from, self.way.base_url.clone())
+    /// The same caller, for a request about a site.
+    pub fn client(&self) -> Client<'_> {
+        let bot_key = self.token.as_ref().map(BotToken::session_key);
+        Client {
+            session: self.session.as_bytes(),
+            bot_key,
+            from: self.way.from,
+            base_url: self.way.base_url.clone(),
+        }
+    }
+
+    /// Whether it has named a session or a token.
+    pub fn has_session(&self) -> bool {
+        !self.session.is_empty()
     }
 
     /// The same, who must be somebody.
-    pub fn with_session<T>(request: &Request<T>) -> Result<Self, Status> {
-        let caller = Self::of(request)?;
-        if caller.session.is_empty() {
-            return Err(Status::unauthenticated(
-                "this needs a session in the metadata loop-session: OpenSession gives one",
-            ));
+    pub fn with_session(self) -> Result<Self, Status> {
+        if !self.has_session() {
+            return Err(Status::unauthenticated(format!(
+                "this needs a session in loop-session: {SESSION_SOURCES}"
+            )));
         }
-        Ok(caller)
+        Ok(self)
+    }
+
+    /// The key by which the hubs know its session.
+    pub fn session_key(&self) -> String {
+        self.token.as_ref().map_or_else(|| loop_proto::session::key_of(&self.session), BotToken::session_key)
     }
 
     /// A call to read in a forum.
@@ -127,22 +152,70 @@ impl Caller {
                 "request_id must have 1 to {REQUEST_ID_CHARS_MAX} characters: by it a message is recognised that is sent again"
             )));
         }
-        // AtomJump's page encodes a name twice, and reads an address and a user for a whisper.
-        let author = percent_encode(author.as_bytes(), NON_ALPHANUMERIC).to_string();
-        let whisper_to = UserId::new(*whisper_to).map_or(String::new(), |user| format!(":{}", user.get()));
-        let (reply_to, reply_name) = reply.map(|(id, name)| (id.get().to_string(), name)).unwrap_or_default();
-        let asked = [
-            ("cs", CHECKSUM),
-            ("proof", &self.proof),
-            ("reply_to", reply_to.as_bytes()),
-            ("reply_name", reply_name.as_bytes()),
-            ("msg_id", request_id.as_bytes()),
-            ("message", text.as_bytes()),
-            ("your_name", author.as_bytes()),
-            ("whisper_to", whisper_to.as_bytes()),
-        ];
-        let call = self.call_in(forum, Endpoint::Shout, &asked, env)?;
-        if call.door != Door::Write {
+        let mut post = Post::new(author, text);
+        post.recipient = recipient(*whisper_to);
+        if let Some((id, name)) = reply {
+            (post.reply_to, post.reply_name) = (Some(id), name.to_owned());
+        }
+        self.writes(forum, &post, &[("msg_id", request_id.as_bytes())], env)
+    }
+
+    /// A call to write a message that must come back as it was typed.
+    pub fn sends(&self, asked: &v1::SendMessageRequest, env: &dyn Environment) -> Result<Call, Status> {
+        let v1::SendMessageRequest { forum, text, name, idempotency_key: key, page_url, general, .. } = asked;
+        if key.chars().count() > REQUEST_ID_CHARS_MAX {
+            return Err(status::too_long(format!(
+                "idempotency_key has at most {REQUEST_ID_CHARS_MAX} characters"
+            )));
+        }
+        let mut post = Post::new(name, text);
+        (post.reply_to, post.typing_id) = (MessageId::new(asked.reply_to), MessageId::new(asked.typing_id));
+        post.recipient = match (asked.to, asked.to_staff) {
+            (user, false) => recipient(user),
+            (0, true) => Recipient::Staff,
+            _ => return Err(Status::invalid_argument("give `to` or `to_staff`, not both")),
+        };
+        let more = [("msg_id", key), ("clientremoteurl", page_url), ("general", general)]
+            .map(|(name, value)| (name, value.as_bytes()));
+        let checked = post.check().map_err(|error| Status::invalid_argument(error.to_string()));
+        // A name that is too long is also altered, and the former is the better reason.
+        let mut sent = self.writes(forum, &post, &more, env)?;
+        checked?;
+        if let Some(forum) = sent.call.forum.filter(|_| !self.has_session() && !key.is_empty()) {
+            // Each of its calls gets a new session, so a resend is recognised by all else that it says.
+            let sender = format!("{} {:?} {name}", self.way.from, post.recipient);
+            let commit = Commit {
+                session: SessionSecret::new(&sender),
+                forum,
+                msg_id: key.as_bytes(),
+                text: text.as_bytes(),
+                page: None,
+            };
+            sent.call.request_id = request_id::of_commit(&commit);
+        }
+        Ok(sent)
+    }
+
+    /// A call to show that it types.
+    pub fn types(&self, asked: &v1::SetTypingRequest, env: &dyn Environment) -> Result<Call, Status> {
+        // What is being typed is never sent.
+        let mut post = Post::new(&asked.name, ".");
+        (post.is_typing, post.typing_id) = (true, MessageId::new(asked.typing_id));
+        self.writes(&asked.forum, &post, &[], env)
+    }
+
+    fn writes(
+        &self,
+        forum: &str,
+        post: &Post,
+        more: &[(&str, &[u8])],
+        env: &dyn Environment,
+    ) -> Result<Call, Status> {
+        let form = post.to_form();
+        let fields = form.iter().map(|(name, value)| (*name, value.as_slice())).chain(more.iter().copied());
+        let fields: Vec<_> = fields.chain([("proof", self.proof.as_slice())]).collect();
+        let call = self.call_in(forum, Endpoint::Shout, &fields, env)?;
+        if call.door != Door::Write || post.says_nothing() {
             return Err(Status::invalid_argument("there is nothing to be seen in text"));
         }
         Ok(call)
@@ -150,12 +223,24 @@ impl Caller {
 
     /// A call to delete a message.
     pub fn hides(&self, asked: &v1::HideRequest, env: &dyn Environment) -> Result<Call, Status> {
-        let Some(id) = MessageId::new(asked.id) else {
-            return Err(Status::invalid_argument("id must name the message"));
-        };
-        let id = id.get().to_string();
-        let asked = [("passcode", in_bounds(&asked.forum)?), ("mid", id.as_bytes())];
-        self.call(Endpoint::HideMessage, &asked, env)
+        self.removes(&asked.forum, asked.id, &[], env)
+    }
+
+    /// A call to take a typing notice back.
+    pub fn stops_typing(&self, asked: &v1::SetTypingRequest, env: &dyn Environment) -> Result<Call, Status> {
+        self.removes(&asked.forum, asked.typing_id, &[("just_typing", b"on")], env)
+    }
+
+    fn removes(
+        &self,
+        forum: &str,
+        id: u32,
+        more: &[(&str, &[u8])],
+        env: &dyn Environment,
+    ) -> Result<Call, Status> {
+        let id = message_id(id)?.get().to_string();
+        let named = [("passcode", in_bounds(forum)?), ("mid", id.as_bytes())];
+        self.call(Endpoint::HideMessage, &[&named, more].concat(), env)
     }
 
     /// A call to log in, or to give a forum's password.
@@ -207,15 +292,30 @@ impl Caller {
         let head =
             Head { place: RequestPath::of(SCRIPT), route: Route::Peer(endpoint), base_url, pays, from };
         let session = Some(("ses", self.session.as_bytes())).filter(|(_, id)| !id.is_empty());
-        let pairs = asked.iter().copied().chain(session);
-        let pairs = pairs.map(|(name, value)| format!("{name}={}", percent_encode(value, NON_ALPHANUMERIC)));
-        let form = pairs.collect::<Vec<_>>().join("&");
-        match shim::parse(&parts, &head, endpoint, form.into(), env) {
-            Ok(Parsed::Call(call)) => Ok(*call),
-            Ok(Parsed::Nothing(_) | Parsed::Running) => Err(Status::invalid_argument("nothing was asked")),
-            Err(refusal) => Err(Status::invalid_argument(refusal.to_string())),
+        let form = php_params::form(asked.iter().copied().chain(session));
+        let mut parsed = match shim::parse(&parts, &head, endpoint, form.into(), env) {
+            Ok(Parsed::Call(call)) => *call,
+            Ok(Parsed::Nothing(_) | Parsed::Running) => {
+                return Err(Status::invalid_argument("nothing was asked"));
+            }
+            Err(Refusal::Field(error)) => return Err(status::of_field(&error)),
+            Err(refusal @ Refusal::TooMuch(_)) => return Err(status::too_long(refusal)),
+            Err(refusal) => return Err(Status::invalid_argument(refusal.to_string())),
+        };
+        if let Some(token) = &self.token {
+            parsed.call.request.session_id = token.session_key();
         }
+        Ok(parsed)
     }
+}
+
+/// The id that a call names.
+pub fn message_id(id: u32) -> Result<MessageId, Status> {
+    MessageId::new(id).ok_or_else(|| Status::invalid_argument("id must name the message"))
+}
+
+const fn recipient(user: u32) -> Recipient {
+    if user == 0 { Recipient::Everybody } else { Recipient::User(user) }
 }
 
 fn in_bounds(forum: &str) -> Result<&[u8], Status> {

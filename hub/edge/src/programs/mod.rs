@@ -6,14 +6,15 @@
 mod asked;
 mod door;
 mod events;
+mod following;
+mod messages;
 pub mod reflection;
 mod service;
-mod status;
+pub mod status;
 #[cfg(test)]
 mod tests;
 pub mod web;
 
 pub use asked::{Way, accept_forum_key};
-pub use door::{answer, is_call, malformed, overloaded, unknown_service};
-pub use service::{ForumRpc, ForumServer, SiteServer};
-pub use status::class;
+pub use door::{Services, is_call, malformed, overloaded, unknown_service};
+pub use service::{ForumRpc, ForumServer};

@@ -8,14 +8,15 @@ use loop_proto::{
     ids::MessageId,
     php_params::Params,
     v1::{
-        self, Endpoint,
+        self, BotRight, Endpoint,
         forum_service_server::{ForumService, ForumServiceServer},
-        site_service_server::{SiteService, SiteServiceServer},
+        site_request::Action,
+        site_service_server::SiteService,
     },
 };
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use tonic::{Request, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 use super::{
     asked::{self, Caller},
@@ -31,22 +32,21 @@ use crate::{
     watching::Watching,
 };
 
-/// Longest request, bytes: a bookmark with all the ids it may have.
-const REQUEST_BYTES_MAX: usize = 20 * 1024;
+/// Longest request, bytes: the names of all the forums that one call may count.
+const REQUEST_BYTES_MAX: usize = 128 * 1024;
 
 /// The service, as a port serves it.
 pub type ForumServer = ForumServiceServer<ForumRpc>;
 
-/// The same for sites.
-pub type SiteServer = SiteServiceServer<ForumRpc>;
-
 /// Serves programs.
+#[derive(Clone)]
 pub struct ForumRpc {
-    forums: Arc<dyn Forums>,
-    env: Arc<dyn Environment>,
-    watching: Watching,
-    read_within: Duration,
-    write_within: Duration,
+    pub(super) forums: Arc<dyn Forums>,
+    pub(super) env: Arc<dyn Environment>,
+    pub(super) watching: Watching,
+    pub(super) read_within: Duration,
+    pub(super) write_within: Duration,
+    pub(super) search_within: Duration,
 }
 
 impl ForumRpc {
@@ -67,8 +67,42 @@ impl ForumRpc {
         env: Arc<dyn Environment>,
         config: &HttpConfig,
     ) -> Self {
-        let HttpConfig { read_within, write_within, .. } = *config;
-        Self { forums, env, watching, read_within, write_within }
+        let HttpConfig { read_within, write_within, search_within, .. } = *config;
+        Self { forums, env, watching, read_within, write_within, search_within }
+    }
+
+    /// Whoever makes this call. A bot must have the `needed` right; `None`: no bot may make it.
+    pub(crate) async fn caller<T: Sync>(
+        &self,
+        request: &Request<T>,
+        needed: Option<BotRight>,
+    ) -> Result<Caller, Status> {
+        let caller = Caller::of(request)?;
+        let Some(token) = caller.token.clone() else { return Ok(caller) };
+        let within = asked::within(request.metadata(), self.read_within);
+        let right = in_time(self.forums.authenticate(token, within), within, CallError::Timeout).await;
+        let refuse = |code, why: String, reason| Err(status::told(code, why, reason, None));
+        match (right.map_err(|error| status::of_message(&error))?, needed) {
+            (None, _) => {
+                refuse(Code::Unauthenticated, "this token is unknown, or was revoked".to_owned(), "BAD_TOKEN")
+            }
+            (Some(right), Some(needed)) if right >= needed => Ok(caller),
+            (Some(right), _) => refuse(
+                Code::PermissionDenied,
+                format!("a bot that may {} cannot do this", right.name()),
+                "TOKEN_RIGHT",
+            ),
+        }
+    }
+
+    /// Whoever reads.
+    pub(super) async fn reader<T: Sync>(&self, request: &Request<T>) -> Result<Caller, Status> {
+        self.caller(request, Some(BotRight::Read)).await
+    }
+
+    /// Whoever changes something, and must be somebody for that.
+    pub(crate) async fn writer<T: Sync>(&self, request: &Request<T>) -> Result<Caller, Status> {
+        self.caller(request, Some(BotRight::Write)).await?.with_session()
     }
 
     async fn write<T: Sync>(
@@ -78,7 +112,7 @@ impl ForumRpc {
         reply: Option<(MessageId, &str)>,
     ) -> Result<Response<v1::PostReply>, Status> {
         let within = asked::within(request.metadata(), self.write_within);
-        let call = Caller::with_session(request)?.posts(post, reply, &*self.env)?;
+        let call = self.writer(request).await?.posts(post, reply, &*self.env)?;
         let id = served(within, CallError::Indeterminate, self.forums.post(call.call, within)).await?;
         Ok(Response::new(v1::PostReply { id: id.get() }))
     }
@@ -91,16 +125,11 @@ impl ForumRpc {
     ) -> Result<(), Status> {
         let within = asked::within(request.metadata(), self.write_within);
         let named = v1::HideRequest { forum: forum.to_owned(), id };
-        let call = Caller::with_session(request)?.hides(&named, &*self.env)?;
+        let call = self.writer(request).await?.hides(&named, &*self.env)?;
         let id = MessageId::new(id).expect("`hides` has checked it");
         let revised =
             in_time(self.forums.revise(call.call, (id, revision), within), within, CallError::Indeterminate);
         revised.await.map_err(|error| status::not_revised(&error))
-    }
-
-    /// The service for sites.
-    pub(crate) fn site_server(self) -> SiteServer {
-        SiteServiceServer::new(self)
     }
 
     /// The service, to be served.
@@ -110,7 +139,7 @@ impl ForumRpc {
 }
 
 /// What comes of a call; `late`, if nothing does in time.
-async fn served<T>(
+pub(super) async fn served<T>(
     within: Duration,
     late: CallError,
     call: impl Future<Output = Result<T, ForumError>>,
@@ -121,7 +150,14 @@ async fn served<T>(
 #[tonic::async_trait]
 impl SiteService for ForumRpc {
     async fn call(&self, request: Request<v1::SiteRequest>) -> Result<Response<v1::SiteReply>, Status> {
-        let (caller, within) = (Caller::of(&request)?, asked::within(request.metadata(), self.write_within));
+        // What needs a role is checked by the bot's role in the site.
+        let needed = match request.get_ref().action {
+            Some(Action::SignIn(_) | Action::EraseSelf(_)) => None,
+            Some(Action::Report(_) | Action::Block(_)) => Some(BotRight::Write),
+            _ => Some(BotRight::Read),
+        };
+        let (caller, within) =
+            (self.caller(&request, needed).await?, asked::within(request.metadata(), self.write_within));
         let served =
             sites::serve(&*self.forums, request.into_inner(), caller.client(), &*self.env, within).await;
         served.map(Response::new).map_err(|error| status::of_site(&error))
@@ -143,7 +179,8 @@ impl ForumService for ForumRpc {
 
     async fn log_in(&self, request: Request<v1::LogInRequest>) -> Result<Response<v1::LogInReply>, Status> {
         let within = asked::within(request.metadata(), self.write_within);
-        let call = Caller::with_session(&request)?.identifies(request.get_ref(), &*self.env)?;
+        let call =
+            self.caller(&request, None).await?.with_session()?.identifies(request.get_ref(), &*self.env)?;
         let (session, next) = (&call.reply.session, call.reply.session.next(&*self.env));
         let told = timeout(within + GRACE, self.forums.log_in(call.call, next.key(), within)).await;
         let late = |_| status::unserved(&CallError::Indeterminate);
@@ -181,7 +218,7 @@ impl ForumService for ForumRpc {
 
     async fn hide(&self, request: Request<v1::HideRequest>) -> Result<Response<v1::HideReply>, Status> {
         let within = asked::within(request.metadata(), self.write_within);
-        let call = Caller::with_session(&request)?.hides(request.get_ref(), &*self.env)?;
+        let call = self.writer(&request).await?.hides(request.get_ref(), &*self.env)?;
         served(within, CallError::Indeterminate, self.forums.hide(call.call, within)).await?;
         Ok(Response::new(v1::HideReply {}))
     }
@@ -202,7 +239,7 @@ impl ForumService for ForumRpc {
         let within = asked::within(request.metadata(), self.read_within);
         let page = request.get_ref();
         let (limit, before) = (asked::page_size(page)?, MessageId::new(page.before_id));
-        let call = Caller::of(&request)?.reads(&page.forum, &*self.env)?;
+        let call = self.reader(&request).await?.reads(&page.forum, &*self.env)?;
         let read = self.forums.messages(call.call, before, limit, within);
         let messages = served(within, CallError::Timeout, read).await?;
         Ok(Response::new(v1::ReadReply { messages }))
@@ -210,11 +247,60 @@ impl ForumService for ForumRpc {
 
     async fn watch(&self, request: Request<v1::WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
         let within = asked::within(request.metadata(), self.read_within);
-        let call = Caller::of(&request)?.reads(&request.get_ref().forum, &*self.env)?;
+        let call = self.reader(&request).await?.reads(&request.get_ref().forum, &*self.env)?;
         let after = asked::bookmark(request.into_inner())?;
         let place = self.watching.enter(call.call.from).ok_or_else(status::crowded)?;
         let followed = self.forums.follow(call.call, after, within);
         let followed = served(within, CallError::Timeout, followed).await?;
         Ok(Response::new(events::of(followed, place)))
+    }
+
+    async fn send_message(
+        &self,
+        request: Request<v1::SendMessageRequest>,
+    ) -> Result<Response<v1::SendMessageReply>, Status> {
+        self.send(&request).await.map(Response::new)
+    }
+
+    async fn list_messages(
+        &self,
+        request: Request<v1::ListMessagesRequest>,
+    ) -> Result<Response<v1::MessagePage>, Status> {
+        self.list(&request).await.map(Response::new)
+    }
+
+    async fn get_message(
+        &self,
+        request: Request<v1::MessageLocator>,
+    ) -> Result<Response<v1::ChatMessage>, Status> {
+        self.get(&request).await.map(Response::new)
+    }
+
+    async fn delete_message(
+        &self,
+        request: Request<v1::MessageLocator>,
+    ) -> Result<Response<v1::HideReply>, Status> {
+        self.delete(&request).await.map(|()| Response::new(v1::HideReply {}))
+    }
+
+    async fn search_messages(
+        &self,
+        request: Request<v1::SearchMessagesRequest>,
+    ) -> Result<Response<v1::SearchPage>, Status> {
+        self.search(&request).await.map(Response::new)
+    }
+
+    async fn count_messages(
+        &self,
+        request: Request<v1::CountMessagesRequest>,
+    ) -> Result<Response<v1::CountMessagesReply>, Status> {
+        self.count(&request).await.map(|counts| Response::new(v1::CountMessagesReply { counts }))
+    }
+
+    async fn set_typing(
+        &self,
+        request: Request<v1::SetTypingRequest>,
+    ) -> Result<Response<v1::SetTypingReply>, Status> {
+        self.typing(&request).await.map(|typing_id| Response::new(v1::SetTypingReply { typing_id }))
     }
 }

@@ -1,14 +1,14 @@
 //! Why a program is not served, as gRPC says it, and when it is worth another try.
 
 use http::Response;
-use loop_atomjump::RevisionError;
+use loop_atomjump::{FieldError, RevisionError};
 use loop_proto::{credentials::CHALLENGE, refusal, sites::Denial};
 use tonic::{Code, Status, metadata::MetadataMap};
 
-use crate::gateway::{CallError, ForumError, ReviseError, SiteError};
+use crate::gateway::{CallError, ForumError, MessageError, ReviseError, SiteError};
 
 /// When to try again, milliseconds. Clients that retry by themselves keep to it.
-const RETRY: &str = "grpc-retry-pushback-ms";
+pub const RETRY: &str = "grpc-retry-pushback-ms";
 
 /// The refusal of a call in a forum.
 pub fn refused(error: &ForumError) -> Status {
@@ -22,17 +22,43 @@ pub fn refused(error: &ForumError) -> Status {
 
 /// That of an edit or a reaction.
 pub fn not_revised(error: &ReviseError) -> Status {
-    let code = match error {
+    let (code, reason) = match error {
         ReviseError::Forum(error) => return refused(error),
-        ReviseError::Refused(RevisionError::Field(_) | RevisionError::Empty | RevisionError::NoEmoji) => {
-            Code::InvalidArgument
+        ReviseError::Refused(RevisionError::Field(error)) => return of_field(error),
+        ReviseError::Refused(RevisionError::Empty | RevisionError::NoEmoji) => {
+            return Status::invalid_argument(error.to_string());
         }
-        ReviseError::Refused(RevisionError::NotFound) => Code::NotFound,
-        ReviseError::Refused(RevisionError::NotAuthor | RevisionError::Full | RevisionError::Unverified) => {
-            Code::FailedPrecondition
+        ReviseError::Refused(RevisionError::NotFound) => return Status::not_found(error.to_string()),
+        ReviseError::Refused(RevisionError::NotAuthor) => (Code::FailedPrecondition, "NOT_AUTHOR"),
+        ReviseError::Refused(RevisionError::Full | RevisionError::Unverified) => {
+            return Status::failed_precondition(error.to_string());
         }
     };
-    Status::new(code, error.to_string())
+    told(code, error.to_string(), reason, None)
+}
+
+/// That of a call about a message.
+pub fn of_message(error: &MessageError) -> Status {
+    let (code, reason) = match error {
+        MessageError::Forum(error) => return refused(error),
+        MessageError::NotAuthor => (Code::PermissionDenied, "NOT_AUTHOR"),
+        MessageError::NoStaff => (Code::FailedPrecondition, "NO_STAFF"),
+        _ => return Status::not_found(error.to_string()),
+    };
+    told(code, error.to_string(), reason, None)
+}
+
+/// That of a field.
+pub fn of_field(error: &FieldError) -> Status {
+    match error {
+        FieldError::TooLong { .. } => too_long(error),
+        _ => Status::invalid_argument(error.to_string()),
+    }
+}
+
+/// Something is above its limit.
+pub fn too_long(why: impl ToString) -> Status {
+    told(Code::InvalidArgument, why.to_string(), "TOO_LONG", None)
 }
 
 /// That of any call.
@@ -96,12 +122,12 @@ pub fn crowded() -> Status {
 
 /// The hub does not go on with a stream.
 pub fn over() -> Status {
-    let why = "this hub cannot tell what is said any more: go on with your bookmark";
+    let why = "this hub cannot tell what is said any more: go on with your bookmark or cursor";
     told(Code::Unavailable, why.to_owned(), "STREAM_OVER", Some(1))
 }
 
 /// In a sentence for people, and in a word for programs.
-fn told(code: Code, why: String, reason: &str, retry_after_s: Option<u64>) -> Status {
+pub fn told(code: Code, why: String, reason: &str, retry_after_s: Option<u64>) -> Status {
     let details = refusal::details(code.into(), &why, reason, retry_after_s);
     let mut metadata = MetadataMap::new();
     if let Some(seconds) = retry_after_s {

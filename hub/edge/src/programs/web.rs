@@ -11,7 +11,8 @@ use http::{
 use crate::answer::{self, Answer};
 
 /// What pages may send beside a message.
-pub const SENT: &str = "content-type, grpc-timeout, loop-proof, loop-session, x-grpc-web, x-user-agent";
+pub const SENT: &str =
+    "authorization, content-type, grpc-timeout, loop-proof, loop-session, x-grpc-web, x-user-agent";
 /// What they may read beside the answer: an answer without a message has its status among the headers.
 const READ: HeaderValue = HeaderValue::from_static(
     "grpc-status, grpc-message, grpc-status-details-bin, grpc-retry-pushback-ms, loop-challenge",
@@ -20,13 +21,15 @@ const READ: HeaderValue = HeaderValue::from_static(
 const PATH: &str = "/loop.p2p.v1.ForumService/";
 /// Where the calls about sites are made.
 pub const SITES_PATH: &str = "/loop.p2p.v1.SiteService/";
+/// Where events are followed.
+pub const EVENTS_PATH: &str = "/loop.p2p.v1.EventService/";
 const KIND: HeaderValue = HeaderValue::from_static("application/grpc-web+proto");
 /// The first byte of a part that is no message.
 const TRAILERS: u8 = 0x80;
 
 /// Whether calls are made there.
 pub fn is_path(path: &str) -> bool {
-    path.starts_with(PATH) || path.starts_with(SITES_PATH)
+    [PATH, SITES_PATH, EVENTS_PATH].iter().any(|service| path.starts_with(service))
 }
 
 /// Whether a page makes one.

@@ -5,10 +5,11 @@
 
 use loop_proto::v1::{self, MessageStatus};
 
-use super::{Answer, HTML, said, search};
+use super::{Answer, HTML, search};
 use crate::{
     call::Call,
     dates, json,
+    message::Message,
     request::{Request, message_id},
     session::Session,
     text::feelings,
@@ -209,7 +210,7 @@ impl Taken {
 
 /// How a message feels, if it does. What AtomJump has found out about an old one stays.
 fn feeling(message: &v1::MessageStored) -> Option<f32> {
-    message.sentiment.or_else(|| feelings::of(said::author_and_text(message).1))
+    message.sentiment.or_else(|| feelings::of(Message::from_row(message).text))
 }
 
 /// How the messages of the last `duration` seconds feel on average, of those that do; 0 if none does.

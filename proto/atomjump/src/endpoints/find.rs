@@ -104,22 +104,36 @@ pub struct Wanted {
 }
 
 impl Wanted {
+    /// A page of what has these words. The error says which of the two is wrong.
+    pub fn new(words: &str, page: usize) -> Result<Self, String> {
+        let sought = Sought::read(words)
+            .ok_or(format!("q must say what to look for, in at most {CHARS_MAX} characters"))?;
+        match page {
+            1..=PAGES_MAX => Ok(Self { sought, by_sha224: false, page }),
+            _ => Err(format!("page must be a number from 1 to {PAGES_MAX}")),
+        }
+    }
+
     /// Reads a call. An error: the refusal of one that looks for nothing, or for a page that there cannot be.
     pub fn of(call: &Call) -> Result<Self, Answer> {
         let params = &call.request.params;
-        let sought = params.text("q").and_then(|text| Sought::read(&text));
-        let page = params.text("page").filter(|text| !text.is_empty());
-        let page = page.map_or(Some(1), |text| text.parse().ok());
-        let refused = match (sought, page.filter(|page| (1..=PAGES_MAX).contains(page))) {
-            (Some(sought), Some(page)) => {
-                let by_sha224 = params.text("hash").is_some_and(|hash| hash == "sha224");
-                return Ok(Self { sought, by_sha224, page });
-            }
-            (None, _) => format!("q must say what to look for, in at most {CHARS_MAX} characters"),
-            (_, None) => format!("page must be a number from 1 to {PAGES_MAX}"),
-        };
-        Err(Answer::refused(400, &refused))
+        let page =
+            params.text("page").filter(|text| !text.is_empty()).map_or(1, |text| text.parse().unwrap_or(0));
+        let wanted = Self::new(&params.text("q").unwrap_or_default(), page)
+            .map_err(|why| Answer::refused(400, &why))?;
+        Ok(Self { by_sha224: params.text("hash").is_some_and(|hash| hash == "sha224"), ..wanted })
     }
+}
+
+/// One page of what was found.
+#[non_exhaustive]
+pub struct FoundPage<'a> {
+    /// The newest first.
+    pub rows: &'a [v1::MessageStored],
+    /// There is a next page.
+    pub more: bool,
+    /// Older messages may be missing.
+    pub unsearched: bool,
 }
 
 /// A search under way: for whom it is, and what it has found.
@@ -129,8 +143,8 @@ pub struct Search<'a> {
     wanted: &'a Wanted,
     /// Messages found, those of earlier pages included.
     found: BTreeSet<u32>,
-    /// Those from the wanted page on, as JSON.
-    shown: Vec<Vec<u8>>,
+    /// Those from the wanted page on.
+    shown: Vec<v1::MessageStored>,
     /// The first of these, behind the wanted page, that not everybody may read.
     private_at: Option<usize>,
     /// How many were found before some may have been missed.
@@ -143,6 +157,11 @@ impl<'a> Search<'a> {
         let viewer = search::reader(&call.request, session, view);
         let (found, shown) = Default::default();
         Self { viewer, wanted, found, shown, private_at: None, sure: None }
+    }
+
+    /// Whether whoever asks is shown nothing of the forum.
+    pub fn is_shut_out(&self) -> bool {
+        self.viewer.is_none()
     }
 
     /// Whether no further message would change it. One more is needed than is told, by which it is known whether there are more.
@@ -161,7 +180,7 @@ impl<'a> Search<'a> {
             if self.shown.len() >= PAGE && !message.whisper_to_address.is_empty() {
                 self.private_at.get_or_insert(self.shown.len());
             }
-            self.shown.push(element(message, &viewer));
+            self.shown.push(message.clone());
         }
     }
 
@@ -188,14 +207,11 @@ impl<'a> Search<'a> {
         };
         let mut body = page(0);
         if self.names_others() {
-            let exists =
-                |after: &usize| self.wanted.page + after <= PAGES_MAX && self.shown.len() > after * PAGE;
-            let is_public = |after: &usize| self.private_at.is_none_or(|at| at >= (after + 1) * PAGE);
             let name = |after| {
                 let page = page(after);
                 format!(r#"{{"hash":"{}","size":{}}}"#, hash(&page), page.len())
             };
-            let next: Vec<String> = (1..=NAMED).filter(exists).filter(is_public).map(name).collect();
+            let next: Vec<String> = self.named().map(name).collect();
             body.pop();
             body.extend_from_slice(format!(r#","next":[{}]}}"#, next.join(",")).as_bytes());
         }
@@ -206,20 +222,33 @@ impl<'a> Search<'a> {
         self.wanted.page % (NAMED + 1) == 1
     }
 
+    /// The wanted page, and then those that it names.
+    pub fn pages(&self) -> impl Iterator<Item = FoundPage<'_>> {
+        std::iter::once(0).chain(self.named()).map(|after| self.page(after))
+    }
+
+    /// How many pages after the wanted one those are that it names.
+    fn named(&self) -> impl Iterator<Item = usize> {
+        let exists = |after: &usize| self.wanted.page + after <= PAGES_MAX && self.shown.len() > after * PAGE;
+        let is_public = |after: &usize| self.private_at.is_none_or(|at| at >= (after + 1) * PAGE);
+        (1..=NAMED).filter(|_| self.names_others()).filter(exists).filter(is_public)
+    }
+
     /// The page so many after the wanted one.
-    fn json(&self, after: usize) -> Vec<u8> {
+    fn page(&self, after: usize) -> FoundPage<'_> {
         let number = self.wanted.page + after;
         let goes_on = self.shown.len() > (after + 1) * PAGE;
         let more = goes_on && number < PAGES_MAX;
         let may_lack = |sure: usize| !more || sure < number * PAGE;
-        let unsearched = (goes_on && !more) || self.sure.is_some_and(may_lack);
-        let mut out = format!(r#"{{"page":{number},"res":["#).into_bytes();
-        for (at, message) in self.shown.iter().skip(after * PAGE).take(PAGE).enumerate() {
-            if at > 0 {
-                out.push(b',');
-            }
-            out.extend_from_slice(message);
-        }
+        let rows = self.shown.chunks(PAGE).nth(after).unwrap_or_default();
+        FoundPage { rows, more, unsearched: (goes_on && !more) || self.sure.is_some_and(may_lack) }
+    }
+
+    fn json(&self, after: usize) -> Vec<u8> {
+        let FoundPage { rows, more, unsearched } = self.page(after);
+        let mut out = format!(r#"{{"page":{},"res":["#, self.wanted.page + after).into_bytes();
+        let elements = self.viewer.iter().flat_map(|viewer| rows.iter().map(move |row| element(row, viewer)));
+        out.extend(elements.collect::<Vec<_>>().join(&b','));
         out.extend_from_slice(format!(r#"],"more":{more},"unsearched":{unsearched}}}"#).as_bytes());
         out
     }

@@ -9,8 +9,8 @@ use loop_proto::{
 
 use super::{Answer, search};
 use crate::{
-    annotations::Annotations,
     call::Call,
+    message::{self, Message},
     request::{Request, message_id},
     session::Session,
     view::{ReadView, Viewer},
@@ -23,31 +23,30 @@ pub(crate) fn is_said(message: &v1::MessageStored) -> bool {
 
 /// The message as `viewer`, who may see it, is told of it.
 pub(super) fn value(message: &v1::MessageStored, viewer: &Viewer<'_>) -> v1::ForumMessage {
-    let (author, text) = author_and_text(message);
-    let Annotations { reply, is_edited, reactions } = Annotations::split(&message.html).1;
+    let read = Message::from_row(message);
     v1::ForumMessage {
-        id: message.id,
-        said_at_s: message.shouted_at_s,
-        author: author.to_owned(),
-        author_id: message.author_id.unwrap_or(0),
-        text: text.to_owned(),
+        id: read.id,
+        said_at_s: read.at_s,
+        author: read.author.shown.to_owned(),
+        author_id: read.author.id.unwrap_or(0),
+        text: read.text.to_owned(),
         whisper: viewer.is_whisper(message),
         own: viewer.is_own(message),
-        reply_to: reply.map_or(0, |reply| reply.id),
-        edited: is_edited,
-        reactions,
+        reply_to: read.reply_to().unwrap_or(0),
+        edited: read.is_edited,
+        reactions: read.reactions,
         author_role: String::new(),
     }
 }
 
-/// Both are kept as one text, `Ann: hello`. A name may have a colon in it, and what tells its bearer from others of that name behind it.
-pub fn author_and_text(message: &v1::MessageStored) -> (&str, &str) {
-    let (name, text) = (message.author_name.as_str(), message.text.as_str());
-    let from = if text.starts_with(name) { name.len() } else { 0 };
-    match text[from..].find(": ") {
-        Some(at) => (&text[..from + at], &text[from + at + ": ".len()..]),
-        None => (name, text),
-    }
+/// The shown name and the text of a row, as [`Message`] has them.
+pub fn author_and_text(row: &v1::MessageStored) -> (&str, &str) {
+    message::split(row)
+}
+
+/// Who reads, if they may read the forum.
+pub fn viewer<'a>(call: &'a Call, session: Session<'_>, view: &impl ReadView) -> Option<Viewer<'a>> {
+    search::reader(&call.request, session, view)
 }
 
 /// Whether a browser asks for what is older than its list: than which message, and for how many. Not AtomJump's, whose list ends.
@@ -64,25 +63,44 @@ pub struct Page<'a> {
     viewer: Option<Viewer<'a>>,
     limit: usize,
     messages: Vec<v1::MessageStored>,
+    /// The page has the oldest messages behind this second and id, and not the newest.
+    after: Option<(u64, u32)>,
+    has_reached_it: bool,
 }
 
 impl<'a> Page<'a> {
     /// Begins one of at most `limit` messages, for whoever `session` and `view` say it is.
     pub fn begin<V: ReadView>(call: &'a Call, session: Session<'_>, view: &V, limit: usize) -> Self {
         let request = &call.request;
-        Self { request, viewer: search::reader(request, session, view), limit, messages: Vec::new() }
+        let viewer = search::reader(request, session, view);
+        Self { request, viewer, limit, messages: Vec::new(), after: None, has_reached_it: false }
+    }
+
+    /// The same page with the oldest messages behind a second and an id, if one is given.
+    #[must_use]
+    pub fn behind(self, after: Option<(u64, u32)>) -> Self {
+        Self { after, ..self }
+    }
+
+    /// What it has, newest first.
+    pub fn rows(&self) -> &[v1::MessageStored] {
+        &self.messages
     }
 
     /// Whether no further message would change it.
     pub fn is_full(&self) -> bool {
-        self.viewer.is_none() || self.messages.len() >= self.limit
+        self.viewer.is_none()
+            || self.has_reached_it
+            || self.after.is_none() && self.messages.len() >= self.limit
     }
 
     /// Takes the next older message, if it is one for this reader.
     pub fn take(&mut self, message: &v1::MessageStored) {
-        let Some(viewer) = self.viewer.filter(|_| self.messages.len() < self.limit) else { return };
+        self.has_reached_it |= self.after.is_some_and(|after| (message.shouted_at_s, message.id) <= after);
+        let Some(viewer) = self.viewer.filter(|_| !self.is_full()) else { return };
         if is_said(message) && viewer.sees(message) {
             self.messages.push(message.clone());
+            self.messages.drain(..self.messages.len().saturating_sub(self.limit));
         }
     }
 

@@ -4,9 +4,9 @@ use loop_proto::v1;
 
 use super::{said, search};
 use crate::{
-    annotations::Annotations,
     call::Call,
     escape,
+    message::{Message, People},
     session::Session,
     view::{ReadView, Viewer},
 };
@@ -32,6 +32,8 @@ pub struct UnreadCounter<'a> {
     viewer: Viewer<'a>,
     /// What the reader is called, in lower case.
     names: Vec<String>,
+    /// The reader, and the others whom a longer name may mean.
+    people: People,
     /// Ids of the reader's own messages, as far as they are known.
     own: Vec<u32>,
     marker: (u64, u32),
@@ -53,23 +55,23 @@ impl<'a> UnreadCounter<'a> {
         let given = Some(session.name()).filter(|name| !name.is_empty() && !name.starts_with("Anon "));
         let names =
             given.map(str::to_lowercase).into_iter().chain(viewer.user.map(|user| format!("anon {user}")));
-        Some(Self {
-            viewer,
-            names: names.collect(),
-            own: Vec::new(),
-            marker,
-            looked_at: 0,
-            unread: Unread::default(),
-        })
+        let (names, mut people) = (names.collect::<Vec<_>>(), People::default());
+        names.iter().for_each(|name| people.add(name.clone(), Default::default));
+        Some(Self { viewer, names, people, own: Vec::new(), marker, looked_at: 0, unread: Unread::default() })
     }
 
     /// Learns from the newest messages which are the reader's, and the mark that tells the reader from others of that name.
     pub fn recognise<'m>(&mut self, newest_first: impl Iterator<Item = &'m v1::MessageStored>) {
-        for message in newest_first.filter(|message| self.viewer.is_own(message)) {
-            let shown = said::author_and_text(message).0.to_lowercase();
+        let rows: Vec<_> = newest_first.collect();
+        if rows.iter().any(|row| (row.shouted_at_s, row.id) > self.marker && row.text.contains('@')) {
+            self.people.learn(rows.iter().copied());
+        }
+        for message in rows.into_iter().filter(|message| self.viewer.is_own(message)) {
+            let shown = Message::from_row(message).author.shown.to_lowercase();
             if let Some(name) =
                 self.names.first_mut().filter(|name| self.own.is_empty() && shown.starts_with(name.as_str()))
             {
+                self.people.add(shown.clone(), Default::default);
                 *name = shown;
             }
             self.own.push(message.id);
@@ -98,39 +100,14 @@ impl<'a> UnreadCounter<'a> {
         }
     }
 
-    fn names_reader(&self, message: &v1::MessageStored) -> bool {
-        let text = said::author_and_text(message).1.to_lowercase();
-        let reply = Annotations::split(&message.html).1.reply;
+    fn names_reader(&self, row: &v1::MessageStored) -> bool {
+        let Message { text, reply, .. } = Message::from_row(row);
         let answered = reply.as_ref().map(|reply| reply.name.to_lowercase());
-        let is_named =
-            |name: &String| mentions(&text, name) || answered.as_deref() == Some(&escape::attr(name));
+        let mentioned = self.people.found_in(text);
+        let is_named = |name: &String| {
+            mentioned.iter().any(|(handle, _)| handle == name)
+                || answered.as_deref() == Some(&escape::attr(name))
+        };
         reply.is_some_and(|reply| self.own.contains(&reply.id)) || self.names.iter().any(is_named)
-    }
-}
-
-/// The chat page has the same rule, in `hub/web/chat/core/people.js`.
-fn mentions(text: &str, name: &str) -> bool {
-    let is_in_word = |c: char| c.is_ascii_alphanumeric() || ('À'..='ӿ').contains(&c);
-    let mention = format!("@{name}");
-    text.match_indices(&mention).any(|(at, _)| {
-        let rest = &text[at + mention.len()..];
-        let is_namesake =
-            rest.strip_prefix(' ').is_some_and(|mark| mark.starts_with(|c| ('➁'..='➈').contains(&c)));
-        !text[..at].ends_with(is_in_word) && !rest.starts_with(is_in_word) && !is_namesake
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn mention_is_a_whole_name_behind_an_at_sign() {
-        for text in ["@ann", "hi @ann, ok", "(@ann)", "你好@ann你好"] {
-            assert!(mentions(text, "ann"), "{text}");
-        }
-        for text in ["ann", "@anna", "@anné", "bob@ann.org", "@ann ➁"] {
-            assert!(!mentions(text, "ann"), "{text}");
-        }
     }
 }

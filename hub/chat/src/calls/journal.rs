@@ -1,0 +1,215 @@
+//! The recent changes of one forum, as events that all its readers share.
+//!
+//! A message has one entry, for its newest change. So a reader who is behind gets the present state, and never what was erased.
+
+use std::{collections::VecDeque, sync::Arc};
+
+use loop_atomjump::{ForumWindow, Message, People, State, Viewer};
+use loop_hub_gateway::{EventCursor, SharedEvent};
+use loop_proto::{
+    ids::{ForumId, ForumKey},
+    v1::{self, fact::Kind},
+};
+use loop_raft_store::machine::{HubState, Record};
+use prost::Message as _;
+
+use super::describe::Describer;
+
+/// Events that a reader may be behind before it gets a reset.
+const ENTRIES_MAX: usize = 1000;
+/// Records that may wait while no reader looks.
+pub(super) const WAITING_MAX: usize = 4096;
+/// The texts of the entries together. Readers who are further behind read the log themselves.
+const BYTES_MAX: usize = 1 << 20;
+const TYPING_NAMED_MAX: usize = 5;
+
+/// One event.
+struct Entry {
+    record: u64,
+    /// The record that added its message, if the journal has seen it.
+    added_in: Option<u64>,
+    /// The row of a private message, by which it is known who may see it.
+    private: Option<Box<v1::MessageStored>>,
+    event: Arc<SharedEvent>,
+}
+
+impl Entry {
+    fn message(&self) -> Option<&v1::ChatMessage> {
+        self.event.event.message.as_ref()
+    }
+
+    fn bytes(&self) -> usize {
+        self.message().map_or(0, |message| message.text.len())
+    }
+}
+
+/// See the module.
+#[derive(Default)]
+pub(super) struct Journal {
+    /// It has every change after this record; `None`: nobody follows it yet.
+    from: Option<u64>,
+    /// Records that no reader has looked at.
+    waiting: Vec<Arc<Record>>,
+    entries: VecDeque<Entry>,
+    bytes: usize,
+    /// The last record that it was given.
+    through: u64,
+    /// Who types; `None`: that was not worked out since the last change.
+    typing: Option<Arc<SharedEvent>>,
+}
+
+/// An event of a type without fields.
+pub(super) fn event(kind: &str, cursor: Option<EventCursor>) -> v1::ForumEvent {
+    v1::ForumEvent {
+        r#type: kind.to_owned(),
+        cursor: cursor.map(|cursor| cursor.to_string()),
+        ..Default::default()
+    }
+}
+
+impl Journal {
+    /// From here on it takes records. `newest` is the log's newest one at this moment.
+    pub fn begin(&mut self, newest: impl FnOnce() -> u64) {
+        self.from.get_or_insert_with(newest);
+    }
+
+    /// Takes the forum's next facts, if somebody follows it.
+    pub fn push(&mut self, record: &Arc<Record>) {
+        if self.waiting.len() == WAITING_MAX {
+            *self = Self::default();
+        }
+        if self.from.is_some() {
+            self.waiting.push(record.clone());
+        }
+    }
+
+    /// Drops its entries, which readers of a quiet forum have had long ago.
+    pub fn shrink(&mut self) {
+        if self.waiting.is_empty() {
+            (self.from, self.entries, self.bytes) =
+                (self.from.map(|from| from.max(self.through)), VecDeque::new(), 0);
+        }
+    }
+
+    /// Turns the waiting records into events.
+    pub fn update(&mut self, state: &HubState, key: ForumKey, window: Option<&ForumWindow>) {
+        if self.waiting.is_empty() {
+            return;
+        }
+        self.typing = None;
+        let decode = |record: Arc<Record>| {
+            Some((v1::Facts::decode(record.facts()?.facts.clone()).ok()?.facts, record))
+        };
+        let records: Vec<_> = std::mem::take(&mut self.waiting).into_iter().filter_map(decode).collect();
+        let may_mention =
+            |fact: &v1::Fact| matches!(&fact.kind, Some(Kind::MessageStored(row)) if row.text.contains('@'));
+        let mut people = People::default();
+        if records.iter().flat_map(|(facts, _)| facts).any(may_mention) {
+            people.learn(window.into_iter().flat_map(|window| window.active_before(None)));
+        }
+        let describer = Describer::new(state, Some(key), &people);
+        for (facts, record) in records {
+            self.add(&record, facts, &describer);
+        }
+    }
+
+    fn add(&mut self, record: &Record, facts: Vec<v1::Fact>, describer: &Describer<'_>) {
+        let (id, forum) = (record.id.get(), record.forum.map_or(0, ForumId::get));
+        let (mut rows, mut removed) = (Vec::new(), Vec::new());
+        for fact in facts {
+            match fact.kind {
+                Some(Kind::MessageStored(row)) if Message::from_row(&row).state == State::Published => {
+                    rows.push(row)
+                }
+                Some(Kind::MessageRemoved(row)) => removed.push(row.id),
+                // Without a task it is a repair, and the message may have been shown.
+                Some(Kind::MessageHidden(row))
+                    if record.facts().is_some_and(|facts| facts.task.is_none()) =>
+                {
+                    removed.push(row.id)
+                }
+                _ => {}
+            }
+        }
+        // Only a record's last event moves the cursor past it.
+        let cursor = |is_last: bool| Some(EventCursor { record: id - u64::from(!is_last), forum });
+        let count = rows.len();
+        for (at, row) in rows.into_iter().enumerate() {
+            let is_added = record.facts().is_some_and(|facts| facts.task.is_some());
+            let added_in = if is_added { Some(id) } else { self.forget(row.id) };
+            let event = event(
+                if is_added { "added" } else { "changed" },
+                cursor(at + 1 == count && removed.is_empty()),
+            );
+            let event = SharedEvent::new(v1::ForumEvent { message: Some(describer.message(&row)), ..event });
+            let private = Message::from_row(&row).is_private().then(|| Box::new(row));
+            self.enter(Entry { record: id, added_in, private, event });
+        }
+        if !removed.is_empty() {
+            removed.iter().for_each(|id| _ = self.forget(*id));
+            let event = SharedEvent::new(v1::ForumEvent { ids: removed, ..event("removed", cursor(true)) });
+            self.enter(Entry { record: id, added_in: None, private: None, event });
+        }
+        self.through = id;
+    }
+
+    /// Drops a message's entry. Returns the record that added the message.
+    fn forget(&mut self, id: u32) -> Option<u64> {
+        let at =
+            self.entries.iter().rposition(|entry| entry.message().is_some_and(|message| message.id == id))?;
+        let entry = self.entries.remove(at)?;
+        self.bytes -= entry.bytes();
+        entry.added_in
+    }
+
+    fn enter(&mut self, entry: Entry) {
+        self.bytes += entry.bytes();
+        self.entries.push_back(entry);
+        while (self.entries.len() > ENTRIES_MAX || self.bytes > BYTES_MAX)
+            && let Some(oldest) = self.entries.pop_front()
+        {
+            self.bytes -= oldest.bytes();
+            self.from = self.from.max(Some(oldest.record));
+        }
+    }
+
+    /// What a reader may see after a record, and through which record that is all. `None`: the journal does not reach back so far.
+    pub fn since(&self, after: u64, viewer: &Viewer<'_>) -> Option<(Vec<Arc<SharedEvent>>, u64)> {
+        self.from.filter(|from| *from <= after)?;
+        let mut events: Vec<Arc<SharedEvent>> = Vec::new();
+        for entry in self.entries.range(self.entries.partition_point(|entry| entry.record <= after)..) {
+            let event = &entry.event.event;
+            if entry.private.as_ref().is_some_and(|row| !viewer.sees(row)) {
+                continue;
+            }
+            // This reader has missed the message's first version, or gets a bulk deletion in one piece.
+            let own = if entry.added_in.is_some_and(|added_in| after < added_in && added_in < entry.record) {
+                Some(v1::ForumEvent { r#type: "added".to_owned(), ..event.clone() })
+            } else {
+                let before = events.pop_if(|last| !last.event.ids.is_empty() && !event.ids.is_empty());
+                before.map(|before| v1::ForumEvent {
+                    ids: [&before.event.ids[..], &event.ids].concat(),
+                    ..event.clone()
+                })
+            };
+            events.push(own.map_or_else(|| entry.event.clone(), SharedEvent::new));
+        }
+        Some((events, self.through.max(after)))
+    }
+
+    /// Who types where all can see it.
+    pub fn typing(&mut self, window: Option<&ForumWindow>) -> Arc<SharedEvent> {
+        let work_out = || {
+            let rows = window.into_iter().flat_map(|window| window.active_before(None));
+            let notices = rows.filter(|row| row.status() == v1::MessageStatus::Typing).map(Message::from_row);
+            let mut typing: Vec<_> =
+                notices.filter(|notice| !notice.is_private()).map(|notice| notice.author.to_wire()).collect();
+            typing.sort_by_key(|author| author.id);
+            typing.dedup_by_key(|author| author.id);
+            let count = u32::try_from(typing.len()).ok();
+            typing.truncate(TYPING_NAMED_MAX);
+            SharedEvent::new(v1::ForumEvent { typing, count, ..event("typing", None) })
+        };
+        self.typing.get_or_insert_with(work_out).clone()
+    }
+}

@@ -1,0 +1,315 @@
+//! The typed calls about messages. Unlike AtomJump's requests, they refuse what names nothing, and say what was done.
+
+use futures::{StreamExt, future::BoxFuture, stream};
+use loop_atomjump::{
+    Call, Message, People, Session, State,
+    post::{self, Post, Recipient},
+    viewer,
+};
+use loop_hub_gateway::{Anchor, CallError, ClientCall, EventCursor, ForumError, MessageError, Sent, Span};
+use loop_proto::{
+    ids::{ForumId, MessageId},
+    v1,
+};
+use tokio::time::Instant;
+
+use super::{
+    describe::Describer,
+    parts::{Calls, decoded},
+    programs::Place,
+    write::Committed,
+};
+use crate::{
+    screening,
+    windows::{HubView, Missing},
+};
+
+const NO_MESSAGE: MessageError = MessageError::NotFound("there is no such message in this forum");
+/// Forums of one request whose windows are loaded at once.
+const COUNTED_AT_ONCE: usize = 4;
+
+impl Calls {
+    /// Has a message or a typing notice written.
+    pub fn send(&self, mut call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<Sent, MessageError>> {
+        Box::pin(async move {
+            let post = Post::from_form(&call.params);
+            if post.is_private() || post.reply_to.or(post.typing_id).is_some() {
+                self.log.fresh(deadline).await.map_err(CallError::from)?;
+                // What a resend names may be gone by now.
+                if self.log.read(|state| state.request(call.request_id).is_none()) {
+                    self.resolve(&mut call, &post, deadline).await?;
+                }
+            }
+            match self.execute(call, deadline).await? {
+                Committed::Held => Ok(Sent::Held),
+                Committed::Answered(_, v1::Receipt { sid_json: Some(id), .. }) => {
+                    // The receipt of a message that takes the place of a notice has an empty id.
+                    let id = id.trim_matches('"');
+                    let id =
+                        if id.is_empty() { post.typing_id } else { id.parse().ok().and_then(MessageId::new) };
+                    Ok(Sent::Published(id.ok_or(CallError::Indeterminate)?))
+                }
+                _ if post.is_typing => Ok(Sent::Ignored),
+                Committed::Answered(..) => Err(ForumError::ReadOnly.into()),
+                Committed::Nothing(_) => Err(ForumError::ShutOut.into()),
+            }
+        })
+    }
+
+    /// Checks the notice, the recipient and the original that a post names.
+    async fn resolve(
+        &self,
+        call: &mut ClientCall,
+        post: &Post,
+        deadline: Instant,
+    ) -> Result<(), MessageError> {
+        let forum = self.forum_of(call);
+        let is_typing =
+            |(forum, id)| self.log.read(|state| state.is_typing(&call.request.session_id, forum, id));
+        // A notice may have lapsed, and the message must be written all the same.
+        if post.typing_id.is_some() && !forum.zip(post.typing_id).is_some_and(is_typing) {
+            post::remove_typing_id(&mut call.request);
+            call.params.forget(|name, _| name == b"shout_id");
+            (call.creates_message, call.named_message) = (true, None);
+        }
+        match post.recipient {
+            Recipient::User(user) if self.log.read(|state| u64::from(user) >= state.ids().user) => {
+                return Err(MessageError::NotFound("`to` names no user"));
+            }
+            Recipient::Staff if !self.has_staff(call, forum, deadline).await? => {
+                return Err(MessageError::NoStaff);
+            }
+            _ => {}
+        }
+        let Some(id) = post.reply_to else { return Ok(()) };
+        match self.visible_row(call, &decoded(&mut call.clone()), id, deadline).await {
+            Ok(row) => post::set_reply_name(&mut call.request, Message::from_row(&row).author.shown),
+            Err(MessageError::NotFound(_)) => {
+                return Err(MessageError::NotFound("`reply_to` names no message of this forum"));
+            }
+            // An old original cannot be read while the forum's peers are away. AtomJump's pages then show its id.
+            Err(_) => {}
+        }
+        Ok(())
+    }
+
+    async fn has_staff(
+        &self,
+        call: &ClientCall,
+        forum: Option<ForumId>,
+        deadline: Instant,
+    ) -> Result<bool, CallError> {
+        let is_in_site = self.log.read(|state| {
+            let scope = call.forum.and_then(|key| screening::scope_of(state, key, call.forum_name()));
+            scope.is_some_and(|scope| state.sites().site(scope).is_some())
+        });
+        match forum {
+            Some(forum) if !is_in_site => Ok(!self.windows.head(forum, deadline).await?.1.is_empty()),
+            _ => Ok(is_in_site),
+        }
+    }
+
+    /// A finished message that the caller may see.
+    async fn visible_row(
+        &self,
+        call: &ClientCall,
+        asked: &Call,
+        id: MessageId,
+        deadline: Instant,
+    ) -> Result<v1::MessageStored, MessageError> {
+        let forum = self.forum_of(call).ok_or(NO_MESSAGE)?;
+        let look = |session: Session<'_>, view: &HubView<'_>| Ok::<_, Missing>(viewer(asked, session, view));
+        let viewer = self.look(&call.request.session_id, call.from, Some(forum), deadline, look).await?;
+        let viewer = viewer.ok_or(ForumError::ShutOut)?;
+        let row = self.windows.find_message(forum, id.get(), deadline).await?;
+        row.filter(|row| Message::from_row(row).state == State::Published && viewer.sees(row))
+            .ok_or(NO_MESSAGE)
+    }
+
+    /// One message.
+    pub fn get(
+        &self,
+        mut call: ClientCall,
+        id: MessageId,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<v1::ChatMessage, MessageError>> {
+        Box::pin(async move {
+            let asked = decoded(&mut call);
+            self.log.fresh(deadline).await.map_err(CallError::from)?;
+            let row = self.visible_row(&call, &asked, id, deadline).await?;
+            self.describe(&call, &[row], deadline).await?.pop().ok_or(NO_MESSAGE)
+        })
+    }
+
+    /// Deletes a message of the caller's, or any of a forum that they moderate.
+    pub fn delete(
+        &self,
+        call: ClientCall,
+        id: MessageId,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<(), MessageError>> {
+        Box::pin(async move {
+            self.log.fresh(deadline).await.map_err(CallError::from)?;
+            let (forum, session_id) = (self.forum_of(&call).ok_or(NO_MESSAGE)?, &call.request.session_id);
+            let (moderates, user) =
+                self.log.read(|state| (state.moderates(session_id, forum), state.user_of(session_id)));
+            if moderates {
+                // Moderators also delete private messages that were reported to them.
+                self.windows
+                    .find_message(forum, id.get(), deadline)
+                    .await?
+                    .filter(|row| row.active)
+                    .ok_or(NO_MESSAGE)?;
+            } else {
+                let row = self.visible_row(&call, &decoded(&mut call.clone()), id, deadline).await?;
+                Message::from_row(&row)
+                    .author
+                    .id
+                    .filter(|author| Some(*author) == user)
+                    .ok_or(MessageError::NotAuthor)?;
+            }
+            Ok(self.hide(call, deadline).await?)
+        })
+    }
+
+    /// A page of at most `limit` messages.
+    pub fn list(
+        &self,
+        mut call: ClientCall,
+        (span, limit): (Span, usize),
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<v1::MessagePage, MessageError>> {
+        Box::pin(async move {
+            let mut asked = decoded(&mut call);
+            self.log.fresh(deadline).await.map_err(CallError::from)?;
+            let (forum, record) =
+                self.log.read(|state| (call.forum.and_then(|key| state.forum_by_key(key)), state.newest()));
+            // Only then does the window have all that the cursor claims.
+            self.log.state().wait_told().await.map_err(|_| CallError::NoLeader)?;
+            let cursor = EventCursor { record, forum: forum.map_or(0, ForumId::get) }.to_string();
+            let Some(forum) = forum else { return Ok(v1::MessagePage { cursor, ..Default::default() }) };
+            self.reads_in(&mut asked, Some(forum));
+            // One more than the page has tells whether the list goes on.
+            let mut rows = self.rows(&call, &asked, forum, (span, limit + 1), deadline).await?;
+            let goes_on = rows.len() > limit;
+            let (has_older, has_newer) = match span {
+                Span::Newest => (goes_on, false),
+                Span::Before(_) => (goes_on, true),
+                Span::After(anchor) => (anchor != Anchor::Place(0, 0), goes_on),
+            };
+            if goes_on {
+                rows.remove(if matches!(span, Span::After(_)) { 0 } else { limit });
+            }
+            let anchor = |row: &v1::MessageStored| Anchor::Place(row.shouted_at_s, row.id).to_string();
+            let (older, newer) = (
+                rows.last().filter(|_| has_older).map(anchor),
+                rows.first().filter(|_| has_newer).map(anchor),
+            );
+            Ok(v1::MessagePage {
+                messages: self.describe(&call, &rows, deadline).await?,
+                older,
+                newer,
+                cursor,
+            })
+        })
+    }
+
+    /// The newest first.
+    async fn rows(
+        &self,
+        call: &ClientCall,
+        asked: &Call,
+        forum: ForumId,
+        (span, limit): (Span, usize),
+        deadline: Instant,
+    ) -> Result<Vec<v1::MessageStored>, MessageError> {
+        let place = async |anchor| match anchor {
+            Anchor::Place(at_s, id) => Ok(Some((at_s, id))),
+            Anchor::Message(id) => self.windows.position(forum, id.get(), deadline).await,
+        };
+        let read = async |between: (Option<Place>, Option<Place>), limit| {
+            let page = self.page_between(call, asked, forum, between, limit, deadline).await?;
+            Ok::<_, MessageError>(page.ok_or(ForumError::ShutOut)?.rows().to_vec())
+        };
+        let mut after = match span {
+            Span::Newest => return read((None, None), limit).await,
+            Span::Before(anchor) => return read((None, place(anchor).await?), limit).await,
+            // A deleted message without a later one was the newest.
+            Span::After(anchor) => place(anchor).await?.unwrap_or((u64::MAX, u32::MAX)),
+        };
+        // Rows are read from the newest down, so fingerprints say where to begin. The caller may not see all that they count.
+        let mut rows = Vec::new();
+        loop {
+            let known =
+                self.log.read(|state| state.known_messages(forum)).filter(|known| known.reaches(after));
+            let before = known.and_then(|known| Some(known.between(after, None).nth(2 * limit)?.place()));
+            rows.splice(..0, read((Some(after), before), limit - rows.len()).await?);
+            match before.filter(|_| rows.len() < limit) {
+                Some((at_s, id)) => after = (at_s, id - 1),
+                None => return Ok(rows),
+            }
+        }
+    }
+
+    /// These rows of the call's forum as the API has them.
+    pub(super) async fn describe(
+        &self,
+        call: &ClientCall,
+        rows: &[v1::MessageStored],
+        deadline: Instant,
+    ) -> Result<Vec<v1::ChatMessage>, CallError> {
+        let mut people = People::default();
+        if rows.iter().any(|row| row.text.contains('@')) {
+            let learn = |view: &HubView<'_>| {
+                let mut people = People::default();
+                people
+                    .learn(view.window.into_iter().flat_map(|window| window.active_before(None)).chain(rows));
+                Ok(people)
+            };
+            people = self.windows.read(self.forum_of(call), deadline, learn).await?;
+        }
+        Ok(self.log.read(|state| {
+            let describer = Describer::new(state, call.forum, &people);
+            rows.iter().map(|row| describer.message(row)).collect()
+        }))
+    }
+
+    /// Counts the public messages of each call's forum.
+    pub fn count(
+        &self,
+        calls: Vec<ClientCall>,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Vec<v1::ForumCount>, MessageError>> {
+        Box::pin(async move {
+            self.log.fresh(deadline).await.map_err(CallError::from)?;
+            let counts =
+                stream::iter(calls).map(|call| self.count_one(call, deadline)).buffered(COUNTED_AT_ONCE);
+            // One forum whose peers are away must not empty a whole index page.
+            Ok(counts.map(Result::unwrap_or_default).collect().await)
+        })
+    }
+
+    async fn count_one(&self, mut call: ClientCall, deadline: Instant) -> Result<v1::ForumCount, CallError> {
+        let (forum, asked) = (self.forum_of(&call), decoded(&mut call));
+        let Some(id) = forum else {
+            return Ok(v1::ForumCount { count: Some(0), exact: true, ..Default::default() });
+        };
+        let known = self.log.read(|state| state.known_messages(id)).map_or(0, |known| known.count());
+        let count = |session: Session<'_>, view: &HubView<'_>| {
+            let Some(window) = viewer(&asked, session, view).and(view.window) else {
+                return Ok::<_, Missing>(v1::ForumCount::default());
+            };
+            let public = window
+                .active_before(None)
+                .map(Message::from_row)
+                .filter(|one| one.state == State::Published && !one.is_private());
+            let (count, last_at) =
+                public.fold((0, None), |(count, last_at), one| (count + 1, last_at.or(Some(one.at_s))));
+            let older =
+                window.below().map_or(0, |_| known.saturating_sub(window.active_before(None).count()));
+            let count = u32::try_from(count + older).ok();
+            Ok(v1::ForumCount { forum: String::new(), count, exact: window.below().is_none(), last_at })
+        };
+        self.look(&call.request.session_id, call.from, forum, deadline, count).await
+    }
+}

@@ -1,0 +1,248 @@
+//! `/openapi.json`, made of the table of routes and the `.proto` files, so that it cannot differ from what is served.
+
+use std::{collections::BTreeMap, sync::LazyLock};
+
+use bytes::Bytes;
+use serde_json::{Map, Value, json};
+
+use super::{
+    operations::{Action, OPERATIONS, Operation, ROOT},
+    problem,
+    schema::{Field, Kind, Message, SCHEMA},
+};
+
+const ABOUT: &str = "Messages, events and sites. Send a session in the header loop-session, or a bot's token as a bearer token. \
+    Without either, a call reads what everybody may see, and a post begins a session. Cookies do not count. Times are seconds of Unix time. \
+    Replies and events may gain fields and types.";
+
+pub fn is_path(path: &str) -> bool {
+    matches!(path, "/openapi.json" | "/api/openapi.json")
+}
+
+pub fn document() -> Bytes {
+    static DOCUMENT: LazyLock<Bytes> = LazyLock::new(|| describe().to_string().into());
+    DOCUMENT.clone()
+}
+
+fn describe() -> Value {
+    let (mut paths, mut schemas) = (BTreeMap::<String, Map<String, Value>>::new(), Schemas::default());
+    for operation in &OPERATIONS {
+        let described = schemas.operation(operation);
+        paths
+            .entry(format!("{ROOT}{}", operation.path))
+            .or_default()
+            .insert(operation.method.as_str().to_lowercase(), described);
+    }
+    let (text, number) = (json!({ "type": "string" }), json!({ "type": "integer" }));
+    let properties = json!({ "title": text, "status": number, "code": text, "detail": text });
+    schemas.0.insert("Problem".to_owned(), json!({ "type": "object", "properties": properties, "required": ["title", "status", "code", "detail"] }));
+    let refusal = |(status, meaning): (http::StatusCode, &str)| {
+        (
+            status.as_str().to_owned(),
+            json!({ "description": meaning, "content": { problem::MEDIA_TYPE: { "schema": reference("Problem") } } }),
+        )
+    };
+    json!({
+        "openapi": "3.1.0",
+        "info": { "title": "loop-server-p2p", "version": "1", "description": ABOUT },
+        // Relative, so that it is right behind a proxy's folder.
+        "servers": [{ "url": "." }],
+        "security": [{}, { "session": [] }, { "bot": [] }],
+        "paths": paths,
+        "components": {
+            "schemas": schemas.0,
+            "responses": problem::STATUSES.into_iter().map(refusal).collect::<Map<_, _>>(),
+            "securitySchemes": {
+                "session": { "type": "apiKey", "in": "header", "name": "loop-session" },
+                "bot": { "type": "http", "scheme": "bearer" },
+            },
+        },
+    })
+}
+
+fn reference(name: &str) -> Value {
+    json!({ "$ref": format!("#/components/schemas/{name}") })
+}
+
+fn response(description: &str, media_type: &str, schema: &Value) -> Value {
+    json!({ "description": description, "content": { media_type: { "schema": schema } } })
+}
+
+fn header(name: &str, description: &str) -> Value {
+    json!({ "name": name, "in": "header", "description": description, "schema": { "type": "string" } })
+}
+
+/// The messages that the operations have named so far.
+#[derive(Default)]
+struct Schemas(BTreeMap<String, Value>);
+
+impl Schemas {
+    fn operation(&mut self, operation: &Operation) -> Value {
+        let fields =
+            SCHEMA.request_fields(operation.rpc).iter().filter(|field| !operation.is_implied(&field.name));
+        // A path names a message, and the forum belongs to that name.
+        let is_in_url = |field: &&Field| {
+            !operation.has_json_body()
+                || operation.is_in_path(&field.name)
+                || field.name == "forum" && operation.is_in_path("id")
+        };
+        let (in_url, in_body): (Vec<_>, Vec<_>) = fields.partition(is_in_url);
+        let mut parameters: Vec<Value> =
+            in_url.iter().map(|field| self.parameter(operation, field)).collect();
+        match operation.action {
+            Action::SendMessage => {
+                parameters.push(header("Idempotency-Key", "The same as the field idempotency_key."))
+            }
+            Action::FollowEvents => {
+                parameters.push(header("Last-Event-ID", "Replaces the parameter cursor."))
+            }
+            _ => {}
+        }
+        let mut described = json!({
+            "operationId": format!("{:?}", operation.action),
+            "description": match operation.action {
+                Action::UploadImage => "Stores an image. A message shows it if its text has the URL.",
+                Action::ManageSite => "Does one action in a site or a forum, as the caller's role there allows.",
+                _ => operation.rpc.map_or("", |rpc| SCHEMA.rpcs[rpc].comment.as_str()),
+            },
+            "parameters": parameters,
+            "responses": self.responses(operation),
+        });
+        if operation.action == Action::UploadImage {
+            let bytes = json!({ "schema": { "type": "string", "format": "binary" } });
+            described["requestBody"] =
+                json!({ "required": true, "content": { "application/octet-stream": bytes } });
+        } else if !in_body.is_empty() {
+            let mut schema = self.object(&in_body, false);
+            let required =
+                operation.required.iter().filter(|name| !in_url.iter().any(|field| field.name == **name));
+            (schema["required"], schema["additionalProperties"]) =
+                (required.copied().collect(), false.into());
+            described["requestBody"] =
+                json!({ "required": true, "content": { "application/json": { "schema": schema } } });
+        }
+        described
+    }
+
+    fn parameter(&mut self, operation: &Operation, field: &Field) -> Value {
+        let is_in_path = operation.is_in_path(&field.name);
+        json!({
+            "name": field.name,
+            "in": if is_in_path { "path" } else { "query" },
+            "required": is_in_path || operation.required.contains(&field.name.as_str()),
+            "schema": self.field(field, false),
+        })
+    }
+
+    fn responses(&mut self, operation: &Operation) -> Map<String, Value> {
+        let reply = match operation.rpc {
+            Some(rpc) => self.message(&SCHEMA.rpcs[rpc].reply),
+            None => {
+                json!({ "type": "object", "properties": { "url": { "type": "string" } }, "required": ["url"] })
+            }
+        };
+        let json = |description| response(description, "application/json", &reply);
+        let successes = match operation.action {
+            Action::SendMessage => {
+                vec![("201", json("It is written.")), ("202", json("It waits for a moderator."))]
+            }
+            Action::OpenSession | Action::UploadImage => vec![("201", json("It is made."))],
+            Action::FollowEvents => {
+                let events = "Server-sent events. Each one's data is a ForumEvent, and its id is the cursor.";
+                vec![("200", response(events, "text/event-stream", &json!({ "type": "string" })))]
+            }
+            _ => vec![("200", json("It is done."))],
+        };
+        let refusals = problem::STATUSES.iter().map(|(status, _)| {
+            (status.as_str(), json!({ "$ref": format!("#/components/responses/{}", status.as_str()) }))
+        });
+        successes
+            .into_iter()
+            .chain(refusals)
+            .map(|(status, response)| (status.to_owned(), response))
+            .collect()
+    }
+
+    /// A reference to a message, which is described from then on.
+    fn message(&mut self, name: &str) -> Value {
+        if !self.0.contains_key(name) {
+            let Message { fields, has_nulls, comment } = &SCHEMA.messages[name];
+            let mut schema = self.object(&Vec::from_iter(fields), *has_nulls);
+            schema["description"] = comment.as_str().into();
+            // Requests share the messages that have nulls, and may leave out any field. Events leave out empty lists.
+            if !has_nulls {
+                let is_present =
+                    |field: &&Field| !(field.is_optional || field.is_list && name == "ForumEvent");
+                schema["required"] =
+                    fields.iter().filter(is_present).map(|field| field.name.as_str()).collect();
+            }
+            self.0.insert(name.to_owned(), schema);
+        }
+        reference(name)
+    }
+
+    /// A oneof is an object with exactly one member.
+    fn object(&mut self, fields: &[&Field], has_nulls: bool) -> Value {
+        let mut properties = Map::new();
+        for field in fields {
+            let schema = self.field(field, has_nulls && field.oneof.is_none());
+            match &field.oneof {
+                None => drop(properties.insert(field.name.clone(), schema)),
+                Some(oneof) => {
+                    let one_of = json!({ "type": "object", "minProperties": 1, "maxProperties": 1, "additionalProperties": false });
+                    properties.entry(oneof).or_insert(one_of)["properties"][&field.name] = schema;
+                }
+            }
+        }
+        json!({ "type": "object", "properties": properties })
+    }
+
+    fn field(&mut self, field: &Field, has_nulls: bool) -> Value {
+        let one = match &field.kind {
+            Kind::Text => json!({ "type": "string" }),
+            Kind::Flag => json!({ "type": "boolean" }),
+            Kind::Number(max) => json!({ "type": "integer", "minimum": 0, "maximum": max }),
+            Kind::Message(name) => self.message(name),
+        };
+        let mut schema = match field {
+            Field { is_list: true, .. } => json!({ "type": "array", "items": one }),
+            Field { is_optional: true, .. } if has_nulls => json!({ "anyOf": [one, { "type": "null" }] }),
+            _ => one,
+        };
+        if !field.comment.is_empty() {
+            schema["description"] = field.comment.as_str().into();
+        }
+        schema
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_description_has_every_route_and_every_action_of_a_site() {
+        let described = describe();
+        for Operation { method, path, required, rpc, .. } in &OPERATIONS {
+            let operation = &described["paths"][format!("{ROOT}{path}")][method.as_str().to_lowercase()];
+            assert!(
+                operation["description"].as_str().is_some_and(|text| text.ends_with('.')),
+                "{method} {path}"
+            );
+            let is_field = |name: &&str| {
+                SCHEMA
+                    .request_fields(*rpc)
+                    .iter()
+                    .any(|field| field.oneof.as_ref().unwrap_or(&field.name) == name)
+            };
+            assert!(required.iter().all(is_field), "{method} {path}");
+        }
+        let site = &described["paths"]["/api/v1/site"]["post"]["requestBody"]["content"]["application/json"]
+            ["schema"];
+        assert_eq!(
+            site["properties"]["action"]["properties"]["create_bot"]["$ref"],
+            "#/components/schemas/CreateBot"
+        );
+        assert_eq!(described["components"]["schemas"]["CreateBot"]["properties"]["name"]["type"], "string");
+    }
+}

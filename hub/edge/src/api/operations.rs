@@ -1,0 +1,134 @@
+//! The routes of the API. Requests are dispatched by this table, and `/openapi.json` is made of it.
+
+use http::Method;
+
+/// What a route does. Its name is the operation's id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    OpenSession,
+    LogIn,
+    SendMessage,
+    ListMessages,
+    GetMessage,
+    EditMessage,
+    DeleteMessage,
+    AddReaction,
+    RemoveReaction,
+    SearchMessages,
+    CountMessages,
+    SetTyping,
+    FollowEvents,
+    PollEvents,
+    UploadImage,
+    ManageSite,
+}
+
+/// One route.
+pub struct Operation {
+    pub action: Action,
+    pub method: Method,
+    /// Below the root. A segment in braces is a field of the request.
+    pub path: &'static str,
+    /// The gRPC method whose messages and description it has.
+    pub rpc: Option<&'static str>,
+    /// The fields without which it is refused.
+    pub required: &'static [&'static str],
+}
+
+const fn operation(
+    action: Action,
+    method: Method,
+    path: &'static str,
+    rpc: &'static str,
+    required: &'static [&'static str],
+) -> Operation {
+    Operation { action, method, path, rpc: Some(rpc), required }
+}
+
+/// Where all routes begin.
+pub const ROOT: &str = "/api/v1";
+
+#[rustfmt::skip]
+pub static OPERATIONS: [Operation; 16] = [
+    operation(Action::SendMessage,    Method::POST,   "/messages",                        "SendMessage",    &["forum", "text"]),
+    operation(Action::ListMessages,   Method::GET,    "/messages",                        "ListMessages",   &["forum"]),
+    operation(Action::GetMessage,     Method::GET,    "/messages/{id}",                   "GetMessage",     &["forum"]),
+    operation(Action::EditMessage,    Method::PATCH,  "/messages/{id}",                   "Edit",           &["forum", "text"]),
+    operation(Action::DeleteMessage,  Method::DELETE, "/messages/{id}",                   "DeleteMessage",  &["forum"]),
+    operation(Action::AddReaction,    Method::PUT,    "/messages/{id}/reactions/{emoji}", "React",          &["forum"]),
+    operation(Action::RemoveReaction, Method::DELETE, "/messages/{id}/reactions/{emoji}", "React",          &["forum"]),
+    operation(Action::FollowEvents,   Method::GET,    "/events",                          "Follow",         &["forum"]),
+    operation(Action::PollEvents,     Method::GET,    "/events/poll",                     "Poll",           &["forum"]),
+    operation(Action::SearchMessages, Method::GET,    "/search",                          "SearchMessages", &["forum", "q"]),
+    operation(Action::CountMessages,  Method::GET,    "/counts",                          "CountMessages",  &["forum"]),
+    operation(Action::SetTyping,      Method::POST,   "/typing",                          "SetTyping",      &["forum"]),
+    operation(Action::OpenSession,    Method::POST,   "/sessions",                        "OpenSession",    &[]),
+    operation(Action::LogIn,          Method::POST,   "/login",                           "LogIn",          &[]),
+    operation(Action::ManageSite,     Method::POST,   "/site",                            "Call",           &["action"]),
+    Operation { action: Action::UploadImage, method: Method::POST, path: "/images", rpc: None, required: &[] },
+];
+
+impl Operation {
+    /// Whether its fields come in the body. Otherwise they come in the query.
+    pub fn has_json_body(&self) -> bool {
+        self.rpc.is_some() && matches!(self.method, Method::POST | Method::PATCH)
+    }
+
+    /// Whether its path has this field.
+    pub fn is_in_path(&self, field: &str) -> bool {
+        self.path.split('/').any(|segment| placeholder(segment) == Some(field))
+    }
+
+    /// Whether a field of the gRPC request is said by the method instead.
+    pub fn is_implied(&self, field: &str) -> bool {
+        self.rpc == Some("React") && field == "remove"
+    }
+
+    /// The fields of a path that is this route's, still encoded.
+    fn fields_of<'a>(&self, path: &'a str) -> Option<Vec<(&'static str, &'a str)>> {
+        let (mut given, mut fields) = (path.split('/'), Vec::new());
+        for segment in self.path.split('/') {
+            match (placeholder(segment), given.next()?) {
+                (Some(name), value) if !value.is_empty() => fields.push((name, value)),
+                (None, value) if value == segment => {}
+                _ => return None,
+            }
+        }
+        given.next().is_none().then_some(fields)
+    }
+}
+
+fn placeholder(segment: &str) -> Option<&str> {
+    segment.strip_prefix('{')?.strip_suffix('}')
+}
+
+/// The route of a request.
+pub struct Found<'a> {
+    pub operation: &'static Operation,
+    /// The fields in its path, still encoded.
+    pub fields: Vec<(&'static str, &'a str)>,
+}
+
+/// The path below the root. Like all else, the API is also served under `/api`, for proxies that pass on only that folder.
+pub fn below_root(path: &str) -> Option<&str> {
+    let rest = path.strip_prefix(ROOT).or_else(|| path.strip_prefix("/api")?.strip_prefix(ROOT))?;
+    (rest.is_empty() || rest.starts_with('/')).then_some(rest)
+}
+
+/// The error has the methods that the path allows, if any.
+pub fn find<'a>(method: &Method, path: &'a str) -> Result<Found<'a>, Vec<&'static Method>> {
+    let (path, mut allowed) = (below_root(path).unwrap_or_default(), Vec::new());
+    for operation in &OPERATIONS {
+        match operation.fields_of(path) {
+            Some(fields)
+                if operation.method == method
+                    || (operation.method == Method::GET && method == Method::HEAD) =>
+            {
+                return Ok(Found { operation, fields });
+            }
+            Some(_) => allowed.push(&operation.method),
+            None => {}
+        }
+    }
+    Err(allowed)
+}

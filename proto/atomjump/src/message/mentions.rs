@@ -1,0 +1,84 @@
+//! Whom a text mentions. Names may have blanks and hyphens, so the longest name of somebody who has written counts.
+
+use std::cmp::Reverse;
+
+use loop_proto::v1;
+
+use super::{Message, State};
+
+/// The authors that a text can mention.
+#[derive(Clone, Debug, Default)]
+pub struct People {
+    /// Each with what follows the `@`, in lower case; the longest first.
+    handles: Vec<(String, v1::MessageAuthor)>,
+}
+
+impl People {
+    /// Adds the authors of the public messages among these rows. Of two with one name, the first stays.
+    pub fn learn<'a>(&mut self, rows: impl IntoIterator<Item = &'a v1::MessageStored>) {
+        for message in rows.into_iter().map(Message::from_row) {
+            if message.state == State::Published && !message.is_private() {
+                self.add(handle(message.author.shown, message.author.id), || message.author.to_wire());
+            }
+        }
+    }
+
+    pub(crate) fn add(&mut self, handle: String, author: impl FnOnce() -> v1::MessageAuthor) {
+        fn order(handle: &str) -> (Reverse<usize>, &str) {
+            (Reverse(handle.len()), handle)
+        }
+        if let Err(at) = self.handles.binary_search_by(|(known, _)| order(known).cmp(&order(&handle)))
+            && !handle.is_empty()
+        {
+            self.handles.insert(at, (handle, author()));
+        }
+    }
+
+    /// The people whom a text names outside code, each once.
+    pub fn mentioned_in(&self, text: &str) -> impl Iterator<Item = &v1::MessageAuthor> {
+        self.found_in(text).into_iter().map(|(_, author)| author)
+    }
+
+    pub(crate) fn found_in(&self, text: &str) -> Vec<&(String, v1::MessageAuthor)> {
+        let mut found: Vec<&(String, v1::MessageAuthor)> = Vec::new();
+        if !text.contains('@') {
+            return found;
+        }
+        let text = text.to_lowercase();
+        let pieces: Vec<&str> = text.split('`').collect();
+        // Every second piece is code, unless its backtick is never closed.
+        let prose = pieces.iter().enumerate().filter(|(at, _)| at % 2 == 0 || at + 1 == pieces.len());
+        for (_, piece) in prose {
+            for (at, _) in piece.match_indices('@').filter(|(at, _)| !piece[..*at].ends_with(is_in_word)) {
+                let named = self
+                    .handles
+                    .iter()
+                    .find(|(handle, _)| piece[at + 1..].strip_prefix(handle.as_str()).is_some_and(ends_name));
+                found.extend(named.filter(|named| !found.contains(named)));
+            }
+        }
+        found
+    }
+}
+
+/// Two people may get the same made-up name, so pages show and mention them by their user.
+pub(crate) fn handle(shown: &str, user: Option<u32>) -> String {
+    let is_made_up =
+        shown.strip_prefix("Anon ").and_then(|rest| rest.split(' ').next()?.parse::<u32>().ok()).is_some();
+    match user {
+        Some(user) if is_made_up => format!("anon {user}"),
+        _ => shown.to_lowercase(),
+    }
+}
+
+/// Letters of the scripts that separate words by blanks.
+fn is_in_word(c: char) -> bool {
+    c.is_ascii_alphanumeric() || ('À'..='ӿ').contains(&c)
+}
+
+/// Whether a name ends before this rest of the text. A mark or a second part of the name belongs to somebody else.
+fn ends_name(rest: &str) -> bool {
+    let is_namesake =
+        rest.strip_prefix(' ').is_some_and(|mark| mark.starts_with(|c| ('➁'..='➈').contains(&c)));
+    !rest.strip_prefix('-').unwrap_or(rest).starts_with(is_in_word) && !is_namesake
+}
