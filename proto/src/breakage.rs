@@ -164,6 +164,10 @@ breakages! {
     SeedUnchecked = "seed-unchecked",
     /// Background checks find a damaged copy, and leave it as it is.
     DamageLeft = "damage-left",
+    /// A client that comes back with its cursor is not told of deletions.
+    RemovalsUnreplayed = "removals-unreplayed",
+    /// Events of private messages go to every reader.
+    EventsUnfiltered = "events-unfiltered",
 }
 
 impl Breakage {

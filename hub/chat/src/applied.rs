@@ -7,15 +7,22 @@ use std::sync::Arc;
 use loop_hub_consensus::group::Freshness;
 use loop_hub_fleet::hooks::CommitListener;
 use loop_hub_fleet::mesh::{news::Batch, presence::Presence, traffic::Traffic};
-use loop_proto::ids::{ForumId, PeerId};
+use loop_proto::ids::{ForumId, ForumKey, PeerId};
 use loop_raft_store::{
     adapter::{ApplySink, StateReader},
-    machine::{Event, HubState, Record, RecordBody},
+    machine::{
+        Event, HubState, Record, RecordBody,
+        sites::{Key, Kind, Sites},
+    },
 };
 use metrics::counter;
+use parking_lot::Mutex;
 
 use crate::{
-    calls::{waiters::Waiters, watchers::Watchers},
+    calls::{
+        waiters::Waiters,
+        watchers::{Watchers, key_of_site},
+    },
     windows::WindowCache,
 };
 
@@ -26,6 +33,8 @@ pub struct OnApplied {
     windows: Arc<WindowCache>,
     counted: Counted,
     reader: StateReader,
+    /// The sites as the watchers were last told of them; `None` while nobody watches.
+    sites: Mutex<Option<Sites>>,
 }
 
 /// Who of this hub's browsers waits for something to be applied.
@@ -55,7 +64,7 @@ impl OnApplied {
         counted: Counted,
         reader: StateReader,
     ) -> Arc<Self> {
-        Arc::new(Self { presence, browsers, windows, counted, reader })
+        Arc::new(Self { presence, browsers, windows, counted, reader, sites: Mutex::default() })
     }
 
     fn part_from_unwanted(&self, peer: PeerId) {
@@ -73,10 +82,47 @@ impl OnApplied {
         }
         forums.sort_unstable();
         forums.dedup();
-        let key = |state: &HubState, forum: ForumId| state.forum(forum).map(|forum| forum.key);
-        let keys: Vec<_> =
-            self.reader.read(|state| forums.iter().filter_map(|forum| key(state, *forum)).collect());
-        keys.into_iter().for_each(|key| watchers.changed(key));
+        let keys = |state: &HubState| {
+            let keys = forums.iter().filter_map(|forum| Some(state.forum(*forum)?.key));
+            keys.flat_map(|key| [Some(key), state.sites().of_forum(key).map(key_of_site)])
+                .flatten()
+                .collect::<Vec<_>>()
+        };
+        self.reader.read(keys).into_iter().for_each(|key| watchers.changed(key));
+    }
+
+    /// Wakes those whose status may have changed. No record tells of that, so the sites are compared with what they were.
+    fn tell_of_sites(&self) {
+        let watchers = &self.browsers.watchers;
+        let now = (!watchers.is_empty()).then(|| self.reader.read(|state| state.sites().clone()));
+        let before = std::mem::replace(&mut *self.sites.lock(), now.clone());
+        let Some(now) = now else { return };
+        let Some(before) = before else { return watchers.status_changed(|_, _| true) };
+        let is_shown = |key: &Key| {
+            matches!(
+                key.kind,
+                Kind::Site
+                    | Kind::Forum
+                    | Kind::Ban
+                    | Kind::Block
+                    | Kind::Held
+                    | Kind::Report
+                    | Kind::Private
+            )
+        };
+        let changed: Vec<Key> = now.changed_since(&before).filter(is_shown).collect();
+        if !changed.is_empty() {
+            let concerns = |key: &Key, forum: ForumKey, scope| {
+                if key.kind == Kind::Forum { key.id == forum.0 } else { Some(key.scope) == scope }
+            };
+            watchers.status_changed(|forum, scope| changed.iter().any(|key| concerns(key, forum, scope)));
+        }
+    }
+
+    fn tell_of_replaced_rows(&self, forum: ForumId) {
+        if let Some(key) = self.reader.read(|state| Some(state.forum(forum)?.key)) {
+            self.browsers.watchers.rows_replaced(key);
+        }
     }
 
     fn tell_journal(&self, forum: ForumId, record: &Arc<Record>) {
@@ -117,7 +163,11 @@ impl ApplySink for OnApplied {
                         self.tell_journal(forum, record);
                     }
                 }
-                Event::ForumOpened(forum) | Event::RowsReplaced(forum) => shown.push(*forum),
+                Event::ForumOpened(forum) => shown.push(*forum),
+                Event::RowsReplaced(forum) => {
+                    shown.push(*forum);
+                    self.tell_of_replaced_rows(*forum);
+                }
                 Event::PeerStateChanged(peer) => self.part_from_unwanted(*peer),
                 _ => {}
             }
@@ -125,6 +175,7 @@ impl ApplySink for OnApplied {
         self.presence.note(&self.reader.read(|state| Batch::of(events, state)));
         // Thousands may watch. Whoever is woken first runs first: an author who waits for an answer, and the peers that make the next one.
         self.tell_watchers(shown);
+        self.tell_of_sites();
     }
 
     fn replaced(&self, _applied_index: u64) {

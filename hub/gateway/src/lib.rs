@@ -533,6 +533,16 @@ pub trait Forums: Send + Sync + 'static {
         Box::pin(async { Err(CallError::Upgrading.into()) })
     }
 
+    /// The same for all forums of the site that the call names, and for its inbox.
+    fn site_events(
+        &self,
+        _call: SiteCall,
+        _cursor: Option<EventCursor>,
+        _within: Duration,
+    ) -> BoxFuture<'_, Result<Events, SiteError>> {
+        Box::pin(async { Err(CallError::Upgrading.into()) })
+    }
+
     /// The right of a bot, whose session exists from then on; `None`: the token is unknown, or revoked.
     fn authenticate(
         &self,

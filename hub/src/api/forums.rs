@@ -174,6 +174,22 @@ impl Forums for HubGateway {
         })
     }
 
+    fn site_events(
+        &self,
+        call: SiteCall,
+        cursor: Option<EventCursor>,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Events, SiteError>> {
+        Box::pin(async move {
+            let visitor = call.visitor.ok_or(SiteError::Forbidden("operators follow no site"))?;
+            self.limits.site(&call.request, &visitor)?;
+            self.calls
+                .clone()
+                .site_events(&call.request.site, visitor.session_id, cursor, Instant::now() + within)
+                .await
+        })
+    }
+
     fn authenticate(
         &self,
         token: BotToken,

@@ -41,6 +41,30 @@ impl Response {
     }
 }
 
+/// The server-sent events of `/api/v1/events`.
+pub struct EventStream {
+    answer: reqwest::Response,
+    unread: Vec<u8>,
+}
+
+impl EventStream {
+    /// The next event of one of these types. Others are skipped.
+    pub async fn next(&mut self, types: &[&str]) -> Result<Value> {
+        loop {
+            let Some(end) = self.unread.iter().position(|byte| *byte == b'\n') else {
+                self.unread.extend(self.answer.chunk().await?.context("the stream has ended")?);
+                continue;
+            };
+            let line: Vec<u8> = self.unread.drain(..=end).collect();
+            let event: Value =
+                line.strip_prefix(b"data: ").map(serde_json::from_slice).transpose()?.unwrap_or_default();
+            if types.iter().any(|kind| event["type"] == *kind) {
+                return Ok(event);
+            }
+        }
+    }
+}
+
 /// One person.
 #[derive(Clone)]
 pub struct Person {
@@ -50,6 +74,8 @@ pub struct Person {
     pub session: String,
     /// What they call themselves.
     pub name: String,
+    /// A bot's token, which `/api/v1` takes in place of the session; empty: they are no bot.
+    pub token: String,
     client: reqwest::Client,
 }
 
@@ -63,7 +89,7 @@ impl Person {
             .local_address(Some(Ipv4Addr::new(127, 1, high, low).into()))
             .build()?;
         let session = unique("s").chars().filter(char::is_ascii_alphanumeric).rev().take(32).collect();
-        Ok(Self { hub: hub.to_owned(), session, name: name.to_owned(), client })
+        Ok(Self { hub: hub.to_owned(), session, name: name.to_owned(), token: String::new(), client })
     }
 
     /// The same, logged in to the account `NAME@example.org`.
@@ -93,6 +119,53 @@ impl Person {
             status: answer.status().as_u16(),
             headers: answer.headers().clone(),
             body: answer.text().await?,
+        })
+    }
+
+    fn api_request(&self, line: &str) -> Result<reqwest::RequestBuilder> {
+        let (method, path) = line.split_once(' ').context("no method")?;
+        let request = self.client.request(method.parse()?, format!("{}/api/v1/{path}", self.hub));
+        Ok(match (self.token.as_str(), self.session.as_str()) {
+            ("", "") => request,
+            ("", session) => request.header("loop-session", session),
+            (token, _) => request.bearer_auth(token),
+        })
+    }
+
+    /// Calls `/api/v1`. `line` is a method and a path, such as `GET messages?forum=f`.
+    pub async fn api(&self, line: &str, body: impl ToString) -> Result<Response> {
+        self.send(self.api_request(line)?.body(body.to_string())).await
+    }
+
+    /// The reply to such a call, which must succeed.
+    pub async fn call(&self, line: &str, body: impl ToString) -> Result<Value> {
+        let answer = self.api(line, body).await?;
+        ensure!(answer.status < 300, "{line}: {answer:?}");
+        Ok(answer.json())
+    }
+
+    /// Writes a message through `/api/v1`, and returns its id.
+    pub async fn write(&self, forum: &str, text: &str) -> Result<u64> {
+        self.call("POST messages", json!({"forum": forum, "text": text, "name": self.name})).await?["id"]
+            .as_u64()
+            .context("no id")
+    }
+
+    /// Opens a stream of events.
+    pub async fn follow(&self, query: &str) -> Result<EventStream> {
+        let answer = self.api_request(&format!("GET events?{query}"))?.send().await?;
+        ensure!(answer.status() == 200, "{query}: {}", answer.text().await?);
+        Ok(EventStream { answer, unread: Vec::new() })
+    }
+
+    /// A bot of a site of theirs.
+    pub async fn create_bot(&self, site: &str, name: &str, right: &str) -> Result<Self> {
+        let made = self.act(site, "", json!({"create_bot": {"name": name, "right": right}})).await?;
+        Ok(Self {
+            token: made["token"].as_str().context("no token")?.to_owned(),
+            session: String::new(),
+            name: name.to_owned(),
+            ..self.clone()
         })
     }
 

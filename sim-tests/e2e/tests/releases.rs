@@ -2,7 +2,9 @@
 
 use std::process::Command;
 
-use loop_sim_tests::{source::repository, system::binary};
+use loop_atomjump::Message;
+use loop_proto::v1::MessageStored;
+use loop_sim_tests::{replica, source::repository, system::binary};
 
 use crate::programs::python;
 
@@ -29,6 +31,42 @@ fn stored_data_of_every_release_opens_whole() {
 #[test]
 fn interfaces_of_every_release_still_work() {
     run("release.py", &["check", "options", "answers", "clients"]);
+}
+
+#[test]
+fn every_row_of_every_release_becomes_a_message_and_the_same_row_again() {
+    let releases = repository().join("sim-tests/e2e/releases");
+    for release in std::fs::read_to_string(releases.join("releases.txt")).unwrap().split_whitespace() {
+        let (archive, folder) = (releases.join(release).join("segment.tar.xz"), tempfile::tempdir().unwrap());
+        assert!(
+            Command::new("tar")
+                .arg("-xf")
+                .arg(archive)
+                .arg("-C")
+                .arg(folder.path())
+                .status()
+                .unwrap()
+                .success()
+        );
+        let database = replica::open(&folder.path().join("peer-1")).unwrap();
+        let mut rows = database
+            .prepare("SELECT var_username, var_shouted, var_shouted_processed FROM tbl_ssshout")
+            .unwrap();
+        let rows = rows.query_map([], |row| {
+            let text = |at| row.get::<_, Option<String>>(at).map(Option::unwrap_or_default);
+            Ok(MessageStored { author_name: text(0)?, text: text(1)?, html: text(2)?, ..Default::default() })
+        });
+        let rows: Vec<_> = rows.unwrap().collect::<Result<_, _>>().unwrap();
+        assert!(!rows.is_empty(), "release {release} has no rows");
+        for row in rows {
+            let message = Message::from_row(&row);
+            assert_eq!(
+                (message.author.name, &message.to_row()),
+                (row.author_name.as_str(), &row),
+                "release {release}"
+            );
+        }
+    }
 }
 
 #[tokio::test]

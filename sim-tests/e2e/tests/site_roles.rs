@@ -77,9 +77,18 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
         ),
         (
             Role::Moderator,
-            ["show", "list_bans", "list_forums", "list_inbox", "approve", "dismiss", "dismiss_held"]
-                .map(|name| json!({name: {}}))
-                .into(),
+            [
+                "show",
+                "list_bans",
+                "list_forums",
+                "list_inbox",
+                "approve",
+                "dismiss",
+                "dismiss_held",
+                "set_slow_mode",
+            ]
+            .map(|name| json!({name: {}}))
+            .into(),
         ),
         (
             Role::Owner,
@@ -94,6 +103,8 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
                 "configure",
                 "show_retention",
                 "set_retention",
+                "create_bot",
+                "revoke_bot",
             ]
             .map(|name| json!({name: {}}))
             .into(),

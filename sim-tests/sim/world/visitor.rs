@@ -4,6 +4,7 @@
 mod canary;
 pub(super) mod contender;
 pub mod eraser;
+mod follower;
 pub mod keeper;
 mod site_client;
 pub mod troll;

@@ -10,32 +10,39 @@ use loop_atomjump::{Call, ForumWindow, ReadView, Session, Viewer, viewer};
 use loop_hub_fleet::mesh::company::Seat;
 use loop_hub_gateway::{CallError, ClientCall, EventCursor, Events, ForumError, MessageError, SharedEvent};
 use loop_proto::{
+    breakage::{self, Breakage},
     ids::{ForumId, ForumKey},
     v1,
 };
 use loop_raft_store::machine::HubState;
+use parking_lot::MutexGuard;
+use prost::Message as _;
 use tokio::time::{Instant, timeout_at};
 
 use super::{
-    journal::{Journal, WAITING_MAX, event},
+    journal::{Journal, event, people_of},
     parts::{Calls, decoded},
     watchers::Place,
 };
-use crate::windows::{HubView, Missing};
+use crate::{
+    sites::status_of,
+    windows::{HubView, Missing},
+};
 
 /// Less than the minute after which proxies drop what is silent.
-const HEARTBEAT_EVERY: Duration = Duration::from_secs(10);
+pub(super) const HEARTBEAT_EVERY: Duration = Duration::from_secs(10);
 const TYPING_EVERY: Duration = Duration::from_secs(1);
 /// The window may have to be loaded again.
-const LOOK_WITHIN: Duration = Duration::from_secs(5);
+pub(super) const LOOK_WITHIN: Duration = Duration::from_secs(5);
 /// Records of all forums that one reader may go through. Nothing is applied meanwhile.
-const REPLAYED_MAX: u64 = 200_000;
+pub(super) const REPLAYED_MAX: u64 = 200_000;
 
-type Batch = Vec<Arc<SharedEvent>>;
+pub(super) type Batch = Vec<Arc<SharedEvent>>;
 
 struct Follower {
     calls: Arc<Calls>,
     key: ForumKey,
+    name: String,
     session_id: String,
     from: IpAddr,
     asked: Call,
@@ -45,6 +52,10 @@ struct Follower {
     /// What it was last told of who types, and from when on it may be told again.
     typing: (Option<Arc<SharedEvent>>, Instant),
     is_typing_due: bool,
+    /// The version at which its status was last worked out, and that status, encoded.
+    status: Option<(u64, Vec<u8>)>,
+    /// The version of the rows that its list has.
+    rows_version: u64,
     /// Counts it among the people who show the forum, until it is dropped.
     seat: Option<Seat>,
 }
@@ -67,10 +78,15 @@ impl Calls {
     ) -> BoxFuture<'static, Result<Events, MessageError>> {
         Box::pin(async move {
             let key = call.forum.ok_or(MessageError::NotFound("forum must name a forum"))?;
+            let name = String::from_utf8_lossy(call.forum_name().unwrap_or_default()).into_owned();
             let (asked, place) = (decoded(&mut call), self.watchers.enter(key));
             self.log.fresh(deadline).await.map_err(CallError::from)?;
             let (session_id, from, typing) = (call.request.session_id, call.from, (None, Instant::now()));
+            let rows_version = place.shared().rows_version;
             let mut follower = Follower {
+                name,
+                rows_version,
+                status: None,
                 calls: self,
                 key,
                 session_id,
@@ -83,6 +99,7 @@ impl Calls {
                 seat: None,
             };
             let mut first = follower.look(deadline).await?;
+            follower.status_change(true);
             first.push(follower.heartbeat());
             // Only somebody who may read the forum counts.
             let (seat, people) = seat.map(|page| follower.calls.company.seat(key, Some(page))).unzip();
@@ -127,22 +144,43 @@ impl Follower {
                 self.calls.log.fresh_soon(deadline).await.map_err(CallError::from)?;
             }
             self.place.turn().await;
-            let batch = self.look(deadline).await?;
+            let mut batch = self.look(deadline).await?;
+            // Bans lapse and sessions log in without a sign.
+            batch.extend(self.status_change(is_quiet));
             if !batch.is_empty() {
                 return Ok(batch);
             }
             if is_quiet {
-                self.place.journal().lock().shrink();
+                self.place.shared().journal.shrink();
                 return Ok(vec![self.heartbeat()]);
             }
         }
+    }
+
+    /// The event that says that its status has changed, if it has.
+    fn status_change(&mut self, is_due: bool) -> Option<Arc<SharedEvent>> {
+        let version = self.place.shared().status_version;
+        if !is_due && self.status.as_ref().is_some_and(|(known, _)| *known == version) {
+            return None;
+        }
+        let (scope, status) = status_of(&self.calls, &self.name, &self.session_id, self.from);
+        self.place.shared().scope = scope;
+        // The end of a ban is worked out from the present time, and may differ by a second.
+        let status = v1::ForumStatus { until_s: 0, ..status }.encode_to_vec();
+        let (_, before) = self.status.replace((version, status.clone()))?;
+        (before != status).then(|| SharedEvent::new(event("status", None)))
     }
 
     /// What there is to tell. Rights are checked anew each time.
     async fn look(&mut self, deadline: Instant) -> Result<Batch, ForumError> {
         self.place.looks();
         let log = &self.calls.log;
-        self.place.journal().lock().begin(|| log.read(HubState::newest));
+        let rows_version = {
+            let mut shared = self.place.shared();
+            shared.journal.begin(|| log.read(HubState::newest));
+            shared.rows_version
+        };
+        let are_rows_kept = std::mem::replace(&mut self.rows_version, rows_version) == rows_version;
         let (forum, newest_facts, newest) = log.read(|state| {
             let forum = state.forum_by_key(self.key).and_then(|forum| state.forum(forum));
             (forum.map(|forum| forum.id), forum.map_or(0, |forum| forum.newest_facts), state.newest())
@@ -151,18 +189,19 @@ impl Follower {
         let now = EventCursor { record: newest, forum: forum.map_or(0, ForumId::get) };
         let cursor = self.cursor.unwrap_or(now);
         // The forum was closed, or the cursor is of a server that was restored since.
-        let is_valid = cursor.record <= newest && (cursor.forum == 0 || cursor.forum == now.forum);
+        let is_valid =
+            are_rows_kept && cursor.record <= newest && (cursor.forum == 0 || cursor.forum == now.forum);
         let look = |session: Session<'_>, view: &HubView<'_>| {
             if session.is_shut_out_of(view.forum()) {
                 return Ok::<_, Missing>(None);
             }
-            let mut journal = self.place.journal().lock();
-            log.read(|state| journal.update(state, self.key, view.window));
+            let mut journal = MutexGuard::map(self.place.shared(), |shared| &mut shared.journal);
+            log.read(|state| journal.update(state, self.key, || people_of(view.window)));
             let typing = journal.typing(view.window);
             let changes = match viewer(&self.asked, session, view).zip(forum) {
                 _ if !is_valid => None,
                 Some((viewer, forum)) if newest_facts > cursor.record => {
-                    let shared = journal.since(cursor.record, &viewer);
+                    let shared = journal.since(cursor.record, |row| viewer.sees(row));
                     drop(journal);
                     shared.or_else(|| {
                         log.read(|state| {
@@ -190,7 +229,7 @@ impl Follower {
     }
 }
 
-/// The changes after a record, from the task log. It is read to its end, so a later deletion hides what it has deleted.
+/// The changes after a record, from the task log.
 fn replay(
     state: &HubState,
     (forum, key): (ForumId, ForumKey),
@@ -207,10 +246,9 @@ fn replay(
         .records_after(after)
         .take(count as usize)
         .filter(|record| record.forum == Some(forum) && record.facts().is_some());
-    let mut journal = Journal::default();
-    journal.begin(|| after);
-    // One record too many leaves the journal without a beginning.
-    own.take(WAITING_MAX + 1).for_each(|record| journal.push(record));
-    journal.update(state, key, window);
-    Some((journal.since(after, viewer)?.0, state.newest()))
+    let mut journal = Journal::replayed(after, own);
+    journal.update(state, key, || people_of(window));
+    let (mut events, _) = journal.since(after, |row| viewer.sees(row))?;
+    events.retain(|one| one.event.ids.is_empty() || !breakage::is_on(Breakage::RemovalsUnreplayed));
+    Some((events, state.newest()))
 }

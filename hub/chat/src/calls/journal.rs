@@ -4,9 +4,10 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use loop_atomjump::{ForumWindow, Message, People, State, Viewer};
+use loop_atomjump::{ForumWindow, Message, People, State};
 use loop_hub_gateway::{EventCursor, SharedEvent};
 use loop_proto::{
+    breakage::{self, Breakage},
     ids::{ForumId, ForumKey},
     v1::{self, fact::Kind},
 };
@@ -18,7 +19,7 @@ use super::describe::Describer;
 /// Events that a reader may be behind before it gets a reset.
 const ENTRIES_MAX: usize = 1000;
 /// Records that may wait while no reader looks.
-pub(super) const WAITING_MAX: usize = 4096;
+const WAITING_MAX: usize = 4096;
 /// The texts of the entries together. Readers who are further behind read the log themselves.
 const BYTES_MAX: usize = 1 << 20;
 const TYPING_NAMED_MAX: usize = 5;
@@ -67,7 +68,22 @@ pub(super) fn event(kind: &str, cursor: Option<EventCursor>) -> v1::ForumEvent {
     }
 }
 
+/// The recent authors of a forum.
+pub(super) fn people_of(window: Option<&ForumWindow>) -> People {
+    let mut people = People::default();
+    people.learn(window.into_iter().flat_map(|window| window.active_before(None)));
+    people
+}
+
 impl Journal {
+    /// The journal of a reader who is behind, from a forum's records after `after`. Give it all of them, so that a later deletion hides
+    /// what it has deleted. With too many, it has no beginning.
+    pub fn replayed<'a>(after: u64, records: impl Iterator<Item = &'a Arc<Record>>) -> Self {
+        let mut journal = Self { from: Some(after), ..Self::default() };
+        records.take(WAITING_MAX + 1).for_each(|record| journal.push(record));
+        journal
+    }
+
     /// From here on it takes records. `newest` is the log's newest one at this moment.
     pub fn begin(&mut self, newest: impl FnOnce() -> u64) {
         self.from.get_or_insert_with(newest);
@@ -91,8 +107,8 @@ impl Journal {
         }
     }
 
-    /// Turns the waiting records into events.
-    pub fn update(&mut self, state: &HubState, key: ForumKey, window: Option<&ForumWindow>) {
+    /// Turns the waiting records into events. `people` are those whom they can mention.
+    pub fn update(&mut self, state: &HubState, key: ForumKey, people: impl FnOnce() -> People) {
         if self.waiting.is_empty() {
             return;
         }
@@ -103,10 +119,8 @@ impl Journal {
         let records: Vec<_> = std::mem::take(&mut self.waiting).into_iter().filter_map(decode).collect();
         let may_mention =
             |fact: &v1::Fact| matches!(&fact.kind, Some(Kind::MessageStored(row)) if row.text.contains('@'));
-        let mut people = People::default();
-        if records.iter().flat_map(|(facts, _)| facts).any(may_mention) {
-            people.learn(window.into_iter().flat_map(|window| window.active_before(None)));
-        }
+        let people =
+            records.iter().flat_map(|(facts, _)| facts).any(may_mention).then(people).unwrap_or_default();
         let describer = Describer::new(state, Some(key), &people);
         for (facts, record) in records {
             self.add(&record, facts, &describer);
@@ -174,12 +188,18 @@ impl Journal {
     }
 
     /// What a reader may see after a record, and through which record that is all. `None`: the journal does not reach back so far.
-    pub fn since(&self, after: u64, viewer: &Viewer<'_>) -> Option<(Vec<Arc<SharedEvent>>, u64)> {
+    pub fn since(
+        &self,
+        after: u64,
+        sees: impl Fn(&v1::MessageStored) -> bool,
+    ) -> Option<(Vec<Arc<SharedEvent>>, u64)> {
         self.from.filter(|from| *from <= after)?;
         let mut events: Vec<Arc<SharedEvent>> = Vec::new();
         for entry in self.entries.range(self.entries.partition_point(|entry| entry.record <= after)..) {
             let event = &entry.event.event;
-            if entry.private.as_ref().is_some_and(|row| !viewer.sees(row)) {
+            if entry.private.as_ref().is_some_and(|row| !sees(row))
+                && !breakage::is_on(Breakage::EventsUnfiltered)
+            {
                 continue;
             }
             // This reader has missed the message's first version, or gets a bulk deletion in one piece.

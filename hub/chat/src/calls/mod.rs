@@ -17,6 +17,7 @@ mod refused;
 mod revisions;
 mod screen;
 mod search;
+mod site_events;
 mod spreadsheet;
 mod unread;
 pub mod waiters;

@@ -5,9 +5,9 @@
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
-use loop_proto::ids::ForumKey;
+use loop_proto::{ids::ForumKey, sites::Scope};
 use loop_raft_store::machine::Record;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::watch,
     time::{Instant, sleep_until},
@@ -25,10 +25,27 @@ const PACE_MAX: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub struct Watchers(Mutex<HashMap<ForumKey, Watched>>);
 
+/// What the watchers of one forum share.
+#[derive(Default)]
+pub(super) struct Shared {
+    pub journal: Journal,
+    /// Its site, as the last of them has found it.
+    pub scope: Option<Scope>,
+    /// Grows when a watcher's status may have changed.
+    pub status_version: u64,
+    /// Grows when rows have changed without records.
+    pub rows_version: u64,
+}
+
+/// Those who follow a whole site watch it as if it were a forum. Both keys are random, so they do not collide.
+pub(crate) const fn key_of_site(site: Scope) -> ForumKey {
+    ForumKey(site.0)
+}
+
 /// A forum that browsers watch.
 struct Watched {
     told: Arc<watch::Sender<()>>,
-    journal: Arc<Mutex<Journal>>,
+    shared: Arc<Mutex<Shared>>,
     /// How many of them there are. Receivers say less: two that leave at once both still count the other's.
     places: usize,
 }
@@ -39,22 +56,22 @@ pub struct Place {
     forum: ForumKey,
     told: Arc<watch::Sender<()>>,
     changes: watch::Receiver<()>,
-    journal: Arc<Mutex<Journal>>,
+    shared: Arc<Mutex<Shared>>,
     looked_at: Instant,
 }
 
 impl Watchers {
     /// Watches a forum from now on.
     pub fn enter(self: &Arc<Self>, forum: ForumKey) -> Place {
-        let (told, changes, journal) = {
+        let (told, changes, shared) = {
             let mut all = self.0.lock();
             let begin =
-                || Watched { told: Arc::new(watch::Sender::new(())), journal: Arc::default(), places: 0 };
+                || Watched { told: Arc::new(watch::Sender::new(())), shared: Arc::default(), places: 0 };
             let watched = all.entry(forum).or_insert_with(begin);
             watched.places += 1;
-            (watched.told.clone(), watched.told.subscribe(), watched.journal.clone())
+            (watched.told.clone(), watched.told.subscribe(), watched.shared.clone())
         };
-        Place { watchers: self.clone(), forum, told, changes, journal, looked_at: Instant::now() }
+        Place { watchers: self.clone(), forum, told, changes, shared, looked_at: Instant::now() }
     }
 
     /// Whether nobody watches anything.
@@ -64,8 +81,27 @@ impl Watchers {
 
     /// Facts of a forum have joined the log.
     pub(crate) fn record(&self, forum: ForumKey, record: &Arc<Record>) {
-        let journal = self.0.lock().get(&forum).map(|watched| watched.journal.clone());
-        journal.inspect(|journal| journal.lock().push(record));
+        self.shared(forum).inspect(|shared| shared.lock().journal.push(record));
+    }
+
+    /// A forum's rows have changed without records.
+    pub(crate) fn rows_replaced(&self, forum: ForumKey) {
+        self.shared(forum).inspect(|shared| shared.lock().rows_version += 1);
+    }
+
+    fn shared(&self, forum: ForumKey) -> Option<Arc<Mutex<Shared>>> {
+        self.0.lock().get(&forum).map(|watched| watched.shared.clone())
+    }
+
+    /// The status may have changed in the forums that `is_concerned` picks by their key and site.
+    pub(crate) fn status_changed(&self, is_concerned: impl Fn(ForumKey, Option<Scope>) -> bool) {
+        for (forum, watched) in self.0.lock().iter() {
+            let mut shared = watched.shared.lock();
+            if is_concerned(*forum, shared.scope) {
+                shared.status_version += 1;
+                watched.told.send_replace(());
+            }
+        }
     }
 
     /// Something has changed in a forum.
@@ -80,15 +116,16 @@ impl Watchers {
     /// Anything may have changed.
     pub fn all_changed(&self) {
         for watched in self.0.lock().values() {
-            *watched.journal.lock() = Journal::default();
+            let mut shared = watched.shared.lock();
+            (shared.journal, shared.status_version) = (Journal::default(), shared.status_version + 1);
             watched.told.send_replace(());
         }
     }
 }
 
 impl Place {
-    pub(super) fn journal(&self) -> &Mutex<Journal> {
-        &self.journal
+    pub(super) fn shared(&self) -> MutexGuard<'_, Shared> {
+        self.shared.lock()
     }
 
     /// Waits for a change since the last [`Self::looks`].

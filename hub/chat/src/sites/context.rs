@@ -22,7 +22,7 @@ use crate::{
 /// Items in a page of a list.
 const PAGE: usize = 100;
 
-pub(super) const NO_SITE: SiteError = SiteError::NotFound("there is no such site, or you have no role in it");
+pub(crate) const NO_SITE: SiteError = SiteError::NotFound("there is no such site, or you have no role in it");
 pub(super) const NO_MESSAGE: SiteError = SiteError::NotFound("there is no such message in this forum");
 
 pub(super) type Reply = Result<v1::SiteReply, SiteError>;

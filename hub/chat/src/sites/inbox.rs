@@ -20,7 +20,10 @@ use loop_proto::{
     sites::Scope,
     v1::{self, Endpoint},
 };
-use loop_raft_store::machine::sites::{Entry, Key, Kind, SiteRole, Value};
+use loop_raft_store::machine::{
+    HubState,
+    sites::{Entry, Key, Kind, SiteRole, Value},
+};
 use tokio::time::Instant;
 
 use super::context::{Context, Reply, page};
@@ -33,13 +36,25 @@ const TEXTS_AT_ONCE: usize = 8;
 const NO_ITEM: SiteError = SiteError::NotFound("this item is no longer in the inbox");
 
 /// When an item came, if it is for this user. Nobody else sees what is written to one of the staff.
-fn arrival(entry: &Entry, user: Option<u32>) -> Option<u64> {
+pub(crate) fn arrival(entry: &Entry, user: Option<u32>) -> Option<u64> {
     let (at_s, recipient) = match &entry.value {
         Value::Held(held) => (held.at_s, held.recipient),
         Value::Report(item) | Value::Private(item) => (item.at_s, item.recipient),
         _ => return None,
     };
     (recipient == 0 || Some(recipient) == user).then_some(at_s)
+}
+
+/// The id by which moderators name an item.
+pub(crate) fn item_id(entry: &Entry) -> String {
+    let kind = KINDS.iter().find(|(kind, _)| *kind == entry.key.kind).map_or("", |(_, name)| name);
+    format!("{kind}-{}", HEXLOWER.encode(&entry.key.id).trim_start_matches('0'))
+}
+
+/// How many items a site's inbox has.
+pub(super) fn count(state: &HubState, site: Scope) -> u32 {
+    u32::try_from(KINDS.iter().map(|(kind, _)| state.sites().usage(site, *kind).0).sum::<u64>())
+        .unwrap_or(u32::MAX)
 }
 
 pub(super) async fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
@@ -68,8 +83,7 @@ async fn item(
     (at_s, kind, entry): (u64, &'static str, Arc<Entry>),
     until: Instant,
 ) -> v1::InboxItem {
-    let id = format!("{kind}-{}", HEXLOWER.encode(&entry.key.id).trim_start_matches('0'));
-    let item = v1::InboxItem { id, kind: kind.to_owned(), at_s, ..Default::default() };
+    let item = v1::InboxItem { id: item_id(&entry), kind: kind.to_owned(), at_s, ..Default::default() };
     let reference = match entry.value.clone() {
         Value::Held(held) => {
             let v1::HeldMessage { forum, user_id, name, text, reason, to_staff, .. } = *held;

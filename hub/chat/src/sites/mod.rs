@@ -18,5 +18,7 @@ mod token;
 mod visitors;
 mod walk;
 
-pub(crate) use context::actor;
+pub(crate) use context::{NO_SITE, actor};
+pub(crate) use inbox::{arrival, item_id};
 pub use service::Sites;
+pub(crate) use visitors::status_of;

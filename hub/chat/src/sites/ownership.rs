@@ -12,7 +12,7 @@ use loop_raft_store::machine::{
 
 use super::{
     context::{Context, NO_SITE, Reply, page},
-    settings,
+    inbox, settings,
 };
 
 /// Sites that one account makes for itself.
@@ -137,7 +137,7 @@ fn info(cx: &Context<'_>, state: &HubState, scope: Scope, role: SiteRole) -> Opt
         staff: staff(state, scope, role),
         keys: if role >= SiteRole::Owner { site.keys.clone() } else { Vec::new() },
         forums: count(Kind::Forum),
-        inbox: count(Kind::Held) + count(Kind::Report) + count(Kind::Private),
+        inbox: inbox::count(state, scope),
         bots: list_bots(state, scope),
     })
 }
@@ -191,6 +191,15 @@ pub(super) async fn configure(cx: &Context<'_>, typed: v1::SiteSettings) -> Repl
         Ok(settings::changes(&site.settings.replace(new.clone()).unwrap_or_default(), &new))
     };
     update(cx, (SiteRole::Owner, "configure"), edit).await
+}
+
+pub(super) async fn set_slow_mode(cx: &Context<'_>, seconds: u32) -> Reply {
+    let edit = |site: &mut v1::SiteRecord| {
+        let before = site.settings.take().unwrap_or_default();
+        let new = settings::normalize(v1::SiteSettings { slow_mode_s: seconds, ..before.clone() })?;
+        Ok(settings::changes(&before, site.settings.insert(new)))
+    };
+    update(cx, (SiteRole::Moderator, "set_slow_mode"), edit).await
 }
 
 pub(super) async fn add_moderator(cx: &Context<'_>, email: &str) -> Reply {

@@ -122,6 +122,7 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::SetRetention(asked) => retention::set(cx, asked).await,
         Action::ExportData(from) => personal_data::export(cx, from).await,
         Action::EraseSelf(asked) => personal_data::erase(cx, asked).await,
+        Action::SetSlowMode(asked) => ownership::set_slow_mode(cx, asked.seconds).await,
         Action::CreateBot(asked) => bots::create(cx, asked).await,
         Action::RevokeBot(asked) => bots::revoke(cx, asked.user_id).await,
     }

@@ -1,7 +1,9 @@
 //! What any visitor asks of a site: their status, single sign-on, reports and blocks.
 
+use std::net::IpAddr;
+
 use loop_atomjump::{Role, Viewer, fake_ip};
-use loop_hub_gateway::{CallError, SiteError};
+use loop_hub_gateway::{CallError, SiteCall, SiteError, SiteVisitor};
 use loop_proto::{
     ids::ForumKey,
     sites::{Denial, Scope},
@@ -11,13 +13,15 @@ use loop_raft_store::machine::{
     HubState,
     sites::{Entry, Key, Kind, SiteRole, Value},
 };
+use tokio::time::Instant;
 
 use super::{
     context::{Context, NO_MESSAGE, Reply},
+    inbox,
     ownership::staff,
     token,
 };
-use crate::screening::address_hash;
+use crate::{calls::Calls, screening::address_hash};
 
 const REASON_CHARS_MAX: usize = 200;
 const BLOCKS_MAX: usize = 200;
@@ -51,6 +55,24 @@ fn is_shut_out(cx: &Context<'_>, state: &HubState, key: ForumKey) -> bool {
     state.visitor(cx.session_id(), state.forum_by_key(key)).role == Role::ShutOut
 }
 
+/// The site of a forum, and a reader's status there.
+pub(crate) fn status_of(
+    calls: &Calls,
+    forum: &str,
+    session_id: &str,
+    from: IpAddr,
+) -> (Option<Scope>, v1::ForumStatus) {
+    let visitor =
+        Some(SiteVisitor { session_id: session_id.to_owned(), next_session_id: String::new(), from });
+    let call = SiteCall {
+        request: v1::SiteRequest { forum: forum.to_owned(), ..Default::default() },
+        visitor,
+        base_url: String::new(),
+    };
+    let cx = Context::new(calls, &call, Instant::now());
+    (cx.scope, status(&cx).ok().and_then(|reply| reply.status).unwrap_or_default())
+}
+
 pub(super) fn status(cx: &Context<'_>) -> Reply {
     let key = cx.forum()?;
     let mut status = v1::ForumStatus { role: cx.role.name().to_owned(), ..Default::default() };
@@ -67,6 +89,9 @@ pub(super) fn status(cx: &Context<'_>) -> Reply {
         if !is_shut_out(cx, state, key) {
             status.staff = staff(state, scope, SiteRole::Visitor);
             status.pinned_message_id = sites.forum(scope, key).map_or(0, |forum| forum.pinned_message_id);
+        }
+        if cx.role >= SiteRole::Moderator {
+            status.inbox = inbox::count(state, scope);
         }
         let Some(user) = user else { return };
         status.blocked = blocks(state, scope, user).collect();

@@ -1,13 +1,18 @@
-//! `EventService`: a forum's events as a stream, or polled.
+//! `EventService`: the events of a forum or a site, as a stream, or polled.
 
 use futures::stream::{self, BoxStream, StreamExt};
 use loop_proto::v1::{self, event_service_server::EventService};
 use tonic::{Request, Response, Status};
 
-use super::{asked, messages::answered, service::ForumRpc, status};
+use super::{
+    asked::{self, Caller},
+    messages::answered,
+    service::ForumRpc,
+    status,
+};
 use crate::{
-    gateway::{CallError, Events},
-    shim::Call,
+    answer::in_time,
+    gateway::{CallError, Events, SiteCall, SiteVisitor},
     watching::Place,
 };
 
@@ -17,27 +22,45 @@ impl ForumRpc {
         &self,
         request: &Request<v1::EventsRequest>,
     ) -> Result<(Events, Place), Status> {
-        let asked = request.get_ref();
-        let call = self.reader(request).await?.reads(&asked.forum, &*self.env)?;
-        let place = self.watching.enter(call.call.from).ok_or_else(status::crowded)?;
-        Ok((self.events(request, call, Some(asked.seat).filter(|seat| *seat != 0)).await?, place))
+        let caller = self.reader(request).await?;
+        let place = self.watching.enter(caller.client().from).ok_or_else(status::crowded)?;
+        Ok((
+            self.events(request, &caller, Some(request.get_ref().seat).filter(|seat| *seat != 0)).await?,
+            place,
+        ))
     }
 
     async fn events(
         &self,
         request: &Request<v1::EventsRequest>,
-        call: Call,
+        caller: &Caller,
         seat: Option<u64>,
     ) -> Result<Events, Status> {
-        let within = asked::within(request.metadata(), self.read_within);
-        let cursor = Some(&request.get_ref().cursor)
-            .filter(|cursor| !cursor.is_empty())
-            .map(|cursor| cursor.parse())
-            .transpose();
+        let (v1::EventsRequest { forum, cursor, site, .. }, within) =
+            (request.get_ref(), asked::within(request.metadata(), self.read_within));
+        let cursor =
+            Some(cursor).filter(|cursor| !cursor.is_empty()).map(|cursor| cursor.parse()).transpose();
         let cursor = cursor.map_err(|_| {
             Status::invalid_argument("cursor must be that of a page of messages, or of an event")
         })?;
-        answered(within, CallError::Timeout, self.forums.events(call.call, cursor, seat, within)).await
+        if forum.is_empty() == site.is_empty() {
+            return Err(Status::invalid_argument("give either `forum` or `site`"));
+        }
+        if site.is_empty() {
+            let call = caller.reads(forum, &*self.env)?.call;
+            return answered(within, CallError::Timeout, self.forums.events(call, cursor, seat, within))
+                .await;
+        }
+        let visitor = SiteVisitor {
+            session_id: caller.session_key(),
+            next_session_id: String::new(),
+            from: caller.client().from,
+        };
+        let request = v1::SiteRequest { site: site.clone(), ..Default::default() };
+        let call = SiteCall { request, visitor: Some(visitor), base_url: String::new() };
+        in_time(self.forums.site_events(call, cursor, within), within, CallError::Timeout)
+            .await
+            .map_err(|error| status::of_site(&error))
     }
 }
 
@@ -61,8 +84,8 @@ impl EventService for ForumRpc {
     }
 
     async fn poll(&self, request: Request<v1::EventsRequest>) -> Result<Response<v1::EventPage>, Status> {
-        let call = self.reader(&request).await?.reads(&request.get_ref().forum, &*self.env)?;
-        let first = self.events(&request, call, None).await?.next().await.ok_or_else(status::over)?;
+        let caller = self.reader(&request).await?;
+        let first = self.events(&request, &caller, None).await?.next().await.ok_or_else(status::over)?;
         let mut events: Vec<_> = first
             .map_err(|error| status::refused(&error))?
             .iter()

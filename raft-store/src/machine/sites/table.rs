@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use imbl::{OrdMap, OrdSet};
+use imbl::{OrdMap, OrdSet, ordmap::DiffItem};
 use loop_proto::{
     ids::{ForumKey, HubTime, RequestId},
     sites::Scope,
@@ -74,6 +74,13 @@ impl Sites {
     /// The entries behind a key, or all.
     pub fn after(&self, key: Option<Key>) -> impl Iterator<Item = &Arc<Entry>> {
         self.entries.range((key.map_or(Unbounded, Excluded), Unbounded)).map(|(_, entry)| entry)
+    }
+
+    /// The keys of the entries that differ from those of an earlier clone. It takes time only for what has changed.
+    pub fn changed_since<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = Key> {
+        earlier.entries.diff(&self.entries).map(|item| match item {
+            DiffItem::Add(key, _) | DiffItem::Remove(key, _) | DiffItem::Update { new: (key, _), .. } => *key,
+        })
     }
 
     /// The entries from one key through another.

@@ -8,6 +8,7 @@ mod distance;
 mod drafts;
 mod empty;
 mod erasure;
+mod events;
 mod famous;
 mod hubs;
 mod links;
@@ -148,6 +149,8 @@ pub const SCENARIOS: &[Scenario] = &[
     .in_a(drafts::unvisited),
     Scenario::new("rot", "rows rot on peers' disks; they do not spread, and are repaired", rot::rot)
         .in_a(rot::shape),
+    Scenario::new("events", "a reader keeps a list by events while everything goes wrong", events::events)
+        .in_a(drafts::unvisited),
     Scenario::new("migration", "forums move while everything goes wrong around them", moves::migration),
     Scenario::new("drain", "peers are emptied while everybody writes", peers::drain),
     Scenario::new("sled", "hubs that keep their logs in sled are lost and come back", hubs::sled),

@@ -16,7 +16,7 @@ pub(super) const PAUSE: Duration = Duration::from_millis(100);
 
 pub(super) struct Client {
     pub oracle: Oracle,
-    net: Net,
+    pub net: Net,
     hubs: Roster,
     turn: usize,
 }
@@ -66,16 +66,34 @@ impl Client {
         Ok((owner.to_owned(), site.to_owned()))
     }
 
-    /// Through the next hub. The head and body of an answer with status 200.
-    pub async fn attempt(&mut self, request: &str, rest: &str) -> Option<(String, String)> {
+    pub fn next_hub(&mut self) -> String {
         let hubs = self.hubs.names();
         self.turn += 1;
+        hubs[self.turn % hubs.len()].clone()
+    }
+
+    /// Through the next hub. The head and body of an answer with status 200.
+    pub async fn attempt(&mut self, request: &str, rest: &str) -> Option<(String, String)> {
+        let hub = self.next_hub();
         let (status, head, body) =
-            timeout(PATIENCE, exchange(&self.net, &hubs[self.turn % hubs.len()], request, rest))
-                .await
-                .ok()?
-                .ok()?;
+            timeout(PATIENCE, exchange(&self.net, &hub, request, rest)).await.ok()?.ok()?;
         (status == 200).then_some((head, body))
+    }
+
+    /// Calls `/api/v1` until a hub gives a final answer. `None`: that is a refusal.
+    pub async fn call(&mut self, session: &str, (method, path): (&str, &str), body: &str) -> Option<Value> {
+        let (request, rest) = (
+            format!("{method} /api/v1/{path}"),
+            format!("loop-session: {session}\r\nContent-Length: {}\r\n\r\n{body}", body.len()),
+        );
+        loop {
+            let hub = self.next_hub();
+            match timeout(PATIENCE, exchange(&self.net, &hub, &request, &rest)).await {
+                Ok(Ok((200..300, _, body))) => return serde_json::from_str(&body).ok(),
+                Ok(Ok((400..429, ..))) => return None,
+                _ => sleep(PAUSE).await,
+            }
+        }
     }
 
     pub async fn until_served(&mut self, request: &str, rest: &str) -> (String, String) {

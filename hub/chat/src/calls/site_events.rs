@@ -1,0 +1,224 @@
+//! One of a site's staff or bots, who follows the events of all its forums and its inbox.
+//!
+//! A site has few such readers, so each reads the task log by itself.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use futures::{StreamExt, future::BoxFuture, stream};
+use loop_atomjump::{Audience, Message, People};
+use loop_hub_gateway::{CallError, EventCursor, Events, SharedEvent, SiteError};
+use loop_proto::{
+    ids::{ForumId, ForumKey},
+    sites::Scope,
+    v1,
+};
+use loop_raft_store::machine::{
+    HubState, Record,
+    sites::{Entry, Kind, SiteRole, Value},
+};
+use tokio::time::{Instant, timeout};
+
+use super::{
+    events::{Batch, HEARTBEAT_EVERY, LOOK_WITHIN, REPLAYED_MAX},
+    journal::{Journal, event, people_of},
+    parts::Calls,
+    watchers::{Place, key_of_site},
+};
+use crate::sites::{NO_SITE, arrival, item_id};
+
+struct SiteFollower {
+    calls: Arc<Calls>,
+    site: Scope,
+    session_id: String,
+    place: Place,
+    /// It has every change through this record.
+    record: u64,
+    /// The items of the inbox that it was told of, and the version of the status at that time.
+    inbox: (BTreeSet<String>, Option<u64>),
+}
+
+impl Calls {
+    /// What has changed in a site since `cursor`, and from then on what changes. It ends with the reader's role.
+    pub fn site_events(
+        self: Arc<Self>,
+        site: &str,
+        session_id: String,
+        cursor: Option<EventCursor>,
+        deadline: Instant,
+    ) -> BoxFuture<'static, Result<Events, SiteError>> {
+        let site = Scope::of_site(site.as_bytes());
+        Box::pin(async move {
+            let site = site.ok_or(NO_SITE)?;
+            let place = self.watchers.enter(key_of_site(site));
+            place.shared().scope = Some(site);
+            self.log.fresh(deadline).await.map_err(CallError::from)?;
+            let record = cursor.map_or_else(|| self.log.read(HubState::newest), |cursor| cursor.record);
+            let mut follower =
+                SiteFollower { calls: self, site, session_id, place, record, inbox: Default::default() };
+            let mut first = follower.look(deadline).await?;
+            first.push(follower.heartbeat());
+            let following = stream::unfold(follower, async |mut follower| {
+                Some((Ok(follower.next().await.ok()?), follower))
+            });
+            Ok(stream::iter([Ok(first)]).chain(following).boxed())
+        })
+    }
+}
+
+impl SiteFollower {
+    const fn cursor(&self) -> EventCursor {
+        EventCursor { record: self.record, forum: 0 }
+    }
+
+    fn heartbeat(&self) -> Arc<SharedEvent> {
+        SharedEvent::new(event("heartbeat", Some(self.cursor())))
+    }
+
+    async fn next(&mut self) -> Result<Batch, SiteError> {
+        let quiet_until = Instant::now() + HEARTBEAT_EVERY;
+        loop {
+            let is_quiet = timeout(quiet_until - Instant::now(), self.place.changed()).await.is_err();
+            let deadline = Instant::now() + LOOK_WITHIN;
+            if is_quiet {
+                // Silence must not be that of a hub which is cut off.
+                self.calls.log.fresh_soon(deadline).await.map_err(CallError::from)?;
+            }
+            match self.look(deadline).await? {
+                batch if !batch.is_empty() => return Ok(batch),
+                _ if is_quiet => return Ok(vec![self.heartbeat()]),
+                _ => {}
+            }
+        }
+    }
+
+    async fn look(&mut self, deadline: Instant) -> Result<Batch, SiteError> {
+        self.place.looks();
+        let (log, mut people) = (&self.calls.log, BTreeMap::new());
+        let forums = log.read(|state| {
+            self.role(state).map(|_| self.records(state).unwrap_or_default().into_keys().collect::<Vec<_>>())
+        })?;
+        for forum in forums {
+            // Without its window, a forum's messages still come, and mention nobody.
+            let found =
+                self.calls.windows.read(Some(forum), deadline, |view| Ok(people_of(view.window))).await;
+            people.insert(forum, found.unwrap_or_default());
+        }
+        let version = Some(self.place.shared().status_version);
+        let (changes, inbox, newest) = log.read(|state| {
+            let has_inbox = self.role(state)? >= SiteRole::Moderator && self.inbox.1 != version;
+            Ok::<_, SiteError>((
+                self.changes(state, people),
+                has_inbox.then(|| self.items(state)),
+                state.newest(),
+            ))
+        })?;
+        self.record = newest;
+        let mut events = changes.unwrap_or_else(|| vec![event("reset", None)]);
+        // The events are ordered only within each forum, so only the last one can move the cursor.
+        if let Some(last) = events.last_mut() {
+            last.cursor = Some(self.cursor().to_string());
+        }
+        if let Some(items) = inbox {
+            let (told, _) = std::mem::replace(&mut self.inbox, (items.keys().cloned().collect(), version));
+            let settled = told.iter().filter(|id| !items.contains_key(*id));
+            events.extend(
+                settled.map(|id| v1::ForumEvent { item: Some(id.clone()), ..event("settled", None) }),
+            );
+            events.extend(items.into_iter().filter(|(id, _)| !told.contains(id)).map(|(_, event)| event));
+        }
+        Ok(events.into_iter().map(SharedEvent::new).collect())
+    }
+
+    fn role(&self, state: &HubState) -> Result<SiteRole, SiteError> {
+        let role = state.site_role(self.site, &self.session_id);
+        let is_allowed = role >= SiteRole::Moderator || state.bot(self.site, &self.session_id).is_some();
+        state.sites().site(self.site).filter(|_| is_allowed).map(|_| role).ok_or(NO_SITE)
+    }
+
+    /// The site's facts behind the cursor, by forum; `None`: the log does not reach back so far.
+    fn records<'a>(&self, state: &'a HubState) -> Option<BTreeMap<ForumId, Vec<&'a Arc<Record>>>> {
+        state
+            .newest()
+            .checked_sub(self.record)
+            .filter(|behind| *behind <= REPLAYED_MAX && self.record >= state.trimmed_through())?;
+        let mut records = BTreeMap::<_, Vec<_>>::new();
+        for record in state.records_after(self.record).filter(|record| record.facts().is_some()) {
+            let forum = record.forum.and_then(|forum| state.forum(forum));
+            if let Some(forum) = forum.filter(|forum| state.sites().of_forum(forum.key) == Some(self.site)) {
+                records.entry(forum.id).or_default().push(record);
+            }
+        }
+        Some(records)
+    }
+
+    /// `None`: changes were lost.
+    fn changes(
+        &self,
+        state: &HubState,
+        mut people: BTreeMap<ForumId, People>,
+    ) -> Option<Vec<v1::ForumEvent>> {
+        let (user, mut events) = (state.user_of(&self.session_id), Vec::new());
+        let sees = |row: &v1::MessageStored| {
+            let Message { author, audience, .. } = Message::from_row(row);
+            user.is_some_and(|user| author.id == Some(user) || audience == Audience::User(user))
+        };
+        for (forum, records) in self.records(state)? {
+            let (key, mut journal) =
+                (state.forum(forum)?.key, Journal::replayed(self.record, records.into_iter()));
+            journal.update(state, key, || people.remove(&forum).unwrap_or_default());
+            let named = |one: Arc<SharedEvent>| v1::ForumEvent {
+                forum: self.name_of(state, key),
+                cursor: None,
+                ..one.event.clone()
+            };
+            events.extend(journal.since(self.record, sees)?.0.into_iter().map(named));
+        }
+        Some(events)
+    }
+
+    fn name_of(&self, state: &HubState, forum: ForumKey) -> Option<String> {
+        state.sites().forum(self.site, forum).map(|forum| forum.name.clone())
+    }
+
+    /// The held messages and reports that wait, by their ids.
+    fn items(&self, state: &HubState) -> BTreeMap<String, v1::ForumEvent> {
+        let describe = |entry: &Entry| match &entry.value {
+            Value::Held(held) => {
+                let author = Some(v1::MessageAuthor {
+                    id: held.user_id,
+                    name: held.name.clone(),
+                    ..Default::default()
+                });
+                let message = v1::ChatMessage {
+                    at: held.at_s,
+                    author,
+                    text: held.text.clone(),
+                    private: held.to_staff,
+                    ..Default::default()
+                };
+                let (forum, reason) = (Some(held.forum.clone()), Some(held.reason.clone()));
+                Some(v1::ForumEvent { message: Some(message), forum, reason, ..event("held", None) })
+            }
+            Value::Report(report) => {
+                let forum = ForumKey::from_bytes(&report.forum_key).and_then(|key| self.name_of(state, key));
+                Some(v1::ForumEvent {
+                    ids: vec![report.message_id],
+                    forum,
+                    reason: Some(report.reason.clone()),
+                    ..event("reported", None)
+                })
+            }
+            _ => None,
+        };
+        let entries =
+            [Kind::Held, Kind::Report].into_iter().flat_map(|kind| state.sites().of_kind(self.site, kind));
+        let own = entries.filter(|entry| arrival(entry, state.user_of(&self.session_id)).is_some());
+        own.filter_map(|entry| {
+            Some((item_id(entry), v1::ForumEvent { item: Some(item_id(entry)), ..describe(entry)? }))
+        })
+        .collect()
+    }
+}
