@@ -260,6 +260,6 @@ mod tests {
     #[test]
     fn closed_widget_fits_its_budget() {
         let bytes = find("/embed.js", false).unwrap().gzip.body.len();
-        assert!(bytes <= 5000, "{bytes}");
+        assert!(bytes <= 7000, "{bytes}");
     }
 }

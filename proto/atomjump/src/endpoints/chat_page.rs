@@ -75,6 +75,7 @@ pub fn answer(call: &Call, session: Session<'_>, view: &impl ReadView) -> Answer
             ("granted", if granted { "true" } else { "false" }),
             ("has_owners", if has_owners { "true" } else { "false" }),
             ("is_assisted", if call.is_assisted { "true" } else { "false" }),
+            ("has_payment_page", if request.has_payment_page { "true" } else { "false" }),
             ("body_class", if granted { "" } else { r#" class="locked""# }),
             ("lock", &lock),
             ("composer", &form),
