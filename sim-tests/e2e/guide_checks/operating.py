@@ -61,6 +61,12 @@ def write_forum(system: LocalSystem) -> None:
 
 def read_over_http(guides: Guides, shell: Shell) -> None:
     page = "docs/sites/http-api.md"
+    prints = {"--json": r'"id":[1-9]', "messages?forum": r'"text":"Tea at four\?"', "events": '"type":"heartbeat"'}
+    shell.run_all(guides.commands(page, "/api/v1/events"), prints, endless="events")
+    script = ["set -e", *guides.commands(page, "$api/sessions"), 'curl "$api/messages?forum=my-drafts"']
+    shell.run("\n".join(script), r'"tea at four".*"edited":true,"reactions":\[\{')
+
+    page = "docs/sites/atomjump-requests.md"
     shell.run_all(guides.commands(page, "/api/watch"), {"watch": rf'data: {{"ids".*{MESSAGE}'}, endless="watch")
     shell.run(guides.one(page, "/api/unread"), r'"count":[1-9]')
     # These share variables, so they run in one shell.

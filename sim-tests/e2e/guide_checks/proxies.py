@@ -17,6 +17,7 @@ from .shell import Shell
 
 PAGE = "docs/operators/proxies.md"
 APACHE_MODULES = "authz_core env socache_shmcb ssl headers proxy proxy_http".split()
+REFLECTION = "grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
 # More than the 150 workers of Debian's Apache.
 OPEN_CHATS = 155
 GIF = bytes.fromhex("47494638396101000100800000000000ffffff2c00000000010001000002024401003b")
@@ -131,6 +132,7 @@ class Client:
         self.shell.run(self.command(f"/search-chat.php?{self.forum}&records=25"), self.text)
         # The cookie is secure only if X-Forwarded-Proto has arrived.
         self.shell.run(self.command(f"/search-secure.php?uniqueFeedbackId={FORUM}"), r"(?i)set-cookie:.*; Secure")
+        self.use_json_api()
         self.open_websocket()
         self.share_image()
         if grpc:
@@ -152,11 +154,22 @@ class Client:
             for number in range(OPEN_CHATS):
                 plain = socket.create_connection(("127.0.0.1", self.port), DEADLINE_S)
                 chat = chats.enter_context(tls.wrap_socket(plain, server_hostname="localhost"))
-                path = f"{self.folder}/watch?passcode={FORUM}&ses={number:a>26}"
+                path = f"{self.folder}/api/v1/events?forum={FORUM}&seat={number + 1}"
                 chat.sendall(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
                 streams += chat.recv(4096).startswith(b"HTTP/1.1 200")
             self.read()
+            self.shell.run(self.command(f"/api/v1/events/poll?forum={FORUM}"), '"cursor"')
         return streams
+
+    def use_json_api(self) -> None:
+        events = self.shell.start(self.command(f"/api/v1/events?forum={FORUM}"))
+        events.wait_for("heartbeat")
+        post = json.dumps({"forum": FORUM, "text": f"typed-{self.text}"})
+        self.shell.run(self.command("/api/v1/messages", "--data", post), '"id":[1-9]')
+        events.wait_for(f"typed-{self.text}")
+        events.stop()
+        for path, content in [("/openapi.json", '"openapi"'), ("/sites", "front/sites.js"), ("/front/sites.js", "javascript")]:
+            self.shell.run(self.command(path), content)
 
     def post_while_watching(self) -> None:
         # A proxy that buffers would hold the events back.
@@ -181,3 +194,6 @@ class Client:
         flags += ["--data-binary", "@read.grpc"]
         reply = self.shell.run(self.command("/loop.p2p.v1.ForumService/Read", *flags), self.text)
         require("grpc-status: 0" in reply, f"gRPC through {self.base}: {reply}")
+        # The request is wrong for these, but only the hub answers with a status of gRPC's.
+        for path in ["loop.p2p.v1.SiteService/Call", "loop.p2p.v1.EventService/Poll", REFLECTION]:
+            self.shell.run(self.command(f"/{path}", *flags, "--output", "/dev/null", "--dump-header", "-"), "grpc-status")

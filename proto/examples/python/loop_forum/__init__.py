@@ -49,16 +49,21 @@ def _stub(hub: str) -> ForumServiceStub:
 class Forum:
     """A forum, through whichever hub is there. What a hub refuses for good is a grpc.RpcError, whose details() say what to do."""
 
-    def __init__(self, name: str, hubs: Sequence[str], session: str = "") -> None:
-        """`session`: the attribute of that name of an earlier object, to go on as the same user; else a new one."""
+    def __init__(self, name: str, hubs: Sequence[str], session: str = "", token: str = "") -> None:
+        """
+        `session`: the attribute of that name of an earlier object, to go on as the same user; else a new one.
+        `token`: that of a site's bot, which needs no session.
+        """
         if isinstance(hubs, str) or not hubs:
             raise ValueError("hubs must be a list of addresses")
         self.name = name
         self._failures = 0
         self._hubs = itertools.cycle([_stub(hub) for hub in hubs])
         self._hub = next(self._hubs)
+        self._token = token
         self.session = session
-        self.session = session or self._ask("OpenSession", pb.OpenSessionRequest()).session
+        if not (session or token):
+            self.session = self._ask("OpenSession", pb.OpenSessionRequest()).session
 
     def post(self, text: str, author: str = "", request_id: str = "", whisper_to: int = 0, reply_to: int = 0) -> int:
         """
@@ -118,6 +123,8 @@ class Forum:
         return reply.user_id
 
     def _metadata(self) -> tuple[tuple[str, str], ...]:
+        if self._token:
+            return (("authorization", f"Bearer {self._token}"),)
         return (("loop-session", self.session),) if self.session else ()
 
     def _ask(self, what: str, asked: Any) -> Any:
