@@ -169,7 +169,10 @@ impl Forums for HubGateway {
         within: Duration,
     ) -> BoxFuture<'_, Result<Events, MessageError>> {
         Box::pin(async move {
-            self.limits.read(&call)?;
+            match self.calls.is_far_behind(cursor) {
+                true => self.limits.read_of_peers(&call)?,
+                false => self.limits.read(&call)?,
+            }
             self.calls.clone().events(call, cursor, seat, Instant::now() + within).await
         })
     }

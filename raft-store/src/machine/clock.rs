@@ -13,6 +13,8 @@ use super::{level, state::HubState};
 
 /// The longest step of the log's time that counts as time that has passed. An idle leader proposes a command twice as often.
 pub(super) const STEP_MAX_MS: u64 = 60_000;
+/// For so long after a jump, clocks that fall back are taken to undo it. Later, the jump was more likely a downtime, and they are wrong.
+const UNDONE_WITHIN_MS: u64 = 24 * 3_600_000;
 /// Beyond this number, the two oldest jumps become one. That only makes things expire later.
 const JUMPS_MAX: usize = 64;
 
@@ -106,10 +108,11 @@ impl HubState {
         HubTime(self.now.0.saturating_sub(self.clock.unconfirmed_ms()))
     }
 
-    /// Whether clocks that show `now` have come back from a jump. Clocks before the confirmed time are wrong, or were wrong from the start.
+    /// Whether clocks that show `now` have come back from a recent jump. Clocks before that are wrong, or were wrong from the start.
     pub fn can_set_back_to(&self, now: HubTime) -> bool {
         let by_ms = self.now.0.saturating_sub(now.0);
-        self.is_ahead_of(now) && by_ms <= self.clock.unconfirmed_ms().saturating_add(STEP_MAX_MS)
+        let recent_ms = self.clock.skipped_since(self.seen_ago(UNDONE_WITHIN_MS));
+        self.is_ahead_of(now) && by_ms <= recent_ms.saturating_add(STEP_MAX_MS)
     }
 
     /// Whether clocks that show `now` are further behind the log than drift explains.
@@ -200,6 +203,17 @@ mod tests {
         // A command that was stamped before the step, and is applied after it.
         advance(&mut state, stamp);
         assert_eq!(state.now, right);
+    }
+
+    #[test]
+    fn an_old_downtime_lets_no_clock_set_the_time_back() {
+        let mut state = state();
+        step(&mut state, 700 * HOUR);
+        let behind = |state: &HubState| state.can_set_back_to(HubTime(state.now.0 - 240 * HOUR));
+        pass(&mut state, 23);
+        assert!(behind(&state));
+        pass(&mut state, 2);
+        assert!(!behind(&state));
     }
 
     #[test]

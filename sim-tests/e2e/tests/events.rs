@@ -102,3 +102,19 @@ async fn staff_follow_a_whole_site_and_pages_hear_of_their_status() -> Result<()
     assert_eq!(whole.next(CHANGES).await.unwrap_err().to_string(), "the stream has ended");
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn whoever_opens_a_closed_forums_name_gets_none_of_its_events() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let ann = Person::new(&hub.url, "Ann", 1)?;
+    let mut stream = ann.follow("forum=reused").await?;
+    let start = stream.next(&["heartbeat"]).await?["cursor"].as_str().context("no cursor")?.to_owned();
+    ann.write("reused", "of the first forum").await?;
+    stream.next(CHANGES).await?;
+    hub.done("forum close reused --yes").await?;
+    ann.write("reused", "of the second forum").await?;
+    assert_eq!(stream.next(CHANGES).await?["type"], "reset");
+    let polled = ann.api(&format!("GET events/poll?forum=reused&cursor={start}"), "").await?.body;
+    assert!(polled.contains("of the second") && !polled.contains("of the first"), "{polled}");
+    Ok(())
+}

@@ -36,7 +36,11 @@ fn interfaces_of_every_release_still_work() {
 #[test]
 fn every_row_of_every_release_becomes_a_message_and_the_same_row_again() {
     let releases = repository().join("sim-tests/e2e/releases");
-    for release in std::fs::read_to_string(releases.join("releases.txt")).unwrap().split_whitespace() {
+    for release in std::fs::read_to_string(releases.join("releases.txt"))
+        .unwrap()
+        .lines()
+        .filter(|line| !line.starts_with('#'))
+    {
         let (archive, folder) = (releases.join(release).join("segment.tar.xz"), tempfile::tempdir().unwrap());
         assert!(
             Command::new("tar")

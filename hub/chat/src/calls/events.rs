@@ -36,6 +36,7 @@ const TYPING_EVERY: Duration = Duration::from_secs(1);
 pub(super) const LOOK_WITHIN: Duration = Duration::from_secs(5);
 /// Records of all forums that one reader may go through. Nothing is applied meanwhile.
 pub(super) const REPLAYED_MAX: u64 = 200_000;
+const CHEAP_REPLAY_MAX: u64 = 200;
 
 pub(super) type Batch = Vec<Arc<SharedEvent>>;
 
@@ -68,6 +69,13 @@ struct Found {
 }
 
 impl Calls {
+    /// Whether a reader who comes with this cursor may cost a long walk through the log.
+    pub fn is_far_behind(&self, cursor: Option<EventCursor>) -> bool {
+        cursor.is_some_and(|cursor| {
+            self.log.read(HubState::newest).saturating_sub(cursor.record) > CHEAP_REPLAY_MAX
+        })
+    }
+
     /// What has changed since `cursor`, and from then on what changes, until this hub cannot know that any more.
     pub fn events(
         self: Arc<Self>,

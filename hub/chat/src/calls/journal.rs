@@ -49,6 +49,8 @@ impl Entry {
 pub(super) struct Journal {
     /// It has every change after this record; `None`: nobody follows it yet.
     from: Option<u64>,
+    /// Whose records it has. A name that is closed and opened again is another forum.
+    forum: Option<ForumId>,
     /// Records that no reader has looked at.
     waiting: Vec<Arc<Record>>,
     entries: VecDeque<Entry>,
@@ -91,10 +93,11 @@ impl Journal {
 
     /// Takes the forum's next facts, if somebody follows it.
     pub fn push(&mut self, record: &Arc<Record>) {
-        if self.waiting.len() == WAITING_MAX {
+        if self.waiting.len() == WAITING_MAX || self.forum.is_some_and(|forum| Some(forum) != record.forum) {
             *self = Self::default();
         }
         if self.from.is_some() {
+            self.forum = record.forum;
             self.waiting.push(record.clone());
         }
     }
@@ -194,27 +197,26 @@ impl Journal {
         sees: impl Fn(&v1::MessageStored) -> bool,
     ) -> Option<(Vec<Arc<SharedEvent>>, u64)> {
         self.from.filter(|from| *from <= after)?;
-        let mut events: Vec<Arc<SharedEvent>> = Vec::new();
-        for entry in self.entries.range(self.entries.partition_point(|entry| entry.record <= after)..) {
-            let event = &entry.event.event;
-            if entry.private.as_ref().is_some_and(|row| !sees(row))
-                && !breakage::is_on(Breakage::EventsUnfiltered)
-            {
-                continue;
-            }
-            // This reader has missed the message's first version, or gets a bulk deletion in one piece.
-            let own = if entry.added_in.is_some_and(|added_in| after < added_in && added_in < entry.record) {
-                Some(v1::ForumEvent { r#type: "added".to_owned(), ..event.clone() })
+        let is_seen = |entry: &&Entry| {
+            entry.private.as_deref().is_none_or(&sees) || breakage::is_on(Breakage::EventsUnfiltered)
+        };
+        let entries = self.entries.range(self.entries.partition_point(|entry| entry.record <= after)..);
+        let entries: Vec<&Entry> = entries.filter(is_seen).collect();
+        let event_of = |run: &[&Entry]| {
+            let last = run[run.len() - 1];
+            if run.len() > 1 {
+                let ids = run.iter().flat_map(|entry| entry.event.event.ids.iter().copied()).collect();
+                SharedEvent::new(v1::ForumEvent { ids, ..last.event.event.clone() })
+            } else if last.added_in.is_some_and(|added_in| after < added_in && added_in < last.record) {
+                // This reader has missed the message's first version.
+                SharedEvent::new(v1::ForumEvent { r#type: "added".to_owned(), ..last.event.event.clone() })
             } else {
-                let before = events.pop_if(|last| !last.event.ids.is_empty() && !event.ids.is_empty());
-                before.map(|before| v1::ForumEvent {
-                    ids: [&before.event.ids[..], &event.ids].concat(),
-                    ..event.clone()
-                })
-            };
-            events.push(own.map_or_else(|| entry.event.clone(), SharedEvent::new));
-        }
-        Some((events, self.through.max(after)))
+                last.event.clone()
+            }
+        };
+        // A bulk deletion comes in one piece.
+        let runs = entries.chunk_by(|one, next| one.message().is_none() && next.message().is_none());
+        Some((runs.map(event_of).collect(), self.through.max(after)))
     }
 
     /// Who types where all can see it.

@@ -6,6 +6,7 @@ pub mod origins;
 mod pressure;
 mod verdict;
 
+pub use loop_atomjump::post::set_recipient;
 pub use pressure::Pressure;
 pub use verdict::{Hold, Screening, Verdict, address_hash, check_revision, scope_of};
 

@@ -60,15 +60,18 @@ pub(super) async fn revoke(cx: &Context<'_>, user: u32) -> Reply {
         site.bots.retain(|other| *other != bot);
         Ok(bot.name.clone())
     };
+    // An open stream would go on showing the bot's private messages. If this fails, the owner can repeat the request. Until the record
+    // is changed, a call of the bot begins its session again, so it is ended once more.
+    log_out(cx, &bot).await?;
     let reply = update(cx, (SiteRole::Owner, "revoke_bot"), remove).await?;
-    // A stream that is open would go on showing the bot's private messages.
-    let log_out = Body::LogOut(v1::LogOut { session_id: bot.session_id });
-    cx.calls
-        .log
-        .propose(log_out, cx.deadline.saturating_duration_since(Instant::now()))
-        .await
-        .map_err(|error| not_changed(&error))?;
+    log_out(cx, &bot).await?;
     Ok(reply)
+}
+
+async fn log_out(cx: &Context<'_>, bot: &v1::SiteBot) -> Result<(), SiteError> {
+    let command = Body::LogOut(v1::LogOut { session_id: bot.session_id.clone() });
+    let done = cx.calls.log.propose(command, cx.deadline.saturating_duration_since(Instant::now())).await;
+    done.map(drop).map_err(|error| not_changed(&error))
 }
 
 /// `None`: the token is unknown, or revoked.

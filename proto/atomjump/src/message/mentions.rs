@@ -6,6 +6,9 @@ use loop_proto::v1;
 
 use super::{Message, State};
 
+/// Each `@` is compared with every name, so a text of nothing else must not cost thousands of such searches.
+const MENTIONS_MAX: usize = 20;
+
 /// The authors that a text can mention.
 #[derive(Clone, Debug, Default)]
 pub struct People {
@@ -48,14 +51,18 @@ impl People {
         let pieces: Vec<&str> = text.split('`').collect();
         // Every second piece is code, unless its backtick is never closed.
         let prose = pieces.iter().enumerate().filter(|(at, _)| at % 2 == 0 || at + 1 == pieces.len());
-        for (_, piece) in prose {
-            for (at, _) in piece.match_indices('@').filter(|(at, _)| !piece[..*at].ends_with(is_in_word)) {
-                let named = self
-                    .handles
-                    .iter()
-                    .find(|(handle, _)| piece[at + 1..].strip_prefix(handle.as_str()).is_some_and(ends_name));
-                found.extend(named.filter(|named| !found.contains(named)));
-            }
+        let behind_signs = prose.flat_map(|(_, piece)| {
+            piece
+                .match_indices('@')
+                .filter(|(at, _)| !piece[..*at].ends_with(is_in_word))
+                .map(|(at, _)| &piece[at + 1..])
+        });
+        for rest in behind_signs.take(MENTIONS_MAX) {
+            let named = self
+                .handles
+                .iter()
+                .find(|(handle, _)| rest.strip_prefix(handle.as_str()).is_some_and(ends_name));
+            found.extend(named.filter(|named| !found.contains(named)));
         }
         found
     }
