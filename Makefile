@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help run build quick test lint verify fix screenshot bench against corpus sim churn anonymous alerts drill images upgrade release months seeds breakages simulations stories browsers storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help run build quick test lint verify fix screenshot bench against corpus sim churn anonymous alerts drill backup-speed images upgrade release months seeds breakages simulations stories browsers storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -164,6 +164,11 @@ drill: ## Back up FORUMS=1000 forums while people write, restore them elsewhere,
 	@cargo build --locked --package loop-sim-tests --bin drill
 	@cargo build --locked --bins
 	@$(TARGET)/debug/drill --forums $(FORUMS) $(ARGS)
+
+backup-speed: MESSAGES = 1000000
+backup-speed: ## Time a backup and a restore of MESSAGES=1000000 messages, with release builds
+	@cargo build --locked --release --workspace --bins
+	@$(TARGET)/release/backup-speed --messages $(MESSAGES)
 
 images: IMAGES = 25000
 images: ## Share IMAGES=25000 images on a standalone server, back it up, restore it, and look at the first one

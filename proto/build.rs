@@ -29,7 +29,7 @@ const SECRET: [&str; 14] = [
 ];
 
 /// Methods that a released service has gained. They get a default body, so that its implementations still compile.
-const ADDED_METHODS: [&str; 11] = [
+const ADDED_METHODS: [&str; 13] = [
     "reply",
     "edit",
     "react",
@@ -41,6 +41,8 @@ const ADDED_METHODS: [&str; 11] = [
     "read_content",
     "check_forum",
     "check_files",
+    "list_sessions",
+    "note_backup",
 ];
 
 fn add_default_bodies(generated: &Path) -> Result<(), Box<dyn Error>> {
@@ -80,6 +82,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "sites",
         "site_state",
         "import",
+        "backup",
         "integrity",
         "join",
         "logins",
@@ -109,6 +112,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             .fold(generator, |generator, kind| {
                 generator.boxed(format!(".loop.p2p.v1.SiteEntry.value.{kind}"))
             })
+            .boxed(".loop.p2p.v1.Command.body.backup_step")
             .boxed(".loop.p2p.v1.Command.body.screened_task")
             .boxed(".loop.p2p.v1.Command.body.hold_message");
     let generator = with_json(generator, &descriptors);

@@ -35,6 +35,11 @@ const METRICS: &[(Kind, &str, &str)] = &[
         "loop_certificate_expiry_timestamp_seconds",
         "When the certificate that this hub shows to browsers expires, in Unix time; NaN if never.",
     ),
+    (
+        Gauge,
+        "loop_backup_age_seconds",
+        "Time since the last verified backup was finished; NaN if none is known.",
+    ),
     (Gauge, "loop_hubs", "Voting members of the group of hubs."),
     (Gauge, "loop_hubs_reachable", "Voting members this hub reaches, itself included."),
     (Gauge, "loop_committing", "1 if the group commits entries now, and this hub hears of it, else 0."),

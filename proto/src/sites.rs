@@ -161,6 +161,7 @@ impl v1::SiteEntry {
             Some(Value::Purge(purge)) => purge.users.iter_mut().collect(),
             Some(Value::Erasure(erasure)) => vec![&mut erasure.user_id],
             Some(Value::Policy(_) | Value::Forum(_) | Value::Event(_) | Value::Budget(_))
+            | Some(Value::Backups(_))
             | Some(Value::Retention(_) | Value::Scrub(_) | Value::DeletedFile(_) | Value::Restoration(_))
             | None => Vec::new(),
         }

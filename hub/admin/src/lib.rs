@@ -2,6 +2,7 @@
 //! fails.
 
 mod admin;
+mod backups;
 mod copies;
 mod error;
 mod forums;

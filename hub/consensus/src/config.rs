@@ -44,6 +44,8 @@ pub struct ConsensusConfig {
     pub min_free_bytes: u64,
     /// The limits of a group that this hub founds.
     pub founding_bounds: Bounds,
+    /// Serve no visitor until the group has had a restore.
+    pub await_restore: bool,
 }
 
 impl ConsensusConfig {

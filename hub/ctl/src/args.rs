@@ -235,10 +235,10 @@ pub enum Command {
     },
     /// Add the forums, accounts, images and published files of a backup to this group
     ///
-    /// Messages, accounts, owners and passwords of forums are restored; people must log in again. If this is
-    /// interrupted, run it again: it continues. In a group that is in use, it repairs what is damaged and keeps
-    /// what was written since. Needs the program loop-peer on this machine, and free space for twice the size of
-    /// the backup: in its folder, or in TMPDIR if that is read-only. Exit code 1: something was left out.
+    /// Messages, accounts, sessions, sites, bounds, and owners and passwords of forums are restored. Start new hubs
+    /// with --await-restore, so that no visitor comes first and all ids stay. In a group that is in use, it adds
+    /// what is missing, repairs what is damaged, and keeps what was written since. If it is interrupted, run it
+    /// again. Exit code 1: something was left out.
     Restore {
         /// The folder with the backup
         #[arg(value_name = "DIR")]

@@ -3,6 +3,7 @@
 //! The files of forums are what `loop-peer export` writes and `loop-peer import` reads. Never looks into one.
 
 use std::{
+    collections::BTreeSet,
     fs::{self, DirBuilder, File, OpenOptions},
     io::{self, Write},
     os::unix::fs::{DirBuilderExt, OpenOptionsExt},
@@ -23,7 +24,8 @@ use tokio::time::sleep;
 
 use super::{
     backup_files::{FileBackup, INDEX},
-    backup_folder::{CONTENTS, Previous, SUMS},
+    backup_folder::{CONTENTS, Previous, SESSIONS, SUMS},
+    backup_reader::Batch,
     progress,
     view::{BackupView, IdsView, Kept, Missing, Verification},
 };
@@ -68,7 +70,7 @@ impl Backup<'_> {
     /// Does it; what came of it.
     pub async fn run(&self, admin: &Admin) -> Result<BackupView, AdminError> {
         make_folder(self.dir)?;
-        let group = group_of(admin).await?;
+        let group = group_of(admin, self.without_majority).await?;
         let previous = group.and_then(|group| Previous::beside(self.dir, group));
         // A hub answers this only once it has all that was acknowledged, so no forum below looks unchanged that is not.
         let is_current = !self.without_majority && FileBackup::published(admin, false).await.is_ok();
@@ -77,6 +79,14 @@ impl Backup<'_> {
         // After the copies: no forum is without a password or an image that it got meanwhile, and no number in them is above these.
         let sites = patiently(async || admin.site_entries().await).await?;
         let (accounts, forums) = patiently(async || admin.for_backup().await).await?;
+        self.drop_closed(&mut view, &forums);
+        // After the accounts, so that no session is from before its account's password.
+        let sessions = patiently(async || admin.sessions().await).await?;
+        let bounds = patiently(async || admin.bounds().await).await?.into_iter();
+        view.bounds = bounds
+            .filter(|bound| bound.value != bound.at_first)
+            .map(|bound| (bound.name, bound.value))
+            .collect();
         view.ids = IdsView::from(patiently(async || admin.ids().await).await?);
         let published = patiently(async || FileBackup::published(admin, self.without_majority).await).await;
         let images = patiently(async || FileBackup::images(admin, &forums).await).await;
@@ -95,11 +105,25 @@ impl Backup<'_> {
             files.save(admin, entries).await.map_err(|error| unwritable(self.dir, &error))?;
         (view.group, view.accounts, view.files) = (group, accounts.len(), files);
         view.previous = previous.map(|previous| previous.dir.display().to_string());
+        view.sessions = sessions.as_ref().map(Vec::len);
         view.note_lacks();
-        let concluded =
-            people(accounts, forums, sites).and_then(|people| self.conclude(&view, &people, &index, sums));
+        let concluded = people(accounts, forums, sites).and_then(|people| {
+            let sessions = visitors(sessions.unwrap_or_default())?;
+            self.conclude(&view, [(SESSIONS, &sessions), (PEOPLE, &people), (INDEX, &index)], sums)
+        });
         concluded.map_err(|error| unwritable(self.dir, &error))?;
         Ok(view)
+    }
+
+    /// Takes out the forums that the hubs no longer list. Their passwords are not known, so they would be restored without.
+    fn drop_closed(&self, view: &mut BackupView, listed: &[v1::ForumInfo]) {
+        let listed: BTreeSet<u32> = listed.iter().map(|forum| forum.forum_id).collect();
+        for kept in view.forums.extract_if(.., |kept| !listed.contains(&kept.forum)) {
+            // No checksum names it, so no restore reads it.
+            let _ = fs::remove_file(self.dir.join(&kept.file));
+            let why = "the hub that answered last does not know it".to_owned();
+            view.missing.extend(self.without_majority.then_some(Missing { forum: kept.forum, why }));
+        }
     }
 
     async fn copy_forums(
@@ -224,10 +248,10 @@ impl Backup<'_> {
     }
 
     /// Writes down what there is. A folder without that is of a backup that was interrupted.
-    fn conclude(&self, view: &BackupView, people: &[u8], index: &[u8], mut sums: String) -> io::Result<()> {
+    fn conclude(&self, view: &BackupView, files: [(&str, &[u8]); 3], mut sums: String) -> io::Result<()> {
         let contents = serde_json::to_string_pretty(view)? + "\n";
         sums.extend(view.forums.iter().map(|kept| format!("{}  {}\n", kept.sha256, kept.file)));
-        for (name, content) in [(PEOPLE, people), (INDEX, index), (CONTENTS, contents.as_bytes())] {
+        for (name, content) in files.into_iter().chain([(CONTENTS, contents.as_bytes())]) {
             private_file::replace(&self.dir.join(name), content)?;
             sums.push_str(&format!("{}  {name}\n", HEXLOWER.encode(&Sha256::digest(content)[..])));
         }
@@ -276,8 +300,15 @@ fn people(
     let mut parts = ImportWriter::new(Vec::new())?;
     let mut add = |part| parts.part(&v1::ImportPart { kind: Some(part) });
     for account in accounts {
-        let v1::AccountInfo { user_id, email, password_hash, confirmed, name, .. } = account;
-        add(Part::Account(v1::ImportAccount { user_id, email, password_hash, confirmed, name }))?;
+        let v1::AccountInfo { user_id, email, password_hash, confirmed, name, opened_at_ms, .. } = account;
+        add(Part::Account(v1::ImportAccount {
+            user_id,
+            email,
+            password_hash,
+            confirmed,
+            name,
+            opened_at_ms,
+        }))?;
     }
     for forum in forums {
         let Some(v1::ForumPeople { owner, has_password, password_hash, .. }) = forum.people else { continue };
@@ -292,6 +323,17 @@ fn people(
         }
     }
     sites.into_iter().try_for_each(|sites| add(Part::Sites(sites)).map(drop))?;
+    parts.end()
+}
+
+/// The sessions, as the pieces by which hubs get them back.
+fn visitors(sessions: Vec<v1::SessionRecord>) -> io::Result<Vec<u8>> {
+    let (mut parts, mut batch) = (ImportWriter::new(Vec::new())?, Batch::default());
+    let mut full: Vec<_> = sessions.into_iter().filter_map(|session| batch.add(session)).collect();
+    full.extend(batch.take());
+    for sessions in full {
+        parts.part(&v1::ImportPart { kind: Some(Part::Visitors(v1::StoreSessions { sessions })) })?;
+    }
     parts.end()
 }
 
@@ -327,9 +369,15 @@ fn in_a_line(error: &AdminError) -> String {
 }
 
 /// A new group gets its id within a second. Only by that id does a restore know what the group has deleted since.
-async fn group_of(admin: &Admin) -> Result<Option<u64>, AdminError> {
+async fn group_of(admin: &Admin, without_majority: bool) -> Result<Option<u64>, AdminError> {
     for _ in 0..10 {
-        if let Some(group) = admin.status().await?.group() {
+        let status = admin.status().await?;
+        // It would pass for a complete backup, and take the place of real ones in a rotation.
+        if !without_majority && status.health.as_ref().is_some_and(|health| health.awaits_restore) {
+            let why = "no backup was made, because this server awaits a restore: see `hubctl status`";
+            return Err(AdminError::Impossible(why.to_owned()));
+        }
+        if let Some(group) = status.group() {
             return Ok(Some(group));
         }
         sleep(Duration::from_millis(200)).await;

@@ -1,10 +1,10 @@
 //! A finished backup on disk: its checksums, and what a later backup can take over from it.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs::{self, File},
     io::{self, Read},
-    os::unix::fs::{DirBuilderExt, MetadataExt},
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
 
@@ -13,12 +13,14 @@ use loop_admin::AdminError;
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
 
-use super::view::{Kept, Verification};
+use super::{progress, view::Kept};
 
 /// Hashes of all files, as `sha256sum --check` reads them. Written last.
 pub const SUMS: &str = "SHA256SUMS";
 /// What `hubctl backup` prints, as JSON.
 pub const CONTENTS: &str = "backup.json";
+/// The visitors' sessions. They are not among the people, whose file earlier releases can read.
+pub const SESSIONS: &str = "sessions.loop";
 
 /// What is read of [`CONTENTS`]. Backups of earlier releases lack some of it.
 #[derive(Default, Deserialize)]
@@ -29,13 +31,23 @@ pub struct Contents {
     forums: Vec<Kept>,
     /// What the backup said that it lacks.
     pub lacks: Vec<String>,
+    /// The ids that its group would have given out next.
+    pub ids: NextIds,
+    /// The bounds that differ from a new group's, by name.
+    pub bounds: BTreeMap<String, u64>,
+}
+
+/// 0: the backup does not say.
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(default)]
+pub struct NextIds {
+    pub next_message: u64,
+    pub next_user: u64,
 }
 
 impl Contents {
-    /// Empty if the file cannot be read: whoever needs more checks the checksums first.
-    pub fn of(backup: &Path) -> Self {
-        let text = fs::read(backup.join(CONTENTS)).unwrap_or_default();
-        serde_json::from_slice(&text).unwrap_or_default()
+    fn of(backup: &Path) -> io::Result<Self> {
+        Ok(serde_json::from_slice(&fs::read(backup.join(CONTENTS))?)?)
     }
 }
 
@@ -60,7 +72,7 @@ impl Previous {
             fs::read_dir(dir.parent()?).ok()?.filter_map(|entry| finished(entry.ok()?.path())).collect();
         siblings.sort_unstable();
         siblings.into_iter().rev().find_map(|(_, dir)| {
-            let contents = Contents::of(&dir);
+            let contents = Contents::of(&dir).ok()?;
             let forums = contents.forums.into_iter().map(|kept| (kept.forum, kept)).collect();
             (contents.group == Some(group)).then_some(Self { dir, forums })
         })
@@ -68,9 +80,8 @@ impl Previous {
 
     /// Takes over the copy of a forum, if that was verified and has all records up to `newest_record`.
     pub fn link_forum(&self, forum: u32, newest_record: u64, to: &Path) -> Option<Kept> {
-        let is_verified =
-            |kept: &&Kept| matches!(kept.verification, Verification::Fingerprints | Verification::Compared);
-        let kept = self.forums.get(&forum).filter(is_verified).filter(|kept| kept.record >= newest_record)?;
+        let kept =
+            self.forums.get(&forum).filter(|kept| kept.is_verified() && kept.record >= newest_record)?;
         self.link(&kept.file, &kept.sha256, to).then(|| kept.clone())
     }
 
@@ -82,8 +93,8 @@ impl Previous {
     }
 }
 
-/// Fails unless the backup is finished, and every file in it is as it was written.
-pub fn verify(backup: &Path) -> Result<(), AdminError> {
+/// Fails unless the backup is finished, and every file in it is as it was written. Returns its contents and the names of its files.
+pub fn verify(backup: &Path, watched: bool) -> Result<(Contents, BTreeSet<String>), AdminError> {
     let shown = backup.display();
     let sums = fs::read_to_string(backup.join(SUMS)).map_err(|error| {
         if error.kind() == io::ErrorKind::PermissionDenied {
@@ -95,32 +106,34 @@ pub fn verify(backup: &Path) -> Result<(), AdminError> {
             "there is no finished backup in {shown}: name a folder that `hubctl backup` has written"
         ))
     })?;
-    for (sha256, name) in sums.lines().filter_map(|line| line.split_once("  ")) {
-        let why = match hash_of(&backup.join(name)) {
-            Ok(hash) if hash == sha256 => continue,
-            Ok(_) => "its checksum is wrong".to_owned(),
-            Err(error) => error.to_string(),
-        };
-        return Err(AdminError::Impossible(format!(
+    let damaged = |name: &str, why: &str| {
+        AdminError::Impossible(format!(
             "{name} in {shown} is damaged: {why}. Nothing was restored. Take that file from another copy of the backup; \
              `sha256sum --check {SUMS}` there lists all such"
-        )));
+        ))
+    };
+    let bar =
+        progress::bar(sums.lines().count() as u64, "verifying files {bar:30} {pos}/{len} {eta}", watched);
+    let mut names = BTreeSet::new();
+    for line in bar.wrap_iter(sums.lines()) {
+        let (sha256, name) = line.split_once("  ").ok_or_else(|| damaged(SUMS, "a line names no file"))?;
+        match hash_of(&backup.join(name)) {
+            Ok(hash) if hash == sha256 => names.insert(name.to_owned()),
+            Ok(_) => return Err(damaged(name, "its checksum is wrong")),
+            Err(error) => return Err(damaged(name, &error.to_string())),
+        };
     }
-    Ok(())
-}
-
-/// Where a restore keeps its own files: in the backup, or in a private temporary folder if that is read-only. It is the same for each
-/// attempt, so that an interrupted one continues.
-pub fn work_folder(backup: &Path) -> io::Result<PathBuf> {
-    if rustix::fs::access(backup, rustix::fs::Access::WRITE_OK).is_ok() {
-        return Ok(backup.to_owned());
+    bar.finish_and_clear();
+    let unlisted = |name: &str| damaged(SUMS, &format!("it does not list {name}"));
+    // It is the last line, so it is what a list lacks that is cut off.
+    if !names.contains(CONTENTS) {
+        return Err(unlisted(CONTENTS));
     }
-    let folder = std::env::temp_dir().join(format!("hubctl-restore-{}", hash_of(&backup.join(SUMS))?));
-    fs::DirBuilder::new().recursive(true).mode(0o700).create(&folder)?;
-    if fs::symlink_metadata(&folder)?.uid() != rustix::process::geteuid().as_raw() {
-        return Err(io::Error::other(format!("{} belongs to another user", folder.display())));
+    let contents = Contents::of(backup).map_err(|error| damaged(CONTENTS, &error.to_string()))?;
+    match contents.forums.iter().find(|kept| !names.contains(&kept.file)) {
+        Some(kept) => Err(unlisted(&kept.file)),
+        None => Ok((contents, names)),
     }
-    Ok(folder)
 }
 
 fn hash_of(path: &Path) -> io::Result<String> {

@@ -13,11 +13,7 @@ use std::{
 use bytes::Bytes;
 use loop_admin::{Admin, AdminError};
 use loop_net::private_file;
-use loop_proto::{
-    import_file::ImportReader,
-    v1::{self, import_part::Kind as Part},
-};
-use prost::Message;
+use loop_proto::{import_file::ImportReader, v1};
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep};
 
@@ -29,22 +25,10 @@ const TRIED_EVERY: Duration = Duration::from_millis(500);
 /// How long a group may take until it has its id and a peer is connected, if one has ever joined.
 const SERVES_WITHIN: Duration = Duration::from_secs(20);
 /// Most remarks on what was left out that are shown, and most forums.
-const REMARKS_MAX: usize = 1000;
+pub const REMARKS_MAX: usize = 1000;
 
 /// Hands over what the hubs do not have yet; `watched`: somebody sees how far it is.
 pub async fn import(admin: &Admin, file: &Path, watched: bool) -> Result<ImportedView, AdminError> {
-    import_with(admin, file, watched, Bytes::new(), async |_, _| Ok(())).await
-}
-
-/// The same, with `first` as the state of the first piece. `opened` is called with the key of each new forum and the import's state, before any of its messages is handed over: if
-/// that breaks off, the forum is opened anew the next time.
-pub async fn import_with(
-    admin: &Admin,
-    file: &Path,
-    watched: bool,
-    first: Bytes,
-    opened: impl AsyncFn(Bytes, Bytes) -> Result<(), AdminError>,
-) -> Result<ImportedView, AdminError> {
     let unreadable = |error: io::Error| folder::unreadable(file, &error);
     // Nothing is sent of a file that is cut off.
     let (sha256, parts) = look_through(file).map_err(unreadable)?;
@@ -56,9 +40,6 @@ pub async fn import_with(
         ))
     })?;
     let mut place = known.in_group(group(admin).await?);
-    if place.parts == 0 {
-        place.state = first;
-    }
     if place.parts >= parts {
         return Ok(ImportedView::was_taken(place.path));
     }
@@ -67,12 +48,7 @@ pub async fn import_with(
     let (mut view, mut at) = (ImportedView::default(), 0);
     while let Some(part) = reader.next_part().map_err(unreadable)? {
         if at >= place.parts {
-            let reply = hand_over(admin, part.clone(), place.state.clone(), at > 0).await?;
-            if reply.forum.is_some()
-                && let Ok(v1::ImportPart { kind: Some(Part::Forum(forum)) }) = v1::ImportPart::decode(part)
-            {
-                opened(forum.key, reply.state.clone()).await?;
-            }
+            let reply = hand_over(admin, part, place.state.clone(), at > 0).await?;
             place = Place { parts: at + 1, state: reply.state, ..place };
             place.save().map_err(|error| {
                 AdminError::Usage(format!("cannot write {}: {error}", place.path.display()))
@@ -119,13 +95,13 @@ pub async fn hand_over(
     state: Bytes,
     has_begun: bool,
 ) -> Result<v1::ImportReply, AdminError> {
-    patiently(has_begun, async || admin.import(part.clone(), state.clone()).await).await
+    patiently(has_begun, || admin.import(part.clone(), state.clone())).await
 }
 
 /// Asks again while the hubs are busy or, once it `has_begun`, out of reach.
-pub async fn patiently<T>(
+pub async fn patiently<T, F: Future<Output = Result<T, AdminError>>>(
     has_begun: bool,
-    ask: impl AsyncFn() -> Result<T, AdminError>,
+    ask: impl Fn() -> F,
 ) -> Result<T, AdminError> {
     let until = Instant::now() + TRIED_FOR;
     loop {

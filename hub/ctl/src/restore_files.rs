@@ -21,6 +21,7 @@ use super::{
     backup_files::{Blob, Entry, Image, list_images},
     folder,
     import::{hand_over, patiently},
+    progress,
 };
 
 /// Uploads at once; a hub takes four.
@@ -34,24 +35,50 @@ pub struct FileRestore<'a> {
     damaged: BTreeSet<&'a str>,
     /// Images by the key of each forum that shows them; under the empty key, those that none does.
     by_forum: BTreeMap<&'a str, Vec<(&'a Entry, &'a Image)>>,
+    /// The images that the group had before, each with the number of messages that showed it.
+    known: BTreeMap<String, usize>,
+    watched: bool,
 }
 
 impl<'a> FileRestore<'a> {
     /// Of the backup in `dir`, which has this index.
-    pub fn new(dir: &'a Path, entries: &'a [Entry], damaged: &'a [String]) -> Self {
+    pub async fn new(
+        admin: &Admin,
+        dir: &'a Path,
+        entries: &'a [Entry],
+        damaged: &'a [String],
+        watched: bool,
+    ) -> Result<Self, AdminError> {
         let mut by_forum: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (entry, image) in entries.iter().filter_map(|entry| Some((entry, entry.image.as_ref()?))) {
             for key in image.forums.keys().map(String::as_str).chain(image.forums.is_empty().then_some("")) {
                 by_forum.entry(key).or_default().push((entry, image));
             }
         }
-        Self { dir, entries, damaged: damaged.iter().map(String::as_str).collect(), by_forum }
+        let shown = |image: v1::Upload| {
+            Some((UploadName::of_wire(&image.name?).path(Variant::Small), image.messages.len()))
+        };
+        let known = if by_forum.is_empty() { Vec::new() } else { list_images(admin, shown).await? };
+        let (damaged, known) = (damaged.iter().map(String::as_str).collect(), known.into_iter().collect());
+        Ok(Self { dir, entries, damaged, by_forum, known, watched })
     }
 
-    /// Restores the images of the forum with this key, which the import in `state` has just opened.
-    pub async fn images_of(&self, admin: &Admin, key: &[u8], state: &Bytes) -> Result<(), AdminError> {
+    /// Restores the images of the forum with this key, which is the one in `state`. `only_missing`: it may have most of them.
+    pub async fn images_of(
+        &self,
+        admin: &Admin,
+        key: &[u8],
+        state: &Bytes,
+        only_missing: bool,
+    ) -> Result<(), AdminError> {
         let key = HEXLOWER.encode(key);
-        self.images(admin, self.by_forum.get(key.as_str()).map_or(&[], Vec::as_slice), &key, state).await
+        let is_missing = |(entry, image): &&(&Entry, &Image)| {
+            let messages: usize = image.forums.values().flatten().map(Vec::len).sum();
+            !only_missing || self.known.get(&entry.path).is_none_or(|shown| *shown < messages)
+        };
+        let images: Vec<_> =
+            self.by_forum.get(key.as_str()).into_iter().flatten().filter(is_missing).copied().collect();
+        self.images(admin, &images, &key, state).await
     }
 
     async fn images(
@@ -73,7 +100,7 @@ impl<'a> FileRestore<'a> {
     /// Restores the images that no message shows yet, and those that the group knows and no connected peer has. Returns how many images
     /// of the backup the group has then.
     pub async fn other_images(&self, admin: &Admin, state: &Bytes) -> Result<usize, AdminError> {
-        self.images_of(admin, &[], state).await?;
+        self.images_of(admin, &[], state, true).await?;
         let peers = admin.peers().await?;
         let connected: BTreeSet<u32> =
             peers.iter().filter(|peer| peer.away_ms.is_none()).map(|peer| peer.peer_id).collect();
@@ -108,6 +135,11 @@ impl<'a> FileRestore<'a> {
         };
         let new: Vec<&Entry> =
             self.entries.iter().filter(|entry| entry.image.is_none()).filter(is_due).collect();
+        let bar = progress::bar(
+            new.len() as u64,
+            "restoring published files {bar:30} {pos}/{len} {eta}",
+            self.watched,
+        );
         for some in new.chunks(FILES_PER_COMMAND_MAX) {
             let entries = stream::iter(some).map(async |entry| {
                 let v1::UploadFile { sha256, size, holders } =
@@ -121,7 +153,9 @@ impl<'a> FileRestore<'a> {
                 })
             });
             admin.publish_content(entries.buffered(AT_ONCE).try_collect().await?).await?;
+            bar.inc(some.len() as u64);
         }
+        bar.finish_and_clear();
         Ok(())
     }
 
@@ -151,7 +185,7 @@ impl<'a> FileRestore<'a> {
         let hash = ContentHash::from_hex(&blob.sha256)
             .ok_or_else(|| AdminError::Usage(format!("{} is named by no hash", file.display())))?;
         let bytes = Bytes::from(fs::read(&file).map_err(|error| folder::unreadable(&file, &error))?);
-        let holders = patiently(true, async || admin.upload_content(path, hash, bytes.clone()).await).await?;
+        let holders = patiently(true, || admin.upload_content(path, hash, bytes.clone())).await?;
         Ok(v1::UploadFile { sha256: hash.to_bytes(), size: blob.size, holders })
     }
 }

@@ -402,6 +402,10 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     async fn backup(&mut self, dir: &Path, without_majority: bool) -> Result<(), AdminError> {
         let backup = Backup { dir, without_majority, now_ms: self.env.now_ms, watched: self.is_watched() };
         let view = backup.run(&self.admin).await?;
+        if view.verified && !without_majority {
+            // The backup is good all the same. Status then shows the age of the one before, which is the safe side.
+            let _ = self.admin.note_backup().await;
+        }
         self.print(&view)?;
         view.problem().map_or(Ok(()), |why| Err(AdminError::Unfinished(why)))
     }

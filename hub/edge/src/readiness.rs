@@ -5,6 +5,11 @@ use loop_proto::v1;
 use serde::Serialize;
 
 use super::answer::{self, Answer};
+use crate::gateway::CallError;
+
+/// What visitors are told while the hub awaits a restore. Chat pages keep their message, and send it again.
+pub const RESTORING: CallError =
+    CallError::NotNow("this server is being restored from a backup: try again soon");
 
 /// The report, with the names `hubctl status --json` has for it.
 #[derive(Debug, Serialize)]

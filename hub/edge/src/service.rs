@@ -155,6 +155,9 @@ impl Edge {
         if !programs::web::is_path(request.uri().path()) {
             return programs::unknown_service();
         }
+        if self.gateway.awaits_restore() {
+            return programs::unserved(&readiness::RESTORING);
+        }
         let (parts, body) = request.into_parts();
         let way = match shim::head(&parts, &self.rules) {
             Ok(Head { base_url, pays, from, .. }) => Way { base_url, pays, from },
@@ -219,6 +222,9 @@ impl Edge {
             Ok(head) => head,
             Err(refusal) => return simple(answer::refused(refusal), "refused", Some(body)),
         };
+        if !matches!(head.route, Route::Health | Route::Ready) && self.gateway.awaits_restore() {
+            return simple(answer::unserved(&readiness::RESTORING), route::label(head.route), Some(body));
+        }
         if self.config.mails && mail_links::is_one(head.route, parts) {
             return self.follow(parts, &head, body).await;
         }

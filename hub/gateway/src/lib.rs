@@ -406,6 +406,11 @@ pub trait Gateway: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Whether visitors must wait until a backup has been restored.
+    fn awaits_restore(&self) -> bool {
+        false
+    }
+
     /// Whether accounts can make sites.
     fn has_sites(&self) -> bool {
         false

@@ -41,6 +41,10 @@ pub struct Options {
     /// loopback, a proxy on this machine is expected to serve HTTPS
     #[arg(long, env = "LOOP_HUB_DOMAIN", value_name = "NAME")]
     pub domain: Option<String>,
+    /// Answer visitors with 503 until `hubctl restore` has ended, so that the backup keeps all its ids. Give it to
+    /// every hub of a new group. It has no effect once the group has had a restore
+    #[arg(long, env = "LOOP_HUB_AWAIT_RESTORE", num_args = 0..=1, default_missing_value = "true")]
+    pub await_restore: Option<bool>,
     /// ID of this hub: a number from 1 up, unique in the group. Never change it
     #[arg(long, env = "LOOP_HUB_NODE_ID")]
     pub node_id: Option<u64>,
@@ -422,7 +426,7 @@ impl Options {
             connections_max realtime realtime_ports mesh_peer mesh_listen storm assist assist_ice_servers
             assist_addresses geo_database assist_fugitive devices devices_fail_ratio devices_ping_s
             otlp_endpoint otlp_one_in insecure_plaintext log log_json public_metrics standalone domain
-            join_code anchor anchor_disk_mib
+            join_code anchor anchor_disk_mib await_restore
         )
     }
 
@@ -434,7 +438,7 @@ impl Options {
         only!(
             join_token admin_token group_secret group_secret_old feed_delay_s payment_url plugin_peers smtp_url
             mail_from public_url replicas replicas_max balance peer_grace_s peer_probation_s copy_grace_s
-            private_forums invitation_timeout_s assist
+            private_forums invitation_timeout_s assist await_restore
         )
     }
 }

@@ -200,6 +200,10 @@ impl Gateway for HubGateway {
         Sites(self.calls.clone()).origins(name)
     }
 
+    fn awaits_restore(&self) -> bool {
+        self.health.awaits_restore()
+    }
+
     fn has_sites(&self) -> bool {
         self.log.read(|state| state.sites().policy().is_some_and(|policy| policy.enabled))
     }

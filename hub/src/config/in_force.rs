@@ -20,6 +20,7 @@ impl HubConfig {
             public_metrics: Some(self.public_metrics),
             cluster: Some(self.cluster.iter().map(member).collect::<Vec<_>>().join(",")),
             bootstrap: Some(self.bootstrap),
+            await_restore: self.await_restore.then_some(true),
             join: self.join.clone(),
             observer: Some(self.observer),
             join_token: self.join_token.as_ref().map(|_| "***".into()),

@@ -76,6 +76,8 @@ pub struct HubConfig {
     pub cluster: BTreeMap<u64, HubAddrs>,
     /// Form the group if there is no data yet.
     pub bootstrap: bool,
+    /// Serve no visitor until the group has had a restore.
+    pub await_restore: bool,
     /// A member to ask for admission.
     pub join: Option<String>,
     /// Follow the group without a vote.
@@ -323,6 +325,7 @@ impl TryFrom<Options> for HubConfig {
             public_metrics: options.public_metrics.unwrap_or(false),
             cluster,
             bootstrap: options.bootstrap.unwrap_or(false),
+            await_restore: options.await_restore.unwrap_or(false),
             join: options.join,
             observer: options.observer.unwrap_or(false),
             join_token: options.join_token.map(Secret::from),

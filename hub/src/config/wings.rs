@@ -39,6 +39,7 @@ impl HubConfig {
             snapshot_entries: self.snapshot_entries,
             known_level: self.known_level,
             min_free_bytes: self.min_free_bytes,
+            await_restore: self.await_restore,
             founding_bounds: self.bounds_of_new_group(),
         }
     }

@@ -50,8 +50,16 @@ pub fn welcome(
          sites      {origin}/sites (a chat with an owner and moderators)\n\
          manage     hubctl --data-dir {dir} status\n"
     );
+    let mut waiting = Some(format!("Visitors wait for a restore: hubctl --data-dir {dir} restore BACKUP\n"));
     Ok(Some(async move {
-        while !health.report().ready {
+        loop {
+            let report = health.report();
+            if report.ready {
+                break;
+            }
+            if let Some(line) = waiting.take_if(|_| report.quorum && report.awaits_restore) {
+                let _ = io::stdout().write_all(line.as_bytes());
+            }
             sleep(CHECK_EVERY).await;
         }
         // A hub whose output is closed serves all the same.

@@ -1,6 +1,6 @@
 //! Rows of an AtomJump server that moves here: which of them are taken, what of them, and under which numbers.
 
-use std::{collections::BTreeMap, ops::RangeInclusive};
+use std::{collections::BTreeMap, ops::RangeInclusive, slice};
 
 use loop_proto::{
     ids::ForumId,
@@ -43,7 +43,7 @@ pub fn message(row: v1::MessageStored) -> Result<v1::MessageStored, &'static str
 }
 
 /// The message with harmless markup, or why hubs could not show it.
-fn sanitized(row: v1::MessageStored) -> Result<v1::MessageStored, &'static str> {
+pub fn sanitized(row: v1::MessageStored) -> Result<v1::MessageStored, &'static str> {
     // Old rows may hold anything, and browsers take it as it is.
     let html = if is_harmless(&row.html) { row.html } else { written_anew(&row) };
     let row = v1::MessageStored { html, ..row };
@@ -124,13 +124,40 @@ pub struct Raised {
 impl Raised {
     /// The row as one of `forum`, or of all users, from before `now_s`. `None`: no honest file has it there.
     pub fn row(&self, row: Kind, of: Option<ForumId>, now_s: u64) -> Option<Kind> {
+        Renumbering::new(slice::from_ref(self)).row(row, of, now_s)
+    }
+
+    /// A user's number here.
+    pub fn user(&self, id: u32) -> Option<u32> {
+        if let Some(joins) = self.joined.get(&id) {
+            return Some(*joins);
+        }
+        let stays = (1..=id).contains(&self.users_below);
+        raise(id, self.had.user_first..=self.had.user_last, if stays { 0 } else { self.users })
+    }
+}
+
+/// Several ranges of ids, as when each of a group's backups has brought the ids since the one before.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Renumbering<'a>(&'a [Raised]);
+
+impl<'a> Renumbering<'a> {
+    /// The first range that has an id decides about it. The first one also says who is joined, and whether sessions are kept.
+    pub const fn new(ranges: &'a [Raised]) -> Self {
+        Self(ranges)
+    }
+
+    /// As [`Raised::row`].
+    pub fn row(self, row: Kind, of: Option<ForumId>, now_s: u64) -> Option<Kind> {
+        let Raised { joined, keeps_sessions, .. } = self.0.first()?;
         Some(match (row, of) {
             (Kind::MessageStored(row), Some(forum)) => {
                 let is_draft = !row.active && row.status() == MessageStatus::Typing;
-                let is_kept = self.keeps_sessions && (is_shown(&row) || is_draft);
+                let is_kept = *keeps_sessions && (is_shown(&row) || is_draft);
                 let row = if is_kept { sanitized(row) } else { message(row) }.ok()?;
                 Kind::MessageStored(v1::MessageStored {
-                    id: raise(row.id, self.had.message_first..=self.had.message_last, self.messages)?,
+                    id: self.message(row.id)?,
                     forum_id: forum.get(),
                     html: self.annotated(&row.html),
                     // Hubs take a row of the future for a lie.
@@ -151,24 +178,27 @@ impl Raised {
             }
             (Kind::UserStored(row), None) => {
                 // Who was here before has a row.
-                let id = self.user(row.id).filter(|_| !self.joined.contains_key(&row.id))?;
+                let id = self.user(row.id).filter(|_| !joined.contains_key(&row.id))?;
                 Kind::UserStored(v1::UserStored { id, ..user(row) })
             }
             _ => return None,
         })
     }
 
+    /// A message's number here.
+    pub fn message(self, id: u32) -> Option<u32> {
+        self.0
+            .iter()
+            .find_map(|range| raise(id, range.had.message_first..=range.had.message_last, range.messages))
+    }
+
     /// A user's number here.
-    pub fn user(&self, id: u32) -> Option<u32> {
-        if let Some(joins) = self.joined.get(&id) {
-            return Some(*joins);
-        }
-        let stays = (1..=id).contains(&self.users_below);
-        raise(id, self.had.user_first..=self.had.user_last, if stays { 0 } else { self.users })
+    pub fn user(self, id: u32) -> Option<u32> {
+        self.0.iter().find_map(|range| range.user(id))
     }
 
     /// The same where there may be none.
-    fn somebody(&self, id: Option<u32>) -> Option<Option<u32>> {
+    fn somebody(self, id: Option<u32>) -> Option<Option<u32>> {
         match id.filter(|id| *id > 0) {
             Some(id) => self.user(id).map(Some),
             None => Some(None),
@@ -176,12 +206,10 @@ impl Raised {
     }
 
     /// The markup with the numbers of here. A reply or reaction that names nothing which comes along is left out.
-    fn annotated(&self, html: &str) -> String {
+    fn annotated(self, html: &str) -> String {
         let (body, mut annotations) = Annotations::split(html);
-        let messages = self.had.message_first..=self.had.message_last;
-        annotations.reply = annotations
-            .reply
-            .and_then(|reply| Some(reply.renumbered(raise(reply.id, messages, self.messages)?)));
+        annotations.reply =
+            annotations.reply.and_then(|reply| Some(reply.renumbered(self.message(reply.id)?)));
         for reaction in &mut annotations.reactions {
             reaction.user_ids = reaction.user_ids.iter().filter_map(|user| self.user(*user)).collect();
         }
@@ -190,7 +218,7 @@ impl Raised {
 
     /// Whoever clicks on an author's name writes to the number that stands there. One of nobody who comes along is taken out: here it
     /// may be somebody else's.
-    fn markup(&self, html: String) -> String {
+    fn markup(self, html: String) -> String {
         let author = html.strip_prefix(BEFORE_AUTHOR).and_then(|rest| rest.split_once(':'));
         let author = author.filter(|(address, _)| !address.contains('"'));
         let Some((address, rest)) = author else { return html };
@@ -267,7 +295,31 @@ mod tests {
                 .join("hi".into())
         };
         let raised = Raised { messages: 10_000, users: 100, had: HAD, ..Raised::default() };
-        assert_eq!(raised.annotated(&annotated(2867, vec![414, 9999])), annotated(12_867, vec![514]));
+        assert_eq!(
+            Renumbering::new(&[raised]).annotated(&annotated(2867, vec![414, 9999])),
+            annotated(12_867, vec![514])
+        );
+    }
+
+    #[test]
+    fn a_later_range_refers_to_an_earlier_one() {
+        let had = |message_first, message_last, user_first, user_last| v1::ImportHead {
+            message_first,
+            message_last,
+            user_first,
+            user_last,
+        };
+        let ranges = [
+            Raised { had: had(2000, 2866, 414, 420), ..Raised::default() },
+            Raised { had: had(2867, 2900, 421, 430), ..RAISED },
+        ];
+        let ids = Renumbering::new(&ranges);
+        assert_eq!([2866, 2867, 2901].map(|id| ids.message(id)), [Some(2866), Some(3867), None]);
+        let later = v1::MessageStored { whisper_to_id: Some(421), ..written() };
+        let Some(Kind::MessageStored(row)) = ids.row(Kind::MessageStored(later), ForumId::new(7), 100) else {
+            panic!("no message")
+        };
+        assert_eq!((row.id, row.author_id, row.whisper_to_id), (3867, Some(414), Some(471)));
     }
 
     #[test]
@@ -278,7 +330,7 @@ mod tests {
         let some = Raised { users: 87, users_below: 420, ..RAISED };
         assert_eq!([414, 419, 420, 500].map(|id| some.user(id).unwrap()), [501, 506, 420, 500]);
         let stranger = written().html.replace(":414\"", ":413\"");
-        assert_eq!(RAISED.markup(stranger), written().html.replace(":414\"", ":\""));
+        assert_eq!(Renumbering::new(&[RAISED]).markup(stranger), written().html.replace(":414\"", ":\""));
     }
 
     #[test]
@@ -298,7 +350,7 @@ mod tests {
         let author = Author { ip: "192.1.2.3", user: Some(414), name: "Ann" };
         let links = Links { base_url: "", user: None, message: None, pays: false };
         let html = shouted(author, "hello", links, Rules::of_number(Rules::NEWEST)).html;
-        assert!(RAISED.markup(html).contains("192.1.2.3:464\""));
+        assert!(Renumbering::new(&[RAISED]).markup(html).contains("192.1.2.3:464\""));
     }
 
     #[test]

@@ -15,6 +15,7 @@ use loop_proto::{
 
 mod accounts;
 mod aside;
+mod backup;
 mod erasure;
 mod gaps;
 mod import;
@@ -27,6 +28,7 @@ pub use accounts::{
     ChangeForum, GrantForum, LogIn, OpenAccount, PASSWORD_HASH_BYTES_MAX, SetPassword, Subscribe, Subscriber,
 };
 pub use aside::{ForumAside, KeepAside};
+pub use backup::BackupStep;
 pub use erasure::{ADDED_AUTHORS_MAX, ERASED_IMAGES_MAX};
 pub use gaps::{NoteRepair, REPAIRED_MAX, RepairMessages};
 pub use import::{SetIdsApart, StoreRows, StoreSessions};
@@ -125,6 +127,7 @@ pub enum Command {
     ReviseMessage(Box<ReviseMessage>),
     Site(Box<SiteCommand>),
     Erasure(v1::erasure_step::Step),
+    Backup(Box<BackupStep>),
 }
 
 /// Gives a forum its id, its replicas and its row.
@@ -202,6 +205,7 @@ impl TryFrom<v1::command::Body> for Command {
             Body::SignInUser(wire) => site(wire)?,
             Body::RemoveMessages(wire) => site(wire)?,
             Body::ErasureStep(wire) => Self::Erasure(erasure::step(wire)?),
+            Body::BackupStep(wire) => Self::Backup(Box::new((*wire).try_into()?)),
             Body::AnswerTask(wire) => Self::AnswerTask(wire.try_into()?),
             Body::RegisterPeer(wire) => Self::RegisterPeer(wire.try_into()?),
             Body::MovePrimary(wire) => move_primary(&wire)?,

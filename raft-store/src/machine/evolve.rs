@@ -78,6 +78,8 @@ pub(super) enum Change {
     UserMade { user: u32, record: Arc<Record> },
     /// Numbers were taken out of what messages and users are given: these come next.
     IdsSetApart { message: u64, user: u64 },
+    /// Forum ids below `next` are not given out any more.
+    ForumIdsSkipped { next: u32 },
     /// A session is new, has changed, or begins its age anew.
     SessionStored(SessionKey, Session),
     /// A session is forgotten at its own word.
@@ -191,6 +193,7 @@ pub(super) fn evolve(state: &mut HubState, change: Change, events: &mut Vec<Even
             append(state, record, events);
         }
         Change::IdsSetApart { message, user } => (state.next_message, state.next_user) = (message, user),
+        Change::ForumIdsSkipped { next } => state.forums.go_on_from(next.into()),
         Change::SessionStored(id, session) => state.sessions.store(id, session),
         Change::SessionEnded(id) => state.sessions.remove(&id),
         Change::AccountStored(account) => state.accounts.store(account),

@@ -93,8 +93,10 @@ pub const CONVERSATIONS: u32 = 18;
 pub const SITES: u32 = 19;
 /// From here on deletions leave tombstones, users can be erased, messages can expire, and files are scrubbed.
 pub const ERASURE: u32 = 20;
+/// From here on a restore brings back sessions and can keep visitors out, and the group knows its last verified backup.
+pub const RESTORES: u32 = 21;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 20;
+pub const KNOWN: u32 = 21;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;
@@ -149,10 +151,24 @@ const fn has_entry_of_erasure(mut entries: &[v1::SiteEntry]) -> bool {
     false
 }
 
+const fn has_entry_of_restores(mut entries: &[v1::SiteEntry]) -> bool {
+    use v1::site_entry::Value::{Backups, Restoration};
+    while let [entry, rest @ ..] = entries {
+        match &entry.value {
+            Some(Backups(_)) => return true,
+            Some(Restoration(of)) if of.is_unfinished => return true,
+            _ => entries = rest,
+        }
+    }
+    false
+}
+
 /// The level that a command needs. Every command is named, so that whoever adds one decides.
 pub const fn needed(body: &Body) -> u32 {
     match body {
         Body::SetBounds(set) => of_bounds(set.bounds.as_slice()),
+        Body::BackupStep(_) => RESTORES,
+        Body::ChangeSites(change) if has_entry_of_restores(change.store.as_slice()) => RESTORES,
         Body::DraftTask(_) => DRAFTS,
         Body::ReviseMessage(_) => CONVERSATIONS,
         Body::ErasureStep(_) | Body::RemoveMessages(RemoveMessages { expired_before_s: 1.., .. }) => ERASURE,

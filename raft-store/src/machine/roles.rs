@@ -36,6 +36,11 @@ impl HubState {
         self.sessions.of_portion(portion).filter(|session| !session.email.is_empty())
     }
 
+    /// The sessions of one portion that have not ended with their account or its password.
+    pub fn live_sessions(&self, portion: usize) -> impl Iterator<Item = &v1::SessionRecord> {
+        self.sessions.of_portion(portion).filter(|session| self.session(&session.id).is_some())
+    }
+
     /// The accounts.
     pub fn accounts(&self) -> &Accounts {
         &self.accounts

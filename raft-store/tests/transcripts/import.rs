@@ -66,6 +66,48 @@ fn message(id: u32, author: u32) -> v1::MessageStored {
 }
 
 #[test]
+fn a_restored_session_is_logged_in_only_to_its_users_account_with_its_first_password() {
+    use v1::backup_step::Step;
+    let step = |step| Body::BackupStep(Box::new(v1::BackupStep { step: Some(step) }));
+    let early = Hubs::at(level::ERASURE, Bounds::STANDARD).run(step(Step::NextForumId(200)));
+    assert_eq!(early.unwrap_err(), RejectionCode::Level);
+
+    let mut hubs = Hubs::new(Bounds::STANDARD);
+    hubs.set_apart((0, 0), (414, 416)).unwrap();
+    for (user_id, email) in [(414, "ann@x.org"), (415, "ben@x.org")] {
+        let account =
+            Some(v1::OpenAccount { email: email.into(), user_id, password: "old".into(), confirmed: false });
+        hubs.run(step(Step::Account(v1::RestoreAccount { account, opened_at_ms: 7, name: "A".into() })))
+            .unwrap();
+    }
+    assert_eq!(hubs.state.accounts().of_user(414).map(|account| account.opened_at.0), Some(7));
+    let change = v1::SetPassword { email: "ben@x.org".into(), password: "new".into(), ..Default::default() };
+    hubs.run(Body::SetPassword(change)).unwrap();
+    let cases = [
+        ("a", 414, "ann@x.org", true),
+        ("b", 414, "", false),
+        ("c", 415, "ben@x.org", false),
+        ("d", 416, "ann@x.org", false),
+        ("e", 416, "", true),
+    ];
+    let sessions = cases.map(|(id, user_id, email, _)| v1::SessionRecord {
+        id: id.into(),
+        user_id,
+        email: email.into(),
+        ..Default::default()
+    });
+    hubs.run(step(Step::Sessions(v1::StoreSessions { sessions: sessions.to_vec() }))).unwrap();
+    for (id, _, email, is_restored) in cases {
+        assert_eq!(
+            hubs.state.session(id).map(|session| session.email.as_str()),
+            is_restored.then_some(email),
+            "{id}"
+        );
+    }
+    assert_eq!(hubs.state.counts().sessions, 2);
+}
+
+#[test]
 fn stored_sessions_keep_their_users_and_evict_none() {
     let mut hubs = Hubs::new(Bounds { sessions_max: 2, ..Bounds::STANDARD });
     hubs.set_apart((0, 0), (414, 420)).unwrap();

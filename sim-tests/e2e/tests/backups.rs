@@ -1,6 +1,11 @@
 //! Backups have images and published files too, take over what is unchanged, and are checked before they are restored.
 
-use std::{fs, os::unix::fs::MetadataExt, path::Path};
+use std::{
+    fs,
+    os::unix::fs::{MetadataExt, PermissionsExt},
+    path::Path,
+    process::Command,
+};
 
 use anyhow::{Context, Result};
 use loop_sim_tests::{
@@ -8,6 +13,7 @@ use loop_sim_tests::{
     expect::{eventually, unique},
     images::{fetch, share},
     installation::{Installation, PATIENCE},
+    source::repository,
 };
 
 /// A backup in which a file is damaged or missing is refused, and the file is named.
@@ -24,6 +30,13 @@ async fn assert_damage_is_refused(hub: &Installation, backup: &Path) -> Result<(
         }
         fs::rename(&aside, &path)?;
     }
+    for lacking in [".sql", "backup.json"] {
+        let lines = sums.lines().filter(|line| !line.ends_with(lacking));
+        fs::write(backup.join("SHA256SUMS"), lines.collect::<Vec<_>>().join("\n"))?;
+        let said = hub.hubctl(&format!("restore {}", backup.display())).await?;
+        assert!(said.code == Some(7) && said.err.contains(lacking), "{said:?}");
+    }
+    fs::write(backup.join("SHA256SUMS"), sums)?;
     Ok(())
 }
 
@@ -129,5 +142,60 @@ async fn equal_images_are_restored_onto_a_slow_disk() -> Result<()> {
     new.ready().await;
     fs::write(new.data_dir().with_extension("slow"), "")?;
     assert_eq!(new.done(&format!("restore --drill {backup}")).await?["images"], 2);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_hub_knows_the_last_verified_backup_also_after_a_restart() -> Result<()> {
+    let (mut first, mut second) = (Installation::standalone().await?, Installation::hub()?);
+    let folder = tempfile::tempdir()?;
+    assert!(first.done("status").await?["health"]["backup_age_ms"].is_null());
+    assert_eq!(first.done(&format!("backup {}/one", folder.path().display())).await?["verified"], true);
+    assert!(fs::read_to_string(folder.path().join("one/backup.json"))?.contains(VERIFIED));
+    first.kill().await?;
+    first.start("")?;
+    first.ready().await;
+    first.add_hub(&mut second).await?;
+    for hub in [&first, &second] {
+        let said = hub.hubctl("status").await?;
+        assert!(said.out.contains("backup    last verified"), "{said:?}");
+    }
+    Ok(())
+}
+
+/// The line of `backup.json` that the package's script looks for.
+const VERIFIED: &str = "\n  \"verified\": true,\n";
+
+#[test]
+fn rotation_spares_the_last_verified_backup_and_the_newest_whatever_the_clock_says() -> Result<()> {
+    let (programs, backups) = (tempfile::tempdir()?, tempfile::tempdir()?);
+    let hubctl = r#"mkdir "$2"; touch "$2/SHA256SUMS"; printf %s "$SAID" >"$2/backup.json"; exit $CODE"#;
+    for (name, script) in [("hubctl", hubctl), ("date", "echo $DAY"), ("df", "echo 99999999999")] {
+        let path = programs.path().join(name);
+        fs::write(&path, format!("#!/bin/sh\n{script}\n"))?;
+        fs::set_permissions(path, fs::Permissions::from_mode(0o700))?;
+    }
+    let night = |day: u32, said: &str, code: i32| -> Result<Vec<String>> {
+        let status = Command::new(repository().join("deb/loop-hub/backup"))
+            .arg(backups.path())
+            .env("PATH", format!("{}:/usr/bin:/bin", programs.path().display()))
+            .envs([("KEEP", "2"), ("SAID", said), ("CODE", &code.to_string())])
+            .env("DAY", format!("2026-01-{day:02}T030000Z"))
+            .status()?;
+        assert_eq!(status.success(), code == 0);
+        let names =
+            fs::read_dir(backups.path())?.flatten().map(|entry| entry.file_name().display().to_string());
+        let mut days: Vec<_> =
+            names.filter(|name| name.ends_with('Z')).map(|name| name[8..10].to_owned()).collect();
+        days.sort();
+        Ok(days)
+    };
+    night(10, VERIFIED, 0)?;
+    night(11, VERIFIED, 0)?;
+    assert_eq!(night(12, "", 6)?, ["10", "11"], "it is incomplete");
+    night(13, "", 0)?;
+    night(14, "", 0)?;
+    assert_eq!(night(15, "", 0)?, ["11", "14", "15"], "the later ones are not verified");
+    assert_eq!(night(1, VERIFIED, 0)?, ["01", "14", "15"], "the clock has gone back");
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Damaged copies are found, kept out of backups and new replicas, and repaired; a restore merges into a server in use.
+//! Damaged copies are found, kept out of backups and new replicas, and repaired, also from a backup.
 
 use std::fs;
 
@@ -54,7 +54,7 @@ fn flip_a_bit_in_each_file(folder: &std::path::Path) -> Result<()> {
     Ok(())
 }
 
-async fn assert_exit(hub: &Installation, line: &str, code: i32, words: &str) -> Result<()> {
+pub async fn assert_exit(hub: &Installation, line: &str, code: i32, words: &str) -> Result<()> {
     let said = hub.hubctl(line).await?;
     let text = format!("{} {}", said.out, said.err).split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(said.code == Some(code) && text.contains(words), "hubctl {line}: {said:?}");
@@ -172,47 +172,5 @@ async fn damage_to_the_only_copy_is_reported_and_repaired_from_a_backup() -> Res
     assert_eq!(reader.read(FORUM).await?.iter().filter(|text| text.contains("true words")).count(), 4);
     fetch(&hub.url, &image).await?;
     hub.until("a green status", "status", |_| true).await;
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn early_visitors_cost_no_history_and_gain_none() -> Result<()> {
-    let (old, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
-    let backup = folder.path().join("backup").display().to_string();
-    let owner = Person::with_account(&old.url, "Olga", 1).await?;
-    for forum in [FORUM, "ajps_claimed"] {
-        owner.post(forum, "true words").await?;
-    }
-    owner
-        .form(
-            "confirm.php",
-            &[("passcode", FORUM), ("email-opt", &owner.email()), ("setforumpassword", "open sesame")],
-            &[],
-        )
-        .await?;
-    let site = owner.create_site(json!({})).await?;
-    old.done(&format!("backup {backup}")).await?;
-
-    let new = Installation::standalone().await?;
-    let (visitor, stranger) =
-        (Person::new(&new.url, "Bob", 2)?, Person::with_account(&new.url, "Eve", 3).await?);
-    let squatter = Person::with_account(&new.url, "Olga", 4).await?;
-    visitor.post(FORUM, "is the chat down?").await?;
-    stranger.post("ajps_claimed", "mine").await?;
-    assert_exit(&new, &format!("restore {backup}"), 1, "`hubctl forum close f179`").await?;
-    assert_eq!(stranger.read("ajps_claimed").await?.len(), 1);
-    assert!(!visitor.get("search-chat.php", &[("passcode", FORUM)]).await?.body.contains("true words"));
-
-    new.done("forum close f179 --yes").await?;
-    new.done(&format!("restore {backup}")).await?;
-    let owner = Person::with_account(&new.url, "Olga", 1).await?;
-    owner.inbox(&site).await?;
-    assert!(squatter.inbox(&site).await.is_err());
-    let texts = owner.read(FORUM).await?;
-    assert_eq!(
-        ["true words", "chat down"].map(|words| texts.iter().filter(|text| text.contains(words)).count()),
-        [1, 1]
-    );
-    assert!(owner.read("ajps_claimed").await?[0].contains("true words"));
     Ok(())
 }

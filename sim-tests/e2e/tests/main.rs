@@ -41,6 +41,7 @@ mod programs;
 mod projection;
 mod realtime;
 mod releases;
+mod restores;
 mod secrets;
 mod site_roles;
 mod sites;

@@ -49,6 +49,18 @@ outcomes! {
     SignInUser => SessionUser,
 }
 
+impl Change for v1::backup_step::Step {
+    type Outcome = ();
+
+    fn into_body(self) -> command::Body {
+        command::Body::BackupStep(Box::new(v1::BackupStep { step: Some(self) }))
+    }
+
+    fn outcome(_: outcome::Kind) -> Option<()> {
+        Some(())
+    }
+}
+
 impl Change for v1::erasure_step::Step {
     type Outcome = ();
 

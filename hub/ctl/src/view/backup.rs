@@ -1,5 +1,7 @@
 //! What a backup has in it.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::{super::table::Width, IdsView, View, size};
@@ -21,6 +23,12 @@ pub struct BackupView {
     pub ids: IdsView,
     /// How many people have an account.
     pub accounts: usize,
+    /// How many sessions it has; nothing: the hubs are of a release that does not list them.
+    pub sessions: Option<usize>,
+    /// The bounds that differ from a new group's, by name.
+    pub bounds: BTreeMap<String, u64>,
+    /// It lacks nothing, and every forum in it is verified.
+    pub verified: bool,
     /// The id of the group of hubs.
     pub group: Option<u64>,
     /// Shared images and published files.
@@ -68,6 +76,13 @@ pub struct Kept {
     /// How its messages were verified.
     #[serde(default)]
     pub verification: Verification,
+}
+
+impl Kept {
+    /// Whether its messages are known to be what was written.
+    pub const fn is_verified(&self) -> bool {
+        matches!(self.verification, Verification::Fingerprints | Verification::Compared)
+    }
 }
 
 /// What is known about the messages in a forum's copy.
@@ -121,6 +136,7 @@ impl BackupView {
             format!("no peer has sent a good copy of {forums}, so this backup has a damaged one: keep your earlier backups, and see `hubctl check`")
         });
         self.lacks.extend([missing, short, damaged, files].into_iter().flatten());
+        self.verified = self.lacks.is_empty() && self.forums.iter().all(Kept::is_verified);
     }
 
     fn forums_with(&self, verification: Verification) -> Option<String> {
@@ -154,10 +170,11 @@ impl View for BackupView {
         missing.extend(self.forums_with(Verification::Unverified).map(|forums| {
             format!("not verified: {forums}, for lack of fingerprints and of a second copy to compare with\n")
         }));
+        let sessions = if self.sessions.is_some() { "" } else { "the visitors' sessions, " };
         format!(
             "folder    {folder}\nforums    {}\nmessages  {messages}\naccounts  {accounts}\nimages    {images}\n\
              published {published}\nsize      {}\n{}{missing}\
-             Not in it: who is logged in, the peers, the limits of `hubctl bounds`, and the hubs' settings and secrets.\n\
+             Not in it: {sessions}the peers, and the hubs' settings and secrets.\n\
              `sha256sum --check SHA256SUMS` there says whether all is whole, and `hubctl restore` brings it back.\n\
              All that was said is in it, people's addresses and hashes of passwords: keep it to yourself.\n",
             forums.len(),

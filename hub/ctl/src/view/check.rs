@@ -1,5 +1,7 @@
 //! The result of checking all copies.
 
+use std::collections::BTreeSet;
+
 use loop_admin::AdminError;
 use loop_proto::v1;
 use serde::Serialize;
@@ -25,6 +27,9 @@ pub struct CheckView {
     unverified_messages: u64,
     /// Copies whose peers did not answer.
     unfinished_copies: u64,
+    /// Forums with a good copy of every message.
+    #[serde(skip)]
+    pub intact: BTreeSet<u32>,
 }
 
 #[derive(Debug, Serialize)]
@@ -45,6 +50,8 @@ struct LostMessages {
 impl CheckView {
     pub fn add_forum(&mut self, forum: u32, check: v1::ForumCheck) {
         self.forums += 1;
+        self.intact
+            .extend((check.lost == 0 && check.replicas.iter().any(|copy| copy.answered)).then_some(forum));
         self.unverified_messages += check.replicas.iter().map(|copy| copy.unverified).max().unwrap_or(0);
         for v1::ReplicaCheck { peer_id: peer, answered, wrong, replaced, .. } in check.replicas {
             self.unfinished_copies += u64::from(!answered);

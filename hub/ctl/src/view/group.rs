@@ -188,11 +188,12 @@ impl View for HubsView {
 impl View for StatusView {
     fn text_within(&self, _now_ms: u64, width: Width) -> String {
         let health = self.health.as_ref().map(HealthView::text).unwrap_or_default();
+        let backup = self.health.as_ref().and_then(|health| health.backup_age_ms);
         format!(
             "answered by h{} (version {}, applied through {})\n{}\n{health}\n{}\n\
              {}\
              peers     {} of {} connected\nforums    {}\nsessions  {}\n\
-             tasks     newest t{}, {} open, trimmed through t{}\n{}",
+             tasks     newest t{}, {} open, trimmed through t{}\n{}{}",
             self.answered_by,
             self.version,
             self.applied_index,
@@ -206,6 +207,9 @@ impl View for StatusView {
             self.newest_task,
             self.open_tasks,
             self.trimmed_through,
+            backup
+                .map(|age_ms| format!("backup    last verified {} ago\n", super::shape::long(age_ms)))
+                .unwrap_or_default(),
             width.wrap(&format!("features  {}", self.features()), 10),
         )
     }

@@ -22,6 +22,8 @@ view! {
         forums_without_anchor: u64,
         images_without_anchor: u64,
         pub(super) may_fail: Option<u32>,
+        awaits_restore: bool,
+        pub(super) backup_age_ms: Option<u64>,
     }
 }
 

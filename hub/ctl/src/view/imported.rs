@@ -32,7 +32,7 @@ struct Taken {
 }
 
 /// Since the file's beginning.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, PartialEq, Eq, Serialize)]
 struct Totals {
     forums: u64,
     messages: u64,
@@ -40,12 +40,21 @@ struct Totals {
     accounts: u64,
     forums_left_out: u64,
     accounts_left_out: u64,
+    messages_left_out: u64,
+    sessions: u64,
 }
 
 impl ImportedView {
     /// Whether something was left out that has not been erased.
     pub(crate) fn is_incomplete(&self) -> bool {
-        self.imported.as_ref().is_some_and(|totals| totals.forums_left_out + totals.accounts_left_out > 0)
+        self.imported.as_ref().is_some_and(|totals| {
+            totals.forums_left_out + totals.accounts_left_out + totals.messages_left_out > 0
+        })
+    }
+
+    /// Says that all had been taken before, if this run has neither added nor left out anything.
+    pub(crate) fn note_if_nothing_was_missing(&mut self) {
+        self.imported.take_if(|totals| *totals == Totals::default());
     }
 
     /// How many forums this run has opened.
@@ -65,10 +74,16 @@ impl ImportedView {
 
     /// Another piece was taken. `left_out`: empty for nothing; of these at most `remarks` are kept.
     pub fn add(&mut self, totals: v1::ImportTotals, left_out: String, remarks: usize) {
-        let v1::ImportTotals { forums, messages, users, accounts, forums_left_out, accounts_left_out } =
-            totals;
-        let totals = Totals { forums, messages, users, accounts, forums_left_out, accounts_left_out };
-        self.imported = Some(totals);
+        self.imported = Some(Totals {
+            forums: totals.forums,
+            messages: totals.messages,
+            users: totals.users,
+            accounts: totals.accounts,
+            forums_left_out: totals.forums_left_out,
+            accounts_left_out: totals.accounts_left_out,
+            messages_left_out: totals.messages_left_out,
+            sessions: totals.sessions,
+        });
         if !left_out.is_empty() && self.left_out.len() < remarks {
             self.left_out.push(left_out);
         }
@@ -92,7 +107,9 @@ impl ImportedView {
 impl View for ImportedView {
     fn text_within(&self, _now_ms: u64, width: Width) -> String {
         let Some(totals) = &self.imported else {
-            let progress = self.taken_by.as_deref().unwrap_or(Path::new("")).display();
+            let Some(progress) = self.taken_by.as_deref().map(Path::display) else {
+                return "nothing is added: this group has all of it already\n".to_owned();
+            };
             let text = format!(
                 "nothing is imported: this group has taken all of it before, says {progress}. To get back forums that were deleted since, \
                  delete that file and run this again; forums with messages stay as they are"
@@ -106,6 +123,7 @@ impl View for ImportedView {
             ("accounts", totals.accounts),
         ];
         let mut text: String = rows.iter().map(|(what, count)| format!("{what:<10}{count}\n")).collect();
+        text.extend((totals.sessions > 0).then(|| format!("sessions  {}\n", totals.sessions)));
         text.extend(
             self.forums.iter().map(|Taken { forum, title }| format!("f{forum}  {}\n", dash(&clean(title)))),
         );
@@ -123,6 +141,8 @@ impl View for ImportedView {
         if forums + accounts > self.left_out.len() as u64 {
             text.push_str(&format!("left out in all: {forums} forums, {accounts} accounts\n"));
         }
+        let messages = totals.messages_left_out;
+        text.extend((messages > 0).then(|| format!("left out of other forums: {messages} messages\n")));
         text
     }
 }

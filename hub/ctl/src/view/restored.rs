@@ -16,6 +16,8 @@ pub struct RestoredView {
     pub published: Option<usize>,
     /// What the backup said that it lacks.
     pub lacks: Vec<String>,
+    /// Bounds and sessions that the hubs have not taken, and why.
+    pub refused: Vec<String>,
     /// Damaged messages and files of the group that the backup could not repair.
     pub still_damaged: u64,
     /// How long that took, seconds.
@@ -42,7 +44,7 @@ impl RestoredView {
     pub fn problem(&self) -> Option<String> {
         let problems = [
             self.drill_problem(),
-            self.imported.is_incomplete().then(|| "a part of the backup was left out".to_owned()),
+            (self.imported.is_incomplete() || !self.refused.is_empty()).then(|| "a part of the backup was left out".to_owned()),
             (!self.lacks.is_empty()).then(|| format!("the backup is not whole: {}", self.lacks.join("; "))),
             (self.still_damaged > 0).then(|| {
                 format!(
@@ -85,6 +87,7 @@ impl View for RestoredView {
                     .to_owned()
             }
         };
+        files.extend(self.refused.iter().map(|what| format!("left out: {what}\n")));
         files.extend(self.lacks.iter().map(|lack| format!("lacking   {lack}\n")));
         let compared = match compared {
             Some(Compared { forums, differing, files_differing, .. }) => {
@@ -131,6 +134,7 @@ mod tests {
                 images: None,
                 published: None,
                 lacks: vec![],
+                refused: vec![],
                 still_damaged: 0,
                 took_s: 1,
                 compared,

@@ -43,7 +43,12 @@ pub fn malformed(why: impl Display) -> Response<AnswerBody> {
 
 /// That to a call for which there is no room.
 pub fn overloaded() -> Response<AnswerBody> {
-    refusal(status::unserved(&CallError::Overloaded))
+    unserved(&CallError::Overloaded)
+}
+
+/// The answer to a call that the hub does not serve now.
+pub fn unserved(error: &CallError) -> Response<AnswerBody> {
+    refusal(status::unserved(error))
 }
 
 /// The answer to a call of a service that this port does not have.

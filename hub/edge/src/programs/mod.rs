@@ -14,6 +14,6 @@ mod tests;
 pub mod web;
 
 pub use asked::{Way, accept_forum_key};
-pub use door::{answer, is_call, malformed, overloaded, unknown_service};
+pub use door::{answer, is_call, malformed, overloaded, unknown_service, unserved};
 pub use service::{ForumRpc, ForumServer, SiteServer};
 pub use status::class;

@@ -3,7 +3,7 @@
 //! No source is believed: a row is taken only if it has the message's fingerprint, which the log checks once more.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     ops::Bound::{Excluded, Unbounded},
     time::Duration,
 };
@@ -101,6 +101,17 @@ impl<'a> Checker<'a> {
             after = page.last;
         }
         Ok(restored)
+    }
+
+    /// Those of `ids` that a copy has, by its own word: for messages without a fingerprint.
+    pub async fn present(&mut self, peer: PeerId, ids: &BTreeSet<u32>) -> Result<BTreeSet<u32>, CheckError> {
+        let (mut after, mut present) = (0, BTreeSet::new());
+        while let Some(next) = ids.range((Excluded(after), Unbounded)).next() {
+            let page = self.page(peer, next - 1).await?;
+            present.extend(page.rows.iter().map(|row| row.id).filter(|id| ids.contains(id)));
+            after = page.last;
+        }
+        Ok(present)
     }
 
     async fn walk(

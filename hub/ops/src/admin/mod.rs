@@ -6,6 +6,7 @@
 
 mod accounts;
 mod anchors;
+mod backups;
 mod bounds;
 mod changes;
 mod check_schedule;
@@ -16,17 +17,14 @@ mod copies;
 mod copy_verifier;
 mod desk;
 mod enrolment;
-mod erased;
 mod evidence;
 mod guard;
-mod id_ranges;
 mod import;
 mod invitations;
 mod join_codes;
 mod limits;
 mod lists;
 mod members;
-mod merge;
 mod page;
 mod pass_on;
 mod people;

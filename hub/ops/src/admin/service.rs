@@ -9,7 +9,7 @@ use loop_proto::v1::{
 use tonic::{Request, Response, Status, Streaming, service::Routes};
 
 use super::{
-    accounts, bounds,
+    accounts, backups, bounds,
     changes::{self, caught_up},
     checks, content,
     context::AdminContext,
@@ -70,6 +70,9 @@ dispatch! { |cx, call|
     manage_site(SiteRequest) -> SiteReply = sites::manage(cx, call.into_inner()).await?;
     list_site_entries(ListSiteEntriesRequest) -> SiteEntries =
         sites::entries(for_page(cx, call.get_ref().after.is_none()).await, call.into_inner());
+    list_sessions(ListSessionsRequest) -> ListSessionsReply =
+        backups::sessions(for_page(cx, call.get_ref().portion == 0).await, call.get_ref().portion).await;
+    note_backup(NoteBackupRequest) -> NoteBackupReply = backups::note(cx).await?;
     list_held_back(ListHeldBackRequest) -> ListHeldBackReply = limits::list(cx, call.get_ref());
     list_evidence(ListEvidenceRequest) -> ListEvidenceReply = evidence::list(cx);
     change_peer_state(ChangePeerStateRequest) -> ChangePeerStateReply =
@@ -115,8 +118,10 @@ dispatch! { |cx, call|
         let cx = for_page(&self.cx, request.get_ref().after == 0).await;
         let mut reply = lists::forums(cx, *request.get_ref()).await;
         if request.get_ref().for_backup {
-            reply.forums.iter_mut().for_each(|forum| {
+            // A forum that has just been closed must not look like one without a password.
+            reply.forums.retain_mut(|forum| {
                 forum.people = people::with_password(&self.cx, forum.forum_id);
+                forum.people.is_some()
             });
         }
         Ok(Response::new(reply))

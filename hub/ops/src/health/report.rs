@@ -65,6 +65,7 @@ impl Health {
             self.add_copies(&mut report, facts.peers_connected > 0);
         }
         self.damage.lock().add_to(&mut report);
+        self.add_backups(&mut report);
         gauges::set_problems(&report);
         report
     }

@@ -28,7 +28,7 @@ use super::{
 };
 pub use checkpoint::{
     ForHubs, ImportFailure, ImportOptions, ImportOutcome, ImportReport, Imported, LeftOut, People,
-    TextEncoding, UnknownEncoding, WatchImport, read_checkpoint,
+    TextEncoding, UnknownEncoding, WatchImport, read_checkpoint, read_checkpoint_with_users,
 };
 use directory::Directory;
 use forums::{ForumView, Forums};

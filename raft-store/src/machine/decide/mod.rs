@@ -4,6 +4,7 @@
 mod accounts;
 mod answers;
 mod aside;
+mod backup;
 mod closing;
 mod content;
 mod decision;
@@ -57,6 +58,7 @@ pub(super) fn decide(state: &HubState, Stamped { request, command, .. }: Stamped
         Command::ReviseMessage(command) => revisions::revise_message(state, *command),
         Command::Site(command) => sites::decide(state, request, *command),
         Command::Erasure(step) => erasure::decide(state, step),
+        Command::Backup(step) => backup::decide(state, *step),
         Command::AnswerTask(command) => answers::answer_task(state, request, command),
         Command::RegisterPeer(command) => peers::register_peer(state, command),
         Command::MovePrimary { forum, to, expected_epoch: at } => move_primary(state, request, forum, to, at),

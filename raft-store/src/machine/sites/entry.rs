@@ -29,6 +29,7 @@ pub enum Kind {
     Scrub,
     DeletedFile,
     Restoration,
+    Backups,
     Budget,
 }
 
@@ -36,7 +37,9 @@ impl Kind {
     /// The most entries and bytes of this kind in one scope. Part of the format.
     pub const fn limits(self) -> (u64, u64) {
         match self {
-            Self::Site | Self::Policy | Self::Retention | Self::Scrub | Self::Budget => (1, u64::MAX),
+            Self::Site | Self::Policy | Self::Backups | Self::Retention | Self::Scrub | Self::Budget => {
+                (1, u64::MAX)
+            }
             Self::Forum | Self::Identity | Self::DeletedFile => (1_000_000, u64::MAX),
             Self::Member | Self::Block | Self::Erasure => (100_000, u64::MAX),
             Self::Ban => (10_000, u64::MAX),
@@ -114,6 +117,7 @@ impl Entry {
             Value::Budget(_) => numbered(Kind::Budget, 0),
             Value::Retention(_) => numbered(Kind::Retention, 0),
             Value::Scrub(_) => numbered(Kind::Scrub, 0),
+            Value::Backups(_) => numbered(Kind::Backups, 0),
             Value::Erasure(erasure) => numbered(Kind::Erasure, erasure.user_id),
             Value::Restoration(of) => {
                 numbered(Kind::Restoration, of.message_first.saturating_add(of.messages_raised))

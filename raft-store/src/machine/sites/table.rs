@@ -199,6 +199,14 @@ impl Sites {
         Some(policy)
     }
 
+    /// What the group knows of its backups and restores.
+    pub fn backups(&self) -> v1::BackupState {
+        let Some(Value::Backups(backups)) = self.value(Scope::GROUP, Kind::Backups, 0) else {
+            return Default::default();
+        };
+        *backups
+    }
+
     /// The next entry of a site's log. Its id begins with the time, and sorts behind the newest one even within a millisecond.
     pub fn next_event(
         &self,

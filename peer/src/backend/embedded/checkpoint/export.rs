@@ -123,7 +123,7 @@ fn write_forum(sql: &mut Sql<'_>, rows: &Snapshot, forum: u32) -> Result<(), Bac
     rows.each_user(&rows.users_of(forum)?, |user| sql.user(&user))?;
     rows.each_message(forum, |message| {
         sql.message(&message)?;
-        sql.restored += u64::from(import::why_useless(&message).is_none());
+        sql.restored += u64::from(import::is_shown(&message));
         sql.digester.add(Kind::MessageStored(message));
         Ok(())
     })

@@ -258,7 +258,7 @@ fn account(user: &v1::UserStored) -> Option<Result<v1::ImportAccount, &'static s
     let is_hash = hash.len() == 32 && hash.bytes().all(|byte| byte.is_ascii_hexdigit());
     let password_hash = if is_hash { hash.to_owned() } else { String::new() };
     let (user_id, confirmed, name) = (user.id, user.confirmed, String::new());
-    Some(Ok(v1::ImportAccount { user_id, email, password_hash, confirmed, name }))
+    Some(Ok(v1::ImportAccount { user_id, email, password_hash, confirmed, name, opened_at_ms: 0 }))
 }
 
 /// The file in the making.

@@ -53,7 +53,9 @@ impl People {
                 | Part::Images(_)
                 | Part::Peer(_)
                 | Part::MigrationHead(_)
-                | Part::Sessions(_) => {}
+                | Part::Sessions(_)
+                | Part::Visitors(_)
+                | Part::End(_) => {}
             }
         }
         Ok(people)

@@ -1,4 +1,4 @@
-//! The rows of a checkpoint, for a hub that checks them on their way into a backup.
+//! The rows of a checkpoint, for a hub that checks them on their way into a backup, and for a restore.
 
 use std::io::{self, Read};
 
@@ -12,11 +12,21 @@ use crate::backend::embedded::store::Change;
 
 /// The rows that a forum's digest covers, in the order of its checkpoint. Callers must stop at the first error.
 pub fn read_checkpoint(bytes: impl Read, forum: u32) -> impl Iterator<Item = io::Result<Kind>> {
-    let mut reader = Reader::new(bytes, Content::Forum(Some(forum)));
+    rows(bytes, Some(forum)).filter(|row| !matches!(row, Ok(Kind::UserStored(_))))
+}
+
+/// The same with the forum's users, of whichever forum the checkpoint is.
+pub fn read_checkpoint_with_users(bytes: impl Read) -> impl Iterator<Item = io::Result<Kind>> {
+    rows(bytes, None)
+}
+
+fn rows(bytes: impl Read, forum: Option<u32>) -> impl Iterator<Item = io::Result<Kind>> {
+    let mut reader = Reader::new(bytes, Content::Forum(forum));
     std::iter::from_fn(move || reader.next_row().transpose()).filter_map(|row| match row {
         Ok(Change::Forum(row)) => Some(Ok(Kind::ForumStored(row))),
         Ok(Change::Subscription(row)) => Some(Ok(Kind::SubscriptionStored(row))),
         Ok(Change::Message(row)) => Some(Ok(Kind::MessageStored(row))),
+        Ok(Change::User(row) | Change::NewUser(row)) => Some(Ok(Kind::UserStored(row))),
         Ok(_) => None,
         Err(Stop::Io(error)) => Some(Err(error)),
         Err(Stop::Refused { line, reason }) => Some(Err(io::Error::other(format!("line {line}: {reason}")))),

@@ -21,9 +21,38 @@ pub(super) fn users_raised(next: u64, (first, last): (u32, u32), spare: u32) -> 
     Some(below.map_or((by, 0), |below| (last - first + 1, below)))
 }
 
+/// The lowest run of `wanted` that is in none of `covered`. Both ends count, and `(0, 0)` is none.
+pub(super) fn first_uncovered(wanted: (u32, u32), covered: impl Iterator<Item = (u32, u32)>) -> (u32, u32) {
+    let (mut first, last) = wanted;
+    let mut covered: Vec<_> = covered.collect();
+    covered.sort_unstable();
+    for (from, through) in covered {
+        if from > first {
+            return if first == 0 { (0, 0) } else { (first, last.min(from - 1)) };
+        }
+        if through >= last {
+            return (0, 0);
+        }
+        first = first.max(through + 1);
+    }
+    if first == 0 { (0, 0) } else { (first, last) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_ids_without_a_place_need_one() {
+        let uncovered = |wanted, covered: &[(u32, u32)]| first_uncovered(wanted, covered.iter().copied());
+        assert_eq!(uncovered((5, 20), &[]), (5, 20));
+        assert_eq!(uncovered((5, 20), &[(0, 0), (5, 9)]), (10, 20), "a later backup");
+        assert_eq!(uncovered((5, 20), &[(8, 30)]), (5, 7), "an earlier one");
+        assert_eq!(uncovered((5, 20), &[(15, 30), (1, 9)]), (10, 14));
+        assert_eq!(uncovered((5, 20), &[(30, 40), (1, 2)]), (5, 20));
+        assert_eq!(uncovered((5, 20), &[(10, u32::MAX), (5, 9)]), (0, 0));
+        assert_eq!([uncovered((0, 0), &[]), uncovered((0, 0), &[(5, 9)])], [(0, 0); 2]);
+    }
 
     #[test]
     fn numbers_stay_as_they_are_until_one_of_them_was_given_out() {

@@ -1,11 +1,18 @@
-//! Keeps out of a restored backup what this group has deleted since.
+//! What a group knows of the ids in a backup: where they are here, and which of them it has deleted since.
 //!
-//! A restore gives messages and users new ids, so each one is noted. A row of a backup has then had several ids here, and a tombstone
-//! under any of them counts.
+//! The ids in a backup of this group are ours. Those of another group get a place at their first restore, which is noted, and keep it.
+//! Earlier releases gave them a new place each time. So a row may have had several ids here, and a tombstone under any of them counts.
 
-use std::{collections::BTreeSet, ops::RangeInclusive};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+    slice,
+};
 
-use loop_atomjump::{import::Raised, normalize, traces};
+use loop_atomjump::{
+    import::{Raised, Renumbering},
+    normalize, traces,
+};
 use loop_proto::{
     content::ContentHash,
     ids::{ForumId, ForumKey},
@@ -22,55 +29,68 @@ use loop_raft_store::machine::{
 #[derive(Default)]
 pub(super) struct Erased {
     tombstones: Tombstones,
-    /// The backup is of this group, so its ids were ours.
+    /// The backup is of this group, or names none and may be.
     pub is_own: bool,
+    /// It is of this group for certain, so its ids stay as they are.
+    pub keeps_ids: bool,
+    /// Where its ids are here. Empty: they have no place yet, or the group is too old to note it.
+    pub places: Vec<Raised>,
+    /// The notes of those places whose restore has not reached its end.
+    pub unfinished: Vec<v1::Restoration>,
     /// The highest id of a message in the backup.
     message_last: u32,
     /// Earlier restores in their order: whether each was of this group, or else of the same one as this backup; and its new ids.
     restores: Vec<(bool, Raised)>,
 }
 
-/// The entry that notes a restore.
-pub(super) fn restoration(group_id: u64, raised: &Raised) -> v1::Restoration {
-    let v1::ImportHead { message_first, message_last, user_first, user_last, .. } = raised.had;
-    let (messages_raised, users_raised, users_raised_below) =
-        (raised.messages, raised.users, raised.users_below);
-    v1::Restoration {
-        group_id,
-        message_first,
-        message_last,
-        messages_raised,
-        user_first,
-        user_last,
-        users_raised,
-        users_raised_below,
-    }
+/// The notes of all restores, the earliest first.
+pub(super) fn restorations(state: &HubState) -> impl Iterator<Item = v1::Restoration> {
+    let entries = state.sites().of_kind(Scope::GROUP, Kind::Restoration);
+    entries.filter_map(|entry| if let Value::Restoration(of) = &entry.value { Some(**of) } else { None })
+}
+
+fn raised(of: &v1::Restoration) -> Raised {
+    let v1::Restoration { message_first, message_last, user_first, user_last, .. } = *of;
+    let had = v1::ImportHead { message_first, message_last, user_first, user_last };
+    let (messages, users, users_below) = (of.messages_raised, of.users_raised, of.users_raised_below);
+    Raised { messages, users, users_below, had, ..Raised::default() }
 }
 
 impl Erased {
     /// For the import in `import`, into the group with the id `own`.
     pub fn of(state: &HubState, own: u64, import: &v1::ImportState) -> Self {
         let Some((source, scrub)) = import.backup_of.zip(state.scrub()) else { return Self::default() };
-        let last = import.had.unwrap_or_default().message_last;
+        let had = import.had.unwrap_or_default();
+        let last = had.message_last;
         // The backups of release 6f0cca18 name no group. One of ours has only ids from before the upgrade.
         let is_own = |group, last: u32| {
             if group == 0 { u64::from(last) < scrub.first_message_id } else { group == own }
         };
-        let restores = state.sites().of_kind(Scope::GROUP, Kind::Restoration).filter_map(|entry| {
-            let Value::Restoration(of) = &entry.value else { return None };
-            let v1::Restoration { message_first, message_last, user_first, user_last, .. } = **of;
-            let had = v1::ImportHead { message_first, message_last, user_first, user_last };
-            let (messages, users, users_below) = (of.messages_raised, of.users_raised, of.users_raised_below);
-            let was_own = is_own(of.group_id, message_last);
-            let is_related = was_own || of.group_id == source && (source != 0 || message_last == last);
-            is_related.then(|| (was_own, Raised { messages, users, users_below, had, ..Raised::default() }))
+        let is_of_source =
+            |of: &v1::Restoration| of.group_id == source && (source != 0 || of.message_last == last);
+        let restores = restorations(state).filter_map(|of| {
+            let was_own = is_own(of.group_id, of.message_last);
+            (was_own || is_of_source(&of)).then(|| (was_own, raised(&of)))
         });
+        let keeps_ids = source != 0 && source == own;
+        let places = match keeps_ids {
+            true => vec![Raised { had, ..Raised::default() }],
+            false => restorations(state).filter(is_of_source).map(|of| raised(&of)).collect(),
+        };
         Self {
             tombstones: state.tombstones().clone(),
             is_own: is_own(source, last),
+            keeps_ids,
+            places,
+            unfinished: restorations(state).filter(|of| of.is_unfinished && is_of_source(of)).collect(),
             message_last: last,
             restores: restores.collect(),
         }
+    }
+
+    /// Whether a user of the backup has not been restored to the end yet.
+    pub fn is_new_user(&self, user: u32) -> bool {
+        self.unfinished.iter().any(|of| (of.user_first..=of.user_last).contains(&user))
     }
 
     /// The ids that something of the backup has had here.
@@ -83,12 +103,6 @@ impl Erased {
         ids
     }
 
-    /// The same, where earlier restores have joined the accounts that `current` joins. They did not record that.
-    pub fn joined(mut self, current: &Raised) -> Self {
-        self.restores.iter_mut().for_each(|(_, raised)| raised.joined.clone_from(&current.joined));
-        self
-    }
-
     /// The ranges of ids that the backup's messages have had here.
     pub fn message_ranges(&self) -> impl Iterator<Item = RangeInclusive<u32>> {
         let restored = self.restores.iter().map(|(_, Raised { had, messages, .. })| {
@@ -97,20 +111,32 @@ impl Erased {
         self.is_own.then_some(0..=self.message_last).into_iter().chain(restored).filter(|ids| !ids.is_empty())
     }
 
-    /// A message of the backup under each of the ids that it has had here.
-    pub fn versions(&self, row: &v1::MessageStored, forum: ForumId) -> Vec<v1::MessageStored> {
-        let mut versions =
-            Vec::from_iter(self.is_own.then(|| v1::MessageStored { forum_id: forum.get(), ..row.clone() }));
-        for (was_own, raised) in &self.restores {
-            for before in if *was_own { versions.clone() } else { vec![row.clone()] } {
-                if let Some(Row::MessageStored(after)) =
-                    raised.row(Row::MessageStored(before), Some(forum), u64::MAX)
-                {
-                    versions.push(after);
-                }
-            }
+    /// The ids that a message of the backup has had here.
+    pub fn message_ids(&self, id: u32) -> BTreeSet<u32> {
+        self.ids(id, |raised, id| Renumbering::new(slice::from_ref(raised)).message(id))
+    }
+
+    /// Each way in which messages of the backup may have been renumbered here, with the accounts that are `joined` now or without.
+    pub fn renumberings(&self, joined: &BTreeMap<u32, u32>) -> Vec<Vec<Raised>> {
+        let earlier = self.restores.iter().map(|(_, raised)| vec![raised.clone()]);
+        let mut all: Vec<Vec<Raised>> = std::iter::once(self.places.clone()).chain(earlier).collect();
+        all.retain(|ranges| !ranges.is_empty());
+        if self.is_own && !self.keeps_ids {
+            let had = v1::ImportHead {
+                message_first: 1,
+                message_last: u32::MAX,
+                user_first: 1,
+                user_last: u32::MAX,
+            };
+            all.push(vec![Raised { had, ..Raised::default() }]);
         }
-        versions
+        all.dedup();
+        all.iter_mut().for_each(|ranges| ranges[0].keeps_sessions = true);
+        for at in 0..if joined.is_empty() { 0 } else { all.len() } {
+            all.push(all[at].clone());
+            all[at][0].joined.clone_from(joined);
+        }
+        all
     }
 
     /// Whether a forum of the backup is this one here. Ids of forums are never used twice.
@@ -123,12 +149,7 @@ impl Erased {
     }
 
     fn covers(&self, forum: ForumKey, id: u32, at_s: u64) -> bool {
-        let raise = |raised: &Raised, id: u32| {
-            (raised.had.message_first..=raised.had.message_last)
-                .contains(&id)
-                .then(|| id.saturating_add(raised.messages))
-        };
-        self.ids(id, raise).into_iter().any(|id| self.tombstones.covers(forum, id, at_s))
+        self.message_ids(id).into_iter().any(|id| self.tombstones.covers(forum, id, at_s))
     }
 
     /// Whether a user of the backup is this one here.
@@ -147,6 +168,7 @@ impl Erased {
     /// Whether a row stays out. Of one that comes, the traces of erased users go.
     pub fn leaves_out(&self, forum: Option<ForumKey>, row: &mut v1::Fact) -> bool {
         match (&mut row.kind, forum) {
+            _ if self.tombstones.is_empty() => false,
             (Some(Row::MessageStored(row)), Some(forum)) => {
                 if let Some(left) = traces::without_traces(
                     row,

@@ -1,0 +1,40 @@
+//! Questions of a backup that hubs of earlier releases do not know.
+
+use loop_proto::v1;
+use tonic::{Code, Response, Status};
+
+use super::{
+    admin::{Admin, Client},
+    error::AdminError,
+};
+
+impl Admin {
+    /// All sessions by their keys; `None`: the hub is of a release that does not list them.
+    pub async fn sessions(&self) -> Result<Option<Vec<v1::SessionRecord>>, AdminError> {
+        let (mut sessions, mut portion) = (Vec::new(), 0);
+        loop {
+            let ask = |mut hub: Client, request| async move { if_known(hub.list_sessions(request).await) };
+            let Some(page) = self.ask(v1::ListSessionsRequest { portion }, ask).await? else {
+                return Ok(None);
+            };
+            sessions.extend(page.sessions);
+            portion = page.next_portion;
+            if portion == 0 {
+                return Ok(Some(sessions));
+            }
+        }
+    }
+
+    /// Tells the hubs that a verified backup has just been finished.
+    pub async fn note_backup(&self) -> Result<(), AdminError> {
+        let ask = |mut hub: Client, request| async move { if_known(hub.note_backup(request).await) };
+        self.ask(v1::NoteBackupRequest {}, ask).await.map(drop)
+    }
+}
+
+fn if_known<T>(answer: Result<Response<T>, Status>) -> Result<Response<Option<T>>, Status> {
+    match answer {
+        Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
+        answer => Ok(answer?.map(Some)),
+    }
+}

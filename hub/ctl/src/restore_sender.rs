@@ -1,0 +1,253 @@
+//! Hands the pieces of a backup to the hubs. Rows and accounts go several at once, so that they share the log's syncs and round trips.
+//!
+//! Nothing is kept between two runs: the hubs know what they have of a backup, and take only the rest.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    sync::Arc,
+};
+
+use bytes::Bytes;
+use loop_admin::{Admin, AdminError};
+use loop_atomjump::import::why_useless;
+use loop_proto::v1::{self, fact::Kind as Row, import_part::Kind as Part};
+use prost::Message;
+use tokio::{sync::mpsc, task::JoinSet};
+
+use super::{
+    backup_reader::BackupReader,
+    import::{REMARKS_MAX, hand_over},
+    progress,
+    restore_files::FileRestore,
+    view::ImportedView,
+};
+
+/// Pieces on their way at once, each of at most 64 KiB. More would make visitors wait behind them.
+const AT_ONCE: usize = 8;
+
+/// The hubs' state of the import. Changes are appended to its bytes, which protobuf merges, so fields of newer hubs survive.
+#[derive(Clone, Default)]
+struct State {
+    bytes: Bytes,
+    read: v1::ImportState,
+}
+
+impl State {
+    fn of(bytes: Bytes) -> Result<Self, AdminError> {
+        let read = v1::ImportState::decode(bytes.clone())
+            .map_err(|error| AdminError::Unfinished(format!("a hub's answer cannot be read: {error}")))?;
+        Ok(Self { bytes, read })
+    }
+
+    fn with(&self, change: &v1::ImportState) -> Result<Self, AdminError> {
+        Self::of([&self.bytes[..], &change.encode_to_vec()].concat().into())
+    }
+}
+
+/// A piece that the hubs have taken.
+struct Taken {
+    /// What it was sent with.
+    state: State,
+    /// That of the forum whose rows it had.
+    key: Bytes,
+    reply: v1::ImportReply,
+}
+
+/// One restore on its way.
+pub struct Sender<'a> {
+    admin: &'a Admin,
+    state: State,
+    in_flight: JoinSet<Result<Taken, AdminError>>,
+    totals: v1::ImportTotals,
+    view: ImportedView,
+    /// Forums that have got messages without their images, with the state for these.
+    without_images: BTreeMap<Bytes, Bytes>,
+    /// What hubs of an earlier release cannot take.
+    sessions_left_out: usize,
+    whispers_left_out: usize,
+}
+
+impl<'a> Sender<'a> {
+    /// Has the hubs find a place for the backup's ids.
+    pub async fn begin(admin: &'a Admin, backup: &BackupReader) -> Result<Self, AdminError> {
+        let first = v1::ImportState {
+            backup_of: Some(backup.group.unwrap_or(0)),
+            has_end: true,
+            ..Default::default()
+        };
+        let mut sender = Self {
+            admin,
+            state: State::default().with(&first)?,
+            in_flight: JoinSet::new(),
+            totals: v1::ImportTotals::default(),
+            view: ImportedView::default(),
+            without_images: BTreeMap::new(),
+            sessions_left_out: 0,
+            whispers_left_out: 0,
+        };
+        sender.send(Part::Head(backup.head)).await?;
+        Ok(sender)
+    }
+
+    /// Whether the group has had this backup, or a later one, before.
+    pub const fn is_repeated(&self) -> bool {
+        self.state.read.is_repeated
+    }
+
+    /// The state for pieces that belong to no forum. Only before [`Self::send_all`].
+    pub fn first_state(&self) -> Bytes {
+        self.state.bytes.clone()
+    }
+
+    /// `intact`: the keys of the group's forums that need no repair.
+    pub async fn send_all(
+        &mut self,
+        backup: &Arc<BackupReader>,
+        files: &FileRestore<'_>,
+        intact: &BTreeSet<Bytes>,
+        watched: bool,
+    ) -> Result<(), AdminError> {
+        let (read, mut parts) = mpsc::channel(AT_ONCE);
+        let reader = Arc::clone(backup);
+        let reading = tokio::task::spawn_blocking(move || {
+            reader.read(&mut |part| read.blocking_send(part).map_err(|_| io::ErrorKind::BrokenPipe.into()))
+        });
+        let bar = progress::bar(backup.messages(), "restoring messages {bar:30} {pos}/{len} {eta}", watched);
+        let mut has_forums = false;
+        while let Some(part) = parts.recv().await {
+            match part {
+                Part::Rows(rows) => bar.inc(self.rows(rows).await?),
+                Part::Account(_) => self.start(part, Bytes::new()).await?,
+                Part::Forum(forum) => {
+                    // Its rows need all accounts that were joined. Those of the forum before may still be on their way.
+                    if !std::mem::replace(&mut has_forums, true) {
+                        self.settle(0).await?;
+                    }
+                    let told =
+                        v1::BackupForum { is_intact: intact.contains(&forum.key), ..backup.summary(&forum) };
+                    self.forum(forum, told, files).await?;
+                }
+                Part::Visitors(visitors) if !self.state.read.has_end => {
+                    self.sessions_left_out += visitors.sessions.len()
+                }
+                other => {
+                    self.settle(0).await?;
+                    self.send(other).await?;
+                }
+            }
+        }
+        self.settle(0).await?;
+        bar.finish_and_clear();
+        let too_long = reading.await.map_err(io::Error::other).and_then(|read| read);
+        let too_long = too_long
+            .map_err(|error| AdminError::Unfinished(format!("cannot read the backup to its end: {error}")))?;
+        self.leave_out(too_long, "they are longer than hubs allow");
+        let why = "they are private and name only an address, which hubs of an earlier release refuse";
+        self.leave_out(self.whispers_left_out as u64, why);
+        for (key, state) in std::mem::take(&mut self.without_images) {
+            files.images_of(self.admin, &key, &state, true).await?;
+        }
+        Ok(())
+    }
+
+    /// Lets visitors in. Returns what the hubs have taken, and how many sessions they could not.
+    pub async fn end(mut self) -> Result<(ImportedView, usize), AdminError> {
+        if self.state.read.has_end {
+            self.send(Part::End(v1::ImportEnd {})).await?;
+        }
+        Ok((self.view, self.sessions_left_out))
+    }
+
+    async fn forum(
+        &mut self,
+        forum: v1::ImportForum,
+        told: v1::BackupForum,
+        files: &FileRestore<'_>,
+    ) -> Result<(), AdminError> {
+        self.state = self.state.with(&v1::ImportState { next_forum: Some(told), ..Default::default() })?;
+        let key = forum.key.clone();
+        // Images go before their messages: a later run does not look for those of messages that are there.
+        if self.send(Part::Forum(forum)).await?.is_some() {
+            files.images_of(self.admin, &key, &self.state.bytes, self.state.read.merge.is_some()).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns how many messages they are.
+    async fn rows(&mut self, mut part: v1::ImportRows) -> Result<u64, AdminError> {
+        let (count, key) = (part.rows.len(), part.forum_key.clone());
+        match part.rows.first().and_then(|row| row.kind.as_ref()) {
+            // A later run leaves the subscriptions of a forum alone once it has a message.
+            Some(Row::SubscriptionStored(_)) => self.send(Part::Rows(part)).await.map(|_| 0),
+            Some(Row::MessageStored(_)) => {
+                if !self.state.read.has_end {
+                    part.rows.retain(|row| !matches!(&row.kind, Some(Row::MessageStored(row)) if why_useless(row).is_some()));
+                    self.whispers_left_out += count - part.rows.len();
+                }
+                self.start(Part::Rows(part), key).await.map(|()| count as u64)
+            }
+            _ => self.start(Part::Rows(part), key).await.map(|()| 0),
+        }
+    }
+
+    /// Sends a piece on which the next ones depend, and waits for it. Returns the forum that it has opened.
+    async fn send(&mut self, part: Part) -> Result<Option<v1::ImportedForum>, AdminError> {
+        let part = v1::ImportPart { kind: Some(part) }.encode_to_vec().into();
+        let reply = hand_over(self.admin, part, self.state.bytes.clone(), true).await?;
+        let before = std::mem::replace(&mut self.state, State::of(reply.state.clone())?);
+        self.count(&before, &reply);
+        Ok(reply.forum)
+    }
+
+    /// Sends a piece without waiting for it.
+    async fn start(&mut self, part: Part, key: Bytes) -> Result<(), AdminError> {
+        self.settle(AT_ONCE - 1).await?;
+        let (admin, state) = (self.admin.clone(), self.state.clone());
+        let part = v1::ImportPart { kind: Some(part) }.encode_to_vec().into();
+        self.in_flight.spawn(async move {
+            let reply = hand_over(&admin, part, state.bytes.clone(), true).await?;
+            Ok(Taken { state, key, reply })
+        });
+        Ok(())
+    }
+
+    /// Waits until at most `left` pieces are on their way.
+    async fn settle(&mut self, left: usize) -> Result<(), AdminError> {
+        while self.in_flight.len() > left
+            && let Some(taken) = self.in_flight.join_next().await
+        {
+            let Taken { state, key, reply } =
+                taken.map_err(|error| AdminError::Unfinished(error.to_string()))??;
+            let has_added = self.count(&state, &reply) > 0;
+            let joined: Vec<_> =
+                State::of(reply.state)?.read.joined.into_iter().skip(state.read.joined.len()).collect();
+            if !joined.is_empty() {
+                self.state = self.state.with(&v1::ImportState { joined, ..Default::default() })?;
+            }
+            if has_added && state.read.is_repeated && state.read.merge.is_some_and(|merge| !merge.is_original)
+            {
+                self.without_images.insert(key, state.bytes);
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds what one piece has done to the totals. Returns how many messages that are.
+    fn count(&mut self, sent: &State, reply: &v1::ImportReply) -> u64 {
+        let (before, after) = (sent.read.totals.unwrap_or_default(), reply.totals.unwrap_or_default());
+        macro_rules! add {
+            ($($count:ident)+) => { $(self.totals.$count += after.$count.saturating_sub(before.$count);)+ };
+        }
+        add!(forums messages users accounts sessions forums_left_out accounts_left_out messages_left_out);
+        self.view.add(self.totals, reply.left_out.clone(), REMARKS_MAX);
+        after.messages.saturating_sub(before.messages)
+    }
+
+    fn leave_out(&mut self, messages: u64, why: &str) {
+        if messages > 0 {
+            self.totals.messages_left_out += messages;
+            self.view.add(self.totals, format!("{messages} messages: {why}"), REMARKS_MAX);
+        }
+    }
+}

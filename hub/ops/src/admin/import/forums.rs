@@ -1,0 +1,227 @@
+//! The forums of an import: each is opened, or found, and has its password before it gets a message.
+
+use std::time::Duration;
+
+use futures::future::try_join;
+use loop_atomjump::{import::Renumbering, new_rows};
+use loop_proto::{
+    ids::{ForumId, ForumKey},
+    v1::{self, backup_step::Step, command::Body, fact::Kind as Row},
+};
+use tokio::time::Instant;
+use tonic::Status;
+
+use super::{
+    super::changes::fresh,
+    erased::Erased,
+    merge::{self, Plan, Saved},
+    piece::{Import, LeftOut, damaged},
+};
+
+const AUDIENCE_WITHIN: Duration = Duration::from_secs(4);
+
+impl Import<'_> {
+    /// Opens the forum. It is nobody's, and has the password that it had.
+    pub async fn forum(&mut self, part: v1::ImportForum) -> Result<LeftOut, Status> {
+        let (key, row) = ForumKey::from_bytes(&part.key).zip(part.row).ok_or_else(damaged)?;
+        let told = self.state.next_forum.take().unwrap_or_default();
+        (self.state.forum_id, self.state.merge) = (0, None);
+        let password = match &row.password_hash {
+            Some(hash) => Some(self.seal(hash).await?),
+            None => None,
+        };
+        fresh(self.cx).await?;
+        let erased = self.erased();
+        let owner = Renumbering::new(&self.ranges(&erased)).user(told.owner);
+        let saved = Saved { id: row.id, owner, has_password: password.is_some(), is_empty: told.is_empty };
+        let refusal = match self.plan(&erased, key, &saved).await? {
+            _ if self.has_lost_track(&erased, key, row.id) => {
+                "this server never had it, so its data was put back from an older copy. Restore into a new server".to_owned()
+            }
+            None => return self.begin(key, row, password).await.map(|()| None),
+            Some((forum, Plan::Refuse(why))) if self.state.backup_of.is_some() => format!(
+                "{forum} has its name here, and {why}. `hubctl forum close {forum}` deletes that one; then restore again"
+            ),
+            Some((forum, Plan::Refuse(why))) => format!("{why}, which is {forum} here"),
+            Some((forum, Plan::Continue)) => {
+                self.go_on(&erased, forum, (row.id, told.is_intact), password).await?;
+                // hubctl then hands over its images, and must not bring back one that was deleted here.
+                let may_lack_images = !self.state.is_repeated && !erased.is_same_forum(row.id, forum);
+                self.opened = may_lack_images.then_some(v1::ImportedForum { forum_id: forum.get(), title: row.title });
+                return Ok(None);
+            }
+            Some((forum, plan)) => {
+                if plan == Plan::Replace {
+                    self.close(forum).await?;
+                }
+                return self.begin(key, row, password).await.map(|()| None);
+            }
+        };
+        self.totals().forums_left_out += 1;
+        let file = if self.state.backup_of.is_some() { "backup" } else { "file" };
+        Ok(Some(format!("forum {} of the {file}, {:?}: {refusal}", row.id, row.title)))
+    }
+
+    /// Whether a forum of this group's own backup is neither here nor closed.
+    fn has_lost_track(&self, erased: &Erased, key: ForumKey, id: u32) -> bool {
+        let is_known =
+            |id| self.cx.log.read(|state| state.forum_by_key(key) == Some(id) || state.was_closed(id));
+        erased.keeps_ids && !ForumId::new(id).is_some_and(is_known)
+    }
+
+    /// The forum of this name here, and what becomes of it.
+    async fn plan(
+        &self,
+        erased: &Erased,
+        key: ForumKey,
+        saved: &Saved,
+    ) -> Result<Option<(ForumId, Plan)>, Status> {
+        let found = self.cx.log.read(|state| {
+            let here = state.forum(state.forum_by_key(key)?)?;
+            let plan = match self.state.backup_of {
+                Some(_) => merge::plan(state, erased, &self.state, here, saved),
+                None if here.occupancy.has_finished() => {
+                    Plan::Refuse("people write in the forum of this name already")
+                }
+                None => Plan::Replace,
+            };
+            // Nobody else can have opened it, so it is from an interrupted attempt. It is opened again, and keeps its id.
+            let is_ours = self.state.is_migration
+                || plan == Plan::Replace
+                    && here.id.get() == saved.id
+                    && state.sites().backups().holds_visitors;
+            (!is_ours).then_some((here.id, plan, here.open_tasks.is_empty()))
+        });
+        let Some((forum, plan, is_idle)) = found else { return Ok(None) };
+        if plan == Plan::Replace && !is_idle {
+            return Err(Status::resource_exhausted(format!(
+                "somebody writes in {forum} at this moment, which has the name of a forum in the file"
+            )));
+        }
+        if plan == Plan::AddHistory {
+            let audience = self.cx.chat.audience(forum, Instant::now() + AUDIENCE_WITHIN).await;
+            if audience.map_err(|error| Status::unavailable(error.to_string()))?.subscribers > 0 {
+                let why = "its new subscribers would read what was written to the old owners";
+                return Ok(Some((forum, Plan::Refuse(why))));
+            }
+        }
+        Ok(Some((forum, plan)))
+    }
+
+    /// Gives the forum of this name the file's settings. Without a `password` it keeps its own: what was written behind one stays there.
+    async fn begin(
+        &mut self,
+        key: ForumKey,
+        row: v1::ForumStored,
+        password: Option<String>,
+    ) -> Result<(), Status> {
+        let forum = self.open(key, &row).await?;
+        let (forum_id, title) = (forum.get(), row.title.clone());
+        let change = v1::ChangeForum { forum_id, owner: Some(0), password, ..Default::default() };
+        let row = v1::ForumStored { passcode: key.to_hex(), ..row };
+        let rows = self.renumbered(
+            &self.erased(),
+            Some(forum),
+            vec![v1::Fact { kind: Some(Row::ForumStored(row)) }],
+        )?;
+        let store = v1::StoreRows { forum_id, rows, newest_record: 0 };
+        try_join(
+            self.propose(Body::ChangeForum(change), Some(forum)),
+            self.propose(Body::StoreRows(store), Some(forum)),
+        )
+        .await?;
+        self.state.forum_id = forum_id;
+        self.opened = Some(v1::ImportedForum { forum_id, title });
+        self.totals().forums += 1;
+        Ok(())
+    }
+
+    /// Prepares a forum that continues the backup's for the rows that it lacks. Its settings stay, except that it may get a password.
+    async fn go_on(
+        &mut self,
+        erased: &Erased,
+        forum: ForumId,
+        (id_in_backup, is_intact): (u32, bool),
+        password: Option<String>,
+    ) -> Result<(), Status> {
+        let access = self.cx.log.read(|state| {
+            let here = state.forum(forum)?;
+            Some((here.access.clone(), merge::owner_of(state, here)))
+        });
+        let (access, owner) =
+            access.ok_or_else(|| Status::unavailable(format!("{forum} has just been closed")))?;
+        let v1::ImportState { is_repeated, is_older, .. } = self.state;
+        let is_original = erased.is_same_forum(id_in_backup, forum);
+        // The first password came with an earlier backup, so that of a later one replaces it. Any further one was chosen here.
+        let takes_password = !is_original && !is_older && access.passwords <= u32::from(!is_repeated);
+        let obstacle = match password {
+            _ if is_older => {
+                "a later backup that was restored here lacks them, so they may have been deleted"
+            }
+            Some(password) if takes_password => {
+                let change =
+                    v1::ChangeForum { forum_id: forum.get(), password: Some(password), ..Default::default() };
+                self.propose(Body::ChangeForum(change), Some(forum)).await?;
+                ""
+            }
+            Some(_) if access.password.is_none() => {
+                "they were behind a password, which has been removed here"
+            }
+            _ => "",
+        };
+        let takes_owner = owner.is_none() && !is_original && (!is_repeated || erased.keeps_ids);
+        self.state.forum_id = forum.get();
+        self.state.merge =
+            Some(v1::ImportMerge { is_original, is_intact, takes_owner, obstacle: obstacle.to_owned() });
+        Ok(())
+    }
+
+    /// After its messages: whoever owned a forum while others' came into it would own those.
+    pub async fn owner(&self, user: u32) -> Result<LeftOut, Status> {
+        let Some(forum) = ForumId::new(self.state.forum_id) else { return Ok(None) };
+        if self.state.merge.as_ref().is_some_and(|merge| !merge.takes_owner) {
+            return Ok(None);
+        }
+        let user = Renumbering::new(&self.ranges(&self.erased())).user(user).ok_or_else(damaged)?;
+        fresh(self.cx).await?;
+        if self.cx.log.read(|state| state.accounts().of_user(user).is_none()) {
+            return Ok(Some(format!(
+                "the owner of {forum}, whose account was left out: `hubctl forum owner {forum} EMAIL` names another one"
+            )));
+        }
+        let change = v1::ChangeForum { forum_id: forum.get(), owner: Some(user), ..Default::default() };
+        self.propose(Body::ChangeForum(change), Some(forum)).await?;
+        Ok(None)
+    }
+
+    /// Ends a forum of the same name in which there is nothing yet: who subscribes to it would be told what was written to the owners of
+    /// the old one.
+    async fn close(&self, forum: ForumId) -> Result<(), Status> {
+        let close = v1::CloseForum { forum_id: forum.get(), forced: true };
+        self.propose(Body::CloseForum(close), Some(forum)).await
+    }
+
+    async fn open(&self, key: ForumKey, row: &v1::ForumStored) -> Result<ForumId, Status> {
+        let replicas = self.cx.placement.choose();
+        if replicas.is_empty() {
+            return Err(Status::unavailable(
+                "no peer is connected that could keep a forum: start some, `hubctl peers` shows them",
+            ));
+        }
+        // A backup's forums come in the order of their ids, so in a new group each keeps its own.
+        if self.state.has_end
+            && !self.state.is_repeated
+            && self.cx.log.read(|state| state.ids().forum) < row.id.into()
+        {
+            self.propose(Step::NextForumId(row.id), None).await?;
+        }
+        let open = v1::OpenForum {
+            key: key.0.to_vec().into(),
+            replicas: replicas.iter().map(|peer| peer.get()).collect(),
+            title: new_rows::clean_title(&row.title),
+            decays_at_s: row.decays_at_s,
+        };
+        let opened = self.propose(open, None).await?;
+        ForumId::new(opened.forum_id).ok_or_else(damaged)
+    }
+}

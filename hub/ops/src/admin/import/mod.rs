@@ -1,0 +1,64 @@
+//! An AtomJump server or a backup that becomes part of the group, piece by piece, as hubctl hands it over.
+//!
+//! Nothing is kept here between two pieces: what has to be known for the next one, the caller brings along. So any hub can go on, and a
+//! piece whose answer was lost may come again.
+
+mod erased;
+mod forums;
+mod id_ranges;
+mod ids;
+mod merge;
+mod people;
+mod piece;
+mod rows;
+mod sites;
+
+use loop_proto::v1::{self, import_part::Kind as Part};
+use loop_raft_store::machine::HubState;
+use prost::Message;
+use tonic::Status;
+
+use self::piece::{FULL, Import, damaged};
+use super::context::AdminContext;
+
+/// Takes a piece.
+pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Result<v1::ImportReply, Status> {
+    if cx.log.is_short_of_disk() {
+        return Err(Status::resource_exhausted(
+            "hubs are short of disk space: give those room that `hubctl status` names",
+        ));
+    }
+    if cx.log.read(is_full) {
+        return Err(Status::resource_exhausted(FULL));
+    }
+    let part = v1::ImportPart::decode(asked.part).ok().and_then(|part| part.kind).ok_or_else(damaged)?;
+    let state = v1::ImportState::decode(asked.state).map_err(|_| damaged())?;
+    let mut import = Import { cx, state, opened: None };
+    let left_out = match part {
+        Part::Head(head) => import.head(head).await?,
+        Part::Rows(rows) => import.rows(rows).await?,
+        Part::Account(account) => import.account(account).await?,
+        Part::Forum(forum) => import.forum(forum).await?,
+        Part::Owner(user) => import.owner(user).await?,
+        Part::Peer(peer) => import.peer(peer).await?,
+        Part::MigrationHead(head) => import.keep_ids(head).await?,
+        Part::Sessions(sessions) => import.sessions(sessions).await?,
+        Part::Sites(sites) => import.sites(sites).await?,
+        Part::Images(images) => import.images(images).await?,
+        Part::Visitors(sessions) => import.visitors(sessions).await?,
+        Part::End(_) => import.end().await?,
+    };
+    let Import { state, opened, .. } = import;
+    Ok(v1::ImportReply {
+        state: state.encode_to_vec().into(),
+        totals: state.totals,
+        left_out: left_out.unwrap_or_default(),
+        forum: opened,
+    })
+}
+
+/// Whether the log takes no rows of old now. Looked at before anything is done: half of a piece would be done anew with each try.
+fn is_full(state: &HubState) -> bool {
+    let (held, bounds) = (state.counts(), state.bounds());
+    held.records as u64 > bounds.records_max || held.records_bytes > bounds.records_bytes_max
+}

@@ -1,0 +1,284 @@
+//! The rows and images of an import. A forum that continues a backup's gets only what it lacks, and has its damaged messages repaired.
+
+use std::collections::BTreeSet;
+
+use loop_atomjump::import::Renumbering;
+use loop_hub_fleet::integrity::Checker;
+use loop_proto::{
+    ids::{ForumId, ForumKey, PeerId},
+    uploads::UploadName,
+    v1::{self, backup_step::Step, command::Body, fact::Kind as Row},
+};
+use loop_raft_store::machine::{HubState, KnownMessages, command::SITE_BATCH_MAX, level};
+use prost::Message;
+use tonic::{Code, Status};
+
+use super::{
+    super::{changes::fresh, checks::if_readable},
+    erased::Erased,
+    merge,
+    piece::{Import, LeftOut},
+};
+
+/// The longest row that hubs show below [`level::COMPLETE_TEXT`].
+const EARLY_ROW_BYTES_MAX: usize = 16 << 10;
+
+const NO_PEER: &str = "no peer that holds it answers, so nobody can tell whether it has them. Start one; or, if they are lost, close \
+                       the forum and restore again";
+
+/// A forum here, as far as a merge looks at it.
+struct Target {
+    id: ForumId,
+    serving: Vec<PeerId>,
+    known: Option<KnownMessages>,
+    has_owner: bool,
+}
+
+impl Target {
+    /// Whether the fingerprints say if the forum has this message.
+    fn is_sure_of(&self, row: &v1::MessageStored) -> bool {
+        self.known.as_ref().is_some_and(|known| known.reaches((row.shouted_at_s, row.id)))
+    }
+}
+
+impl Import<'_> {
+    pub async fn rows(&mut self, mut part: v1::ImportRows) -> Result<LeftOut, Status> {
+        let forum = match (part.forum_key.is_empty(), ForumId::new(self.state.forum_id)) {
+            (true, _) => None,
+            (false, Some(forum)) => Some(forum),
+            (false, None) => return Ok(None),
+        };
+        let is_long = |row: &v1::Fact| row.encoded_len() > EARLY_ROW_BYTES_MAX;
+        if part.rows.iter().any(is_long) && self.cx.log.read(HubState::level) < level::COMPLETE_TEXT {
+            return Err(Status::failed_precondition(
+                "hubs of an earlier version cannot show messages of more than 16 KiB: upgrade all hubs, and run this again",
+            ));
+        }
+        if self.state.backup_of.is_some() {
+            // Another hub may have taken the pieces before, and noted the places of their ids.
+            fresh(self.cx).await?;
+        }
+        let (erased, key) = (self.erased(), ForumKey::from_bytes(&part.forum_key));
+        let deleted: Vec<_> =
+            part.rows.extract_if(.., |row| erased.leaves_out(key, row)).filter_map(into_message).collect();
+        let stored = match (forum, self.state.merge.clone()) {
+            (Some(forum), Some(merge)) => self.merge(&erased, forum, &merge, part.rows).await,
+            _ => {
+                let is_repeated = self.state.is_repeated;
+                part.rows.retain(|row| {
+                    !matches!(&row.kind, Some(Row::UserStored(user)) if is_repeated && !erased.is_new_user(user.id))
+                });
+                self.store(&erased, forum, part.rows).await.map(|()| None)
+            }
+        };
+        let left_out = match stored {
+            Err(no) if no.code() == Code::NotFound => {
+                self.state.forum_id = 0;
+                self.totals().forums_left_out += 1;
+                return Ok(Some("the rest of a forum: it was closed while it was imported".to_owned()));
+            }
+            stored => stored?,
+        };
+        let is_original = self.state.merge.as_ref().is_some_and(|merge| merge.is_original);
+        let Some(forum) = forum.filter(|_| !deleted.is_empty() && !is_original) else { return Ok(left_out) };
+        self.release_images(&erased, forum, &deleted).await?;
+        let count = deleted.len();
+        Ok(left_out.or_else(|| {
+            Some(format!("{count} messages of {forum}: they have been deleted since the backup"))
+        }))
+    }
+
+    async fn store(
+        &mut self,
+        erased: &Erased,
+        forum: Option<ForumId>,
+        rows: Vec<v1::Fact>,
+    ) -> Result<(), Status> {
+        if rows.is_empty() {
+            return Ok(());
+        }
+        let count = |is_one: fn(&Row) -> bool| {
+            rows.iter().filter(|row| row.kind.as_ref().is_some_and(is_one)).count() as u64
+        };
+        let messages = count(|row| matches!(row, Row::MessageStored(_)));
+        let users = count(|row| matches!(row, Row::UserStored(_)));
+        let (forum_id, rows) = (forum.map_or(0, ForumId::get), self.renumbered(erased, forum, rows)?);
+        let store = v1::StoreRows { forum_id, rows, newest_record: 0 };
+        if self.state.merge.is_some() && self.state.has_end {
+            self.propose(Step::Rows(store), forum).await?;
+        } else {
+            self.propose(Body::StoreRows(store), forum).await?;
+        }
+        let totals = self.totals();
+        (totals.messages, totals.users) = (totals.messages + messages, totals.users + users);
+        Ok(())
+    }
+
+    /// Adds what the forum lacks. A message that it has stays as it is, because it may have been edited since.
+    async fn merge(
+        &mut self,
+        erased: &Erased,
+        forum: ForumId,
+        merge: &v1::ImportMerge,
+        mut rows: Vec<v1::Fact>,
+    ) -> Result<LeftOut, Status> {
+        let found = self.cx.log.read(|state| {
+            let here = state.forum(forum)?;
+            let (serving, known) = (here.serving().collect(), state.known_messages(forum));
+            let target =
+                Target { id: forum, serving, known, has_owner: merge::owner_of(state, here).is_some() };
+            Some((target, state.scrub().map_or(0, |scrub| scrub.first_message_id)))
+        });
+        let (target, first_with_tombstones) =
+            found.ok_or_else(|| Status::not_found("the forum has been closed"))?;
+        let messages: Vec<_> = rows.iter().cloned().filter_map(into_message).collect();
+        let (total, mut checker) = (messages.len(), Checker::new(&self.cx.log, &self.cx.mesh, forum));
+        let Some(held) = held(&mut checker, erased, &target, &messages).await? else {
+            return Ok(self.leave_out(forum, total, NO_PEER));
+        };
+        let (present, missing): (Vec<_>, Vec<_>) =
+            messages.into_iter().partition(|row| !erased.message_ids(row.id).is_disjoint(&held));
+        if !merge.is_intact && !self.repair(&mut checker, erased, &target, &present).await? {
+            return Ok(self.leave_out(forum, total, NO_PEER));
+        }
+        let may_be_deleted =
+            |row: &v1::MessageStored| target.is_sure_of(row) || u64::from(row.id) < first_with_tombstones;
+        let obstacle = match merge.obstacle.as_str() {
+            "" if merge.is_original && missing.iter().any(may_be_deleted) => {
+                "they were deleted while the hubs kept no tombstones, or the hubs have lost them"
+            }
+            "" if target.has_owner && !self.state.has_end => {
+                "hubs of an earlier version would take the forum from its owner: upgrade all hubs and hubctl"
+            }
+            obstacle => obstacle,
+        };
+        // Whoever was here before may have unsubscribed since.
+        rows.retain(
+            |row| matches!(&row.kind, Some(Row::SubscriptionStored(row)) if erased.is_new_user(row.user_id)),
+        );
+        let left_out = if obstacle.is_empty() { 0 } else { missing.len() };
+        let added = missing.into_iter().skip(left_out);
+        rows.extend(added.map(|row| v1::Fact { kind: Some(Row::MessageStored(row)) }));
+        self.store(erased, Some(forum), rows).await?;
+        let why = format!("{obstacle}. To get them back, close the forum and restore again");
+        Ok(self.leave_out(forum, left_out, &why))
+    }
+
+    fn leave_out(&mut self, forum: ForumId, messages: usize, why: &str) -> LeftOut {
+        self.totals().messages_left_out += messages as u64;
+        (messages > 0).then(|| format!("{messages} messages of {forum}: {why}"))
+    }
+
+    /// Repairs one copy with `rows`; a check repairs the others from it. Returns whether a peer has answered.
+    async fn repair(
+        &mut self,
+        checker: &mut Checker<'_>,
+        erased: &Erased,
+        target: &Target,
+        rows: &[v1::MessageStored],
+    ) -> Result<bool, Status> {
+        let mut versions = Vec::new();
+        for ranges in erased.renumberings(&self.ranges(erased)[0].joined) {
+            let version = |row: &v1::MessageStored| {
+                let kind =
+                    Renumbering::new(&ranges).row(Row::MessageStored(row.clone()), Some(target.id), u64::MAX);
+                into_message(v1::Fact { kind })
+            };
+            versions.extend(rows.iter().filter_map(version));
+        }
+        if erased.is_own {
+            // Renumbering drops replies and reactions that name nothing in the backup.
+            versions.extend(
+                rows.iter().map(|row| v1::MessageStored { forum_id: target.id.get(), ..row.clone() }),
+            );
+        }
+        for peer in &target.serving {
+            if let Some(repaired) = if_readable(checker.repair_with(*peer, &versions).await)? {
+                self.totals().messages += repaired;
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Gives images the ids that their forum and messages have here. Those of a forum that was left out stay out.
+    pub async fn images(&self, mut part: v1::RestoreUploads) -> Result<LeftOut, Status> {
+        let forum_id = self.state.forum_id;
+        part.uploads.retain(|image| forum_id != 0 || image.forums.is_empty() && image.messages.is_empty());
+        fresh(self.cx).await?;
+        let erased = self.erased();
+        self.cx.log.read(|state| {
+            let forum = ForumId::new(forum_id).and_then(|forum| state.forum(forum)).map(|forum| forum.key);
+            part.uploads.retain(|image| !erased.has_image(state, forum, image));
+        });
+        let ranges = self.ranges(&erased);
+        // A message without a place was written while the backup was made, and its id may be another one's here.
+        let here = |message: &v1::NamingMessage| {
+            Some(v1::NamingMessage {
+                message_id: Renumbering::new(&ranges).message(message.message_id)?,
+                forum_id,
+            })
+        };
+        for image in &mut part.uploads {
+            image.forums.fill(forum_id);
+            image.messages = image.messages.iter().filter_map(here).collect();
+        }
+        match self.propose(Body::RestoreUploads(part), None).await {
+            Err(no) if no.code() == Code::ResourceExhausted => Err(Status::failed_precondition(
+                "the backup has more images than these hubs may hold: raise the limit with `hubctl bounds set images=…`, and run this again",
+            )),
+            restored => restored.map(|()| None),
+        }
+    }
+
+    /// Images are restored before their messages, and go with these.
+    async fn release_images(
+        &self,
+        erased: &Erased,
+        forum: ForumId,
+        left_out: &[v1::MessageStored],
+    ) -> Result<(), Status> {
+        let ranges = self.ranges(erased);
+        let showing = left_out.iter().filter(|row| !UploadName::all_in(&row.text).is_empty());
+        let ids: Vec<u32> = showing.filter_map(|row| Renumbering::new(&ranges).message(row.id)).collect();
+        for ids in ids.chunks(SITE_BATCH_MAX) {
+            let removal =
+                v1::RemoveMessages { forum_id: forum.get(), message_ids: ids.to_vec(), expired_before_s: 0 };
+            self.propose(Body::RemoveMessages(removal), Some(forum)).await?;
+        }
+        Ok(())
+    }
+}
+
+/// The ids under which the forum has some of a backup's `rows`; `None`: that takes a peer's word, and none answers.
+async fn held(
+    checker: &mut Checker<'_>,
+    erased: &Erased,
+    target: &Target,
+    rows: &[v1::MessageStored],
+) -> Result<Option<BTreeSet<u32>>, Status> {
+    let ids: BTreeSet<u32> = rows.iter().flat_map(|row| erased.message_ids(row.id)).collect();
+    // Each restore has a range of its own, and a million other messages may lie between two of them.
+    let spans = erased
+        .message_ranges()
+        .filter_map(|range| Some(*ids.range(range.clone()).next()?..=*ids.range(range).next_back()?));
+    let known =
+        spans.flat_map(|span| target.known.iter().flat_map(move |known| known.with_ids(span.clone())));
+    let mut held: BTreeSet<u32> = known.map(|message| message.id).collect();
+    let unsure: BTreeSet<u32> = rows
+        .iter()
+        .filter(|row| !target.is_sure_of(row))
+        .flat_map(|row| erased.message_ids(row.id))
+        .collect();
+    for peer in &target.serving {
+        if let Some(mut present) = if_readable(checker.present(*peer, &unsure).await)? {
+            held.append(&mut present);
+            return Ok(Some(held));
+        }
+    }
+    Ok(None)
+}
+
+fn into_message(row: v1::Fact) -> Option<v1::MessageStored> {
+    if let Some(Row::MessageStored(row)) = row.kind { Some(row) } else { None }
+}

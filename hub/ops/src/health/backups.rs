@@ -1,0 +1,31 @@
+//! What status says of backups: the age of the last verified one, and that visitors wait for a restore.
+
+use loop_proto::v1;
+use metrics::gauge;
+
+use super::seen::Health;
+
+const AWAITED: &str = "visitors get 503 until a backup is restored: run `hubctl restore DIR`. To do without one, start the hubs with \
+                       `--await-restore false`";
+const UNFINISHED: &str =
+    "visitors get 503 until the restore has ended: if it was interrupted, run `hubctl restore DIR` again";
+
+impl Health {
+    /// Whether this hub keeps visitors out. Once a restore has begun under `--await-restore`, all hubs do, whatever their flags.
+    pub fn awaits_restore(&self) -> bool {
+        let backups = self.log.read(|state| state.sites().backups());
+        backups.holds_visitors || self.config.await_restore && !backups.has_restored
+    }
+
+    pub(super) fn add_backups(&self, report: &mut v1::HealthReport) {
+        let v1::BackupState { verified_at_ms, holds_visitors, .. } =
+            self.log.read(|state| state.sites().backups());
+        report.backup_age_ms = (verified_at_ms != 0).then(|| self.log.now().0.saturating_sub(verified_at_ms));
+        gauge!("loop_backup_age_seconds").set(report.backup_age_ms.map_or(f64::NAN, |ms| ms as f64 / 1000.0));
+        if self.awaits_restore() {
+            (report.ready, report.awaits_restore) = (false, true);
+            report.problems.insert(0, if holds_visitors { UNFINISHED } else { AWAITED }.to_owned());
+            gauge!("loop_ready").set(0.0);
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! The steps of backups and restores. Most are those of an import, with what a backup knows beyond a dump.
+
+use std::sync::Arc;
+
+use loop_proto::{sites::Scope, v1};
+
+use super::{
+    super::{
+        command::{BackupStep, StoreSessions},
+        evolve::Change,
+        sites::{Entry, Kind, Value},
+        state::HubState,
+    },
+    accounts::open_account,
+    decision::{Decided, Decision, full},
+    import::{set_ids_apart, store_rows, store_sessions},
+};
+
+pub(super) fn decide(state: &HubState, step: BackupStep) -> Decided {
+    let known = state.sites.backups();
+    match step {
+        BackupStep::Verified => {
+            Ok(Decision::done(vec![noted(v1::BackupState { verified_at_ms: state.now.0, ..known })]))
+        }
+        BackupStep::Begin { ids, restoration, holds_visitors } => {
+            let most = Kind::Restoration.limits().0;
+            if state.sites.usage(Scope::GROUP, Kind::Restoration).0 >= most {
+                return Err(full(most));
+            }
+            let mut decision = set_ids_apart(state, ids)?;
+            let holds_visitors = holds_visitors || known.holds_visitors;
+            decision.changes.push(stored(restored(restoration)));
+            decision.changes.push(noted(v1::BackupState { holds_visitors, ..known }));
+            Ok(decision)
+        }
+        BackupStep::NextForumId(id) => Ok(Decision::done(vec![Change::ForumIdsSkipped { next: id }])),
+        BackupStep::Account { account, opened_at, name } => {
+            let mut decision = open_account(state, account)?;
+            if let Some(Change::AccountStored(account)) = decision.changes.first_mut() {
+                (account.opened_at, account.name) = (opened_at, name);
+            }
+            Ok(decision)
+        }
+        BackupStep::Rows(rows) => {
+            let owner = rows.forum.and_then(|forum| state.forum(forum)?.access.owner);
+            let mut decision = store_rows(state, rows)?;
+            if let Some(Change::AccessSet { access, .. }) = decision.changes.last_mut() {
+                access.owner = owner;
+            }
+            Ok(decision)
+        }
+        BackupStep::Sessions(sessions) => restore_sessions(state, sessions),
+        BackupStep::End(finished) => {
+            let finished =
+                finished.into_iter().map(|of| restored(v1::Restoration { is_unfinished: false, ..of }));
+            let finished = finished.filter(|entry| state.sites.get(&entry.key).is_some()).map(stored);
+            let ended = noted(v1::BackupState { holds_visitors: false, has_restored: true, ..known });
+            Ok(Decision::done(finished.chain([ended]).collect()))
+        }
+    }
+}
+
+fn restore_sessions(state: &HubState, StoreSessions(mut given): StoreSessions) -> Decided {
+    given.retain(|_, session| match state.accounts.of_user(session.user_id) {
+        // A later password has ended the session.
+        Some(account) => account.email == session.email && account.passwords == 0,
+        None => session.email.is_empty(),
+    });
+    let mut decision = store_sessions(state, StoreSessions(given.clone()))?;
+    for change in &mut decision.changes {
+        if let Change::SessionStored(id, session) = change
+            && let Some(given) = given.remove(id)
+        {
+            let record = Arc::make_mut(&mut session.record);
+            (record.email, record.created_at_s) = (given.email, given.created_at_s);
+        }
+    }
+    Ok(decision)
+}
+
+fn restored(restoration: v1::Restoration) -> Entry {
+    Entry::of(Scope::GROUP, Value::Restoration(Box::new(restoration)))
+}
+
+fn noted(backups: v1::BackupState) -> Change {
+    stored(Entry::of(Scope::GROUP, Value::Backups(backups)))
+}
+
+fn stored(entry: Entry) -> Change {
+    Change::SiteEntryStored(Arc::new(entry))
+}
