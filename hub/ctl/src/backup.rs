@@ -234,7 +234,8 @@ impl Backup<'_> {
             let why = "what has come is not what was promised".to_owned();
             return Err(Trouble::There(AdminError::Unfinished(why)));
         }
-        file.sync_all().and_then(|()| fs::rename(&part, &whole)).map_err(here)?;
+        // The whole folder is synced once, after the images and before the checksums.
+        fs::rename(&part, &whole).map_err(here)?;
         Ok(Kept {
             forum,
             file: name,

@@ -10,6 +10,7 @@ use std::{
 
 use data_encoding::HEXLOWER;
 use loop_admin::AdminError;
+use loop_proto::import_file::PEOPLE;
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
 
@@ -125,9 +126,9 @@ pub fn verify(backup: &Path, watched: bool) -> Result<(Contents, BTreeSet<String
     }
     bar.finish_and_clear();
     let unlisted = |name: &str| damaged(SUMS, &format!("it does not list {name}"));
-    // It is the last line, so it is what a list lacks that is cut off.
-    if !names.contains(CONTENTS) {
-        return Err(unlisted(CONTENTS));
+    // The contents are the last line, so a list that is cut off lacks them.
+    if let Some(name) = [CONTENTS, PEOPLE].into_iter().find(|name| !names.contains(*name)) {
+        return Err(unlisted(name));
     }
     let contents = Contents::of(backup).map_err(|error| damaged(CONTENTS, &error.to_string()))?;
     match contents.forums.iter().find(|kept| !names.contains(&kept.file)) {

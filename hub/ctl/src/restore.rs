@@ -45,12 +45,16 @@ impl Restore<'_> {
         let (first, is_repeated) = (sender.first_state(), sender.is_repeated());
         // Bounds that the group has had before were changed on purpose.
         let here = if is_own || is_repeated { Vec::new() } else { admin.bounds().await? };
-        let (higher, lower) = restore_bounds::changes(&backup.bounds, here);
-        let mut refused = restore_bounds::set(admin, higher).await?;
+        let (mut before, mut after) = restore_bounds::changes(&backup.bounds, here);
+        // A lower bound has room for the backup alone, and cannot be set once more is kept.
+        if admin.status().await?.forums == 0 {
+            before.append(&mut after);
+        }
+        let mut refused = restore_bounds::set(admin, before).await?;
         sender.send_all(&backup, &files, &intact, self.watched).await?;
         let images = if has_files { Some(files.other_images(admin, &first).await?) } else { None };
         files.published(admin).await?;
-        refused.extend(restore_bounds::set(admin, lower).await?);
+        refused.extend(restore_bounds::set(admin, after).await?);
         let (mut imported, sessions) = sender.end().await?;
 
         if sessions > 0 && !is_own {

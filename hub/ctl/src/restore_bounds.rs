@@ -1,4 +1,4 @@
-//! The bounds of a backup. Higher ones are set before the data that needs them, and lower ones after it.
+//! The bounds of a backup. A restore raises them before the data that needs them.
 
 use std::collections::BTreeMap;
 

@@ -9,6 +9,7 @@ pub mod copies;
 pub mod described;
 pub mod drill;
 pub mod guest;
+pub mod history;
 pub mod hostile;
 pub mod hubctl;
 pub mod images;

@@ -1,11 +1,12 @@
 //! A restore is whole: people stay who they were, visitors can be kept waiting, and a server in use gets only what it lacks.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, process::Command};
 
 use anyhow::{Context, Result, ensure};
 use loop_sim_tests::{
     client::Visitor,
     expect::eventually,
+    history::write_import,
     images::{fetch, share},
     installation::{Installation, PATIENCE},
     site::Person,
@@ -110,7 +111,7 @@ async fn visitors_wait_for_the_restore_and_are_the_same_people_afterwards() -> R
     let after = new.done("ids").await?;
     assert!(["next_message", "next_user", "next_forum"].iter().all(|id| before[id] == after[id]), "{after}");
     assert_eq!(troll.at(&new.url).say(FORUM, "back", &[]).await?.verdict(), "shown");
-    assert_ne!(owner.ask("", FORUM, &json!({"list_inbox": {}})).await?.status, 200);
+    assert_ne!(owner.ask("", FORUM, &json!({"list_bans": {}})).await?.status, 200);
     assert_eq!(
         (seen(&ben, FORUM, texts).await?, bound(&new, "user-images").await?),
         ([0, 1, 1, 1], json!(5))
@@ -179,7 +180,7 @@ async fn a_later_backup_adds_its_messages_behind_its_password() -> Result<()> {
     assert_eq!(seen(&dirk, FORUM, texts).await?, [1, 0, 1, 1, 1]);
     assert_eq!(seen(&dirk, "ajps_club", ["secret words"]).await?, [0]);
     assert_eq!(seen(&owner, "ajps_club", ["public words", "secret words"]).await?, [1, 1]);
-    owner.act("", FORUM, json!({"list_inbox": {}})).await?;
+    owner.act("", FORUM, json!({"list_bans": {}})).await?;
     assert_ne!(cleo.user().await?, dirk.user().await?);
     let own =
         async |person: &Person| anyhow::Ok(person.act("", "", json!({"export_data": {}})).await?.to_string());
@@ -218,7 +219,7 @@ async fn its_own_backup_brings_back_a_closed_forum_and_undoes_no_decision() -> R
     assert_eq!(troll.say(FORUM, "sorry", &[]).await?.verdict(), "shown");
     assert_eq!(troll.say("ajps_closed", "back", &[]).await?.verdict(), "BANNED");
     assert_eq!(seen(&troll, "ajps_closed", ["welcome", "spam"]).await?, [1, 1]);
-    assert_ne!(owner.ask("", FORUM, &json!({"list_inbox": {}})).await?.status, 200);
+    assert_ne!(owner.ask("", FORUM, &json!({"list_bans": {}})).await?.status, 200);
     assert!(Person::with_account(&hub.url, "Olga", 1).await.is_err());
     Ok(())
 }
@@ -253,7 +254,7 @@ async fn early_visitors_cost_no_history_and_gain_none() -> Result<()> {
         assert_eq!(seen(early, FORUM, ["true words"]).await?, [0]);
         assert_eq!(seen(early, "ajps_claimed", ["true words", "for olga"]).await?, [1, 0]);
         assert!(early.inbox(&site).await.is_err());
-        assert_ne!(early.ask("", "ajps_claimed", &json!({"list_inbox": {}})).await?.status, 200);
+        assert_ne!(early.ask("", "ajps_claimed", &json!({"list_bans": {}})).await?.status, 200);
     }
     assert_eq!(ben.user().await?, early_user);
 
@@ -261,9 +262,64 @@ async fn early_visitors_cost_no_history_and_gain_none() -> Result<()> {
     new.done(&format!("restore {backup}")).await?;
     for owner in [owner.at(&new.url), Person::with_account(&new.url, "Olga", 1).await?] {
         owner.inbox(&site).await?;
+        owner.act("", "ajps_claimed", json!({"list_bans": {}})).await?;
         assert_eq!(seen(&owner, FORUM, ["true words", "chat down"]).await?, [1, 1]);
         assert_eq!(seen(&owner, "ajps_claimed", ["for olga"]).await?, [1]);
         assert_eq!(seen(&owner, "ajps_locked", ["true words"]).await?, [1]);
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_forum_without_fingerprints_gets_only_what_it_lacks() -> Result<()> {
+    let (old, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let file = folder.path().join("old.loop");
+    // Above the bound, the hubs forget the first forum.
+    write_import(&file, &[2, 3400, 3400, 3400])?;
+    old.done("bounds set fingerprints=10000").await?;
+    old.done(&format!("import {}", file.display())).await?;
+    let monday = back_up(&old, folder.path(), "monday").await?;
+    assert!(old.done("status").await?["health"]["backup_age_ms"].is_null(), "it is not verified");
+    Person::new(&old.url, "Ann", 1)?.post("ajps_0", "on tuesday").await?;
+    let tuesday = back_up(&old, folder.path(), "tuesday").await?;
+
+    let new = Installation::standalone().await?;
+    assert_eq!(new.done(&format!("restore {monday}")).await?["imported"]["messages"], 10_202);
+    assert_eq!(bound(&new, "fingerprints").await?, 10_000);
+    assert_eq!(new.done(&format!("restore {tuesday}")).await?["imported"]["messages"], 1);
+    assert_eq!(Person::new(&new.url, "Ben", 2)?.read("ajps_0").await?.len(), 3);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_put_back_from_a_copy_gives_no_account_to_whoever_has_its_id_now() -> Result<()> {
+    let (mut hub, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let copy = folder.path().join("copy");
+    back_up(&hub, folder.path(), "named").await?;
+    hub.kill().await?;
+    ensure!(Command::new("cp").arg("-a").arg(hub.data_dir()).arg(&copy).status()?.success());
+    hub.start("")?;
+    hub.ready().await;
+    let owner = Person::with_account(&hub.url, "Olga", 1).await?;
+    let (user, _) = (owner.user().await?, owner.post(FORUM, "true words").await?);
+    Person::new(&hub.url, "Ben", 2)?
+        .say(FORUM, "for olga", &[("whisper_to", &format!("192.1.2.3:{user}"))])
+        .await?;
+    let backup = back_up(&hub, folder.path(), "backup").await?;
+    hub.kill().await?;
+    fs::remove_dir_all(hub.data_dir())?;
+    ensure!(Command::new("cp").arg("-a").arg(&copy).arg(hub.data_dir()).status()?.success());
+    hub.start("")?;
+    hub.ready().await;
+
+    let eve = Person::new(&hub.url, "Eve", 3)?;
+    eve.post("ajps_other", "written since").await?;
+    assert_eq!(eve.user().await?, user);
+    for _ in 0..2 {
+        hub.done(&format!("restore {backup}")).await?;
+        assert_eq!(seen(&eve, FORUM, ["true words", "for olga"]).await?, [1, 0]);
+        assert_eq!(seen(&owner, FORUM, ["true words", "for olga"]).await?, [1, 1]);
+        assert_eq!(seen(&eve, "ajps_other", ["written since"]).await?, [1]);
     }
     Ok(())
 }

@@ -4,7 +4,10 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    ops::Bound::{Excluded, Unbounded},
+    ops::{
+        Bound::{Excluded, Unbounded},
+        RangeInclusive,
+    },
     time::Duration,
 };
 
@@ -112,6 +115,12 @@ impl<'a> Checker<'a> {
             after = page.last;
         }
         Ok(present)
+    }
+
+    /// Whether a copy has a message with one of `ids`, by its own word.
+    pub async fn has_any(&mut self, peer: PeerId, ids: RangeInclusive<u32>) -> Result<bool, CheckError> {
+        let page = self.page(peer, ids.start().saturating_sub(1)).await?;
+        Ok(page.rows.first().is_some_and(|row| ids.contains(&row.id)))
     }
 
     async fn walk(

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::future::try_join;
 use loop_atomjump::{import::Renumbering, new_rows};
+use loop_hub_fleet::integrity::Checker;
 use loop_proto::{
     ids::{ForumId, ForumKey},
     v1::{self, backup_step::Step, command::Body, fact::Kind as Row},
@@ -12,7 +13,7 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use super::{
-    super::changes::fresh,
+    super::{changes::fresh, checks::if_readable},
     erased::Erased,
     merge::{self, Plan, Saved},
     piece::{Import, LeftOut, damaged},
@@ -93,6 +94,9 @@ impl Import<'_> {
             (!is_ours).then_some((here.id, plan, here.open_tasks.is_empty()))
         });
         let Some((forum, plan, is_idle)) = found else { return Ok(None) };
+        if matches!(plan, Plan::Refuse(_)) && self.has_history_without_fingerprints(erased, forum).await? {
+            return Ok(Some((forum, Plan::Continue)));
+        }
         if plan == Plan::Replace && !is_idle {
             return Err(Status::resource_exhausted(format!(
                 "somebody writes in {forum} at this moment, which has the name of a forum in the file"
@@ -106,6 +110,28 @@ impl Import<'_> {
             }
         }
         Ok(Some((forum, plan)))
+    }
+
+    /// Whether a peer says that the forum has one of the backup's messages, where the hubs lack the fingerprints to know.
+    async fn has_history_without_fingerprints(
+        &self,
+        erased: &Erased,
+        forum: ForumId,
+    ) -> Result<bool, Status> {
+        let serving = self.cx.log.read(|state| {
+            let is_known = state.known_messages(forum).is_some_and(|known| known.is_complete());
+            state.forum(forum).filter(|_| !is_known).map_or(Vec::new(), |here| here.serving().collect())
+        });
+        let (mut checker, ranges) =
+            (Checker::new(&self.cx.log, &self.cx.mesh, forum), Vec::from_iter(erased.message_ranges()));
+        for peer in serving {
+            for ids in &ranges {
+                if if_readable(checker.has_any(peer, ids.clone()).await)? == Some(true) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// Gives the forum of this name the file's settings. Without a `password` it keeps its own: what was written behind one stays there.

@@ -11,18 +11,22 @@ use super::{
 use crate::backend::embedded::store::Change;
 
 /// The rows that a forum's digest covers, in the order of its checkpoint. Callers must stop at the first error.
-pub fn read_checkpoint(bytes: impl Read, forum: u32) -> impl Iterator<Item = io::Result<Kind>> {
-    rows(bytes, Some(forum)).filter(|row| !matches!(row, Ok(Kind::UserStored(_))))
+pub fn read_checkpoint<'a>(bytes: impl Read + 'a, forum: u32) -> impl Iterator<Item = io::Result<Kind>> + 'a {
+    rows(Box::new(bytes), Some(forum)).filter(|row| !matches!(row, Ok(Kind::UserStored(_))))
 }
 
 /// The same with the forum's users, of whichever forum the checkpoint is.
-pub fn read_checkpoint_with_users(bytes: impl Read) -> impl Iterator<Item = io::Result<Kind>> {
-    rows(bytes, None)
+pub fn read_checkpoint_with_users<'a>(bytes: impl Read + 'a) -> impl Iterator<Item = io::Result<Kind>> + 'a {
+    rows(Box::new(bytes), None)
 }
 
-fn rows(bytes: impl Read, forum: Option<u32>) -> impl Iterator<Item = io::Result<Kind>> {
+/// Not generic, so that the parser is compiled with this crate's optimisation: its callers' crates have less.
+fn rows<'a>(
+    bytes: Box<dyn Read + 'a>,
+    forum: Option<u32>,
+) -> Box<dyn Iterator<Item = io::Result<Kind>> + 'a> {
     let mut reader = Reader::new(bytes, Content::Forum(forum));
-    std::iter::from_fn(move || reader.next_row().transpose()).filter_map(|row| match row {
+    Box::new(std::iter::from_fn(move || reader.next_row().transpose()).filter_map(|row| match row {
         Ok(Change::Forum(row)) => Some(Ok(Kind::ForumStored(row))),
         Ok(Change::Subscription(row)) => Some(Ok(Kind::SubscriptionStored(row))),
         Ok(Change::Message(row)) => Some(Ok(Kind::MessageStored(row))),
@@ -30,5 +34,5 @@ fn rows(bytes: impl Read, forum: Option<u32>) -> impl Iterator<Item = io::Result
         Ok(_) => None,
         Err(Stop::Io(error)) => Some(Err(error)),
         Err(Stop::Refused { line, reason }) => Some(Err(io::Error::other(format!("line {line}: {reason}")))),
-    })
+    }))
 }
