@@ -274,7 +274,9 @@ mod tests {
             } else if path.extension().is_some_and(|ext| ext == "rs") && !path.ends_with("telemetry.rs") {
                 let code = fs::read_to_string(&path).unwrap();
                 let strings = code.split('"').filter(|text| {
-                    text.starts_with("loop_") && text.bytes().all(|b| b.is_ascii_lowercase() || b == b'_')
+                    text.len() > "loop_".len()
+                        && text.starts_with("loop_")
+                        && text.bytes().all(|b| b.is_ascii_lowercase() || b == b'_')
                 });
                 names.extend(strings.map(ToOwned::to_owned));
             }

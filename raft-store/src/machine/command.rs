@@ -238,10 +238,7 @@ impl TryFrom<v1::command::Body> for Command {
             Body::ChangeForum(wire) => Self::ChangeForum(wire.try_into()?),
             Body::Subscribe(wire) => Self::Subscribe(wire.try_into()?),
             Body::StoreUpload(wire) => Self::StoreUpload(known(StoreUpload::of_wire(&wire))?),
-            Body::KeepUpload(wire) => Self::KeepUpload {
-                forum: forum(wire.forum_id)?,
-                names: known(uploads::names(&wire.uploads))?,
-            },
+            Body::KeepUpload(wire) => keep_upload(&wire)?,
             Body::KeepAside(wire) => Self::KeepAside(wire.try_into()?),
             Body::AskMail(wire) => Self::AskMail(wire.try_into()?),
             Body::ClaimMail(wire) => Self::ClaimMail(wire.try_into()?),
@@ -305,6 +302,10 @@ fn make_hub_code(wire: &v1::MakeHubCode) -> Result<Command, Unreadable> {
 fn redeem_hub_code(wire: &v1::RedeemHubCode) -> Result<Command, Unreadable> {
     let code = join_codes::hash("code", &wire.code)?;
     Ok(Command::RedeemHubCode { code, claimant: join_codes::hash("claimant", &wire.claimant)? })
+}
+
+fn keep_upload(wire: &v1::KeepUpload) -> Result<Command, Unreadable> {
+    Ok(Command::KeepUpload { forum: forum(wire.forum_id)?, names: known(uploads::names(&wire.uploads))? })
 }
 
 fn restore_uploads(wire: &v1::RestoreUploads) -> Result<Command, Unreadable> {

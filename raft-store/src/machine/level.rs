@@ -128,6 +128,16 @@ const fn of_bounds(mut bounds: &[v1::BoundValue]) -> u32 {
     level
 }
 
+const fn of_log_in(log_in: &v1::LogIn) -> u32 {
+    match log_in {
+        _ if !log_in.language.is_empty() => CONVERSATIONS,
+        _ if log_in.forum_id != 0 => FIRST_AUTHORS,
+        _ if !log_in.name.is_empty() => ACCOUNT_NAMES,
+        _ if !log_in.next_session_id.is_empty() => NEXT_SESSIONS,
+        _ => ACCOUNTS,
+    }
+}
+
 const fn has_unfinished_message(mut rows: &[v1::Fact]) -> bool {
     while let [row, rest @ ..] = rows {
         if let Some(v1::fact::Kind::MessageStored(message)) = &row.kind
@@ -175,12 +185,9 @@ pub const fn needed(body: &Body) -> u32 {
         Body::ChangeSites(change) if has_entry_of_erasure(change.store.as_slice()) => ERASURE,
         Body::ChangeSites(_) | Body::ScreenedTask(_) | Body::HoldMessage(_) => SITES,
         Body::SignInUser(_) | Body::RemoveMessages(_) => SITES,
-        Body::LogIn(log_in) if !log_in.language.is_empty() => CONVERSATIONS,
+        Body::LogIn(log_in) => of_log_in(log_in),
         Body::RegisterAnchor(_) | Body::MakeHubCode(_) | Body::RedeemHubCode(_) => ANCHORS,
         Body::RestoreUploads(_) => LASTING_UPLOADS,
-        Body::LogIn(log_in) if log_in.forum_id != 0 => FIRST_AUTHORS,
-        Body::LogIn(log_in) if !log_in.name.is_empty() => ACCOUNT_NAMES,
-        Body::LogIn(log_in) if !log_in.next_session_id.is_empty() => NEXT_SESSIONS,
         Body::GrantForum(grant) if !grant.next_session_id.is_empty() => NEXT_SESSIONS,
         // Hubs of before do not look at what was compared.
         Body::SetPassword(set) if !set.compared.is_empty() => PASSWORD_ROUNDS,
@@ -188,8 +195,7 @@ pub const fn needed(body: &Body) -> u32 {
         Body::ChangeForum(change) if change.assisted.is_some() => ASSISTED_FORUMS,
         Body::RegisterPeer(register) if !register.join_code.is_empty() => JOIN_CODES,
         Body::AnswerTask(answer) if !answer.repeats.is_empty() => REFUSALS,
-        Body::LogIn(_)
-        | Body::LogOut(_)
+        Body::LogOut(_)
         | Body::SetPassword(_)
         | Body::GrantForum(_)
         | Body::ChangeForum(_)

@@ -34,7 +34,7 @@ use loop_proto::{
 };
 
 use self::decision::{Decided, check_room};
-use self::replicas::confirm_replica;
+use self::{forums::move_primary, invitations::cut_over, replicas::confirm_replica};
 use super::{
     bounds::LOG_BUDGETS_FOR_STEPS,
     command::{Command, Stamped},
@@ -50,7 +50,6 @@ use tasks::trim_tasks;
 
 /// Decides one command.
 pub(super) fn decide(state: &HubState, Stamped { request, command, .. }: Stamped) -> Decided {
-    use forums::move_primary;
     match command {
         Command::OpenForum(command) => forums::open_forum(state, &command),
         Command::AppendTask(command) => tasks::append_task(state, request, command),
@@ -68,9 +67,7 @@ pub(super) fn decide(state: &HubState, Stamped { request, command, .. }: Stamped
         Command::SeedReplica { forum, invitation, peer, cursor } => {
             invitations::seed_replica(state, forum, invitation, peer, cursor)
         }
-        Command::CutOver { forum, invitation, caught_up_through } => {
-            invitations::cut_over(state, forum, invitation, caught_up_through)
-        }
+        Command::CutOver { forum, invitation: id, caught_up_through: at } => cut_over(state, forum, id, at),
         Command::CloseInvitation(command) => invitations::close_invitation(state, &command),
         Command::RemoveReplica(command) => replicas::remove_replica(state, &command),
         Command::RestartReplica { forum, peer, missing_from, keeps_outdated } => {
