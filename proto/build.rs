@@ -59,6 +59,8 @@ const ADDED_METHODS: &[&str] = &[
     "read_content",
     "check_forum",
     "check_files",
+    "list_sessions",
+    "note_backup",
 ];
 
 fn add_default_bodies(generated: &Path) -> Result<(), Box<dyn Error>> {
@@ -119,6 +121,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "sites",
         "site_state",
         "import",
+        "backup",
         "integrity",
         "clock",
         "join",
@@ -149,6 +152,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             .fold(generator, |generator, kind| {
                 generator.boxed(format!(".loop.p2p.v1.SiteEntry.value.{kind}"))
             })
+            .boxed(".loop.p2p.v1.Command.body.backup_step")
             .boxed(".loop.p2p.v1.Command.body.screened_task")
             .boxed(".loop.p2p.v1.Command.body.hold_message");
     let generator = with_json(generator, &descriptors);

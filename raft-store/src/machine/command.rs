@@ -15,6 +15,7 @@ use loop_proto::{
 
 mod accounts;
 mod aside;
+mod backup;
 mod erasure;
 mod gaps;
 mod import;
@@ -27,6 +28,7 @@ pub use accounts::{
     ChangeForum, GrantForum, LogIn, OpenAccount, PASSWORD_HASH_BYTES_MAX, SetPassword, Subscribe, Subscriber,
 };
 pub use aside::{ForumAside, KeepAside};
+pub use backup::BackupStep;
 pub use erasure::{ADDED_AUTHORS_MAX, ERASED_IMAGES_MAX};
 pub use gaps::{NoteRepair, REPAIRED_MAX, RepairMessages};
 pub use import::{SetIdsApart, StoreRows, StoreSessions};
@@ -126,6 +128,7 @@ pub enum Command {
     Site(Box<SiteCommand>),
     Erasure(v1::erasure_step::Step),
     SetClock(v1::SetClock),
+    Backup(Box<BackupStep>),
 }
 
 /// Gives a forum its id, its replicas and its row.
@@ -204,6 +207,7 @@ impl TryFrom<v1::command::Body> for Command {
             Body::RemoveMessages(wire) => site(wire)?,
             Body::ErasureStep(wire) => Self::Erasure(erasure::step(wire)?),
             Body::SetClock(wire) => Self::SetClock(wire),
+            Body::BackupStep(wire) => Self::Backup(Box::new((*wire).try_into()?)),
             Body::AnswerTask(wire) => Self::AnswerTask(wire.try_into()?),
             Body::RegisterPeer(wire) => Self::RegisterPeer(wire.try_into()?),
             Body::MovePrimary(wire) => move_primary(&wire)?,
@@ -236,10 +240,7 @@ impl TryFrom<v1::command::Body> for Command {
             Body::ChangeForum(wire) => Self::ChangeForum(wire.try_into()?),
             Body::Subscribe(wire) => Self::Subscribe(wire.try_into()?),
             Body::StoreUpload(wire) => Self::StoreUpload(known(StoreUpload::of_wire(&wire))?),
-            Body::KeepUpload(wire) => Self::KeepUpload {
-                forum: forum(wire.forum_id)?,
-                names: known(uploads::names(&wire.uploads))?,
-            },
+            Body::KeepUpload(wire) => keep_upload(&wire)?,
             Body::KeepAside(wire) => Self::KeepAside(wire.try_into()?),
             Body::AskMail(wire) => Self::AskMail(wire.try_into()?),
             Body::ClaimMail(wire) => Self::ClaimMail(wire.try_into()?),
@@ -303,6 +304,10 @@ fn make_hub_code(wire: &v1::MakeHubCode) -> Result<Command, Unreadable> {
 fn redeem_hub_code(wire: &v1::RedeemHubCode) -> Result<Command, Unreadable> {
     let code = join_codes::hash("code", &wire.code)?;
     Ok(Command::RedeemHubCode { code, claimant: join_codes::hash("claimant", &wire.claimant)? })
+}
+
+fn keep_upload(wire: &v1::KeepUpload) -> Result<Command, Unreadable> {
+    Ok(Command::KeepUpload { forum: forum(wire.forum_id)?, names: known(uploads::names(&wire.uploads))? })
 }
 
 fn restore_uploads(wire: &v1::RestoreUploads) -> Result<Command, Unreadable> {

@@ -97,6 +97,8 @@ pub const ERASURE: u32 = 20;
 pub const CLOCK_JUMPS: u32 = 21;
 /// From here on sites can have bots.
 pub const BOTS: u32 = 21;
+/// From here on a restore brings back sessions and can keep visitors out, and the group knows its last verified backup.
+pub const RESTORES: u32 = 21;
 /// The newest level that this version knows.
 pub const KNOWN: u32 = 21;
 
@@ -128,6 +130,16 @@ const fn of_bounds(mut bounds: &[v1::BoundValue]) -> u32 {
         bounds = rest;
     }
     level
+}
+
+const fn of_log_in(log_in: &v1::LogIn) -> u32 {
+    match log_in {
+        _ if !log_in.language.is_empty() => CONVERSATIONS,
+        _ if log_in.forum_id != 0 => FIRST_AUTHORS,
+        _ if !log_in.name.is_empty() => ACCOUNT_NAMES,
+        _ if !log_in.next_session_id.is_empty() => NEXT_SESSIONS,
+        _ => ACCOUNTS,
+    }
 }
 
 const fn has_unfinished_message(mut rows: &[v1::Fact]) -> bool {
@@ -165,11 +177,25 @@ const fn has_bots(mut entries: &[v1::SiteEntry]) -> bool {
     false
 }
 
+const fn has_entry_of_restores(mut entries: &[v1::SiteEntry]) -> bool {
+    use v1::site_entry::Value::{Backups, Restoration};
+    while let [entry, rest @ ..] = entries {
+        match &entry.value {
+            Some(Backups(_)) => return true,
+            Some(Restoration(of)) if of.is_unfinished => return true,
+            _ => entries = rest,
+        }
+    }
+    false
+}
+
 /// The level that a command needs. Every command is named, so that whoever adds one decides.
 pub const fn needed(body: &Body) -> u32 {
     match body {
         Body::SetBounds(set) => of_bounds(set.bounds.as_slice()),
         Body::SetClock(_) => CLOCK_JUMPS,
+        Body::BackupStep(_) => RESTORES,
+        Body::ChangeSites(change) if has_entry_of_restores(change.store.as_slice()) => RESTORES,
         Body::DraftTask(_) => DRAFTS,
         Body::ReviseMessage(_) => CONVERSATIONS,
         Body::ErasureStep(_) | Body::RemoveMessages(RemoveMessages { expired_before_s: 1.., .. }) => ERASURE,
@@ -177,12 +203,9 @@ pub const fn needed(body: &Body) -> u32 {
         Body::ChangeSites(change) if has_entry_of_erasure(change.store.as_slice()) => ERASURE,
         Body::ChangeSites(_) | Body::ScreenedTask(_) | Body::HoldMessage(_) => SITES,
         Body::SignInUser(_) | Body::RemoveMessages(_) => SITES,
-        Body::LogIn(log_in) if !log_in.language.is_empty() => CONVERSATIONS,
+        Body::LogIn(log_in) => of_log_in(log_in),
         Body::RegisterAnchor(_) | Body::MakeHubCode(_) | Body::RedeemHubCode(_) => ANCHORS,
         Body::RestoreUploads(_) => LASTING_UPLOADS,
-        Body::LogIn(log_in) if log_in.forum_id != 0 => FIRST_AUTHORS,
-        Body::LogIn(log_in) if !log_in.name.is_empty() => ACCOUNT_NAMES,
-        Body::LogIn(log_in) if !log_in.next_session_id.is_empty() => NEXT_SESSIONS,
         Body::GrantForum(grant) if !grant.next_session_id.is_empty() => NEXT_SESSIONS,
         // Hubs of before do not look at what was compared.
         Body::SetPassword(set) if !set.compared.is_empty() => PASSWORD_ROUNDS,
@@ -190,8 +213,7 @@ pub const fn needed(body: &Body) -> u32 {
         Body::ChangeForum(change) if change.assisted.is_some() => ASSISTED_FORUMS,
         Body::RegisterPeer(register) if !register.join_code.is_empty() => JOIN_CODES,
         Body::AnswerTask(answer) if !answer.repeats.is_empty() => REFUSALS,
-        Body::LogIn(_)
-        | Body::LogOut(_)
+        Body::LogOut(_)
         | Body::SetPassword(_)
         | Body::GrantForum(_)
         | Body::ChangeForum(_)

@@ -3,8 +3,11 @@
 //! No source is believed: a row is taken only if it has the message's fingerprint, which the log checks once more.
 
 use std::{
-    collections::BTreeMap,
-    ops::Bound::{Excluded, Unbounded},
+    collections::{BTreeMap, BTreeSet},
+    ops::{
+        Bound::{Excluded, Unbounded},
+        RangeInclusive,
+    },
     time::Duration,
 };
 
@@ -101,6 +104,23 @@ impl<'a> Checker<'a> {
             after = page.last;
         }
         Ok(restored)
+    }
+
+    /// Those of `ids` that a copy has, by its own word: for messages without a fingerprint.
+    pub async fn present(&mut self, peer: PeerId, ids: &BTreeSet<u32>) -> Result<BTreeSet<u32>, CheckError> {
+        let (mut after, mut present) = (0, BTreeSet::new());
+        while let Some(next) = ids.range((Excluded(after), Unbounded)).next() {
+            let page = self.page(peer, next - 1).await?;
+            present.extend(page.rows.iter().map(|row| row.id).filter(|id| ids.contains(id)));
+            after = page.last;
+        }
+        Ok(present)
+    }
+
+    /// Whether a copy has a message with one of `ids`, by its own word.
+    pub async fn has_any(&mut self, peer: PeerId, ids: RangeInclusive<u32>) -> Result<bool, CheckError> {
+        let page = self.page(peer, ids.start().saturating_sub(1)).await?;
+        Ok(page.rows.first().is_some_and(|row| ids.contains(&row.id)))
     }
 
     async fn walk(

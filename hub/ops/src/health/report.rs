@@ -69,6 +69,7 @@ impl Health {
             self.log.read(|state| clock::add_to(&mut report, state, clocks));
         }
         self.damage.lock().add_to(&mut report);
+        self.add_backups(&mut report);
         gauges::set_problems(&report);
         report
     }
