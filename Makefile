@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help run build quick test lint verify fix screenshot bench against corpus sim churn anonymous alerts drill backup-speed images upgrade release months seeds breakages simulations stories browsers storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help run build quick test lint verify fix screenshot bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade release months seeds breakages simulations stories browsers storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -158,6 +158,11 @@ alerts: ## Test the Prometheus alerts, one fault after another (part of `make te
 	@scripts/install-tools.sh test
 	@cargo build --locked --workspace --bins
 	@cargo nextest run --locked --package loop-sim-tests --test e2e --no-capture alerts::
+
+damage: ## Damage each file of a hub in four ways, alone and in a group, and follow the advice; CASE=words for some
+	@scripts/install-tools.sh test
+	@cargo build --locked --workspace --bins --test e2e
+	@SIM_PART=all cargo nextest run --locked --workspace --test e2e --no-capture damage::
 
 drill: FORUMS = 1000
 drill: ## Back up FORUMS=1000 forums while people write, restore them elsewhere, and compare every message

@@ -1,12 +1,13 @@
-//! `loop-hub doctor`: gives the operators' wing what it checks of the configuration.
+//! `loop-hub doctor`: gives the operators' wing what it checks of the configuration, and adds the check of the data folder.
 
 use std::{net::SocketAddr, path::Path};
 
 pub use loop_hub_ops::doctor::time_left;
 use loop_hub_ops::doctor::{self, DoctorConfig};
-use loop_net::doctor::Report;
+use loop_net::doctor::{Line, Report};
+use loop_raft_store::log_store::REPLACE;
 
-use crate::{config::HubConfig, environment::Environment};
+use crate::{advice, config::HubConfig, environment::Environment, recovery};
 
 /// Checks this machine, and the way to each other hub. `file` is the configuration file, if there is one.
 pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>) -> Report {
@@ -28,15 +29,24 @@ pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>)
         mail_server: config.scripts.mail.as_ref().map(|mail| (mail.server.host.clone(), mail.server.port)),
         projection: config.projection.clone(),
     };
-    doctor::examine(&checked, env, file).await
+    let (mut report, examined) = (Report::default(), doctor::examine(&checked, env, file).await);
+    for (hub, line) in examined.into_lines() {
+        let is_fitted = line.said.contains(REPLACE) && advice::is_alone(config);
+        report.add(
+            hub,
+            if is_fitted { Line::wrong(line.what, advice::cause(&line.said), advice::RECOVER) } else { line },
+        );
+    }
+    // The log is read in a process of this program.
+    for line in env.helper().map(|program| recovery::check(config, &program)).unwrap_or_default() {
+        report.add(None, line);
+    }
+    report
 }
 
 #[cfg(test)]
 mod tests {
-    use loop_net::{
-        doctor::{Line, Verdict},
-        io::Io,
-    };
+    use loop_net::{doctor::Verdict, io::Io};
 
     use super::*;
     use crate::config::Options;

@@ -2,12 +2,17 @@
 //!
 //! Flags, the environment and `--config` override them.
 
-use std::{path::Path, time::Duration};
+use std::{
+    fs::{self, File},
+    path::Path,
+    time::Duration,
+};
 
 use anyhow::{Context, bail, ensure};
 use data_encoding::HEXLOWER;
 use loop_hub::{
     config::{HubConfig, Options, data_dir},
+    recovery::{RECOVER, noted_hubs},
     run::claim_format,
 };
 use loop_net::{
@@ -19,9 +24,10 @@ use loop_net::{
 };
 use loop_proto::{
     credentials::with_join_token,
-    hub_folder::{GROUP_FILE, LOG_FOLDER},
+    hub_folder::{ADMIN_TOKEN_FILE, GROUP_FILE, LOG_FOLDER},
     v1::{self, enrolment_service_client::EnrolmentServiceClient},
 };
+use loop_raft_store::log_store::REPLACE;
 use sha2::{Digest, Sha256};
 use tokio::{runtime::Builder, time::timeout};
 
@@ -37,8 +43,11 @@ const HEADER: &str = "# Written by loop-hub. It holds the secrets of the group: 
 pub fn load(given: &Options, is_dry_run: bool) -> anyhow::Result<Option<Options>> {
     let dir = data_dir(given);
     let path = dir.join(GROUP_FILE);
-    if path.exists() {
-        return Ok(Some(Options::from_file(&path)?));
+    match read(given)? {
+        Stored::Intact(stored) => return Ok(Some(*stored)),
+        Stored::Damaged(damage) if is_of_group(&dir) => bail!("{damage}. Replace this hub: {REPLACE}"),
+        Stored::Damaged(damage) => bail!("{damage}. To repair that, {RECOVER}"),
+        Stored::None => {}
     }
     let is_standalone = given.standalone == Some(true);
     if !is_standalone && given.join_code.is_none() {
@@ -65,6 +74,67 @@ pub fn load(given: &Options, is_dry_run: bool) -> anyhow::Result<Option<Options>
         .with_context(|| format!("cannot write {}", path.display()))?;
     private_file::remove(&dir.join(CLAIM_FILE))?;
     Ok(Some(stored))
+}
+
+/// What the data folder has of the file.
+enum Stored {
+    None,
+    Intact(Box<Options>),
+    Damaged(String),
+}
+
+fn read(given: &Options) -> anyhow::Result<Stored> {
+    let dir = data_dir(given);
+    let path = dir.join(GROUP_FILE);
+    let damaged =
+        |how: &str| Stored::Damaged(format!("{}, which holds the group's secrets, {how}", path.display()));
+    if !path.exists() {
+        // Only a hub with this file writes the token. New secrets would lock out its peers and the other hubs.
+        let had_it = dir.join(ADMIN_TOKEN_FILE).exists() && dir.join(LOG_FOLDER).exists();
+        return Ok(if had_it && given.group_secret.is_none() { damaged("is missing") } else { Stored::None });
+    }
+    File::open(&path).with_context(|| format!("cannot read {}", path.display()))?;
+    Ok(match Options::from_file(&path) {
+        Err(error) => damaged(&format!("is damaged: {error}")),
+        Ok(stored)
+            if stored.group_secret.is_none() && given.group_secret.is_none() && stored.join.is_none() =>
+        {
+            damaged("is cut short")
+        }
+        Ok(stored) => Stored::Intact(Box::new(stored)),
+    })
+}
+
+fn is_of_group(dir: &Path) -> bool {
+    noted_hubs(dir).is_some_and(|hubs| hubs.contains(','))
+}
+
+/// Gives a standalone server a new file if its own is damaged, and says so. Returns whether the group secret is lost.
+pub fn replace_if_damaged(given: &Options) -> anyhow::Result<bool> {
+    let dir = data_dir(given);
+    let Stored::Damaged(damage) = read(given)? else { return Ok(false) };
+    ensure!(!is_of_group(&dir), "{damage}. Replace this hub: {REPLACE}");
+    let path = dir.join(GROUP_FILE);
+    let old = fs::read(&path).unwrap_or_default();
+    let token =
+        private_file::read(&dir.join(ADMIN_TOKEN_FILE)).ok().flatten().map(|token| token.trim().to_owned());
+    let made = Options {
+        standalone: Some(true),
+        group_secret: Some(given.group_secret.clone().unwrap_or_else(new_secret)),
+        admin_token: Some(token.filter(|token| !token.is_empty()).unwrap_or_else(new_secret)),
+        ..Options::default()
+    };
+    if !old.is_empty() {
+        private_file::replace(&path.with_extension("toml.damaged"), &old)?;
+    }
+    private_file::replace(&path, format!("{HEADER}{}", made.to_toml()?).as_bytes())?;
+    println!("damaged  {damage}");
+    if given.group_secret.is_none() {
+        println!(
+            "LOST     the group secret: volunteers need new codes from `hubctl invite`, and links in sent mails no longer work"
+        );
+    }
+    Ok(given.group_secret.is_none())
 }
 
 fn new_secret() -> String {

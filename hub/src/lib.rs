@@ -2,12 +2,16 @@
 //!
 //! This crate holds the configuration and assembles the wings, which are crates of their own (see ARCHITECTURE.md).
 
+mod advice;
 mod api;
 mod compat;
 pub mod config;
 pub mod doctor;
 mod error;
+mod losses;
 pub mod placement;
+mod rebuild;
+pub mod recovery;
 pub mod run;
 mod telemetry;
 

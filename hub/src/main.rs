@@ -13,10 +13,10 @@ use anyhow::Context;
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use loop_hub::{
     SECONDS,
-    config::{Connections, HubConfig, Options},
+    config::{Connections, HubConfig, Options, data_dir},
     doctor,
     environment::Environment,
-    helper, run,
+    helper, recovery, run,
 };
 use loop_net::{doctor::Report, io::Io, log_filter, settings, systemd};
 use metrics_exporter_prometheus::PrometheusBuilder;
@@ -79,7 +79,8 @@ enum LogFormat {
 enum Command {
     /// Check what keeps this hub from working, and say how to fix it
     ///
-    /// Checks the settings, data folder, disk, ports, certificate, and the connection to each other hub. It
+    /// Checks the settings, data folder, disk, ports, certificate, and the connection to each other hub. If the
+    /// hub is stopped, it also reads all stored data, and finds damage. It
     /// changes nothing and can run beside a running hub; run it as the same user as the hub. Put the hub's
     /// own options first: loop-hub --config FILE doctor. Exit code 1: there is a problem
     Doctor {
@@ -87,6 +88,13 @@ enum Command {
         #[arg(long)]
         json: bool,
     },
+    /// Repair a stopped standalone server whose files are damaged
+    ///
+    /// Saves all that can be read, takes the rest from a backup, and lists what is lost. The old files stay in
+    /// the data folder, in damaged-DATE. If this is interrupted, run it again. Run it as the same user as the
+    /// hub, and put the hub's own options first: loop-hub --config FILE recover --backup DIR. Exit codes: 1 it
+    /// has failed; 3 the server is recovered, but something is lost
+    Recover(recovery::Request),
     /// Write the manual pages of this program into a folder, as in the Debian package
     #[command(hide = true)]
     ManPages {
@@ -98,11 +106,17 @@ enum Command {
 /// This very program, also if the file it was started from has been replaced since.
 const OWN_PROGRAM: &str = "/proc/self/exe";
 
+/// The exit code of a recovery that has lost something.
+const RECOVERED_WITH_LOSSES: u8 = 3;
+
 fn main() -> ExitCode {
     // Huge pages nearly double the memory of an idle hub. Where they cannot be refused, it works all the same.
     let _ = rustix::thread::disable_transparent_huge_pages(true);
     if std::env::args_os().nth(1).is_some_and(|first| first == helper::ARGUMENT) {
         return helper::main();
+    }
+    if std::env::args_os().nth(1).is_some_and(|first| first == recovery::log_reader::ARGUMENT) {
+        return recovery::log_reader::main(&std::env::args_os().skip(2).collect::<Vec<_>>());
     }
     match try_main() {
         Ok(code) => code,
@@ -124,6 +138,9 @@ fn try_main() -> anyhow::Result<ExitCode> {
     if let Some(Command::ManPages { dir }) = &command {
         clap_mangen::generate_to(Cli::command(), dir).with_context(|| dir.display().to_string())?;
         return Ok(ExitCode::SUCCESS);
+    }
+    if let Some(Command::Recover(request)) = &command {
+        return recover(options, file.as_deref(), request);
     }
     let classic = classic_config.as_deref().zip(id.as_deref());
     let config = read(options, file.as_deref(), classic, print_config || check || command.is_some());
@@ -147,6 +164,7 @@ fn try_main() -> anyhow::Result<ExitCode> {
         println!("the configuration is fine");
         return Ok(ExitCode::SUCCESS);
     }
+    recovery::check_finished(&config.data_dir)?;
     run::claim_format(&config.data_dir).map_err(|error| run::HubError::data(&config.data_dir, error))?;
     let mut filter = loop_hub::wing_log_filter(&config.log);
     let mut format = if config.log_json { log_filter::LogFormat::Json } else { log_filter::LogFormat::Text };
@@ -170,6 +188,26 @@ fn try_main() -> anyhow::Result<ExitCode> {
     })?;
     tracing::info!("stopped");
     Ok(ExitCode::SUCCESS)
+}
+
+fn recover(
+    mut options: Options,
+    file: Option<&Path>,
+    request: &recovery::Request,
+) -> anyhow::Result<ExitCode> {
+    if let Some(path) = file {
+        options = options.or(Options::from_file(path)?);
+    }
+    let dir = data_dir(&options);
+    if !request.peers.is_empty() && !dir.exists() {
+        run::claim_format(&dir)?;
+    }
+    let lock = recovery::Lock::take(&dir)?;
+    let has_new_secret = group_file::replace_if_damaged(&options)?;
+    let recovered =
+        recovery::recover(&read(options, None, None, true)?, request, Path::new(OWN_PROGRAM), &lock)?;
+    print!("{}", recovered.report);
+    Ok(ExitCode::from(if recovered.has_losses || has_new_secret { RECOVERED_WITH_LOSSES } else { 0 }))
 }
 
 /// A single thread has no other to wake for each message between its tasks.
@@ -224,7 +262,11 @@ fn read(
 /// What keeps a hub of this configuration from working.
 fn look_after(config: &HubConfig, file: Option<&Path>) -> anyhow::Result<Report> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
-    let report = runtime.block_on(doctor::examine(config, &Environment::new(Io::system()), file));
+    let report = runtime.block_on(doctor::examine(
+        config,
+        &Environment::new(Io::system()).with_helper(OWN_PROGRAM),
+        file,
+    ));
     // The system may look for a name for much longer than anybody waits.
     runtime.shutdown_timeout(Duration::ZERO);
     Ok(report)

@@ -3,6 +3,7 @@
 //! With `parts` the only files that know every service: each of them is a struct of what it uses, put together there.
 
 mod anchor;
+mod anchor_repair;
 mod beside;
 mod following;
 mod mounts;
@@ -51,6 +52,7 @@ use self::{
 };
 
 use crate::{
+    advice,
     api::{HubGateway, MetricsEndpoint, RealtimeDoor},
     config::{HttpsConfig, HubConfig},
     environment::Environment,
@@ -70,7 +72,9 @@ pub fn run(
     metrics: PrometheusHandle,
     shutdown: CancellationToken,
 ) -> BoxFuture<'static, Result<(), HubError>> {
-    Box::pin(live(config, env, metrics, shutdown))
+    Box::pin(async move {
+        live(config.clone(), env, metrics, shutdown).await.map_err(|error| advice::fit(&config, error))
+    })
 }
 
 async fn live(
@@ -260,11 +264,14 @@ impl Parts {
             self.config.anchor?,
             self.env.clone(),
             self.log.clone(),
+            self.health.clone(),
             self.shutdown.clone(),
         );
         let port = self.port(Box::new(pipes), anchor::CONNECTIONS_MAX);
         let served = port.serve_peers(PEER_STREAMS_MAX, routes, self.env.io.clone());
-        Some(serving(futures::future::join(served, anchor.run()).map(drop).boxed()))
+        Some(tokio::spawn(
+            futures::future::try_join(served.map(Ok), anchor.run()).map(|ended| ended.map(drop)).boxed(),
+        ))
     }
 
     fn enrolment(&self) -> Enrolment {

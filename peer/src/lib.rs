@@ -27,4 +27,4 @@ pub mod signing_key;
 pub use doctor::examine;
 pub use error::PeerError;
 pub use run::run;
-pub use serve::serve;
+pub use serve::{serve, serve_until_damaged};

@@ -52,6 +52,15 @@ async fn serve_until(
     Ok(())
 }
 
+/// Runs until `shutdown`, or until the database turns out to be damaged. Returns that damage, and leaves the database where it is.
+pub fn serve_until_damaged<'a>(
+    config: &'a Config,
+    io: Io,
+    shutdown: &'a CancellationToken,
+) -> LocalBoxFuture<'a, anyhow::Result<Option<String>>> {
+    Box::pin(live(config, io, shutdown))
+}
+
 /// One life. `Some`: its database is damaged, and how.
 async fn live(config: &Config, io: Io, shutdown: &CancellationToken) -> anyhow::Result<Option<String>> {
     let backend = match opened(config, shutdown).await {

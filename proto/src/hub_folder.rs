@@ -20,6 +20,9 @@ pub const SNAPSHOT_FOLDER: &str = "snapshots";
 /// The data folder of the hub's anchor.
 pub const ANCHOR_FOLDER: &str = "anchor";
 
+/// The folder of a recovery that has begun to exchange the hub's files. No hub starts while it exists.
+pub const RECOVERY_FOLDER: &str = "recovery";
+
 /// The options that a hub has made for itself or got by its code, with the group's secrets.
 pub const GROUP_FILE: &str = "group.toml";
 

@@ -15,6 +15,8 @@ pub const ROWS_BYTES_MAX: usize = 48 << 10;
 
 /// The one in a backup that says who has an account, whose forums are, and what their passwords are compared with.
 pub const PEOPLE: &str = "people.loop";
+/// Stands for the hash of a forum's password that is lost. No password fits it, so only the owner gets in.
+pub const LOST_PASSWORD: &str = "lost";
 /// The header by which a hub says that it checks every message of the copy that it sends for a backup.
 pub const VERIFIED_HEADER: &str = "loop-verified";
 

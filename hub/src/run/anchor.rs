@@ -8,13 +8,15 @@ use loop_hub_consensus::{
     environment::Environment,
     log::{AgreedLog, PROPOSE_WITHIN},
 };
+use loop_hub_ops::health::Health;
 use loop_net::{
     io::{Acceptor, BoxedConnection},
     seldom::Seldom,
 };
 use loop_peer::{
+    backend::embedded::set_aside,
     config::{Config, Flags},
-    identity::{Identity, PeerSecret},
+    identity::{Identity, IdentityError, PeerSecret},
     limits::Size,
 };
 use loop_proto::{
@@ -26,7 +28,11 @@ use loop_raft_store::machine::{HubState, level};
 use tokio::{runtime::Builder, sync::mpsc, task::spawn_blocking, time::sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::config::{AnchorConfig, HubConfig};
+use super::anchor_repair::{self, AheadOfLog};
+use crate::{
+    advice::{RECOVER, is_alone},
+    config::{AnchorConfig, HubConfig},
+};
 
 /// Connections of the anchor: its work stream, and copies on their way.
 pub const CONNECTIONS_MAX: usize = 64;
@@ -63,6 +69,9 @@ pub struct Anchor {
     flags: Flags,
     env: Environment,
     log: AgreedLog,
+    health: Arc<Health>,
+    /// No other hub has what this one has.
+    is_alone: bool,
     pipes: mpsc::Sender<BoxedConnection>,
     shutdown: CancellationToken,
 }
@@ -74,6 +83,7 @@ impl Anchor {
         anchor: AnchorConfig,
         env: Environment,
         log: AgreedLog,
+        health: Arc<Health>,
         shutdown: CancellationToken,
     ) -> (Self, Pipes) {
         let (pipes, accepted) = mpsc::channel(CONNECTIONS_MAX);
@@ -91,51 +101,110 @@ impl Anchor {
             ),
             ..Flags::default()
         };
-        (Self { hub: hub.hub_id, flags, env, log, pipes, shutdown }, Pipes(accepted))
+        (
+            Self { hub: hub.hub_id, flags, env, log, health, is_alone: is_alone(hub), pipes, shutdown },
+            Pipes(accepted),
+        )
     }
 
-    /// Runs until shutdown. A failure does not stop the hub, which other peers may still serve; status then misses the anchor.
-    pub async fn run(self) {
+    /// Runs until shutdown. A failure does not stop the hub, which other peers may still serve; status then reports it. The exception
+    /// is a hub that is alone and has lost a part of its log.
+    pub async fn run(self) -> Result<(), String> {
         let mut logged = Seldom::default();
         while let Err(error) = self.start().await {
+            if self.is_alone && error.is::<AheadOfLog>() {
+                return Err(format!("{error}. To repair that, {RECOVER}"));
+            }
             let error = format!("{error:#}");
             if logged.is_due(&error) {
                 tracing::error!(error, "the anchor has failed, and starts again");
             }
             if self.shutdown.run_until_cancelled(sleep(RESTART_AFTER)).await.is_none() {
-                return;
+                break;
             }
         }
+        Ok(())
     }
 
     async fn start(&self) -> anyhow::Result<()> {
         let config = Config::read(self.flags.clone(), "anchor")?;
-        let Some(registered) = self.shutdown.run_until_cancelled(self.register(&config.data_dir)).await
-        else {
-            return Ok(());
-        };
-        if registered.is_err() || self.env.anchor_folder().is_some() {
-            return registered;
+        let dir = &config.data_dir;
+        loop {
+            let Some(prepared) = self.shutdown.run_until_cancelled(self.prepare(dir)).await else {
+                return Ok(());
+            };
+            if prepared.is_err() || self.env.anchor_folder().is_some() {
+                return prepared;
+            }
+            let damage = tokio::select! {
+                ended = self.serve(config.clone()) => ended?,
+                never = anchor_repair::report_losses(&self.health, dir) => match never {},
+            };
+            let Some(damage) = damage else { return Ok(()) };
+            let aside = set_aside(dir, "damaged")?.unwrap_or_default();
+            tracing::error!(damage, aside = %aside.display(), "the anchor's database is damaged, and was put aside");
         }
+    }
+
+    /// Runs the peer until shutdown, or until it finds its database damaged.
+    async fn serve(&self, config: Config) -> anyhow::Result<Option<String>> {
         let (pipes, shutdown) = (self.pipes.clone(), self.shutdown.clone());
         // On a thread of its own, so that SQLite never holds up Raft.
         let serve = move || {
             let runtime = Builder::new_current_thread().enable_all().build()?;
-            let ended = runtime.block_on(loop_peer::serve(&config, &|| piped_io(pipes.clone()), &shutdown));
+            let ended = runtime.block_on(async {
+                loop_peer::serve_until_damaged(&config, piped_io(pipes), &shutdown).await
+            });
             runtime.shutdown_timeout(Duration::from_millis(100));
             ended
         };
         spawn_blocking(serve).await?
     }
 
-    /// Gives the anchor an identity at its first start. The secret is on disk before the group hears of it.
-    async fn register(&self, dir: &Path) -> anyhow::Result<()> {
-        let io = &self.env.io;
-        let new = || Identity { secret: PeerSecret::random(io), peer_id: None, joined_at_ms: 0 };
-        let identity = Identity::load(dir)?.unwrap_or_else(new);
-        if identity.peer_id.is_some() {
-            return Ok(());
+    /// Makes the folder one that the peer can start on.
+    async fn prepare(&self, dir: &Path) -> anyhow::Result<()> {
+        let identity = match Identity::load(dir) {
+            Err(IdentityError::Corrupt { .. }) => None,
+            Err(IdentityError::Io { source, .. }) if source.kind() == io::ErrorKind::InvalidData => None,
+            loaded => loaded?,
+        };
+        // The caller's folder may be in use.
+        if self.env.anchor_folder().is_some() {
+            return match identity {
+                Some(Identity { peer_id: Some(_), .. }) => Ok(()),
+                identity => self.register(dir, identity, None).await,
+            };
         }
+        let cursor = anchor_repair::checked_cursor(&self.log, dir).await?;
+        let is_known = |identity: &Identity| {
+            let known = self.log.read(|state| Some(state.peer_by_secret_hash(&identity.secret.sha256())?.id));
+            known.is_some() && known == identity.peer_id
+        };
+        if identity.as_ref().is_some_and(|identity| identity.peer_id.is_some() && !is_known(identity)) {
+            anchor_repair::catch_up(&self.log).await;
+        }
+        if !identity.as_ref().is_some_and(is_known) {
+            self.register(dir, identity, Some(cursor != Some(0))).await?;
+        }
+        match cursor {
+            Some(cursor) => {
+                anchor_repair::rebuild_if_stranded(&self.log, self.hub, dir.to_owned(), cursor).await
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Gives the anchor an identity. The secret is on disk before the group hears of it. `has_rows` is `None` where the folder is not
+    /// this hub's to repair.
+    async fn register(
+        &self,
+        dir: &Path,
+        found: Option<Identity>,
+        has_rows: Option<bool>,
+    ) -> anyhow::Result<()> {
+        let io = &self.env.io;
+        let secret = found.map_or_else(|| PeerSecret::random(io), |found| found.secret);
+        let identity = Identity { secret, peer_id: None, joined_at_ms: 0 };
         identity.store(dir)?;
         for waited in 0.. {
             if self.log.read(HubState::level) >= level::ANCHORS {
@@ -147,6 +216,10 @@ impl Anchor {
                 );
             }
             sleep(REGISTER_EVERY).await;
+        }
+        if let Some(has_rows) = has_rows {
+            anchor_repair::catch_up(&self.log).await;
+            anchor_repair::adopt_secret(&self.log, self.hub, &identity.secret, has_rows).await?;
         }
         let register = v1::RegisterAnchor {
             hub_id: self.hub.get(),

@@ -14,7 +14,7 @@ use loop_net::{
 use loop_proto::hub_folder::JOIN_STRING;
 use tokio::task::spawn_blocking;
 
-use crate::config::HubConfig;
+use crate::{advice::noted_hubs, config::HubConfig};
 
 /// How often it is looked whether there are other hubs.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -36,7 +36,9 @@ pub fn of_group(config: &HubConfig) -> io::Result<Option<(HubTls, GroupKey)>> {
 /// Writes down the first hubs, the volunteers' token if there is one, and the key by which they are known. Where that is.
 pub fn write_join_string(config: &HubConfig, key: GroupKey) -> io::Result<PathBuf> {
     let hubs: Vec<&str> = config.cluster.values().map(|hub| hub.grpc.as_str()).collect();
-    write(config, &hubs.join(","), key)
+    // If this start fails, the list must still show that a standalone server has become one hub of a group.
+    let noted = noted_hubs(&config.data_dir).filter(|noted| hubs.len() == 1 && noted.contains(','));
+    write(config, &noted.unwrap_or_else(|| hubs.join(",")), key)
 }
 
 /// Writes the same with the hubs that there are now, again whenever those change, for as long as the hub runs. What cannot be written is

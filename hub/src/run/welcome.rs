@@ -34,7 +34,7 @@ pub fn welcome(
     {
         let path = config.data_dir.join(name);
         // Unchanged files are left alone, so that a hub on a full disk still starts.
-        if private_file::read(&path)?.as_ref() != Some(&content) {
+        if private_file::read(&path).ok().flatten().as_ref() != Some(&content) {
             private_file::replace(&path, content.as_bytes())?;
         }
     }

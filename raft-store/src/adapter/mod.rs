@@ -191,6 +191,12 @@ pub fn open_on(
     Ok((restored.into_machine(sink), reader))
 }
 
+/// Writes the first snapshot of an empty folder, for the recovery of a stopped hub.
+pub fn write_snapshot(snapshot_dir: &Path, meta: SnapshotMeta, state: &HubState) -> io::Result<()> {
+    let file = SnapshotFile::open(Arc::new(RealDir::open(snapshot_dir)?))?;
+    file.build(meta, |out| snapshot::write(state, out)).map(drop)
+}
+
 /// The state as of the newest snapshot, before anything is applied. It lets a sink that reads the state be built before the
 /// machine that calls it.
 pub struct Restored {

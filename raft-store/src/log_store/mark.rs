@@ -15,7 +15,7 @@ use super::{
     error::{Corruption, LogError},
 };
 
-const NAME: &str = "acknowledged";
+pub(super) const NAME: &str = "acknowledged";
 const MAGIC: [u8; 4] = *b"ACK2";
 /// Magic, index, vote, checksum: within one disk sector, so a torn mark is not to be feared.
 const SIZE: usize = 4 + 8 + 17 + 4;
@@ -115,6 +115,11 @@ fn encode(at: Acknowledged) -> [u8; SIZE] {
 fn read(file: &dyn File) -> io::Result<Option<Acknowledged>> {
     let mut bytes = [0; SIZE];
     read_exact_at(file, &mut bytes, 0)?;
+    Ok(decode(&bytes))
+}
+
+pub(super) fn decode(bytes: &[u8]) -> Option<Acknowledged> {
+    let bytes = *bytes.first_chunk::<SIZE>()?;
     let number = |at: usize| {
         let mut number = [0; 8];
         number.copy_from_slice(&bytes[at..at + 8]);
@@ -122,7 +127,7 @@ fn read(file: &dyn File) -> io::Result<Option<Acknowledged>> {
     };
     let vote = v1::RaftVote { term: number(13), node_id: number(21), committed: bytes[12] == 2 };
     let at = Acknowledged { next: number(4), vote: (bytes[12] != 0).then_some(vote) };
-    Ok((encode(at) == bytes).then_some(at))
+    (encode(at) == bytes).then_some(at)
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ mod engine;
 mod error;
 mod mark;
 mod metrics;
+pub mod salvage;
 mod segment;
 mod sled_engine;
 mod state;
@@ -167,19 +168,26 @@ pub fn open(config: LogStoreConfig) -> Result<LogStore, LogError> {
 /// Opens a log on the given disk. The sled engine uses the real one at `config.dir` all the same. With
 /// [`Sink::Task`], to be called on a runtime.
 pub fn open_on(config: LogStoreConfig, disk: Arc<dyn Dir>, sink: Sink) -> Result<LogStore, LogError> {
-    refuse_other_engine(&config, &*disk)?;
-    let (engine, recovered): (Box<dyn LogEngine>, Recovered) = match config.engine {
+    let (engine, recovered) = open_engine(&config, disk.clone())?;
+    let mark = Mark::open(&*disk, Acknowledged { next: recovered.next, vote: recovered.meta.vote })?;
+    LogStore::start(config, disk, sink, engine, recovered, mark)
+}
+
+fn open_engine(
+    config: &LogStoreConfig,
+    disk: Arc<dyn Dir>,
+) -> Result<(Box<dyn LogEngine>, Recovered), LogError> {
+    refuse_other_engine(config, &*disk)?;
+    Ok(match config.engine {
         Engine::Sled => {
             let (engine, recovered) = sled_engine::SledEngine::open(&config.dir, config.sled_cache_bytes)?;
             (Box::new(engine), recovered)
         }
         Engine::Segment => {
-            let (engine, recovered) = segment::SegmentEngine::open(disk.clone(), config.segment_bytes)?;
+            let (engine, recovered) = segment::SegmentEngine::open(disk, config.segment_bytes)?;
             (Box::new(engine), recovered)
         }
-    };
-    let mark = Mark::open(&*disk, Acknowledged { next: recovered.next, vote: recovered.meta.vote })?;
-    LogStore::start(config, disk, sink, engine, recovered, mark)
+    })
 }
 
 /// Two logs in one directory would be two truths.
@@ -254,6 +262,11 @@ impl LogStore {
     /// How far it is on its disk, from now on.
     pub fn end(&self) -> LogEnd {
         LogEnd(Arc::downgrade(&self.inner.state))
+    }
+
+    /// The oldest entry that is not purged.
+    pub fn first_index(&self) -> u64 {
+        self.inner.state.lock().first
     }
 
     /// A handle that keeps nothing open.

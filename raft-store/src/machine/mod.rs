@@ -36,6 +36,7 @@ mod queue;
 pub mod receipts;
 mod recent_changes;
 pub mod record;
+mod recovery;
 pub mod redaction;
 pub mod replica;
 mod roles;

@@ -137,6 +137,12 @@ impl Tasks {
         }
     }
 
+    /// Trims all records, and continues after `through` if that is later. Open tasks stay open.
+    pub(super) fn skip(&mut self, through: u64) {
+        self.trim(u64::MAX);
+        self.trimmed_through = self.trimmed_through.max(through);
+    }
+
     pub(super) fn check(&self) -> Result<(), &'static str> {
         let dense = |(at, record): (usize, &Arc<Record>)| {
             record.id.get().checked_sub(self.trimmed_through) == Some(at as u64 + 1)

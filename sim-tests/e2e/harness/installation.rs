@@ -10,7 +10,10 @@ use anyhow::{Context, Result, ensure};
 use loop_local::{LocalConfig, free_ports};
 use serde_json::Value;
 use tempfile::TempDir;
-use tokio::process::{Child, Command};
+use tokio::{
+    process::{Child, Command},
+    time::{Instant, sleep},
+};
 
 use crate::{
     expect::{self, eventually},
@@ -87,6 +90,30 @@ impl Installation {
             expect::ensure(self.log().contains("Ready.\n"), || self.log())
         })
         .await;
+    }
+
+    /// Starts a hub again, and returns whether it gets ready; else it has ended.
+    pub async fn starts(&mut self) -> Result<bool> {
+        self.start("")?;
+        let deadline = Instant::now() + PATIENCE;
+        while !self.log().contains("Ready.\n") {
+            if self.child.as_mut().context("it does not run")?.try_wait()?.is_some() {
+                self.child = None;
+                return Ok(false);
+            }
+            ensure!(Instant::now() < deadline, "it neither gets ready nor ends: {}", self.log());
+            sleep(Duration::from_millis(20)).await;
+        }
+        Ok(true)
+    }
+
+    /// Runs a command of the program, such as `doctor`, after its usual flags; `line` is split at blanks.
+    pub async fn run(&self, line: &str) -> Result<Said> {
+        let mut command = Command::new(LocalConfig::new("").binary(self.program)?);
+        command.args(self.arguments.split_whitespace()).arg("--data-dir").arg(self.data_dir());
+        let output = command.args(line.split(' ')).kill_on_drop(true).output().await?;
+        let (out, err) = (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
+        Ok(Said { code: output.status.code(), out, err })
     }
 
     /// Sends SIGKILL, and waits for its end.

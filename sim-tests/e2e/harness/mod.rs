@@ -6,6 +6,7 @@ pub mod bystander;
 pub mod churn;
 pub mod conversation;
 pub mod copies;
+pub mod damage;
 pub mod described;
 pub mod drill;
 pub mod guest;

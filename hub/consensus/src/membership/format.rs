@@ -10,13 +10,17 @@ pub fn check_format(data_dir: &Path) -> io::Result<()> {
     let found = format_of(data_dir);
     match found.cmp(&FORMAT) {
         Ordering::Equal => Ok(()),
+        // Format 1 has no such file.
+        Ordering::Less if found == 0 => {
+            Err(io::Error::other(format!("the file `{FORMAT_FILE}` is damaged: delete it")))
+        }
         Ordering::Less => Err(io::Error::other(format!(
             "it has format {found}, of release e4db57e, and was not changed. Start new hubs with empty data folders, and \
              copy the data into them with `loop-migrate`: see docs/operators/migration.md"
         ))),
         Ordering::Greater => Err(io::Error::other(format!(
             "it was written by a newer release (format {found}; this one reads format {FORMAT}), and was not changed. \
-             Install that release"
+             Install that release. If none has run here, the file `{FORMAT_FILE}` is damaged: delete it"
         ))),
     }
 }

@@ -13,7 +13,7 @@ use loop_proto::{
 };
 use loop_raft_store::{
     adapter::{ApplySink, Restored, SnapshotInbox, StateReader},
-    log_store::{self, LogEnd, LogStore, LogStoreConfig, disk::Dir},
+    log_store::{self, LogEnd, LogStore, LogStoreConfig, REPLACE, disk::Dir},
     machine::{Event, HubState, bounds::Bounds},
     raft_node::{self, HubRaftNode},
 };
@@ -81,6 +81,14 @@ pub async fn start(
     group: Arc<Group>,
     sink: Arc<dyn ApplySink>,
 ) -> io::Result<(HubRaftNode, SnapshotInbox, LogEnd, Arc<VoterLogs>)> {
+    let missing_snapshot = (log.first_index() > restored.reader.applied_index() + 1).then(|| {
+        let (dir, first) = (config.data_dir.join(SNAPSHOT_FOLDER), log.first_index());
+        let what = format!(
+            "the snapshot in {} is missing or too old: the log begins at entry {first}",
+            dir.display()
+        );
+        io::Error::new(io::ErrorKind::InvalidData, format!("{what}. Replace this hub: {REPLACE}"))
+    });
     let machine =
         restored.into_machine(Arc::new(Told { witness: env.witness(), sink, group: group.clone() }));
     let own_log = log.end();
@@ -98,7 +106,8 @@ pub async fn start(
     let voter_logs = Arc::<VoterLogs>::default();
     let transport = Arc::new(HubTransport { group, voter_logs: voter_logs.clone() });
     let (inbox, due) = (machine.inbox(), machine.snapshot_due());
-    let raft = raft_node::start(config.hub_id.get(), raft_config, transport, log, machine).await?;
+    let started = raft_node::start(config.hub_id.get(), raft_config, transport, log, machine).await;
+    let raft = started.map_err(|error| missing_snapshot.unwrap_or(error))?;
     tokio::spawn(snapshot_when(due, raft.clone()));
     Ok((raft, inbox, own_log, voter_logs))
 }

@@ -47,6 +47,8 @@ pub struct Facts {
     pub takes_forums: bool,
     /// Peers that ever joined and were not removed.
     pub peers: u64,
+    /// The only one is an anchor.
+    pub has_only_anchor: bool,
     /// The forums' copies; nothing: not looked at yet.
     pub copies: Option<Copies>,
     /// The forums in which a message has waited too long for a primary that is connected; the peers are these primaries.
@@ -301,6 +303,9 @@ fn no_peer(facts: &Facts) -> String {
         }
         0 => "no peer has joined yet, and nothing can be read or written without one: `hubctl invite --owner NAME` makes a join \
               code for `loop-peer --join-token CODE`"
+            .to_owned(),
+        1 if facts.has_only_anchor => "the anchor does not run, so the hub serves only what it has cached: its log says why. If \
+              that lasts, stop the hub and run `loop-hub doctor`"
             .to_owned(),
         1 => "the only peer is not connected, so hubs serve only what they have cached: start it again, or look \
               into its log (`hubctl peers` shows who it is)"

@@ -6,7 +6,7 @@ use loop_hub_consensus::group::is_off;
 use loop_hub_fleet::placement::{balance::PeerLoad, stuck_drains, takes_forums};
 use loop_proto::{
     breakage::{self, Breakage},
-    ids::PeerId,
+    ids::{ForumId, PeerId},
     v1,
 };
 use loop_raft_store::machine::{HubState, Peer, PeerState, bounds::LOG_BUDGETS_FOR_WORK};
@@ -66,8 +66,26 @@ impl Health {
         }
         self.damage.lock().add_to(&mut report);
         self.add_backups(&mut report);
+        report.problems.splice(..0, self.anchor_problem.lock().clone());
         gauges::set_problems(&report);
         report
+    }
+
+    /// Reports this about the hub's anchor from now on.
+    pub fn set_anchor_problem(&self, problem: Option<String>) {
+        *self.anchor_problem.lock() = problem;
+    }
+
+    /// Reports that these forums lack messages and that these files are lost, until a check finds them.
+    pub fn note_lost(&self, forums: &[ForumId], paths: &[String]) {
+        let (mut damage, lost) = (self.damage.lock(), v1::ForumCheck { lost: 1, ..Default::default() });
+        forums.iter().for_each(|forum| damage.note_forum(*forum, &lost));
+        paths.iter().for_each(|path| damage.note_file(path, true, 0));
+    }
+
+    /// The forums, and the paths of the files, that are reported as damaged.
+    pub fn unrepaired(&self) -> (Vec<ForumId>, Vec<String>) {
+        self.damage.lock().unrepaired()
     }
 
     /// Adds what is known of files and anchors.
@@ -82,10 +100,7 @@ impl Health {
             );
             report.problems.insert(urgent, problem);
         }
-        let is_alone = self.log.read(|state| {
-            let mut staying = state.peers().filter(|peer| peer.stays());
-            staying.next().is_some_and(Peer::is_anchor) && staying.next().is_none()
-        });
+        let is_alone = self.log.read(has_only_anchor);
         let notes = [
             is_alone.then(|| ONE_COPY.to_owned()),
             (forums + images > 0).then(|| {
@@ -149,6 +164,7 @@ impl Health {
             peers_connected: present.len() as u64,
             takes_forums,
             peers,
+            has_only_anchor: self.log.read(has_only_anchor),
             copies,
             stalled: self.stalled(),
             grace: self.fleet.peer_grace,
@@ -190,6 +206,11 @@ impl Health {
             shortage: group.shortage(),
         }
     }
+}
+
+fn has_only_anchor(state: &HubState) -> bool {
+    let mut staying = state.peers().filter(|peer| peer.stays());
+    staying.next().is_some_and(Peer::is_anchor) && staying.next().is_none()
 }
 
 /// Whether the machine would take one more request, of whichever forum.

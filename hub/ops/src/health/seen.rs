@@ -42,6 +42,8 @@ pub struct Health {
     pub(super) files: Mutex<FileCensus>,
     /// What checks of copies have found.
     pub(crate) damage: Mutex<Damage>,
+    /// What is wrong with this hub's anchor.
+    pub(super) anchor_problem: Mutex<Option<String>>,
     walked: Mutex<Option<Arc<Walked>>>,
 }
 
@@ -79,6 +81,7 @@ impl Health {
             gauged,
             files,
             damage,
+            anchor_problem: Mutex::default(),
             walked,
         })
     }

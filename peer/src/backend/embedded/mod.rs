@@ -38,7 +38,8 @@ use record::Disposition;
 pub(super) use store::access_word;
 use store::{Change, Store};
 pub use store::{
-    Wholeness, WriteMode, is_format_1, is_in_use, look_over, remove_set_aside, set_aside, was_any_set_aside,
+    Rebuild, Salvage, Wholeness, WriteMode, is_format_1, is_in_use, look_over, remove_set_aside, set_aside,
+    was_any_set_aside,
 };
 
 /// How an [`EmbeddedBackend`] works.

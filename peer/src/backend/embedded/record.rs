@@ -6,7 +6,7 @@ use loop_proto::{
     v1,
 };
 
-use super::store::{Change, changes_of, read_facts};
+use super::store::{Change, changes_of, note_for, read_facts};
 use crate::backend::{AppliedRecord, BackendError};
 
 /// Where the rows of a record go.
@@ -47,7 +47,11 @@ impl Decoded {
     /// What it changes on disk.
     pub fn changes(&self, disposition: Disposition) -> Vec<Change> {
         match (disposition, self.forum) {
-            (Disposition::Apply, _) | (Disposition::Stage, None) => changes_of(&self.facts),
+            (Disposition::Apply, _) | (Disposition::Stage, None) => {
+                let mut changes = changes_of(&self.facts);
+                changes.splice(..0, self.facts.iter().filter_map(|fact| note_for(self.id, fact)));
+                changes
+            }
             (Disposition::Stage, Some(forum)) => vec![Change::Staged {
                 forum,
                 record: self.id,

@@ -65,6 +65,11 @@ impl Report {
         self.0.iter().map(|(_, line)| line)
     }
 
+    /// The same with the hub of each.
+    pub fn into_lines(self) -> impl Iterator<Item = (Option<String>, Line)> {
+        self.0.into_iter()
+    }
+
     /// Whether the program would work.
     pub fn is_fine(&self) -> bool {
         self.0.iter().all(|(_, line)| line.verdict != Verdict::Wrong)

@@ -36,6 +36,13 @@ pub(super) fn is_segment_name(name: &str) -> bool {
     segment_number(name).is_some()
 }
 
+/// The encoded entry, if `bytes` begin with an intact record of one.
+pub(super) fn entry_payload(bytes: &[u8]) -> Option<&[u8]> {
+    let header = bytes.first_chunk().filter(|header| header[8] == record::Kind::Entry as u8)?;
+    let whole = bytes.get(..record::HEADER + record::payload_len(header) as usize)?;
+    record::parse(whole).map(|(_, _, payload)| payload)
+}
+
 /// The file being written.
 struct Current {
     number: u32,

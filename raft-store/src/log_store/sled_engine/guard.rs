@@ -49,8 +49,8 @@ fn speak_before_abort() {
             usual(info);
             let dir = USING.with(|using| using.try_borrow().ok()?.clone());
             if let Some(dir) = dir {
-                let error = corrupt(&dir, None, "sled gave up".into());
-                tracing::error!(%error, "the hub ends");
+                let log = dir.display();
+                tracing::error!(%log, "the Raft log is corrupt, and the hub ends: `loop-hub doctor` says what to do");
             }
         }));
     });

@@ -41,17 +41,10 @@ pub(super) fn unfinished_rows(
     }
     let mut open: Vec<_> = state.open_messages.iter().filter(|(_, open)| open.forum == forum.id).collect();
     open.sort_unstable_by_key(|(message, _)| Reverse(*message));
-    let rows = open.into_iter().take(UNFINISHED_MAX).map(|(message, open)| {
-        FactKind::MessageStored(loop_atomjump::restored(v1::MessageStored {
-            id: message.get(),
-            forum_id: forum.id.get(),
-            shouted_at_s: state.now.seconds(),
-            status: v1::MessageStatus::Typing.into(),
-            author_id: open.author,
-            author_address: open.address.clone(),
-            ..Default::default()
-        }))
-    });
+    let rows = open
+        .into_iter()
+        .take(UNFINISHED_MAX)
+        .map(|(message, open)| FactKind::MessageStored(state.blank_row(message, open)));
     let body = RecordBody::Facts(FactsBody::of_hubs(epoch, rows));
     Some(Change::RecordAppended(Record::new(id, state.now, Some(forum.id), body)))
 }

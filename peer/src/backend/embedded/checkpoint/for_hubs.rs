@@ -15,7 +15,7 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 use loop_atomjump::{SUBSCRIPTIONS_MAX, email, import, new_rows::TITLE_CHARS_MAX};
 use loop_proto::{
     ids::{ForumId, ForumKey},
-    import_file::{ImportWriter, ROWS_BYTES_MAX},
+    import_file::{ImportWriter, LOST_PASSWORD, ROWS_BYTES_MAX},
     v1::{self, fact::Kind, import_part::Kind as Part},
 };
 use prost::Message;
@@ -34,6 +34,10 @@ const ROW_HEAD_BYTES: usize = 40;
 
 /// Why the end of a forum's text is left out.
 const CUT: &str = "only the end of their title or subscribers' domain, which is longer than hubs allow";
+
+/// Why a forum is closed.
+const LOCKED: &str = "only their password, if they have one: it is not known here, so they are closed. `hubctl forum owner` \
+                      names an owner, who can open them";
 
 /// What came into a file for hubs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -107,9 +111,12 @@ impl Contents {
             people.accounts.iter().map(|account| account.user_id).chain(site_users.iter().copied()).collect();
         let mut contents =
             Self { accounts: people.accounts, sites: people.sites, site_users, users, ..Self::default() };
+        // A folder that has followed no hubs was filled from a dump or a backup, which has its passwords.
+        let (has_followed_hubs, changed) = (rows.cursor()? > 0, rows.passwords_changed()?);
         for forum in forums {
             if let Some(row) = rows.forum(forum.get())? {
-                contents.add(rows, row, &people.forums)?;
+                let may_have_password = has_followed_hubs && changed.get(&row.id) != Some(&0);
+                contents.add(rows, row, &people.forums, may_have_password)?;
             }
         }
         Ok(contents)
@@ -120,6 +127,7 @@ impl Contents {
         rows: &Snapshot,
         row: v1::ForumStored,
         known: &BTreeMap<ForumKey, Access>,
+        may_have_password: bool,
     ) -> Result<(), BackendError> {
         let key = HEXLOWER_PERMISSIVE.decode(row.passcode.as_bytes()).ok();
         let Some(key) = key.and_then(|key| ForumKey::from_bytes(&key)) else {
@@ -147,6 +155,10 @@ impl Contents {
         if self.messages == messages && subscribers.is_empty() && row.password_hash.is_none() {
             self.leave_out(Table::Forum, "there is nothing in them; whoever writes there opens them anew", 1);
             return Ok(());
+        }
+        if may_have_password && row.password_hash.is_none() {
+            row.password_hash = Some(LOST_PASSWORD.to_owned());
+            self.leave_out(Table::Forum, LOCKED, 1);
         }
         self.leave_out(Table::Forum, CUT, u64::from(is_cut(&whole, &row)));
         let too_many = subscribers.len().saturating_sub(SUBSCRIPTIONS_MAX);

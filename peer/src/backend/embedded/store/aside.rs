@@ -10,7 +10,7 @@ use std::{
 
 use loop_atomjump::dates;
 
-use super::files::{DATABASE, lock, refused};
+use super::files::{DATABASE, lock, open_private, refused};
 use crate::backend::BackendError;
 
 /// Databases that may lie aside for the same reason: a disk that damages one after the other must not be filled with them.
@@ -20,10 +20,12 @@ const KEPT_MAX: usize = 3;
 pub fn set_aside(dir: &Path, reason: &str) -> Result<Option<PathBuf>, BackendError> {
     let failed = |error: io::Error| refused(dir, &error);
     let database = dir.join(DATABASE);
-    if !database.try_exists().map_err(failed)? {
+    if !database.try_exists().map_err(failed)? && !beside(&database, "-wal").exists() {
         return Ok(None);
     }
     let _lock = lock(dir)?;
+    // The log of a database that is missing has rows too.
+    open_private(&database).map_err(failed)?;
     let kept = list(dir, &format!("{reason}-")).map_err(failed)?.len();
     if kept >= KEPT_MAX {
         return Err(BackendError::Fatal(format!(
@@ -66,7 +68,7 @@ fn rename(dir: &Path, database: &Path, reason: &str) -> io::Result<PathBuf> {
     Ok(aside)
 }
 
-fn beside(database: &Path, ending: &str) -> PathBuf {
+pub(super) fn beside(database: &Path, ending: &str) -> PathBuf {
     let mut name = OsString::from(database);
     name.push(ending);
     name.into()
@@ -79,7 +81,7 @@ fn if_there(done: io::Result<()>) -> io::Result<()> {
     }
 }
 
-fn list(dir: &Path, prefix: &str) -> io::Result<Vec<PathBuf>> {
+pub(super) fn list(dir: &Path, prefix: &str) -> io::Result<Vec<PathBuf>> {
     let mut databases = Vec::new();
     for entry in fs::read_dir(dir)? {
         let name = entry?.file_name();

@@ -24,6 +24,15 @@ pub enum Change {
     SubscriptionRemoved(u32, u32),
     /// Insert, unless there is one of that id.
     NewUser(v1::UserStored),
+    /// Note that the forum has never had a password, unless it has a row.
+    ForumMayBeNew(u32),
+    /// Note that the forum's password was set or removed.
+    PasswordChanged {
+        /// The forum.
+        forum: u32,
+        /// By this record.
+        record: u64,
+    },
     /// Keep a record's facts aside for the forum's open invitation; with the checkpoint in place, write them.
     Staged {
         /// Whose stream the record is on.

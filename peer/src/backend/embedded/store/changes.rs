@@ -2,7 +2,7 @@
 
 use rusqlite::Connection;
 
-use super::{change::Change, joining, rows};
+use super::{change::Change, joining, passwords, rows};
 
 /// Makes one change.
 pub fn write(connection: &Connection, change: &Change) -> rusqlite::Result<()> {
@@ -12,7 +12,11 @@ pub fn write(connection: &Connection, change: &Change) -> rusqlite::Result<()> {
         }
         Change::BeginJoining { forum, invitation } => joining::begin(connection, *forum, *invitation),
         Change::EndJoining(forum) => joining::end(connection, *forum),
-        Change::EndAllJoining => joining::end_all(connection),
+        Change::EndAllJoining => {
+            passwords::forget(connection, None).and_then(|()| joining::end_all(connection))
+        }
+        Change::ForumMayBeNew(forum) => passwords::note_if_new(connection, *forum),
+        Change::PasswordChanged { forum, record } => passwords::note(connection, *forum, *record),
         Change::DropForum(forum) => joining::drop_forum(connection, *forum),
         Change::DropEmptyForum(forum) => joining::drop_empty_forum(connection, *forum),
         Change::KeepForum(forum) => joining::keep_forum(connection, *forum),

@@ -12,7 +12,7 @@ use rusqlite::{Connection, OptionalExtension, params, types::Type};
 use super::{
     change::Change,
     facts::{changes_of, read_facts},
-    rows,
+    passwords, rows,
 };
 use crate::backend::Joining;
 
@@ -46,6 +46,7 @@ pub fn begin(connection: &Connection, forum: u32, invitation: u64) -> rusqlite::
         connection.execute("DELETE FROM staged WHERE forum = ?1 AND invitation = ?2", key)?;
     }
     keep_rows(connection, forum)?;
+    passwords::forget(connection, Some(forum))?;
     connection.execute("DELETE FROM kept WHERE forum = ?1", [forum])?;
     connection.execute("INSERT INTO joining (forum, invitation, installed) VALUES (?1, ?2, NULL)", key)?;
     Ok(())
@@ -98,6 +99,7 @@ fn unreadable(error: DecodeError) -> rusqlite::Error {
 /// The forum is not this peer's any more.
 pub fn drop_forum(connection: &Connection, forum: u32) -> rusqlite::Result<()> {
     close(connection, forum)?;
+    passwords::forget(connection, Some(forum))?;
     connection.execute("DELETE FROM kept WHERE forum = ?1", [forum])?;
     discard(connection, forum, ROWS)
 }

@@ -6,14 +6,14 @@ use rusqlite::{Connection, OptionalExtension, Row, params};
 
 use super::change::Change;
 
-const MESSAGE_COLUMNS: &str = "int_ssshout_id, int_layer_id, var_shouted, var_shouted_processed, date_when_shouted, \
+pub const MESSAGE_COLUMNS: &str = "int_ssshout_id, int_layer_id, var_shouted, var_shouted_processed, date_when_shouted, \
      enm_active, enm_status, var_ip, int_author_id, var_username, var_whisper_to, int_whisper_to_id, dec_latitude, \
      dec_longitude, int_peano1, int_peano2, int_peano1inv, int_peano2inv, flt_sentiment";
 
-const USER_COLUMNS: &str = "int_user_id, var_last_ip, var_email, enm_alerts, var_phone, dec_balance, var_confirmcode, \
+pub const USER_COLUMNS: &str = "int_user_id, var_last_ip, var_email, enm_alerts, var_phone, dec_balance, var_confirmcode, \
      date_created, date_updated, enm_confirmed, var_pass";
 
-const FORUM_COLUMNS: &str = "int_layer_id, enm_access, passcode, int_group_id, var_public_code, date_owner_start, \
+pub const FORUM_COLUMNS: &str = "int_layer_id, enm_access, passcode, int_group_id, var_public_code, date_owner_start, \
      var_subscribers_limit, var_title, date_to_decay";
 
 pub fn cursor(connection: &Connection) -> rusqlite::Result<u64> {
@@ -227,6 +227,8 @@ fn insert(connection: &Connection, verb: &str, row: &Change) -> rusqlite::Result
         | Change::MessageHidden(_)
         | Change::ForumChanged(_)
         | Change::SubscriptionRemoved(..)
+        | Change::ForumMayBeNew(_)
+        | Change::PasswordChanged { .. }
         | Change::Staged { .. }
         | Change::BeginJoining { .. }
         | Change::EndJoining(_)
@@ -344,7 +346,7 @@ pub fn read_message(row: &Row<'_>) -> rusqlite::Result<v1::MessageStored> {
     })
 }
 
-fn read_subscription(row: &Row<'_>) -> rusqlite::Result<v1::SubscriptionStored> {
+pub fn read_subscription(row: &Row<'_>) -> rusqlite::Result<v1::SubscriptionStored> {
     Ok(v1::SubscriptionStored {
         forum_id: row.get(0)?,
         user_id: row.get(1)?,
@@ -353,7 +355,7 @@ fn read_subscription(row: &Row<'_>) -> rusqlite::Result<v1::SubscriptionStored> 
     })
 }
 
-fn read_forum(row: &Row<'_>) -> rusqlite::Result<v1::ForumStored> {
+pub fn read_forum(row: &Row<'_>) -> rusqlite::Result<v1::ForumStored> {
     let access = match row.get_ref(1)?.as_str()? {
         "public-admin-write-only" => ForumAccess::PublicAdminWriteOnly,
         "private" => ForumAccess::Private,
@@ -373,7 +375,7 @@ fn read_forum(row: &Row<'_>) -> rusqlite::Result<v1::ForumStored> {
     })
 }
 
-fn read_user(row: &Row<'_>) -> rusqlite::Result<v1::UserStored> {
+pub fn read_user(row: &Row<'_>) -> rusqlite::Result<v1::UserStored> {
     Ok(v1::UserStored {
         id: row.get(0)?,
         last_ip: row.get(1)?,

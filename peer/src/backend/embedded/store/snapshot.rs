@@ -3,6 +3,7 @@
 //! Holds some rows at a time, and at most the ids of a forum's messages (4 bytes each).
 
 use std::{
+    collections::BTreeMap,
     fs, io,
     ops::Deref,
     path::{Path, PathBuf},
@@ -15,7 +16,7 @@ use super::{
     bulk_load::DeferredIndexes,
     change::Change,
     error::{NO_ROOM, failed},
-    files, rows, schema,
+    files, passwords, rows, schema,
 };
 use crate::backend::BackendError;
 
@@ -42,6 +43,11 @@ impl Snapshot {
     /// The last record in it.
     pub fn cursor(&self) -> Result<u64, BackendError> {
         rows::cursor(&self.connection).map_err(failed)
+    }
+
+    /// For each forum of which it is known, the record after which its password has not changed; 0: it never had one.
+    pub fn passwords_changed(&self) -> Result<BTreeMap<u32, u64>, BackendError> {
+        passwords::list(&self.connection).map_err(failed)
     }
 
     /// A forum's row.

@@ -1,0 +1,350 @@
+//! Rebuilds an anchor's database from damaged databases, backups and the records that the log still has.
+//!
+//! The replicated state decides what belongs in it. A message is taken from any source if it has the right fingerprint. Rows without
+//! a fingerprint come from the first source that has them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    sync::Arc,
+};
+
+use anyhow::Result;
+use loop_atomjump::{import, new_rows};
+use loop_peer::backend::embedded::{Rebuild, Salvage};
+use loop_proto::{
+    ids::{ForumId, ForumKey, HubId, HubTime, PeerId},
+    v1::{self, fact::Kind as Row},
+};
+use loop_raft_store::machine::{Fingerprint, Forum, HubState, KnownMessages, Peer, PeerState, Record};
+use prost::Message;
+
+use crate::losses::Losses;
+
+/// The anchor that the state has for this hub.
+pub fn anchor_of(state: &HubState, hub: HubId) -> Option<&Peer> {
+    state.peers().find(|peer| peer.anchor_of == Some(hub) && peer.state != PeerState::Removed)
+}
+
+/// The commands that give a peer the secret with this hash in place of its own.
+pub fn replace_secret(peer: &Peer, hash: [u8; 32]) -> [v1::command::Body; 2] {
+    let bytes = |hash: Option<[u8; 32]>| hash.map(|hash| hash.to_vec().into()).unwrap_or_default();
+    [(peer.next_secret, Some(hash)), (Some(hash), None)].map(|(told, next)| {
+        v1::command::Body::RenewPeer(v1::RenewPeer {
+            peer_id: peer.id.get(),
+            told: bytes(told),
+            next: bytes(next),
+        })
+    })
+}
+
+/// The key that a forum's row names.
+pub fn key_of(row: &v1::ForumStored) -> Option<ForumKey> {
+    ForumKey::from_bytes(&data_encoding::HEXLOWER_PERMISSIVE.decode(row.passcode.as_bytes()).ok()?)
+}
+
+/// What the sources together did not have.
+#[derive(Debug, Default)]
+pub struct Outcome {
+    /// Messages that are missing or damaged.
+    pub missing: BTreeMap<ForumId, Vec<u32>>,
+    /// Forums whose rows without a fingerprint are outdated or incomplete, or may be.
+    pub uncertain: Vec<ForumId>,
+    /// How many messages were left out because they were deleted or never written.
+    pub unexpected: usize,
+}
+
+/// How far a source can be trusted for rows without a fingerprint.
+pub struct Source {
+    /// The last record that it has.
+    pub cursor: u64,
+    /// No message in it was unreadable.
+    pub has_all_messages: bool,
+    /// The same for subscriptions.
+    pub has_all_subscriptions: bool,
+    /// Our forums, by the ids that they have there. [`Merge::add`] adds those whose rows name their keys.
+    pub forums: BTreeMap<u32, ForumId>,
+}
+
+/// One forum of the anchor.
+struct Held<'a> {
+    forum: &'a Forum,
+    known: Option<KnownMessages>,
+    row: Option<v1::ForumStored>,
+    /// For each of these three, a source had all that the log does not bring.
+    has_row: bool,
+    has_messages: bool,
+    has_subscriptions: bool,
+}
+
+/// A message with a fingerprint.
+struct Expected {
+    forum: ForumId,
+    fingerprint: Fingerprint,
+    is_found: bool,
+}
+
+/// A rebuild in progress. Sources are added with the best one first.
+pub struct Merge<'a> {
+    state: &'a HubState,
+    anchor: PeerId,
+    /// `None`: the sources are only checked.
+    out: Option<&'a Rebuild>,
+    forums: BTreeMap<ForumId, Held<'a>>,
+    expected: BTreeMap<u32, Expected>,
+    unexpected: BTreeSet<u32>,
+    unfinished: BTreeMap<u32, v1::MessageStored>,
+    authors: BTreeSet<u32>,
+}
+
+impl<'a> Merge<'a> {
+    pub fn new(state: &'a HubState, anchor: PeerId, out: Option<&'a Rebuild>) -> Self {
+        let (mut forums, mut expected) = (BTreeMap::new(), BTreeMap::new());
+        let is_there = |forum: &&Forum| forum.replica(anchor).is_some_and(|copy| copy.joining().is_none());
+        for forum in state.forums_of(anchor).filter(is_there) {
+            let known = state.known_messages(forum.id);
+            for fingerprint in known.iter().flat_map(KnownMessages::messages) {
+                expected.insert(
+                    fingerprint.id,
+                    Expected { forum: forum.id, fingerprint: *fingerprint, is_found: false },
+                );
+            }
+            let has = state.trimmed_through() == 0;
+            forums.insert(
+                forum.id,
+                Held { forum, known, row: None, has_row: has, has_messages: has, has_subscriptions: has },
+            );
+        }
+        let unfinished = state.blank_unfinished_rows().map(|row| (row.id, row)).collect();
+        Self {
+            state,
+            anchor,
+            out,
+            forums,
+            expected,
+            unexpected: BTreeSet::new(),
+            unfinished,
+            authors: BTreeSet::new(),
+        }
+    }
+
+    /// Adds a database from the anchor's own folder `dir`, in which forums have the same ids as in the state.
+    pub fn add_own(&mut self, database: &Salvage, dir: &Path) -> Result<()> {
+        let cursor = database.cursor.filter(|_| !Losses::load(dir).lacks_settings).unwrap_or(0);
+        self.add_database(database, cursor, self.forums.keys().map(|id| (id.get(), *id)).collect())
+    }
+
+    /// Adds a database that the state was brought up to date with. Its forums are found by their keys.
+    pub fn add_current(&mut self, database: &Salvage) -> Result<()> {
+        self.add_database(database, u64::MAX, BTreeMap::new())
+    }
+
+    /// Adds the database of another peer of the group.
+    pub fn add_other(&mut self, database: &Salvage) -> Result<()> {
+        self.add_database(database, database.cursor.unwrap_or(0), BTreeMap::new())
+    }
+
+    fn add_database(
+        &mut self,
+        database: &Salvage,
+        cursor: u64,
+        forums: BTreeMap<u32, ForumId>,
+    ) -> Result<()> {
+        let (has_all_messages, has_all_subscriptions) =
+            (database.damage.is_none(), database.has_all_subscriptions);
+        let mut source = Source { cursor, has_all_messages, has_all_subscriptions, forums };
+        database.each_row(|row| match &row {
+            Row::ForumStored(row) if has_all_messages && !database.forums.contains(&row.id) => Ok(()),
+            _ => self.add(&mut source, row),
+        })?;
+        self.end_source(&source);
+        Ok(())
+    }
+
+    /// Whether another source could add something to the forum with this key.
+    pub fn lacks_rows_of(&self, key: ForumKey) -> bool {
+        let held = self.state.forum_by_key(key).and_then(|id| self.forums.get(&id));
+        held.is_some_and(|held| {
+            let is_missing = |one: &Fingerprint| self.expected.get(&one.id).is_some_and(|one| !one.is_found);
+            held.is_uncertain() || held.known.iter().flat_map(KnownMessages::messages).any(is_missing)
+        })
+    }
+
+    /// Takes a row of a source, if it belongs in the database.
+    pub fn add(&mut self, source: &mut Source, row: Row) -> Result<()> {
+        let state = self.state;
+        let row = match row {
+            Row::MessageStored(row) => self.message(source, row).map(Row::MessageStored),
+            Row::ForumStored(row) => {
+                self.forum(source, row);
+                None
+            }
+            Row::SubscriptionStored(row) => {
+                let held = source.forums.get(&row.forum_id).and_then(|id| self.forums.get(id));
+                held.filter(|held| {
+                    !held.has_subscriptions && state.tombstones().of_user(row.user_id).is_none()
+                })
+                .map(|held| {
+                    Row::SubscriptionStored(v1::SubscriptionStored { forum_id: held.forum.id.get(), ..row })
+                })
+            }
+            Row::UserStored(row) if state.tombstones().of_user(row.id).is_some() => {
+                Some(Row::UserStored(import::user(v1::UserStored { id: row.id, ..Default::default() })))
+            }
+            Row::UserStored(row) => (u64::from(row.id) < state.ids().user).then_some(Row::UserStored(row)),
+            Row::MessageRemoved(_) | Row::MessageHidden(_) | Row::ForumChanged(_) => None,
+        };
+        Ok(self.out.zip(row).map_or(Ok(()), |(out, row)| out.add(row))?)
+    }
+
+    /// Notes what a source whose rows were all added has settled.
+    pub fn end_source(&mut self, source: &Source) {
+        for id in source.forums.values() {
+            if let Some(held) =
+                self.forums.get_mut(id).filter(|held| is_enough(self.state, held.forum, source))
+            {
+                held.has_messages |= source.has_all_messages;
+                held.has_subscriptions |= source.has_all_subscriptions;
+            }
+        }
+    }
+
+    fn forum(&mut self, source: &mut Source, row: v1::ForumStored) {
+        let id = source.forums.get(&row.id).copied().or_else(|| self.state.forum_by_key(key_of(&row)?));
+        let Some(held) = id.and_then(|id| self.forums.get_mut(&id)) else { return };
+        source.forums.insert(row.id, held.forum.id);
+        if held.row.is_none() && row != placeholder(held.forum) {
+            held.has_row |= is_enough(self.state, held.forum, source);
+            held.row =
+                Some(v1::ForumStored { id: held.forum.id.get(), passcode: held.forum.key.to_hex(), ..row });
+        }
+    }
+
+    fn message(&mut self, source: &Source, row: v1::MessageStored) -> Option<v1::MessageStored> {
+        let forum = if self.expected.contains_key(&row.id) {
+            self.find(&row)?
+        } else {
+            let held = self.forums.get(source.forums.get(&row.forum_id)?)?;
+            let is_deleted = self.state.tombstones().covers(held.forum.key, row.id, row.shouted_at_s)
+                || u64::from(row.id) >= self.state.ids().message;
+            let is_covered =
+                held.known.as_ref().is_some_and(|known| known.reaches((row.shouted_at_s, row.id)));
+            if row.active && (is_covered || is_deleted) {
+                self.unexpected.insert(row.id);
+                return None;
+            }
+            let is_abandoned =
+                row.status() == v1::MessageStatus::Typing && !self.unfinished.contains_key(&row.id);
+            (!held.has_messages && !is_deleted && !is_abandoned).then_some(held.forum.id)?
+        };
+        self.authors.extend(row.author_id);
+        Some(v1::MessageStored { forum_id: forum.get(), ..row })
+    }
+
+    /// The forum of a message that was missing, if this row has its fingerprint.
+    fn find(&mut self, row: &v1::MessageStored) -> Option<ForumId> {
+        let expected = self.expected.get_mut(&row.id).filter(|one| row.active && !one.is_found)?;
+        let known = self.forums.get(&expected.forum)?.known.as_ref()?;
+        expected.is_found = known.fingerprint(row) == expected.fingerprint;
+        expected.is_found.then_some(expected.forum)
+    }
+
+    /// Adds the records above `after` that the log still has. Facts are whole rows, so those that a source had already do no harm.
+    pub fn finish(mut self, after: u64) -> Result<Outcome> {
+        if let Some(out) = self.out {
+            self.fill_in(out)?;
+        }
+        let state = self.state;
+        let aside = state.aside().after(0).flat_map(|(_, kept)| kept.records());
+        let aside = aside.filter(|record| (after + 1..=state.trimmed_through()).contains(&record.id.get()));
+        for record in aside.chain(state.records_after(after)) {
+            self.replay(record)?;
+        }
+        // The hubs know already that other copies are incomplete.
+        let serves = |forum: &Forum| forum.is_served_by(self.anchor) && forum.gap.is_none();
+        let mut outcome = Outcome { unexpected: self.unexpected.len(), ..Outcome::default() };
+        for (id, expected) in self.expected.iter().filter(|(_, expected)| !expected.is_found) {
+            if serves(self.forums[&expected.forum].forum) {
+                outcome.missing.entry(expected.forum).or_default().push(*id);
+            }
+        }
+        let uncertain = self.forums.values().filter(|held| serves(held.forum) && held.is_uncertain());
+        outcome.uncertain = uncertain.map(|held| held.forum.id).collect();
+        Ok(outcome)
+    }
+
+    /// Writes the rows of forums, and stand-ins for rows without which the anchor could not work.
+    fn fill_in(&self, out: &Rebuild) -> Result<()> {
+        for Held { forum, row, .. } in self.forums.values() {
+            out.add(Row::ForumStored(row.clone().unwrap_or_else(|| placeholder(forum))))?;
+            out.note_password(
+                forum.id.get(),
+                if forum.access.passwords == 0 { 0 } else { self.state.newest() },
+            )?;
+        }
+        let is_held = |row: &&v1::MessageStored| {
+            ForumId::new(row.forum_id).is_some_and(|id| self.forums.contains_key(&id))
+        };
+        for row in self.unfinished.values().filter(is_held) {
+            out.add(Row::MessageStored(row.clone()))?;
+        }
+        for id in
+            self.authors.iter().copied().chain(self.state.accounts().after(0).map(|account| account.user))
+        {
+            out.add(Row::UserStored(import::user(v1::UserStored {
+                id,
+                alerts: true,
+                ..Default::default()
+            })))?;
+        }
+        Ok(())
+    }
+
+    fn replay(&mut self, record: &Arc<Record>) -> Result<()> {
+        let is_held = record.forum.is_none_or(|forum| self.forums.contains_key(&forum));
+        let Some(body) = record.facts().filter(|_| is_held) else { return Ok(()) };
+        for row in v1::Facts::decode(body.facts.clone())?.facts.into_iter().filter_map(|fact| fact.kind) {
+            match row {
+                Row::MessageStored(row) => {
+                    self.unexpected.remove(&row.id);
+                    self.find(&row);
+                }
+                Row::MessageRemoved(v1::MessageRemoved { id, .. })
+                | Row::MessageHidden(v1::MessageHidden { id, .. }) => {
+                    self.unexpected.remove(&id);
+                }
+                Row::ForumStored(_) => {
+                    if let Some(held) = record.forum.and_then(|forum| self.forums.get_mut(&forum)) {
+                        held.has_row = true;
+                    }
+                }
+                Row::ForumChanged(_) | Row::SubscriptionStored(_) | Row::UserStored(_) => {}
+            }
+        }
+        let forum = record.forum.map(ForumId::get);
+        Ok(self.out.map_or(Ok(()), |out| out.apply(record.id.get(), forum, &body.facts))?)
+    }
+}
+
+impl Held<'_> {
+    fn is_uncertain(&self) -> bool {
+        let is_verified = self.known.as_ref().is_some_and(KnownMessages::is_complete);
+        !(self.has_row && self.has_subscriptions && (self.has_messages || is_verified))
+    }
+}
+
+/// Whether the log still has all that the source lacks of the forum.
+fn is_enough(state: &HubState, forum: &Forum, source: &Source) -> bool {
+    source.cursor >= state.trimmed_through().min(forum.newest_facts)
+}
+
+/// The row of a forum whose own is lost. Strangers may write only if the log says that they could.
+fn placeholder(forum: &Forum) -> v1::ForumStored {
+    let access = if forum.access.is_writable {
+        v1::ForumAccess::Public
+    } else {
+        v1::ForumAccess::PublicAdminWriteOnly
+    };
+    let row = new_rows::new_forum(forum.id, forum.key, "", None, HubTime::default());
+    v1::ForumStored { access: access.into(), group_user_id: forum.access.group_user, ..row }
+}

@@ -1,0 +1,173 @@
+//! Chooses the state that a recovery continues from, and brings it up to date if the log has lost entries.
+//!
+//! That is the hub's own state as far as it can be read. If the backup is newer, or nothing can be read, it is the restored backup.
+
+use std::{cmp::Reverse, path::Path};
+
+use anyhow::{Context, Result, ensure};
+use loop_atomjump::dates;
+use loop_peer::backend::embedded::Salvage;
+use loop_proto::{hub_folder::ANCHOR_FOLDER, ids::PeerId, sites::Scope};
+use loop_raft_store::machine::{
+    HubState, PeerState,
+    sites::{Kind, Value},
+};
+use tokio::runtime::Builder;
+
+use super::{
+    backup::{self, Backup},
+    files,
+    forward::Forward,
+    report::{Report, listed},
+    stored::Stored,
+};
+use crate::{config::HubConfig, rebuild::anchor_of};
+
+/// What is at hand to replace lost entries.
+pub struct Sources<'a> {
+    pub config: &'a HubConfig,
+    /// This program.
+    pub program: &'a Path,
+    pub scratch: &'a Path,
+    pub backup: Option<&'a Backup>,
+    /// The anchor's database, and those of other peers.
+    pub database: &'a Salvage,
+    pub peers: &'a [Salvage],
+}
+
+/// The state to continue from.
+pub struct Base {
+    pub state: HubState,
+    pub anchor: PeerId,
+    /// The group's id, where the hub's own files do not have it.
+    pub group: u64,
+    /// The state was brought up to date with these databases, and the temporary hub's is the last source.
+    pub is_rolled_forward: bool,
+    /// The anchor's database of the temporary hub.
+    pub restored: Option<Salvage>,
+}
+
+impl<'a> Sources<'a> {
+    /// The databases that have rows, the most advanced first.
+    pub fn databases(&self) -> Vec<&'a Salvage> {
+        let mut all: Vec<_> =
+            [self.database].into_iter().chain(self.peers).filter(|one| one.path.exists()).collect();
+        all.sort_by_key(|database| Reverse(database.cursor));
+        all
+    }
+
+    pub fn base(&self, stored: &Stored, report: &mut Report) -> Result<Base> {
+        let (state, group) = (&stored.state, stored.identity.group);
+        let anchor = anchor_of(state, self.config.hub_id).map(|anchor| anchor.id);
+        let own = anchor.map(|anchor| Base {
+            state: state.clone(),
+            anchor,
+            group,
+            is_rolled_forward: false,
+            restored: None,
+        });
+        let is_newer =
+            |backup: &Backup| backup.begun_at_ms > state.now().0 || backup.newest_record() > state.newest();
+        let (mut base, record, since_ms) = match own {
+            Some(own) if stored.is_complete => return Ok(own),
+            Some(own) if !self.backup.is_some_and(is_newer) => (own, state.newest(), Some(state.now().0)),
+            _ => {
+                // A hub whose log was lost altogether has founded a new group by now.
+                let group = if anchor.is_none() && stored.state.is_founded() { 0 } else { group };
+                let record = self.backup.map_or(0, Backup::newest_record);
+                (self.restore(group, report)?, record, self.backup.map(|backup| backup.begun_at_ms))
+            }
+        };
+        report.lost(match since_ms {
+            Some(ms) => format!(
+                "changes to accounts, logins, forums' owners, sites, bans and published files after {} UTC",
+                dates::sql(ms / 1000)
+            ),
+            None => "all accounts, logins, forums' owners, sites, bans and published files, because no backup was given".to_owned(),
+        });
+        let is_ahead =
+            self.databases().iter().any(|database| database.cursor.is_none_or(|cursor| cursor > record));
+        if is_ahead || base.restored.is_some() {
+            self.roll_forward(&mut base, record, stored, report)?;
+        }
+        Ok(base)
+    }
+
+    fn restore(&self, group: u64, report: &mut Report) -> Result<Base> {
+        let of_backup = self.backup.and_then(|backup| backup.group);
+        ensure!(
+            group == 0 || of_backup.is_none_or(|of_backup| of_backup == group),
+            "the backup is of another server, whose users have other ids. If this server was restored from it and kept the ids, \
+             recover into an empty --data-dir, with --peer and this server's folder `{ANCHOR_FOLDER}`"
+        );
+        let dir = self.scratch.join("restored");
+        let runtime = Builder::new_multi_thread().enable_all().build()?;
+        let (config, left_out) = runtime.block_on(backup::new_server(self.config, &dir, self.backup))?;
+        // This ends the temporary hub's tasks, which closes its files.
+        drop(runtime);
+        left_out.into_iter().for_each(|said| report.lost(said));
+        let Stored { state, identity, is_complete, .. } =
+            Stored::read(&config.consensus(), self.program, &self.scratch.join("restored-copy"))?;
+        let has_new_ids = state.sites().of_kind(Scope::GROUP, Kind::Restoration).any(
+            |entry| matches!(&entry.value, Value::Restoration(ids) if ids.messages_raised != 0 || ids.users_raised != 0),
+        );
+        ensure!(is_complete && !has_new_ids, "the restore has not kept the backup's ids: run this again");
+        report.note(
+            "volunteers' peers, if there are any, must join again with new codes from `hubctl invite`"
+                .to_owned(),
+        );
+        Ok(Base {
+            anchor: anchor_of(&state, config.hub_id).context("the temporary hub has no anchor")?.id,
+            state,
+            group: of_backup.or(Some(group).filter(|group| *group != 0)).unwrap_or(identity.group),
+            is_rolled_forward: false,
+            restored: Some(Salvage::of_folder(&dir.join(ANCHOR_FOLDER))),
+        })
+    }
+
+    fn roll_forward(
+        &self,
+        base: &mut Base,
+        base_record: u64,
+        stored: &Stored,
+        report: &mut Report,
+    ) -> Result<()> {
+        let Base { state, anchor, restored, .. } = base;
+        let (anchor, is_own) = (*anchor, restored.is_none());
+        // A restored state gives all forums to the anchor, also those for which the old one had no room.
+        let has_all = self.database.damage.is_none()
+            && self.database.cursor > Some(base_record)
+            && self.peers.is_empty()
+            && (is_own || self.config.anchor.is_some_and(|anchor| anchor.disk_bytes.is_none()));
+        let changes =
+            Forward { state, anchor, base_record, is_own, closes_absent: has_all }.run(&self.databases())?;
+        let unknown_images = files::name_images(state, anchor, &changes.images, &stored.later_images)?;
+        if has_all {
+            files::drop_erased_images(state, anchor, &self.config.data_dir.join(ANCHOR_FOLDER))?;
+        }
+        if self.databases().iter().any(|database| database.damage.is_some()) || self.databases().is_empty() {
+            report.lost("messages since then that no intact database has".to_owned());
+        }
+        if unknown_images > 0 {
+            report.lost(format!("{unknown_images} images that were shared since then"));
+        }
+        if !changes.locked.is_empty() {
+            report.lost(format!(
+                "the passwords of {}, if they had any. These forums are closed until their owners set new ones. `hubctl forum owner` \
+                 names an owner, and `recover --open FORUM` opens a forum to all",
+                listed(&changes.locked)
+            ));
+        }
+        if changes.closed + changes.erased > 0 {
+            report.note(format!(
+                "{} forums and {} accounts were deleted since then, and stay out",
+                changes.closed, changes.erased
+            ));
+        }
+        if state.peers().any(|peer| peer.id != anchor && peer.state != PeerState::Removed) {
+            report.note("volunteers' peers get their copies from the anchor again".to_owned());
+        }
+        base.is_rolled_forward = true;
+        Ok(())
+    }
+}

@@ -1,0 +1,76 @@
+//! Finds the damage in a stopped hub's data folder, for `loop-hub doctor` and `loop-hub recover`. Changes nothing there.
+
+use std::path::Path;
+
+use anyhow::Result;
+use loop_peer::{backend::embedded::Salvage, identity::Identity};
+use loop_proto::hub_folder::ANCHOR_FOLDER;
+use loop_raft_store::machine::{HubState, Peer};
+
+use super::{files, stored::Stored};
+use crate::{
+    config::HubConfig,
+    rebuild::{Merge, anchor_of},
+};
+
+/// A data folder as it was found.
+pub struct Examined {
+    pub stored: Stored,
+    /// The anchor's database.
+    pub database: Salvage,
+    /// What is wrong with the anchor's folder, each in a sentence.
+    pub anchor_damage: Vec<String>,
+}
+
+impl Examined {
+    /// `program` is this program, and `scratch` an empty folder.
+    pub fn read(config: &HubConfig, program: &Path, scratch: &Path) -> Result<Self> {
+        let mut stored = Stored::read(&config.consensus(), program, scratch)?;
+        let dir = config.data_dir.join(ANCHOR_FOLDER);
+        let database = Salvage::of_folder(&dir);
+        let newest = stored.state.newest();
+        if let Some(cursor) = database.cursor.filter(|cursor| stored.is_complete && *cursor > newest) {
+            stored.is_complete = false;
+            stored.damage.push(format!(
+                "the anchor has records up to {cursor}, and the Raft log ends at record {newest}"
+            ));
+        }
+        let anchor =
+            anchor_of(&stored.state, config.hub_id).filter(|_| stored.is_complete && config.anchor.is_some());
+        let anchor_damage =
+            anchor.map(|anchor| check_anchor(&stored.state, anchor, &database, &dir)).transpose()?;
+        Ok(Self { stored, database, anchor_damage: anchor_damage.unwrap_or_default() })
+    }
+}
+
+/// The identity in a peer's folder, if it is that of this peer.
+pub fn identity_of(peer: &Peer, dir: &Path) -> Option<Identity> {
+    let identity = Identity::load(dir).ok().flatten();
+    identity
+        .filter(|own| own.peer_id == Some(peer.id) && peer.secrets().any(|hash| *hash == own.secret.sha256()))
+}
+
+fn check_anchor(state: &HubState, anchor: &Peer, database: &Salvage, dir: &Path) -> Result<Vec<String>> {
+    let mut merge = Merge::new(state, anchor.id, None);
+    merge.add_own(database, dir)?;
+    let outcome = merge.finish(database.cursor.unwrap_or(0))?;
+    let wrong = outcome.missing.values().map(Vec::len).sum::<usize>() + outcome.unexpected;
+    let (files, path) = (files::count_damaged(state, anchor.id, dir), database.path.display());
+    let found = [
+        identity_of(anchor, dir)
+            .is_none()
+            .then(|| format!("{} is missing or damaged", dir.join("identity.json").display())),
+        database.damage.as_ref().map(|damage| format!("{path} is damaged: {damage}")),
+        (wrong > 0).then(|| format!("{wrong} messages are missing or wrong in {path}")),
+        (!outcome.uncertain.is_empty()).then(|| {
+            format!(
+                "{path} may lack titles, subscriptions or old messages of {} forums",
+                outcome.uncertain.len()
+            )
+        }),
+        (files > 0).then(|| {
+            format!("{files} files are missing or damaged in {}", dir.join(files::CONTENT).display())
+        }),
+    ];
+    Ok(found.into_iter().flatten().collect())
+}

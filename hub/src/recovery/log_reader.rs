@@ -1,0 +1,98 @@
+//! Reads a copy of the Raft log in a process of its own, because sled ends the process that finds certain damage.
+
+use std::{
+    ffi::OsString,
+    fs,
+    io::{self, BufWriter, ErrorKind, Write},
+    path::Path,
+    process::{Command, ExitCode, Stdio},
+};
+
+use anyhow::{Context, Result, bail};
+use bytes::{Buf, Bytes};
+use loop_raft_store::{
+    log_store::{Engine, LogError, LogStoreConfig, salvage},
+    raft_codec::decode_entry,
+    raft_types::Entry,
+};
+
+use crate::advice::cause;
+
+/// The first argument that makes `loop-hub` this process.
+pub const ARGUMENT: &str = "read-log-copy";
+const DAMAGED: u8 = 3;
+/// The log cannot be read for a reason that is no damage.
+const FAILED: u8 = 4;
+
+/// Prints the entries of the log that the arguments name, each after its length.
+pub fn main(arguments: &[OsString]) -> ExitCode {
+    let [engine, dir] = arguments else { return ExitCode::from(FAILED) };
+    let engine = if engine == "Segment" { Engine::Segment } else { Engine::Sled };
+    let (mut out, mut written) = (BufWriter::new(io::stdout().lock()), Ok(()));
+    let read = salvage::read_entries(&LogStoreConfig::new(dir, engine), &mut |entry| {
+        if written.is_ok() {
+            written = out.write_all(&(entry.len() as u64).to_be_bytes()).and_then(|()| out.write_all(entry));
+        }
+    });
+    if written.and_then(|()| out.flush()).is_err() {
+        return ExitCode::from(FAILED);
+    }
+    let Err(error) = read else { return ExitCode::SUCCESS };
+    eprintln!("\n{error}");
+    let is_no_damage = matches!(
+        error,
+        LogError::OtherEngine { .. }
+            | LogError::Io { kind: ErrorKind::StorageFull | ErrorKind::PermissionDenied, .. }
+    );
+    ExitCode::from(if is_no_damage { FAILED } else { DAMAGED })
+}
+
+/// The entries that the engine can read of the log in `dir`, and the damage for which a hub would refuse it. `copy` is a new folder.
+pub fn read(program: &Path, engine: Engine, dir: &Path, copy: &Path) -> Result<(Vec<Entry>, Option<String>)> {
+    if let Some(damage) = copy_folder(dir, copy)? {
+        return Ok((Vec::new(), Some(damage)));
+    }
+    let mut command = Command::new(program);
+    command.arg(ARGUMENT).arg(format!("{engine:?}")).arg(copy).stdin(Stdio::null());
+    let ended = command.output().context("cannot start the process that reads the log")?;
+    let said =
+        String::from_utf8_lossy(&ended.stderr).replace(&*copy.to_string_lossy(), &dir.to_string_lossy());
+    let said = cause(said.lines().last().unwrap_or_default()).to_owned();
+    let damage = match ended.status.code().and_then(|code| u8::try_from(code).ok()) {
+        Some(0) => None,
+        Some(DAMAGED) => Some(said),
+        Some(FAILED) => bail!("cannot read the log: {said}"),
+        _ => Some(format!("the Raft log in {} is corrupt: its engine crashes on it", dir.display())),
+    };
+    let mut bytes = Bytes::from(ended.stdout);
+    let next = || {
+        let length =
+            usize::try_from(bytes.try_get_u64().ok()?).ok().filter(|length| *length <= bytes.len())?;
+        decode_entry(bytes.split_to(length)).ok()
+    };
+    Ok((std::iter::from_fn(next).collect(), damage))
+}
+
+/// Copies a folder, which may be missing. Returns the damage if the disk cannot read one of its files.
+pub fn copy_folder(from: &Path, to: &Path) -> Result<Option<String>> {
+    fs::create_dir_all(to).with_context(|| format!("cannot make {}", to.display()))?;
+    let items = match fs::read_dir(from) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        items => items.with_context(|| format!("cannot read {}", from.display()))?,
+    };
+    for item in items {
+        let (from, to) = item.map(|item| (item.path(), to.join(item.file_name())))?;
+        let damage = match if from.is_dir() { Ok(0) } else { fs::copy(&from, &to) } {
+            Ok(_) if from.is_dir() => copy_folder(&from, &to)?,
+            Ok(_) => None,
+            Err(error) if error.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error()) => {
+                Some(format!("the disk cannot read {}", from.display()))
+            }
+            Err(error) => bail!("cannot copy {} to {}: {error}", from.display(), to.display()),
+        };
+        if damage.is_some() {
+            return Ok(damage);
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,349 @@
+//! `loop-hub recover`: makes new files for a stopped standalone server from what is readable of its own, and from a backup.
+//!
+//! It serves nobody meanwhile, and changes the data folder only in its last step. `docs/design/durability.md` describes the method.
+
+mod backup;
+mod base;
+mod commands;
+mod examine;
+mod exchange;
+mod files;
+mod forward;
+pub mod log_reader;
+mod report;
+mod stored;
+
+use std::{
+    fs::File,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context, Result, bail, ensure};
+use loop_atomjump::dates;
+use loop_hub_consensus::{config::ConsensusConfig, membership::check_format};
+use loop_net::{
+    doctor::{Line, is_locked},
+    io::Io,
+};
+use loop_peer::{
+    backend::embedded::{Rebuild, Salvage, is_in_use},
+    identity::{Identity, PeerSecret},
+};
+use loop_proto::{
+    hub_folder::{ANCHOR_FOLDER, LOG_FOLDER, RECOVERY_FOLDER},
+    ids::{ForumId, typed},
+    import_file::LOST_PASSWORD,
+    v1,
+};
+use loop_raft_store::log_store::disk::{LOCK, RealDir};
+
+use self::{
+    backup::Backup,
+    base::{Base, Sources},
+    examine::{Examined, identity_of},
+    exchange::Preparation,
+    report::{Report, listed},
+};
+pub use crate::advice::{RECOVER, noted_hubs};
+use crate::{
+    advice::{is_alone, remedy},
+    config::HubConfig,
+    losses::Losses,
+    rebuild::{Merge, Outcome, replace_secret},
+};
+
+/// What the operator has asked for.
+#[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
+pub struct Request {
+    /// The newest backup. It supplies what cannot be read
+    #[arg(long, value_name = "DIR")]
+    pub backup: Option<PathBuf>,
+    /// The data folder of a stopped peer of this group, as another source of messages and images; may be repeated
+    #[arg(long = "peer", value_name = "DIR")]
+    pub peers: Vec<PathBuf>,
+    /// Give up the messages and files that no source has, so that the hub stops reporting them. No backup can bring them back then
+    #[arg(long)]
+    pub accept_loss: bool,
+    /// Open a forum to everybody that was closed because its password is lost, such as `f178`, or `all`; may be repeated
+    #[arg(long, value_name = "FORUM")]
+    pub open: Vec<String>,
+}
+
+/// What came of a recovery.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Recovered {
+    /// For the operator.
+    pub report: String,
+    /// Whether the report names something that is lost.
+    pub has_losses: bool,
+}
+
+/// Fails while a recovery has exchanged only some of the folder's files.
+pub fn check_finished(data_dir: &Path) -> Result<()> {
+    ensure!(
+        !data_dir.join(RECOVERY_FOLDER).exists(),
+        "`loop-hub recover` was interrupted in {}: run it again",
+        data_dir.display()
+    );
+    Ok(())
+}
+
+/// Keeps hubs and other recoveries out of a data folder while it lives.
+pub struct Lock {
+    _folder: File,
+    _log: Option<RealDir>,
+}
+
+impl Lock {
+    /// Fails if the folder is in use, or is another user's.
+    pub fn take(data_dir: &Path) -> Result<Self> {
+        let shown = data_dir.display();
+        let folder = File::open(data_dir).with_context(|| format!("cannot open the data folder {shown}"))?;
+        ensure!(
+            folder.metadata()?.uid() == rustix::process::geteuid().as_raw(),
+            "{shown} belongs to another user, who could not read the new files: run this as that user (`sudo -u loop-hub`)"
+        );
+        ensure!(folder.try_lock().is_ok(), "another recovery runs in {shown}");
+        let log = data_dir.join(LOG_FOLDER);
+        let log = match log.exists().then(|| RealDir::open(&log)).transpose() {
+            Err(error) if error.kind() == std::io::ErrorKind::ResourceBusy => {
+                bail!("a hub runs in {shown}: stop it first")
+            }
+            log => log?,
+        };
+        Ok(Self { _folder: folder, _log: log })
+    }
+}
+
+/// What `loop-hub doctor` says about the files in the data folder. `program` is this program.
+pub(crate) fn check(config: &HubConfig, program: &Path) -> Vec<Line> {
+    const WHAT: &str = "data";
+    let log = config.data_dir.join(LOG_FOLDER);
+    if let Err(error) = check_finished(&config.data_dir) {
+        return vec![Line::wrong(WHAT, error.to_string(), "")];
+    }
+    if !log.exists() && !config.data_dir.join(ANCHOR_FOLDER).exists()
+        || check_format(&config.data_dir).is_err()
+    {
+        return Vec::new();
+    }
+    if is_locked(&log.join(LOCK)).unwrap_or(false) {
+        let losses = Losses::load(&config.data_dir.join(ANCHOR_FOLDER));
+        return vec![match losses == Losses::default() {
+            true => {
+                Line::note(WHAT, "not checked while the hub runs", "`hubctl check` checks messages and files")
+            }
+            false => Line::wrong(
+                WHAT,
+                "the anchor lacks what was lost by damage",
+                "`hubctl status` says what, and what to do",
+            ),
+        }];
+    }
+    let scratch = tempfile::tempdir().context("cannot make a temporary folder");
+    let Examined { stored, anchor_damage, .. } =
+        match scratch.and_then(|scratch| Examined::read(config, program, scratch.path())) {
+            Ok(examined) => examined,
+            Err(error) => return vec![Line::wrong(WHAT, format!("{error:#}"), "")],
+        };
+    let is_alone = is_alone(config);
+    let of_anchor = |damage| match is_alone {
+        true => Line::wrong(WHAT, damage, RECOVER),
+        false => Line::note(
+            WHAT,
+            damage,
+            "start the hub, and run `hubctl check`, which repairs that from other copies",
+        ),
+    };
+    let of_log = stored.damage.into_iter().map(|damage| Line::wrong(WHAT, damage, remedy(is_alone)));
+    let lines: Vec<Line> = of_log.chain(anchor_damage.into_iter().map(of_anchor)).collect();
+    if lines.is_empty() { vec![Line::fine(WHAT, "no file is damaged")] } else { lines }
+}
+
+/// Recovers the server. `program` is this program.
+pub fn recover(config: &HubConfig, request: &Request, program: &Path, _lock: &Lock) -> Result<Recovered> {
+    let data_dir = &config.data_dir;
+    check_format(data_dir)?;
+    if check_finished(data_dir).is_ok() && !prepare(config, request, program)? {
+        return Ok(Recovered {
+            report: "The log, the snapshot and the anchor are intact.\n".to_owned(),
+            has_losses: false,
+        });
+    }
+    let date = dates::sql(Io::system().now_ms() / 1000).replace(' ', "T").replace(':', "-");
+    let finished = exchange::finish(data_dir, &date)
+        .context("cannot exchange the files: mend that, and run this again")?;
+    let (report, aside) = finished.context("the new files are gone")?;
+    let has_losses = report::names_loss(&report);
+    let result = if has_losses {
+        "The server is recovered, with the losses above."
+    } else {
+        "The server is recovered. Nothing is lost."
+    };
+    let aside = aside.display();
+    let report = format!(
+        "{report}{result} Start it, and make a backup.\nThe old files are in {aside}. Erasures do not reach them, so delete that \
+         folder when you no longer need it.\n"
+    );
+    Ok(Recovered { report, has_losses })
+}
+
+/// Makes and commits the new files. Returns false if the old ones are good.
+fn prepare(config: &HubConfig, request: &Request, program: &Path) -> Result<bool> {
+    ensure!(is_alone(config), "this hub is one of a group, which has what it has lost: {}", remedy(false));
+    ensure!(
+        config.anchor.is_some(),
+        "this hub has no anchor. Recover into an empty --data-dir, with --standalone and with --peer for each peer's folder"
+    );
+    let backup = request.backup.as_deref().map(Backup::open).transpose()?;
+    let peers: Vec<Salvage> = request.peers.iter().map(|dir| open_peer(dir)).collect::<Result<_>>()?;
+    let work = Preparation::begin(&config.data_dir).context("cannot write into the data folder")?;
+    let Examined { mut stored, database, anchor_damage } = Examined::read(config, program, &work.scratch)?;
+    let hubs: Vec<u64> =
+        stored.members.iter().flat_map(|members| members.nodes().map(|(id, _)| *id)).collect();
+    ensure!(hubs.len() <= 1, "this hub is one of a group, which has what it has lost: {}", remedy(false));
+    ensure!(
+        hubs.iter().all(|hub| *hub == config.hub_id.get()),
+        "this is the folder of h{}: give --node-id",
+        listed(&hubs)
+    );
+
+    let mut report = Report::default();
+    stored.damage.drain(..).chain(anchor_damage).for_each(|damage| report.damaged(damage));
+    if stored.next_index == 0 && report.is_empty() {
+        ensure!(
+            !peers.is_empty(),
+            "{} has no data of a hub: name its folder with --data-dir",
+            config.data_dir.display()
+        );
+    } else if report.is_empty() && request.open.is_empty() {
+        return Ok(false);
+    }
+    let sources = Sources {
+        config,
+        program,
+        scratch: &work.scratch,
+        backup: backup.as_ref(),
+        database: &database,
+        peers: &peers,
+    };
+    let mut base = sources.base(&stored, &mut report)?;
+    rebuild_anchor(&sources, &mut base, request, &work.new.join(ANCHOR_FOLDER), &mut report)?;
+    open_forums(&mut base, &request.open, &mut report)?;
+    base.state.check_invariants()?;
+
+    let random = u128::from_be_bytes(Io::system().random_id()) as u64 | 1;
+    let [folder_id, group_id] =
+        [stored.identity.folder, base.group].map(|id| if id == 0 { random } else { id });
+    let node = v1::HubNode { folder_id, group_id, ..config.own_node() };
+    let new = ConsensusConfig { data_dir: work.new.clone(), ..config.consensus() };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime
+        .block_on(stored::write(&new, &node, &base.state, stored.next_index + 1))
+        .context("cannot write the new log")?;
+    work.commit(&report.to_string()).context("cannot write into the data folder")?;
+    Ok(true)
+}
+
+fn open_peer(dir: &Path) -> Result<Salvage> {
+    let database = Salvage::of_folder(dir);
+    ensure!(database.path.exists(), "--peer {}: this is not a peer's data folder", dir.display());
+    ensure!(!is_in_use(dir)?, "--peer {}: stop that peer first", dir.display());
+    Ok(database)
+}
+
+/// Makes the anchor's folder `new`.
+fn rebuild_anchor(
+    sources: &Sources<'_>,
+    base: &mut Base,
+    request: &Request,
+    new: &Path,
+    report: &mut Report,
+) -> Result<()> {
+    let old = sources.config.data_dir.join(ANCHOR_FOLDER);
+    let Outcome { missing, uncertain, .. } = rebuild_database(sources, base, &old, new)?;
+    let Base { state, anchor, restored, .. } = base;
+    let own: Vec<PathBuf> = [old.as_path()]
+        .into_iter()
+        .chain(restored.iter().filter_map(|one| one.path.parent()))
+        .map(Path::to_owned)
+        .collect();
+    let others: Vec<PathBuf> = request.peers.iter().chain(&request.backup).cloned().collect();
+    let paths = files::gather(state, *anchor, &own, &others, new)?;
+
+    missing
+        .iter()
+        .for_each(|(forum, ids)| report.lost(format!("{} messages of {forum}: {}", ids.len(), listed(ids))));
+    if !paths.is_empty() {
+        report.lost(format!("{} files of images or published files; `hubctl check` lists them", paths.len()));
+    }
+    if !uncertain.is_empty() {
+        report.lost(format!(
+            "perhaps titles, subscriptions or old messages of {}, or changes to them",
+            listed(&uncertain)
+        ));
+    }
+    let lacks_settings = !uncertain.is_empty() && request.backup.is_none();
+    let losses = Losses { forums: missing.keys().copied().collect(), paths, lacks_settings };
+    if request.accept_loss {
+        missing.iter().try_for_each(|(forum, ids)| commands::remove_messages(state, *forum, ids))?;
+        files::give_up(state, *anchor, &losses.paths)?;
+    } else if losses != Losses::default() {
+        losses.store(new)?;
+        report.note("the hub reports these losses until this runs again with a backup that has them, or with --accept-loss".to_owned());
+    }
+
+    let peer = state.peer(*anchor).context("the state has no anchor")?.clone();
+    let io = Io::system();
+    let renewed =
+        || Identity { secret: PeerSecret::random(&io), peer_id: Some(peer.id), joined_at_ms: io.now_ms() };
+    let identity = identity_of(&peer, &old).unwrap_or_else(renewed);
+    replace_secret(&peer, identity.secret.sha256())
+        .into_iter()
+        .try_for_each(|command| commands::apply(state, command))?;
+    Ok(identity.store(new)?)
+}
+
+fn rebuild_database(sources: &Sources<'_>, base: &Base, old: &Path, new: &Path) -> Result<Outcome> {
+    let out = Rebuild::begin(new)?;
+    let mut merge = Merge::new(&base.state, base.anchor, Some(&out));
+    if base.is_rolled_forward {
+        sources
+            .databases()
+            .into_iter()
+            .chain(&base.restored)
+            .try_for_each(|database| merge.add_current(database))?;
+    } else {
+        merge.add_own(sources.database, old)?;
+        Salvage::of_set_aside(old).iter().try_for_each(|database| merge.add_own(database, old))?;
+        sources.peers.iter().try_for_each(|database| merge.add_other(database))?;
+    }
+    if let Some(backup) = sources.backup.filter(|_| base.restored.is_none()) {
+        backup.add_to(&mut merge, backup.group == Some(base.group))?;
+    }
+    let outcome = merge.finish(0)?;
+    out.finish(base.state.newest())?;
+    Ok(outcome)
+}
+
+fn open_forums(base: &mut Base, asked: &[String], report: &mut Report) -> Result<()> {
+    let locked = base.state.forums().filter(|forum| forum.access.password.as_deref() == Some(LOST_PASSWORD));
+    let mut forums: Vec<ForumId> = locked.map(|forum| forum.id).collect();
+    if !asked.iter().any(|name| name == "all") {
+        let find = |name: &String| {
+            let forum = typed(name, 'f').and_then(ForumId::new).filter(|forum| forums.contains(forum));
+            forum.with_context(|| {
+                format!("--open {name}: this is no forum that was closed because its password is lost")
+            })
+        };
+        forums = asked.iter().map(find).collect::<Result<_>>()?;
+    }
+    forums.iter().try_for_each(|forum| commands::set_password(&mut base.state, *forum, ""))?;
+    if !forums.is_empty() {
+        report.note(format!("everybody can read {} now", listed(&forums)));
+    }
+    Ok(())
+}

@@ -1,0 +1,183 @@
+//! Reads the replicated state of a stopped hub as far as its snapshot and log allow, and writes a state as a new snapshot and log.
+//!
+//! It works on copies, because opening a log or a snapshot changes their folders.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::ErrorKind,
+    path::Path,
+    sync::Arc,
+};
+
+use anyhow::{Context, Result};
+use loop_hub_consensus::{
+    config::ConsensusConfig,
+    membership::{Folder, Identity, whose},
+};
+use loop_proto::{
+    hub_folder::{LOG_FOLDER, SNAPSHOT_FOLDER},
+    v1::{self, command::Body},
+};
+use loop_raft_store::{
+    adapter::{Restored, write_snapshot},
+    log_store::{self, LogStoreConfig, Sink, disk::RealDir, salvage},
+    machine::{self, Bounds, HubState},
+    raft_codec::{hub_node_from_proto, log_id_from_proto, vote_from_proto},
+    raft_types::{Entry, Membership, SnapshotMeta, StoredMembership},
+};
+use openraft::{EntryPayload, storage::RaftLogStorage};
+
+use super::log_reader::{self, copy_folder};
+use crate::advice::cause;
+
+/// What a hub's own files have.
+pub struct Stored {
+    /// The state after the last entry to which nothing is missing. If the beginning is lost, it is that of a new group.
+    pub state: HubState,
+    /// Whether that is the last entry that was written.
+    pub is_complete: bool,
+    /// An index that no entry has had.
+    pub next_index: u64,
+    /// The newest list of hubs that could be read.
+    pub members: Option<Membership>,
+    /// The ids of the folder and of its group, as far as they are known; else 0.
+    pub identity: Identity,
+    /// Commands about images from entries that could not be applied. They alone say which file has which name.
+    pub later_images: Vec<Body>,
+    /// What is wrong, each in a sentence.
+    pub damage: Vec<String>,
+}
+
+impl Stored {
+    /// `program` is this program, and `scratch` an empty folder.
+    pub fn read(config: &ConsensusConfig, program: &Path, scratch: &Path) -> Result<Self> {
+        let (log, hub) = (config.data_dir.join(LOG_FOLDER), config.hub_id.get());
+        let mut stored = Self {
+            state: HubState::new(Bounds::STANDARD),
+            is_complete: true,
+            next_index: 0,
+            members: None,
+            identity: Identity { hub, folder: 0, group: 0 },
+            later_images: Vec::new(),
+            damage: Vec::new(),
+        };
+        stored.read_snapshot(config, scratch)?;
+        let (read, damage) = log_reader::read(program, config.log_engine, &log, &scratch.join(LOG_FOLDER))?;
+        let mut entries: BTreeMap<u64, Entry> =
+            read.into_iter().map(|entry| (entry.log_id.index(), entry)).collect();
+        if damage.is_some() {
+            salvage::scan_entries(&log, &mut |found| {
+                // A write that was never acknowledged is repeated in a later term.
+                if entries.get(&found.log_id.index()).is_none_or(|known| known.log_id < found.log_id) {
+                    entries.insert(found.log_id.index(), found);
+                }
+            })
+            .with_context(|| format!("cannot read {}", log.display()))?;
+        }
+        stored.damage.extend(damage);
+        stored.replay(entries, salvage::acknowledged_end(&log).unwrap_or(0), config.known_level)?;
+        if !stored.is_complete && stored.damage.is_empty() {
+            let dir = config.data_dir.join(SNAPSHOT_FOLDER);
+            stored
+                .damage
+                .push(format!("the snapshot in {} is missing or too old for the log", dir.display()));
+        }
+        stored.read_identity(&log);
+        Ok(stored)
+    }
+
+    fn read_snapshot(&mut self, config: &ConsensusConfig, scratch: &Path) -> Result<()> {
+        let (dir, copy) = (config.data_dir.join(SNAPSHOT_FOLDER), scratch.join(SNAPSHOT_FOLDER));
+        if let Some(damage) = copy_folder(&dir, &copy)? {
+            self.damage.push(damage);
+            return Ok(());
+        }
+        match Restored::open(
+            Arc::new(RealDir::open(&copy)?),
+            Sink::Inline,
+            self.state.clone(),
+            config.known_level,
+        ) {
+            Ok(restored) if restored.reader.applied_index() == 0 => {}
+            Ok(restored) => {
+                let (state, index) = restored.reader.copy();
+                (self.state, self.next_index) = (state, index + 1);
+                self.members = Some(restored.reader.membership().membership().clone());
+            }
+            Err(error) if error.kind() == ErrorKind::InvalidData => {
+                let text = error.to_string().replace(&*copy.to_string_lossy(), &dir.to_string_lossy());
+                self.damage.push(cause(&text).to_owned());
+            }
+            Err(error) => return Err(error).context("cannot read the snapshot"),
+        }
+        Ok(())
+    }
+
+    /// Stops applying at the first entry that is missing: later ones name forums and users by ids that it may have given out.
+    fn replay(
+        &mut self,
+        mut entries: BTreeMap<u64, Entry>,
+        acknowledged_end: u64,
+        known_level: u32,
+    ) -> Result<()> {
+        for (index, entry) in entries.split_off(&self.next_index) {
+            self.is_complete &= index == self.next_index;
+            self.next_index = index + 1;
+            match entry.payload {
+                EntryPayload::Blank => {}
+                EntryPayload::Membership(members) => self.members = Some(members),
+                EntryPayload::Normal(command) if self.is_complete => {
+                    machine::apply_bytes(&mut self.state, command.0, known_level)?;
+                }
+                EntryPayload::Normal(command) => {
+                    let body = machine::read_command(command.0, known_level)?.body;
+                    self.later_images.extend(body.filter(|body| {
+                        matches!(
+                            body,
+                            Body::StoreUpload(_)
+                                | Body::RestoreUploads(_)
+                                | Body::ErasureStep(v1::ErasureStep {
+                                    step: Some(v1::erasure_step::Step::Images(_))
+                                })
+                        )
+                    }));
+                }
+            }
+        }
+        self.is_complete &= self.next_index >= acknowledged_end;
+        self.next_index = self.next_index.max(acknowledged_end);
+        Ok(())
+    }
+
+    /// The replicated list of hubs has checksums, so it outranks the file.
+    fn read_identity(&mut self, log: &Path) {
+        let hub = self.identity.hub;
+        let agreed = self.members.as_ref().and_then(|members| members.get_node(&hub));
+        let agreed = agreed.filter(|node| node.folder_id != 0 && node.group_id != 0);
+        let agreed = agreed.map(|node| Identity { hub, folder: node.folder_id, group: node.group_id });
+        let noted = whose(log, hub);
+        let fits = |agreed: Identity| matches!(noted, Ok(Some(noted)) if noted.folder == agreed.folder && [0, agreed.group].contains(&noted.group));
+        if !agreed.map_or(noted.is_ok(), fits) {
+            self.damage.push(format!("the file `identity` in {} is missing or damaged", log.display()));
+        }
+        self.identity = agreed.or(noted.ok().flatten()).unwrap_or(self.identity);
+    }
+}
+
+/// Writes the log and the snapshot of a group that has only this hub, and whose history ends with `state` at entry `index`.
+pub async fn write(config: &ConsensusConfig, node: &v1::HubNode, state: &HubState, index: u64) -> Result<()> {
+    let (hub, log) = (node.node_id, config.data_dir.join(LOG_FOLDER));
+    // No other hub remembers a term, so they may begin again.
+    let log_id = log_id_from_proto(&v1::LogId { term: 1, node_id: hub, index });
+    let members =
+        Membership::new(vec![BTreeSet::from([hub])], BTreeMap::from([(hub, hub_node_from_proto(node))]))?;
+    let meta = SnapshotMeta {
+        last_log_id: Some(log_id),
+        last_membership: StoredMembership::new(Some(log_id), members),
+    };
+    write_snapshot(&config.data_dir.join(SNAPSHOT_FOLDER), meta, state)?;
+    Folder::open(Arc::new(RealDir::open(&log)?), hub, node.folder_id)?.note_group(node.group_id)?;
+    let mut store = log_store::open(LogStoreConfig::new(log, config.log_engine))?;
+    store.purge(log_id).await?;
+    Ok(store.save_vote(&vote_from_proto(&v1::RaftVote { term: 1, node_id: hub, committed: false })).await?)
+}

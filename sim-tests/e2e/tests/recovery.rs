@@ -1,0 +1,149 @@
+//! `loop-hub recover` where the matrix of damage does not lead: without a backup, from peers' folders, and after a copy of a running
+//! server. Also the anchor that rebuilds itself, and the rescue by `loop-peer export`.
+
+use std::{fs, path::PathBuf};
+
+use anyhow::{Result, ensure};
+use loop_sim_tests::{
+    damage::{Harm, History, Kept, NEW, PROTECTED, TEA, copy_folder},
+    expect::eventually,
+    installation::{Installation, PATIENCE},
+    site::Person,
+    system::binary,
+};
+use tempfile::TempDir;
+
+/// A standalone server that runs, its history, and a folder with its backup.
+async fn used_server() -> Result<(Installation, History, TempDir, PathBuf)> {
+    let (hub, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let backup = folder.path().join("backup");
+    let history = History::make(&hub, &backup).await?;
+    Ok((hub, history, folder, backup))
+}
+
+async fn assert_run(hub: &Installation, line: &str, code: i32, words: &str) -> Result<()> {
+    let said = hub.run(line).await?;
+    ensure!(
+        said.code == Some(code) && (said.out.contains(words) || said.err.contains(words)),
+        "{line}: {said:?}"
+    );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_anchor_rebuilds_its_database_and_reports_the_rest_until_it_is_restored() -> Result<()> {
+    let (mut hub, history, _folder, backup) = used_server().await?;
+    // The scrub moves all rows from SQLite's log into the database.
+    hub.done("erase wait").await?;
+    hub.kill().await?;
+    let database = hub.data_dir().join("anchor/loop.sqlite3");
+    let mut bytes = fs::read(&database)?;
+    let has_first_message = |page: &&mut [u8]| page.windows(10).any(|words| words == b"before 000");
+    bytes.chunks_mut(4096).filter(has_first_message).for_each(|page| page.fill(0));
+    fs::write(database, bytes)?;
+
+    // The second start must not forget the loss.
+    for is_last in [false, true] {
+        ensure!(hub.starts().await?, "{}", hub.log());
+        let reader = Person::new(&hub.url, "Sam", 3)?;
+        if !is_last {
+            eventually("read", PATIENCE, || reader.read(TEA)).await;
+        }
+        assert_eq!(reader.read(NEW).await?.len(), 1);
+        let status = hub.hubctl("--json status").await?;
+        assert!(status.code == Some(5) && status.out.contains("f178 are damaged"), "{status:?}");
+        if !is_last {
+            hub.kill().await?;
+        }
+    }
+    hub.done(&format!("restore {}", backup.display())).await?;
+    history.assert_healed(&hub, Kept::Everything).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_of_a_running_server_says_why_it_does_not_start_and_recovers() -> Result<()> {
+    let (mut hub, mut history, folder, backup) = used_server().await?;
+    assert_run(&hub, "recover", 1, "stop it first").await?;
+    let _volunteer = hub.add_volunteer("bob").await?;
+    let has_all = |said: &serde_json::Value| said["peers"][1]["forums"].as_u64() >= Some(3);
+    hub.until("copies at the volunteer", "peers", has_all).await;
+    copy_folder(&hub.data_dir().join("log"), &folder.path().join("log"))?;
+    history.write("latest", 3, false).await?;
+    hub.done("check").await?;
+    hub.kill().await?;
+    assert_run(&hub, "recover", 0, "are intact").await?;
+    copy_folder(&folder.path().join("log"), &hub.data_dir().join("log"))?;
+
+    assert!(!hub.starts().await?);
+    assert!(
+        hub.log()
+            .lines()
+            .last()
+            .is_some_and(|line| line.contains("copied while") && line.contains("recover"))
+    );
+    assert_run(&hub, "doctor", 1, "recover --backup").await?;
+    assert_run(&hub, &format!("recover --backup {}", backup.display()), 3, "changes to accounts").await?;
+    ensure!(hub.starts().await?, "{}", hub.log());
+    history.assert_healed(&hub, Kept::Everything).await?;
+    let agree = |said: &serde_json::Value| said["replicas"][1].is_object();
+    hub.until("the volunteer's new copy", "verify f178", agree).await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_backup_all_messages_are_saved_and_only_protected_forums_are_closed() -> Result<()> {
+    let (mut hub, history, _folder, _) = used_server().await?;
+    hub.kill().await?;
+    Harm::Deleted.strike(&hub.data_dir().join("snapshots/current.snapshot"))?;
+    let database = fs::read(hub.data_dir().join("anchor/loop.sqlite3"))?;
+    assert_run(&hub, "recover --backup /nowhere", 1, "no finished backup").await?;
+    assert_run(&hub, "recover", 3, "the passwords of f180, f181, f182,").await?;
+    let aside = fs::read_dir(hub.data_dir())?.flatten().map(|item| item.path().join("anchor/loop.sqlite3"));
+    assert!(aside.filter_map(|file| fs::read(file).ok()).eq([database]));
+
+    ensure!(hub.starts().await?, "{}", hub.log());
+    history.check_secrets(&hub.url).await?;
+    let reader = Person::new(&hub.url, "Sam", 3)?;
+    assert_eq!((reader.read(TEA).await?.len(), reader.read(NEW).await?.len()), (125, 1));
+    let owner = Person::with_account(&hub.url, "Olga", 1).await?;
+    assert!(owner.read(PROTECTED[2]).await.is_err());
+    hub.done(&format!("forum owner f182 {}", owner.email())).await?;
+    assert_eq!(owner.read(PROTECTED[2]).await?.len(), 2);
+
+    hub.kill().await?;
+    assert_run(&hub, "recover --open f178", 1, "no forum that was closed").await?;
+    assert_run(&hub, "recover --open f181", 0, "everybody can read f181 now").await?;
+    ensure!(hub.starts().await?, "{}", hub.log());
+    assert_eq!(reader.read(PROTECTED[1]).await?.len(), 3);
+    assert!(reader.read(PROTECTED[0]).await.is_err());
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn peers_folders_and_a_backup_become_a_new_server() -> Result<()> {
+    let (mut old, history, folder, backup) = used_server().await?;
+    old.kill().await?;
+    let (peer, file) = (old.data_dir().join("anchor"), folder.path().join("forums.loop"));
+    let mut new = Installation::hub()?.with("--standalone");
+    assert_run(
+        &new,
+        &format!("recover --peer {} --backup {}", peer.display(), backup.display()),
+        3,
+        "1 images",
+    )
+    .await?;
+    ensure!(new.starts().await?, "{}", new.log());
+    history.assert_healed(&new, Kept::Messages).await?;
+
+    let mut export = std::process::Command::new(binary("loop-peer"));
+    export.arg("export").arg("--data-dir").arg(peer).arg("--for-hubs").arg(&file);
+    let said = String::from_utf8(export.arg("--people").arg(backup.join("people.loop")).output()?.stdout)?;
+    assert!(said.contains("2 rows of tbl_layer: only their password"), "{said}");
+    let imported = Installation::standalone().await?;
+    imported.done(&format!("import {}", file.display())).await?;
+    history.check_secrets(&imported.url).await?;
+    assert_eq!(Person::new(&imported.url, "Sam", 3)?.read(NEW).await?.len(), 1);
+    let owner = Person::with_account(&imported.url, "Olga", 1).await?;
+    assert_eq!(owner.read(PROTECTED[1]).await?.len(), 3);
+    Ok(())
+}
