@@ -106,7 +106,7 @@ async fn without_a_backup_all_messages_are_saved_and_only_protected_forums_are_c
     let reader = Person::new(&hub.url, "Sam", 3)?;
     assert_eq!((reader.read(TEA).await?.len(), reader.read(NEW).await?.len()), (125, 1));
     let owner = Person::with_account(&hub.url, "Olga", 1).await?;
-    assert!(owner.read(PROTECTED[2]).await.is_err());
+    assert!(owner.read(PROTECTED[2]).await?.is_empty());
     hub.done(&format!("forum owner f182 {}", owner.email())).await?;
     assert_eq!(owner.read(PROTECTED[2]).await?.len(), 2);
 
@@ -115,7 +115,7 @@ async fn without_a_backup_all_messages_are_saved_and_only_protected_forums_are_c
     assert_run(&hub, "recover --open f181", 0, "everybody can read f181 now").await?;
     ensure!(hub.starts().await?, "{}", hub.log());
     assert_eq!(reader.read(PROTECTED[1]).await?.len(), 3);
-    assert!(reader.read(PROTECTED[0]).await.is_err());
+    assert!(reader.read(PROTECTED[0]).await?.is_empty());
     Ok(())
 }
 
