@@ -62,7 +62,7 @@ impl Found {
             }
             Self::Refused => format!(
                 "connection refused, nothing listens on port {port}: start the hub (on this machine, `make run` starts a whole \
-                 system), or give another hub's --ops-listen with --hub host:port"
+                 system; `loop-hub doctor` says why a hub does not start), or give the right --ops-listen with --hub host:port"
             ),
             Self::Silent => {
                 "no connection in time: the machine is off, or a firewall is in between; check the address"

@@ -43,12 +43,11 @@ pub struct Backup {
     /// The group that it is of; `None`: its release did not note that.
     pub group: Option<u64>,
     pub begun_at_ms: u64,
-    forums: Vec<Copy>,
+    forums: Vec<ForumFile>,
 }
 
 /// The file of one forum.
-struct Copy {
-    forum: u32,
+struct ForumFile {
     file: String,
     sha256: String,
     record: u64,
@@ -64,12 +63,7 @@ impl Backup {
         let contents: Value = serde_json::from_slice(&fs::read(&path)?)?;
         let copy = |kept: &Value| {
             let (file, sha256) = (kept["file"].as_str()?.to_owned(), kept["sha256"].as_str()?.to_owned());
-            Some(Copy {
-                forum: kept["forum"].as_u64()?.try_into().ok()?,
-                file,
-                sha256,
-                record: kept["record"].as_u64()?,
-            })
+            Some(ForumFile { file, sha256, record: kept["record"].as_u64()? })
         };
         let forums = contents["forums"].as_array().and_then(|forums| forums.iter().map(copy).collect());
         Ok(Self {
@@ -88,15 +82,14 @@ impl Backup {
     /// Adds the forums of which rows are lacking. Users have other ids in the backup of another group, so of that only messages
     /// count, by their fingerprints.
     pub fn add_to(&self, merge: &mut Merge<'_>, is_own: bool) -> Result<()> {
-        for Copy { forum, file, sha256, record } in &self.forums {
+        for ForumFile { file, sha256, record } in &self.forums {
             let path = self.dir.join(file);
             let damaged =
                 || format!("{} is damaged: take it from another copy of the backup", path.display());
             let rows = || {
-                anyhow::Ok(read_checkpoint_with_users(
-                    BufReader::new(File::open(&path).with_context(damaged)?),
-                    *forum,
-                ))
+                anyhow::Ok(read_checkpoint_with_users(BufReader::new(
+                    File::open(&path).with_context(damaged)?,
+                )))
             };
             let own_row = rows()?.map_while(Result::ok).find_map(|row| match row {
                 Row::ForumStored(row) => key_of(&row),

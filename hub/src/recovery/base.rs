@@ -36,34 +36,36 @@ pub struct Sources<'a> {
 }
 
 /// The state to continue from.
-pub struct Base {
+pub struct Base<'a> {
     pub state: HubState,
     pub anchor: PeerId,
     /// The group's id, where the hub's own files do not have it.
     pub group: u64,
-    /// The state was brought up to date with these databases, and the temporary hub's is the last source.
-    pub is_rolled_forward: bool,
+    /// The databases with which the state was brought up to date, the most advanced first.
+    pub later: Vec<&'a Salvage>,
     /// The anchor's database of the temporary hub.
     pub restored: Option<Salvage>,
 }
 
 impl<'a> Sources<'a> {
-    /// The databases that have rows, the most advanced first.
-    pub fn databases(&self) -> Vec<&'a Salvage> {
-        let mut all: Vec<_> =
-            [self.database].into_iter().chain(self.peers).filter(|one| one.path.exists()).collect();
-        all.sort_by_key(|database| Reverse(database.cursor));
-        all
+    /// The databases that may have more than a state with this last record, the most advanced first.
+    fn later_than(&self, record: u64, report: &mut Report) -> Vec<&'a Salvage> {
+        let all = [self.database].into_iter().chain(self.peers).filter(|one| one.path.exists());
+        let (mut later, older): (Vec<_>, Vec<_>) =
+            all.partition(|one| one.cursor.is_none_or(|cursor| cursor >= record));
+        older.iter().for_each(|one| report.note(format!("{} ends before that", one.path.display())));
+        later.sort_by_key(|database| Reverse(database.cursor));
+        later
     }
 
-    pub fn base(&self, stored: &Stored, report: &mut Report) -> Result<Base> {
+    pub fn base(&self, stored: &Stored, report: &mut Report) -> Result<Base<'a>> {
         let (state, group) = (&stored.state, stored.identity.group);
         let anchor = anchor_of(state, self.config.hub_id).map(|anchor| anchor.id);
         let own = anchor.map(|anchor| Base {
             state: state.clone(),
             anchor,
             group,
-            is_rolled_forward: false,
+            later: Vec::new(),
             restored: None,
         });
         let is_newer =
@@ -85,20 +87,18 @@ impl<'a> Sources<'a> {
             ),
             None => "all accounts, logins, forums' owners, sites, bans and published files, because no backup was given".to_owned(),
         });
-        let is_ahead =
-            self.databases().iter().any(|database| database.cursor.is_none_or(|cursor| cursor > record));
-        if is_ahead || base.restored.is_some() {
+        base.later = self.later_than(record, report);
+        if !base.later.is_empty() || base.restored.is_some() {
             self.roll_forward(&mut base, record, stored, report)?;
         }
         Ok(base)
     }
 
-    fn restore(&self, group: u64, report: &mut Report) -> Result<Base> {
+    fn restore(&self, group: u64, report: &mut Report) -> Result<Base<'a>> {
         let of_backup = self.backup.and_then(|backup| backup.group);
         ensure!(
             group == 0 || of_backup.is_none_or(|of_backup| of_backup == group),
-            "the backup is of another server, whose users have other ids. If this server was restored from it and kept the ids, \
-             recover into an empty --data-dir, with --peer and this server's folder `{ANCHOR_FOLDER}`"
+            "the backup is of another server, whose users may have other ids. Leave out --backup, or restore it into a new server"
         );
         let dir = self.scratch.join("restored");
         let runtime = Builder::new_multi_thread().enable_all().build()?;
@@ -109,7 +109,7 @@ impl<'a> Sources<'a> {
         let Stored { state, identity, is_complete, .. } =
             Stored::read(&config.consensus(), self.program, &self.scratch.join("restored-copy"))?;
         let has_new_ids = state.sites().of_kind(Scope::GROUP, Kind::Restoration).any(
-            |entry| matches!(&entry.value, Value::Restoration(ids) if ids.messages_raised != 0 || ids.users_raised != 0),
+            |entry| matches!(&entry.value, Value::Restoration(ids) if ids.message_first != 0 && ids.messages_raised != 0 || ids.users_raised != 0),
         );
         ensure!(is_complete && !has_new_ids, "the restore has not kept the backup's ids: run this again");
         report.note(
@@ -120,32 +120,31 @@ impl<'a> Sources<'a> {
             anchor: anchor_of(&state, config.hub_id).context("the temporary hub has no anchor")?.id,
             state,
             group: of_backup.or(Some(group).filter(|group| *group != 0)).unwrap_or(identity.group),
-            is_rolled_forward: false,
+            later: Vec::new(),
             restored: Some(Salvage::of_folder(&dir.join(ANCHOR_FOLDER))),
         })
     }
 
     fn roll_forward(
         &self,
-        base: &mut Base,
+        base: &mut Base<'a>,
         base_record: u64,
         stored: &Stored,
         report: &mut Report,
     ) -> Result<()> {
-        let Base { state, anchor, restored, .. } = base;
+        let Base { state, anchor, restored, later, .. } = base;
         let (anchor, is_own) = (*anchor, restored.is_none());
         // A restored state gives all forums to the anchor, also those for which the old one had no room.
         let has_all = self.database.damage.is_none()
             && self.database.cursor > Some(base_record)
             && self.peers.is_empty()
             && (is_own || self.config.anchor.is_some_and(|anchor| anchor.disk_bytes.is_none()));
-        let changes =
-            Forward { state, anchor, base_record, is_own, closes_absent: has_all }.run(&self.databases())?;
+        let changes = Forward { state, anchor, base_record, closes_absent: has_all }.run(later)?;
         let unknown_images = files::name_images(state, anchor, &changes.images, &stored.later_images)?;
         if has_all {
             files::drop_erased_images(state, anchor, &self.config.data_dir.join(ANCHOR_FOLDER))?;
         }
-        if self.databases().iter().any(|database| database.damage.is_some()) || self.databases().is_empty() {
+        if later.is_empty() || later.iter().any(|database| database.damage.is_some()) {
             report.lost("messages since then that no intact database has".to_owned());
         }
         if unknown_images > 0 {
@@ -167,7 +166,7 @@ impl<'a> Sources<'a> {
         if state.peers().any(|peer| peer.id != anchor && peer.state != PeerState::Removed) {
             report.note("volunteers' peers get their copies from the anchor again".to_owned());
         }
-        base.is_rolled_forward = true;
+
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! Brings an old state up to date with peers' databases, after the log that led from one to the other was lost.
 //!
-//! The databases are believed: what they have is added, and what they lack was deleted. Ids of messages and users stay. Peers know no
+//! The databases are believed: what they have is added, and what they lack was deleted. Ids stay. Peers know no
 //! passwords, so a forum whose password may have changed is closed.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +16,7 @@ use loop_proto::{
     v1::{self, command::Body, fact::Kind as Row},
 };
 use loop_raft_store::machine::{
-    Access, Fingerprint, HubState, KnownMessages,
+    Access, Fingerprint, HubState, KnownMessages, level,
     sites::{Entry, Value},
 };
 
@@ -35,8 +35,7 @@ pub struct Forward<'a> {
     pub anchor: PeerId,
     /// The last of the databases' records whose effects the state has.
     pub base_record: u64,
-    /// The state is the hub's own, and not a restored one, so forums have the same ids in it.
-    pub is_own: bool,
+
     /// The first database had every forum that the state gives to the anchor.
     pub closes_absent: bool,
 }
@@ -102,8 +101,12 @@ impl Forward<'_> {
             let Survey { mut forums, erased_users, last_message, last_user } = Survey::of(database)?;
             self.set_ids_apart(last_message, last_user)?;
             forums.retain(|key, _| done.insert(*key));
+            let is_known = |(key, row): &(&ForumKey, &v1::ForumStored)| {
+                self.state.forum_by_key(**key).is_some_and(|forum| forum.get() == row.id)
+            };
+            let known: BTreeSet<u32> = forums.iter().filter(is_known).map(|(_, row)| row.id).collect();
             let mut rows: Vec<_> = forums.into_iter().collect();
-            // In this order, new forums mostly get the ids that they had.
+            // Ids of forums only increase, so in this order new ones get those that they had.
             rows.sort_unstable_by_key(|(_, row)| row.id);
             let ids: BTreeMap<u32, ForumId> = rows
                 .into_iter()
@@ -111,7 +114,9 @@ impl Forward<'_> {
                 .collect::<Result<_>>()?;
             self.messages(database, &ids, &mut changes)?;
             for (there, forum) in ids {
-                if database.passwords_changed.get(&there).is_none_or(|record| *record > self.base_record) {
+                // A backup may lack a forum that is older than it.
+                let known_through = if known.contains(&there) { self.base_record } else { 0 };
+                if database.passwords_changed.get(&there).is_none_or(|record| *record > known_through) {
                     changes.locked.push(forum);
                 }
             }
@@ -157,11 +162,16 @@ impl Forward<'_> {
         let known = self.state.forum_by_key(key).and_then(|id| self.state.forum(id)).cloned();
         let mut access = Access::default();
         if let Some(known) = known {
-            let is_same = !self.is_own || known.id.get() == row.id;
+            let is_same = known.id.get() == row.id;
             if !is_same || !known.is_served_by(self.anchor) {
                 self.apply(Body::CloseForum(v1::CloseForum { forum_id: known.id.get(), forced: true }))?;
                 access = if is_same { known.access } else { access };
             }
+        }
+        if self.state.level() >= level::RESTORES && self.state.ids().forum < row.id.into() {
+            self.apply(Body::BackupStep(Box::new(v1::BackupStep {
+                step: Some(v1::backup_step::Step::NextForumId(row.id)),
+            })))?;
         }
         let (title, replicas) = (row.title.clone(), vec![self.anchor.get()]);
         self.apply(Body::OpenForum(v1::OpenForum {

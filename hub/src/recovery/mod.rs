@@ -258,7 +258,7 @@ fn open_peer(dir: &Path) -> Result<Salvage> {
 /// Makes the anchor's folder `new`.
 fn rebuild_anchor(
     sources: &Sources<'_>,
-    base: &mut Base,
+    base: &mut Base<'_>,
     request: &Request,
     new: &Path,
     report: &mut Report,
@@ -307,13 +307,13 @@ fn rebuild_anchor(
     Ok(identity.store(new)?)
 }
 
-fn rebuild_database(sources: &Sources<'_>, base: &Base, old: &Path, new: &Path) -> Result<Outcome> {
+fn rebuild_database(sources: &Sources<'_>, base: &Base<'_>, old: &Path, new: &Path) -> Result<Outcome> {
     let out = Rebuild::begin(new)?;
     let mut merge = Merge::new(&base.state, base.anchor, Some(&out));
-    if base.is_rolled_forward {
-        sources
-            .databases()
-            .into_iter()
+    if !base.later.is_empty() || base.restored.is_some() {
+        base.later
+            .iter()
+            .copied()
             .chain(&base.restored)
             .try_for_each(|database| merge.add_current(database))?;
     } else {
@@ -329,7 +329,7 @@ fn rebuild_database(sources: &Sources<'_>, base: &Base, old: &Path, new: &Path) 
     Ok(outcome)
 }
 
-fn open_forums(base: &mut Base, asked: &[String], report: &mut Report) -> Result<()> {
+fn open_forums(base: &mut Base<'_>, asked: &[String], report: &mut Report) -> Result<()> {
     let locked = base.state.forums().filter(|forum| forum.access.password.as_deref() == Some(LOST_PASSWORD));
     let mut forums: Vec<ForumId> = locked.map(|forum| forum.id).collect();
     if !asked.iter().any(|name| name == "all") {

@@ -32,6 +32,9 @@ async fn standalone(engine: &str, parts: u64, wanted: impl Fn(&Path) -> bool) ->
     hub.ready().await;
     let history = History::make(&hub, &backup).await?;
     hub.kill().await?;
+    // sled makes one more kind of file when it opens a log again.
+    ensure!(hub.starts().await?, "{}", hub.log());
+    hub.kill().await?;
     copy_folder(&hub.data_dir(), &intact)?;
     let doctor = hub.run("doctor").await?;
     ensure!(doctor.code == Some(0), "{doctor:?}");
@@ -65,7 +68,7 @@ async fn heal_standalone(
         }
         let status = eventually("a status that reports it", PATIENCE, || async {
             let status = hub.hubctl("status").await?;
-            ensure!(status.code == Some(5), "{status:?}");
+            ensure!(status.code == Some(5) && status.out.contains("damaged"), "{status:?}");
             Ok(status.out)
         })
         .await;
@@ -188,6 +191,7 @@ async fn heal_group(hubs: &mut [Installation; 3], history: &History, file: &Path
             let refused = damaged.run("recover").await?;
             ensure!(refused.code == Some(1) && refused.err.contains("hubctl hub remove"), "{refused:?}");
             eventually("removed", PATIENCE, || second.done("hub remove h1 --yes")).await;
+            second.done("peer remove anchor-h1 --yes").await?;
             second.add_hub(&mut new).await?;
             how = "replaced the hub";
             &mut new

@@ -181,7 +181,7 @@ fn problems(facts: &Facts) -> (Vec<String>, Vec<String>) {
         (!facts.quorum).then(|| no_quorum(facts)),
         facts.group().cannot_commit(),
         strangers(facts),
-        (facts.is_committing() && !facts.current).then(|| NOT_CURRENT.to_owned()),
+        (facts.is_committing() && !facts.current).then(|| not_current(facts)),
         (!facts.has_room).then(|| NO_ROOM.to_owned()),
         own_disk(facts.own, &facts.disks),
         other_disks(&facts.disks),
@@ -208,9 +208,6 @@ fn problems(facts: &Facts) -> (Vec<String>, Vec<String>) {
 /// For how long the chat page sends a message again that was not answered (`KNOWN_BY_NUMBER`).
 const SENT_AGAIN_FOR: Duration = Duration::from_secs(600);
 
-const NOT_CURRENT: &str = "this hub does not have all yet that was written while it was away: it serves as soon as it \
-                           has; ask another hub meanwhile";
-
 const NO_ROOM: &str = "the log has no room for new messages, because peers have not taken what is in it: bring back those that \
                        are away or behind (`hubctl peers`), or remove those that will not come back (`hubctl peer remove`)";
 
@@ -219,6 +216,13 @@ const NO_NEW_FORUMS: &str = "nobody can open a new forum, because no peer takes 
                              start another one";
 
 const NOT_LOOKED: &str = "this hub was started a moment ago and has not looked at its forums yet: ask again";
+
+fn not_current(facts: &Facts) -> String {
+    let meanwhile = if facts.voters.len() > 1 { "; ask another hub meanwhile" } else { "" };
+    format!(
+        "this hub does not have all yet that was written while it was away: it serves as soon as it has{meanwhile}"
+    )
+}
 
 /// Why no leader with a majority answers.
 pub fn no_quorum(facts: &Facts) -> String {
