@@ -15,7 +15,7 @@ pub struct Losses {
     pub forums: Vec<ForumId>,
     /// The paths of images and published files.
     pub paths: Vec<String>,
-    /// Titles, subscriptions or messages without a fingerprint may be missing. No check can find that out.
+    /// Settings, subscriptions or messages without a fingerprint may be missing. No check can find that out.
     pub lacks_settings: bool,
 }
 

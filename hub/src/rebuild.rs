@@ -153,10 +153,14 @@ impl<'a> Merge<'a> {
         let (has_all_messages, has_all_subscriptions) =
             (database.damage.is_none(), database.has_all_subscriptions);
         let mut source = Source { cursor, has_all_messages, has_all_subscriptions, forums };
-        database.each_row(|row| match &row {
-            Row::ForumStored(row) if has_all_messages && !database.forums.contains(&row.id) => Ok(()),
+        let is_behind = cursor < self.state.trimmed_through();
+        let add = |row| match &row {
+            Row::ForumStored(row) if has_all_messages && !is_behind && !database.forums.contains(&row.id) => {
+                Ok(())
+            }
             _ => self.add(&mut source, row),
-        })?;
+        };
+        if is_behind { database.each_row_of_any_page(add) } else { database.each_row(add) }?;
         self.end_source(&source);
         Ok(())
     }

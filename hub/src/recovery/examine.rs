@@ -64,7 +64,7 @@ fn check_anchor(state: &HubState, anchor: &Peer, database: &Salvage, dir: &Path)
         (wrong > 0).then(|| format!("{wrong} messages are missing or wrong in {path}")),
         (!outcome.uncertain.is_empty()).then(|| {
             format!(
-                "{path} may lack titles, subscriptions or old messages of {} forums",
+                "{path} may lack settings, subscriptions or old messages of {} forums",
                 outcome.uncertain.len()
             )
         }),

@@ -57,6 +57,16 @@ impl Drop for Preparation {
     }
 }
 
+/// Fails while a recovery has exchanged only some of the folder's files.
+pub fn check_finished(data_dir: &Path) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        !data_dir.join(RECOVERY_FOLDER).exists(),
+        "`loop-hub recover` was interrupted in {}: run it again",
+        data_dir.display()
+    );
+    Ok(())
+}
+
 /// Finishes a committed recovery, if there is one. Returns its report, and the folder that has the old files.
 pub fn finish(data_dir: &Path, date: &str) -> io::Result<Option<(String, PathBuf)>> {
     let dir = data_dir.join(RECOVERY_FOLDER);

@@ -82,9 +82,11 @@ pub fn copy_folder(from: &Path, to: &Path) -> Result<Option<String>> {
     };
     for item in items {
         let (from, to) = item.map(|item| (item.path(), to.join(item.file_name())))?;
-        let damage = match if from.is_dir() { Ok(0) } else { fs::copy(&from, &to) } {
-            Ok(_) if from.is_dir() => copy_folder(&from, &to)?,
-            Ok(_) => None,
+        let damage = match (!from.is_dir()).then(|| fs::copy(&from, &to)).transpose() {
+            Ok(None) => copy_folder(&from, &to)?,
+            Ok(Some(_)) => None,
+            // A running hub has finished a snapshot.
+            Err(error) if error.kind() == ErrorKind::NotFound => None,
             Err(error) if error.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error()) => {
                 Some(format!("the disk cannot read {}", from.display()))
             }

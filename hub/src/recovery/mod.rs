@@ -4,6 +4,7 @@
 
 mod backup;
 mod base;
+mod check;
 mod commands;
 mod examine;
 mod exchange;
@@ -22,21 +23,18 @@ use std::{
 use anyhow::{Context, Result, bail, ensure};
 use loop_atomjump::dates;
 use loop_hub_consensus::{config::ConsensusConfig, membership::check_format};
-use loop_net::{
-    doctor::{Line, is_locked},
-    io::Io,
-};
+use loop_net::io::Io;
 use loop_peer::{
     backend::embedded::{Rebuild, Salvage, is_in_use},
     identity::{Identity, PeerSecret},
 };
 use loop_proto::{
-    hub_folder::{ANCHOR_FOLDER, LOG_FOLDER, RECOVERY_FOLDER},
+    hub_folder::{ANCHOR_FOLDER, LOG_FOLDER},
     ids::{ForumId, typed},
     import_file::LOST_PASSWORD,
     v1,
 };
-use loop_raft_store::log_store::disk::{LOCK, RealDir};
+use loop_raft_store::log_store::disk::RealDir;
 
 use self::{
     backup::Backup,
@@ -52,6 +50,8 @@ use crate::{
     losses::Losses,
     rebuild::{Merge, Outcome, replace_secret},
 };
+pub(crate) use check::check;
+pub use exchange::check_finished;
 
 /// What the operator has asked for.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -81,16 +81,6 @@ pub struct Recovered {
     pub has_losses: bool,
 }
 
-/// Fails while a recovery has exchanged only some of the folder's files.
-pub fn check_finished(data_dir: &Path) -> Result<()> {
-    ensure!(
-        !data_dir.join(RECOVERY_FOLDER).exists(),
-        "`loop-hub recover` was interrupted in {}: run it again",
-        data_dir.display()
-    );
-    Ok(())
-}
-
 /// Keeps hubs and other recoveries out of a data folder while it lives.
 pub struct Lock {
     _folder: File,
@@ -116,51 +106,6 @@ impl Lock {
         };
         Ok(Self { _folder: folder, _log: log })
     }
-}
-
-/// What `loop-hub doctor` says about the files in the data folder. `program` is this program.
-pub(crate) fn check(config: &HubConfig, program: &Path) -> Vec<Line> {
-    const WHAT: &str = "data";
-    let log = config.data_dir.join(LOG_FOLDER);
-    if let Err(error) = check_finished(&config.data_dir) {
-        return vec![Line::wrong(WHAT, error.to_string(), "")];
-    }
-    if !log.exists() && !config.data_dir.join(ANCHOR_FOLDER).exists()
-        || check_format(&config.data_dir).is_err()
-    {
-        return Vec::new();
-    }
-    if is_locked(&log.join(LOCK)).unwrap_or(false) {
-        let losses = Losses::load(&config.data_dir.join(ANCHOR_FOLDER));
-        return vec![match losses == Losses::default() {
-            true => {
-                Line::note(WHAT, "not checked while the hub runs", "`hubctl check` checks messages and files")
-            }
-            false => Line::wrong(
-                WHAT,
-                "the anchor lacks what was lost by damage",
-                "`hubctl status` says what, and what to do",
-            ),
-        }];
-    }
-    let scratch = tempfile::tempdir().context("cannot make a temporary folder");
-    let Examined { stored, anchor_damage, .. } =
-        match scratch.and_then(|scratch| Examined::read(config, program, scratch.path())) {
-            Ok(examined) => examined,
-            Err(error) => return vec![Line::wrong(WHAT, format!("{error:#}"), "")],
-        };
-    let is_alone = is_alone(config);
-    let of_anchor = |damage| match is_alone {
-        true => Line::wrong(WHAT, damage, RECOVER),
-        false => Line::note(
-            WHAT,
-            damage,
-            "start the hub, and run `hubctl check`, which repairs that from other copies",
-        ),
-    };
-    let of_log = stored.damage.into_iter().map(|damage| Line::wrong(WHAT, damage, remedy(is_alone)));
-    let lines: Vec<Line> = of_log.chain(anchor_damage.into_iter().map(of_anchor)).collect();
-    if lines.is_empty() { vec![Line::fine(WHAT, "no file is damaged")] } else { lines }
 }
 
 /// Recovers the server. `program` is this program.
@@ -282,7 +227,7 @@ fn rebuild_anchor(
     }
     if !uncertain.is_empty() {
         report.lost(format!(
-            "perhaps titles, subscriptions or old messages of {}, or changes to them",
+            "perhaps settings, subscriptions or old messages of {}, or changes to them",
             listed(&uncertain)
         ));
     }

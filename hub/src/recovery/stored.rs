@@ -19,7 +19,7 @@ use loop_proto::{
     v1::{self, command::Body},
 };
 use loop_raft_store::{
-    adapter::{Restored, write_snapshot},
+    adapter::{Restored, StateReader, write_snapshot},
     log_store::{self, LogStoreConfig, Sink, disk::RealDir, salvage},
     machine::{self, Bounds, HubState},
     raft_codec::{hub_node_from_proto, log_id_from_proto, vote_from_proto},
@@ -61,7 +61,15 @@ impl Stored {
             later_images: Vec::new(),
             damage: Vec::new(),
         };
-        stored.read_snapshot(config, scratch)?;
+        match read_snapshot(config, scratch)? {
+            Ok(snapshot) if snapshot.applied_index() == 0 => {}
+            Ok(snapshot) => {
+                let (state, index) = snapshot.copy();
+                (stored.state, stored.next_index) = (state, index + 1);
+                stored.members = Some(snapshot.membership().membership().clone());
+            }
+            Err(damage) => stored.damage.push(damage),
+        }
         let (read, damage) = log_reader::read(program, config.log_engine, &log, &scratch.join(LOG_FOLDER))?;
         let mut entries: BTreeMap<u64, Entry> =
             read.into_iter().map(|entry| (entry.log_id.index(), entry)).collect();
@@ -84,33 +92,6 @@ impl Stored {
         }
         stored.read_identity(&log);
         Ok(stored)
-    }
-
-    fn read_snapshot(&mut self, config: &ConsensusConfig, scratch: &Path) -> Result<()> {
-        let (dir, copy) = (config.data_dir.join(SNAPSHOT_FOLDER), scratch.join(SNAPSHOT_FOLDER));
-        if let Some(damage) = copy_folder(&dir, &copy)? {
-            self.damage.push(damage);
-            return Ok(());
-        }
-        match Restored::open(
-            Arc::new(RealDir::open(&copy)?),
-            Sink::Inline,
-            self.state.clone(),
-            config.known_level,
-        ) {
-            Ok(restored) if restored.reader.applied_index() == 0 => {}
-            Ok(restored) => {
-                let (state, index) = restored.reader.copy();
-                (self.state, self.next_index) = (state, index + 1);
-                self.members = Some(restored.reader.membership().membership().clone());
-            }
-            Err(error) if error.kind() == ErrorKind::InvalidData => {
-                let text = error.to_string().replace(&*copy.to_string_lossy(), &dir.to_string_lossy());
-                self.damage.push(cause(&text).to_owned());
-            }
-            Err(error) => return Err(error).context("cannot read the snapshot"),
-        }
-        Ok(())
     }
 
     /// Stops applying at the first entry that is missing: later ones name forums and users by ids that it may have given out.
@@ -161,6 +142,23 @@ impl Stored {
             self.damage.push(format!("the file `identity` in {} is missing or damaged", log.display()));
         }
         self.identity = agreed.or(noted.ok().flatten()).unwrap_or(self.identity);
+    }
+}
+
+/// The snapshot's state, or its damage. Without a snapshot it is that of a new group. This also works beside a running hub.
+pub fn read_snapshot(config: &ConsensusConfig, scratch: &Path) -> Result<Result<StateReader, String>> {
+    let (dir, copy) = (config.data_dir.join(SNAPSHOT_FOLDER), scratch.join(SNAPSHOT_FOLDER));
+    if let Some(damage) = copy_folder(&dir, &copy)? {
+        return Ok(Err(damage));
+    }
+    let initial = HubState::new(Bounds::STANDARD);
+    match Restored::open(Arc::new(RealDir::open(&copy)?), Sink::Inline, initial, config.known_level) {
+        Ok(restored) => Ok(Ok(restored.reader)),
+        Err(error) if error.kind() == ErrorKind::InvalidData => {
+            let text = error.to_string().replace(&*copy.to_string_lossy(), &dir.to_string_lossy());
+            Ok(Err(cause(&text).to_owned()))
+        }
+        Err(error) => Err(error).context("cannot read the snapshot"),
     }
 }
 

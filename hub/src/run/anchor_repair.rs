@@ -118,7 +118,7 @@ pub async fn report_losses(health: &Health, dir: &Path) -> std::convert::Infalli
     let mut losses = Losses::load(dir);
     health.note_lost(&losses.forums, &losses.paths);
     health.set_anchor_problem(losses.lacks_settings.then(|| {
-        format!("the anchor's database was damaged, and titles, subscriptions or old messages may be missing: {RECOVER}, and give --accept-loss then")
+        format!("the anchor's database was damaged, and settings, subscriptions or old messages may be missing: {RECOVER}, and give --accept-loss then")
     }));
     while !losses.forums.is_empty() || !losses.paths.is_empty() {
         sleep(LOSSES_EVERY).await;

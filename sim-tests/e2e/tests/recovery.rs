@@ -64,6 +64,10 @@ async fn an_anchor_rebuilds_its_database_and_reports_the_rest_until_it_is_restor
 async fn a_copy_of_a_running_server_says_why_it_does_not_start_and_recovers() -> Result<()> {
     let (mut hub, mut history, folder, backup) = used_server().await?;
     assert_run(&hub, "recover", 1, "stop it first").await?;
+    Harm::FlippedBit.strike(&hub.data_dir().join("snapshots/current.snapshot"))?;
+    assert_run(&hub, "doctor", 1, "hubctl erase wait").await?;
+    hub.done("erase wait").await?;
+    assert_run(&hub, "doctor", 0, "while the hub runs").await?;
     let _volunteer = hub.add_volunteer("bob").await?;
     let has_all = |said: &serde_json::Value| said["peers"][1]["forums"].as_u64() >= Some(3);
     hub.until("copies at the volunteer", "peers", has_all).await;
@@ -145,5 +149,34 @@ async fn peers_folders_and_a_backup_become_a_new_server() -> Result<()> {
     assert_eq!(Person::new(&imported.url, "Sam", 3)?.read(NEW).await?.len(), 1);
     let owner = Person::with_account(&imported.url, "Olga", 1).await?;
     assert_eq!(owner.read(PROTECTED[1]).await?.len(), 3);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn messages_behind_a_damaged_frame_of_sqlites_log_are_saved() -> Result<()> {
+    let (mut hub, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    hub.done("bounds set records=100").await?;
+    let ann = Person::new(&hub.url, "Ann", 1)?;
+    for number in 0..120 {
+        ann.post(TEA, &format!("words {number}")).await?;
+    }
+    hub.until("a log without the first messages", "status", |said| {
+        said["trimmed_through"].as_u64() > Some(100)
+    })
+    .await;
+    hub.kill().await?;
+    copy_folder(&hub.data_dir(), &folder.path().join("intact"))?;
+    // The first frame is before the tables, and the fortieth before most messages.
+    for frame in [0, 40] {
+        copy_folder(&folder.path().join("intact"), &hub.data_dir())?;
+        let wal = hub.data_dir().join("anchor/loop.sqlite3-wal");
+        let mut bytes = fs::read(&wal)?;
+        bytes[32 + frame * (24 + 4096) + 16] ^= 1;
+        fs::write(wal, bytes)?;
+        ensure!(hub.starts().await?, "{}", hub.log());
+        assert_eq!(ann.read(TEA).await?.len(), 120);
+        assert!(hub.log().contains("missing_messages=0"), "{}", hub.log());
+        hub.kill().await?;
+    }
     Ok(())
 }

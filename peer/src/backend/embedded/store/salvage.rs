@@ -66,13 +66,15 @@ impl Salvage {
         paths.into_iter().rev().map(Self::of).collect()
     }
 
-    /// Reads only the cursor of the database in a folder. It is 0 if there is no database; `None`: it cannot be read.
+    /// Reads only the cursor of the database in a folder. It is 0 if there is no database or an empty one; `None`: it cannot be read.
     pub fn cursor_in(dir: &Path) -> Option<u64> {
         let path = dir.join(DATABASE);
-        if !path.exists() || path.metadata().is_ok_and(|meta| meta.len() == 0) {
+        if !path.exists() {
             return Some(0);
         }
-        readers::open(&path).and_then(|connection| rows::cursor(&connection)).ok()
+        let connection = readers::open(&path).ok()?;
+        // A young database has even its tables only in the write-ahead log, which may be lost.
+        if schema::version(&connection).ok()? == 0 { Some(0) } else { rows::cursor(&connection).ok() }
     }
 
     fn of(path: PathBuf) -> Self {
@@ -114,8 +116,17 @@ impl Salvage {
 
     /// Passes on forums, subscriptions, users and messages, in this order, and stops at the first error of `visit`. Of a damaged
     /// database, all that its pages have follows: so rows may come again, also in versions that were changed or deleted since.
-    pub fn each_row<E>(&self, mut visit: impl FnMut(Kind) -> Result<(), E>) -> Result<(), E> {
-        let (mut result, mut is_whole) = (Ok(()), self.damage.is_none());
+    pub fn each_row<E>(&self, visit: impl FnMut(Kind) -> Result<(), E>) -> Result<(), E> {
+        self.read(self.damage.is_none(), visit)
+    }
+
+    /// The same, but always with all that the pages have. SQLite silently ignores its write-ahead log from a damaged frame on.
+    pub fn each_row_of_any_page<E>(&self, visit: impl FnMut(Kind) -> Result<(), E>) -> Result<(), E> {
+        self.read(false, visit)
+    }
+
+    fn read<E>(&self, mut is_whole: bool, mut visit: impl FnMut(Kind) -> Result<(), E>) -> Result<(), E> {
+        let mut result = Ok(());
         let connection = readers::open(&self.path);
         for table in TABLES {
             let mut pass_on = |row| {
