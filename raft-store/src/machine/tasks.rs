@@ -137,6 +137,12 @@ impl Tasks {
         }
     }
 
+    /// Trims all records, and continues after `through` if that is later. Open tasks stay open.
+    pub(super) fn skip(&mut self, through: u64) {
+        self.trim(u64::MAX);
+        self.trimmed_through = self.trimmed_through.max(through);
+    }
+
     /// `set_back_ms` is the sum of all steps by which the log's time was set back.
     pub(super) fn check(&self, set_back_ms: u64) -> Result<(), &'static str> {
         let dense = |(at, record): (usize, &Arc<Record>)| {
