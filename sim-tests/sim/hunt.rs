@@ -26,6 +26,8 @@ const STOPPED: &str = "nobody stops without a reason";
 const TAKEN: &[&str] = &["no live copy is taken"];
 const USERS: &[&str] = &["one user per session"];
 
+const LIES: (&str, &[&str]) = ("liars", &[ANSWERS]);
+
 /// The story in which a bug shows soonest, and the rules that are there to notice it, as what is printed of a breach begins.
 /// If another one notices, that is luck: it shows nothing about the net.
 const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str]) {
@@ -38,15 +40,9 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
         }
         Breakage::EpochNotRaised => ("primary-lost", &["one primary"]),
         Breakage::EpochUnchecked => ("liars", &["one primary"]),
-        Breakage::ConformUnchecked
-        | Breakage::KindUnchecked
-        | Breakage::ForumUnchecked
-        | Breakage::MessageUnchecked
-        | Breakage::ColumnsUnchecked
-        | Breakage::TextUnchecked
-        | Breakage::PlaceUnchecked
-        | Breakage::SessionUnchecked
-        | Breakage::ReceiptUnchecked => ("liars", &[ANSWERS]),
+        Breakage::ConformUnchecked | Breakage::KindUnchecked | Breakage::ForumUnchecked => LIES,
+        Breakage::MessageUnchecked | Breakage::ColumnsUnchecked | Breakage::TextUnchecked => LIES,
+        Breakage::PlaceUnchecked | Breakage::SessionUnchecked | Breakage::ReceiptUnchecked => LIES,
         // Whether a message that is gone on with was unfinished still, the log alone does not tell.
         Breakage::MissingUnchecked => ("liars", &[ANSWERS, FORUMS]),
         Breakage::RepetitionBelieved | Breakage::RefusalBelieved => ("liars", &[ANSWERED, FORUMS]),

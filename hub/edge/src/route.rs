@@ -158,6 +158,25 @@ pub fn is_for_all_sites(route: Route) -> bool {
     )
 }
 
+/// Where the routes of the JSON API begin.
+pub const API_ROOT: &str = "/api/v1";
+
+/// The path below that root. Like all else, the API is also served under `/api`, for proxies that pass on only that folder.
+pub fn below_api_root(path: &str) -> Option<&str> {
+    let rest = path.strip_prefix(API_ROOT).or_else(|| path.strip_prefix("/api")?.strip_prefix(API_ROOT))?;
+    (rest.is_empty() || rest.starts_with('/')).then_some(rest)
+}
+
+/// Whether a path is that of the API's description.
+pub fn is_openapi(path: &str) -> bool {
+    matches!(path, "/openapi.json" | "/api/openapi.json")
+}
+
+/// Whether the JSON API or its description is served there.
+pub fn is_api(path: &str) -> bool {
+    below_api_root(path).is_some() || is_openapi(path)
+}
+
 /// Whether a path is Socket.IO's.
 pub fn is_realtime(path: &str) -> bool {
     path.strip_prefix("/socket.io").is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))

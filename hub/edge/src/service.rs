@@ -1,5 +1,7 @@
 //! One request, from head to answer. Owns the order of things; the parts know the rules.
 
+mod typed;
+
 use std::{io, net::IpAddr, sync::Arc};
 
 use bytes::Bytes;
@@ -17,16 +19,15 @@ use tokio_util::sync::CancellationToken;
 use super::{
     answer::{self, Answer, in_time},
     answer_body::AnswerBody,
-    api::{self, Api},
     assets, assist, base_url,
-    body::{Bodies, BodyError, Form, waits_for_continue},
+    body::{Bodies, Form, waits_for_continue},
     config::HttpConfig,
     conversation,
     environment::Environment,
     forms, mail_links, measure,
     mount::Mounts,
     pages, payment, plugins,
-    programs::{self, ForumRpc, Services, Way},
+    programs::{self, ForumRpc, Services},
     readiness,
     route::{self, RequestPath, Route},
     sender,
@@ -123,7 +124,13 @@ impl Edge {
             return self.lasting(route::label(Route::Assist), from, self.introduce(request).await);
         }
         let (parts, body) = request.into_parts();
-        let Answered { mut answer, label, forum, unread } = self.dispatch(&parts, body).await;
+        let Answered { mut answer, label, forum, unread } = match &self.services {
+            Some(services) if route::is_api(parts.uri.path()) => {
+                let mut unread = Some(body);
+                simple(self.api(services, &parts, &mut unread).await, "api", unread)
+            }
+            _ => self.dispatch(&parts, body).await,
+        };
         let by_https = base_url::is_https(&parts, &self.config.trusted_proxies);
         answer::guard_cookies(&mut answer, by_https);
         if let Some(hsts) = self.config.hsts.filter(|_| by_https && base_url::is_of_one_host(&parts)) {
@@ -135,37 +142,6 @@ impl Edge {
         }
         self.answers.note(label, answer.status().as_u16(), forum, began.elapsed());
         answer::finish(answer, parts.method == Method::HEAD, self.env.unix_seconds())
-    }
-
-    /// A program's call, which is bounded as a browser's form is.
-    async fn program(&self, services: &Services, request: Request<Incoming>) -> Answer {
-        if programs::reflection::is_path(request.uri().path()) {
-            return match self.watching.enter(self.sender(&request)) {
-                Some(place) => programs::reflection::answer(request, place).await,
-                None => programs::overloaded(),
-            };
-        }
-        // The request of another service may be a stream, whose end would never come.
-        if !programs::web::is_path(request.uri().path()) {
-            return programs::unknown_service();
-        }
-        if self.gateway.awaits_restore() {
-            return programs::unserved(&readiness::RESTORING);
-        }
-        let (parts, body) = request.into_parts();
-        let way = match shim::head(&parts, &self.rules) {
-            Ok(Head { base_url, pays, from, .. }) => Way { base_url, pays, from },
-            Err(refusal) => return programs::malformed(refusal),
-        };
-        let form = match self.bodies.read(body, way.from, false).await {
-            Ok(form) => form,
-            Err(BodyError::Crowded) => return programs::overloaded(),
-            Err(error) => return programs::malformed(error),
-        };
-        match self.slots.take(Wanted::of_program(parts.uri.path())) {
-            Some(_slot) => services.answer(parts, way, form.bytes.clone()).await,
-            None => programs::overloaded(),
-        }
     }
 
     fn sender(&self, request: &Request<Incoming>) -> IpAddr {
@@ -199,13 +175,6 @@ impl Edge {
     }
 
     async fn dispatch(&self, parts: &Parts, body: Incoming) -> Answered {
-        if let Some(Services { rpc, .. }) = self.services.as_ref().filter(|_| api::is_path(parts.uri.path()))
-        {
-            let Self { rules, bodies, uploads, slots, .. } = self;
-            let mut unread = Some(body);
-            let answer = Api { rpc, rules, bodies, uploads, slots }.answer(parts, &mut unread).await;
-            return simple(answer, "api", unread);
-        }
         if parts.method == Method::OPTIONS {
             let path = parts.uri.path();
             let of_all_sites = match self.services.is_some() && programs::web::is_path(path) {

@@ -33,7 +33,6 @@ use loop_proto::{
 };
 
 use super::{
-    api,
     base_url::{self, BadHost},
     environment::Environment,
     jsonp::{BadCallback, Callback},
@@ -162,7 +161,8 @@ pub enum Refusal {
 
 /// Looks at method, length, path and host.
 pub fn head<'a>(parts: &'a Parts, rules: &Rules) -> Result<Head<'a>, Refusal> {
-    if !matches!(parts.method, Method::GET | Method::HEAD | Method::POST) && !api::is_path(parts.uri.path()) {
+    if !matches!(parts.method, Method::GET | Method::HEAD | Method::POST) && !route::is_api(parts.uri.path())
+    {
         return Err(Refusal::Method);
     }
     let length = parts.uri.path().len() + parts.uri.query().map_or(0, str::len);

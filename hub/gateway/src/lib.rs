@@ -3,6 +3,7 @@
 
 pub mod chat_admin;
 pub mod desk;
+mod errors;
 mod messages;
 
 use std::{net::IpAddr, time::Duration};
@@ -15,11 +16,13 @@ use loop_proto::{
     content::ContentHash,
     ids::{ForumKey, MessageId, RequestId},
     php_params::Params,
-    sites::Denial,
     v1,
 };
 
-pub use self::messages::{Anchor, EventCursor, Events, MessageError, Sent, SharedEvent, Span};
+pub use self::{
+    errors::{CallError, ForumError},
+    messages::{Anchor, EventCursor, Events, MessageError, Sent, SharedEvent, Span},
+};
 
 /// How long a client waits for a write by default, before it is told that the write is pending.
 pub const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -207,85 +210,6 @@ pub struct Published {
     pub size: u64,
     /// What it is.
     pub kind: v1::ContentType,
-}
-
-/// Why a call was not served.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum CallError {
-    /// Refused before anything was written. Safe to send again.
-    #[error("the hub is overloaded")]
-    Overloaded,
-    /// No leader is known or no majority is reachable. Nothing was written.
-    #[error("no hub leads at the moment")]
-    NoLeader,
-    /// No peer that could answer is connected.
-    #[error("no peer that holds this forum is connected")]
-    NoPeer,
-    /// A read that nobody answered in time.
-    #[error("no peer answered in time")]
-    Timeout,
-    /// A write that is in the log and not answered yet; a re-send of the same commit will be told its outcome.
-    #[error("the message is kept and will be delivered when a peer returns")]
-    Pending,
-    /// It may or may not be in the log. Only the same request may be sent again.
-    #[error("the outcome is not known yet")]
-    Indeterminate,
-    /// A password was tried too often; so many seconds until the next try.
-    #[error("too many tries: wait {0} seconds")]
-    TooManyTries(u64),
-    /// Somebody sends or asks more than anybody may; so many seconds until this is served.
-    #[error("too much at once: send this again in {0} seconds")]
-    TooFast(u64),
-    /// It comes with a version that not all hubs run yet.
-    #[error("this can be done once all hubs of this server have been upgraded")]
-    Upgrading,
-    /// A bound of the cluster is reached (forums, open tasks).
-    #[error("the cluster is full: {0}")]
-    Full(&'static str),
-    /// Hubs are short of disk space. Nothing was written.
-    #[error("this server has too little disk space left to keep anything new; try again later")]
-    DiskFull,
-    /// Nothing was done, and the text says when or how it can be.
-    #[error("{0}")]
-    NotNow(&'static str),
-    /// The forum's site does not publish it.
-    #[error(transparent)]
-    Denied(#[from] Denial),
-}
-
-impl CallError {
-    /// When it is worth another try, seconds.
-    pub const fn retry_after_s(&self) -> u64 {
-        match self {
-            Self::Overloaded | Self::NoLeader => 1,
-            Self::Timeout | Self::Indeterminate => 2,
-            Self::NoPeer | Self::NotNow(_) => 5,
-            Self::Pending => 10,
-            Self::DiskFull => 30,
-            Self::Full(_) | Self::Upgrading => 60,
-            Self::TooManyTries(seconds) | Self::TooFast(seconds) => *seconds,
-            Self::Denied(denial) => match denial.retry_after_s() {
-                Some(seconds) => seconds,
-                None => 60,
-            },
-        }
-    }
-}
-
-/// Why a program is not served in a forum.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ForumError {
-    /// Its session may not read it, nor write in it.
-    #[error(
-        "this forum has a password, which this session has not given: programs give it with LogIn; hubctl shows only forums without one"
-    )]
-    ShutOut,
-    /// Its session may read it only.
-    #[error("only its owners write in this forum")]
-    ReadOnly,
-    /// It was not served.
-    #[error(transparent)]
-    Unserved(#[from] CallError),
 }
 
 /// Why a message is not edited, or its reactions do not change.

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use loop_proto::{ids::MessageId, v1};
 
-use crate::{CallError, ForumError};
+use crate::errors::{CallError, ForumError};
 
 /// Why a call about a message is refused.
 #[derive(Debug, thiserror::Error)]

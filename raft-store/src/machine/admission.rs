@@ -13,7 +13,7 @@ use loop_proto::{
 };
 
 use super::{
-    clock::STEP_MAX_MS,
+    jumps::STEP_MAX_MS,
     sites::{Entry, Key, Kind, SiteRole, Value},
     state::HubState,
 };

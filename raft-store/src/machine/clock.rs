@@ -9,80 +9,14 @@ use loop_proto::{
     ids::HubTime,
 };
 
-use super::{level, state::HubState};
+use super::{
+    jumps::{Clock, Jump, STEP_MAX_MS},
+    level,
+    state::HubState,
+};
 
-/// The longest step of the log's time that counts as time that has passed. An idle leader proposes a command twice as often.
-pub(super) const STEP_MAX_MS: u64 = 60_000;
 /// For so long after a jump, clocks that fall back are taken to undo it. Later, the jump was more likely a downtime, and they are wrong.
 const UNDONE_WITHIN_MS: u64 = 24 * 3_600_000;
-/// Beyond this number, the two oldest jumps become one. That only makes things expire later.
-const JUMPS_MAX: usize = 64;
-
-/// A span of the log's time that no hub has seen pass.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Jump {
-    pub end_ms: u64,
-    pub length_ms: u64,
-}
-
-/// How the log's time has parted from the time that has passed.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Clock {
-    /// The unconfirmed ones, oldest first.
-    pub(super) jumps: Vec<Jump>,
-    pub(super) set_back_ms: u64,
-    pub(super) set_back_to: HubTime,
-}
-
-impl Clock {
-    /// The sum of the unconfirmed jumps.
-    pub fn unconfirmed_ms(&self) -> u64 {
-        self.skipped_since(HubTime::default())
-    }
-
-    /// The longest of them.
-    pub fn longest_jump_ms(&self) -> u64 {
-        self.jumps.iter().map(|jump| jump.length_ms).max().unwrap_or(0)
-    }
-
-    /// The sum of all steps back. A time plus this is on a scale that never falls, as the leader's stamps and the times of scrubs are.
-    pub const fn set_back_ms(&self) -> u64 {
-        self.set_back_ms
-    }
-
-    /// Where the last step back ended.
-    pub const fn set_back_to(&self) -> HubTime {
-        self.set_back_to
-    }
-
-    /// How much of the time since `then` was jumped over.
-    pub fn skipped_since(&self, then: HubTime) -> u64 {
-        self.jumps.iter().map(|jump| jump.end_ms.saturating_sub(then.0).min(jump.length_ms)).sum()
-    }
-
-    fn jump(&mut self, end: HubTime, length_ms: u64) {
-        self.jumps.push(Jump { end_ms: end.0, length_ms });
-        if self.jumps.len() > JUMPS_MAX {
-            let oldest = self.jumps.remove(0);
-            self.jumps[0].length_ms += oldest.length_ms;
-        }
-    }
-
-    /// Takes the step back out of the newest jumps.
-    fn set_back(&mut self, to: HubTime, by_ms: u64) {
-        (self.set_back_ms, self.set_back_to) = (self.set_back_ms + by_ms, to);
-        let mut left_ms = by_ms;
-        for jump in self.jumps.iter_mut().rev() {
-            let taken_ms = left_ms.min(jump.length_ms);
-            *jump = Jump {
-                end_ms: jump.end_ms.saturating_sub(taken_ms).min(to.0),
-                length_ms: jump.length_ms - taken_ms,
-            };
-            left_ms -= taken_ms;
-        }
-        self.jumps.retain(|jump| jump.length_ms > STEP_MAX_MS);
-    }
-}
 
 impl HubState {
     /// The jumps of the log's time.
@@ -154,7 +88,10 @@ pub(super) fn evolve(state: &mut HubState, change: ClockChange) {
 
 #[cfg(test)]
 mod tests {
-    use super::{super::Bounds, *};
+    use super::{
+        super::{Bounds, jumps::JUMPS_MAX},
+        *,
+    };
 
     const HOUR: u64 = 3_600_000;
     const START: u64 = 500_000 * HOUR;

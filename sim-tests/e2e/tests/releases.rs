@@ -37,7 +37,9 @@ fn interfaces_of_every_release_still_work() {
 fn every_row_of_every_release_becomes_a_message_and_the_same_row_again() {
     let releases = repository().join("sim-tests/e2e/releases");
     let listed = std::fs::read_to_string(releases.join("releases.txt")).unwrap();
-    for (release, _commit) in listed.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(' ')) {
+    for (release, _commit) in
+        listed.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(' '))
+    {
         let (archive, folder) = (releases.join(release).join("segment.tar.xz"), tempfile::tempdir().unwrap());
         assert!(
             Command::new("tar")

@@ -38,6 +38,7 @@ use crate::{
     body::{Bodies, Form, waits_for_continue},
     gateway::{CallError, UploadError},
     programs::{ForumRpc, Way, status},
+    readiness, route,
     shim::{self, Head, Rules},
     slots::{Slots, Wanted},
     uploads::Uploads,
@@ -51,11 +52,6 @@ const RESPONSE_HEADERS: HeaderValue = HeaderValue::from_static("loop-challenge, 
 const METHODS: HeaderValue = HeaderValue::from_static("DELETE, GET, HEAD, OPTIONS, PATCH, POST, PUT");
 const PREFLIGHT_VALID_S: u32 = 7200;
 
-/// Whether the API or its description is served there.
-pub fn is_path(path: &str) -> bool {
-    operations::below_root(path).is_some() || openapi::is_path(path)
-}
-
 /// What a request needs of the edge.
 pub struct Api<'a> {
     pub rpc: &'a ForumRpc,
@@ -63,6 +59,8 @@ pub struct Api<'a> {
     pub bodies: &'a Bodies,
     pub uploads: &'a Uploads,
     pub slots: &'a Slots,
+    /// The hub lets visitors wait for a restore.
+    pub awaits_restore: bool,
 }
 
 /// One request, before its arguments have a type.
@@ -86,10 +84,10 @@ impl Api<'_> {
         let path = parts.uri.path();
         let mut answer = match operations::find(&parts.method, path) {
             _ if parts.method == Method::OPTIONS => preflight(),
-            _ if openapi::is_path(path) && matches!(parts.method, Method::GET | Method::HEAD) => {
+            _ if route::is_openapi(path) && matches!(parts.method, Method::GET | Method::HEAD) => {
                 answer::json(StatusCode::OK, openapi::document())
             }
-            _ if openapi::is_path(path) => problem::wrong_method(&[&Method::GET]),
+            _ if route::is_openapi(path) => problem::wrong_method(&[&Method::GET]),
             Ok(found) => {
                 self.serve(parts, &found, unread).await.unwrap_or_else(|status| problem::of(&status))
             }
@@ -109,6 +107,9 @@ impl Api<'_> {
         found: &Found<'_>,
         unread: &mut Option<Incoming>,
     ) -> Result<Answer, Status> {
+        if self.awaits_restore {
+            return Err(status::unserved(&readiness::RESTORING));
+        }
         let Head { base_url, pays, from, .. } = shim::head(parts, self.rules).map_err(problem::of_head)?;
         let (operation, metadata, way) =
             (found.operation, metadata(&parts.headers)?, Way { base_url, pays, from });

@@ -6,18 +6,15 @@ use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
 use super::{
-    operations::{Action, OPERATIONS, Operation, ROOT},
+    operations::{Action, OPERATIONS, Operation},
     problem,
     schema::{Field, Kind, Message, SCHEMA},
 };
+use crate::route::API_ROOT;
 
 const ABOUT: &str = "Messages, events and sites. Send a session in the header loop-session, or a bot's token as a bearer token. \
     Without either, a call reads what everybody may see, and a post begins a session. Cookies do not count. Times are seconds of Unix time. \
     Replies and events may gain fields and types.";
-
-pub fn is_path(path: &str) -> bool {
-    matches!(path, "/openapi.json" | "/api/openapi.json")
-}
 
 pub fn document() -> Bytes {
     static DOCUMENT: LazyLock<Bytes> = LazyLock::new(|| describe().to_string().into());
@@ -29,7 +26,7 @@ fn describe() -> Value {
     for operation in &OPERATIONS {
         let described = schemas.operation(operation);
         paths
-            .entry(format!("{ROOT}{}", operation.path))
+            .entry(format!("{API_ROOT}{}", operation.path))
             .or_default()
             .insert(operation.method.as_str().to_lowercase(), described);
     }
@@ -224,7 +221,7 @@ mod tests {
     fn the_description_has_every_route_and_every_action_of_a_site() {
         let described = describe();
         for Operation { method, path, required, rpc, .. } in &OPERATIONS {
-            let operation = &described["paths"][format!("{ROOT}{path}")][method.as_str().to_lowercase()];
+            let operation = &described["paths"][format!("{API_ROOT}{path}")][method.as_str().to_lowercase()];
             assert!(
                 operation["description"].as_str().is_some_and(|text| text.ends_with('.')),
                 "{method} {path}"

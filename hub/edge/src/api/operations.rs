@@ -2,6 +2,8 @@
 
 use http::Method;
 
+use crate::route::below_api_root;
+
 /// What a route does. Its name is the operation's id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
@@ -44,9 +46,6 @@ const fn operation(
 ) -> Operation {
     Operation { action, method, path, rpc: Some(rpc), required }
 }
-
-/// Where all routes begin.
-pub const ROOT: &str = "/api/v1";
 
 #[rustfmt::skip]
 pub static OPERATIONS: [Operation; 16] = [
@@ -109,15 +108,9 @@ pub struct Found<'a> {
     pub fields: Vec<(&'static str, &'a str)>,
 }
 
-/// The path below the root. Like all else, the API is also served under `/api`, for proxies that pass on only that folder.
-pub fn below_root(path: &str) -> Option<&str> {
-    let rest = path.strip_prefix(ROOT).or_else(|| path.strip_prefix("/api")?.strip_prefix(ROOT))?;
-    (rest.is_empty() || rest.starts_with('/')).then_some(rest)
-}
-
 /// The error has the methods that the path allows, if any.
 pub fn find<'a>(method: &Method, path: &'a str) -> Result<Found<'a>, Vec<&'static Method>> {
-    let (path, mut allowed) = (below_root(path).unwrap_or_default(), Vec::new());
+    let (path, mut allowed) = (below_api_root(path).unwrap_or_default(), Vec::new());
     for operation in &OPERATIONS {
         match operation.fields_of(path) {
             Some(fields)

@@ -6,7 +6,7 @@ use super::{said, search};
 use crate::{
     call::Call,
     escape,
-    message::{Message, People},
+    message::{Message, mentions::People},
     session::Session,
     view::{ReadView, Viewer},
 };

@@ -2,12 +2,12 @@
 //!
 //! The encodings cannot change: old peers would drop new columns, and digests and fingerprints cover today's bytes.
 
-mod mentions;
+pub(crate) mod mentions;
 pub mod post;
+mod wire;
 
 use loop_proto::v1::{self, MessageStatus};
 
-pub use self::mentions::People;
 use crate::{
     annotations::{Annotations, Reply},
     endpoints::shout::{USERNAME_BYTES_MAX, is_to_group},
@@ -153,23 +153,6 @@ impl<'a> Message<'a> {
     /// Whether not all readers of the forum see it.
     pub fn is_private(&self) -> bool {
         self.audience != Audience::Everybody
-    }
-
-    /// As the API has it, without what only the hubs know: roles and images.
-    pub fn to_wire(&self, people: &People) -> v1::ChatMessage {
-        v1::ChatMessage {
-            id: self.id,
-            at: self.at_s,
-            author: Some(self.author.to_wire()),
-            text: self.text.to_owned(),
-            private: self.is_private(),
-            to: if let Audience::User(user) = self.audience { Some(user) } else { None },
-            reply_to: self.reply_to(),
-            edited: self.is_edited,
-            reactions: self.reactions.clone(),
-            mentions: people.mentioned_in(self.text).cloned().collect(),
-            images: Vec::new(),
-        }
     }
 }
 

@@ -7,6 +7,7 @@ use loop_proto::{
 use proptest::prelude::*;
 
 use super::{
+    mentions::People,
     post::{Post, PostError, Recipient},
     *,
 };

@@ -4,8 +4,8 @@
 mod accounts;
 mod answers;
 mod aside;
-mod clock;
 mod backup;
+mod clock;
 mod closing;
 mod content;
 mod decision;
@@ -35,7 +35,11 @@ use loop_proto::{
 };
 
 use self::decision::{Decided, check_room};
-use self::{forums::move_primary, invitations::cut_over, replicas::confirm_replica};
+use self::{
+    forums::move_primary,
+    invitations::{cut_over, seed_replica as seed},
+    replicas::confirm_replica,
+};
 use super::{
     bounds::LOG_BUDGETS_FOR_STEPS,
     command::{Command, Stamped},
@@ -66,9 +70,7 @@ pub(super) fn decide(state: &HubState, Stamped { request, command, .. }: Stamped
         Command::TrimTasks { through, durable_watermark } => trim_tasks(state, through, durable_watermark),
         Command::InvitePeer(command) => invitations::invite_peer(state, request, &command),
         Command::AnswerInvitation(command) => invitations::answer_invitation(state, &command),
-        Command::SeedReplica { forum, invitation, peer, cursor } => {
-            invitations::seed_replica(state, forum, invitation, peer, cursor)
-        }
+        Command::SeedReplica { forum, invitation: id, peer, cursor } => seed(state, forum, id, peer, cursor),
         Command::CutOver { forum, invitation: id, caught_up_through: at } => cut_over(state, forum, id, at),
         Command::CloseInvitation(command) => invitations::close_invitation(state, &command),
         Command::RemoveReplica(command) => replicas::remove_replica(state, &command),
