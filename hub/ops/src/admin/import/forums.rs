@@ -41,7 +41,7 @@ impl Import<'_> {
             }
             None => return self.begin(key, row, password).await.map(|()| None),
             Some((forum, Plan::Refuse(why))) if self.state.backup_of.is_some() => format!(
-                "{forum} has its name here, and {why}. `hubctl forum close {forum}` deletes that one; then restore again"
+                "{forum} has its name here, and {why}. `hubctl forum close {forum}` deletes that one for good, so make a backup first; then restore again"
             ),
             Some((forum, Plan::Refuse(why))) => format!("{why}, which is {forum} here"),
             Some((forum, Plan::Continue)) => {
