@@ -1,15 +1,24 @@
 //! `/readyz`: the hub's health as a status for load balancers; for operators also as text, or as JSON for programs.
 
-use http::{HeaderMap, StatusCode, header::ACCEPT};
+use http::{HeaderMap, Method, StatusCode, header::ACCEPT, request::Parts};
 use loop_proto::v1;
 use serde::Serialize;
 
-use super::answer::{self, Answer};
+use super::{
+    answer::{self, Answer},
+    route::{RequestPath, Route},
+};
 use crate::gateway::CallError;
 
 /// What visitors are told while the hub awaits a restore. Chat pages keep their message, and send it again.
 pub const RESTORING: CallError =
     CallError::NotNow("this server is being restored from a backup: try again soon");
+
+/// Whether a request gets that answer. All but probes and preflights do.
+pub fn waits_for_restore(parts: &Parts) -> bool {
+    let route = RequestPath::of(parts.uri.path()).route(false);
+    parts.method != Method::OPTIONS && !matches!(route, Route::Health | Route::Ready)
+}
 
 /// The report, with the names `hubctl status --json` has for it.
 #[derive(Debug, Serialize)]

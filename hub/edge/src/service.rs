@@ -208,6 +208,9 @@ impl Edge {
     }
 
     async fn dispatch(&self, parts: &Parts, body: Incoming) -> Answered {
+        if self.gateway.awaits_restore() && readiness::waits_for_restore(parts) {
+            return simple(answer::unserved(&readiness::RESTORING), "refused", Some(body));
+        }
         if parts.method == Method::OPTIONS {
             let path = parts.uri.path();
             let of_all_sites = match self.forums.is_some() && programs::web::is_path(path) {
@@ -222,9 +225,6 @@ impl Edge {
             Ok(head) => head,
             Err(refusal) => return simple(answer::refused(refusal), "refused", Some(body)),
         };
-        if !matches!(head.route, Route::Health | Route::Ready) && self.gateway.awaits_restore() {
-            return simple(answer::unserved(&readiness::RESTORING), route::label(head.route), Some(body));
-        }
         if self.config.mails && mail_links::is_one(head.route, parts) {
             return self.follow(parts, &head, body).await;
         }

@@ -5,6 +5,7 @@ use std::{fs, path::Path, process::Command};
 use anyhow::{Context, Result, ensure};
 use loop_sim_tests::{
     client::Visitor,
+    conversation::Speaker,
     expect::eventually,
     history::write_import,
     images::{fetch, share},
@@ -80,6 +81,11 @@ async fn visitors_wait_for_the_restore_and_are_the_same_people_afterwards() -> R
     new.done("bounds set accounts=3000000").await?;
     let early = ben.at(&new.url).say(FORUM, "is the chat down?", &[]).await?;
     assert_eq!((early.status, early.header("retry-after")), (503, "5"), "{early:?}");
+    let by_grpc = Speaker::arrive(&new.url, FORUM).await.err().context("a program is served")?;
+    assert!(by_grpc.to_string().contains("being restored"), "{by_grpc}");
+    for (probe, status) in [("healthz", 200), ("readyz", 503)] {
+        assert_eq!(ben.at(&new.url).get(probe, &[]).await?.status, status);
+    }
     assert_exit(&new, &format!("backup {backup}-empty"), 7, "awaits a restore").await?;
     new.done(&format!("restore {backup} --drill")).await?;
 
