@@ -33,6 +33,7 @@ pub fn without_traces(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::annotations::Annotations;
 
     fn row(reply: &str, users: &[u32]) -> v1::MessageStored {
         let reactions = vec![v1::Reaction { emoji: "👍".into(), user_ids: users.to_vec() }];
