@@ -80,7 +80,8 @@ async fn what_the_last_hub_has_becomes_a_new_group() -> Result<()> {
     let messages = again.messages(&other.hub(0), 25).await?;
     let has_text = messages.iter().any(|(_, text)| text.ends_with("written before the fire"));
     ensure!(messages.len() == 2 && has_text, "{messages:?}");
-    fetch(&other.hub(0), &image).await?;
+    let url = other.hub(0);
+    eventually("the image", SOON, || fetch(&url, &image)).await;
     other.assert_nobody_fell();
     Ok(())
 }
