@@ -186,12 +186,13 @@ impl Anchor {
         if !identity.as_ref().is_some_and(is_known) {
             self.register(dir, identity, Some(cursor != Some(0))).await?;
         }
-        match cursor {
-            Some(cursor) => {
-                anchor_repair::rebuild_if_stranded(&self.log, self.hub, dir.to_owned(), cursor).await
-            }
-            None => Ok(()),
+        let Some(cursor) = cursor else { return Ok(()) };
+        // Only a state that is up to date says how far the log is trimmed. In a group, an anchor with rows must not wait for that,
+        // because it serves backups without a majority.
+        if self.is_alone || cursor == 0 {
+            anchor_repair::catch_up(&self.log).await;
         }
+        anchor_repair::rebuild_if_stranded(&self.log, self.hub, dir.to_owned(), cursor).await
     }
 
     /// Gives the anchor an identity. The secret is on disk before the group hears of it. `has_rows` is `None` where the folder is not

@@ -83,13 +83,6 @@ pub async fn rebuild_if_stranded(log: &AgreedLog, hub: HubId, dir: PathBuf, curs
         let anchor = anchor_of(state, hub).filter(|_| cursor < state.trimmed_through())?.id;
         (is_only_peer(state, anchor) || cursor == 0 && has_only_copy(state, anchor)).then_some(anchor)
     };
-    // Only a state that is up to date says whether the log has been trimmed. A hub of a group must not wait for that, because its
-    // anchor serves backups without a majority.
-    if log.read(|state| anchor_of(state, hub).is_some_and(|anchor| is_only_peer(state, anchor.id)))
-        || cursor == 0
-    {
-        catch_up(log).await;
-    }
     let Some((anchor, state)) = log.read(|state| Some((stranded(state)?, state.clone()))) else {
         return Ok(());
     };
