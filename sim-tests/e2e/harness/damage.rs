@@ -46,10 +46,13 @@ impl Harm {
     /// Does it to a file.
     pub fn strike(self, file: &Path) -> Result<()> {
         let mut bytes = fs::read(file)?;
+        // Most of a segment is reserved and empty.
+        let blocks = bytes.chunks(BLOCK_BYTES).rposition(|block| *block != [0; BLOCK_BYTES]).unwrap_or(0) + 1;
+        let used = &bytes[..bytes.len().min(blocks * BLOCK_BYTES)];
         let after = |words: &&str| {
-            Some(bytes.windows(words.len()).rposition(|found| found == words.as_bytes())? + words.len())
+            Some(used.windows(words.len()).rposition(|found| found == words.as_bytes())? + words.len())
         };
-        let middle = bytes.iter().rposition(|byte| *byte != 0).unwrap_or(0) / 2;
+        let middle = used.iter().rposition(|byte| *byte != 0).unwrap_or(0) / 2;
         let at = TARGETS.iter().find_map(after).unwrap_or(middle);
         match self {
             Self::FlippedBit => bytes[at] ^= 1,
