@@ -78,7 +78,7 @@ async function timeNewcomer(browser, hub, forum) {
   const page = await browser.newPage();
   await page.goto(`${hub}/search-secure.php?uniqueFeedbackId=${forum}`);
   await page.locator('#message').fill('hello');
-  const stored = page.waitForResponse((answer) => answer.status() === 200 && Boolean(answer.request().postData()?.includes('typing=off')), { timeout: 120_000 });
+  const stored = page.waitForResponse((answer) => answer.status() === 201 && answer.url().includes('/api/v1/messages?'), { timeout: 120_000 });
   const begun = performance.now();
   await page.keyboard.press('Enter');
   await stored;

@@ -12,17 +12,20 @@ import { stream } from './state/stream.js';
 import { typing } from './state/typing.js';
 import { unread } from './state/unread.js';
 import { startActions } from './view/actions.js';
+import { startActivity } from './view/activity.js';
 import { attachments } from './view/attachments.js';
 import { composer } from './view/composer.js';
 import { focusField, startFrame } from './view/frame.js';
 import { startModeration } from './view/moderation.js';
 import { startPanels } from './view/panels.js';
 import { drawPending } from './view/pending.js';
+import { startPointer } from './view/pointer.js';
 import { startSearch } from './view/search.js';
 import { startSettings } from './view/settings.js';
 
 async function start() {
   startFrame();
+  startActivity();
   if (page.options.has('widget')) {
     connectWidget();
   }
@@ -30,7 +33,7 @@ async function start() {
   composer.start(brought?.draft);
   focusField();
   await site.signIn();
-  site.startPolling();
+  site.follow();
   account.restore();
   unread.reload();
   composer.allowSending();
@@ -38,6 +41,7 @@ async function start() {
   outbox.start(brought?.waiting ?? []);
   drawPending();
   startActions();
+  startPointer();
   startModeration();
   startPanels();
   startSearch();
@@ -47,7 +51,7 @@ async function start() {
   connection.failed.on(() => failover.consider(async () => ({ pictures: await attachments.pack(), draft: composer.draft(), waiting: outbox.pack() })));
   // A page that has loaded while the forum's peers were away does not know yet whether it has a password.
   connection.restored.on(() => firstRefresh.then(() => (account.standing ? undefined : account.refresh())));
-  feed.emptied.on(account.refresh);
+  feed.shutOut.on(account.refresh);
   // A first message makes the visitor a user, and perhaps the owner of a new forum.
   let hasWritten = false;
   outbox.confirmed.on(() => {
@@ -56,11 +60,13 @@ async function start() {
     }
     hasWritten = true;
   });
+  // A page that the browser has kept for its back button has closed its stream.
+  window.addEventListener('pageshow', ({ persisted }) => persisted && feed.read());
   window.addEventListener('pagehide', () => {
     stream.close();
     composer.save();
     outbox.leave();
-    typing.leave();
+    typing.pause();
   });
 }
 

@@ -2,7 +2,7 @@
 //
 // Only hubs that introduce browsers link it into the page. In forums that do not want it, and browsers that cannot, all comes from the hub.
 
-import { get, listOptions, received, session } from './state/api.js';
+import { apiUrl, get, received, session } from './state/api.js';
 import { page, withoutFolder } from './state/page.js';
 import { store } from './state/storage.js';
 import { byId, h } from './view/dom.js';
@@ -103,6 +103,13 @@ function remember(hashes = {}) {
   [...named.keys()].slice(0, -REMEMBERED).forEach((path) => named.delete(path));
 }
 
+/** @param {any} value An answer or some events, of which messages name their images. */
+function rememberImages(value) {
+  /** @type {(import('./core/timeline.js').Sent | undefined)[]} */
+  const messages = value?.messages ?? value?.events?.map((/** @type {import('./state/stream.js').ForumEvent} */ event) => event.message) ?? [];
+  remember(Object.fromEntries(messages.flatMap((message) => message?.images ?? []).map(({ path, sha256, size }) => [path, { hash: sha256, size }])));
+}
+
 /** @param {string[]} paths */
 const namesOf = async (paths) => (await get('assist/names', [['paths', paths.join(',')]])).value ?? {};
 
@@ -140,16 +147,15 @@ async function nameWaiting(views) {
 
 /**
  * What people have said leaves nothing on the disk of whoever has searched for it.
- * @param {import('./state/api.js').Fields} fields
+ * @param {import('./view/media.js').Query} query
  * @param {Resource} known
  */
-const pageOf = (fields, known) => ({ ...known, url: new URL(`search?${new URLSearchParams(fields)}`, window.location.href).href, isBrief: true });
+const pageOf = (query, known) => ({ ...known, url: new URL(apiUrl('search', query), window.location.href).href, isBrief: true });
 
 function install() {
   const views = ['scroller', 'search'].map(byId).map((root) => ({ root, observer: new IntersectionObserver(approach, { root, rootMargin: NEAR }) }));
-  listOptions.set('img_hash', '1');
   setTimeout(revalidate, REVALIDATE_MS);
-  received.on((value) => remember(value?.img_hash));
+  received.on(rememberImages);
 
   media.showPicture = (image, url) => {
     started();
@@ -157,17 +163,17 @@ function install() {
       setTimeout(nameWaiting, 0, views);
     }
   };
-  media.search = async (fields, known) => {
-    const bytes = known && await (await started())?.get(pageOf(fields, known)).catch(() => null);
+  media.search = async (query, known) => {
+    const bytes = known && await (await started())?.get(pageOf(query, known)).catch(() => null);
     if (!bytes) {
       // Somebody may have written or deleted something since, and then it is another page.
-      return fromHub.search(fields);
+      return fromHub.search(query);
     }
     const value = JSON.parse(new TextDecoder().decode(bytes));
-    remember(value.img_hash);
+    rememberImages(value);
     return { status: 200, value, sentence: '', waitSeconds: 0 };
   };
-  media.expectSearch = async (fields, known) => (await started())?.expect(pageOf(fields, known));
+  media.expectSearch = async (query, known) => (await started())?.expect(pageOf(query, known));
   media.player = (url) => {
     const frame = h('iframe', { className: playerClass(url), title: url.pathname.split('/').pop(), allowFullscreen: true, loading: 'lazy' });
     films ??= Promise.all([import('../assist/films.js'), started()]).then(([{ Films }, sharing]) => new Films(sharing, { pathOf, namesOf }));

@@ -5,7 +5,8 @@
  * @typedef {{ name: string, origins: string[], slow_mode_s: number, accounts_only: boolean, hold_first: boolean, hold_links: boolean,
  *   hold_words: string[], allow_floods: boolean }} Settings
  * @typedef {{ user_id: number, role: string, name: string, email: string }} StaffMember
- * @typedef {{ id: string, role: string, settings: Settings, staff: StaffMember[], keys: string[], inbox: number, forums: number, embed: string }} Site
+ * @typedef {{ id: string, role: string, settings: Settings, staff: StaffMember[], keys: string[], inbox: number, forums: number, embed: string,
+ *   bots: { user_id: number, name: string, right: string }[] }} Site
  */
 
 const STORED = 'loop-chat/session';
@@ -36,8 +37,9 @@ async function post(path, options) {
   });
   const body = (await response.text()).trim();
   if (!response.ok) {
-    const isSentence = body && response.headers.get('content-type')?.startsWith('text/plain');
-    throw new Error(isSentence ? body[0].toUpperCase() + body.slice(1) : `The server answers with ${response.status}. Try again.`);
+    const type = response.headers.get('content-type') ?? '';
+    const sentence = type.startsWith('application/problem+json') ? JSON.parse(body).detail : type.startsWith('text/plain') && body;
+    throw new Error(sentence ? sentence[0].toUpperCase() + sentence.slice(1) : `The server answers with ${response.status}. Try again.`);
   }
   // Whoever logs in goes on under a new id.
   session = keep(response.headers.get('loop-session') ?? session);
@@ -52,14 +54,22 @@ async function post(path, options) {
 export const script = (path, fields) => post(path, { body: new URLSearchParams({ ...fields, ses: session }) });
 
 /**
+ * Calls a route of `/api/v1`.
+ * @param {string} method
+ * @param {string} route
+ * @param {object} [body]
+ */
+export async function call(method, route, body) {
+  return JSON.parse(await post(`api/v1/${route}`, { method, headers: { 'content-type': 'application/json', 'loop-session': session }, body: body && JSON.stringify(body) }));
+}
+
+/**
  * @param {string} site
  * @param {object} action
  * @param {string} [forum]
  * @returns {Promise<any>} A `SiteReply`.
  */
-export async function ask(site, action, forum = '') {
-  return JSON.parse(await post('site', { headers: { 'content-type': 'application/json', 'loop-session': session }, body: JSON.stringify({ site, forum, action }) }));
-}
+export const ask = (site, action, forum = '') => call('POST', 'site', { site, forum, action });
 
 /** @param {string} forum */
 export const chatAddress = (forum) => `search-secure.php?${new URLSearchParams({ uniqueFeedbackId: forum })}`;

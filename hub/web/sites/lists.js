@@ -1,6 +1,6 @@
 // A site's lists: its inbox, forums, bans and log.
 
-import { ask, chatAddress, script } from './api.js';
+import { ask, call, chatAddress } from './api.js';
 import { button, h, hint, line, onSubmit } from './dom.js';
 
 /**
@@ -51,11 +51,7 @@ async function paged(site, name, empty, render) {
 function answerForm(item, act) {
   const [input, number] = [h('input', { maxLength: 4000, required: true, ariaLabel: `Answer to ${item.author}` }), String(Date.now())];
   return onSubmit(h('form', {}, line(input, h('button', {}, 'Answer'))), async () => {
-    const fields = { action: 'ssshout', cs: '21633478', remoteapp: 'true', typing: 'off', passcode: item.forum, msg_id: number, message: input.value };
-    const answer = await script('index.php', { ...fields, whisper_to: `:${item.user_id}`, reply_to: String(item.message_id), reply_name: item.author });
-    if (!/"sid":\d/.test(answer)) {
-      throw new Error('The answer was not stored: it has no visible text.');
-    }
+    await call('POST', 'messages', { forum: item.forum, text: input.value, idempotency_key: number, to: item.user_id, reply_to: item.message_id });
     await act({ dismiss: { id: item.id } });
     return `${item.author} has your answer.`;
   });
@@ -67,7 +63,8 @@ function answerForm(item, act) {
  */
 function itemActions(item, act) {
   const dismiss = (/** @type {string} */ label) => button(label, () => act({ dismiss: { id: item.id } }));
-  const ban = button('Ban and delete all', async () => {
+  // User 0 stands for all robots, whom nobody means to ban by one message.
+  const ban = !item.user_id ? '' : button('Ban and delete all', async () => {
     if (window.confirm(`Ban ${item.author || 'this visitor'} and their network address for good, and delete all their messages?`)) {
       await act({ ban: { user_id: item.user_id, address: true, delete_messages: true } });
     }
@@ -79,7 +76,7 @@ function itemActions(item, act) {
     return [line(dismiss('Done'), ...(item.kind === 'report' ? [ban] : []))];
   }
   const remove = button('Delete the message', async () => {
-    await script('de.php', { passcode: item.forum, mid: String(item.message_id) });
+    await call('DELETE', `messages/${item.message_id}?${new URLSearchParams({ forum: item.forum })}`);
     await act({ dismiss: { id: item.id } });
   });
   return item.kind === 'report' ? [line(remove, dismiss('Keep it'), ban)] : [...(item.user_id ? [answerForm(item, act)] : []), line(dismiss('Done'), ban)];

@@ -3,14 +3,14 @@
 import { ask, script } from './api.js';
 import { attempt, button, byId, h, onSubmit } from './dom.js';
 import { bans, forums, inbox, log } from './lists.js';
-import { embed, settings } from './settings.js';
+import { bots, embed, settings } from './settings.js';
 
 /** @typedef {import('./api.js').Site} Site */
 
 const NEW = 'new';
 /** @type {Record<string, import('./lists.js').Panel>} */
-const PANELS = { Inbox: inbox, Forums: forums, Bans: bans, Embed: embed, Settings: settings, Log: log };
-const FOR_OWNERS = ['Settings', 'Log'];
+const PANELS = { Inbox: inbox, Forums: forums, Bans: bans, Embed: embed, Settings: settings, Bots: bots, Log: log };
+const FOR_OWNERS = ['Settings', 'Bots', 'Log'];
 
 let panel = '';
 let draws = 0;

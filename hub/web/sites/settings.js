@@ -1,4 +1,4 @@
-// What a site's owner sets up: the line to embed, the rules, moderators, and keys.
+// What a site's owner sets up: the line to embed, the rules, moderators, keys and bots.
 
 import { ask, chatAddress } from './api.js';
 import { button, h, hint, line, onSubmit } from './dom.js';
@@ -9,6 +9,8 @@ import { button, h, hint, line, onSubmit } from './dom.js';
  */
 
 const DAY_SECONDS = 86_400;
+/** @type {Record<string, string>} */
+const RIGHTS = { read: 'Read', write: 'Read and write', moderate: 'Read, write and moderate' };
 
 /** @type {Panel} */
 export async function embed(site) {
@@ -73,6 +75,32 @@ async function retentionForm(site) {
     }
     return '';
   });
+}
+
+/** @type {Panel} */
+export async function bots(site, redraw) {
+  const name = h('input', { required: true, maxLength: 100, autocomplete: 'off' });
+  const right = h('select', {}, ...Object.entries(RIGHTS).map(([value, label]) => new Option(label, value, value === 'write', value === 'write')));
+  const list = h('ul', {});
+  const made = h('div', {});
+  const add = (/** @type {Site['bots'][number]} */ bot) => list.append(h('li', {}, h('b', { dir: 'auto' }, bot.name), hint(RIGHTS[bot.right]), button('Revoke', async () => {
+    if (window.confirm(`Revoke the token of ${bot.name}? Programs that use it stop working. Its messages stay.`)) {
+      await ask(site.id, { revoke_bot: { user_id: bot.user_id } }).then(redraw);
+    }
+  })));
+  site.bots.forEach(add);
+  const form = h('form', {}, h('label', {}, 'Name of the bot', name), h('label', {}, 'It may', right), h('p', {}, h('button', {}, 'Make a token')));
+  onSubmit(form, async () => {
+    const { token, sites: [saved] } = await ask(site.id, { create_bot: { name: name.value, right: right.value } });
+    // Drawing the panel again would take the token away.
+    list.replaceChildren();
+    saved.bots.forEach(add);
+    const field = h('textarea', { id: 'token', rows: 2, readOnly: true, value: token });
+    made.replaceChildren(h('label', {}, `The token of ${name.value}`, field), hint('Copy it now: it is not shown again. Keep it as secret as a password.'));
+    field.select();
+    name.value = '';
+  });
+  return [hint('A bot is a program that reads or writes in all forums of the site. It sends its token as Authorization: Bearer TOKEN.'), list, form, made];
 }
 
 /** @type {Panel} */

@@ -5,15 +5,17 @@
  * @property {string} reader
  * @property {number} at
  * @property {number} after
- * @property {string} [read] The id of the last message that was read. `after` moves on while messages are counted.
+ * @property {string} [read] The id of the last message that was read.
  * @property {string[]} hubs
  * @property {string} words The page's text for a count.
- * @property {boolean} [hasMore]
- * @property {number} [count] Messages that were counted up to the marker, so that a large count costs the hub only once.
- * @property {boolean} [isForYou]
+ * @property {Fold} [fold]
+ * @typedef {import('./embed.js').Unread & { at: number, after: number, until: number }} Fold Many messages that were counted before, so
+ *   that the hub need not go through them with each poll. The newest of them is not included, and is counted again.
  */
 
 const FOLD_AT = 100;
+/** Messages may be deleted, so a fold lasts only this long for each message in it. */
+const FOLD_MS = 100;
 
 /**
  * What the page's storage has under a name; without storage, only what is given.
@@ -47,13 +49,21 @@ export const markerOf = (forum, marker) => stored(`/${forum}`, marker);
 export async function poll(forum, fallback, show, signal) {
   const since = Date.now();
   for (let failures = 0, marker; !signal.aborted && (marker = markerOf(forum) ?? fallback);) {
-    const { reader, at, after, hubs, count = 0, isForYou, hasMore } = marker;
+    const { reader, hubs } = marker;
+    const fold = marker.fold && marker.fold.until > Date.now() ? marker.fold : undefined;
+    const { at, after } = fold ?? marker;
     try {
       const query = new URLSearchParams({ passcode: forum, reader, at: `${at}`, after: `${after}` });
       const answer = await (await fetch(`${hubs[failures % hubs.length]}/unread?${query}`, { credentials: 'omit', signal })).json();
-      const unread = { count: count + answer.count, isForYou: isForYou || answer.for_reader > 0, hasMore: hasMore || answer.more };
+      if (fold && !answer.count) {
+        // The newest one was deleted, and perhaps all others with it.
+        fallback = markerOf(forum, { ...marker, fold: undefined });
+        continue;
+      }
+      const unread = { count: (fold?.count ?? 0) + answer.count, isForYou: fold?.isForYou || answer.for_reader > 0, hasMore: fold?.hasMore || answer.more };
       if (answer.count >= FOLD_AT) {
-        fallback = markerOf(forum, { ...marker, ...unread, at: answer.at, after: answer.after });
+        const until = fold?.until ?? Date.now() + FOLD_MS * answer.count;
+        fallback = markerOf(forum, { ...marker, fold: { ...unread, count: unread.count - 1, at: answer.at, after: answer.after - 1, until } });
       }
       show(unread);
     } catch {

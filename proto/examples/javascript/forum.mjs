@@ -4,24 +4,23 @@
 //   await forum.post('Hello', { author: 'Ann' });
 //   for await (const message of forum.messages()) console.log(message.author, message.text);
 //
-// In a browser it works in pages that are served at a hub's own address, which is then the only one it asks.
+// It speaks the hubs' JSON API, which pages of all sites may call.
 
-const CS = '21633478'; // what AtomJump's form says; without it nothing is written
 const ANSWERS_WITHIN = 20000; // milliseconds
-const SILENT_FOR = 45000; // hubs give a sign of life every 15 seconds
+const SILENT_FOR = 30000; // hubs send a heartbeat every ten seconds
 const TELLS_FROM = 2000; // whoever waits longer is told why
-const TOLD_MAX = 1000; // messages that are remembered as told
+const TOLD_MAX = 10000; // messages that are remembered as told
 const TEXT_MAX = 4000; // characters; hubs refuse a longer text
-const TYPING = '<i>Typing...</i>'; // the hubs' own markup: what people type has no tags
-const SIGNS = { lt: '<', gt: '>', amp: '&', quot: '"', nbsp: ' ', '#39': "'" };
+const KEY_MAX = 64; // characters of a message's `id` that count
+const PAGE_MAX = 500;
 
 const sleep = (ms) => new Promise((resolve) => { setTimeout(resolve, ms); });
 
 /** What a hub says no with. */
 export class Refused extends Error {
-  constructor(status, words, waitSeconds = 0) {
+  constructor(status, words, waitSeconds = 0, code = '') {
     super(words || `status ${status}`);
-    Object.assign(this, { status, waitSeconds });
+    Object.assign(this, { status, waitSeconds, code });
   }
 
   /** Whether another hub, or the same one later, may say yes. */
@@ -30,39 +29,49 @@ export class Refused extends Error {
   }
 }
 
-/** Markup as hubs make it of what somebody has typed, as text again. Of a picture, and of a link that was folded, the address. */
-function plain(markup) {
-  return markup
-    .replace(/<a [^>]*href="([^"]*)"[^>]*>(?:Expand|(?:<img[^>]*>)+)<\/a>/g, '$1')
-    .replace(/<\/?[a-z][^>]*>/g, '')
-    .replace(/&(\w+|#39);/g, (sign, name) => SIGNS[name] ?? sign);
+/** The hubs have the message, but show it only when a moderator approves it. */
+export class Held extends Refused {
+  constructor() {
+    super(202, 'the message is held until a moderator approves it: do not send it again', 0, 'HELD');
+  }
 }
 
-/** A message of a list; none while its author types. */
-function messageOf({ id, text, whisper }) {
-  const [link, user, name] = /^<a href='#' onclick='whisper\("[^"]*:(\d*)"[^>]*>(.*?)<\/a>:&nbsp;/.exec(text) ?? ['', '', ''];
-  const words = text.slice(link.length);
-  const message = { id: Number(id), author: plain(name), authorId: Number(user), text: plain(words), isPrivate: whisper === true };
-  return words === TYPING ? [] : [message];
+async function refusalOf(answer) {
+  const body = (await answer.text()).trim();
+  const isProblem = answer.headers.get('content-type')?.startsWith('application/problem+json');
+  const { detail, code } = isProblem ? JSON.parse(body) : { detail: body.slice(0, 300) };
+  return new Refused(answer.status, detail, Number(answer.headers.get('retry-after')), code);
 }
+
+/** Hubs refuse a name in which something begins a tag, because AtomJump's pages insert names as HTML. */
+const harmless = (name) => String(name).replace(/\p{Cc}/gu, '').replace(/<(?=[a-z!?/])/gi, '＜').trim().replace(/^Your Name$/, '');
 
 /** A forum, through whichever hub is there. */
 export class Forum {
   #name;
   #hubs;
+  #token;
   #authorId;
+  /** Settles when the first post has told who this user is. */
+  #identified;
+  #opening;
   #failures = 0;
 
   /**
    * `session`: the property of that name of an earlier object, to go on as the same user, or that of somebody who has logged in or given
-   * the forum's password; else a new one.
+   * the forum's password; else a new one. `token`: that of a site's bot, which needs no session.
    */
-  constructor(name, hubs = [globalThis.location?.origin], { session = '' } = {}) {
+  constructor(name, hubs = [globalThis.location?.origin], { session = '', token = '' } = {}) {
     if (!Array.isArray(hubs) || !hubs.length || !hubs.every((hub) => /^https?:\/\//.test(hub))) {
       throw new TypeError('hubs must be a list of addresses that begin with https:// or http://');
     }
     this.#name = name;
     this.#hubs = hubs.map((hub) => new URL(hub).href.replace(/\/+$/, ''));
+    // Such as a line break from a file: `fetch` would fail as if the hub were away.
+    if (/[^ -~]/.test(token + session)) {
+      throw new TypeError('token and session have only printable ASCII characters');
+    }
+    this.#token = token;
     this.session = session;
   }
 
@@ -70,59 +79,106 @@ export class Forum {
    * Says something, at most 4,000 characters, and gives the message's number. It is tried until a hub has it, and written once: what this
    * session sends again with the same `id` and text within 15 minutes is the same message.
    */
-  async post(text, { author = '', id = `${Date.now()}-${Math.random()}` } = {}) {
+  async post(text, { author = '', id = `${Date.now()}-${Math.random()}`, to = 0, toStaff = false, replyTo = 0 } = {}) {
     const { length } = [...String(text)];
     if (length > TEXT_MAX) {
-      throw new Refused(400, `the text has ${length} characters, and ${TEXT_MAX} of a message are kept: send the rest in another one`);
+      throw new Refused(400, `the text has ${length} characters, and ${TEXT_MAX} of a message are kept: send the rest in another one`, 0, 'TOO_LONG');
     }
-    await this.#arrive();
-    // Without `remoteapp` the answer is empty. The name is encoded twice, as the page does it.
-    const fields = { action: 'ssshout', remoteapp: 'true', cs: CS, typing: 'off', msg_id: id, message: text };
-    const body = this.#fields({ ...fields, your_name: encodeURIComponent(author) });
-    const answer = await this.#ask('index.php', { method: 'POST', body });
-    if (!answer.sid) {
-      throw new Refused(403, 'this forum has a password that this session has not given, or there is nothing to be seen in the text');
+    const key = [...String(id)].slice(0, KEY_MAX).join('');
+    const body = { text: String(text).replaceAll('\0', ''), name: harmless(author), idempotency_key: key, to, to_staff: toStaff, reply_to: replyTo };
+    const sending = this.#ask('POST', 'messages', { body });
+    if (!this.#authorId) {
+      this.#identified = sending.then((sent) => sent.id && this.#ask('GET', `messages/${sent.id}`)).then((message) => {
+        this.#authorId ||= message.author?.id;
+      }, () => {});
     }
-    const number = Number(answer.sid);
-    this.#authorId ??= answer.res.flatMap(messageOf).find((message) => message.id === number)?.authorId;
-    return number;
+    const [sent] = await Promise.all([sending, this.#identified]);
+    if (sent.held) {
+      throw new Held();
+    }
+    return sent.id;
+  }
+
+  /** Replaces the text of a message of one's own. */
+  async edit(id, text) {
+    await this.#ask('PATCH', `messages/${id}`, { body: { text } });
+  }
+
+  /** Adds a reaction to a message, or takes it back. */
+  async react(id, emoji, { remove = false } = {}) {
+    await this.#ask(remove ? 'DELETE' : 'PUT', `messages/${id}/reactions/${encodeURIComponent(emoji)}`);
+  }
+
+  /** Deletes a message of one's own, or any of a forum that one moderates. One that is gone already is no error. */
+  async hide(id) {
+    await this.#ask('DELETE', `messages/${id}`).catch((error) => {
+      if (error.code !== 'NOT_FOUND') {
+        throw error;
+      }
+    });
+  }
+
+  /** Goes on as the user of an account, whose number it gives. */
+  async logIn(email, password) {
+    ({ session: this.session, user_id: this.#authorId } = await this.#ask('POST', 'login', { query: null, body: { email, password } }));
+    return this.#authorId;
+  }
+
+  /** Gives the forum's own password. */
+  async givePassword(password) {
+    this.session = (await this.#ask('POST', 'login', { body: { forum_password: password } })).session;
   }
 
   /** The newest messages, or those before the message `before`, newest first. */
   async newest(count = 25, { before = '' } = {}) {
-    await this.#arrive();
-    const { res } = await this.#ask(`search-chat.php?${this.#fields({ records: count - 1, before })}`);
-    return this.#messagesOf(res);
+    const { messages } = await this.#ask('GET', 'messages', { query: { limit: Math.max(1, Math.min(count, PAGE_MAX)), before: before || '' } });
+    return messages.map((message) => this.#messageOf(message));
   }
 
-  /**
-   * What is said from now on, or after the message `after`: each message once and in order, also when hubs are lost. Whoever takes
-   * longer than others need for a hundred messages misses some; gRPC misses none.
-   */
+  /** What is said from now on, or after the message `after`: each message once and in order, also when hubs are lost. */
   async* messages({ after } = {}) {
-    await this.#arrive();
     const told = new Set();
-    let last = '';
-    // If that message is gone, those follow that began after it.
-    const placeIn = (ids) => {
-      const at = ids.indexOf(String(after ?? ids[0]));
-      return at < 0 ? ids.findIndex((one) => Number(one) <= after) : at;
+    let [last, cursor] = [after, ''];
+    const isNew = ({ id }) => {
+      if (told.has(id)) {
+        return false;
+      }
+      told.add(last = id);
+      return told.size <= TOLD_MAX || told.delete(told.values().next().value);
     };
-    for (;;) {
+    if (after === undefined || after === null) {
+      const page = await this.#ask('GET', 'messages', { query: { limit: 25 } });
+      [last, cursor] = [0, page.cursor];
+      page.messages.reverse().forEach(isNew);
+    }
+    // What the events cannot tell is listed: all before the first one, and all that a reset has skipped.
+    for (; ; cursor = '') {
+      for (let next = cursor ? '' : String(last); next;) {
+        const page = await this.#ask('GET', 'messages', { query: { after: next, limit: PAGE_MAX } });
+        [cursor, next] = [cursor || page.cursor, page.newer];
+        await this.#identified;
+        yield* page.messages.reverse().filter(isNew).map((message) => this.#messageOf(message));
+      }
+      for await (const { type, message } of this.events({ cursor })) {
+        if (type === 'reset') {
+          break;
+        }
+        if (type === 'added' && isNew(message)) {
+          yield message;
+        }
+      }
+    }
+  }
+
+  /** All that changes, also edits and deletions: whoever keeps the last event's `cursor` goes on there another day. */
+  async* events({ cursor = '' } = {}) {
+    await this.#arrive();
+    for (let last = cursor; ;) {
       try {
-        for await (const { id, data } of this.#events(last)) {
-          const { ids, res } = JSON.parse(data);
-          const news = new Map(this.#messagesOf(res).map((message) => [String(message.id), message]));
-          // Behind what was told before are old ones, which come into the list again when others are deleted.
-          const known = last ? ids.findLastIndex((one) => told.has(one)) : placeIn(ids);
-          const old = known < 0 ? [] : ids.slice(known);
-          old.filter((one) => news.has(one)).forEach((one) => told.add(one));
-          for (const one of [...ids].reverse().filter((number) => news.has(number) && !told.has(number))) {
-            told.add(one);
-            yield news.get(one);
-          }
-          [...told].slice(0, -TOLD_MAX).forEach((one) => told.delete(one));
-          last = id;
+        for await (const event of this.#stream(last)) {
+          last = event.cursor ?? last;
+          await this.#identified;
+          yield { ...event, cursor: last, message: event.message && this.#messageOf(event.message) };
         }
       } catch (error) {
         await this.#goOn(error);
@@ -130,24 +186,43 @@ export class Forum {
     }
   }
 
-  /** Those of a list. Which are this user's own is known from its first `post` on. */
-  #messagesOf(list) {
-    return list.flatMap(messageOf).map((message) => ({ ...message, isOwn: message.authorId > 0 && message.authorId === this.#authorId }));
+  /** Which are this user's own is known from its first `post` or `logIn` on. */
+  #messageOf({ id, at, author, text, private: isPrivate, to = 0, reply_to: replyTo = 0, edited, reactions, mentions }) {
+    return {
+      id,
+      author: author.mark ? `${author.name} ${author.mark}` : author.name,
+      authorId: author.id,
+      text,
+      isPrivate,
+      isOwn: author.id > 0 && author.id === this.#authorId,
+      at,
+      authorRole: author.role ?? '',
+      to,
+      replyTo,
+      isEdited: edited,
+      reactions: reactions.map(({ emoji, user_ids: userIds }) => ({ emoji, userIds })),
+      mentions: mentions.map((person) => person.id),
+    };
   }
 
-  #fields(more) {
-    return new URLSearchParams({ passcode: this.#name, ses: this.session, lang: 'en', dated: '1', ...more });
-  }
-
+  /** Calls that begin together get one session. */
   async #arrive() {
-    this.session ||= (await this.#ask(`search-chat.php?${this.#fields({ records: 0 })}`)).ses;
+    if (!this.session && !this.#token) {
+      this.#opening ??= this.#call('POST', 'sessions', { query: null }).finally(() => { this.#opening = undefined; });
+      const { session } = await this.#opening;
+      this.session ||= session;
+    }
   }
 
-  async #ask(path, options) {
+  async #ask(...request) {
+    await this.#arrive();
+    return this.#call(...request);
+  }
+
+  async #call(method, route, options) {
     for (;;) {
       try {
-        const answer = await this.#fetch(path, { signal: AbortSignal.timeout(ANSWERS_WITHIN), ...options });
-        const value = JSON.parse((await answer.text()).trim().replace(/^\((.*)\)$/s, '$1'));
+        const value = await (await this.#fetch(method, route, { ...options, signal: AbortSignal.timeout(ANSWERS_WITHIN) })).json();
         this.#failures = 0;
         return value;
       } catch (error) {
@@ -156,10 +231,14 @@ export class Forum {
     }
   }
 
-  async #fetch(path, options) {
-    const answer = await fetch(`${this.#hubs[0]}/${path}`, { cache: 'no-store', ...options });
+  /** `query`: beside the forum's name; `null`: the route is about no forum. */
+  async #fetch(method, route, { query = {}, body, signal }) {
+    const search = query ? `?${new URLSearchParams({ forum: this.#name, ...query })}` : '';
+    const caller = this.#token ? { authorization: `Bearer ${this.#token}` } : this.session && { 'loop-session': this.session };
+    const headers = { ...caller, ...(body && { 'content-type': 'application/json' }) };
+    const answer = await fetch(`${this.#hubs[0]}/api/v1/${route}${search}`, { method, headers, body: body && JSON.stringify(body), signal, cache: 'no-store' });
     if (!answer.ok) {
-      throw new Refused(answer.status, (await answer.text()).trim().slice(0, 300), Number(answer.headers.get('retry-after')));
+      throw await refusalOf(answer);
     }
     return answer;
   }
@@ -180,14 +259,12 @@ export class Forum {
     this.#hubs.push(this.#hubs.shift());
   }
 
-  /** The forum's changes as a hub sends them, until it ends or falls silent. */
-  async* #events(last) {
+  /** The forum's events as a hub sends them, until it ends or falls silent. */
+  async* #stream(cursor) {
     const over = new AbortController();
     let silence = setTimeout(() => over.abort(), ANSWERS_WITHIN);
     try {
-      const headers = last ? { 'last-event-id': last } : {};
-      const answer = await this.#fetch(`api/watch?${this.#fields({ records: 100 })}`, { headers, signal: over.signal });
-      this.#failures = 0;
+      const answer = await this.#fetch('GET', 'events', { query: { cursor }, signal: over.signal });
       let text = '';
       for (const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader(); ;) {
         const { done, value } = await reader.read();
@@ -196,13 +273,11 @@ export class Forum {
         }
         clearTimeout(silence);
         silence = setTimeout(() => over.abort(), SILENT_FOR);
-        const events = (text + value).split('\n\n');
-        text = events.pop();
-        for (const event of events) {
-          const [, id, data] = /^id: (\d+)\ndata: (.*)$/.exec(event) ?? [];
-          if (data) {
-            yield { id, data };
-          }
+        const lines = (text + value).split('\n');
+        text = lines.pop();
+        for (const line of lines.filter((one) => one.startsWith('data:'))) {
+          this.#failures = 0;
+          yield JSON.parse(line.slice('data:'.length));
         }
       }
     } finally {

@@ -28,7 +28,7 @@ export default async (person, { email }) => {
 
   await ben.open(3);
   await ben.sees('from elsewhere');
-  assert.deepEqual(await ben.place.locator('.message:not(.typing) .author').allTextContents(), ['Ann', 'Ann'], 'one person to Ben');
+  assert.deepEqual(await ben.place.locator('.message .author').allTextContents(), ['Ann', 'Ann'], 'one person to Ben');
 
   // What she wrote elsewhere is no news to her at home. Where there is a line above it, all of that is seen.
   await home.open(1);

@@ -35,7 +35,7 @@ export default async (person) => {
     const send = window.fetch;
     window.fetch = async (url, options) => {
       const answer = await send(url, options);
-      if (new URLSearchParams(options.body).get('typing') !== 'off') {
+      if (options.method !== 'POST' || !url.startsWith('api/v1/messages?')) {
         return answer;
       }
       window.hasLostAnswer = true;

@@ -71,7 +71,7 @@ async function replyPrivately(ann, ben) {
 
 /** The hub's answer is held back, so the message can only have come from the page itself. */
 async function sendSlowly(ann) {
-  const release = await ann.holdsBack('**/index.php*');
+  const release = await ann.holdsBack('**/api/v1/messages?*');
   await ann.say('on its way');
   await ann.place.locator('#waiting li').filter({ hasText: 'on its way' }).filter({ hasText: 'Sending…' }).waitFor();
   release();

@@ -63,7 +63,7 @@ async function files(ann, ben) {
   await isTold('still picture');
   await ann.place.locator('#pictures .remove').click();
 
-  const release = await ann.holdsBack('**/upload-photo.php*');
+  const release = await ann.holdsBack('**/api/v1/images');
   await choose('logo.svg', 'image/svg+xml', Buffer.from(SVG));
   await ann.say('a drawing');
   await isTold('as soon as the picture has arrived');

@@ -130,6 +130,8 @@ export default async (person, { forum }) => {
 
   await page.locator('#scroller').press('End');
   await page.waitForFunction(() => !document.title.startsWith('('));
+  await ann.item('a tall one').locator('.fold').dispatchEvent('click');
+  await page.locator('#scroller').press('End');
   await page.locator('#scroller').evaluate((scroller) => { scroller.scrollTop -= 100; });
   const tallTop = () => ann.item('a tall one').locator('.words').evaluate((words) => words.getBoundingClientRect().top);
   const tallBefore = await tallTop();

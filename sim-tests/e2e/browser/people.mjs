@@ -323,8 +323,6 @@ export class Person {
     await this.comesToFront();
     const item = this.item(text);
     await item.waitFor();
-    // A notice of typing that goes later would move the item away from under the pointer.
-    await this.place.locator('#messages > li.typing:visible').first().waitFor({ state: 'detached' });
     await item.hover();
   }
 

@@ -6,9 +6,9 @@ const ROUNDS = 5;
 export default async (person) => {
   const [ann, ben] = [await person('Ann'), await person('Ben')];
   await Promise.all([ann.open(1), ben.open(3)]);
-  // The number of pages is pushed too, so Ben's watch is live from here on.
+  // The number of pages is pushed too, so Ben's stream is live from here on.
   await ben.place.locator('#company', { hasText: '2 here now' }).waitFor();
-  const polls = ben.asksFor(/\/search-chat\.php\?/);
+  const polls = ben.asksFor(/\/api\/v1\/(events\/poll|messages)\?/);
   const times = [];
   for (let round = 1; round <= ROUNDS; round += 1) {
     const words = `message number ${round} of Ann`;
@@ -48,20 +48,17 @@ export default async (person) => {
   // Each is told that the other is there, though they are on two hubs.
   await ann.place.locator('#company', { hasText: '2 here now' }).waitFor();
 
-  // Whoever has asked for older messages is pushed no longer list than others: else it would change its length with each answer.
-  const watched = ann.page.waitForRequest(/\/watch\?/);
+  // A page that was hidden goes on from its cursor.
+  const followed = ann.page.waitForRequest(/\/api\/v1\/events\?/);
   await ann.place.evaluate(() => {
-    document.getElementById('more').click();
     for (const value of ['hidden', 'visible']) {
       Object.defineProperty(document, 'visibilityState', { value, configurable: true });
       document.dispatchEvent(new Event('visibilitychange'));
     }
   });
-  assert.equal(new URL((await watched).url()).searchParams.get('records'), '25');
+  assert.ok(new URL((await followed).url()).searchParams.get('cursor'));
 
-  // A page that is loaded again shows the same, as the same person. (A message sent before its typing row was known
-  // leaves that row behind for a moment.)
-  await ann.seesNoMore('Typing...');
+  // A page that is loaded again shows the same, as the same person.
   const names = () => ann.place.locator('.author').allTextContents();
   const before = await names();
   await ann.page.reload();

@@ -82,10 +82,10 @@ export default async (person, { email }) => {
   // The site's server vouches for a name.
   await ben.visits(shop(` data-token="${token(key, { sub: 7, name: 'Benedict' })}"`));
   // Ben writes before the hub has signed him in. His words wait in the field.
-  const signIn = await ben.holdsBack('**/site');
+  const signIn = await ben.holdsBack('**/api/v1/site?*');
   ben.place = ben.page.frameLocator('iframe');
   await ben.comesToFront();
-  await Promise.all([ben.page.waitForRequest('**/site'), ben.page.locator('.opener').click()]);
+  await Promise.all([ben.page.waitForRequest('**/api/v1/site?*'), ben.page.locator('.opener').click()]);
   await ben.say('signed in');
   await ben.place.locator('#composer-said').filter({ hasText: 'Connecting' }).waitFor();
   signIn();

@@ -1,7 +1,7 @@
 // Ann types: Ben sees that somebody does. She stops, or sends, or is lost: he sees it no more.
 import assert from 'node:assert/strict';
 
-const TYPING = 'Typing...';
+const NOTICES = /\/api\/v1\/typing/;
 const LOST_AFTER = 330_000; // milliseconds
 
 export default async (person) => {
@@ -10,52 +10,58 @@ export default async (person) => {
   await Promise.all([ann, ben].map(({ page }) => page.clock.install()));
   await Promise.all([ann.open(1), ben.open(2)]);
 
+  const typist = ben.place.locator('#typists').filter({ hasText: /Anon \d+.* is typing/ });
+  const isGone = () => typist.waitFor({ state: 'detached' });
+
   await ann.type('I wonder');
-  await ben.sees(TYPING);
-  assert.ok(!(await ben.screen()).includes('wonder'), 'what is being typed is not shown');
+  await typist.waitFor();
+  assert.ok(!(await ben.place.locator('#chat').innerText()).includes('wonder'), 'what is being typed is not shown');
+  assert.equal(await ann.place.locator('#typists').innerText(), '', 'she is not told of herself');
 
   // Ten seconds without a key.
   await ann.page.clock.fastForward(10_000);
-  await ben.seesNoMore(TYPING);
+  await isGone();
 
   // She goes on, and sends.
   await ann.type(' whether it works');
-  await ben.sees(TYPING);
+  await typist.waitFor();
   await ann.place.locator('#message').press('Enter');
   await ben.sees('I wonder whether it works');
-  assert.equal(await ben.item(TYPING).count(), 0, 'the typing row has become the message');
+  await isGone();
 
   // She stops while she is offline for a moment, comes back and sends. That she has stopped is said no more.
   let removals = 0;
-  const isRemoval = (request) => request.url().includes('de.php');
+  const isRemoval = (request) => request.url().includes('/api/v1/typing') && request.postDataJSON().stop;
+  const loseRemovals = () => ann.page.route(NOTICES, (route) => (isRemoval(route.request()) ? route.abort() : route.continue()));
   ann.page.on('request', (request) => {
     removals += isRemoval(request) ? 1 : 0;
   });
-  await ann.page.route(/de\.php/, (route) => route.abort());
+  await loseRemovals();
   await ann.type('I will come');
-  await ben.sees(TYPING);
+  await typist.waitFor();
   const failed = ann.page.waitForEvent('requestfailed', isRemoval);
   await ann.page.clock.fastForward(10_000);
   await failed;
-  await ann.page.unroute(/de\.php/);
+  await ann.page.unroute(NOTICES);
   await ann.type(' at eight');
   await ann.place.locator('#message').press('Enter');
   await ben.sees('I will come at eight');
+  await isGone();
   await ann.page.clock.fastForward(10_000);
 
   // She types, and leaves.
   await ann.type('never mind');
-  await ben.sees(TYPING);
+  await typist.waitFor();
   assert.equal(removals, 1, 'whoever has sent the message did not stop typing it');
   await ben.sees('I will come at eight');
   await ann.page.goto('about:blank');
-  await ben.seesNoMore(TYPING);
+  await isGone();
 
   // She types, and her browser has no way to say that she does no more.
   await ann.open(1);
-  await ann.page.route(/de\.php/, (route) => route.abort());
+  await loseRemovals();
   await ann.type('and then');
-  await ben.sees(TYPING);
+  await typist.waitFor();
   await ben.page.clock.fastForward(LOST_AFTER);
-  await ben.item(TYPING).waitFor({ state: 'hidden' });
+  await isGone();
 };

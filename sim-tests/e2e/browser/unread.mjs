@@ -1,6 +1,7 @@
 // Ann has closed the chat on a site. Its button and the tab's title count what she misses, and opening leads her there.
 import assert from 'node:assert/strict';
 import { hubs } from './people.mjs';
+import { Program } from './program.mjs';
 
 const MISSED = 201;
 
@@ -61,6 +62,15 @@ export default async (person, { forum }) => {
   await ann.place.locator('#newest').click();
   await ann.page.waitForFunction(() => document.title === 'Shop');
   await ann.closesChat();
+
+  // What is deleted is not unread, however much it was.
+  const troll = await Program.arrive(hubs[1], forum);
+  const insults = await Promise.all(Array.from({ length: 105 }, (_, at) => troll.says(`insult ${at}`)));
+  await badge.filter({ hasText: /^105$/ }).waitFor();
+  await Promise.all(insults.slice(0, 5).map((id) => troll.calls('DELETE', `messages/${id}`)));
+  await badge.filter({ hasText: /^100$/ }).waitFor();
+  await Promise.all(insults.slice(5).map((id) => troll.calls('DELETE', `messages/${id}`)));
+  await ann.page.waitForFunction(() => document.title === 'Shop');
 
   // Nothing is read in a frame that the site does not show yet.
   await flood(ben, 301, 50);

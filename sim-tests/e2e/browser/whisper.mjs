@@ -3,11 +3,16 @@ import assert from 'node:assert/strict';
 
 export default async (person) => {
   const [ann, ben, cleo] = [await person('Ann'), await person('Ben'), await person('Cleo')];
-  const received = [];
-  cleo.page.on('response', async (response) => {
-    if (response.url().includes('search-chat.php')) {
-      received.push(await response.text().catch(() => ''));
-    }
+  let received = '';
+  await cleo.page.exposeFunction('noteReceived', (text) => { received += text; });
+  // The driver gives no body of a stream, so the page's own `fetch` is watched.
+  await cleo.page.addInitScript(() => {
+    const real = window.fetch;
+    window.fetch = async (...request) => {
+      const response = await real(...request);
+      response.clone().body?.pipeThrough(new TextDecoderStream()).pipeTo(new WritableStream({ write: window.noteReceived })).catch(() => {});
+      return response;
+    };
   });
   await Promise.all([ann.open(1), ben.open(2), cleo.open(3)]);
 
@@ -15,6 +20,7 @@ export default async (person) => {
   await ben.sees('hello, this is Ann');
   await ben.item('hello, this is Ann').locator('.author').click();
   await ben.place.locator('#whisper-banner').waitFor();
+  const notices = ben.asksFor(/\/api\/v1\/typing/);
   await ben.say('between you and me');
   await ann.sees('between you and me');
   await ben.sees('between you and me');
@@ -22,6 +28,7 @@ export default async (person) => {
     assert.equal(await someone.item('between you and me').locator('.private').count(), 1, `${someone.name}: private`);
   }
 
+  assert.deepEqual(notices, [], 'nobody is told that he types');
   await ben.place.locator('#whisper-cancel').click();
   await ben.say('and this is for everybody');
   for (const someone of [ann, ben, cleo]) {
@@ -33,6 +40,6 @@ export default async (person) => {
   await cleo.page.reload();
   await cleo.sees('and this is for everybody');
   assert.equal(await cleo.item('between you and me').count(), 0, 'nor after loading the page again');
-  assert.ok(received.length > 0 && received.some((text) => text.includes('for everybody')), 'her answers were looked at');
-  assert.ok(!received.some((text) => text.includes('between you')), 'nor was she sent it');
+  assert.ok(received.includes('for everybody') && received.includes('"type":"added"'), 'her answers and events were looked at');
+  assert.ok(!received.includes('between you'), 'nor was she sent it');
 };

@@ -1,4 +1,6 @@
-// When a request is sent again, and when that could make a second message.
+// What a waiting message sends, when it is sent again, and when that could make a second message.
+
+import { cleanName } from './people.js';
 
 /**
  * @typedef {object} Pending A message that no hub has confirmed. Earlier pages have stored these, so the fields keep their names.
@@ -6,7 +8,7 @@
  * @property {string} sid The id that it got while it was typed, if any.
  * @property {string} words
  * @property {boolean} isPrivate
- * @property {[string, string][]} fields
+ * @property {[string, string][]} fields AtomJump's form, which the page of an older hub can send too after a failover.
  * @property {number} writtenAt
  * @property {number} triedAt The first attempt that may have arrived; 0: none.
  * @property {number} heldFor Seconds until the rate limit lets it pass.
@@ -19,9 +21,8 @@
 
 const FIRST_PAUSE_MS = 1000;
 const LONGEST_PAUSE_MS = 10_000;
-// For how long hubs surely recognise a message: by its number, and by the id that it had while it was typed.
-const KNOWN_BY_NUMBER_MS = 600_000;
-const KNOWN_BY_ID_MS = 72_000_000;
+/** For how long hubs surely recognise a message by its number. */
+const KNOWN_MS = 600_000;
 
 /** @param {number} status 0: no answer. */
 export const isRetryable = (status) => status === 0 || status >= 500 || status === 408 || status === 429;
@@ -36,7 +37,28 @@ export const nextPause = (lastMs, waitSeconds) => Math.max(Math.min(2 * lastMs |
  * @param {Pending} message
  * @param {number} now
  */
-export const mayDouble = (message, now) => message.triedAt > 0 && now - message.triedAt > (message.sid ? KNOWN_BY_ID_MS : KNOWN_BY_NUMBER_MS);
+export const mayDouble = (message, now) => message.triedAt > 0 && now - message.triedAt > KNOWN_MS;
+
+/**
+ * The user in one of AtomJump's addresses, such as `1.2.3.4:56`; 0: it names none.
+ * @param {string} address
+ */
+export const userOf = (address) => Number(address.split(':')[1]) || 0;
+
+/**
+ * Hubs recognise a message by its session, number and text, so an attempt of an earlier page and this request are one.
+ * @param {Pending} message
+ * @returns The session, and the `SendMessageRequest`; `null` for a private message that names no user.
+ */
+export function requestOf({ number, sid, fields }) {
+  const { ses, message, your_name: name = '', whisper_to: to = '', whisper_site: staff, reply_to: replyTo, clientremoteurl, general } = Object.fromEntries(fields);
+  const audience = to && to === staff ? { to_staff: true } : { to: userOf(to) };
+  const body = {
+    text: message, name: cleanName(name.replaceAll('%2B', '+').replaceAll('%25', '%')), idempotency_key: number, ...audience,
+    reply_to: Number(replyTo) || 0, typing_id: Number(sid) || 0, page_url: clientremoteurl, general,
+  };
+  return to && audience.to === 0 ? null : { session: ses, body };
+}
 
 /**
  * The outbox of a new page, in order. What went to another hub long ago has been sent from there.

@@ -1,5 +1,10 @@
 // What is typed, as it is sent and counted; and as a spreadsheet's cell.
 
+import { isUploaded, linkAt } from './links.js';
+
+/** A text of more lines is folded. */
+const LINES_MAX = 13;
+const LINE_CHARACTERS = 80;
 // Where a spreadsheet separates by another character than ours, it takes each part of a value for a cell.
 const FORMULA = /((?:^|[,;\t\r\n])[\s"\p{Cc}]*)(?=[=+\-@＝＋－＠])/gu;
 
@@ -10,14 +15,31 @@ const FORMULA = /((?:^|[,;\t\r\n])[\s"\p{Cc}]*)(?=[=+\-@＝＋－＠])/gu;
  */
 export const compose = (typed, pictures) => [typed.replace(/^\s*\n/, '').trimEnd(), ...pictures].filter(Boolean).join(' ');
 
-/** @param {string} text */
-export const withCrLf = (text) => text.replace(/\r?\n/g, '\r\n');
+/**
+ * What was typed to get a message, and the uploaded pictures that it ends with.
+ * @param {string} whole
+ */
+export function decompose(whole) {
+  const pictures = [];
+  let text = whole;
+  for (let last; (last = text.trimEnd().split(/\s/).pop()) && isUploaded(last) && linkAt(last)?.text === last;) {
+    pictures.unshift(last);
+    text = text.trimEnd().slice(0, -last.length).trimEnd();
+  }
+  return { text, pictures };
+}
+
+/**
+ * Estimated from the text, because measuring each message would lay out the list again.
+ * @param {string} text
+ */
+export const isLong = (text) => text.trimEnd().split('\n').reduce((sum, line) => sum + (Math.ceil(line.length / LINE_CHARACTERS) || 1), 0) > LINES_MAX;
 
 /**
  * Characters, as hubs count them.
  * @param {string} text
  */
-export const lengthOf = (text) => [...withCrLf(text)].length;
+export const lengthOf = (text) => [...text].length;
 
 /**
  * One line of CSV, in which no cell is a formula.

@@ -1,22 +1,30 @@
 // The messages that a page knows, oldest first.
 //
-// Hubs send ranges: the newest messages, or those before one. A message that is unchanged stays the same object, so views can skip it.
+// Hubs send pages of messages, and events about single ones. A message that is unchanged stays the same object, so views can skip it.
 
-import { parseMarkup, sourceOf } from './markup.js';
+import { personOf } from './people.js';
 
 /**
  * @typedef {{ at: number, id: number }} Place Hubs sort by second, then by id.
- * @typedef {{ emoji: string, users: number[] }} Reaction
- * @typedef {{ id: string, text: string, at: number, whisper?: boolean, reply_to?: string, edited?: boolean, reactions?: Reaction[] }} Sent
+ * @typedef {object} Sent `ChatMessage` of `forum.proto`.
+ * @property {number} id
+ * @property {number} at
+ * @property {import('./people.js').Author} author
+ * @property {string} text
+ * @property {boolean} [private]
+ * @property {number} [reply_to]
+ * @property {boolean} [edited]
+ * @property {{ emoji: string, user_ids: number[] }[]} [reactions]
+ * @property {import('./people.js').Author[]} [mentions]
+ * @property {{ path: string, sha256: string, size: number }[]} [images]
  * @typedef {ReturnType<typeof messageOf>} Message
+ * @typedef {Map<number, Message | null>} Changes By id; `null`: it was deleted.
  */
 
 /** @type {Place} */
 export const START = { at: 0, id: 0 };
 /** @type {Place} */
 export const END = { at: Number.MAX_SAFE_INTEGER, id: 0 };
-/** A message with only this text in italics is being typed. What people type is never in italics. */
-const TYPING = 'Typing...';
 /** The longest pause within a group of messages. */
 const GROUP_SECONDS = 300;
 
@@ -27,27 +35,19 @@ const GROUP_SECONDS = 300;
 export const compare = (one, other) => one.at - other.at || one.id - other.id;
 
 /** @param {Sent} sent */
-const versionOf = (sent) => JSON.stringify([sent.at, sent.whisper, sent.edited, sent.reactions, sent.text]);
-
-/**
- * @param {Sent} sent
- * @param {(text: string) => string} decode
- */
-export function messageOf(sent, decode) {
-  const { author, tokens } = parseMarkup(String(sent.text), decode);
-  const source = tokens.map(sourceOf).join('');
+export function messageOf(sent) {
   return {
-    id: Number(sent.id),
-    at: Number(sent.at) || 0,
-    version: versionOf(sent),
-    author,
-    tokens,
-    source,
-    isTyping: source === TYPING && 'style' in tokens[0],
-    isPrivate: sent.whisper === true,
+    id: sent.id,
+    at: sent.at ?? 0,
+    version: JSON.stringify(sent),
+    author: personOf(sent.author),
+    // Forms send line breaks as CRLF.
+    text: (sent.text ?? '').replace(/\r\n?/g, '\n'),
+    isPrivate: sent.private === true,
     isEdited: sent.edited === true,
-    replyTo: Number(sent.reply_to) || 0,
-    reactions: sent.reactions ?? [],
+    replyTo: sent.reply_to ?? 0,
+    reactions: (sent.reactions ?? []).map(({ emoji, user_ids: users }) => ({ emoji, users })),
+    mentions: (sent.mentions ?? []).map(personOf),
   };
 }
 
@@ -57,8 +57,8 @@ export function messageOf(sent, decode) {
  * @param {Message | undefined} before
  */
 export function continues(message, before) {
-  return Boolean(before?.author) && before?.author?.address === message.author?.address && before?.author?.shown === message.author?.shown
-    && before?.isPrivate === message.isPrivate && message.at - before.at < GROUP_SECONDS && !message.replyTo;
+  return before?.author.user === message.author.user && before.author.shown === message.author.shown
+    && before.isPrivate === message.isPrivate && message.at - before.at < GROUP_SECONDS && !message.replyTo;
 }
 
 export class Timeline {
@@ -67,27 +67,31 @@ export class Timeline {
   /** @type {Map<number, Message>} */
   byId = new Map();
 
-  /** @param {(text: string) => string} decode */
-  constructor(decode) {
-    this.decode = decode;
+  /**
+   * Takes all messages from `from` until before `to`. Known ones in that range that are not among them were deleted.
+   * @param {Message[]} given
+   * @param {Place} from
+   * @param {Place} to
+   */
+  merge(given, from, to) {
+    /** @type {Changes} */
+    const changes = new Map(this.messages.filter((one) => compare(one, from) >= 0 && compare(one, to) < 0).map(({ id }) => [id, null]));
+    given.forEach((message) => changes.set(message.id, message));
+    return this.apply(changes, START);
   }
 
   /**
-   * Takes all messages from `from` until before `to`. Known ones in that range that are not among them were deleted.
-   * @param {Sent[]} sent
-   * @param {Place} from
-   * @param {Place} to
-   * @returns {Message[]} The finished messages that were not known as such, oldest first.
+   * @param {Changes} changes
+   * @param {Place} floor An unknown message before it is left out, because its neighbours are not loaded.
+   * @returns {Message[]} The messages that were not known, oldest first.
    */
-  merge(sent, from, to) {
-    const given = sent.map((one) => {
-      const known = this.byId.get(Number(one.id));
-      return known?.version === versionOf(one) ? known : messageOf(one, this.decode);
+  apply(changes, floor) {
+    const given = [...changes.values()].flatMap((message) => {
+      const known = message && this.byId.get(message.id);
+      return message && (known || compare(message, floor) >= 0) ? [known?.version === message.version ? known : message] : [];
     }).sort(compare);
-    const arrived = given.filter(({ id, isTyping }) => !isTyping && this.byId.get(id)?.isTyping !== false);
-    const ids = new Set(given.map(({ id }) => id));
-    const outside = this.messages.filter((one) => !ids.has(one.id) && (compare(one, from) < 0 || compare(one, to) >= 0));
-    this.replace([...outside, ...given].sort(compare));
+    const arrived = given.filter(({ id }) => !this.byId.has(id));
+    this.replace([...this.messages.filter(({ id }) => !changes.has(id)), ...given].sort(compare));
     return arrived;
   }
 

@@ -1,6 +1,7 @@
 // Who the visitor is, and what they may do in this forum.
 
-import { handleOf, isMadeUp, mentions } from '../core/people.js';
+import { format, leavesOf } from '../core/format.js';
+import { cleanName, handleOf, isMadeUp } from '../core/people.js';
 import { Signal } from '../core/signal.js';
 import { get, identity, post, refusalOf, session, setCookie, signedInSite } from './api.js';
 import { feed, timeline } from './feed.js';
@@ -37,9 +38,26 @@ let shownRequest = 0;
 function setUser(user) {
   if (account.user && user !== account.user) {
     written.clear();
+    // Nothing private of the person before stays while the hub is asked.
+    timeline.replace(timeline.messages.filter((message) => !message.isPrivate));
+    feed.changed.emit([]);
+    feed.reload();
   }
   account.user = user;
   store.set('user', [session(), user || null]);
+}
+
+/**
+ * Whether a text names the visitor. Hubs know only those who have written here lately, so the page also looks for its own name.
+ * @param {Message} message
+ */
+function isMentioned({ text: words, mentions }) {
+  if (!words.includes('@') || mentions.some(({ user }) => user > 0 && user === account.user)) {
+    return words.includes('@');
+  }
+  const others = mentions.map((person) => `@${handleOf(person).toLowerCase()}`);
+  const leaves = leavesOf(format(words, { handles: [...mentions.map(handleOf), ...account.handles()] }));
+  return leaves.some((leaf) => leaf.kind === 'mention' && !others.includes(leaf.text.toLowerCase()));
 }
 
 export const account = {
@@ -58,12 +76,12 @@ export const account = {
 
   /** @param {string} name */
   setName(name) {
-    account.name = name;
-    // The hub decodes this field twice.
-    field('your_name').value = name.replaceAll('%', '%25').replaceAll('+', '%2B');
+    account.name = cleanName(name);
+    // AtomJump's form has this field encoded twice.
+    field('your_name').value = account.name.replaceAll('%', '%25').replaceAll('+', '%2B');
     if (!signedInSite()) {
-      setCookie('your_name', name);
-      store.set('name', name);
+      setCookie('your_name', account.name);
+      store.set('name', account.name);
     }
     account.changed.emit();
   },
@@ -71,15 +89,18 @@ export const account = {
   /** The visitor as an author. */
   self: () => ({ shown: account.name || 'Anon 0', user: account.user }),
 
+  /** What follows `@` to mention the visitor. */
+  handles: () => [account.name && shownName.startsWith(account.name) ? shownName : account.name, account.user ? `Anon ${account.user}` : ''].filter(Boolean),
+
   mayWrite: () => !account.standing?.read_only || account.standing.owner || account.standing.subscribed || site.isStaff(),
 
-  /** @param {string} id */
+  /** @param {number} id */
   noteWritten(id) {
-    written.add(Number(id));
+    written.add(id);
   },
 
   /** @param {Message} message */
-  wrote: (message) => written.has(message.id) || (account.user > 0 && message.author?.user === account.user),
+  wrote: (message) => written.has(message.id) || (account.user > 0 && message.author.user === account.user),
 
   /**
    * Whether somebody else's message is private, mentions the visitor or answers them.
@@ -87,9 +108,7 @@ export const account = {
    */
   isAddressed(message) {
     const original = timeline.byId.get(message.replyTo);
-    const handles = [shownName.startsWith(account.name) && account.name ? shownName : account.name, account.user ? handleOf({ shown: 'Anon 0', user: account.user }) : ''].filter(Boolean);
-    const isNamed = message.source.includes('@') && handles.some((handle) => mentions(message.source, handle));
-    return !account.wrote(message) && (message.isPrivate || isNamed || Boolean(original && account.wrote(original)));
+    return !account.wrote(message) && (message.isPrivate || isMentioned(message) || Boolean(original && account.wrote(original)));
   },
 
   async refresh() {
@@ -100,6 +119,10 @@ export const account = {
       return;
     }
     shownRequest = request;
+    // Subscribers see what was written to the owners.
+    if (account.standing && account.standing.subscribed !== value.subscribed) {
+      feed.reload();
+    }
     account.standing = value;
     setUser(Number(value.user));
     // With an account one has the same name everywhere. Others keep theirs where this browser has forgotten it.
@@ -142,4 +165,6 @@ export const account = {
   },
 };
 
-feed.changed.on(() => { shownName = timeline.messages.findLast(account.wrote)?.author?.shown ?? ''; });
+feed.changed.on(() => { shownName = timeline.messages.findLast(account.wrote)?.author.shown ?? ''; });
+// Another page of this browser has logged in or out.
+window.addEventListener('storage', ({ key }) => key === 'loop-chat/user' && store.get('user')?.[0] === session() && account.refresh());

@@ -11,7 +11,7 @@ import { store } from './storage.js';
  * @property {any} value Its JSON, or `null`.
  * @property {string} sentence What the hub says of a refusal.
  * @property {number} waitSeconds When it wants to be asked again.
- * @property {string} [reason] Why a site refuses a message.
+ * @property {string} [reason] The refusal's code.
  * @property {string} [challenge] The proof of work that it asks for.
  */
 
@@ -20,12 +20,12 @@ const TIMEOUT_MS = 20_000;
 const COOKIE_SECONDS = 3 * 365 * 86_400;
 /** The reasons for which the page has texts. */
 const DENIALS = ['BANNED', 'MUTED', 'ACCOUNTS_ONLY', 'BLOCKED', 'NAME', 'NEEDS_APPROVAL', 'INBOX_FULL'];
+const API = 'api/v1/';
 const SESSION = /^[A-Za-z0-9,-]{1,32}$/;
 
 let sessionName = 'session';
 
-/** Parameters for every request that is answered with a list. They are in the address, so a resent form stays as it was. */
-export const listOptions = new URLSearchParams({ dated: '1' });
+export const sessionChanged = new Signal();
 /** @type {Signal<any>} The JSON of each answer and event. */
 export const received = new Signal();
 
@@ -43,10 +43,14 @@ export const session = () => field('ses').value;
 /** @param {string | null} id */
 export function setSession(id) {
   if (id && SESSION.test(id) && (id !== session() || id !== store.get(sessionName))) {
+    const isOther = id !== session();
     field('ses').value = id;
     store.set(sessionName, id);
     if (!signedInSite()) {
       setCookie('ses', id);
+    }
+    if (isOther) {
+      sessionChanged.emit();
     }
   }
 }
@@ -65,7 +69,7 @@ export function setSiteSession(site, id) {
 }
 
 /**
- * What each request about oneself or the forum says.
+ * What each of AtomJump's requests about accounts and settings says.
  * @returns {Fields}
  */
 export const identity = () => [['passcode', page.forum], ['ses', session()]];
@@ -81,32 +85,71 @@ function valueOf(body) {
 }
 
 /**
+ * @param {number} status
+ * @param {string} body
+ * @param {(name: string) => string | null} header
+ * @returns {Answer}
+ */
+export function answerOf(status, body, header) {
+  const [isOk, type] = [status >= 200 && status < 300, header('content-type') ?? ''];
+  const value = isOk ? valueOf(body.trim()) : null;
+  const problem = type.startsWith('application/problem+json') ? valueOf(body) : null;
+  return {
+    // A page in place of JSON comes from a network that wants a login.
+    status: isOk && body.trim() && value === null ? 0 : status,
+    value,
+    sentence: problem?.detail ?? (!isOk && type.startsWith('text/plain') ? body.trim().slice(0, 300) : ''),
+    waitSeconds: Number(header('retry-after')) || 0,
+    reason: problem?.code ?? '',
+    challenge: header('loop-challenge') ?? '',
+  };
+}
+
+/**
  * Never rejects.
  * @param {string} url
  * @param {RequestInit} [options]
  * @returns {Promise<Answer>}
  */
-export async function request(url, options) {
+async function request(url, options) {
   try {
     const response = await fetch(url, { cache: 'no-store', signal: AbortSignal.timeout?.(TIMEOUT_MS), ...options });
     // Whoever gives a password goes on under a new id.
     setSession(response.headers.get('loop-session'));
-    const body = (await response.text()).trim();
-    const value = response.ok ? valueOf(body) : null;
-    received.emit(value);
-    return {
-      // A page in place of JSON comes from a network that wants a login.
-      status: response.ok && body && value === null ? 0 : response.status,
-      value,
-      sentence: !response.ok && response.headers.get('content-type')?.startsWith('text/plain') ? body.slice(0, 300) : '',
-      waitSeconds: Number(response.headers.get('retry-after')) || 0,
-      reason: response.headers.get('loop-reason') ?? '',
-      challenge: response.headers.get('loop-challenge') ?? '',
-    };
+    const answer = answerOf(response.status, await response.text(), (name) => response.headers.get(name));
+    received.emit(answer.value);
+    // During an upgrade, a balancer may choose a hub that has no such route yet.
+    return url.startsWith(API) && [404, 405].includes(answer.status) && !answer.reason ? { ...answer, status: 503, sentence: '' } : answer;
   } catch {
     return { status: 0, value: null, sentence: '', waitSeconds: 0 };
   }
 }
+
+/**
+ * @param {string} route
+ * @param {Record<string, string | number>} [query]
+ */
+export const apiUrl = (route, query) => `${API}${route}?${new URLSearchParams({ forum: page.forum, ...query })}`;
+
+/**
+ * Reads from the API, in this forum.
+ * @param {Parameters<typeof apiUrl>} target
+ */
+export const read = (...target) => request(apiUrl(...target), { headers: { 'loop-session': session() } });
+
+/**
+ * Changes something through the API, in this forum. The request goes on when the page is left.
+ * @param {string} method
+ * @param {string} route
+ * @param {object} [body]
+ * @param {Record<string, string>} [headers] An empty one is left out.
+ */
+export const write = (method, route, body, headers) => request(apiUrl(route), {
+  method,
+  headers: Object.entries({ 'content-type': 'application/json', 'loop-session': session(), ...headers }).filter(([, value]) => value),
+  body: body && JSON.stringify(body),
+  keepalive: true,
+});
 
 /**
  * @param {string} path
@@ -117,9 +160,8 @@ export const get = (path, fields) => request(`${path}?${new URLSearchParams(fiel
 /**
  * @param {string} path
  * @param {Fields} fields
- * @param {RequestInit} [options]
  */
-export const post = (path, fields, options) => request(path, { method: 'POST', body: new URLSearchParams(fields), ...options });
+export const post = (path, fields) => request(path, { method: 'POST', body: new URLSearchParams(fields) });
 
 /**
  * The name of the text for an answer that served nothing. The hub's own sentences are in English only.
@@ -147,6 +189,9 @@ export function denialOf(reason, untilSeconds) {
 export function refusalOf(answer) {
   if (DENIALS.includes(answer.reason ?? '')) {
     return denialOf(answer.reason ?? '', answer.waitSeconds && Date.now() / 1000 + answer.waitSeconds);
+  }
+  if (['READ_ONLY', 'FORUM_PASSWORD'].includes(answer.reason ?? '')) {
+    return text('may-not-write');
   }
   if (answer.status === 429) {
     return text('too-many-tries', answer.waitSeconds || 10);

@@ -1,9 +1,8 @@
 // Edits, reactions and deletions. Each can be repeated without harm, so it is tried again while the hub is busy or away.
 
 import { isRetryable, nextPause } from '../core/retry.js';
-import { withCrLf } from '../core/text.js';
 import { account } from './account.js';
-import { identity, post, refusalOf } from './api.js';
+import { refusalOf, write } from './api.js';
 import { connection } from './connection.js';
 import { feed } from './feed.js';
 
@@ -15,17 +14,19 @@ const ATTEMPTS_MAX = 4;
 const queues = /** @type {Map<number, Promise<string>>} */ (new Map());
 
 /**
- * @param {string} path
  * @param {Message} message
- * @param {import('./api.js').Fields} fields
+ * @param {string} method
+ * @param {string} path Below the message's own.
+ * @param {object} [body]
  */
-async function attempt(path, message, fields) {
+async function attempt(message, method, path, body) {
   for (let attempts = 1, pauseMs = 0; ; attempts += 1) {
-    const answer = await post(path, [['mid', String(message.id)], ...fields, ...identity()]);
+    const answer = await write(method, `messages/${message.id}${path}`, body);
     connection.note(answer);
-    if (answer.status === 200) {
+    // An earlier attempt, or somebody else, may have deleted it.
+    if (answer.status === 200 || (answer.status === 404 && method === 'DELETE')) {
       // A first reaction makes the visitor a user.
-      await Promise.all([feed.refresh(message, message), feed.read(), account.user || account.refresh()]);
+      await Promise.all([feed.read(), account.user || account.refresh()]);
       return '';
     }
     if (!isRetryable(answer.status) || (attempts >= ATTEMPTS_MAX && answer.status !== 429)) {
@@ -41,7 +42,7 @@ async function attempt(path, message, fields) {
  * @param {Parameters<typeof attempt>} change
  */
 function enqueue(...change) {
-  const { id } = change[1];
+  const { id } = change[0];
   const done = (queues.get(id) ?? Promise.resolve('')).then(() => attempt(...change));
   queues.set(id, done);
   return done.finally(() => queues.get(id) === done && queues.delete(id));
@@ -51,14 +52,14 @@ function enqueue(...change) {
  * @param {Message} message
  * @param {string} words
  */
-export const edit = (message, words) => enqueue('revise', message, [['message', withCrLf(words)]]);
+export const edit = (message, words) => enqueue(message, 'PATCH', '', { text: words });
 
 /**
  * @param {Message} message
  * @param {string} emoji
  * @param {boolean} isOn
  */
-export const react = (message, emoji, isOn) => enqueue('revise', message, [['emoji', emoji], ['remove', isOn ? '' : '1']]);
+export const react = (message, emoji, isOn) => enqueue(message, isOn ? 'PUT' : 'DELETE', `/reactions/${encodeURIComponent(emoji)}`);
 
 /** @param {Message} message */
-export const remove = (message) => enqueue('de.php', message, []);
+export const remove = (message) => enqueue(message, 'DELETE', '');

@@ -1,222 +1,250 @@
-// Keeps the timeline current: by the stream or by polls, and by pages of older messages where some are missing or wanted.
+// Keeps the timeline current: it lists the newest messages once, and then applies the events after that list's cursor, pushed or polled.
 
 import { Signal } from '../core/signal.js';
 import { compare, END, messageOf, START, Timeline } from '../core/timeline.js';
-import { get, listOptions, session, setSession } from './api.js';
+import { read, sessionChanged } from './api.js';
 import { connection } from './connection.js';
-import { decode, field, page } from './page.js';
 import { stream } from './stream.js';
 
 /**
- * @typedef {import('../core/timeline.js').Sent} Sent
  * @typedef {import('../core/timeline.js').Place} Place
  * @typedef {import('../core/timeline.js').Message} Message
+ * @typedef {import('../core/timeline.js').Changes} Changes
+ * @typedef {import('./stream.js').ForumEvent} ForumEvent
+ * @typedef {{ messages?: import('../core/timeline.js').Sent[], older?: string, cursor: string }} MessagePage
  */
 
 const POLL_VISIBLE_MS = 1000;
 const POLL_HIDDEN_MS = 5000;
-/** With a stream, only to notice a hub that is gone. */
-const POLL_STREAMING_MS = 30_000;
 const SLOW_MS = 3000;
 /** A hub that stands still keeps its connections open, so no request to it fails for long. */
 const SILENT_MS = 11_500;
-/** An answer may come so much later than that to a message which was written after it. */
-const OVERTAKEN_MS = 1000;
 const READS_MAX = 2;
-const NEWEST = 25;
-/** The most that AtomJump gives at a time. */
+const NEWEST = 26;
+/** The most that a hub gives at a time. */
 const PAGE = 500;
 /** Search and downloads reach what is older. */
 const KEPT = 5000;
 
-export const timeline = new Timeline(decode);
+export const timeline = new Timeline();
 
-let requests = 0;
-let shownRequest = 0;
 let reads = 0;
 let failures = 0;
 let timer = 0;
 let isOn = false;
 let isFilling = false;
-/** The newest message of this page, and how many requests there were before it. */
-let written = { id: '', requests: 0, at: 0 };
-/** The timeline is complete up to here. Before the first answer: where the visitor has stopped reading, if anywhere. */
-let through = /** @type {Place | null} */ (null);
-
-/**
- * @param {number} records
- * @returns {import('./api.js').Fields}
- */
-const fieldsOf = (records) => [
-  ['passcode', page.forum], ['records', String(records)], ['lang', page.language], ['whisper_site', page.site],
-  ['sessionId', session()], ['general', field('general').value], ...listOptions,
-];
-
-/** @param {Sent} sent */
-const placeOf = (sent) => ({ at: Number(sent.at) || 0, id: Number(sent.id) });
+/** The timeline has every change up to here. Empty: the messages must be listed. */
+let cursor = '';
+/** Grows whenever earlier answers become worthless. */
+let generation = 0;
+/** The timeline is complete from this place on; `older` asks for what precedes it. */
+let floor = { place: START, older: '' };
+/** Where the visitor has stopped reading before this page, if anywhere. */
+let marker = /** @type {Place | null} */ (null);
+/** @type {Set<Changes>} For each request that is on its way, what has changed since it began. Its answer may not know that. */
+const overtaking = new Set();
 
 /** @param {Message[]} arrived */
 function announce(arrived) {
-  if (timeline.messages.length > KEPT + PAGE + NEWEST + 1) {
+  if (timeline.messages.length > KEPT + PAGE + NEWEST) {
     timeline.replace(timeline.messages.slice(-KEPT - PAGE));
-    feed.hasOlder = true;
+    const [place] = timeline.messages;
+    floor = compare(place, floor.place) > 0 ? { place, older: String(place.id) } : floor;
   }
+  feed.hasOlder = floor.older !== '';
   feed.changed.emit(arrived);
 }
 
 /**
- * Reads the messages before one.
- * @param {Place} before
- * @param {number} records
- * @returns {Promise<Place | null>} Down to where they reach; `null` if the hub has not answered.
+ * @param {MessagePage} page
+ * @param {Place} to
  */
-async function readBefore(before, records) {
-  const asker = session();
-  const answer = await get('search-chat.php', [...fieldsOf(records), ['before', String(before.id)]]);
-  connection.note(answer);
-  /** @type {Sent[] | undefined} */
-  const sent = answer.value?.res;
-  if (!Array.isArray(sent) || asker !== session()) {
-    return null;
-  }
-  const from = sent.length >= Math.min(records + 1, PAGE) ? placeOf(sent[sent.length - 1]) : START;
-  feed.hasOlder &&= from !== START;
-  timeline.merge(sent, from, before);
-  return from;
+function takePage({ messages = [], older = '' }, to) {
+  const given = messages.map(messageOf);
+  floor = { place: older ? given[given.length - 1] : START, older };
+  return timeline.merge(given, floor.place, to);
 }
 
-/** Reads what was written while the page was closed or offline. */
-async function fillGap() {
+/**
+ * Reads beside the events.
+ * @param {Parameters<typeof read>} request
+ */
+async function readBeside(...request) {
+  const [changes, asked] = [/** @type {Changes} */ (new Map()), generation];
+  overtaking.add(changes);
+  const answer = await read(...request);
+  overtaking.delete(changes);
+  return { answer, changes, isCurrent: asked === generation };
+}
+
+/**
+ * Reads the page above the floor. Resolves with whether the hub has answered.
+ * @param {number} limit
+ */
+async function lowerFloor(limit) {
+  const asked = floor;
+  const { answer, changes, isCurrent } = await readBeside('messages', { before: asked.older, limit });
+  connection.note(answer);
+  if (answer.value && isCurrent && asked === floor) {
+    takePage(answer.value, asked.place);
+    timeline.apply(changes, floor.place);
+  }
+  return Boolean(answer.value);
+}
+
+/** Reads older pages until the timeline has all that is unread or was shown before, and enough to fill the view. */
+async function fill() {
   if (isFilling) {
     return;
   }
   isFilling = true;
-  for (let gap = feed.gap; gap; gap = feed.gap) {
-    // A message that is being typed may have moved by now, so the hub is asked by a finished one.
-    const anchor = timeline.messages.find((one) => !one.isTyping && compare(one, gap.before) >= 0);
-    const hasRoom = timeline.messages.length - timeline.indexAfter(gap.before) < KEPT;
-    const from = anchor && hasRoom ? await readBefore(anchor, PAGE) : gap.before;
-    if (!from) {
+  while (cursor && (feed.gap || (floor.older && timeline.messages.length < NEWEST / 2))) {
+    if (!await lowerFloor(feed.gap ? PAGE : NEWEST)) {
+      setTimeout(fill, POLL_HIDDEN_MS);
       break;
     }
-    if (!anchor || !hasRoom) {
-      timeline.replace(timeline.messages.filter((one) => compare(one, gap.before) >= 0));
-      Object.assign(feed, { gap: null, hasOlder: true });
-    } else if (feed.gap === gap) {
-      feed.gap = compare(from, gap.after) > 0 ? { ...gap, before: from } : null;
+    if (timeline.messages.length - timeline.indexAfter(floor.place) >= KEPT) {
+      timeline.merge([], START, floor.place);
+      feed.gap = null;
     }
+    feed.gap = feed.gap && compare(floor.place, feed.gap) > 0 ? feed.gap : null;
     announce([]);
   }
   isFilling = false;
 }
 
-function pace() {
-  if (document.visibilityState === 'hidden') {
-    return POLL_HIDDEN_MS;
+/** @param {MessagePage} page */
+function takeNewest(page) {
+  const [oldest, newest, wasLoaded] = [timeline.messages[0], timeline.messages.at(-1), feed.isLoaded];
+  const wanted = feed.gap ?? (wasLoaded ? oldest ?? floor.place : marker);
+  const arrived = takePage(page, END).filter((one) => wasLoaded && compare(one, newest ?? START) > 0);
+  feed.gap = wanted && compare(floor.place, wanted) > 0 ? wanted : null;
+  feed.isLoaded = true;
+  cursor = page.cursor;
+  if (wasLoaded) {
+    feed.relisted.emit();
   }
-  // Slower after failures, and never all browsers at once: they may have lost their streams at the same moment.
-  const slowed = Math.min(POLL_VISIBLE_MS * 2 ** Math.min(failures, 3), POLL_HIDDEN_MS) * (0.5 + Math.random() / 2);
-  return stream.isLive && !failures && !feed.gap ? POLL_STREAMING_MS : slowed;
+  announce(arrived);
+  fill();
+}
+
+/** @param {ForumEvent[]} events */
+function takeEvents(events) {
+  if (events.some(({ type }) => type === 'reset')) {
+    feed.reload();
+    return;
+  }
+  /** @type {Changes} */
+  const changes = new Map();
+  for (const event of events) {
+    cursor = event.cursor ?? cursor;
+    if (event.type === 'removed') {
+      event.ids?.forEach((id) => changes.set(id, null));
+    } else if (event.message && ['added', 'changed'].includes(event.type)) {
+      changes.set(event.message.id, messageOf(event.message));
+    } else {
+      feed.told.emit(event);
+    }
+  }
+  if (changes.size) {
+    overtaking.forEach((since) => changes.forEach((message, id) => since.set(id, message)));
+    const arrived = timeline.apply(changes, floor.place);
+    feed.applied.emit(changes);
+    announce(arrived);
+    fill();
+  }
 }
 
 function schedule() {
   clearTimeout(timer);
+  if (!isOn || (stream.isLive && !failures)) {
+    return;
+  }
+  // Slower after failures, and never all browsers at once: they may have lost their streams at the same moment.
+  const slowed = Math.min(POLL_VISIBLE_MS * 2 ** Math.min(failures, 3), POLL_HIDDEN_MS) * (0.5 + Math.random() / 2);
   timer = window.setTimeout(() => {
     // Asked again even if this one is never answered.
     timer = window.setTimeout(schedule, POLL_HIDDEN_MS);
     feed.read();
-  }, pace());
+  }, document.visibilityState === 'hidden' ? POLL_HIDDEN_MS : slowed);
 }
 
 /** Pages that nobody looks at need no connection. */
 function watch() {
-  if (isOn && document.visibilityState === 'visible' && session()) {
-    stream.open(fieldsOf(NEWEST));
+  if (cursor && document.visibilityState === 'visible') {
+    stream.open(cursor);
   } else {
     stream.close();
+  }
+}
+
+/** @param {import('./api.js').Answer} answer To the list or the poll after `cursor`. */
+function takeAnswer({ value, reason }) {
+  if (reason === 'FORUM_PASSWORD') {
+    [cursor, floor, feed.gap] = ['', { place: START, older: '' }, null];
+    timeline.replace([]);
+    announce([]);
+    feed.shutOut.emit();
+  } else if (value && cursor) {
+    // A poll says nothing if nobody types.
+    const events = value.events ?? [];
+    const nobody = events.some((/** @type {ForumEvent} */ { type }) => type === 'typing') ? [] : [{ type: 'typing' }];
+    takeEvents([...nobody, ...events, { type: 'heartbeat', cursor: value.cursor }]);
+  } else if (value) {
+    takeNewest(value);
   }
 }
 
 export const feed = {
   /** @type {Signal<Message[]>} With the messages that have just been written. */
   changed: new Signal(),
-  /** @type {Signal<string>} */
-  titled: new Signal(),
-  /** All messages have gone: they were deleted, or the forum has a password now. */
-  emptied: new Signal(),
+  /** @type {Signal<Changes>} Also of messages that the timeline does not have. */
+  applied: new Signal(),
+  /** Changes may have been missed, so what `find` has given is outdated. */
+  relisted: new Signal(),
+  /** @type {Signal<ForumEvent>} An event that is about no message. */
+  told: new Signal(),
+  /** The forum has a password that this session has not given. */
+  shutOut: new Signal(),
   isLoaded: false,
   hasOlder: false,
-  /** Between these places, messages may be missing. */
-  gap: /** @type {{ after: Place, before: Place } | null} */ (null),
+  /** Messages behind this place are still being loaded. */
+  gap: /** @type {Place | null} */ (null),
 
-  /** @param {Place | null} marker Everything behind it is loaded. */
-  start(marker) {
-    through ??= marker;
-    isOn = true;
+  /** @param {Place | null} lastRead Everything behind it is loaded. */
+  start(lastRead) {
+    [marker, isOn] = [lastRead, true];
     feed.read();
     schedule();
   },
 
-  /** Numbers a request whose answer has the list, because answers overtake one another. */
-  nextRequest: () => ++requests,
-
-  /**
-   * The hub has this message, which earlier requests may not know yet.
-   * @param {string} id
-   */
-  noteWritten(id) {
-    written = { id, requests, at: Date.now() };
+  /** Lists the messages again: changes were lost, or the visitor may see other ones now. */
+  reload() {
+    [cursor, generation] = ['', generation + 1];
+    stream.close();
+    schedule();
+    return feed.read();
   },
 
-  /**
-   * Takes the newest messages.
-   * @param {number} request
-   * @param {{ title?: string, res?: Sent[] }} answer
-   */
-  take(request, { title, res: sent = [] }) {
-    if (title) {
-      feed.titled.emit(title);
-    }
-    const mayLack = request <= written.requests && Date.now() - written.at < OVERTAKEN_MS;
-    if (request < shownRequest || (mayLack && !sent.some(({ id }) => id === written.id))) {
-      return;
-    }
-    shownRequest = request;
-    const from = sent.length > NEWEST ? placeOf(sent[sent.length - 1]) : START;
-    const [wasLoaded, hadAny] = [feed.isLoaded, timeline.messages.length > 0];
-    if (from === START) {
-      Object.assign(feed, { gap: null, hasOlder: false });
-    } else if (through && compare(from, through) > 0) {
-      feed.gap = { after: feed.gap?.after ?? through, before: from };
-    }
-    feed.hasOlder ||= from !== START && !wasLoaded;
-    feed.isLoaded = true;
-    through = sent.length ? placeOf(sent[0]) : START;
-    const arrived = timeline.merge(sent, from, END);
-    announce(wasLoaded ? arrived.filter((one) => !hadAny || timeline.messages[0] !== one) : []);
-    fillGap();
-    if (hadAny && !sent.length) {
-      feed.emptied.emit();
-    }
-  },
-
+  /** Asks for what has changed, whether there is a stream or not. */
   async read() {
     if (!isOn || reads >= READS_MAX) {
       return;
     }
-    const [request, asker] = [feed.nextRequest(), session()];
+    const [after, asked] = [cursor, generation];
     const late = setTimeout(() => connection.state === 'connected' && connection.set('slow'), SLOW_MS);
     const silent = setTimeout(() => connection.failed.emit(), SILENT_MS);
     reads += 1;
-    const answer = await get('search-chat.php', fieldsOf(NEWEST));
+    const answer = await (after ? read('events/poll', { cursor }) : read('messages', { limit: Math.min(PAGE, timeline.messages.length + NEWEST) }));
     reads -= 1;
     [late, silent].forEach(clearTimeout);
     failures = answer.value ? 0 : failures + 1;
     connection.note(answer);
+    // An answer that was overtaken would undo newer events.
+    if (after === cursor && asked === generation) {
+      takeAnswer(answer);
+    }
     if (answer.value) {
-      // A request from before a login does not know of it.
-      setSession(asker === session() ? answer.value.ses : null);
-      feed.take(request, answer.value);
       watch();
     } else {
       connection.failed.emit();
@@ -228,24 +256,9 @@ export const feed = {
 
   /** Reads a page above the oldest message. Resolves with whether there was one. */
   async readOlder() {
-    const oldest = timeline.messages.find((one) => !one.isTyping);
-    const from = oldest && feed.hasOlder && feed.hasRoom() ? await readBefore(oldest, PAGE) : null;
+    const isRead = feed.hasOlder && feed.hasRoom() && await lowerFloor(PAGE);
     announce([]);
-    return from !== null;
-  },
-
-  /**
-   * Reads a range of messages again, as far as they are not among the newest: only those are pushed.
-   * @param {Place} first
-   * @param {Place} last
-   */
-  async refresh(first, last) {
-    const start = Math.max(0, timeline.indexAfter(first) - 1);
-    const end = Math.min(timeline.indexAfter(last), timeline.messages.length - NEWEST - 1);
-    const next = start < end && timeline.messages.slice(end).find((one) => !one.isTyping);
-    if (next && await readBefore(next, timeline.indexAfter(next) - start - 2)) {
-      announce([]);
-    }
+    return isRead;
   },
 
   /**
@@ -254,15 +267,17 @@ export const feed = {
    * @returns {Promise<Message | null | undefined>} `null`: there is none for this reader. `undefined`: the hub has not answered.
    */
   async find(id) {
-    const answer = await get('search-chat.php', [...fieldsOf(0), ['before', String(id)], ['inclusive', '1']]);
-    /** @type {Sent[] | undefined} */
-    const sent = answer.value?.res;
-    return sent && (Number(sent[0]?.id) === id ? messageOf(sent[0], decode) : null);
+    const { answer, changes, isCurrent } = await readBeside(`messages/${id}`);
+    if (!isCurrent) {
+      return feed.find(id);
+    }
+    return changes.has(id) ? changes.get(id) : answer.value ? messageOf(answer.value) : answer.status === 404 ? null : undefined;
   },
 };
 
-stream.pushed.on((res) => feed.take(feed.nextRequest(), { res }));
+stream.pushed.on(takeEvents);
 stream.changed.on(schedule);
+sessionChanged.on(feed.reload);
 document.addEventListener('visibilitychange', () => {
   watch();
   if (document.visibilityState === 'visible') {

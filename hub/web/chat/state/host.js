@@ -1,6 +1,6 @@
 // Tells the widget around this page what its badge and its events need.
 
-import { format, plainText } from '../core/format.js';
+import { plainText } from '../core/format.js';
 import { displayName } from '../core/people.js';
 import { account } from './account.js';
 import { session } from './api.js';
@@ -36,8 +36,8 @@ function tellUnread() {
  */
 function tellMessage(message) {
   const isPublic = !message.isPrivate && account.standing?.protected === false;
-  const author = message.author ? displayName(message.author, text('nobody')) : '';
-  const content = isPublic ? { author, text: plainText(format(message.tokens), text('picture')) } : {};
+  const author = displayName(message.author, text('nobody'));
+  const content = isPublic ? { author, text: plainText(message.text, text('picture')) } : {};
   tellParent({ message: { id: message.id, isOwn: account.wrote(message), isPrivate: message.isPrivate, ...content } });
 }
 

@@ -1,21 +1,21 @@
 // Messages on their way. Each is stored until a hub has confirmed it, and is sent in order and with the same number, so that it arrives once.
 
 import { canSolve, solve } from '../core/proof.js';
-import { isRetryable, mayDouble, nextPause, restore } from '../core/retry.js';
+import { isRetryable, mayDouble, nextPause, requestOf, restore } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
 import { account } from './account.js';
-import { identity, isAfterUpgrade, listOptions, post, refusalOf, session } from './api.js';
+import { isAfterUpgrade, read, refusalOf, session, write } from './api.js';
 import { connection } from './connection.js';
 import { feed, timeline } from './feed.js';
-import { text } from './page.js';
+import { field, text } from './page.js';
 import { site } from './site.js';
 import { forumStore } from './storage.js';
+import { stream } from './stream.js';
+import { typing } from './typing.js';
 
 /** @typedef {import('../core/retry.js').Pending} Pending */
 
 const MESSAGES_MAX = 50;
-/** The status of a message that waits for a moderator. */
-const HELD = 202;
 /** A confirmed message that is not in the timeline by then is shown no longer. */
 const SHOWN_MS = 3000;
 /** Then a read shows whether the hub answers at all. */
@@ -24,6 +24,8 @@ const LATE_MS = 2000;
 /** @type {Pending[]} */
 let messages = [];
 let isSending = false;
+/** The message that awaits its answer. Without a typing notice it has no id yet, so its event is recognised by the text. */
+let inFlight = /** @type {{ message: Pending, isPushed: boolean } | null} */ (null);
 let pauseMs = 0;
 let timer = 0;
 
@@ -32,21 +34,83 @@ const save = (message) => forumStore.set(`waiting/${message.number}`, message.is
 
 /**
  * @param {Pending} message
- * @returns {import('./api.js').Fields}
+ * @param {string} name
+ * @param {string} value
  */
-const fieldsOf = (message) => message.fields.map(([name, value]) => [name, name === 'shout_id' ? message.sid : value]);
+function setField(message, name, value) {
+  message.fields = message.fields.map(([one, old]) => [one, one === name ? value : old]);
+}
+
+/**
+ * @param {Pending} message
+ * @param {string} [proof]
+ * @returns {Promise<import('./api.js').Answer>}
+ */
+async function attempt(message, proof = '') {
+  const request = requestOf(message);
+  return request ? write('POST', 'messages', request.body, { 'loop-session': request.session, 'loop-proof': proof })
+    : { status: 400, value: null, sentence: text('no-recipient'), waitSeconds: 0 };
+}
 
 /**
  * A site that is being flooded asks new visitors for a proof of work. Without one, it keeps their messages for approval.
  * @param {Pending} message
+ * @returns {Promise<import('./api.js').Answer>}
  */
 async function postWithProof(message) {
-  /** @param {string} proof */
-  const attempt = (proof) => post(`index.php?${listOptions}`, [...fieldsOf(message), ['proof', proof]], { keepalive: true });
-  const first = await attempt(canSolve() ? 'ask' : '');
-  const second = first.challenge ? await attempt(await solve(first.challenge)) : first;
+  const first = await attempt(message, canSolve() ? 'ask' : '');
+  if (first.status === 404 && requestOf(message)?.body.reply_to) {
+    // The original was deleted meanwhile.
+    setField(message, 'reply_to', '');
+    return postWithProof(message);
+  }
+  const second = first.challenge ? await attempt(message, await solve(first.challenge)) : first;
   // The device was too slow for the challenge.
-  return second.challenge ? attempt('') : second;
+  return second.challenge ? attempt(message) : second;
+}
+
+/**
+ * What has become of a message whose number hubs may have forgotten. It takes the place and the id of its typing notice, so it has
+ * arrived if there is a message with that id, and it has not if the notice is still open.
+ * @param {Pending} message
+ * @returns {Promise<import('./api.js').Answer | null>} As to an attempt; `null`: nobody can tell.
+ */
+async function trace(message) {
+  const [id, request] = [Number(message.sid), requestOf(message)];
+  if (!id || !request) {
+    return null;
+  }
+  const found = await read(`messages/${id}`);
+  if (found.status !== 404) {
+    return found;
+  }
+  const notice = await write('POST', 'typing', { typing_id: id, name: request.body.name }, { 'loop-session': request.session });
+  if (notice.value?.typing_id === id) {
+    return postWithProof(message);
+  }
+  typing.withdraw(notice.value?.typing_id);
+  return notice.value ? null : notice;
+}
+
+/**
+ * @param {Pending} message
+ * @param {number} id 0: it waits for a moderator.
+ */
+async function confirm(message, id) {
+  if (!id) {
+    await site.refresh();
+  }
+  save(Object.assign(message, { isDone: true, isForApproval: !id, hasFailed: false, heldFor: 0, sid: String(id || '') }));
+  pauseMs = 0;
+  if (id) {
+    account.noteWritten(id);
+    // Its event may never come: the stream can be dead, or a moderator fast.
+    setTimeout(async () => {
+      await (timeline.byId.has(id) || feed.read());
+      setTimeout(outbox.discard, SHOWN_MS, message);
+    }, stream.isLive ? LATE_MS : 0);
+  }
+  outbox.confirmed.emit();
 }
 
 /**
@@ -54,43 +118,31 @@ async function postWithProof(message) {
  * @param {Pending} message
  */
 async function send(message) {
-  if (mayDouble(message, Date.now())) {
-    message.refusal = text('perhaps-sent');
-    return true;
-  }
-  const [request, triedBefore] = [feed.nextRequest(), message.triedAt];
+  const [triedBefore, isDoubtful] = [message.triedAt, mayDouble(message, Date.now())];
   if (!triedBefore) {
     // Later attempts keep this session, or the hub would not recognise them.
-    message.fields = message.fields.map(([name, value]) => [name, name === 'ses' ? session() : value]);
+    setField(message, 'ses', session());
   }
   message.triedAt ||= Date.now();
   save(message);
   const late = setTimeout(feed.read, LATE_MS);
-  const answer = await postWithProof(message);
+  const answer = await (isDoubtful ? trace(message) : postWithProof(message));
   clearTimeout(late);
+  if (!answer) {
+    message.refusal = text('perhaps-sent');
+    return true;
+  }
   connection.note(answer);
-  if (answer.status === HELD || answer.status === 403) {
+  if (answer.value?.held || !(answer.value || isRetryable(answer.status))) {
     // Others would go on seeing that the visitor types.
-    if (message.sid) {
-      post('de.php', [['mid', message.sid], ['just_typing', 'on'], ...identity()]);
-    }
+    typing.withdraw(Number(message.sid));
+  }
+  if (answer.value?.held || answer.value?.id) {
+    await confirm(message, answer.value.id ?? 0);
+    return true;
+  }
+  if (answer.status === 403) {
     await site.refresh();
-  }
-  if (answer.status === HELD) {
-    save(Object.assign(message, { isDone: true, isForApproval: true, hasFailed: false, heldFor: 0, sid: '' }));
-    outbox.confirmed.emit();
-    return true;
-  }
-  if (answer.value?.sid !== undefined) {
-    Object.assign(message, { isDone: true, hasFailed: false, heldFor: 0, sid: String(answer.value.sid || message.sid) });
-    pauseMs = 0;
-    save(message);
-    account.noteWritten(message.sid);
-    feed.take(request, answer.value);
-    feed.noteWritten(message.sid);
-    setTimeout(outbox.discard, SHOWN_MS, message);
-    outbox.confirmed.emit();
-    return true;
   }
   if (!messages.includes(message)) {
     return true;
@@ -107,7 +159,7 @@ async function send(message) {
     connection.failed.emit();
     return false;
   }
-  message.refusal = answer.value ? text('may-not-write') : refusalOf(answer);
+  message.refusal = refusalOf(answer);
   save(message);
   return true;
 }
@@ -121,7 +173,9 @@ async function flush() {
   isSending = true;
   const next = () => messages.find((message) => !message.isDone && !message.refusal);
   for (let message = next(); message; message = next()) {
+    inFlight = { message, isPushed: false };
     const goesOn = await send(message);
+    inFlight = null;
     outbox.changed.emit();
     if (!goesOn) {
       timer = window.setTimeout(flush, pauseMs);
@@ -139,7 +193,7 @@ export const outbox = {
 
   /** Those that the timeline does not show. A message may be pushed before its author is answered. */
   unseen() {
-    const isShown = (/** @type {Pending} */ message) => timeline.byId.get(Number(message.sid))?.isTyping === false;
+    const isShown = (/** @type {Pending} */ message) => timeline.byId.has(Number(message.sid)) || (message === inFlight?.message && inFlight.isPushed);
     messages = messages.filter((message) => !(message.isDone && isShown(message)));
     return messages.filter((message) => !isShown(message));
   },
@@ -154,6 +208,8 @@ export const outbox = {
 
   /** @param {Pending} message */
   resend(message) {
+    // The name may have been the reason.
+    setField(message, 'your_name', field('your_name').value);
     save(Object.assign(message, { refusal: '', triedAt: 0 }));
     flush();
   },
@@ -184,10 +240,16 @@ export const outbox = {
   /** The page is left, and gets no more answers. What has arrived before is recognised by its number. */
   leave() {
     for (const message of messages.filter((one) => !one.isDone && !one.refusal && !mayDouble(one, Date.now()))) {
-      navigator.sendBeacon('index.php', new URLSearchParams(fieldsOf(message)));
+      attempt(message);
     }
   },
 };
+
+feed.changed.on((arrived) => {
+  if (inFlight && !inFlight.message.sid) {
+    inFlight.isPushed ||= arrived.some((one) => account.wrote(one) && one.text === inFlight?.message.words);
+  }
+});
 
 connection.restored.on(() => {
   pauseMs = 0;

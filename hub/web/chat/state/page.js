@@ -7,6 +7,7 @@
  * @property {boolean} granted
  * @property {boolean} hasOwners
  * @property {boolean} isAssisted
+ * @property {boolean} hasPaymentPage
  * @property {Record<string, string>} texts
  */
 
@@ -22,6 +23,7 @@ export const page = {
   isLocked: !variables.granted,
   hasOwners: variables.hasOwners,
   isAssisted: variables.isAssisted,
+  paymentPage: variables.hasPaymentPage ? new URL('p2p-payment.php', window.location.href).href : '',
   isFramed: window.parent !== window,
   language: variables.texts.code,
   options: new URLSearchParams(window.location.search),
@@ -46,21 +48,6 @@ export function formFields(values) {
  * @param {string | number} [value]
  */
 export const text = (name, value = '') => variables.texts[name].replace('{}', () => String(value));
-
-/** @type {Map<string, string>} */
-const references = new Map();
-
-/**
- * Replaces character references. Imported messages may have any that HTML knows.
- * @param {string} markup
- */
-export function decode(markup) {
-  return markup.replace(/&#?\w+;/g, (reference) => {
-    const known = references.get(reference) ?? new DOMParser().parseFromString(`<pre>.${reference}`, 'text/html').body.textContent?.slice(1) ?? '';
-    references.set(reference, known);
-    return known;
-  });
-}
 
 /**
  * A path as hubs know it: without the folder under which a proxy shows this one.

@@ -1,9 +1,11 @@
 // What the forum's site says: who its staff are, what is pinned, and whether the visitor may write. Also single sign-on.
 
 import { Signal } from '../core/signal.js';
-import { get, refusalOf, request, session, setSiteSession } from './api.js';
+import { get, refusalOf, session, setSiteSession, write } from './api.js';
+import { feed } from './feed.js';
 import { page } from './page.js';
 import { store } from './storage.js';
+import { stream } from './stream.js';
 
 /**
  * @typedef {object} Status `ForumStatus` of `sites.proto`.
@@ -16,21 +18,35 @@ import { store } from './storage.js';
  * @property {number[]} blocked
  * @property {number} held
  * @property {boolean} signed_in
+ * @property {number} slow_mode_s
+ * @property {number} inbox
+ * @property {string} [title]
  */
 
-/** Pins and roles are not pushed. */
+/** Only a stream says when the status has changed. */
 const REFRESH_MS = 15_000;
+/** All readers hear of a change at once, and must not all ask at once. */
+const JITTER_MS = 1000;
 const TOKEN = '#token=';
 
+/** @type {Status} */
+const NO_SITE = { site: '', role: 'visitor', staff: [], pinned_message_id: 0, refusal: '', until_s: 0, blocked: [], held: 0, signed_in: false, slow_mode_s: 0, inbox: 0 };
+
 let requests = 0;
+let timer = 0;
+
+function refreshSoon() {
+  timer ||= window.setTimeout(() => {
+    timer = 0;
+    site.refresh();
+  }, Math.random() * JITTER_MS);
+}
 
 /**
  * @param {object} action
  * @param {string} [asWhom]
  */
-const ask = (action, asWhom = session()) => request('site', {
-  method: 'POST', headers: { 'content-type': 'application/json', 'loop-session': asWhom }, body: JSON.stringify({ forum: page.forum, action }),
-});
+const ask = (action, asWhom = session()) => write('POST', 'site', { action }, { 'loop-session': asWhom });
 
 /**
  * Unverified, and only to recognise a token of the same person.
@@ -46,8 +62,7 @@ function subjectOf(token) {
 
 export const site = {
   changed: new Signal(),
-  /** @type {Status} */
-  status: { site: '', role: 'visitor', staff: [], pinned_message_id: 0, refusal: '', until_s: 0, blocked: [], held: 0, signed_in: false },
+  status: NO_SITE,
   /** Why the page's token was refused; empty: it was not. */
   signInError: '',
 
@@ -60,13 +75,15 @@ export const site = {
     const number = ++requests;
     const status = (await ask({ status: {} })).value?.status;
     if (status && number === requests) {
-      site.status = status;
+      site.status = { ...NO_SITE, ...status };
       site.changed.emit();
     }
   },
 
-  startPolling() {
-    setInterval(() => site.status.staff.length && document.visibilityState === 'visible' && site.refresh(), REFRESH_MS);
+  follow() {
+    feed.told.on(({ type }) => type === 'status' && refreshSoon());
+    stream.changed.on(() => stream.isLive && refreshSoon());
+    setInterval(() => !stream.isLive && site.status.staff.length && document.visibilityState === 'visible' && site.refresh(), REFRESH_MS);
   },
 
   /**

@@ -1,14 +1,28 @@
-// The forum's newest messages as the hub pushes them, by server-sent events. The feed polls while there is no stream.
+// The forum's events as the hub pushes them. `EventSource` cannot send the session in a header, so the stream is read with `fetch`.
+//
+// The feed polls while there is no stream.
 
 import { Signal } from '../core/signal.js';
-import { received } from './api.js';
+import { apiUrl, received, session } from './api.js';
 import { store, uniqueNumber } from './storage.js';
 
-/** @typedef {import('../core/timeline.js').Sent} Sent */
+/**
+ * @typedef {object} ForumEvent As in `forum.proto`.
+ * @property {string} type
+ * @property {string} [cursor]
+ * @property {import('../core/timeline.js').Sent} [message]
+ * @property {number[]} [ids]
+ * @property {import('../core/people.js').Author[]} [typing]
+ * @property {number} [count]
+ */
 
-// The pause after a refusal: short if the stream was live a moment ago, then doubled each time.
+// The pause after a stream has ended: short if it was live, then doubled each time.
 const SOON_MS = 3000;
 const LONGEST_MS = 60_000;
+/** Hubs send a heartbeat every ten seconds. */
+const SILENT_MS = 15_000;
+/** In a busy forum, the events of so long are drawn together. */
+const BATCH_MS = 80;
 /** Over HTTP/1.1 a browser has six connections to a host, for all its pages. The others stay free for requests. */
 const STREAMS_MAX = 3;
 /** A page that has crashed frees its place after this. */
@@ -18,13 +32,13 @@ const LEASE_MS = 45_000;
 const seat = uniqueNumber().slice(-9);
 const LEASE = `stream/${seat}`;
 
-/** @type {EventSource | null} */
-let source = null;
-let address = '';
+/** @type {AbortController | null} */
+let current = null;
 let pauseMs = LONGEST_MS;
 let retryAt = 0;
-/** @type {Map<string, Sent>} */
-let known = new Map();
+/** @type {ForumEvent[]} */
+let waiting = [];
+let [batchTimer, silenceTimer, leaseTimer] = [0, 0, 0];
 
 /** Whether this page is among the first that want a stream. */
 function hasPlace() {
@@ -45,73 +59,95 @@ function hasPlace() {
   return earlier.length < STREAMS_MAX;
 }
 
-/** @param {boolean} isLive */
-function setLive(isLive) {
-  stream.isLive = isLive;
-  if (!isLive) {
-    stream.company.emit(0);
+function keepPlace() {
+  clearTimeout(leaseTimer);
+  leaseTimer = window.setTimeout(keepPlace, LEASE_MS / 2);
+  if (!hasPlace()) {
+    stream.close();
   }
-  stream.changed.emit();
 }
 
-/** @param {{ ids: string[], res: Sent[] }} change */
-function take(change) {
-  received.emit(change);
-  change.res.forEach((message) => known.set(message.id, message));
-  const messages = change.ids.flatMap((id) => known.get(id) ?? []);
-  known = new Map(messages.map((message) => [message.id, message]));
-  stream.pushed.emit(messages);
+/** @param {boolean} isLive */
+function setLive(isLive) {
+  if (stream.isLive !== isLive) {
+    stream.isLive = isLive;
+    stream.changed.emit();
+  }
+}
+
+function deliver() {
+  const events = waiting.splice(0);
+  batchTimer = events.length && window.setTimeout(deliver, BATCH_MS);
+  if (events.length) {
+    received.emit({ events });
+    stream.pushed.emit(events);
+  }
 }
 
 function fail() {
-  // The browser itself opens a lost connection again.
-  if (source?.readyState !== EventSource.CLOSED) {
-    setLive(false);
-    return;
-  }
   // Not all browsers of a hub at once.
   retryAt = Date.now() + pauseMs * (0.5 + Math.random());
   pauseMs = Math.min(2 * pauseMs, LONGEST_MS);
   stream.close();
 }
 
+/** A proxy that buffers, or a hub that stands still, keeps the connection open. */
+function expectMore() {
+  clearTimeout(silenceTimer);
+  silenceTimer = window.setTimeout(fail, SILENT_MS);
+}
+
+/**
+ * Settles when the stream is over.
+ * @param {string} cursor
+ * @param {AbortSignal} signal
+ */
+async function read(cursor, signal) {
+  const { ok, body } = await fetch(apiUrl('events', { cursor, seat }), { cache: 'no-store', headers: { 'loop-session': session() }, signal });
+  const [reader, decoder] = [ok ? body?.getReader() : null, new TextDecoder()];
+  let rest = '';
+  for (let chunk = await reader?.read(); chunk?.value && !signal.aborted; chunk = await reader?.read()) {
+    const lines = (rest + decoder.decode(chunk.value, { stream: true })).split('\n');
+    rest = lines.pop() ?? '';
+    waiting.push(...lines.filter((line) => line.startsWith('data:')).map((line) => JSON.parse(line.slice('data:'.length))));
+    if (waiting.length) {
+      pauseMs = SOON_MS;
+      expectMore();
+      setLive(true);
+    }
+    if (!batchTimer) {
+      deliver();
+    }
+  }
+}
+
 export const stream = {
   isLive: false,
   changed: new Signal(),
-  /** @type {Signal<Sent[]>} The whole list, newest first. */
+  /** @type {Signal<ForumEvent[]>} */
   pushed: new Signal(),
-  /** @type {Signal<number>} How many pages show the forum; 100 stands for more, 0 for unknown. */
-  company: new Signal(),
 
   /**
-   * Opens the stream, or keeps it open. Other fields are another list: that of whoever has just logged in.
-   * @param {import('./api.js').Fields} fields
+   * Opens the stream, unless it is open or must wait.
+   * @param {string} cursor
    */
-  open(fields) {
-    const url = `watch?${new URLSearchParams([...fields, ['seat', seat]])}`;
-    if (source && url !== address) {
-      stream.close();
-    }
-    if (Date.now() < retryAt || !hasPlace()) {
-      stream.close();
-    } else if (!source) {
-      address = url;
-      source = new EventSource(url);
-      source.onopen = () => {
-        pauseMs = SOON_MS;
-        setLive(true);
-      };
-      source.onmessage = (event) => take(JSON.parse(event.data));
-      source.addEventListener('company', (event) => stream.company.emit(Number(event.data)));
-      source.onerror = fail;
+  open(cursor) {
+    if (!current && Date.now() >= retryAt && hasPlace()) {
+      const own = new AbortController();
+      const end = () => current === own && fail();
+      current = own;
+      expectMore();
+      leaseTimer = window.setTimeout(keepPlace, LEASE_MS / 2);
+      read(cursor, own.signal).then(end, end);
     }
   },
 
+  /** Events that were not delivered come again after the feed's cursor. */
   close() {
-    if (source) {
-      source.close();
-      source = null;
-      known = new Map();
+    if (current) {
+      current.abort();
+      [batchTimer, silenceTimer, leaseTimer].forEach(clearTimeout);
+      [current, waiting, batchTimer] = [null, [], 0];
       store.set(LEASE, null);
       setLive(false);
     }
@@ -120,7 +156,7 @@ export const stream = {
 
 // Pages that open at the same moment do not see one another's leases yet.
 window.addEventListener('storage', ({ key, oldValue }) => {
-  if (source && key?.includes('/stream/') && oldValue === null && !hasPlace()) {
-    stream.close();
+  if (current && key?.includes('/stream/') && oldValue === null) {
+    keepPlace();
   }
 });

@@ -76,14 +76,14 @@ export const unread = {
     }
     const { marker } = unread;
     if (!marker || marker.at < 0) {
-      const last = timeline.messages.findLast((one) => !one.isTyping && (!marker || one.id <= marker.id));
+      const last = timeline.messages.findLast((one) => !marker || one.id <= marker.id);
       // If the message that was read last is gone, what is loaded counts as unread.
-      const before = marker && feed.hasOlder ? { at: timeline.messages[0].at - 1, id: marker.id } : START;
+      const before = marker && feed.hasOlder && timeline.messages.length ? { at: timeline.messages[0].at - 1, id: marker.id } : START;
       unread.marker = last ? { at: last.at, id: last.id } : before;
       unread.store();
     }
     const place = unread.marker ?? START;
-    unread.messages = timeline.messages.slice(timeline.indexAfter(place)).filter((one) => !one.isTyping && !account.wrote(one));
+    unread.messages = timeline.messages.slice(timeline.indexAfter(place)).filter((one) => !account.wrote(one));
     if (counted !== place && !feed.gap && feed.hasOlder && timeline.indexAfter(place) === 0) {
       countAbove(place);
     }

@@ -5,13 +5,12 @@ import { react, remove } from '../state/changes.js';
 import { feed } from '../state/feed.js';
 import { page, text } from '../state/page.js';
 import { site } from '../state/site.js';
-import { composer } from './composer.js';
+import { composer, recipientOf } from './composer.js';
 import { button, byId, h, stepOf } from './dom.js';
 import { list } from './list.js';
-import { nameOf } from './message.js';
 import { labelModeration, moderate } from './moderation.js';
 import { goTo } from './reading.js';
-import { CONTROLS } from './row.js';
+import { CONTROLS, unfold } from './row.js';
 import { scroll } from './scroll.js';
 
 /** @typedef {import('../core/timeline.js').Message} Message */
@@ -58,6 +57,17 @@ function toggleReaction(message, emoji) {
   perform(message, () => react(message, emoji, !isOn));
 }
 
+/** @param {Message} message */
+function toggleFold(message) {
+  const item = /** @type {HTMLElement} */ (list.elementOf(message.id));
+  unfold(item, item.matches('.folded'));
+  // The reader goes on in the message, and is not taken to its end.
+  scroll.isAtEnd = scroll.distance() < 2;
+  if (item.getBoundingClientRect().bottom < scroll.edge('top')) {
+    scroll.to(item);
+  }
+}
+
 /** @param {boolean} isAsked */
 function askDeletion(isAsked) {
   clearTimeout(timer);
@@ -80,17 +90,15 @@ function attach({ target }) {
     return;
   }
   const isOwn = account.wrote(message);
-  reactButton.hidden = permalink.hidden = message.isTyping;
   permalink.setAttribute('href', `?${new URLSearchParams({ uniqueFeedbackId: page.forum, mid: String(message.id) })}`);
-  const mayWrite = !message.isTyping && account.mayWrite();
-  // The page does not know whom its own private message was for, so a reply could reach others.
-  replyButton.hidden = !mayWrite || (message.isPrivate && (isOwn || !message.author));
+  const mayWrite = account.mayWrite();
+  // The reply to a private message goes to its author.
+  replyButton.hidden = !mayWrite || (message.isPrivate && (isOwn || !message.author.user));
   editButton.hidden = !mayWrite || !isOwn;
-  deleteButton.hidden = !(account.standing?.owner || site.isStaff() || (isOwn && !message.isTyping));
+  deleteButton.hidden = !(account.standing?.owner || site.isStaff() || isOwn);
   labelModeration(moderateButton, message);
   showPicker(false);
   askDeletion(false);
-  toolbar.hidden = reactButton.hidden && deleteButton.hidden;
   item.append(toolbar);
 }
 
@@ -101,8 +109,10 @@ async function click({ target }) {
   if (!message || !control) {
     return;
   }
-  if (control.matches('.author') && message.author) {
-    composer.whisper({ address: message.author.address, name: nameOf(message.author) });
+  if (control.matches('.author')) {
+    composer.whisper(recipientOf(message.author));
+  } else if (control.matches('.fold')) {
+    toggleFold(message);
   } else if (control.matches('.quote')) {
     report(message, await goTo(message.replyTo) ? '' : text('quote-missing'));
   } else if (control.matches('.reaction, .emoji')) {

@@ -3,7 +3,7 @@
 import { inspect, scaleOf, TAKEN } from '../core/image.js';
 import { isRetryable, nextPause } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
-import { identity, refusalOf } from '../state/api.js';
+import { answerOf, refusalOf, session } from '../state/api.js';
 import { connection } from '../state/connection.js';
 import { onThisHub, text } from '../state/page.js';
 import { button, byId, h, icon } from './dom.js';
@@ -121,8 +121,6 @@ function sendLater(upload, waitSeconds = 0) {
 
 /** @param {Upload} upload */
 function send(upload) {
-  const body = new FormData();
-  body.append('images[]', upload.file ?? new Blob(), 'picture');
   // Unlike `fetch`, it tells how far it is.
   const request = Object.assign(new XMLHttpRequest(), { timeout: UPLOAD_TIMEOUT_MS });
   clearTimeout(upload.timer);
@@ -130,24 +128,18 @@ function send(upload) {
   request.upload.onprogress = ({ loaded, total }) => upload.item.querySelector('progress')?.setAttribute('value', String(loaded / total));
   request.onerror = request.ontimeout = () => sendLater(upload);
   request.onload = () => {
-    const { status, responseText } = request;
-    const waitSeconds = Number(request.getResponseHeader('retry-after')) || 0;
-    let answer = { url: '', msg: responseText.trim().slice(0, 300) };
-    try {
-      answer = { ...answer, ...JSON.parse(responseText) };
-    } catch {
-      // A sentence, or nothing.
-    }
-    if (answer.url) {
-      showPreview(Object.assign(upload, { url: answer.url }));
-    } else if (isRetryable(status) && waitSeconds > 0 && waitSeconds <= SOON_SECONDS) {
-      sendLater(upload, waitSeconds);
+    const answer = answerOf(request.status, request.responseText, (name) => request.getResponseHeader(name));
+    if (answer.value?.url) {
+      showPreview(Object.assign(upload, { url: answer.value.url }));
+    } else if (isRetryable(answer.status) && answer.waitSeconds > 0 && answer.waitSeconds <= SOON_SECONDS) {
+      sendLater(upload, answer.waitSeconds);
     } else {
-      fail(upload, refusalOf({ status, sentence: answer.msg, waitSeconds }));
+      fail(upload, refusalOf(answer));
     }
   };
-  request.open('POST', `upload-photo.php?${new URLSearchParams(identity())}`);
-  request.send(body);
+  request.open('POST', 'api/v1/images');
+  request.setRequestHeader('loop-session', session());
+  request.send(upload.file);
 }
 
 /** @param {File} file */

@@ -1,5 +1,6 @@
 // Lets a forum's owner, who writes to somebody privately, decide whether that person reads what is written to the owners.
 
+import { userOf } from '../core/retry.js';
 import { account } from '../state/account.js';
 import { identity, post, refusalOf } from '../state/api.js';
 import { page, text } from '../state/page.js';
@@ -18,9 +19,6 @@ let person = null;
 let isReader = false;
 /** Whoever is taken out is not let in again, so that needs a second press. */
 let isAsked = false;
-
-/** @param {string} address */
-const userOf = (address) => address.split(':')[1];
 
 /**
  * The addresses of those who read it now; `null` if the hub does not say, and then the line tells why.
@@ -66,7 +64,7 @@ toggle.addEventListener('click', async () => {
 export function offerColleague(recipient) {
   person = recipient;
   line.hidden = true;
-  if (recipient && recipient.address !== page.site && Number(userOf(recipient.address)) > 0 && account.standing?.owner) {
+  if (recipient && recipient.address !== page.site && userOf(recipient.address) > 0 && account.standing?.owner) {
     readers(recipient);
   }
 }

@@ -2,9 +2,8 @@
 //
 // All of that is kept as a draft, so that what was meant for one person is not sent to all after a reload.
 
-import { decompose } from '../core/markup.js';
 import { handleOf } from '../core/people.js';
-import { compose, lengthOf, withCrLf } from '../core/text.js';
+import { compose, decompose, lengthOf } from '../core/text.js';
 import { account } from '../state/account.js';
 import { edit } from '../state/changes.js';
 import { loadDraft, saveDraft } from '../state/drafts.js';
@@ -15,7 +14,7 @@ import { site } from '../state/site.js';
 import { typing } from '../state/typing.js';
 import { attachments } from './attachments.js';
 import { offerColleague } from './colleagues.js';
-import { byId, inputById, isTouch, say } from './dom.js';
+import { byId, inputById, isolated, isTouch, say } from './dom.js';
 import { excerptOf } from './list.js';
 import { closeMentions, mentionKey } from './mentions.js';
 import { nameOf } from './message.js';
@@ -50,6 +49,12 @@ let isQueued = false;
 let hasSession = false;
 let timer = 0;
 
+/**
+ * Drafts keep a recipient as one of AtomJump's addresses.
+ * @param {import('../core/people.js').Person} person
+ */
+export const recipientOf = (person) => ({ address: `:${person.user}`, name: nameOf(person) });
+
 const words = () => compose(entry.value, attachments.urls());
 /** The field takes any length, so that nothing pasted is cut. */
 const room = () => limit - lengthOf(words());
@@ -81,12 +86,6 @@ function changed() {
   clearTimeout(timer);
   timer = window.setTimeout(rested, RESTED_MS);
 }
-
-/**
- * Keeps the direction of a text from that of the sentence around it.
- * @param {string} [part]
- */
-const isolated = (part) => `\u2068${part}\u2069`;
 
 function showContext() {
   const answered = replyTo?.name.replace(/^Anon(?= \d)/, text('nobody'));
@@ -146,7 +145,7 @@ function commit() {
     // The recipient is fixed now, and must not change while the message is on its way.
     const { number, sid } = typing.finish();
     const reply = replyTo && { reply_to: String(replyTo.id), reply_name: replyTo.name };
-    const fields = formFields({ typing: 'off', msg_id: number, message: withCrLf(words()), ...reply });
+    const fields = formFields({ typing: 'off', msg_id: number, message: words(), ...reply });
     outbox.add({ number, sid, words: words(), isPrivate: Boolean(whisperTo), fields });
     say(notice, '');
     show({ text: '', whisperTo, pictures: [] });
@@ -186,7 +185,6 @@ export const composer = {
     if (editing) {
       cancel();
     }
-    // A notice that somebody types is for the earlier recipient.
     typing.pause();
     // Others must not learn of a private message by a reply to it.
     replyTo = replyTo?.isPrivate && recipient?.address !== whisperTo?.address ? null : replyTo;
@@ -200,9 +198,8 @@ export const composer = {
   reply(message) {
     const { author } = message;
     // The answer to a private message is private.
-    const isToAuthor = message.isPrivate && author;
-    composer.whisper(isToAuthor ? { address: author.address, name: nameOf(author) } : (editing?.draft ?? { whisperTo }).whisperTo);
-    replyTo = { id: message.id, name: author ? handleOf(author) : '', excerpt: excerptOf(message), isPrivate: message.isPrivate };
+    composer.whisper(message.isPrivate ? recipientOf(author) : (editing?.draft ?? { whisperTo }).whisperTo);
+    replyTo = { id: message.id, name: handleOf(author), excerpt: excerptOf(message), isPrivate: message.isPrivate };
     showContext();
   },
 
@@ -213,7 +210,7 @@ export const composer = {
       return;
     }
     typing.pause();
-    show({ text: '', whisperTo: null, pictures: [], ...draft(), edit: { message: { id: message.id, at: message.at }, ...decompose(message.tokens) } });
+    show({ text: '', whisperTo: null, pictures: [], ...draft(), edit: { message: { id: message.id, at: message.at }, ...decompose(message.text) } });
     entry.focus();
     entry.setSelectionRange(entry.value.length, entry.value.length);
   },
@@ -228,7 +225,8 @@ form.addEventListener('submit', (event) => {
   entry.focus();
 });
 entry.addEventListener('input', () => {
-  if (hasSession && entry.value && !editing) {
+  // Everybody sees a notice, so a private message has none.
+  if (hasSession && entry.value && !editing && !whisperTo) {
     typing.continue();
   } else {
     typing.pause();
@@ -239,7 +237,7 @@ entry.addEventListener('input', () => {
   changed();
 });
 entry.addEventListener('keydown', (event) => {
-  const own = event.key === 'ArrowUp' && !entry.value && timeline.messages.findLast((one) => !one.isTyping && account.wrote(one));
+  const own = event.key === 'ArrowUp' && !entry.value && timeline.messages.findLast(account.wrote);
   if (mentionKey(event)) {
     // The list of names has taken it.
   } else if (event.key === 'Enter' && !event.shiftKey && (!(isTouch() || isInCodeBlock()) || event.ctrlKey || event.metaKey)) {

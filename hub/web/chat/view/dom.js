@@ -50,6 +50,22 @@ export function say(line, sentence, isError = false) {
   line.classList.toggle('refusal', isError);
 }
 
+/**
+ * Keeps the direction of a text from that of the sentence around it.
+ * @param {string} [part]
+ */
+export const isolated = (part) => `\u2068${part}\u2069`;
+
+/**
+ * In the largest unit that divides it.
+ * @param {number} seconds
+ * @param {string} language
+ */
+export function durationOf(seconds, language) {
+  const [unit, size] = Object.entries({ week: 604_800, day: 86_400, hour: 3600, minute: 60 }).find(([, one]) => seconds % one === 0) ?? ['second', 1];
+  return new Intl.NumberFormat(language, { style: 'unit', unit, unitDisplay: 'long' }).format(seconds / size);
+}
+
 /** Whether the keyboard is on the screen, where it hides the messages and has no Shift+Enter. */
 export const isTouch = () => window.matchMedia('(hover: none) and (pointer: coarse)').matches;
 

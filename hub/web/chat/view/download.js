@@ -1,11 +1,18 @@
 // Saves the forum's messages as a spreadsheet. The hub gives them in parts; the file has them all.
 
 import { csvLine } from '../core/text.js';
-import { get, identity, refusalOf } from '../state/api.js';
+import { messageOf } from '../core/timeline.js';
+import { read, refusalOf } from '../state/api.js';
 import { text } from '../state/page.js';
 import { h } from './dom.js';
 
-/** @typedef {{ id: string, timestamp: string, private: boolean, text: string }} Downloaded */
+const PAGE = 500;
+
+/** @param {import('../core/timeline.js').Message} message */
+function lineOf({ id, at, author, isPrivate, text: words }) {
+  const time = new Date(Math.min(1000 * at, 2e14)).toISOString().replace('.000', '');
+  return csvLine([String(id), time, isPrivate ? text('private') : '', `${author.shown}: ${words}`]);
+}
 
 /**
  * @param {string} name
@@ -21,15 +28,13 @@ export function saveFile(name, type, content) {
 /** Resolves with what to tell the visitor, and whether that is an error. */
 export async function download() {
   const lines = [csvLine(['heading-number', 'heading-time', 'heading-private', 'heading-text'].map((name) => text(name)))];
-  for (let from = '0'; from;) {
-    const answer = await get('download.php', [['format', 'json'], ['from_id', from], ...identity()]);
+  for (let after = '0'; after;) {
+    const answer = await read('messages', { after, limit: PAGE });
     if (!answer.value) {
       return { sentence: refusalOf(answer), isError: true };
     }
-    /** @type {Downloaded[]} */
-    const messages = answer.value.res;
-    lines.push(...messages.map((one) => csvLine([one.id, one.timestamp, one.private ? text('private') : '', one.text])));
-    from = answer.value.more ? messages.at(-1)?.id ?? '' : '';
+    lines.push(...(answer.value.messages ?? []).map(messageOf).reverse().map(lineOf));
+    after = answer.value.newer;
   }
   // With the mark by which spreadsheets know the encoding.
   saveFile('messages.csv', 'text/csv', `\uFEFF${lines.join('\r\n')}\r\n`);

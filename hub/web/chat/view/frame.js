@@ -1,9 +1,8 @@
 // What surrounds the messages: title, colours, the state of the connection, and the keys of the whole page.
 
 import { connection } from '../state/connection.js';
-import { feed } from '../state/feed.js';
 import { page, tellParent, text } from '../state/page.js';
-import { stream } from '../state/stream.js';
+import { site } from '../state/site.js';
 import { byId, isTouch } from './dom.js';
 
 /** The `keyCode` of a key that belongs to an input method. Safari says no more than this of the Enter that confirms a word. */
@@ -38,11 +37,8 @@ export function startFrame() {
   byId('close').hidden = widget !== 'popup';
   byId('close').addEventListener('click', () => tellParent({ close: true }));
   showTitle(page.title);
-  feed.titled.on(showTitle);
+  site.changed.on(() => site.status.title && site.status.title !== page.title && showTitle(site.status.title));
   connection.changed.on(showConnection);
-  stream.company.on((pages) => {
-    byId('company').textContent = pages > 1 ? text('company', pages < 100 ? pages : '100+') : '';
-  });
 
   window.addEventListener('keydown', (event) => {
     if (event.isComposing || event.keyCode === INPUT_METHOD) {

@@ -1,6 +1,6 @@
 // Shows the timeline. Only messages near the view have an element, which lasts while its message is unchanged, so focus and selection stay.
 
-import { format, plainText } from '../core/format.js';
+import { plainText } from '../core/format.js';
 import { handleOf } from '../core/people.js';
 import { Signal } from '../core/signal.js';
 import { compare } from '../core/timeline.js';
@@ -26,8 +26,6 @@ const REACH = 100;
 const ROW_HEIGHT_MIN = 24;
 /** The list is drawn again when the reader has passed so many messages. */
 const STEP = 10;
-/** Of somebody who types for longer, the browser is gone and could not say so. */
-const TYPING_MS = 300_000;
 const CHECK_EVERY_MS = 15_000;
 
 const element = byId('messages');
@@ -37,11 +35,7 @@ const empty = h('li', { className: 'empty' }, text('empty'));
 const rows = new Map();
 /** @type {Map<number, Message | null | undefined>} Quoted messages that the timeline lacks; `null`: deleted. */
 const originals = new Map();
-/** Names of several words, by which mentions are marked. */
-let longNames = /** @type {string[]} */ ([]);
-/** @type {WeakMap<Message, number>} */
-const typingSince = new WeakMap();
-/** The timeline as it was last drawn, without the marks of typing that are hidden. */
+/** The timeline as it was last drawn. */
 let shown = /** @type {Message[]} */ ([]);
 /** The index in `shown` around which there are elements. */
 let centre = 0;
@@ -50,23 +44,20 @@ let reach = REACH;
 let timer = 0;
 
 /** @param {Message} message */
-export const excerptOf = (message) => plainText(format(message.tokens), text('picture')).trim().slice(0, 200);
+export const excerptOf = (message) => plainText(message.text, text('picture')).trim().slice(0, 200);
 
 /** @type {Set<Element>} */
 const quotesInView = new Set();
 const quotes = new IntersectionObserver((entries) => {
   entries.forEach(({ target, isIntersecting }) => (isIntersecting ? quotesInView.add(target) : quotesInView.delete(target)));
-  findOriginals(false);
+  findOriginals();
 });
 
-/**
- * Asks for what the quotes in view refer to, unless the timeline has it.
- * @param {boolean} isAgain Also for those that are known: they may have been edited or deleted since.
- */
-function findOriginals(isAgain) {
+/** Asks for what the quotes in view refer to, unless the timeline has it. */
+function findOriginals() {
   new Set([...quotesInView].map((quote) => list.messageAt(quote)?.replyTo)).forEach(async (id) => {
-    if (id && !timeline.byId.has(id) && (isAgain || !originals.has(id))) {
-      originals.set(id, originals.get(id));
+    if (id && !timeline.byId.has(id) && !originals.has(id)) {
+      originals.set(id, undefined);
       const found = await feed.find(id);
       if (found !== undefined) {
         originals.set(id, found);
@@ -91,16 +82,6 @@ function showQuote(row) {
     quote.replaceChildren(...(original ? [h('b', {}, nameOf(original.author)), ' ', h('span', { dir: 'auto' }, excerptOf(original))] : [missing]));
     personalise(row);
   }
-}
-
-/** @param {Message} message */
-function isShown(message) {
-  if (!message.isTyping) {
-    return true;
-  }
-  const since = typingSince.get(message) ?? Date.now();
-  typingSince.set(message, since);
-  return !account.wrote(message) && Date.now() - since <= TYPING_MS;
 }
 
 /** The index in `shown` of the message at the top of the view, also where that is a gap. At the end, the last one. */
@@ -140,7 +121,7 @@ function place(at, next) {
   let row = rows.get(message.id);
   if (row?.message !== message) {
     const old = row?.element;
-    row = { message, element: renderRow(message, longNames) };
+    row = { message, element: renderRow(message) };
     rows.set(message.id, row);
     personalise(row);
     const hadFocus = old?.contains(document.activeElement);
@@ -167,8 +148,8 @@ function place(at, next) {
  * @returns {HTMLElement | undefined} The element in the middle.
  */
 function reconcile(middle, ids = []) {
-  const kept = new Set([...idsInUse(), ...ids]);
-  shown = timeline.messages.filter(isShown);
+  const kept = new Set([...idsInUse(), scroll.heldId(), ...ids]);
+  shown = timeline.messages;
   centre = Math.max(0, shown.findLastIndex((message) => !middle || compare(message, middle) <= 0));
   reach = Math.max(reach, REACH + window.innerHeight / ROW_HEIGHT_MIN);
   const { indexes, isComplete } = chooseRows(shown, { centre, reach, rendered: rows, kept });
@@ -208,7 +189,7 @@ export const list = {
     scroll.update();
     const middle = scroll.isAtEnd ? undefined : shown[indexInView()];
     scroll.keep(() => reconcile(middle, ids));
-    findOriginals(false);
+    findOriginals();
     list.drawn.emit();
   },
 
@@ -253,7 +234,7 @@ export const list = {
 
   /** Who has written here, the latest first. */
   people() {
-    const authors = timeline.messages.flatMap(({ author }) => author ?? []).reverse();
+    const authors = timeline.messages.flatMap(({ author }) => (author.shown ? author : [])).reverse();
     return [...new Map(authors.map((author) => [handleOf(author), author])).values()];
   },
 };
@@ -280,10 +261,9 @@ document.addEventListener('copy', () => {
   }
 });
 
-feed.changed.on(() => {
-  longNames = [account.name, ...list.people().map(handleOf)].filter((name) => name.includes(' ')).slice(0, 200);
-  list.draw();
-});
+feed.applied.on((changes) => changes.forEach((message, id) => originals.has(id) && originals.set(id, message)));
+feed.relisted.on(() => originals.clear());
+feed.changed.on(() => list.draw());
 
 let identity = '';
 account.changed.on(() => {
@@ -305,20 +285,12 @@ site.changed.on(() => {
 
 let today = dayOf(Date.now() / 1000);
 setInterval(() => {
-  const isNewDay = today !== dayOf(Date.now() / 1000);
-  if (isNewDay) {
+  if (today !== dayOf(Date.now() / 1000)) {
     today = dayOf(Date.now() / 1000);
     rows.forEach((row) => delete row.before);
-  }
-  if (isNewDay || shown.some((message) => message.isTyping)) {
     list.draw();
   }
-  const [first, last] = [list.messageAt(scroll.itemAt('top')), list.messageAt(scroll.itemAt('bottom')) ?? timeline.messages.at(-1)];
-  if (document.visibilityState !== 'visible') {
-    return;
-  }
-  findOriginals(true);
-  if (first && last) {
-    feed.refresh(first, last);
-  }
+  // The hub has not answered for these.
+  originals.forEach((original, id) => original === undefined && originals.delete(id));
+  findOriginals();
 }, CHECK_EVERY_MS);

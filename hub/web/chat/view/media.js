@@ -1,9 +1,9 @@
 // Where pictures, players and pages of a search come from: the hub, unless `sharing.js` has put other readers in its place.
 
-import { get } from '../state/api.js';
+import { read } from '../state/api.js';
 
 /**
- * @typedef {import('../state/api.js').Fields} Fields
+ * @typedef {{ q: string, page: number }} Query
  * @typedef {{ hash: string, size: number }} Resource
  */
 
@@ -25,8 +25,8 @@ export const media = {
   showPicture: (image, url) => { image.src = url.href; },
   /** @type {(url: URL) => HTMLElement} */
   player: (url) => Object.assign(playerIn(document, url), { className: playerClass(url) }),
-  /** @type {(fields: Fields, known?: Resource) => Promise<import('../state/api.js').Answer>} */
-  search: (fields) => get('search', fields),
-  /** @type {(fields: Fields, known: Resource) => void} Somebody may ask for this page soon. */
+  /** @type {(query: Query, known?: Resource) => Promise<import('../state/api.js').Answer>} */
+  search: (query) => read('search', query),
+  /** @type {(query: Query, known: Resource) => void} Somebody may ask for this page soon. */
   expectSearch: () => {},
 };

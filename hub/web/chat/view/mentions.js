@@ -9,7 +9,7 @@ import { avatar, nameOf } from './message.js';
 const entry = inputById('message');
 const box = byId('mentions');
 
-/** @type {ReturnType<typeof completions<import('../core/markup.js').Author>>} */
+/** @type {ReturnType<typeof completions<import('../core/people.js').Person>>} */
 let offered = { start: 0, found: [] };
 let selected = 0;
 

@@ -3,40 +3,41 @@
 // Nothing is loaded from another server before somebody asks for it: whoever writes a picture's address would learn who reads.
 
 import { format } from '../core/format.js';
-import { isUploaded, SHORTENED } from '../core/markup.js';
-import { displayName, hueOf, initialsOf } from '../core/people.js';
-import { onThisHub, text } from '../state/page.js';
+import { isUploaded } from '../core/links.js';
+import { displayName, handleOf, hueOf, initialsOf } from '../core/people.js';
+import { account } from '../state/account.js';
+import { onThisHub, page, text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { button, h, icon } from './dom.js';
 import { media } from './media.js';
 
-/** @typedef {Pick<import('../core/markup.js').Author, 'shown' | 'user'>} Person */
+/** @typedef {import('../core/people.js').Person} Person */
 
 const PLAYED = /\.(?:mp4|webm|mp3|ogg|wav)$/i;
 /** A few emoji alone are shown larger. */
 const ONLY_EMOJI = /^(?:\p{Extended_Pictographic}(?:\u{FE0F}|\u{200D}|\p{Emoji_Modifier})*\s*){1,3}$/u;
 
-/** @param {Person | null} person */
-export const nameOf = (person) => (person?.user || person?.shown !== 'Anon 0' ? displayName(person ?? { shown: '', user: 0 }, text('nobody')) : text('nobody'));
+/** @param {Person} person */
+export const nameOf = (person) => (person.user || person.shown !== 'Anon 0' ? displayName(person, text('nobody')) : text('nobody'));
 
-/** @param {Person | null} person */
+/** @param {Person} person */
 export function avatar(person) {
-  const isKnown = person && (person.user || person.shown !== 'Anon 0');
+  const isKnown = person.user || person.shown !== 'Anon 0';
   const element = h('span', { className: 'avatar' });
   // As generated content, the initials are neither read out nor copied with the message.
   element.dataset.initials = isKnown ? initialsOf(person) : '?';
   element.setAttribute('aria-hidden', 'true');
-  element.style.setProperty('--hue', String(hueOf(person?.user ?? 0)));
+  element.style.setProperty('--hue', String(hueOf(person.user)));
   return element;
 }
 
 /**
- * The mark of an owner or a moderator. It is an element of its own, so no name can look like it.
- * @param {Person | null} person
+ * The mark of an owner, a moderator or a bot. It is an element of its own, so no name can look like it.
+ * @param {Person} person
  */
 export function badgeOf(person) {
-  const role = site.roleOf(person?.user);
-  return role ? [h('span', { className: 'role' }, icon('shield'), text(`role-${role}`))] : [];
+  const role = person.isBot ? 'bot' : site.roleOf(person.user);
+  return role ? [h('span', { className: `role ${role}` }, person.isBot ? '' : icon('shield'), text(`role-${role}`))] : [];
 }
 
 export const privateLabel = () => h('span', { className: 'private' }, icon('lock'), text('private'));
@@ -59,7 +60,7 @@ function pictureLink(href, load) {
   return Object.assign(link(href, image), { className: 'picture' });
 }
 
-/** @param {import('../core/markup.js').PictureToken} picture */
+/** @param {import('../core/links.js').Picture} picture */
 function renderPicture({ src, href }) {
   const reveal = button('reveal', () => {
     const shown = Object.assign(pictureLink(href, (image) => { image.src = src; }), { tabIndex: reveal.tabIndex, className: 'picture revealed' });
@@ -83,27 +84,25 @@ function renderPicture({ src, href }) {
 function renderPart(part) {
   switch (part.kind) {
     case 'text':
-      return [part.style ? h(part.style, {}, part.text) : part.text];
+      return [part.text];
     case 'picture':
       return [renderPicture(part)];
     case 'link': {
       const { host, pathname } = new URL(part.href);
       const player = host === window.location.host && PLAYED.test(pathname) ? [media.player(onThisHub(part.href))] : [];
-      return [link(part.href, part.label === SHORTENED ? `${host}/…` : part.label), ...player];
+      return [link(part.href, part.label), ...player];
     }
     case 'mention':
-      return [h('bdi', { className: 'mention' }, ...part.children.flatMap(renderPart))];
+      return [h('bdi', { className: 'mention' }, part.text)];
     default:
-      return [h(part.kind, {}, ...part.children.flatMap(renderPart))];
+      return [h(part.kind, {}, ...('children' in part ? part.children.flatMap(renderPart) : [part.text]))];
   }
 }
 
-/**
- * @param {import('../core/markup.js').Token[]} tokens
- * @param {string[]} [names] As for `format`.
- */
-export function renderWords(tokens, names) {
-  const words = h('div', { className: 'words', dir: 'auto' }, ...format(tokens, names).flatMap(renderPart));
+/** @param {{ text: string, mentions: Person[] }} message */
+export function renderWords(message) {
+  const parts = format(message.text, { handles: [...message.mentions.map(handleOf), ...account.handles()], paymentPage: page.paymentPage });
+  const words = h('div', { className: 'words', dir: 'auto' }, ...parts.flatMap(renderPart));
   words.classList.toggle('piled', /\p{M}{2}/u.test(words.textContent ?? ''));
   words.classList.toggle('large', ONLY_EMOJI.test(words.textContent ?? ''));
   return words;

@@ -7,20 +7,27 @@ import { remove } from '../state/changes.js';
 import { feed, timeline } from '../state/feed.js';
 import { page, text } from '../state/page.js';
 import { site } from '../state/site.js';
-import { button, byId, dialogById, h, inputById, say } from './dom.js';
+import { button, byId, dialogById, durationOf, h, inputById, say } from './dom.js';
 import { excerptOf } from './list.js';
 import { nameOf } from './message.js';
 import { goTo } from './reading.js';
+import { scroll } from './scroll.js';
 
-/** @typedef {import('../core/timeline.js').Message} Message */
+/**
+ * @typedef {import('../core/timeline.js').Message} Message
+ * @typedef {{ id: string, kind: string, user_id: number, author: string, text: string }} InboxItem
+ */
 
-/** @type {[number, string, number][]} An amount, its unit, and its seconds. */
-const LENGTHS = [[10, 'minute', 600], [1, 'hour', 3600], [1, 'day', 86_400], [1, 'week', 604_800]];
+const BAN_SECONDS = [600, 3600, 86_400, 604_800];
+const SLOW_SECONDS = [5, 15, 30, 60, 300];
 
 const dialog = dialogById('moderation');
 const [said, choices, pinned] = ['moderation-said', 'moderation-choices', 'pinned'].map(byId);
 const [withAddress, reason] = ['ban-address', 'report-reason'].map(inputById);
+const slowMode = inputById('slow-mode');
 const length = Object.assign(document.createElement('select'), { id: 'ban-length' });
+
+const sitePage = () => `${window.location.pathname.replace(/(\/api)?\/[^/]*$/, '')}/sites#${site.status.site}`;
 
 /** Messages have been deleted from the dialog. */
 export const deleted = new Signal();
@@ -31,8 +38,8 @@ export const deleted = new Signal();
  * @param {Message} message
  */
 export function labelModeration(control, message) {
-  const isVisitors = !site.roleOf(message.author?.user) && !account.wrote(message);
-  control.hidden = site.isStaff() ? !isVisitors && !site.status.site : !site.status.site || message.isTyping || account.wrote(message);
+  const isVisitors = !site.roleOf(message.author.user) && !account.wrote(message);
+  control.hidden = site.isStaff() ? !isVisitors && !site.status.site : !site.status.site || account.wrote(message);
   control.setAttribute('aria-label', control.title = text(site.isStaff() ? 'moderate' : 'report-or-block'));
 }
 
@@ -75,12 +82,18 @@ function choice(name, action, undo = () => []) {
   return control;
 }
 
+/**
+ * User 0 stands for all robots, whom nobody means to ban by one message.
+ * @param {Message} message
+ */
+const canBeBanned = ({ author }) => author.user > 0 && !site.roleOf(author.user);
+
 /** @param {Message} message */
 function staffChoices(message) {
-  const user = { user_id: message.author?.user ?? 0 };
+  const user = { user_id: message.author.user };
   const ban = (/** @type {object} */ more) => () => ({ ban: { ...user, seconds: Number(length.value), address: withAddress.checked, ...more } });
   const unban = () => [choice('unban', () => ({ unban: user }))];
-  const about = site.roleOf(user.user_id) ? [] : [
+  const about = !canBeBanned(message) ? [] : [
     choice('ban-and-delete', ban({ delete_messages: true }), unban),
     choice('ban', ban({}), unban),
     choice('mute', ban({ mute: true }), unban),
@@ -96,12 +109,12 @@ function staffChoices(message) {
       deleted.emit();
     }
   }, text('delete-one'));
-  return [...about, deleteOne, ...(site.status.site && !message.isPrivate && !message.isTyping ? [pin] : [])];
+  return [...about, deleteOne, ...(site.status.site && !message.isPrivate ? [pin] : [])];
 }
 
 /** @param {Message} message */
 function visitorChoices(message) {
-  const user = message.author?.user ?? 0;
+  const user = message.author.user;
   /** @returns {HTMLElement[]} */
   const block = () => {
     const isBlocked = site.status.blocked.includes(user);
@@ -114,7 +127,7 @@ function visitorChoices(message) {
 /** @param {Message} message */
 export function moderate(message) {
   reason.value = '';
-  const fields = site.isStaff() ? (site.roleOf(message.author?.user) ? [] : ['ban-fields']) : ['report-fields'];
+  const fields = site.isStaff() ? (canBeBanned(message) ? ['ban-fields'] : []) : ['report-fields'];
   open(nameOf(message.author), excerptOf(message), fields, site.isStaff() ? staffChoices(message) : visitorChoices(message));
 }
 
@@ -136,6 +149,43 @@ async function showBans() {
   open(text('banned-people'), rows.length ? '' : text('nobody-banned'), [], rows);
 }
 
+/** @param {InboxItem} item */
+function renderInboxItem({ id, kind, user_id: user, author, text: words = '' }) {
+  /** @type {(name: string, action: object) => HTMLElement} */
+  const decision = (name, action) => button(name, async () => {
+    const { error } = await site.act(action);
+    await showInbox();
+    say(said, error || text('done'), Boolean(error));
+  }, text(name));
+  const decisions = kind === 'held' ? [decision('approve', { approve: { id } }), decision('discard', { dismiss: { id } })] : [decision('dismiss', { dismiss: { id } })];
+  const label = text(kind === 'held' ? 'for-approval' : kind === 'report' ? 'was-reported' : 'private');
+  const quote = h('div', { className: 'words', dir: 'auto' }, h('b', {}, h('bdi', {}, nameOf({ shown: author || 'Anon 0', user }))), ': ', words || text('quote-missing'));
+  return h('div', { className: 'inbox-item' }, h('p', {}, label), quote, h('div', { className: 'line' }, ...decisions));
+}
+
+/** The newest items of the whole site. The site's own page has the others, and more ways to deal with them. */
+async function showInbox() {
+  const { reply, error } = await site.ask({ list_inbox: {} });
+  const items = (reply?.inbox ?? []).map(renderInboxItem);
+  const manage = h('a', { href: sitePage(), target: '_blank', rel: 'noopener' }, text('manage-site'));
+  open(text('moderation'), items.length || error ? '' : text('inbox-empty'), [], [...items, manage]);
+  byId('moderation-close').focus();
+  say(said, error, true);
+}
+
+function showSlowMode() {
+  const now = site.status.slow_mode_s;
+  const offered = [...new Set([0, now, ...SLOW_SECONDS])].sort((one, other) => one - other);
+  slowMode.replaceChildren(...offered.map((seconds) => new Option(seconds ? durationOf(seconds, page.language) : text('slow-mode-off'), String(seconds))));
+  slowMode.value = String(now);
+}
+
+async function saveSlowMode() {
+  const { error } = await site.act({ set_slow_mode: { seconds: Number(slowMode.value) } });
+  say(byId('settings-said'), error || text('saved'), Boolean(error));
+  showSlowMode();
+}
+
 async function showPinned() {
   const id = site.status.pinned_message_id;
   const message = id ? timeline.byId.get(id) ?? await feed.find(id) : null;
@@ -146,32 +196,33 @@ async function showPinned() {
 }
 
 function showStatus() {
-  const { refusal, until_s: until, held, site: id } = site.status;
+  const { refusal, until_s: until, held, inbox, site: id } = site.status;
   const signIn = site.signInError && `${text('sign-in-failed')} ${site.signInError}`;
   const sentence = refusal ? denialOf(refusal, until) : signIn || (held && !byId('waiting').childElementCount ? text('held-count', held) : '');
   if (byId('site-said').textContent !== sentence) {
     byId('site-said').textContent = sentence;
   }
   byId('staff').hidden = !site.isStaff();
-  Object.assign(byId('manage-site'), { hidden: !id, href: `${window.location.pathname.replace(/(\/api)?\/[^/]*$/, '')}/sites#${id}` });
+  Object.assign(byId('manage-site'), { hidden: !id, href: sitePage() });
+  Object.assign(byId('inbox-open'), { hidden: !inbox, textContent: text('inbox-count', inbox) });
+  byId('slow-mode-field').hidden = !id;
+  if (slowMode.value !== String(site.status.slow_mode_s)) {
+    showSlowMode();
+  }
   showPinned();
 }
 
 export function startModeration() {
-  const options = LENGTHS.map(([amount, unit, seconds]) => (
-    new Option(new Intl.NumberFormat(page.language, { style: 'unit', unit, unitDisplay: 'long' }).format(amount), String(seconds))
-  ));
-  length.append(new Option(text('for-good'), '0'), ...options);
+  length.append(new Option(text('for-good'), '0'), ...BAN_SECONDS.map((seconds) => new Option(durationOf(seconds, page.language), String(seconds))));
   byId('ban-fields').firstElementChild?.after(length);
   byId('moderation-close').addEventListener('click', () => dialog.close());
   byId('bans-open').addEventListener('click', showBans);
+  byId('inbox-open').addEventListener('click', showInbox);
+  slowMode.addEventListener('change', saveSlowMode);
   pinned.addEventListener('click', () => goTo(site.status.pinned_message_id));
-  site.changed.on(showStatus);
-  deleted.on(() => {
-    feed.read();
-    // Only the newest messages are pushed.
-    if (timeline.messages.length) {
-      feed.refresh(timeline.messages.at(-500) ?? timeline.messages[0], timeline.messages[timeline.messages.length - 1]);
-    }
-  });
+  // The bars above the list come and go.
+  site.changed.on(() => scroll.keep(showStatus));
+  feed.applied.on((changes) => changes.has(site.status.pinned_message_id) && showPinned());
+  feed.relisted.on(showPinned);
+  deleted.on(feed.read);
 }

@@ -31,11 +31,11 @@ function renderState(message) {
  * @param {number} index
  */
 function render(message, index) {
-  const last = timeline.messages.findLast((one) => !one.isTyping);
+  const last = timeline.messages.at(-1);
   const goesOn = !message.isPrivate && (index > 0 || (last && !last.isPrivate && account.wrote(last)));
   const by = h('div', { className: 'by' }, h('b', {}, nameOf(account.self())), ...(message.isPrivate ? [privateLabel()] : []));
   const className = `message mine${message.isPrivate ? ' whisper' : ''}${goesOn ? ' goes-on' : ''}`;
-  return h('li', { className }, avatar(account.self()), by, renderWords([{ kind: 'text', text: message.words }]), renderState(message));
+  return h('li', { className }, avatar(account.self()), by, renderWords({ text: message.words, mentions: [] }), renderState(message));
 }
 
 export function drawPending() {

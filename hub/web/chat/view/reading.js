@@ -80,7 +80,7 @@ function update() {
   }
   isOpening = false;
   if (isWatching() && !feed.gap) {
-    unread.markThrough(timeline.messages.findLast((message) => !message.isTyping));
+    unread.markThrough(timeline.messages.at(-1));
     isLineOld = true;
   }
   showCounts();
@@ -139,7 +139,7 @@ scroll.moved.on(() => {
   if (waiting && last && !isPassed && timeline.indexAfter(waiting) <= timeline.indexAfter(last)) {
     visited.add(waiting.id);
   }
-  if (!isOpening && !isPassed && !last?.isTyping) {
+  if (!isOpening && !isPassed) {
     unread.markThrough(last);
   }
   update();

@@ -1,5 +1,6 @@
 // A message's element in the list, with what depends on the visitor and on the message above.
 
+import { isLong } from '../core/text.js';
 import { continues } from '../core/timeline.js';
 import { account } from '../state/account.js';
 import { page, text } from '../state/page.js';
@@ -28,20 +29,38 @@ function dayLabel(at) {
   return label[0].toUpperCase() + label.slice(1);
 }
 
+/** The ids of long messages that the visitor has opened. Their elements come and go. */
+const unfolded = new Set();
+
 /**
- * @param {Message} message
- * @param {string[]} longNames As for `format`.
+ * Folds or opens a long message.
+ * @param {HTMLElement} item
+ * @param {boolean} isOpen
  */
-export function renderRow(message, longNames) {
-  const { author, isTyping, isPrivate } = message;
-  const name = author ? [h('button', { type: 'button', className: /^[ -ÿ]{0,16}$/.test(nameOf(author)) ? 'author' : 'author long', title: text('write-privately', nameOf(author)) }, nameOf(author))] : [];
-  const by = h('div', { className: 'by' }, ...name, ...(isPrivate ? [privateLabel()] : []), ...(isTyping ? [] : [renderTime(message.at, clock)]));
-  const item = h('li', { className: `message${isTyping ? ' typing' : ''}${isPrivate ? ' whisper' : ''}`, tabIndex: -1 }, avatar(author), by);
+export function unfold(item, isOpen) {
+  unfolded[isOpen ? 'add' : 'delete'](Number(item.dataset.id));
+  item.classList.toggle('folded', !isOpen);
+  Object.assign(item.querySelector('.fold') ?? {}, { textContent: text(isOpen ? 'fold' : 'unfold'), ariaExpanded: String(isOpen) });
+}
+
+/** @param {Message} message */
+export function renderRow(message) {
+  const { author, isPrivate } = message;
+  const name = nameOf(author);
+  const className = /^[ -ÿ]{0,16}$/.test(name) ? 'author' : 'author long';
+  // Only a user can be written to.
+  const signature = author.user ? h('button', { type: 'button', className, title: text('write-privately', name) }, name) : h('b', { className }, name);
+  const by = h('div', { className: 'by' }, signature, ...(isPrivate ? [privateLabel()] : []), renderTime(message.at, clock));
+  const item = h('li', { className: isPrivate ? 'message whisper' : 'message', tabIndex: -1 }, avatar(author), by);
   item.dataset.id = String(message.id);
   if (message.replyTo) {
     item.append(h('button', { type: 'button', className: 'quote' }, '…'));
   }
-  item.append(renderWords(isTyping ? [{ kind: 'text', text: text('typing') }] : message.tokens, longNames));
+  item.append(renderWords(message));
+  if (isLong(message.text)) {
+    item.append(h('button', { type: 'button', className: 'fold link' }));
+    unfold(item, unfolded.has(message.id));
+  }
   if (message.isEdited) {
     item.append(h('span', { className: 'edited' }, text('edited')));
   }

@@ -12,6 +12,10 @@ const list = byId('messages');
 /** Where this module has last put or seen the list. Any other position is the reader's doing. */
 let knownTop = 0;
 let hasMoved = false;
+/** The id of the message at which a mouse aims; empty: none. */
+let held = '';
+/** The list has left its end only because it was held. */
+let isBehind = false;
 
 /** @param {Element} element */
 const topOf = (element) => element.getBoundingClientRect().top;
@@ -20,6 +24,37 @@ const topOf = (element) => element.getBoundingClientRect().top;
 function place(top) {
   scroller.scrollTop = top;
   knownTop = scroll.isHidden() ? knownTop : scroller.scrollTop;
+}
+
+const heldItem = () => (held ? list.querySelector(`[data-id="${held}"]`) : null);
+
+function letGo() {
+  [held, isBehind, list.style.minHeight, list.style.paddingTop] = ['', false, '', ''];
+}
+
+/**
+ * Changes the list so that one message stays where it is. Where scrolling cannot make up for deleted messages, empty room does.
+ * @param {Element} item
+ * @param {() => unknown} change
+ */
+function keepHeld(item, change) {
+  const top = topOf(item);
+  const shift = () => topOf(heldItem() ?? item) - top;
+  list.style.minHeight = `${list.offsetHeight}px`;
+  change();
+  if (heldItem()) {
+    place(scroller.scrollTop + shift());
+    if (shift() <= -1) {
+      list.style.paddingTop = `${(parseFloat(list.style.paddingTop) || 0) - shift()}px`;
+    }
+  }
+  fallBehind();
+}
+
+function fallBehind() {
+  if (scroll.isAtEnd && scroll.distance() >= 2) {
+    [scroll.isAtEnd, isBehind] = [false, true];
+  }
 }
 
 export const scroll = {
@@ -37,7 +72,7 @@ export const scroll = {
   /** Takes note of the reader's scrolling, whose event comes only with the next frame. */
   update() {
     if (!scroll.isHidden() && Math.abs(scroller.scrollTop - knownTop) >= 1) {
-      [knownTop, hasMoved] = [scroller.scrollTop, true];
+      [knownTop, hasMoved, isBehind] = [scroller.scrollTop, true, false];
       scroll.isAtEnd = scroll.distance() < NEAR;
     }
   },
@@ -59,7 +94,24 @@ export const scroll = {
     return /** @type {HTMLElement | undefined} */ (list.children[low]);
   },
 
+  /** @param {string} id Of the message that must not move until `release`. */
+  hold(id) {
+    held = id;
+  },
+
+  heldId: () => Number(held),
+
+  release() {
+    const follows = isBehind;
+    letGo();
+    if (follows) {
+      scroll.toEnd();
+      scroll.moved.emit();
+    }
+  },
+
   toEnd() {
+    letGo();
     scroll.isAtEnd = true;
     place(scroller.scrollHeight);
   },
@@ -69,6 +121,7 @@ export const scroll = {
    * @param {HTMLElement} item
    */
   to(item) {
+    letGo();
     place(scroller.scrollTop + topOf(item) - scroll.edge('top') - 1.5 * NEAR);
     scroll.isAtEnd = scroll.distance() < 2;
   },
@@ -78,11 +131,17 @@ export const scroll = {
    * @param {() => Element | void} change May return what to put at the top, in case the view was in a gap or its messages were deleted.
    */
   keep(change) {
+    const aimedAt = heldItem();
+    // The reader may have scrolled it out of view.
+    if (aimedAt && topOf(aimedAt) < scroll.edge('bottom') && aimedAt.getBoundingClientRect().bottom > scroll.edge('top')) {
+      keepHeld(aimedAt, change);
+      return;
+    }
     // Of a message the text is watched, because a name above it comes and goes with its neighbour.
     const first = scroll.isAtEnd ? undefined : scroll.itemAt('top');
     const seen = first && topOf(first) < scroll.edge('bottom') ? [first, first.nextElementSibling] : [];
-    // An edit or a reaction gives a message a new element, so it is found again by its id. A mark of typing moves when it is finished.
-    const selectors = seen.flatMap((item) => (item?.matches('.message:not(.typing)') ? `[data-id="${item.getAttribute('data-id')}"] .words` : []));
+    // An edit or a reaction gives a message a new element, so it is found again by its id.
+    const selectors = seen.flatMap((item) => (item?.matches('.message') ? `[data-id="${item.getAttribute('data-id')}"] .words` : []));
     const find = () => selectors.map((selector) => list.querySelector(selector));
     const tops = [...find().map((words) => (words ? topOf(words) : 0)), scroll.edge('top')];
     const [height, count] = [list.offsetHeight, gaps.messageCount()];
@@ -125,5 +184,5 @@ window.addEventListener('resize', () => {
 });
 
 // The keyboard of a phone, a longer draft, a picture that has loaded.
-const sizes = new ResizeObserver(() => scroll.isAtEnd && scroll.toEnd());
+const sizes = new ResizeObserver(() => scroll.isAtEnd && (heldItem() ? fallBehind() : scroll.toEnd()));
 [scroller, list, byId('waiting')].forEach((element) => sizes.observe(element));

@@ -1,8 +1,9 @@
 // Searches all messages of the forum. With every third page the hub tells the hashes of the next two, so that other readers can send them.
 
 import { messageOf } from '../core/timeline.js';
-import { identity, refusalOf } from '../state/api.js';
-import { decode, page, text } from '../state/page.js';
+import { refusalOf } from '../state/api.js';
+import { feed } from '../state/feed.js';
+import { page, text } from '../state/page.js';
 import { button, byId, dialogById, h, icon, inputById, say } from './dom.js';
 import { media } from './media.js';
 import { avatar, badgeOf, nameOf, privateLabel, renderTime, renderWords } from './message.js';
@@ -17,25 +18,24 @@ const dates = new Intl.DateTimeFormat(page.language, { dateStyle: 'medium', time
 const newSearch = (sought) => ({ sought, pages: 0, mayLack: false, expected: /** @type {import('./media.js').Resource[]} */ ([]) });
 let current = newSearch('');
 
-/** @param {import('../core/timeline.js').Sent} sent */
-function render(sent) {
-  // Results end with their annotations in English words, for other front ends.
-  const message = messageOf({ ...sent, text: sent.text.split(" <em title='")[0] }, decode);
-  const { author, tokens, isPrivate, at } = message;
+/** @param {import('../core/timeline.js').Message} message */
+function render(message) {
+  const { author, isPrivate, at } = message;
   const control = button('icon moderate', () => moderate(message), icon('shield'));
   labelModeration(control, message);
   const by = h('div', { className: 'by' }, h('b', {}, nameOf(author)), ...badgeOf(author), ...(isPrivate ? [privateLabel()] : []), renderTime(at, dates), control);
-  return h('li', { className: isPrivate ? 'message whisper' : 'message' }, avatar(author), by, renderWords(tokens));
+  const item = h('li', { className: isPrivate ? 'message whisper' : 'message' }, avatar(author), by, renderWords(message));
+  item.dataset.id = String(message.id);
+  return item;
 }
 
-/** @returns {import('../state/api.js').Fields} */
-const nextFields = () => [['q', current.sought], ['page', String(current.pages + 1)], ...identity()];
+const nextQuery = () => ({ q: current.sought, page: current.pages + 1 });
 
 async function showNext() {
   const search = current;
   more.disabled = true;
   say(said, text('saving'));
-  const answer = await media.search(nextFields(), search.expected[0]);
+  const answer = await media.search(nextQuery(), search.expected[0]);
   if (search !== current) {
     return;
   }
@@ -44,15 +44,17 @@ async function showNext() {
     say(said, refusalOf(answer), true);
     return;
   }
-  const { res, next = search.expected.slice(1), unsearched, more: hasMore } = answer.value;
+  const { messages = [], unsearched, more: hasMore } = answer.value;
+  const told = (answer.value.next ?? []).map((/** @type {{ sha256: string, size: number }} */ { sha256, size }) => ({ hash: sha256, size }));
+  const next = told.length ? told : search.expected.slice(1);
   Object.assign(search, { pages: search.pages + 1, expected: next, mayLack: search.mayLack || unsearched });
-  found.append(...res.map(render));
+  found.append(...messages.map(messageOf).map(render));
   more.hidden = !hasMore;
   const count = found.childElementCount;
   const sentence = count ? text('found', hasMore ? `${count}+` : count) : text('nothing-found');
   say(said, search.mayLack ? `${sentence} ${text('older-unsearched')}` : sentence);
   if (hasMore && next.length) {
-    media.expectSearch(nextFields(), next[0]);
+    media.expectSearch(nextQuery(), next[0]);
   }
 }
 
@@ -72,6 +74,7 @@ export function startSearch() {
   // Escape empties the field before it closes the dialog.
   words.addEventListener('input', () => words.value || reset());
   more.addEventListener('click', showNext);
+  feed.applied.on((changes) => changes.forEach((message, id) => found.querySelector(`[data-id="${id}"]`)?.replaceWith(...(message ? [render(message)] : []))));
   deleted.on(() => {
     reset();
     if (dialog.open && current.sought) {

@@ -4,7 +4,6 @@
 
 import { account } from '../state/account.js';
 import { identity, post, refusalOf } from '../state/api.js';
-import { feed } from '../state/feed.js';
 import { form, page, text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { forumStore } from '../state/storage.js';
@@ -109,7 +108,6 @@ async function logOut() {
   const error = await account.logOut();
   report(error, text('logged-out'));
   showRetention();
-  feed.read();
   return !error;
 }
 
@@ -125,7 +123,6 @@ async function logIn() {
   if (name && !account.name) {
     await account.change([['your-name-opt', name]]);
   }
-  feed.read();
   showRetention();
   report('', text(code === 'NEW_USER' ? 'new-account' : 'logged-in', address));
   if (code === 'NEW_USER') {

@@ -37,31 +37,38 @@ export const hub = {
   reachable: [],
 };
 
-async function fetch(url, { body } = {}) {
-  const { pathname, searchParams } = new URL(url, 'http://hub/');
-  const request = { path: pathname.slice(1), ...Object.fromEntries(searchParams), ...Object.fromEntries(body ?? []) };
-  hub.requests.push(request);
-  const { status = 200, value = {}, headers = {} } = await hub.answer(request);
-  const text = typeof value === 'string' ? value : JSON.stringify(value);
-  return { status, ok: status === 200, headers: new Headers({ 'content-type': 'text/plain', ...headers }), text: async () => text };
+/** A stream that stays silent until a test pushes events into it, or ends it. */
+function openStream(request, signal) {
+  const chunks = [];
+  let wake = () => {};
+  const give = (chunk) => {
+    chunks.push(chunk);
+    wake();
+    return settle();
+  };
+  const write = (text) => give({ value: new TextEncoder().encode(text) });
+  const push = (...events) => write(events.map((event) => `id: x\ndata: ${JSON.stringify(event)}\n\n`).join(''));
+  hub.streams.push({ ...request, signal, write, push, end: () => give({ done: true }) });
+  const read = async () => {
+    if (!chunks.length) {
+      await new Promise((resolve) => { wake = resolve; });
+    }
+    return chunks.shift();
+  };
+  return { ok: true, body: { getReader: () => ({ read }) } };
 }
 
-class EventSource extends EventTarget {
-  static CLOSED = 2;
-
-  constructor(url) {
-    super();
-    hub.streams.push(Object.assign(this, { url, readyState: 0 }));
+async function fetch(url, { method = 'GET', body, headers: given, signal } = {}) {
+  const { pathname, searchParams } = new URL(url, 'http://hub/');
+  const fields = typeof body === 'string' ? JSON.parse(body) : Object.fromEntries(body ?? []);
+  const request = { method, path: pathname.replace(/^\/(api\/v1\/)?/, ''), ...Object.fromEntries(searchParams), ...fields, ...Object.fromEntries(new Headers(given)) };
+  if (request.path === 'events') {
+    return openStream(request, signal);
   }
-
-  close() {
-    this.readyState = EventSource.CLOSED;
-  }
-
-  refuse() {
-    this.close();
-    this.onerror();
-  }
+  hub.requests.push(request);
+  const { status = 200, value = {}, headers = {} } = await hub.answer(request);
+  const [text, type] = typeof value === 'string' ? [value, 'text/plain'] : [JSON.stringify(value), status < 300 ? 'application/json' : 'application/problem+json'];
+  return { status, headers: new Headers({ 'content-type': type, ...headers }), text: async () => text };
 }
 
 class Image {
@@ -91,16 +98,18 @@ const document = Object.assign(new EventTarget(), {
   cookie: 'ses=first',
   getElementById: (id) => ({ 'page-variables': { textContent: JSON.stringify(variables) }, 'shout-form': form }[id] ?? { contains: () => true }),
 });
-Object.assign(globalThis, { window, document, fetch, EventSource, Image, setTimeout, clearTimeout: (id) => timers.delete(id) });
+Object.assign(globalThis, { window, document, fetch, Image, setTimeout, clearTimeout: (id) => timers.delete(id) });
 Date.now = () => now;
 
 /** A message as hubs send it. */
-export const sent = (id, text = `number ${id}`, more = {}) => (
-  { id: String(id), at: 1000 + id, text: `<a href='#' onclick='whisper("1.2.3.4:${more.user ?? 7}", "Ben", true);'>Ben</a>: ${text}`, ...more }
-);
+export const sent = (id, text = `number ${id}`, more = {}) => ({ id, at: 1000 + id, author: { id: 7, name: 'Ben' }, text, ...more });
 
-/** Answers reads of the list as a hub with these messages does. */
-export function listOf(messages, { before, records, inclusive = 0 }) {
-  const end = before ? messages.findIndex(({ id }) => id === before) + Number(inclusive) : messages.length;
-  return { value: { res: messages.slice(0, end).reverse().slice(0, Math.min(Number(records) + 1, 500)) } };
+/** A refusal of the API. */
+export const problem = (status, code, detail = code) => ({ status, value: { code, detail } });
+
+/** Answers a request for a page as a hub with these messages does. */
+export function listOf(messages, { before, limit }, cursor = '0') {
+  const earlier = messages.filter(({ id }) => !before || id < Number(before));
+  const page = earlier.slice(-limit).reverse();
+  return { value: { messages: page, older: earlier.length > limit ? String(page.at(-1).id) : undefined, cursor } };
 }

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { inspect, scaleOf } from '../../chat/core/image.js';
-import { completions, displayName, initialsOf, mentions } from '../../chat/core/people.js';
-import { mayDouble, restore } from '../../chat/core/retry.js';
-import { compose, csvLine, lengthOf } from '../../chat/core/text.js';
-import { continues, END, START, Timeline } from '../../chat/core/timeline.js';
+import { cleanName, completions, displayName, initialsOf } from '../../chat/core/people.js';
+import { mayDouble, requestOf, restore } from '../../chat/core/retry.js';
+import { compose, csvLine, decompose, isLong, lengthOf } from '../../chat/core/text.js';
+import { continues, END, messageOf, START, Timeline } from '../../chat/core/timeline.js';
 import { chooseRows } from '../../chat/core/windowing.js';
 import { sent } from './browser.mjs';
 
@@ -13,8 +13,7 @@ test('two people with the same made-up name can be told apart', () => {
   assert.deepEqual(['ann van lee', '李雷', '😀 x', '…'].map((shown) => initialsOf({ shown, user: 1 })), ['AL', '李', '😀X', '?']);
 });
 
-test('a mention is a whole name behind an at sign', () => {
-  assert.deepEqual(['hi @ann!', '@Anna', 'x@ann', '@Annさん', '@Ann ➁'].map((text) => mentions(text, 'Ann')), [true, false, false, true, false]);
+test('a mention is completed from the beginning of any word of a name', () => {
   const people = [{ shown: 'Zoë Lee', user: 1 }, { shown: 'Leo', user: 2 }, { shown: 'Cleo', user: 3 }];
   assert.deepEqual(completions('hi @le', people), { start: 3, found: people.slice(0, 2) });
   assert.deepEqual(completions('@zoe', people).found, people.slice(0, 1));
@@ -23,7 +22,7 @@ test('a mention is a whole name behind an at sign', () => {
 
 test('indentation is kept, and characters are counted as hubs count them', () => {
   assert.equal(compose('\n \n  a\n\tb \n', ['http://p']), '  a\n\tb http://p');
-  assert.equal(lengthOf('😀\n'), 3);
+  assert.equal(lengthOf('😀\n'), 2);
   assert.equal(csvLine(['=1', 'a;+"b"']), '"\'=1","a;\'+""b"""');
 });
 
@@ -37,27 +36,61 @@ test('a long screenshot keeps its width, and animations and profiles are noticed
 
 test('a message that hubs may no longer recognise is not sent again by itself', () => {
   const hour = 3_600_000;
-  assert.deepEqual([{ triedAt: 0 }, { triedAt: 1 }, { triedAt: 1, sid: '5' }].map((message) => mayDouble(message, hour)), [false, true, false]);
+  assert.deepEqual([{ triedAt: 0 }, { triedAt: 1 }, { triedAt: hour - 1000 }].map((message) => mayDouble(message, hour)), [false, true, false]);
   const stored = [{ number: 'b', writtenAt: 2 }, { number: 'gone', writtenAt: 1, triedAt: 1, hasLeft: true }];
   assert.deepEqual(restore(stored, [{ number: 'a', writtenAt: 1 }, stored[0]], hour).map(({ number }) => number), ['a', 'b']);
 });
 
 test('a range replaces what was in it, and unchanged messages stay the same objects', () => {
-  const timeline = new Timeline((text) => text);
-  timeline.merge([1, 2, 3, 4].map((id) => sent(id)), START, END);
+  const timeline = new Timeline();
+  timeline.merge([1, 2, 3, 4].map((id) => messageOf(sent(id))), START, END);
   const [first, second, , fourth] = timeline.messages;
-  const arrived = timeline.merge([sent(5), sent(4, 'other', { edited: true }), sent(2)], second, END);
+  const arrived = timeline.merge([sent(5), sent(4, 'other', { edited: true }), sent(2)].map(messageOf), second, END);
   assert.deepEqual(timeline.messages.map(({ id }) => id), [1, 2, 4, 5]);
   assert.deepEqual(timeline.messages.map((one) => [first, second, fourth].includes(one)), [true, true, false, false]);
   assert.deepEqual(arrived.map(({ id }) => id), [5], 'an edit is no new message');
 });
 
 test('a message that was typed for long arrives at the end', () => {
-  const timeline = new Timeline((text) => text);
-  assert.deepEqual(timeline.merge([sent(1, '<i>Typing...</i>'), sent(2)], START, END).map(({ id }) => id), [2]);
-  const arrived = timeline.merge([sent(1, 'Typing...', { at: 2000 })], { at: 1500, id: 0 }, END);
+  const timeline = new Timeline();
+  timeline.merge([messageOf(sent(2))], START, END);
+  const arrived = timeline.apply(new Map([[1, messageOf(sent(1, 'late', { at: 2000 }))]]), START);
   assert.deepEqual([timeline.messages, arrived].map((all) => all.map(({ id }) => id)), [[2, 1], [1]]);
   assert.equal(continues(timeline.messages[1], timeline.messages[0]), false, 'a long pause begins a new group');
+});
+
+test('only a text that would fill the chat is folded', () => {
+  assert.deepEqual(['a\n'.repeat(13), 'a\n'.repeat(14), `a${'\n'.repeat(80)}b`, 'a '.repeat(400), 'a '.repeat(800)].map(isLong), [false, true, true, false, true]);
+});
+
+test('a message is edited without the addresses of its pictures', () => {
+  const picture = 'http://hub/images/im/upl7-1.jpg';
+  assert.deepEqual(decompose(`look ${picture} `), { text: 'look', pictures: [picture] });
+  assert.deepEqual(decompose(`${picture} is old`), { text: `${picture} is old`, pictures: [] });
+});
+
+test('any name and text are sent as typed, and come back so in the edit box', () => {
+  const pieces = ['Support', ': ', '"', "'", '< ', '&amp;', '+', '%2B', '%', '`', '```', '**', '_', ' ', '\\', '😀', 'я', '@Ann', 'https://a.example/', 'b.jpg', '➁'];
+  let seed = 1;
+  const below = (limit) => (seed = (seed * 48_271) % 2_147_483_647) % limit;
+  const draw = (from) => Array.from({ length: 1 + below(12) }, () => from[below(from.length)]).join('');
+  for (let left = 5000; left > 0; left -= 1) {
+    const [name, text] = [draw(pieces).trim(), compose(draw([...pieces, '\n', '\t', '<b>']), [])];
+    const pictures = ['http://hub/images/im/upl1-2.jpg', 'http://hub/images/im/upl3-4.jpg'].slice(below(3));
+    const fields = [['your_name', name.replaceAll('%', '%25').replaceAll('+', '%2B')], ['message', compose(text, pictures)]];
+    const { body } = requestOf({ number: '1', sid: '', fields });
+    const message = messageOf(sent(1, body.text, { author: { id: 7, name: body.name } }));
+    assert.deepEqual([message.author.shown, decompose(message.text)], [name, { text, pictures }]);
+  }
+  assert.deepEqual(['<b>Ann\t', 'a < b', 'Your Name'].map(cleanName), ['＜b>Ann', 'a < b', '']);
+});
+
+test('a private message never becomes a public one', () => {
+  const audienceOf = (to) => {
+    const request = requestOf({ number: '1', sid: '', fields: [['whisper_to', to], ['whisper_site', '9.9.9.9:1']] });
+    return request && (request.body.to_staff ? 'staff' : request.body.to);
+  };
+  assert.deepEqual(['', '1.2.3.4:56', ':56', '9.9.9.9:1', '1.2.3.4:', ':0'].map(audienceOf), [0, 56, 56, 'staff', null, null]);
 });
 
 test('rows are chosen around the reader in slices, beside both ends and those in use', () => {

@@ -7,7 +7,7 @@ const { failover } = await import('../../chat/state/failover.js');
 const { feed } = await import('../../chat/state/feed.js');
 
 const HUBS = ['http://hub', 'http://gone', 'http://other'];
-const serve = ({ path }) => ({ value: path === 'hubs.json' ? HUBS : { res: [] } });
+const serve = ({ path }) => ({ value: path === 'hubs.json' ? HUBS : { cursor: '1' } });
 const pack = async () => ({ draft: { text: 'typed' }, waiting: [] });
 
 async function loseHub() {

@@ -1,33 +1,38 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { advance, hub, sent, storage } from './browser.mjs';
+import { advance, hub, problem, sent, storage } from './browser.mjs';
 
-const message = (number, sid = '') => ({ number, sid, words: 'hi', isPrivate: false, fields: [['msg_id', number], ['ses', ''], ['shout_id', '']] });
+const message = (number, sid = '', more = {}) => (
+  { number, sid, words: 'hi', isPrivate: false, fields: Object.entries({ msg_id: number, ses: '', shout_id: '', message: 'hi', ...more }) }
+);
 // As the page of release 6f0cca18 has stored them.
-storage['loop-chat/f/waiting/11'] = JSON.stringify({ ...message('11'), writtenAt: 1, triedAt: 0, refusal: '' });
+const tried = message('11', '', { ses: 'earlier', message: 'a\r\nb', your_name: 'C%2B%2B fan', whisper_to: '1.2.3.4:56', whisper_site: 'site' });
+storage['loop-chat/f/waiting/11'] = JSON.stringify({ ...tried, writtenAt: 1, triedAt: Date.now() - 1000, refusal: '' });
 storage['loop-chat/f/draft'] = JSON.stringify({ text: 'kept', whisperTo: null, pictures: [] });
 
 const { get, session } = await import('../../chat/state/api.js');
 const { remove } = await import('../../chat/state/changes.js');
-const { feed } = await import('../../chat/state/feed.js');
+const { account } = await import('../../chat/state/account.js');
 const { outbox } = await import('../../chat/state/outbox.js');
 const { onThisHub } = await import('../../chat/state/page.js');
+const { stream } = await import('../../chat/state/stream.js');
 
 function answers(...all) {
   hub.requests.length = 0;
-  hub.answer = ({ path }) => (path === 'search-chat.php' ? { value: { res: [] } } : all.shift());
+  hub.answer = ({ path }) => (['site', 'session'].includes(path) ? { status: 503 } : all.shift());
 }
 const stored = () => Object.keys(storage).filter((key) => key.includes('/waiting/'));
 
-test('a waiting message of an earlier page is sent', async () => {
-  answers({ value: { sid: '1' } });
+test('a waiting message of an earlier page is sent with the session, number and text by which hubs recognise it', async () => {
+  answers({ value: { id: 1 } });
   outbox.start([]);
   await advance(5000);
-  assert.deepEqual([hub.requests.map(({ msg_id: number }) => number), stored(), outbox.unseen()], [['11'], [], []]);
+  const asked = hub.requests.map((one) => [one['loop-session'], one.idempotency_key, one.text, one.name, one.to]);
+  assert.deepEqual([asked, stored(), outbox.unseen()], [[['earlier', '11', 'a\r\nb', 'C++ fan', 56]], [], []]);
 });
 
 test('a message beyond the rate limit says for how long it waits, and is sent then with the same number', async () => {
-  answers({ status: 429, headers: { 'retry-after': '7' } }, { value: { sid: '2' } });
+  answers({ status: 429, headers: { 'retry-after': '7' } }, { value: { id: 2 } });
   outbox.add(message('12'));
   await advance(6900);
   assert.deepEqual([outbox.unseen()[0].heldFor, hub.requests.length, stored().length], [7, 1, 1]);
@@ -36,31 +41,65 @@ test('a message beyond the rate limit says for how long it waits, and is sent th
 });
 
 test('a message that is pushed before it is confirmed is shown once', async () => {
-  answers(undefined, { value: { sid: '3' } });
+  answers(undefined, { value: { id: 3 } });
   outbox.add(message('13', '3'));
   assert.equal(outbox.unseen().length, 1);
-  feed.take(feed.nextRequest(), { res: [sent(3)] });
+  stream.pushed.emit([{ type: 'added', message: sent(3) }]);
   assert.deepEqual(outbox.unseen(), []);
   await advance(5000);
 });
 
+test('so is one that had no typing notice', async () => {
+  answers(new Promise((resolve) => { setTimeout(resolve, 1000, { value: { id: 4 } }); }));
+  account.user = 7;
+  outbox.add(message('131'));
+  stream.pushed.emit([{ type: 'added', message: sent(40, 'another one') }]);
+  assert.equal(outbox.unseen().length, 1);
+  stream.pushed.emit([{ type: 'added', message: sent(4, 'hi') }]);
+  assert.deepEqual(outbox.unseen(), []);
+  await advance(5000);
+});
+
+test('a reply whose original was deleted is sent as a message, and a hub without the API is asked again', async () => {
+  answers({ status: 404, value: 'no such file' }, problem(404, 'NOT_FOUND'), { value: { id: 41 } });
+  outbox.add(message('132', '', { reply_to: '9' }));
+  await advance(9000);
+  assert.deepEqual([hub.requests.map(({ reply_to: id }) => id), stored()], [[9, 9, 0], []]);
+});
+
+test('after an hour, a message is sent again only if its typing notice shows that it has not arrived', async () => {
+  const gone = problem(404, 'NOT_FOUND');
+  const cases = [
+    [[{ value: sent(50) }], ['messages/50'], []],
+    [[gone, { value: { typing_id: 50 } }, { value: { id: 50 } }], ['messages/50', 'typing', 'messages'], []],
+    [[gone, { value: { typing_id: 51 } }, {}], ['messages/50', 'typing', 'typing'], ['This was on its way for long, and may have arrived.']],
+  ];
+  for (const [given, paths, refusals] of cases) {
+    answers(...given);
+    outbox.start([{ ...message('133', '50'), triedAt: Date.now() - 3_600_000, refusal: '' }]);
+    await advance(9000);
+    assert.deepEqual([hub.requests.map(({ path }) => path), outbox.unseen().map(({ refusal }) => refusal)], [paths, refusals]);
+  }
+  outbox.unseen().forEach(outbox.discard);
+});
+
 test('a refused message stays with the reason, and does not hold up the next', async () => {
-  answers({ status: 413, value: 'too long' }, { value: { sid: '5' } });
+  answers(problem(413, 'TOO_LONG', 'too long'), { value: { id: 5 } });
   ['14', '15'].forEach((number) => outbox.add(message(number)));
   await advance(5000);
   assert.deepEqual([outbox.unseen().map(({ refusal }) => refusal), stored()], [['too long'], ['loop-chat/f/waiting/14']]);
 });
 
 test('a reply that hubs take only after an upgrade does not hold up the next message', async () => {
-  answers({ status: 503, value: 'this can be done once all hubs of this server have been upgraded' }, { value: { sid: '7' } });
+  answers(problem(503, 'UPGRADING', 'this can be done once all hubs of this server have been upgraded'), { value: { id: 7 } });
   ['16', '17'].forEach((number) => outbox.add(message(number)));
   await advance(5000);
-  assert.deepEqual(hub.requests.map(({ msg_id: number }) => number), ['16', '17']);
+  assert.deepEqual(hub.requests.map(({ idempotency_key: number }) => number), ['16', '17']);
   assert.match(outbox.unseen().at(-1).refusal, /upgraded/);
 });
 
 test('a deletion is repeated while the hub is busy, and a refusal is told', async () => {
-  for (const [last, error] of [[{ status: 403, value: 'not yours' }, 'not yours'], [{}, '']]) {
+  for (const [last, error] of [[problem(403, 'NOT_AUTHOR', 'not yours'), 'not yours'], [{}, ''], [problem(404, 'NOT_FOUND'), '']]) {
     answers({ status: 429, headers: { 'retry-after': '2' } }, undefined, last);
     const removed = remove({ id: 3, at: 1003 });
     await advance(10_000);

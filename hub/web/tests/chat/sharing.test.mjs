@@ -12,7 +12,7 @@ globalThis.IntersectionObserver = class {
   observe = (image) => observed.push(image);
 };
 await import('../../chat/sharing.js');
-const { listOptions, received } = await import('../../chat/state/api.js');
+const { received } = await import('../../chat/state/api.js');
 const { media } = await import('../../chat/view/media.js');
 
 hub.answer = ({ paths }) => ({ value: Object.fromEntries(paths.split(',').map((path) => [path, { hash: path, size: 1 }])) });
@@ -35,7 +35,7 @@ function addModules(url, all = new Set()) {
 }
 
 test('the client and all that it imports are fetched at once, with the first picture', async () => {
-  assert.deepEqual([listOptions.get('img_hash'), links], ['1', []]);
+  assert.deepEqual(links, []);
   assert.deepEqual(await pathsAskedFor('/api/films/my%20talk.jpg'), ['/films/my talk.jpg'], 'by the name that hubs know');
   const web = new URL('../../', import.meta.url);
   assert.deepEqual(links.map(({ href }) => new URL(href, web).href).sort(), [...addModules(new URL('assist/client.js', web))].sort());
@@ -44,9 +44,10 @@ test('the client and all that it imports are fetched at once, with the first pic
 test('only the newest hashes are remembered, and the hub is asked for others again', async () => {
   const pathOf = (number) => `/images/${number}.jpg`;
   for (let number = 1; number <= 3000; number += 1) {
-    received.emit({ img_hash: Object.fromEntries([0, number].map((one) => [pathOf(one), { hash: `${one}`, size: 1 }])) });
+    const message = { images: [0, number].map((one) => ({ path: pathOf(one), sha256: `${one}`, size: 1 })) };
+    received.emit(number % 2 ? { messages: [message] } : { events: [{ type: 'heartbeat' }, { message }] });
   }
-  assert.deepEqual([await pathsAskedFor(pathOf(0)), await pathsAskedFor(pathOf(3000))], [[], []]);
+  assert.deepEqual([await pathsAskedFor(pathOf(0)), await pathsAskedFor(pathOf(2999)), await pathsAskedFor(pathOf(3000))], [[], [], []]);
   assert.deepEqual(await pathsAskedFor(pathOf(1)), [pathOf(1)]);
 });
 
