@@ -63,10 +63,11 @@ function answerForm(item, act) {
  */
 function itemActions(item, act) {
   const dismiss = (/** @type {string} */ label) => button(label, () => act({ dismiss: { id: item.id } }));
-  // User 0 stands for all robots, whom nobody means to ban by one message.
-  const ban = !item.user_id ? '' : button('Ban and delete all', async () => {
-    if (window.confirm(`Ban ${item.author || 'this visitor'} and their network address for good, and delete all their messages?`)) {
-      await act({ ban: { user_id: item.user_id, address: true, delete_messages: true } });
+  // User 0 stands for all robots, so the button must say that.
+  const whom = item.user_id ? `${item.author || 'this visitor'} and their network address` : 'all programs that call themselves robots';
+  const ban = button(item.user_id ? 'Ban and delete all' : 'Ban all robots', async () => {
+    if (window.confirm(`Ban ${whom} for good, and delete all their messages?`)) {
+      await act({ ban: { user_id: item.user_id, address: item.user_id > 0, delete_messages: true } });
     }
   });
   if (item.kind === 'held') {

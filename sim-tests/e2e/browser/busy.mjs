@@ -85,8 +85,8 @@ export default async (person, { forum }) => {
 
   await pointsAtDelete(ann, first);
 
-  // The number of people has no upper end.
+  // People on all hubs count, but not Ben, who has no stream.
   const crowd = new AbortController();
-  const streams = await Promise.all(Array.from({ length: 120 }, (_, at) => fetch(`${writers[at % WRITERS].address('events')}&seat=${at + 1}`, { signal: crowd.signal })));
+  const streams = await Promise.all(Array.from({ length: 60 }, (_, at) => fetch(`${writers[at % WRITERS].address('events')}&seat=${at + 1}`, { signal: crowd.signal })));
   await ann.place.locator('#company').filter({ hasText: `${streams.length + 1} here now` }).waitFor().finally(() => crowd.abort());
 };

@@ -53,11 +53,11 @@ export default async (person, { email }) => {
   await Promise.all([ben.place.locator('#waiting'), page.locator('#inbox-open')].map((one) => one.waitFor({ state: 'hidden' })));
   await page.locator('#moderation-close').click();
 
-  // One message cannot get all robots banned, and no name keeps its author from being banned.
+  // Nobody bans all robots without being told so, and no name keeps its author from being banned.
   const form = new URLSearchParams({ action: 'ssshout', cs: '21633478', remoteapp: 'true', passcode: forum, message: 'I am a crawler' });
   await (await fetch(`${hubs[1]}/index.php`, { method: 'POST', body: form, headers: { 'user-agent': 'Googlebot/2.1' } })).text();
   await act(ann, 'I am a crawler', 'moderate');
-  assert.deepEqual(await page.locator('#moderation-choices button').allTextContents(), ['Delete this message', 'Pin this message']);
+  assert.deepEqual(await page.locator('#moderation-choices button').allTextContents(), ['Ban all robots', 'Delete the messages of all robots', 'Delete this message', 'Pin this message']);
   await press('Pin this message');
   await ben.place.locator('#pinned').filter({ hasText: 'I am a crawler' }).waitFor();
   await page.locator('#moderation-close').click();

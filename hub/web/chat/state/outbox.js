@@ -70,26 +70,12 @@ async function postWithProof(message) {
 }
 
 /**
- * What has become of a message whose number hubs may have forgotten. It takes the place and the id of its typing notice, so it has
- * arrived if there is a message with that id, and it has not if the notice is still open.
+ * Sends a message whose number hubs may have forgotten. It takes the id of its typing notice, so it has arrived if that message exists.
  * @param {Pending} message
- * @returns {Promise<import('./api.js').Answer | null>} As to an attempt; `null`: nobody can tell.
  */
-async function trace(message) {
-  const [id, request] = [Number(message.sid), requestOf(message)];
-  if (!id || !request) {
-    return null;
-  }
-  const found = await read(`messages/${id}`);
-  if (found.status !== 404) {
-    return found;
-  }
-  const notice = await write('POST', 'typing', { typing_id: id, name: request.body.name }, { 'loop-session': request.session });
-  if (notice.value?.typing_id === id) {
-    return postWithProof(message);
-  }
-  typing.withdraw(notice.value?.typing_id);
-  return notice.value ? null : notice;
+async function postUnlessFound(message) {
+  const found = await read(`messages/${message.sid}`);
+  return found.status === 404 ? postWithProof(message) : found;
 }
 
 /**
@@ -119,6 +105,10 @@ async function confirm(message, id) {
  */
 async function send(message) {
   const [triedBefore, isDoubtful] = [message.triedAt, mayDouble(message, Date.now())];
+  if (isDoubtful && !message.sid) {
+    message.refusal = text('perhaps-sent');
+    return true;
+  }
   if (!triedBefore) {
     // Later attempts keep this session, or the hub would not recognise them.
     setField(message, 'ses', session());
@@ -126,12 +116,8 @@ async function send(message) {
   message.triedAt ||= Date.now();
   save(message);
   const late = setTimeout(feed.read, LATE_MS);
-  const answer = await (isDoubtful ? trace(message) : postWithProof(message));
+  const answer = await (isDoubtful ? postUnlessFound(message) : postWithProof(message));
   clearTimeout(late);
-  if (!answer) {
-    message.refusal = text('perhaps-sent');
-    return true;
-  }
   connection.note(answer);
   if (answer.value?.held || !(answer.value || isRetryable(answer.status))) {
     // Others would go on seeing that the visitor types.

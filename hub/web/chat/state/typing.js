@@ -8,7 +8,7 @@ import { write } from './api.js';
 import { feed } from './feed.js';
 import { uniqueNumber } from './storage.js';
 
-/** @typedef {{ number: string, id: number, isPaused: boolean, isOver: boolean }} Notice */
+/** @typedef {{ id: number, isPaused: boolean, isOver: boolean }} Notice */
 
 const PAUSE_MS = 10_000;
 /** While so many others type, one more notice would tell nobody anything, and each costs the hubs a write. */
@@ -82,7 +82,7 @@ export const typing = {
   /** A key was pressed. */
   continue() {
     clearTimeout(timer);
-    current ??= { number: uniqueNumber(), id: 0, isPaused: true, isOver: false };
+    current ??= { id: 0, isPaused: true, isOver: false };
     if (current.isPaused && typing.others().count < MANY) {
       announce(current);
     }
@@ -98,13 +98,17 @@ export const typing = {
     }
   },
 
-  /** The message is sent. Returns its number, and the id of its notice, if it has one yet. */
+  /** The message is sent. Returns its number, and the id of its notice, if others see one. */
   finish() {
     clearTimeout(timer);
-    const notice = current ?? { number: uniqueNumber(), id: 0, isOver: false };
-    notice.isOver = true;
+    const [notice, number] = [current, uniqueNumber()];
     current = null;
-    return { number: notice.number, sid: String(notice.id || '') };
+    // One that is being taken back may be gone, and then the message would get another id.
+    if (!notice || notice.isPaused) {
+      return { number, sid: '' };
+    }
+    notice.isOver = true;
+    return { number, sid: String(notice.id || '') };
   },
 
   /** @param {number} id Of a notice that no message will replace; 0: none. */

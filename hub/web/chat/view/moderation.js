@@ -82,18 +82,14 @@ function choice(name, action, undo = () => []) {
   return control;
 }
 
-/**
- * User 0 stands for all robots, whom nobody means to ban by one message.
- * @param {Message} message
- */
-const canBeBanned = ({ author }) => author.user > 0 && !site.roleOf(author.user);
-
 /** @param {Message} message */
 function staffChoices(message) {
   const user = { user_id: message.author.user };
   const ban = (/** @type {object} */ more) => () => ({ ban: { ...user, seconds: Number(length.value), address: withAddress.checked, ...more } });
   const unban = () => [choice('unban', () => ({ unban: user }))];
-  const about = !canBeBanned(message) ? [] : [
+  // User 0 stands for all robots, so the buttons must say that.
+  const robots = [choice('ban-robots', ban({ address: false }), unban), choice('delete-robots', () => ({ delete_messages: user }))];
+  const about = !user.user_id ? robots : site.roleOf(user.user_id) ? [] : [
     choice('ban-and-delete', ban({ delete_messages: true }), unban),
     choice('ban', ban({}), unban),
     choice('mute', ban({ mute: true }), unban),
@@ -127,7 +123,8 @@ function visitorChoices(message) {
 /** @param {Message} message */
 export function moderate(message) {
   reason.value = '';
-  const fields = site.isStaff() ? (canBeBanned(message) ? ['ban-fields'] : []) : ['report-fields'];
+  withAddress.disabled = !message.author.user;
+  const fields = site.isStaff() ? (site.roleOf(message.author.user) ? [] : ['ban-fields']) : ['report-fields'];
   open(nameOf(message.author), excerptOf(message), fields, site.isStaff() ? staffChoices(message) : visitorChoices(message));
 }
 

@@ -67,16 +67,15 @@ test('a reply whose original was deleted is sent as a message, and a hub without
   assert.deepEqual([hub.requests.map(({ reply_to: id }) => id), stored()], [[9, 9, 0], []]);
 });
 
-test('after an hour, a message is sent again only if its typing notice shows that it has not arrived', async () => {
-  const gone = problem(404, 'NOT_FOUND');
+test('after an hour, a message is sent again only if the id of its typing notice shows that it has not arrived', async () => {
   const cases = [
-    [[{ value: sent(50) }], ['messages/50'], []],
-    [[gone, { value: { typing_id: 50 } }, { value: { id: 50 } }], ['messages/50', 'typing', 'messages'], []],
-    [[gone, { value: { typing_id: 51 } }, {}], ['messages/50', 'typing', 'typing'], ['This was on its way for long, and may have arrived.']],
+    ['50', [{ value: sent(50) }], ['messages/50'], []],
+    ['50', [problem(404, 'NOT_FOUND'), { value: { id: 51 } }], ['messages/50', 'messages'], []],
+    ['', [], [], ['This was on its way for long, and may have arrived.']],
   ];
-  for (const [given, paths, refusals] of cases) {
+  for (const [sid, given, paths, refusals] of cases) {
     answers(...given);
-    outbox.start([{ ...message('133', '50'), triedAt: Date.now() - 3_600_000, refusal: '' }]);
+    outbox.start([{ ...message('133', sid), triedAt: Date.now() - 3_600_000, refusal: '' }]);
     await advance(9000);
     assert.deepEqual([hub.requests.map(({ path }) => path), outbox.unseen().map(({ refusal }) => refusal)], [paths, refusals]);
   }
