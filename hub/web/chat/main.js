@@ -6,7 +6,7 @@ import { failover } from './state/failover.js';
 import { feed } from './state/feed.js';
 import { connectWidget } from './state/host.js';
 import { outbox } from './state/outbox.js';
-import { page } from './state/page.js';
+import { fetchTitle, page } from './state/page.js';
 import { site } from './state/site.js';
 import { stream } from './state/stream.js';
 import { typing } from './state/typing.js';
@@ -15,7 +15,7 @@ import { startActions } from './view/actions.js';
 import { startActivity } from './view/activity.js';
 import { attachments } from './view/attachments.js';
 import { composer } from './view/composer.js';
-import { focusField, startFrame } from './view/frame.js';
+import { focusField, showTitle, startFrame } from './view/frame.js';
 import { startModeration } from './view/moderation.js';
 import { startPanels } from './view/panels.js';
 import { drawPending } from './view/pending.js';
@@ -57,6 +57,9 @@ async function start() {
   outbox.confirmed.on(() => {
     if (!hasWritten || !account.user) {
       account.refresh();
+    }
+    if (!hasWritten && !page.title) {
+      fetchTitle().then((title) => title && showTitle(title));
     }
     hasWritten = true;
   });

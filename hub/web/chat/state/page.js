@@ -11,8 +11,9 @@
  * @property {Record<string, string>} texts
  */
 
-/** @type {Variables} */
-const variables = JSON.parse(document.getElementById('page-variables')?.textContent ?? '');
+/** @type {(source: Document) => Variables} */
+const variablesOf = (source) => JSON.parse(source.getElementById('page-variables')?.textContent ?? '');
+const variables = variablesOf(document);
 
 export const form = /** @type {HTMLFormElement} */ (document.getElementById('shout-form'));
 
@@ -28,6 +29,16 @@ export const page = {
   language: variables.texts.code,
   options: new URLSearchParams(window.location.search),
 };
+
+/** A forum gets its title with its first message, and only its page tells it. Empty: the hub has not answered. */
+export async function fetchTitle() {
+  try {
+    const markup = await (await fetch(window.location.href, { cache: 'no-store' })).text();
+    return variablesOf(new DOMParser().parseFromString(markup, 'text/html')).var_title;
+  } catch {
+    return '';
+  }
+}
 
 /** @param {string} name */
 export const field = (name) => /** @type {HTMLInputElement} */ (form.elements.namedItem(name));

@@ -20,7 +20,6 @@ import { stream } from './stream.js';
  * @property {boolean} signed_in
  * @property {number} slow_mode_s
  * @property {number} inbox
- * @property {string} [title]
  */
 
 /** Only a stream says when the status has changed. */

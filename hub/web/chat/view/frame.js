@@ -2,7 +2,6 @@
 
 import { connection } from '../state/connection.js';
 import { page, tellParent, text } from '../state/page.js';
-import { site } from '../state/site.js';
 import { byId, isTouch } from './dom.js';
 
 /** The `keyCode` of a key that belongs to an input method. Safari says no more than this of the Enter that confirms a word. */
@@ -37,7 +36,6 @@ export function startFrame() {
   byId('close').hidden = widget !== 'popup';
   byId('close').addEventListener('click', () => tellParent({ close: true }));
   showTitle(page.title);
-  site.changed.on(() => site.status.title && site.status.title !== page.title && showTitle(site.status.title));
   connection.changed.on(showConnection);
 
   window.addEventListener('keydown', (event) => {
