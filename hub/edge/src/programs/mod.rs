@@ -16,5 +16,5 @@ mod tests;
 pub mod web;
 
 pub use asked::{Way, accept_forum_key};
-pub use door::{Services, is_call, malformed, overloaded, unknown_service};
+pub use door::{Services, is_call, malformed, overloaded, unknown_service, unserved};
 pub use service::{ForumRpc, ForumServer};

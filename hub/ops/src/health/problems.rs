@@ -47,6 +47,8 @@ pub struct Facts {
     pub takes_forums: bool,
     /// Peers that ever joined and were not removed.
     pub peers: u64,
+    /// The only one is an anchor.
+    pub has_only_anchor: bool,
     /// The forums' copies; nothing: not looked at yet.
     pub copies: Option<Copies>,
     /// The forums in which a message has waited too long for a primary that is connected; the peers are these primaries.
@@ -179,7 +181,7 @@ fn problems(facts: &Facts) -> (Vec<String>, Vec<String>) {
         (!facts.quorum).then(|| no_quorum(facts)),
         facts.group().cannot_commit(),
         strangers(facts),
-        (facts.is_committing() && !facts.current).then(|| NOT_CURRENT.to_owned()),
+        (facts.is_committing() && !facts.current).then(|| not_current(facts)),
         (!facts.has_room).then(|| NO_ROOM.to_owned()),
         own_disk(facts.own, &facts.disks),
         other_disks(&facts.disks),
@@ -206,9 +208,6 @@ fn problems(facts: &Facts) -> (Vec<String>, Vec<String>) {
 /// For how long the chat page sends a message again that was not answered (`KNOWN_BY_NUMBER`).
 const SENT_AGAIN_FOR: Duration = Duration::from_secs(600);
 
-const NOT_CURRENT: &str = "this hub does not have all yet that was written while it was away: it serves as soon as it \
-                           has; ask another hub meanwhile";
-
 const NO_ROOM: &str = "the log has no room for new messages, because peers have not taken what is in it: bring back those that \
                        are away or behind (`hubctl peers`), or remove those that will not come back (`hubctl peer remove`)";
 
@@ -217,6 +216,13 @@ const NO_NEW_FORUMS: &str = "nobody can open a new forum, because no peer takes 
                              start another one";
 
 const NOT_LOOKED: &str = "this hub was started a moment ago and has not looked at its forums yet: ask again";
+
+fn not_current(facts: &Facts) -> String {
+    let meanwhile = if facts.voters.len() > 1 { "; ask another hub meanwhile" } else { "" };
+    format!(
+        "this hub does not have all yet that was written while it was away: it serves as soon as it has{meanwhile}"
+    )
+}
 
 /// Why no leader with a majority answers.
 pub fn no_quorum(facts: &Facts) -> String {
@@ -301,6 +307,9 @@ fn no_peer(facts: &Facts) -> String {
         }
         0 => "no peer has joined yet, and nothing can be read or written without one: `hubctl invite --owner NAME` makes a join \
               code for `loop-peer --join-token CODE`"
+            .to_owned(),
+        1 if facts.has_only_anchor => "the anchor does not run, so the hub serves only what it has cached: its log says why. If \
+              that lasts, stop the hub and run `loop-hub doctor`"
             .to_owned(),
         1 => "the only peer is not connected, so hubs serve only what they have cached: start it again, or look \
               into its log (`hubctl peers` shows who it is)"
