@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 
 const LONG_AGO = 32; // more than a hub gives at first
+const BUDGET = 75_000; // bytes, compressed
 
 export default async (person) => {
   const [ann, ben] = [await person('Ann'), await person('Ben')];
@@ -11,6 +12,8 @@ export default async (person) => {
   await ann.open(1);
   await ann.sees(`number ${LONG_AGO}.`);
   assert.equal(await ann.item('number 1.').count(), 0, 'not all of it at first');
+  const bytes = await ann.page.evaluate(() => performance.getEntries().reduce((sum, { encodedBodySize = 0 }) => sum + encodedBodySize, 0));
+  assert.ok(bytes > 0 && bytes <= BUDGET, `the open chat has ${bytes} bytes`);
   // Names that are not shown again are still there for whoever cannot see, and must not make the page longer than its window.
   const below = await ann.place.evaluate(() => document.documentElement.scrollHeight - window.innerHeight);
   assert.ok(below <= 0, `only the messages scroll, not the page, by ${below} pixels`);

@@ -100,7 +100,7 @@ export function answerOf(status, body, header) {
     value,
     sentence: problem?.detail ?? (!isOk && type.startsWith('text/plain') ? body.trim().slice(0, 300) : ''),
     waitSeconds: Number(header('retry-after')) || 0,
-    reason: problem?.code ?? '',
+    reason: problem?.code ?? header('loop-reason') ?? '',
     challenge: header('loop-challenge') ?? '',
   };
 }
