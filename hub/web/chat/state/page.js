@@ -7,11 +7,13 @@
  * @property {boolean} granted
  * @property {boolean} hasOwners
  * @property {boolean} isAssisted
+ * @property {boolean} hasPaymentPage
  * @property {Record<string, string>} texts
  */
 
-/** @type {Variables} */
-const variables = JSON.parse(document.getElementById('page-variables')?.textContent ?? '');
+/** @type {(source: Document) => Variables} */
+const variablesOf = (source) => JSON.parse(source.getElementById('page-variables')?.textContent ?? '');
+const variables = variablesOf(document);
 
 export const form = /** @type {HTMLFormElement} */ (document.getElementById('shout-form'));
 
@@ -22,10 +24,21 @@ export const page = {
   isLocked: !variables.granted,
   hasOwners: variables.hasOwners,
   isAssisted: variables.isAssisted,
+  paymentPage: variables.hasPaymentPage ? new URL('p2p-payment.php', window.location.href).href : '',
   isFramed: window.parent !== window,
   language: variables.texts.code,
   options: new URLSearchParams(window.location.search),
 };
+
+/** A forum gets its title with its first message, and only its page tells it. Empty: the hub has not answered. */
+export async function fetchTitle() {
+  try {
+    const markup = await (await fetch(window.location.href, { cache: 'no-store' })).text();
+    return variablesOf(new DOMParser().parseFromString(markup, 'text/html')).var_title;
+  } catch {
+    return '';
+  }
+}
 
 /** @param {string} name */
 export const field = (name) => /** @type {HTMLInputElement} */ (form.elements.namedItem(name));
@@ -46,21 +59,6 @@ export function formFields(values) {
  * @param {string | number} [value]
  */
 export const text = (name, value = '') => variables.texts[name].replace('{}', () => String(value));
-
-/** @type {Map<string, string>} */
-const references = new Map();
-
-/**
- * Replaces character references. Imported messages may have any that HTML knows.
- * @param {string} markup
- */
-export function decode(markup) {
-  return markup.replace(/&#?\w+;/g, (reference) => {
-    const known = references.get(reference) ?? new DOMParser().parseFromString(`<pre>.${reference}`, 'text/html').body.textContent?.slice(1) ?? '';
-    references.set(reference, known);
-    return known;
-  });
-}
 
 /**
  * A path as hubs know it: without the folder under which a proxy shows this one.
