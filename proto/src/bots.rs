@@ -61,6 +61,7 @@ impl BotRight {
     /// Its name in the API.
     pub const fn name(self) -> &'static str {
         match self {
+            Self::Unspecified => "do nothing",
             Self::Read => "read",
             Self::Write => "write",
             Self::Moderate => "moderate",

@@ -17,11 +17,13 @@ use tokio::runtime::Builder;
 use super::{
     backup::{self, Backup},
     files,
-    forward::Forward,
+    forward::{Forward, set_ids_apart},
     report::{Report, listed},
     stored::Stored,
 };
 use crate::{config::HubConfig, rebuild::anchor_of};
+
+const NO_DATABASE: &str = "messages since then that no intact database has";
 
 /// What is at hand to replace lost entries.
 pub struct Sources<'a> {
@@ -68,8 +70,10 @@ impl<'a> Sources<'a> {
             later: Vec::new(),
             restored: None,
         });
-        let is_newer =
-            |backup: &Backup| backup.begun_at_ms > state.now().0 || backup.newest_record() > state.newest();
+        // A backup may have been made while the clock was ahead.
+        let is_newer = |backup: &Backup| {
+            backup.begun_at_ms > state.monotonic_time().0 || backup.newest_record() > state.newest()
+        };
         let (mut base, record, since_ms) = match own {
             Some(own) if stored.is_complete => return Ok(own),
             Some(own) if !self.backup.is_some_and(is_newer) => (own, state.newest(), Some(state.now().0)),
@@ -90,6 +94,10 @@ impl<'a> Sources<'a> {
         base.later = self.later_than(record, report);
         if !base.later.is_empty() || base.restored.is_some() {
             self.roll_forward(&mut base, record, stored, report)?;
+        } else {
+            // The anchor is behind, and still needs the state's records.
+            set_ids_apart(&mut base.state, 0, 0)?;
+            report.lost(NO_DATABASE.to_owned());
         }
         Ok(base)
     }
@@ -145,7 +153,7 @@ impl<'a> Sources<'a> {
             files::drop_erased_images(state, anchor, &self.config.data_dir.join(ANCHOR_FOLDER))?;
         }
         if later.is_empty() || later.iter().any(|database| database.damage.is_some()) {
-            report.lost("messages since then that no intact database has".to_owned());
+            report.lost(NO_DATABASE.to_owned());
         }
         if unknown_images > 0 {
             report.lost(format!("{unknown_images} images that were shared since then"));

@@ -91,6 +91,16 @@ impl Survey {
     }
 }
 
+/// Skips these ids, and some more that the lost entries may have given out.
+pub fn set_ids_apart(state: &mut HubState, last_message: u32, last_user: u32) -> Result<()> {
+    let next = state.ids();
+    let (message_first, user_first) = (u32::try_from(next.message)?, u32::try_from(next.user)?);
+    let message_last = last_message.max(message_first).saturating_add(SPARE_IDS);
+    let user_last = last_user.max(user_first).saturating_add(SPARE_IDS);
+    apply(state, Body::SetIdsApart(v1::SetIdsApart { message_first, message_last, user_first, user_last }))
+        .context("cannot keep the ids of messages and users")
+}
+
 impl Forward<'_> {
     /// Each forum comes from the first of the databases that has it.
     pub fn run(mut self, databases: &[&Salvage]) -> Result<Changes> {
@@ -99,7 +109,8 @@ impl Forward<'_> {
         let (mut changes, mut done) = (Changes::default(), BTreeSet::new());
         for database in databases {
             let Survey { mut forums, erased_users, last_message, last_user } = Survey::of(database)?;
-            self.set_ids_apart(last_message, last_user)?;
+            set_ids_apart(self.state, last_message, last_user)?;
+            self.state.skip_records(0);
             forums.retain(|key, _| done.insert(*key));
             let is_known = |(key, row): &(&ForumKey, &v1::ForumStored)| {
                 self.state.forum_by_key(**key).is_some_and(|forum| forum.get() == row.id)
@@ -146,15 +157,6 @@ impl Forward<'_> {
     /// The anchor's database is made from the same rows, so nobody needs the records.
     fn apply(&mut self, body: Body) -> Result<()> {
         apply(self.state, body).map(|()| self.state.skip_records(0))
-    }
-
-    fn set_ids_apart(&mut self, last_message: u32, last_user: u32) -> Result<()> {
-        let next = self.state.ids();
-        let (message_first, user_first) = (u32::try_from(next.message)?, u32::try_from(next.user)?);
-        let message_last = last_message.max(message_first).saturating_add(SPARE_IDS);
-        let user_last = last_user.max(user_first).saturating_add(SPARE_IDS);
-        self.apply(Body::SetIdsApart(v1::SetIdsApart { message_first, message_last, user_first, user_last }))
-            .context("cannot keep the ids of messages and users")
     }
 
     /// Finds or opens the forum. Storing its row makes all other copies of it outdated.

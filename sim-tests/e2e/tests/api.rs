@@ -166,6 +166,7 @@ async fn a_mistake_gets_its_status_and_code_and_stores_nothing() -> Result<()> {
         (raw("PUT messages", ""), (405, "METHOD_NOT_ALLOWED")),
         (raw(&format!("DELETE {anns}"), ""), (403, "NOT_AUTHOR")),
         (raw(&format!("PATCH {anns}"), r#"{"text": "his"}"#), (403, "NOT_AUTHOR")),
+        (raw("POST site", r#"{"forum": "f", "action": {"ban": {"delete_messages": true}}}"#), invalid),
         (raw("POST images", "no image"), invalid),
         (raw("POST login", r#"{"email": "ben@example.org", "password": "short"}"#), (401, "UNAUTHENTICATED")),
     ];

@@ -231,6 +231,31 @@ async fn its_own_backup_brings_back_a_closed_forum_and_undoes_no_decision() -> R
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn bots_come_back_and_a_restore_hides_no_change_of_who_may_read() -> Result<()> {
+    let (old, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let owner = Person::with_account(&old.url, "Olga", 1).await?;
+    let site = owner.create_site(json!({})).await?;
+    let bot = owner.create_bot(&site, "Helper", "write").await?;
+    owner.post(FORUM, "welcome").await?;
+    owner.act(&site, FORUM, json!({"add_forum": {}})).await?;
+    let monday = back_up(&old, folder.path(), "monday").await?;
+
+    owner.act(&site, FORUM, json!({"remove_forum": {}})).await?;
+    old.done(&format!("restore {monday}")).await?;
+    assert_eq!(owner.act("", FORUM, json!({"status": {}})).await?["status"]["site"], "");
+
+    let user = owner.act(&site, "", json!({"show": {}})).await?["sites"][0]["bots"][0]["user_id"].clone();
+    owner.act(&site, "", json!({"revoke_bot": {"user_id": user}})).await?;
+    owner.post(FORUM, "on tuesday").await?;
+    let (tuesday, new) = (back_up(&old, folder.path(), "tuesday").await?, Installation::standalone().await?);
+    new.done(&format!("restore {monday}")).await?;
+    bot.at(&new.url).write(FORUM, "beep").await?;
+    assert_exit(&new, &format!("restore {tuesday}"), 1, &format!("bots and keys of the sites {site}"))
+        .await?;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn early_visitors_cost_no_history_and_gain_none() -> Result<()> {
     let (old, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
     let (owner, ben) = (Person::with_account(&old.url, "Olga", 1).await?, Person::new(&old.url, "Ben", 2)?);
@@ -240,6 +265,7 @@ async fn early_visitors_cost_no_history_and_gain_none() -> Result<()> {
     ben.say("ajps_claimed", "for olga", &[("whisper_to", &format!("192.1.2.3:{}", owner.user().await?))])
         .await?;
     configure(&owner, FORUM, ("setforumpassword", "open sesame")).await?;
+    owner.act("", "ajps_locked", json!({"ban": {"user_id": ben.user().await?}})).await?;
     let site = owner.create_site(json!({})).await?;
     let backup = back_up(&old, folder.path(), "backup").await?;
 
@@ -256,6 +282,7 @@ async fn early_visitors_cost_no_history_and_gain_none() -> Result<()> {
     configure(&stranger, "ajps_locked", ("setforumpassword", "hers alone")).await?;
     assert_exit(&new, &format!("restore {backup}"), 1, "`hubctl forum close f180`").await?;
     assert_eq!(seen(&stranger, "ajps_locked", ["true words"]).await?, [0]);
+    assert_eq!(stranger.act("", "ajps_locked", json!({"list_bans": {}})).await?["bans"], json!([]));
     for early in [&ben, &stranger, &squatter] {
         assert_eq!(seen(early, FORUM, ["true words"]).await?, [0]);
         assert_eq!(seen(early, "ajps_claimed", ["true words", "for olga"]).await?, [1, 0]);

@@ -50,6 +50,15 @@ impl Arguments {
             }
             _ => {}
         }
+        // In gRPC a missing id is 0, which stands for all robots.
+        let action = arguments.0.get("action");
+        if ["ban", "delete_messages"]
+            .iter()
+            .filter_map(|name| action?.get(name))
+            .any(|action| action.get("user_id").is_none())
+        {
+            return Err(invalid("`user_id` is missing"));
+        }
         match operation.required.iter().find(|name| !arguments.0.contains_key(**name)) {
             Some(name) => Err(invalid(format!("`{name}` is missing"))),
             None => Ok(arguments),

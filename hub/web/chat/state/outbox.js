@@ -70,15 +70,6 @@ async function postWithProof(message) {
 }
 
 /**
- * Sends a message whose number hubs may have forgotten. It takes the id of its typing notice, so it has arrived if that message exists.
- * @param {Pending} message
- */
-async function postUnlessFound(message) {
-  const found = await read(`messages/${message.sid}`);
-  return found.status === 404 ? postWithProof(message) : found;
-}
-
-/**
  * @param {Pending} message
  * @param {number} id 0: it waits for a moderator.
  */
@@ -100,6 +91,19 @@ async function confirm(message, id) {
 }
 
 /**
+ * Stores that a message may arrive from now on.
+ * @param {Pending} message
+ */
+function noteAttempt(message) {
+  if (!message.triedAt) {
+    // Later attempts keep this session, or the hub would not recognise them.
+    setField(message, 'ses', session());
+    message.triedAt = Date.now();
+  }
+  save(message);
+}
+
+/**
  * Resolves with whether the next message may go.
  * @param {Pending} message
  */
@@ -109,16 +113,17 @@ async function send(message) {
     message.refusal = text('perhaps-sent');
     return true;
   }
-  if (!triedBefore) {
-    // Later attempts keep this session, or the hub would not recognise them.
-    setField(message, 'ses', session());
-  }
-  message.triedAt ||= Date.now();
-  save(message);
+  noteAttempt(message);
   const late = setTimeout(feed.read, LATE_MS);
-  const answer = await (isDoubtful ? postUnlessFound(message) : postWithProof(message));
+  // Hubs may have forgotten its key. It takes the id of its typing notice, so it has arrived if that message exists.
+  const answer = await (isDoubtful ? read(`messages/${message.sid}`) : postWithProof(message));
   clearTimeout(late);
   connection.note(answer);
+  if (isDoubtful && answer.status === 404) {
+    // It may also be held, or deleted, or have got another id.
+    message.refusal = text('perhaps-sent');
+    return true;
+  }
   if (answer.value?.held || !(answer.value || isRetryable(answer.status))) {
     // Others would go on seeing that the visitor types.
     typing.withdraw(Number(message.sid));
@@ -226,6 +231,7 @@ export const outbox = {
   /** The page is left, and gets no more answers. What has arrived before is recognised by its number. */
   leave() {
     for (const message of messages.filter((one) => !one.isDone && !one.refusal && !mayDouble(one, Date.now()))) {
+      noteAttempt(message);
       attempt(message);
     }
   },

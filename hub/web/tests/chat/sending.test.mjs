@@ -67,10 +67,10 @@ test('a reply whose original was deleted is sent as a message, and a hub without
   assert.deepEqual([hub.requests.map(({ reply_to: id }) => id), stored()], [[9, 9, 0], []]);
 });
 
-test('after an hour, a message is sent again only if the id of its typing notice shows that it has not arrived', async () => {
+test('after an hour, a message is looked up by the id of its typing notice, and never sent again unasked', async () => {
   const cases = [
     ['50', [{ value: sent(50) }], ['messages/50'], []],
-    ['50', [problem(404, 'NOT_FOUND'), { value: { id: 51 } }], ['messages/50', 'messages'], []],
+    ['50', [problem(404, 'NOT_FOUND')], ['messages/50'], ['This was on its way for long, and may have arrived.']],
     ['', [], [], ['This was on its way for long, and may have arrived.']],
   ];
   for (const [sid, given, paths, refusals] of cases) {
@@ -78,8 +78,8 @@ test('after an hour, a message is sent again only if the id of its typing notice
     outbox.start([{ ...message('133', sid), triedAt: Date.now() - 3_600_000, refusal: '' }]);
     await advance(9000);
     assert.deepEqual([hub.requests.map(({ path }) => path), outbox.unseen().map(({ refusal }) => refusal)], [paths, refusals]);
+    outbox.unseen().forEach(outbox.discard);
   }
-  outbox.unseen().forEach(outbox.discard);
 });
 
 test('a refused message stays with the reason, and does not hold up the next', async () => {

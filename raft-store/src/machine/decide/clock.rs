@@ -78,6 +78,11 @@ impl StepBack {
                 file.at_ms = (file.at_ms > to_ms).then_some(to_ms)?;
                 None
             }
+            Value::Backups(backups) => {
+                backups.verified_at_ms = (backups.verified_at_ms > to_ms)
+                    .then(|| backups.verified_at_ms.saturating_sub(self.by_ms).min(to_ms))?;
+                None
+            }
             Value::Budget(budget) => {
                 *budget = v1::NewcomerBudget::default();
                 None

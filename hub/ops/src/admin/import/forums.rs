@@ -59,6 +59,7 @@ impl Import<'_> {
             }
         };
         self.totals().forums_left_out += 1;
+        self.state.refused.push(part.key);
         let file = if self.state.backup_of.is_some() { "backup" } else { "file" };
         Ok(Some(format!("forum {} of the {file}, {:?}: {refusal}", row.id, row.title)))
     }

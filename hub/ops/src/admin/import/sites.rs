@@ -18,13 +18,17 @@ impl Import<'_> {
         fresh(self.cx).await?;
         let (cx, erased) = (self.cx, self.erased());
         let (ranges, last) = (self.ranges(&erased), self.state.had.unwrap_or_default().message_last);
-        let changes = cx.log.read(|state| {
+        let (changes, outdated) = cx.log.read(|state| {
             part.entries.retain_mut(|entry| !erased.has_entry(state, entry));
             let entries = part
                 .entries
                 .into_iter()
                 .filter_map(|entry| renumbered(entry, Renumbering::new(&ranges), last));
-            changes(state, &mut self.state, entries)
+            let entries: Vec<Entry> = entries.filter_map(Entry::from_wire).collect();
+            let is_later = !self.state.is_repeated && !self.state.is_older;
+            let outdated = entries.iter().filter(|entry| is_later && has_other_access(state, entry));
+            let outdated: Vec<String> = outdated.map(|entry| entry.key.scope.site_id()).collect();
+            (changes(state, &mut self.state, entries), outdated)
         });
         for change in changes {
             match self.propose(Body::ChangeSites(change), None).await {
@@ -36,34 +40,53 @@ impl Import<'_> {
                 restored => restored?,
             }
         }
-        Ok(None)
+        self.totals().accounts_left_out += outdated.len() as u64;
+        Ok((!outdated.is_empty()).then(|| {
+            format!(
+                "the moderators, bots and keys of the sites {}: they differ here, and stay. Let their owners check them on /sites",
+                outdated.join(", ")
+            )
+        }))
     }
 }
 
+/// Whether the site exists here, and lets in somebody else than the backup's does.
+fn has_other_access(state: &HubState, entry: &Entry) -> bool {
+    let (Value::Site(saved), Some(here)) = (&entry.value, state.sites().site(entry.key.scope)) else {
+        return false;
+    };
+    (&saved.moderators, &saved.bots, &saved.keys) != (&here.moderators, &here.bots, &here.keys)
+}
+
 /// The commands that restore entries. They come in the order of their scopes.
-fn changes(
-    state: &HubState,
-    import: &mut v1::ImportState,
-    entries: impl Iterator<Item = v1::SiteEntry>,
-) -> Vec<v1::ChangeSites> {
+fn changes(state: &HubState, import: &mut v1::ImportState, entries: Vec<Entry>) -> Vec<v1::ChangeSites> {
     let mut changes: Vec<v1::ChangeSites> = Vec::new();
-    for entry in entries.filter_map(Entry::from_wire) {
+    for entry in entries {
         let (sites, scope) = (state.sites(), entry.key.scope);
         let forum = |id| state.forum_by_key(ForumKey(id));
         let is_reopened =
-            forum(scope.0).is_some_and(|forum| u64::from(forum.get()) >= import.first_new_forum_id);
-        if is_reopened || sites.of_scope(scope).next().is_none() {
+            |id| forum(id).is_some_and(|forum| u64::from(forum.get()) >= import.first_new_forum_id);
+        // The forum of that name here is somebody else's.
+        let is_refused = |id: [u8; 16]| import.refused.iter().any(|key| *key == id[..]);
+        if is_refused(scope.0) || matches!(entry.value, Value::Forum(_)) && is_refused(entry.key.id) {
+            continue;
+        }
+        let is_forum_reopened = is_reopened(entry.key.id);
+        if is_reopened(scope.0) || sites.of_scope(scope).next().is_none() {
             import.added_scope = scope.to_bytes();
         }
         let has_site =
             sites.site(scope).is_some() || changes.last().is_some_and(|change| change.scope == scope.0[..]);
+        let is_settled = import.is_repeated && import.added_scope != scope.0[..];
         let is_wanted = match &entry.value {
+            // It has left the site since.
+            Value::Forum(_) if is_settled && !is_forum_reopened => false,
             // A backup leaves out forums with nothing in them.
             Value::Forum(_) => {
                 has_site && forum(entry.key.id).is_some() && sites.of_forum(ForumKey(entry.key.id)).is_none()
             }
             // A ban that is gone was lifted, and a held message was decided on.
-            _ if import.is_repeated && import.added_scope != scope.0[..] => false,
+            _ if is_settled => false,
             // A new group has a default one.
             Value::Policy(_) => sites.all().len() == 0,
             _ if sites.get(&entry.key).is_some() => false,
