@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use crate::{session::key_of, sites::Scope, v1::BotRight};
 
 /// Begins every token, so that secret scanners can find one, and hubs can tell it from a proxy's own credentials.
-const PREFIX: &str = "loopbot_";
+pub const PREFIX: &str = "loopbot_";
 
 /// Begins the key of every bot's session, and of some others.
 pub const KEY_PREFIX: &str = "bot";

@@ -8,7 +8,10 @@ use std::{
 
 use bytes::Bytes;
 use futures::stream::BoxStream;
-use loop_proto::{ids::MessageId, v1};
+use loop_proto::{
+    ids::{ForumId, MessageId},
+    v1,
+};
 
 use crate::errors::{CallError, ForumError};
 
@@ -90,25 +93,43 @@ pub enum Span {
 
 /// A position in a forum's events, valid on all hubs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct EventCursor {
     /// The client has every change through this record of the log.
     pub record: u64,
     /// The forum's id then, for it may be closed and opened anew; 0: it was not open.
     pub forum: u32,
+    /// Some bits of the group's id, for a server that was restored counts its records anew; 0: any group.
+    pub group: u32,
+}
+
+impl EventCursor {
+    /// A position in the log of the group with this id.
+    pub fn new(record: u64, forum: Option<ForumId>, group_id: u64) -> Self {
+        Self { record, forum: forum.map_or(0, ForumId::get), group: (group_id & 0xff_ffff) as u32 }
+    }
+
+    /// Whether a client can go on from here, when the log is at `now`. The forum may have been closed, or the server restored.
+    pub const fn leads_to(self, now: Self) -> bool {
+        self.record <= now.record
+            && (self.forum == 0 || self.forum == now.forum)
+            && (self.group == 0 || self.group == now.group)
+    }
 }
 
 impl FromStr for EventCursor {
     type Err = std::num::ParseIntError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let (record, forum) = text.split_once('.').unwrap_or((text, "0"));
-        Ok(Self { record: record.parse()?, forum: forum.parse()? })
+        let mut parts = text.splitn(3, '.');
+        let mut next = || parts.next().unwrap_or("0");
+        Ok(Self { record: next().parse()?, forum: next().parse()?, group: u32::from_str_radix(next(), 16)? })
     }
 }
 
 impl fmt::Display for EventCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.record, self.forum)
+        write!(f, "{}.{}.{:x}", self.record, self.forum, self.group)
     }
 }
 

@@ -176,6 +176,9 @@ async fn a_mistake_gets_its_status_and_code_and_stores_nothing() -> Result<()> {
         assert_eq!((answer.status, answer.json()["code"].as_str().unwrap_or_default()), expected, "{shown}");
         assert_eq!(answer.header("content-type"), "application/problem+json", "{shown}");
     }
+    let mut careless = ben.clone();
+    "null".clone_into(&mut careless.session);
+    assert_eq!(careless.api("GET messages?forum=f", "").await?.status, 401);
     let page = ben.call("GET messages?forum=f", "").await?;
     assert_eq!((ids(&page).len(), &page["messages"][0]["text"]), (1, &json!("mine")));
     Ok(())

@@ -118,3 +118,21 @@ async fn whoever_opens_a_closed_forums_name_gets_none_of_its_events() -> Result<
     assert!(polled.contains("of the second") && !polled.contains("of the first"), "{polled}");
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cursor_of_another_server_gets_a_reset() -> Result<()> {
+    let (old, new) = (Installation::standalone().await?, Installation::standalone().await?);
+    let ann = Person::new(&old.url, "Ann", 1)?;
+    ann.write("moved", "before the restore").await?;
+    let page = ann.call("GET messages?forum=moved", "").await?;
+    let ann = ann.at(&new.url);
+    for text in ["one", "two", "three"] {
+        ann.write("moved", text).await?;
+    }
+    let cursor = page["cursor"].as_str().context("no cursor")?;
+    assert_eq!(
+        ann.follow(&format!("forum=moved&cursor={cursor}")).await?.next(CHANGES).await?["type"],
+        "reset"
+    );
+    Ok(())
+}

@@ -42,6 +42,7 @@ pub(super) type Batch = Vec<Arc<SharedEvent>>;
 
 struct Follower {
     calls: Arc<Calls>,
+    group_id: u64,
     key: ForumKey,
     name: String,
     session_id: String,
@@ -92,6 +93,7 @@ impl Calls {
             let (session_id, from, typing) = (call.request.session_id, call.from, (None, Instant::now()));
             let rows_version = place.shared().rows_version;
             let mut follower = Follower {
+                group_id: self.log.group_id(),
                 name,
                 rows_version,
                 status: None,
@@ -194,17 +196,16 @@ impl Follower {
             (forum.map(|forum| forum.id), forum.map_or(0, |forum| forum.newest_facts), state.newest())
         });
         log.state().wait_told().await.map_err(|_| CallError::NoLeader)?;
-        let now = EventCursor { record: newest, forum: forum.map_or(0, ForumId::get) };
+        let (group_id, key) = (self.group_id, self.key);
+        let now = EventCursor::new(newest, forum, group_id);
         let cursor = self.cursor.unwrap_or(now);
-        // The forum was closed, or the cursor is of a server that was restored since.
-        let is_valid =
-            are_rows_kept && cursor.record <= newest && (cursor.forum == 0 || cursor.forum == now.forum);
+        let is_valid = are_rows_kept && cursor.leads_to(now);
         let look = |session: Session<'_>, view: &HubView<'_>| {
             if session.is_shut_out_of(view.forum()) {
                 return Ok::<_, Missing>(None);
             }
             let mut journal = MutexGuard::map(self.place.shared(), |shared| &mut shared.journal);
-            log.read(|state| journal.update(state, self.key, || people_of(view.window)));
+            log.read(|state| journal.update(state, (group_id, key), || people_of(view.window)));
             let typing = journal.typing(view.window);
             let changes = match viewer(&self.asked, session, view).zip(forum) {
                 _ if !is_valid => None,
@@ -213,7 +214,7 @@ impl Follower {
                     drop(journal);
                     shared.or_else(|| {
                         log.read(|state| {
-                            replay(state, (forum, self.key), cursor.record, &viewer, view.window)
+                            replay(state, forum, (group_id, key), cursor.record, &viewer, view.window)
                         })
                     })
                 }
@@ -225,7 +226,7 @@ impl Follower {
         let Found { changes, typing } = found.ok_or(ForumError::ShutOut)?;
         let (mut batch, record) =
             changes.unwrap_or_else(|| (vec![SharedEvent::new(event("reset", Some(now)))], newest));
-        self.cursor = Some(EventCursor { record, ..now });
+        self.cursor = Some(EventCursor::new(record, forum, group_id));
         let is_new =
             self.typing.0.as_ref().map_or(typing.event.count != Some(0), |told| told.event != typing.event);
         self.is_typing_due = is_new && Instant::now() < self.typing.1;
@@ -240,7 +241,8 @@ impl Follower {
 /// The changes after a record, from the task log.
 fn replay(
     state: &HubState,
-    (forum, key): (ForumId, ForumKey),
+    forum: ForumId,
+    group_and_key: (u64, ForumKey),
     after: u64,
     viewer: &Viewer<'_>,
     window: Option<&ForumWindow>,
@@ -255,7 +257,7 @@ fn replay(
         .take(count as usize)
         .filter(|record| record.forum == Some(forum) && record.facts().is_some());
     let mut journal = Journal::replayed(after, own);
-    journal.update(state, key, || people_of(window));
+    journal.update(state, group_and_key, || people_of(window));
     let (mut events, _) = journal.since(after, |row| viewer.sees(row))?;
     events.retain(|one| one.event.ids.is_empty() || !breakage::is_on(Breakage::RemovalsUnreplayed));
     Some((events, state.newest()))

@@ -111,7 +111,12 @@ impl Journal {
     }
 
     /// Turns the waiting records into events. `people` are those whom they can mention.
-    pub fn update(&mut self, state: &HubState, key: ForumKey, people: impl FnOnce() -> People) {
+    pub fn update(
+        &mut self,
+        state: &HubState,
+        (group_id, key): (u64, ForumKey),
+        people: impl FnOnce() -> People,
+    ) {
         if self.waiting.is_empty() {
             return;
         }
@@ -126,12 +131,12 @@ impl Journal {
             records.iter().flat_map(|(facts, _)| facts).any(may_mention).then(people).unwrap_or_default();
         let describer = Describer::new(state, Some(key), &people);
         for (facts, record) in records {
-            self.add(&record, facts, &describer);
+            self.add(&record, facts, &describer, group_id);
         }
     }
 
-    fn add(&mut self, record: &Record, facts: Vec<v1::Fact>, describer: &Describer<'_>) {
-        let (id, forum) = (record.id.get(), record.forum.map_or(0, ForumId::get));
+    fn add(&mut self, record: &Record, facts: Vec<v1::Fact>, describer: &Describer<'_>, group_id: u64) {
+        let id = record.id.get();
         let (mut rows, mut removed) = (Vec::new(), Vec::new());
         for fact in facts {
             match fact.kind {
@@ -149,7 +154,7 @@ impl Journal {
             }
         }
         // Only a record's last event moves the cursor past it.
-        let cursor = |is_last: bool| Some(EventCursor { record: id - u64::from(!is_last), forum });
+        let cursor = |is_last: bool| Some(EventCursor::new(id - u64::from(!is_last), record.forum, group_id));
         let count = rows.len();
         for (at, row) in rows.into_iter().enumerate() {
             let is_added = record.facts().is_some_and(|facts| facts.task.is_some());

@@ -186,7 +186,7 @@ impl Calls {
                 self.log.read(|state| (call.forum.and_then(|key| state.forum_by_key(key)), state.newest()));
             // Only then does the window have all that the cursor claims.
             self.log.state().wait_told().await.map_err(|_| CallError::NoLeader)?;
-            let cursor = EventCursor { record, forum: forum.map_or(0, ForumId::get) }.to_string();
+            let cursor = EventCursor::new(record, forum, self.log.group_id()).to_string();
             let Some(forum) = forum else { return Ok(v1::MessagePage { cursor, ..Default::default() }) };
             self.reads_in(&mut asked, Some(forum));
             // One more than the page has tells whether the list goes on.

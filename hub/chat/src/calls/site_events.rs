@@ -31,6 +31,7 @@ use crate::sites::{NO_SITE, arrival, item_id};
 
 struct SiteFollower {
     calls: Arc<Calls>,
+    group_id: u64,
     site: Scope,
     session_id: String,
     place: Place,
@@ -55,9 +56,20 @@ impl Calls {
             let place = self.watchers.enter(key_of_site(site));
             place.shared().scope = Some(site);
             self.log.fresh(deadline).await.map_err(CallError::from)?;
-            let record = cursor.map_or_else(|| self.log.read(HubState::newest), |cursor| cursor.record);
-            let mut follower =
-                SiteFollower { calls: self, site, session_id, place, record, inbox: Default::default() };
+            let group_id = self.log.group_id();
+            let now = EventCursor::new(self.log.read(HubState::newest), None, group_id);
+            // A position beyond the log gets a reset.
+            let record = cursor
+                .map_or(now.record, |cursor| if cursor.leads_to(now) { cursor.record } else { u64::MAX });
+            let mut follower = SiteFollower {
+                calls: self,
+                group_id,
+                site,
+                session_id,
+                place,
+                record,
+                inbox: Default::default(),
+            };
             let mut first = follower.look(deadline).await?;
             first.push(follower.heartbeat());
             let following = stream::unfold(follower, async |mut follower| {
@@ -69,8 +81,8 @@ impl Calls {
 }
 
 impl SiteFollower {
-    const fn cursor(&self) -> EventCursor {
-        EventCursor { record: self.record, forum: 0 }
+    fn cursor(&self) -> EventCursor {
+        EventCursor::new(self.record, None, self.group_id)
     }
 
     fn heartbeat(&self) -> Arc<SharedEvent> {
@@ -168,7 +180,7 @@ impl SiteFollower {
         for (forum, records) in self.records(state)? {
             let (key, mut journal) =
                 (state.forum(forum)?.key, Journal::replayed(self.record, records.into_iter()));
-            journal.update(state, key, || people.remove(&forum).unwrap_or_default());
+            journal.update(state, (self.group_id, key), || people.remove(&forum).unwrap_or_default());
             let named = |one: Arc<SharedEvent>| v1::ForumEvent {
                 forum: self.name_of(state, key),
                 cursor: None,
@@ -183,7 +195,7 @@ impl SiteFollower {
         state.sites().forum(self.site, forum).map(|forum| forum.name.clone())
     }
 
-    /// The held messages and reports that wait, by their ids.
+    /// The items that wait, by their ids.
     fn items(&self, state: &HubState) -> BTreeMap<String, v1::ForumEvent> {
         let describe = |entry: &Entry| match &entry.value {
             Value::Held(held) => {
@@ -202,19 +214,21 @@ impl SiteFollower {
                 let (forum, reason) = (Some(held.forum.clone()), Some(held.reason.clone()));
                 Some(v1::ForumEvent { message: Some(message), forum, reason, ..event("held", None) })
             }
-            Value::Report(report) => {
+            Value::Report(report) | Value::Private(report) => {
+                let kind = if entry.key.kind == Kind::Report { "reported" } else { "private" };
                 let forum = ForumKey::from_bytes(&report.forum_key).and_then(|key| self.name_of(state, key));
                 Some(v1::ForumEvent {
                     ids: vec![report.message_id],
                     forum,
                     reason: Some(report.reason.clone()),
-                    ..event("reported", None)
+                    ..event(kind, None)
                 })
             }
             _ => None,
         };
-        let entries =
-            [Kind::Held, Kind::Report].into_iter().flat_map(|kind| state.sites().of_kind(self.site, kind));
+        let entries = [Kind::Held, Kind::Report, Kind::Private]
+            .into_iter()
+            .flat_map(|kind| state.sites().of_kind(self.site, kind));
         let own = entries.filter(|entry| arrival(entry, state.user_of(&self.session_id)).is_some());
         own.filter_map(|entry| {
             Some((item_id(entry), v1::ForumEvent { item: Some(item_id(entry)), ..describe(entry)? }))

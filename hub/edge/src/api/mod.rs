@@ -19,7 +19,8 @@ use http::{
 };
 use hyper::body::Incoming;
 use loop_proto::{
-    bots::BotToken,
+    bots::{self, BotToken},
+    credentials::SESSION,
     v1::{
         self, event_service_server::EventService, forum_service_server::ForumService,
         site_service_server::SiteService,
@@ -50,6 +51,8 @@ const REQUEST_HEADERS: &str =
     "authorization, content-type, idempotency-key, last-event-id, loop-proof, loop-session";
 const RESPONSE_HEADERS: HeaderValue = HeaderValue::from_static("loop-challenge, retry-after");
 const METHODS: HeaderValue = HeaderValue::from_static("DELETE, GET, HEAD, OPTIONS, PATCH, POST, PUT");
+/// What scripts print for a value that they do not have.
+const MISSING_VALUES: [&str; 4] = ["null", "undefined", "None", "nil"];
 const PREFLIGHT_VALID_S: u32 = 7200;
 
 /// What a request needs of the edge.
@@ -197,17 +200,20 @@ fn metadata(headers: &HeaderMap) -> Result<MetadataMap, Status> {
     if headers.get("sec-fetch-site").is_some_and(|site| site == "same-origin") {
         headers.remove(ORIGIN);
     }
-    // A token that was cut off must not make its bot write as a visitor.
+    // A token that was cut off or sent wrongly must not make its bot write as a visitor. Other credentials may be a proxy's.
     let is_bad_token = |value: &HeaderValue| {
-        value.as_bytes().get(..6).is_some_and(|scheme| scheme.eq_ignore_ascii_case(b"bearer"))
+        let text = String::from_utf8_lossy(value.as_bytes()).to_lowercase();
+        (text.starts_with("bearer") || text.contains(bots::PREFIX))
             && BotToken::of_header(value.as_bytes()).is_none()
     };
     if headers.get(AUTHORIZATION).is_some_and(is_bad_token) {
-        return Err(status::told(
-            Code::Unauthenticated,
-            "this is no token of a bot".to_owned(),
-            "BAD_TOKEN",
-            None,
+        let why = format!("send a bot's token as `Authorization: Bearer {}…`", bots::PREFIX);
+        return Err(status::told(Code::Unauthenticated, why, "BAD_TOKEN", None));
+    }
+    // All scripts with the same mistake would be one user, and read one another's private messages.
+    if headers.get(SESSION).is_some_and(|id| MISSING_VALUES.iter().any(|word| id == word)) {
+        return Err(Status::unauthenticated(
+            "loop-session has a missing value in it: only a post without a session returns one",
         ));
     }
     Ok(MetadataMap::from_headers(headers))
