@@ -35,7 +35,12 @@ async fn reflection_describes_only_the_public_services() {
     let names: Vec<_> = listed.service.iter().map(|service| service.name.as_str()).collect();
     assert_eq!(
         names,
-        ["grpc.reflection.v1.ServerReflection", "loop.p2p.v1.SiteService", "loop.p2p.v1.ForumService"]
+        [
+            "grpc.reflection.v1.ServerReflection",
+            "loop.p2p.v1.SiteService",
+            "loop.p2p.v1.ForumService",
+            "loop.p2p.v1.EventService"
+        ]
     );
 
     let describe =

@@ -111,7 +111,7 @@ async fn whoever_opens_a_closed_forums_name_gets_none_of_its_events() -> Result<
     let start = stream.next(&["heartbeat"]).await?["cursor"].as_str().context("no cursor")?.to_owned();
     ann.write("reused", "of the first forum").await?;
     stream.next(CHANGES).await?;
-    hub.done("forum close reused --yes").await?;
+    hub.done("forum close --name reused --yes").await?;
     ann.write("reused", "of the second forum").await?;
     assert_eq!(stream.next(CHANGES).await?["type"], "reset");
     let polled = ann.api(&format!("GET events/poll?forum=reused&cursor={start}"), "").await?.body;

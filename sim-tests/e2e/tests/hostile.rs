@@ -42,7 +42,8 @@ const INSIDE: [&str; 9] = [
 ];
 
 fn assert_silent_about_the_inside(what: &str, answer: &RawAnswer) {
-    let said = format!("{}\n{}", answer.head, answer.body).to_lowercase();
+    // The chat page has a menu, which is no SQL.
+    let said = format!("{}\n{}", answer.head, answer.body).to_lowercase().replace("<select ", "<");
     for word in INSIDE {
         assert!(!said.contains(word), "{what} was answered with {word:?}: {said}");
     }

@@ -179,7 +179,9 @@ fn without_mark<'a>(shown: &'a str, kept: &str) -> &'a str {
 /// Whether a row gives this name back. It keeps only the name's first bytes apart from the text.
 fn is_readable(name: &str) -> bool {
     let kept = crate::text::cut_bytes(name, USERNAME_BYTES_MAX);
-    !name[kept.len()..].contains(SEPARATOR) && without_mark(name, kept) == name
+    // A mark may follow the name, behind a blank.
+    let rest = &name[kept.len()..];
+    !rest.contains(SEPARATOR) && !rest.ends_with(':') && without_mark(name, kept) == name
 }
 
 #[cfg(test)]

@@ -66,7 +66,7 @@ pub enum PostError {
     )]
     Name,
     /// A row would not tell it from the text.
-    #[error("name cannot have \": \" or end with a mark such as ➁ after its first 50 bytes")]
+    #[error("name cannot have \": \" or end with a colon or a mark such as ➁ after its first 50 bytes")]
     LongName,
 }
 

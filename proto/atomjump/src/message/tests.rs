@@ -78,6 +78,7 @@ fn only_what_would_be_altered_is_refused() {
         ("An\nn", "hello", Err(PostError::Name)),
         (" ", "hello", Err(PostError::Name)),
         (&format!("{long}a: b"), "hello", Err(PostError::LongName)),
+        (&format!("{long}a:"), "hello", Err(PostError::LongName)),
         (&format!("{long} ➁"), "hello", Err(PostError::LongName)),
     ];
     for (name, text, expected) in cases {
