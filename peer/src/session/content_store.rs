@@ -146,8 +146,10 @@ impl ContentStore {
         if offset > 0 && inside.whole.contains_key(&hash) && !inside.parts.contains(&(hash, size)) {
             return Ok(true);
         }
-        if offset == 0 && !(inside.parts.contains(&(hash, size)) && self.part(hash).exists()) {
-            let bytes_max = if is_picture(path) { self.image_bytes_max() } else { self.bytes_max };
+        let bytes_max = if is_picture(path) { self.image_bytes_max() } else { self.bytes_max };
+        if offset == 0
+            && !(size <= bytes_max && inside.parts.contains(&(hash, size)) && self.part(hash).exists())
+        {
             self.begin(&mut inside, hash, size, bytes_max)?;
         }
         let through = offset + data.len() as u64;
