@@ -1,11 +1,13 @@
 //! Getting a file for browsers: from at most two peers, and checked as a whole.
 
+use std::time::Duration;
+
 use bytes::{Bytes, BytesMut};
 use loop_hub_gateway::CallError;
 use loop_proto::{content::PIECE_BYTES_MAX, ids::PeerId, uploads::untold, v1, v1::rows_request};
 use loop_raft_store::machine::ContentFile;
 use metrics::counter;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::{
     parts::{AskError, Content, PIECE_WITHIN, hash_of},
@@ -15,6 +17,8 @@ use crate::mesh::presence::PeerLocation;
 
 /// How many peers are asked for a file before browsers are told to come again.
 const ATTEMPTS_MAX: usize = 2;
+/// Peers move to a new leader all at once, and are unreachable for a moment. They are looked for again after these pauses.
+const PAUSES: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(300)];
 /// Files that wait for a check. Others are noticed again by their next reader, or by the weekly check.
 const SUSPECTS_MAX: usize = 256;
 
@@ -32,12 +36,26 @@ pub(super) enum Failure {
 impl Content {
     /// The bytes of a published file. Whoever asks says how long it may take, the wait for a place included.
     pub async fn fetch(&self, path: &str, file: &ContentFile) -> Result<Bytes, CallError> {
+        for pause in PAUSES {
+            if let Some(bytes) = self.try_fetch(path, file).await? {
+                return Ok(bytes);
+            }
+            sleep(pause).await;
+        }
+        self.try_fetch(path, file).await?.ok_or(CallError::NoPeer)
+    }
+
+    /// `None`: nobody was connected, or whoever was asked has gone at once.
+    async fn try_fetch(&self, path: &str, file: &ContentFile) -> Result<Option<Bytes>, CallError> {
         let (full_path, path) = (path, untold(path));
         let Ok(_place) = self.fetches.acquire().await else { return Err(CallError::Overloaded) };
+        let (began_at, mut has_answer) = (Instant::now(), false);
         for (peer, at) in self.holders(file) {
             counter!("loop_content_asked_total").increment(1);
-            match self.get_from(peer, &at, path, file).await {
-                Ok(bytes) => return Ok(bytes),
+            let fetched = self.get_from(peer, &at, path, file).await;
+            has_answer |= fetched != Err(Failure::Away);
+            match fetched {
+                Ok(bytes) => return Ok(Some(bytes)),
                 Err(Failure::Lie) => self.note_lie(peer).await,
                 Err(Failure::Missing) if file.holders.contains(&peer) => {
                     let mut suspects = self.suspects.lock();
@@ -50,7 +68,7 @@ impl Content {
                 }
             }
         }
-        Err(CallError::NoPeer)
+        if has_answer || began_at.elapsed() >= PIECE_WITHIN { Err(CallError::NoPeer) } else { Ok(None) }
     }
 
     /// Whom to ask, at most two: those that took it when it was published, then any, which may have it in a folder of
