@@ -1,5 +1,7 @@
 //! The table of sites on its way out of a backup. What the group has stays as it is, and so does what it has removed since.
 
+use std::sync::Arc;
+
 use loop_atomjump::import::Renumbering;
 use loop_proto::{
     ids::ForumKey,
@@ -24,7 +26,7 @@ impl Import<'_> {
                 .entries
                 .into_iter()
                 .filter_map(|entry| renumbered(entry, Renumbering::new(&ranges), last));
-            let entries: Vec<Entry> = entries.filter_map(Entry::from_wire).collect();
+            let entries: Vec<_> = entries.filter_map(Entry::from_wire).collect();
             let is_later = !self.state.is_repeated && !self.state.is_older;
             let outdated = entries.iter().filter(|entry| is_later && has_other_access(state, entry));
             let outdated: Vec<String> = outdated.map(|entry| entry.key.scope.site_id()).collect();
@@ -59,7 +61,7 @@ fn has_other_access(state: &HubState, entry: &Entry) -> bool {
 }
 
 /// The commands that restore entries. They come in the order of their scopes.
-fn changes(state: &HubState, import: &mut v1::ImportState, entries: Vec<Entry>) -> Vec<v1::ChangeSites> {
+fn changes(state: &HubState, import: &mut v1::ImportState, entries: Vec<Arc<Entry>>) -> Vec<v1::ChangeSites> {
     let mut changes: Vec<v1::ChangeSites> = Vec::new();
     for entry in entries {
         let (sites, scope) = (state.sites(), entry.key.scope);
