@@ -83,21 +83,28 @@ async fn fill(config: &LocalConfig, old: &Path, new: &Path) -> Result<String, Lo
         peers: config.peers.max(1),
         ..config.clone()
     })?;
+    let summary = import(&mut cluster, &[hubs, peers].concat()).await;
+    // Also after a failure: hubs that are only killed may still hold their ports when the next attempt begins.
+    cluster.stop_all(|_, _| {}).await;
+    let summary = summary?;
+    cluster.layout.http = http;
+    cluster.layout.save(new)?;
+    Ok(summary)
+}
+
+/// Starts the new system, and imports these folders.
+async fn import(cluster: &mut LocalCluster, sources: &[PathBuf]) -> Result<String, LocalError> {
     for at in 0..cluster.hub_count() {
         cluster.start_one(Who::Hub(at))?;
     }
     cluster.wait_listening().await?;
-    let sources = [hubs, peers].concat();
     // The old peers get their ids back before any peer can join.
-    run_migrate(&mut cluster, &sources, &["--register-only"]).await?;
+    run_migrate(cluster, sources, &["--register-only"]).await?;
     for at in 0..cluster.peer_count() {
         cluster.start_one(Who::Peer(at))?;
     }
-    let summary = run_migrate(&mut cluster, &sources, &[]).await?;
+    let summary = run_migrate(cluster, sources, &[]).await?;
     cluster.note_begun(&(0..cluster.hub_count()).collect::<Vec<_>>())?;
-    cluster.stop_all(|_, _| {}).await;
-    cluster.layout.http = http;
-    cluster.layout.save(new)?;
     Ok(summary)
 }
 

@@ -112,6 +112,17 @@ pub struct History {
     images: Vec<String>,
 }
 
+/// The log is kept so short here that a fast writer must wait until it is trimmed.
+async fn post(person: &Person, forum: &str, text: &str) -> Result<u64> {
+    let answer = eventually("room in the log", PATIENCE, || async {
+        let answer = person.say(forum, text, &[]).await?;
+        ensure!(!answer.body.contains("the cluster is full"), "{answer:?}");
+        Ok(answer)
+    })
+    .await;
+    answer.json()["sid"].as_u64().with_context(|| format!("{text}: {answer:?}"))
+}
+
 impl History {
     /// Uses the server, and backs it up on the way. Afterwards the log is trimmed, and has a snapshot and later entries.
     pub async fn make(hub: &Installation, backup: &Path) -> Result<Self> {
@@ -120,11 +131,11 @@ impl History {
         let erased = Person::with_account(&hub.url, "Eve", 2).await?;
         let mut history = Self { owner, messages: Vec::new(), images: Vec::new() };
         history.write("before", 120, true).await?;
-        let deleted = history.owner.post(TEA, "deleted words").await?;
-        erased.post(TEA, "deleted words of Eve").await?;
+        let deleted = post(&history.owner, TEA, "deleted words").await?;
+        post(&erased, TEA, "deleted words of Eve").await?;
         history.images.push(share(&hub.url, &Visitor::arrive(&hub.url, "ajps_images").await?, 1).await?);
         history.protect(PROTECTED[0]).await?;
-        history.owner.post(PROTECTED[1], "once public").await?;
+        post(&history.owner, PROTECTED[1], "once public").await?;
         hub.done(&format!("backup {}", backup.display())).await?;
 
         hub.done(&format!("erase message {deleted} --name {TEA} --yes")).await?;
@@ -134,7 +145,7 @@ impl History {
         history.images.push(share(&hub.url, &Visitor::arrive(&hub.url, "ajps_images").await?, 2).await?);
         history.protect(PROTECTED[1]).await?;
         history.protect(PROTECTED[2]).await?;
-        history.owner.post(NEW, "public words").await?;
+        post(&history.owner, NEW, "public words").await?;
         // A check waits until the anchors have all of this on disk.
         hub.done("check").await?;
         Ok(history)
@@ -144,17 +155,17 @@ impl History {
     pub async fn write(&mut self, word: &str, count: usize, is_in_backup: bool) -> Result<()> {
         for number in 0..count {
             let text = format!("{word} {number:03} end");
-            self.messages.push((self.owner.post(TEA, &text).await?, text, is_in_backup));
+            self.messages.push((post(&self.owner, TEA, &text).await?, text, is_in_backup));
         }
         Ok(())
     }
 
     async fn protect(&self, forum: &str) -> Result<()> {
-        self.owner.post(forum, "first words").await?;
+        post(&self.owner, forum, "first words").await?;
         let fields =
             [("passcode", forum), ("email-opt", &self.owner.email()), ("setforumpassword", "open sesame")];
         self.owner.form("confirm.php", &fields, &[]).await?;
-        self.owner.post(forum, "secret words").await.map(drop)
+        post(&self.owner, forum, "secret words").await.map(drop)
     }
 
     /// Fails if a stranger can read what is protected or deleted.
