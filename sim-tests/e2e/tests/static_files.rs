@@ -100,16 +100,18 @@ async fn damaged_on_disks(system: &mut System) -> Result<()> {
             files.pop().context("each peer has it")
         })
         .collect::<Result<_>>()?;
-    for file in &stored[..2] {
-        let mut bytes = fs::read(file)?;
-        bytes[1_000_000] ^= 1;
-        fs::write(file, bytes)?;
-    }
+    let mut flipped = fs::read(&stored[0])?;
+    flipped[1_000_000] ^= 1;
+    let damage_two = || stored[..2].iter().try_for_each(|file| fs::write(file, &flipped));
+    damage_two()?;
     for at in 0..3 {
         serves(system, at, "/js/large.js", &large).await;
     }
+    // Running hubs repair the two from the third.
+    system.cluster.stop_all(|_, _| {}).await;
+    damage_two()?;
     fs::write(&stored[2], "nothing of it is left")?;
-    system.restart_all().await?;
+    system.cluster.start_all().await?;
     for at in 0..3 {
         eventually("all three have noticed", SOON, || async {
             let (status, body) = get(system, at, "/js/large.js").await.map_err(|error| error.to_string())?;

@@ -14,7 +14,7 @@ use crate::world::liar::SCRIPT;
 /// Messages it keeps of a forum.
 const MESSAGES_MAX: usize = 100_000;
 /// Longer than any row that hubs take, bytes.
-const LONG_ROW: usize = 17 << 10;
+const LONG_ROW: usize = loop_atomjump::ROW_BYTES_MAX + 1;
 
 /// Rows of one forum.
 pub(super) struct ForumRows(ForumWindow);
@@ -104,7 +104,7 @@ impl RowLie {
             Self::OtherForum => messages.iter_mut().for_each(|message| message.forum_id = victim.forum),
             Self::NoId => messages.iter_mut().for_each(|message| message.id = 0),
             Self::TooMany => *messages = vec![v1::MessageStored::default(); 2000],
-            Self::Long => messages.iter_mut().for_each(|message| message.html = "x".repeat(LONG_ROW)),
+            Self::Long => messages.iter_mut().take(1).for_each(|message| message.html = "x".repeat(LONG_ROW)),
             Self::Doubled => {
                 let doubled = messages.iter().flat_map(|message| [message.clone(), message.clone()]);
                 *messages = doubled.collect();
