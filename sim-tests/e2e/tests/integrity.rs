@@ -1,14 +1,17 @@
 //! Damaged copies are found, kept out of backups and new replicas, and repaired, also from a backup.
 
-use std::fs;
+use std::{fs, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use loop_sim_tests::{
     client::Visitor,
     expect::eventually,
+    hubctl::done,
     images::{fetch, share},
     installation::{Installation, PATIENCE},
+    replica,
     site::Person,
+    system::System,
 };
 use rusqlite::Connection;
 use serde_json::json;
@@ -115,6 +118,44 @@ async fn damage_heals_without_an_operator() -> Result<()> {
     for holder in [&cy, &hub, &bob] {
         wait_for_true_rows(holder, 2).await;
     }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn all_copies_of_a_suspended_peer_are_repaired_when_it_returns() -> Result<()> {
+    let mut system = System::start().await?;
+    let ann = Person::new(&system.hub(0), "Ann", 1)?;
+    for forum in [FORUM, "ajps_unread"] {
+        ann.post(forum, "true words").await?;
+    }
+    system.wait_for_disks().await?;
+    let peers = async |system: &System| {
+        done(system, 0, "peers").await?["peers"].as_array().cloned().context("no peers")
+    };
+    let liar = system.cluster.data_dir(system.replicas(FORUM).await?[0]);
+    // A hub asks one peer for a forum's rows, and it need not be this one.
+    for round in 0.. {
+        ensure!(round < 20, "the peer is never suspended");
+        system.cluster.stop_all(|_, _| {}).await;
+        let change = "UPDATE tbl_ssshout SET var_shouted_processed = replace(var_shouted_processed, 'true words', 'false words')";
+        replica::open(&liar)?.execute(change, [])?;
+        system.cluster.start_all().await?;
+        for hub in system.hubs() {
+            let shown = eventually("a list", PATIENCE, || async { ann.at(&hub).read(FORUM).await }).await;
+            assert!(!shown.concat().contains("false words"), "{shown:?}");
+        }
+        if peers(&system).await?.iter().any(|peer| peer["breaches"] != 0) {
+            break;
+        }
+    }
+    // The first suspension lasts a minute.
+    eventually("true rows in both forums", Duration::from_secs(60) + 3 * PATIENCE, || async {
+        let query = "SELECT count(*) FROM tbl_ssshout WHERE var_shouted_processed LIKE '%true words%'";
+        let found: u32 = replica::open(&liar)?.query_row(query, [], |row| row.get(0))?;
+        ensure!(found == 2, "{found} of 2");
+        Ok(())
+    })
+    .await;
     Ok(())
 }
 
