@@ -80,7 +80,7 @@ async function photograph(browser, hub, picture) {
   }
   const [first, ...others] = visitors.values();
   for (const { chat } of [first, others[0]]) {
-    await chat.getByText('the cake').hover();
+    await chat.locator('#messages').getByText('the cake').hover();
     await chat.locator('#actions .react').click();
     await chat.locator('#picker [value="🎉"]').click();
   }
