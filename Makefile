@@ -192,7 +192,7 @@ release: ## Add HEAD, or COMMIT=commit, to the releases that `make test` checks:
 
 ### Measurements
 
-bench: ## Compare the speed with the newest release, nginx, etcd, NATS, Node and PHP: ROUNDS=3
+bench: ## Compare the speed with the newest release, nginx, Nchan, etcd, NATS, Node and PHP: ROUNDS=3
 	@start=$$SECONDS; trap 'echo "make bench took $$((SECONDS - start)) s"' EXIT; \
 	scripts/install-tools.sh bench; \
 	echo "bench: building (a first time takes minutes)"; \
@@ -219,6 +219,8 @@ bench: ## Compare the speed with the newest release, nginx, etcd, NATS, Node and
 	$(TARGET)/release/load erasure; \
 	node benches/node/chat_page.mjs $(TARGET)/release; \
 	node benches/node/sites.mjs $(TARGET)/release; \
+	node benches/node/crowd.mjs $(TARGET)/release --rounds $(ROUNDS); \
+	node benches/node/crowd.mjs $(TARGET)/release --watchers 12000 --rate 40 --rounds 1; \
 	$(TARGET)/release/load wan; \
 	$(TARGET)/release/load wan --hub-rtt-ms 30 --peer-rtt-ms 100 --rounds 1; \
 	$(MAKE) against ROUNDS=$(ROUNDS) ARGS="--forums 200 --workloads memory,writers,one-hub,one-writer,push,polls"

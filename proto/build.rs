@@ -60,6 +60,7 @@ const ADDED_METHODS: &[&str] = &[
     "check_forum",
     "check_files",
     "list_sessions",
+    "list_tombstones",
     "note_backup",
 ];
 

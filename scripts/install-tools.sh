@@ -41,6 +41,7 @@ need_venv() {
 }
 if [ "$wanted" = bench ]; then
     need etcd etcd-server
+    if [ ! -e /usr/lib/nginx/modules/ngx_nchan_module.so ]; then missing+=(libnginx-mod-nchan); fi
     if [ ! -x /usr/sbin/nginx ]; then need nginx nginx; fi
     need node nodejs
     need npm npm

@@ -1,6 +1,7 @@
 //! The hub's program: reads the configuration, sets up logs and signals, runs the hub.
 
 mod group_file;
+mod memory;
 
 use std::{
     io::{self, Write},
@@ -246,7 +247,8 @@ fn read(
     let stored = group_file::load(&options, is_dry_run)?;
     let is_self_contained = stored.is_some();
     options = options.or(stored.unwrap_or_default());
-    let connections = Connections::within(raise_open_files(), options.connections_max)?;
+    let browsers = options.connections_max.unwrap_or_else(|| Connections::browsers_for(memory::limit()));
+    let connections = Connections::within(raise_open_files(), Some(browsers))?;
     // Not an error, because release e4db57e accepts any number, and prints its default into configuration files.
     if let Some(asked) = options.connections_max.filter(|asked| *asked > connections.browsers) {
         let _ = writeln!(

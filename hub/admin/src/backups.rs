@@ -25,6 +25,19 @@ impl Admin {
         }
     }
 
+    /// What was deleted and erased. A hub of an earlier release lists nothing.
+    pub async fn tombstones(&self) -> Result<Vec<v1::TombstonePage>, AdminError> {
+        let mut pages: Vec<v1::TombstonePage> = Vec::new();
+        loop {
+            let after = pages.last().and_then(|page| page.tombstones.last().copied());
+            let ask = |mut hub: Client, request| async move { if_known(hub.list_tombstones(request).await) };
+            match self.ask(v1::ListTombstonesRequest { after }, ask).await? {
+                Some(page) if !page.tombstones.is_empty() => pages.push(page),
+                _ => return Ok(pages),
+            }
+        }
+    }
+
     /// Tells the hubs that a verified backup has just been finished.
     pub async fn note_backup(&self) -> Result<(), AdminError> {
         let ask = |mut hub: Client, request| async move { if_known(hub.note_backup(request).await) };

@@ -11,7 +11,7 @@ use loop_proto::ids::{ForumId, ForumKey, PeerId};
 use loop_raft_store::{
     adapter::{ApplySink, StateReader},
     machine::{
-        Event, HubState, Record, RecordBody,
+        Event, Record, RecordBody,
         sites::{Key, Kind, Sites},
     },
 };
@@ -20,6 +20,7 @@ use parking_lot::Mutex;
 
 use crate::{
     calls::{
+        fan_out::Urgency,
         waiters::Waiters,
         watchers::{Watchers, key_of_site},
     },
@@ -75,20 +76,21 @@ impl OnApplied {
     }
 
     /// Forums in which something has changed that may be shown; those that are closed are noticed by who watches them.
-    fn tell_watchers(&self, mut forums: Vec<ForumId>) {
+    fn tell_watchers(&self, mut forums: Vec<(ForumId, Urgency)>) {
         let watchers = &self.browsers.watchers;
         if forums.is_empty() || watchers.is_empty() {
             return;
         }
+        // The most urgent change of each forum comes first, and stays.
         forums.sort_unstable();
-        forums.dedup();
-        let keys = |state: &HubState| {
-            let keys = forums.iter().filter_map(|forum| Some(state.forum(*forum)?.key));
-            keys.flat_map(|key| [Some(key), state.sites().of_forum(key).map(key_of_site)])
-                .flatten()
-                .collect::<Vec<_>>()
-        };
-        self.reader.read(keys).into_iter().for_each(|key| watchers.changed(key));
+        forums.dedup_by_key(|(forum, _)| *forum);
+        for (forum, urgency) in forums {
+            let keys = self.reader.read(|state| {
+                let key = state.forum(forum)?.key;
+                Some([Some(key), state.sites().of_forum(key).map(key_of_site)])
+            });
+            keys.into_iter().flatten().flatten().for_each(|key| watchers.changed(key, urgency));
+        }
     }
 
     /// Wakes those whose status may have changed. No record tells of that, so the sites are compared with what they were.
@@ -120,18 +122,16 @@ impl OnApplied {
     }
 
     fn tell_of_replaced_rows(&self, forum: ForumId) {
-        if let Some(key) = self.reader.read(|state| Some(state.forum(forum)?.key)) {
-            self.browsers.watchers.rows_replaced(key);
+        if let Some((key, newest)) = self.reader.read(|state| Some((state.forum(forum)?.key, state.newest())))
+        {
+            self.browsers.watchers.rows_replaced(key, newest);
         }
     }
 
-    fn tell_journal(&self, forum: ForumId, record: &Arc<Record>) {
+    fn tell_journal(&self, forum: ForumId, record: &Arc<Record>) -> Urgency {
         let watchers = &self.browsers.watchers;
-        if !watchers.is_empty()
-            && let Some(key) = self.reader.read(|state| Some(state.forum(forum)?.key))
-        {
-            watchers.record(key, record);
-        }
+        let key = (!watchers.is_empty()).then(|| self.reader.read(|state| Some(state.forum(forum)?.key)));
+        key.flatten().map_or(Urgency::High, |key| watchers.record(key, record))
     }
 
     fn tell_browsers(&self, record: &Record) {
@@ -159,13 +159,12 @@ impl ApplySink for OnApplied {
                     self.tell_browsers(record);
                     if let Some(forum) = record.forum.filter(|_| matches!(record.body, RecordBody::Facts(_)))
                     {
-                        shown.push(forum);
-                        self.tell_journal(forum, record);
+                        shown.push((forum, self.tell_journal(forum, record)));
                     }
                 }
-                Event::ForumOpened(forum) => shown.push(*forum),
+                Event::ForumOpened(forum) => shown.push((*forum, Urgency::High)),
                 Event::RowsReplaced(forum) => {
-                    shown.push(*forum);
+                    shown.push((*forum, Urgency::High));
                     self.tell_of_replaced_rows(*forum);
                 }
                 Event::PeerStateChanged(peer) => self.part_from_unwanted(*peer),

@@ -24,7 +24,7 @@ use tokio::time::sleep;
 
 use super::{
     backup_files::{FileBackup, INDEX},
-    backup_folder::{CONTENTS, Previous, SESSIONS, SUMS},
+    backup_folder::{CONTENTS, Previous, SESSIONS, SUMS, TOMBSTONES},
     backup_reader::Batch,
     progress,
     view::{BackupView, IdsView, Kept, Missing, Verification},
@@ -82,6 +82,7 @@ impl Backup<'_> {
         self.drop_closed(&mut view, &forums);
         // After the accounts, so that no session is from before its account's password.
         let sessions = patiently(async || admin.sessions().await).await?;
+        let tombstones = patiently(async || admin.tombstones().await).await?;
         let bounds = patiently(async || admin.bounds().await).await?.into_iter();
         view.bounds = bounds
             .filter(|bound| bound.value != bound.at_first)
@@ -109,7 +110,10 @@ impl Backup<'_> {
         view.note_lacks();
         let concluded = people(accounts, forums, sites).and_then(|people| {
             let sessions = visitors(sessions.unwrap_or_default())?;
-            self.conclude(&view, [(SESSIONS, &sessions), (PEOPLE, &people), (INDEX, &index)], sums)
+            let tombstones = file_of(tombstones.into_iter().map(Part::Tombstones))?;
+            let files =
+                [(SESSIONS, &sessions[..]), (TOMBSTONES, &tombstones), (PEOPLE, &people), (INDEX, &index)];
+            self.conclude(&view, files, sums)
         });
         concluded.map_err(|error| unwritable(self.dir, &error))?;
         Ok(view)
@@ -249,7 +253,7 @@ impl Backup<'_> {
     }
 
     /// Writes down what there is. A folder without that is of a backup that was interrupted.
-    fn conclude(&self, view: &BackupView, files: [(&str, &[u8]); 3], mut sums: String) -> io::Result<()> {
+    fn conclude(&self, view: &BackupView, files: [(&str, &[u8]); 4], mut sums: String) -> io::Result<()> {
         let contents = serde_json::to_string_pretty(view)? + "\n";
         sums.extend(view.forums.iter().map(|kept| format!("{}  {}\n", kept.sha256, kept.file)));
         for (name, content) in files.into_iter().chain([(CONTENTS, contents.as_bytes())]) {
@@ -329,13 +333,18 @@ fn people(
 
 /// The sessions, as the pieces by which hubs get them back.
 fn visitors(sessions: Vec<v1::SessionRecord>) -> io::Result<Vec<u8>> {
-    let (mut parts, mut batch) = (ImportWriter::new(Vec::new())?, Batch::default());
+    let mut batch = Batch::default();
     let mut full: Vec<_> = sessions.into_iter().filter_map(|session| batch.add(session)).collect();
     full.extend(batch.take());
-    for sessions in full {
-        parts.part(&v1::ImportPart { kind: Some(Part::Visitors(v1::StoreSessions { sessions })) })?;
+    file_of(full.into_iter().map(|sessions| Part::Visitors(v1::StoreSessions { sessions })))
+}
+
+fn file_of(parts: impl Iterator<Item = Part>) -> io::Result<Vec<u8>> {
+    let mut file = ImportWriter::new(Vec::new())?;
+    for part in parts {
+        file.part(&v1::ImportPart { kind: Some(part) })?;
     }
-    parts.end()
+    file.end()
 }
 
 /// A folder of the operator's own. What is in one already is not to be mixed with this.

@@ -22,6 +22,8 @@ pub const SUMS: &str = "SHA256SUMS";
 pub const CONTENTS: &str = "backup.json";
 /// The visitors' sessions. They are not among the people, whose file earlier releases can read.
 pub const SESSIONS: &str = "sessions.loop";
+/// The ids of what was deleted and erased. Backups of earlier releases have none.
+pub const TOMBSTONES: &str = "tombstones.loop";
 
 /// What is read of [`CONTENTS`]. Backups of earlier releases lack some of it.
 #[derive(Default, Deserialize)]

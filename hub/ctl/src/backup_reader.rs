@@ -22,7 +22,7 @@ use loop_proto::{
 use prost::Message;
 
 use super::{
-    backup_folder::{NextIds, SESSIONS, verify},
+    backup_folder::{NextIds, SESSIONS, TOMBSTONES, verify},
     folder,
     import::open,
     progress,
@@ -81,11 +81,13 @@ pub struct BackupReader {
     pub bounds: BTreeMap<String, u64>,
     /// What it lacks, or has and no hub can take.
     pub lacks: Vec<String>,
-    /// Accounts first, and then sites and sessions.
+    /// Accounts first, and then sites, sessions and tombstones.
     people: Vec<Part>,
     owners: BTreeMap<Bytes, u32>,
     passwords: BTreeMap<Bytes, String>,
     users: BTreeMap<u32, v1::UserStored>,
+    /// Their ids need a place too, or an earlier backup could bring them back under others.
+    erased_users: Vec<u32>,
     forums: BTreeMap<u32, Forum>,
 }
 
@@ -97,7 +99,7 @@ impl BackupReader {
         let (contents, names) = verify(dir, watched)?;
         let (group, bounds, lacks) = (contents.group, contents.bounds, contents.lacks);
         let mut backup = Self { group, bounds, lacks, ..Self::default() };
-        for file in std::iter::once(PEOPLE).chain(names.contains(SESSIONS).then_some(SESSIONS)) {
+        for file in [PEOPLE, SESSIONS, TOMBSTONES].into_iter().filter(|file| names.contains(*file)) {
             let file = dir.join(file);
             backup.read_people(&file).map_err(|error| folder::unreadable(&file, &error))?;
         }
@@ -122,7 +124,7 @@ impl BackupReader {
             let given = u32::try_from(next.saturating_sub(1)).ok().filter(|_| group.is_some()).unwrap_or(0);
             first.zip(last).map_or((0, 0), |(first, last)| (*first, given.max(*last)))
         };
-        recipients.extend(backup.users.keys());
+        recipients.extend(backup.users.keys().chain(&backup.erased_users));
         let (message_first, message_last) = span(messages.first(), messages.last(), next_message);
         let (user_first, user_last) = span(recipients.first(), recipients.last(), next_user);
         backup.head = v1::ImportHead { message_first, message_last, user_first, user_last };
@@ -138,6 +140,11 @@ impl BackupReader {
                     sites.entries.iter_mut().flat_map(v1::SiteEntry::users_mut).map(|id| *id).collect()
                 }
                 Part::Visitors(visitors) => visitors.sessions.iter().map(|session| session.user_id).collect(),
+                Part::Tombstones(page) => {
+                    self.erased_users
+                        .extend(page.tombstones.iter().filter(|one| one.forum == 0).map(|one| one.id));
+                    Vec::new()
+                }
                 Part::Forum(forum) => {
                     key = forum.key.clone();
                     self.passwords

@@ -131,6 +131,7 @@ impl<'a> Sender<'a> {
                 Part::Visitors(visitors) if !self.state.read.has_end => {
                     self.sessions_left_out += visitors.sessions.len()
                 }
+                Part::Tombstones(_) if !self.state.read.has_end => {}
                 other => {
                     self.settle(0).await?;
                     self.send(other).await?;

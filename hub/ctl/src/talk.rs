@@ -33,7 +33,7 @@ impl Tail<'_> {
             return Ok(());
         }
         // Without a message all that is said is new.
-        let bookmark = v1::Bookmark { ids: newest.into_iter().collect(), second: 0 };
+        let bookmark = v1::Bookmark { ids: newest.into_iter().collect(), ..Default::default() };
         let mut following = admin.follow(self.forum, bookmark);
         let stop = tokio::signal::ctrl_c();
         tokio::pin!(stop);

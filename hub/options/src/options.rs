@@ -271,8 +271,8 @@ pub struct Options {
     /// 65536]
     #[arg(long, env = "LOOP_HUB_PROJECTION_RECORDS", help_heading = SQL)]
     pub projection_records: Option<u64>,
-    /// Maximum number of connections from browsers [default: as many as the limit of open files allows, at
-    /// most 16000]
+    /// Maximum number of connections from browsers [default: 8192 for each GiB of memory, as far as the
+    /// limit of open files allows]
     #[arg(long, env = "LOOP_HUB_CONNECTIONS_MAX", help_heading = BROWSERS)]
     pub connections_max: Option<usize>,
     /// Let anybody read /metrics on --http-listen. Otherwise it needs the admin token there [default: false]

@@ -10,6 +10,8 @@ const OWN_FILES: u64 = 96;
 /// Fewer browsers at once than this are no service.
 const BROWSERS_MIN: usize = 16;
 const BROWSERS_MAX: usize = 16_000;
+/// Twice what a stream takes with TLS and the kernel's buffers, so that connections leave half of the memory to everything else.
+const MEMORY_FOR_A_BROWSER: u64 = 128 << 10;
 const PEERS_MAX: usize = 4_096;
 const HUBS_MAX: usize = 64;
 const OPERATORS_MAX: usize = 64;
@@ -35,6 +37,11 @@ impl Connections {
     /// The same, but for `browsers`, if an operator wants another number.
     pub(super) fn usual_but(browsers: Option<usize>) -> Self {
         Self { browsers: browsers.unwrap_or(Self::USUAL.browsers), ..Self::USUAL }
+    }
+
+    /// How many browsers a process can serve that may take so many bytes.
+    pub fn browsers_for(memory: u64) -> usize {
+        usize::try_from(memory / MEMORY_FOR_A_BROWSER).unwrap_or(usize::MAX).max(BROWSERS_MIN)
     }
 
     /// As many as `open_files` allow. `browsers`: as an operator wants it, if that fits.

@@ -23,7 +23,8 @@ use super::{
 };
 use crate::{config::HubConfig, rebuild::anchor_of};
 
-const NO_DATABASE: &str = "messages since then that no intact database has";
+const NO_DATABASE: &str = "messages since then that no intact database has, and any password that their forums have \
+                           got since: tell the owners of forums to check theirs";
 
 /// What is at hand to replace lost entries.
 pub struct Sources<'a> {
@@ -47,6 +48,8 @@ pub struct Base<'a> {
     pub later: Vec<&'a Salvage>,
     /// The anchor's database of the temporary hub.
     pub restored: Option<Salvage>,
+    /// The lost entries had records, whose ids must be skipped once the anchor's database is up to date.
+    pub must_skip_records: bool,
 }
 
 impl<'a> Sources<'a> {
@@ -69,6 +72,7 @@ impl<'a> Sources<'a> {
             group,
             later: Vec::new(),
             restored: None,
+            must_skip_records: false,
         });
         // A backup may have been made while the clock was ahead.
         let is_newer = |backup: &Backup| {
@@ -97,6 +101,7 @@ impl<'a> Sources<'a> {
         } else {
             // The anchor is behind, and still needs the state's records.
             set_ids_apart(&mut base.state, 0, 0)?;
+            base.must_skip_records = true;
             report.lost(NO_DATABASE.to_owned());
         }
         Ok(base)
@@ -130,6 +135,7 @@ impl<'a> Sources<'a> {
             group: of_backup.or(Some(group).filter(|group| *group != 0)).unwrap_or(identity.group),
             later: Vec::new(),
             restored: Some(Salvage::of_folder(&dir.join(ANCHOR_FOLDER))),
+            must_skip_records: false,
         })
     }
 
@@ -174,7 +180,6 @@ impl<'a> Sources<'a> {
         if state.peers().any(|peer| peer.id != anchor && peer.state != PeerState::Removed) {
             report.note("volunteers' peers get their copies from the anchor again".to_owned());
         }
-
         Ok(())
     }
 }

@@ -25,7 +25,7 @@ use crate::rebuild::key_of;
 
 /// The lost entries may have given out more ids than the databases show. Browsers and volunteers' peers remember those.
 const SPARE_IDS: u32 = 1000;
-const SPARE_RECORDS: u64 = 1 << 20;
+pub const SPARE_RECORDS: u64 = 1 << 20;
 /// What a row takes in a command besides its own bytes, at most.
 const ROW_HEAD_BYTES: usize = 16;
 
@@ -35,7 +35,6 @@ pub struct Forward<'a> {
     pub anchor: PeerId,
     /// The last of the databases' records whose effects the state has.
     pub base_record: u64,
-
     /// The first database had every forum that the state gives to the anchor.
     pub closes_absent: bool,
 }
@@ -142,7 +141,8 @@ impl Forward<'_> {
             if was_here && self.closes_absent {
                 changes.closed += 1;
                 self.apply(Body::CloseForum(v1::CloseForum { forum_id: forum.get(), forced: true }))?;
-            } else if !was_here {
+            } else if !was_here || !databases.is_empty() {
+                // Its row is unreadable or elsewhere, so nobody can tell whether it has got a password.
                 changes.locked.push(forum);
             }
         }

@@ -252,7 +252,7 @@ fn rebuild_anchor(
     Ok(identity.store(new)?)
 }
 
-fn rebuild_database(sources: &Sources<'_>, base: &Base<'_>, old: &Path, new: &Path) -> Result<Outcome> {
+fn rebuild_database(sources: &Sources<'_>, base: &mut Base<'_>, old: &Path, new: &Path) -> Result<Outcome> {
     let out = Rebuild::begin(new)?;
     let mut merge = Merge::new(&base.state, base.anchor, Some(&out));
     if !base.later.is_empty() || base.restored.is_some() {
@@ -270,6 +270,9 @@ fn rebuild_database(sources: &Sources<'_>, base: &Base<'_>, old: &Path, new: &Pa
         backup.add_to(&mut merge, backup.group == Some(base.group))?;
     }
     let outcome = merge.finish(0)?;
+    if base.must_skip_records {
+        base.state.skip_records(base.state.newest() + forward::SPARE_RECORDS);
+    }
     out.finish(base.state.newest())?;
     Ok(outcome)
 }

@@ -3,10 +3,13 @@
 //! A message's tombstone names its forum. So a peer that lies about a deletion harms no other forum, and the tombstone outlasts the
 //! forum's id.
 
+use std::ops::Bound;
+
 use imbl::OrdMap;
 use loop_proto::{
     breakage::{self, Breakage},
     ids::ForumKey,
+    v1,
 };
 
 /// How much of a user was erased.
@@ -42,7 +45,8 @@ const EXPIRY: [u32; 3] = [0, u32::MAX - 1, u32::MAX];
 #[derive(Clone, Default, PartialEq)]
 pub struct Tombstones(OrdMap<(u64, u32), u32>);
 
-fn of_forum(key: ForumKey) -> u64 {
+/// What stands for a forum in its tombstones.
+pub fn of_forum(key: ForumKey) -> u64 {
     (u128::from_be_bytes(key.0) as u64).max(USERS + 1)
 }
 
@@ -77,6 +81,19 @@ impl Tombstones {
     pub fn of_user(&self, user: u32) -> Option<UserTombstone> {
         let is_all = *self.0.get(&(USERS, user))? == UserTombstone::Everything as u32;
         Some(if is_all { UserTombstone::Everything } else { UserTombstone::Account })
+    }
+
+    /// Those of messages and users, for a backup. Expiries are left out, because retention finds such messages again.
+    pub fn after(&self, last: Option<v1::Tombstone>) -> impl Iterator<Item = v1::Tombstone> {
+        let from = last.map_or(Bound::Unbounded, |last| Bound::Excluded((last.forum, last.id)));
+        let listed = self.0.range((from, Bound::Unbounded));
+        listed.filter(|((forum, id), _)| *forum == USERS || !EXPIRY.contains(id)).map(
+            |(&(forum, id), extent)| v1::Tombstone {
+                forum,
+                id,
+                keep_messages: *extent == UserTombstone::Account as u32,
+            },
+        )
     }
 
     /// At the limit, the deletion holds without a tombstone.

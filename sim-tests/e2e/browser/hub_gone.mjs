@@ -1,9 +1,10 @@
 // Their hub is gone. Ann's page goes on through another one: as the same person, with what she was typing and what was not sent yet. So
 // does Cleo's, with the picture that she shares: her message waits for it. Olga, who runs the hubs, moves their forum before, by the page
-// for operators, and sees there what happens as it does.
+// for operators, and sees there what happens as it does. Eve only reads, and misses no change that is made while her hub is gone.
 import assert from 'node:assert/strict';
 import { converse } from './conversation.mjs';
 import { hubs, PATIENCE, please } from './people.mjs';
+import { Program } from './program.mjs';
 
 const moves = ({ page }) => page.waitForURL((url) => hubs.slice(1).includes(url.origin), { timeout: 2 * PATIENCE });
 
@@ -49,6 +50,23 @@ async function seesIt({ page }, gone) {
   await page.locator('#news').getByText('h1 is not reached').waitFor();
 }
 
+/** Opens a chat on the first hub, with two messages far up. Resolves with a function that changes these, and waits until she has that. */
+async function readsLongChat(eve) {
+  eve.forum += '_long';
+  const writer = await Program.arrive(hubs[1], eve.forum);
+  const [edited, deleted] = [await writer.says('an old tpyo'), await writer.says('an old insult')];
+  await eve.open(1);
+  await Promise.all(Array.from({ length: 40 }, (_, at) => writer.says(`newer ${at}.`)));
+  await eve.item('newer').nth(39).waitFor();
+  return async () => {
+    await writer.calls('PATCH', `messages/${edited}`, { text: 'an old correction' });
+    await writer.calls('DELETE', `messages/${deleted}`);
+    await writer.says('the last');
+    await eve.sees('the last', 2 * PATIENCE);
+    await Promise.all([eve.seesNoMore('an old insult'), eve.seesNoMore('an old tpyo')]);
+  };
+}
+
 export default async (person) => {
   await please('start all hubs');
   const [ann, ben, cleo] = [await person('Ann'), await person('Ben'), await person('Cleo')];
@@ -70,10 +88,12 @@ export default async (person) => {
   await gone.getByText('yes', { exact: true }).waitFor();
   await movesTheForum(olga);
 
+  const changeOldMessages = await readsLongChat(await person('Eve'));
+
   // Hubs of one machine share cookies, and others do not.
   await ann.page.context().clearCookies();
   await please('kill hub 1');
-  await Promise.all([writes(ann), sharesPicture(cleo), seesIt(olga, gone)]);
+  await Promise.all([writes(ann), sharesPicture(cleo), seesIt(olga, gone), changeOldMessages()]);
   await Promise.all([moves(ann), moves(cleo)]);
   await ann.sees('written when it was gone', 2 * PATIENCE);
   await ben.sees('written when it was gone');

@@ -1,6 +1,7 @@
 """Runs the proxy recipes in real web servers, and uses a forum through each of them."""
 
 import json
+import resource
 import shlex
 import signal
 import socket
@@ -16,14 +17,18 @@ from .servers import FORUM, LocalSystem
 from .shell import Shell
 
 PAGE = "docs/operators/proxies.md"
-APACHE_MODULES = "authz_core env socache_shmcb ssl headers proxy proxy_http".split()
+APACHE_MODULES = "authz_core env socache_shmcb ssl headers proxy proxy_http http2 proxy_http2".split()
 REFLECTION = "grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
 # More than the 150 workers of Debian's Apache.
 OPEN_CHATS = 155
+CROWD = 2000
 GIF = bytes.fromhex("47494638396101000100800000000000ffffff2c00000000010001000002024401003b")
 
 
 def serve_through_proxies(guides: Guides, shell: Shell) -> None:
+    # For this process and for nginx, which inherits it.
+    _, open_files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (open_files_max, open_files_max))
     # Browsers that share files open a WebSocket, also in the folder of a site.
     LocalSystem(shell, 'LOOP_HUB_ASSIST=true make run ARGS="--hubs 1 --peers 1"')
     shell.run(
@@ -38,33 +43,34 @@ def serve_through_proxies(guides: Guides, shell: Shell) -> None:
 
 
 def nginx(guides: Guides, shell: Shell) -> None:
-    host_port, site_port, outer_port, inner_port = free_ports(4)
+    host_port, site_port, outer_port, inner_port, inner_grpc_port = free_ports(5)
     shell.examples["listen 443"] = f"listen 127.0.0.1:{host_port}"
     temporary = "".join(f"{kind}_temp_path nginx-{kind};" for kind in "client_body proxy fastcgi uwsgi scgi".split())
     folder = guides.one(PAGE, "rewrite ^/loop-server/")
+    outer = folder.replace("grpc://127.0.0.1:8080", f"grpc://127.0.0.1:{inner_grpc_port}")
     config = f"""
-        daemon off; master_process off; pid nginx.pid; events {{}}
+        daemon off; master_process off; pid nginx.pid; events {{ worker_connections 30000; }}
         http {{
             access_log off; {temporary}
-            {guides.one(PAGE, "grpc_pass")}
+            {guides.one(PAGE, "server_name")}
             server {{
-                listen 127.0.0.1:{site_port} ssl; ssl_certificate fullchain.pem; ssl_certificate_key privkey.pem;
+                listen 127.0.0.1:{site_port} ssl http2; ssl_certificate fullchain.pem; ssl_certificate_key privkey.pem;
                 {folder}
             }}
             server {{
-                listen 127.0.0.1:{outer_port} ssl; ssl_certificate fullchain.pem; ssl_certificate_key privkey.pem;
-                {folder.replace("127.0.0.1:8080", f"127.0.0.1:{inner_port}")}
+                listen 127.0.0.1:{outer_port} ssl http2; ssl_certificate fullchain.pem; ssl_certificate_key privkey.pem;
+                {outer.replace("127.0.0.1:8080", f"127.0.0.1:{inner_port}")}
             }}
             server {{
-                listen 127.0.0.1:{inner_port};
+                listen 127.0.0.1:{inner_port}; listen 127.0.0.1:{inner_grpc_port} http2;
                 {guides.one(PAGE, "$proxy_add_x_forwarded_for")}
             }}
         }}"""
     shell.start(f"exec nginx -e stderr -p {shell.folder} -c {shell.write('nginx.conf', config)}")
     certificate = shell.folder / "fullchain.pem"
-    Client(shell, host_port, "", certificate).check(grpc=True)
-    Client(shell, site_port, "/loop-server", certificate).check(grpc=False)
-    Client(shell, outer_port, "/loop-server", certificate).check(grpc=False)
+    for port, prefix in [(host_port, ""), (site_port, "/loop-server"), (outer_port, "/loop-server")]:
+        Client(shell, port, prefix, certificate).check()
+    Client(shell, host_port, "", certificate).post_to_a_crowd()
 
 
 def caddy(guides: Guides, shell: Shell) -> None:
@@ -74,12 +80,12 @@ def caddy(guides: Guides, shell: Shell) -> None:
     options = "{\nadmin off\nlocal_certs\nskip_install_trust\nauto_https disable_redirects\ndefault_bind 127.0.0.1\n}\n"
     config = shell.write("Caddyfile", options + guides.one(PAGE, "reverse_proxy"))
     shell.start(f"exec caddy run --config {config}", signal.SIGKILL)
-    Client(shell, port, "", shell.folder / ".local/share/caddy/pki/authorities/local/root.crt").check(grpc=True)
+    Client(shell, port, "", shell.folder / ".local/share/caddy/pki/authorities/local/root.crt").check()
 
 
 def apache_event(guides: Guides, shell: Shell) -> None:
     client = apache(guides, shell, "mpm_event")
-    client.check(grpc=False)
+    client.check()
     streams = client.count_streams_among_open_chats()
     require(0 < streams <= 6 * 8, f"Apache serves {streams} streams")
 
@@ -124,9 +130,11 @@ class Client:
         self.forum = f"passcode={FORUM}&ses={str(port).ljust(26, 'a')}"
 
     def command(self, path: str, *flags: str) -> str:
-        return f"{self.curl} {shlex.join(flags)} {shlex.quote(self.base + path)}"
+        # gRPC's paths are in no folder.
+        base = self.base.removesuffix(self.folder) if path.startswith(("/loop.", "/grpc.")) else self.base
+        return f"{self.curl} {shlex.join(flags)} {shlex.quote(base + path)}"
 
-    def check(self, grpc: bool) -> None:
+    def check(self) -> None:
         eventually(self.read)
         self.post_while_watching()
         self.shell.run(self.command(f"/search-chat.php?{self.forum}&records=25"), self.text)
@@ -135,8 +143,9 @@ class Client:
         self.use_json_api()
         self.open_websocket()
         self.share_image()
-        if grpc:
-            self.read_by_grpc()
+        self.read_by_grpc()
+        self.shell.run(self.command("/socket.io/?EIO=4&transport=polling"), '"sid"')
+        self.shell.run(self.command("/embed"), "(?i)content-type: text/html")
 
     def read(self) -> str:
         return self.shell.run(self.command(f"/search-chat.php?{self.forum}"))
@@ -147,19 +156,36 @@ class Client:
         require(url.startswith(f"{self.base}/images/"), f"an image uploaded to {self.base} is at {url}")
         self.shell.run(self.command(url.removeprefix(self.base), "--head"), "(?i)content-type: image/jpeg")
 
+    def open_chats(self, count: int, chats: ExitStack) -> list[tuple[ssl.SSLSocket, bytes]]:
+        """Asks for so many streams, and returns each with the beginning of its answer."""
+        tls, opened = ssl.create_default_context(cafile=self.authority), []
+        for number in range(count):
+            # One address may have only a share of a hub's streams.
+            plain = socket.create_connection(("127.0.0.1", self.port), DEADLINE_S, (f"127.0.1.{1 + number % 200}", 0))
+            chat = chats.enter_context(tls.wrap_socket(plain, server_hostname="localhost"))
+            path = f"{self.folder}/api/v1/events?forum={FORUM}&seat={number + 1}"
+            chat.sendall(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+            opened.append((chat, chat.recv(4096)))
+        return opened
+
     def count_streams_among_open_chats(self) -> int:
         """Keeps many chats open, and requires that each is answered and that the site still works."""
-        tls, streams = ssl.create_default_context(cafile=self.authority), 0
         with ExitStack() as chats:
-            for number in range(OPEN_CHATS):
-                plain = socket.create_connection(("127.0.0.1", self.port), DEADLINE_S)
-                chat = chats.enter_context(tls.wrap_socket(plain, server_hostname="localhost"))
-                path = f"{self.folder}/api/v1/events?forum={FORUM}&seat={number + 1}"
-                chat.sendall(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
-                streams += chat.recv(4096).startswith(b"HTTP/1.1 200")
+            streams = sum(answer.startswith(b"HTTP/1.1 200") for _, answer in self.open_chats(OPEN_CHATS, chats))
             self.read()
             self.shell.run(self.command(f"/api/v1/events/poll?forum={FORUM}"), '"cursor"')
         return streams
+
+    def post_to_a_crowd(self) -> None:
+        with ExitStack() as chats:
+            crowd = self.open_chats(CROWD, chats)
+            self.shell.run(self.command("/api/v1/messages", "--data", json.dumps({"forum": FORUM, "text": "to-all"})))
+            for chat, received in crowd:
+                require(received.startswith(b"HTTP/1.1 200"), f"a stream got {received!r}")
+                while b"to-all" not in received:
+                    more = chat.recv(1 << 16)
+                    require(bool(more), "a stream has ended before the message")
+                    received += more
 
     def use_json_api(self) -> None:
         events = self.shell.start(self.command(f"/api/v1/events?forum={FORUM}"))

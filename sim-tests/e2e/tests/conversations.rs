@@ -3,7 +3,7 @@
 use anyhow::{Context, Result};
 use futures::future::try_join_all;
 use loop_local::Who;
-use loop_proto::v1::InvitationStatus;
+use loop_proto::v1::{self, InvitationStatus, forum_service_client::ForumServiceClient};
 use loop_raft_store::machine::level;
 use loop_sim_tests::{
     client::{client, query},
@@ -12,10 +12,11 @@ use loop_sim_tests::{
     images::{photo, upload},
     installation::{Installation, PATIENCE},
     operator, replica,
+    site::Person,
     system::System,
 };
-use serde_json::Value;
-use tonic::Code;
+use serde_json::{Value, json};
+use tonic::{Code, transport::Endpoint};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn conversation_survives_a_restart_and_a_restore_under_other_ids() -> Result<()> {
@@ -145,5 +146,36 @@ async fn conversation_moves_with_its_forum_and_a_peer_cannot_forge_a_reaction() 
     for hub in system.hubs() {
         eventually("shown as it was written", PATIENCE, || check_conversation(&hub, forum)).await;
     }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_watch_that_goes_on_from_a_bookmark_reports_the_changes_of_old_messages() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let (ann, mut ids) = (Person::new(&hub.url, "Ann", 1)?, Vec::new());
+    for number in 0..120 {
+        ids.push(ann.write("busy", &format!("message {number}")).await?);
+    }
+    let first_event = async |after| {
+        let mut client = ForumServiceClient::new(Endpoint::new(hub.url.clone())?.connect().await?);
+        let request = v1::WatchRequest { forum: "busy".to_owned(), after };
+        client.watch(request).await?.into_inner().message().await?.context("the stream has ended")
+    };
+    let bookmark = first_event(None).await?.bookmark.context("no bookmark")?;
+    ann.call(&format!("PATCH messages/{}?forum=busy", ids[0]), json!({"text": "edited"})).await?;
+    ann.call(&format!("DELETE messages/{}?forum=busy", ids[1]), "").await?;
+    ann.write("busy", "the last").await?;
+
+    // A client that was generated for an earlier release may drop the cursor.
+    for bookmark in [v1::Bookmark { cursor: String::new(), ..bookmark.clone() }, bookmark.clone()] {
+        let event = first_event(Some(bookmark)).await?;
+        let texts =
+            [&event.changed, &event.messages].map(|all| all.iter().map(|one| &one.text).collect::<Vec<_>>());
+        assert_eq!(texts, [["edited"], ["the last"]]);
+        assert_eq!((&event.hidden, event.gap), (&vec![u32::try_from(ids[1])?], false));
+        let next = first_event(event.bookmark).await?;
+        assert_eq!(v1::WatchEvent { bookmark: None, ..next }, v1::WatchEvent::default());
+    }
+    assert!(first_event(Some(v1::Bookmark { cursor: "99999999".to_owned(), ..bookmark })).await?.gap);
     Ok(())
 }

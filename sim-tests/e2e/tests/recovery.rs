@@ -124,6 +124,17 @@ async fn without_a_backup_all_messages_are_saved_and_only_protected_forums_are_c
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn with_only_a_backup_left_the_report_warns_of_newer_passwords() -> Result<()> {
+    let (mut hub, _, _folder, backup) = used_server().await?;
+    hub.kill().await?;
+    for file in ["snapshots/current.snapshot", "anchor/loop.sqlite3", "anchor/loop.sqlite3-wal"] {
+        Harm::Deleted.strike(&hub.data_dir().join(file))?;
+    }
+    assert_run(&hub, &format!("recover --backup {}", backup.display()), 3, "any password that their forums")
+        .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn peers_folders_and_a_backup_become_a_new_server() -> Result<()> {
     let (mut old, history, folder, backup) = used_server().await?;
     old.kill().await?;

@@ -204,6 +204,36 @@ async fn a_later_backup_adds_its_messages_behind_its_password() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn what_was_erased_between_two_backups_stays_out_in_either_order() -> Result<()> {
+    let (old, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let (ann, ben) = (Person::new(&old.url, "Ann", 1)?, Person::with_account(&old.url, "Ben", 2).await?);
+    ann.post(FORUM, "kept").await?;
+    let regretted = ann.post(FORUM, "regretted").await?;
+    ben.post(FORUM, "by ben").await?;
+    let monday = back_up(&old, folder.path(), "monday").await?;
+    ann.call(&format!("DELETE messages/{regretted}?forum={FORUM}"), "").await?;
+    old.done(&format!("erase user {} --yes", ben.user().await?)).await?;
+    ann.post(FORUM, "on tuesday").await?;
+    let tuesday = back_up(&old, folder.path(), "tuesday").await?;
+
+    for order in [[&monday, &tuesday], [&tuesday, &monday]] {
+        let new = Installation::standalone().await?;
+        for backup in order {
+            new.hubctl(&format!("restore {backup}")).await?;
+        }
+        let texts = ["kept", "regretted", "by ben", "on tuesday"];
+        assert_eq!(seen(&ann.at(&new.url), FORUM, texts).await?, [1, 0, 0, 1], "{order:?}");
+        eventually("Ben's account to go", PATIENCE, || async {
+            let accounts = new.done("accounts list").await?.to_string();
+            ensure!(!accounts.contains("@"), "{accounts}");
+            Ok(())
+        })
+        .await;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn its_own_backup_brings_back_a_closed_forum_and_undoes_no_decision() -> Result<()> {
     let (hub, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
     let (owner, troll) =

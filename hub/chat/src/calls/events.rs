@@ -17,7 +17,10 @@ use loop_proto::{
 use loop_raft_store::machine::HubState;
 use parking_lot::MutexGuard;
 use prost::Message as _;
-use tokio::time::{Instant, timeout_at};
+use tokio::{
+    sync::watch,
+    time::{Instant, timeout_at},
+};
 
 use super::{
     journal::{Journal, event, people_of},
@@ -32,6 +35,8 @@ use crate::{
 /// Less than the minute after which proxies drop what is silent.
 pub(super) const HEARTBEAT_EVERY: Duration = Duration::from_secs(10);
 const TYPING_EVERY: Duration = Duration::from_secs(1);
+/// For so long, a typing event that is due waits for a message with which it can share a write.
+const TYPING_LINGER: Duration = Duration::from_millis(200);
 /// The window may have to be loaded again.
 pub(super) const LOOK_WITHIN: Duration = Duration::from_secs(5);
 /// Records of all forums that one reader may go through. Nothing is applied meanwhile.
@@ -40,26 +45,34 @@ const CHEAP_REPLAY_MAX: u64 = 200;
 
 pub(super) type Batch = Vec<Arc<SharedEvent>>;
 
-struct Follower {
-    calls: Arc<Calls>,
-    group_id: u64,
-    key: ForumKey,
-    name: String,
-    session_id: String,
-    from: IpAddr,
-    asked: Call,
-    place: Place,
+pub(super) struct Follower {
+    pub calls: Arc<Calls>,
+    pub key: ForumKey,
+    pub session_id: String,
+    pub from: IpAddr,
+    pub asked: Call,
     /// `None` only before the first look.
-    cursor: Option<EventCursor>,
+    pub cursor: Option<EventCursor>,
+    group_id: u64,
+    name: String,
+    place: Place,
     /// What it was last told of who types, and from when on it may be told again.
     typing: (Option<Arc<SharedEvent>>, Instant),
     is_typing_due: bool,
     /// The version at which its status was last worked out, and that status, encoded.
     status: Option<(u64, Vec<u8>)>,
-    /// The version of the rows that its list has.
-    rows_version: u64,
-    /// Counts it among the people who show the forum, until it is dropped.
-    seat: Option<Seat>,
+    /// The version of the rows that its list has; `None`: they were replaced while it was away.
+    rows_version: Option<u64>,
+    /// When it next looks for what changes without a sign: bans lapse, sessions log in, and crowds grow.
+    check_at: Instant,
+    people: Option<People>,
+}
+
+/// Counts a reader among the people who show the forum, until it is dropped.
+struct People {
+    seat: Seat,
+    changes: watch::Receiver<usize>,
+    told: usize,
 }
 
 /// What one look has found.
@@ -80,46 +93,26 @@ impl Calls {
     /// What has changed since `cursor`, and from then on what changes, until this hub cannot know that any more.
     pub fn events(
         self: Arc<Self>,
-        mut call: ClientCall,
+        call: ClientCall,
         cursor: Option<EventCursor>,
         seat: Option<u64>,
         deadline: Instant,
     ) -> BoxFuture<'static, Result<Events, MessageError>> {
         Box::pin(async move {
             let key = call.forum.ok_or(MessageError::NotFound("forum must name a forum"))?;
-            let name = String::from_utf8_lossy(call.forum_name().unwrap_or_default()).into_owned();
-            let (asked, place) = (decoded(&mut call), self.watchers.enter(key));
             self.log.fresh(deadline).await.map_err(CallError::from)?;
-            let (session_id, from, typing) = (call.request.session_id, call.from, (None, Instant::now()));
-            let rows_version = place.shared().rows_version;
-            let mut follower = Follower {
-                group_id: self.log.group_id(),
-                name,
-                rows_version,
-                status: None,
-                calls: self,
-                key,
-                session_id,
-                from,
-                asked,
-                place,
-                cursor,
-                typing,
-                is_typing_due: false,
-                seat: None,
-            };
+            let mut follower = Follower::new(self, key, call, cursor);
             let mut first = follower.look(deadline).await?;
             follower.status_change(true);
             first.push(follower.heartbeat());
             // Only somebody who may read the forum counts.
-            let (seat, people) = seat.map(|page| follower.calls.company.seat(key, Some(page))).unzip();
-            follower.seat = seat;
-            follower.seat.iter_mut().for_each(|seat| seat.shows(true));
-            let following = stream::unfold(Some((follower, people)), async |state| {
-                let (mut follower, mut people) = state?;
-                let batch = follower.next(people.as_mut()).await;
-                let state = batch.is_ok().then_some((follower, people));
-                Some((batch, state))
+            follower.people = seat.map(|page| {
+                let (mut seat, changes) = follower.calls.company.seat(key, Some(page));
+                seat.shows(true);
+                People { seat, changes, told: 0 }
+            });
+            let following = stream::try_unfold(follower, async |mut follower: Box<Follower>| {
+                Ok(Some((follower.next().await?, follower)))
             });
             Ok(stream::iter([Ok(first)]).chain(following).boxed())
         })
@@ -127,36 +120,69 @@ impl Calls {
 }
 
 impl Follower {
+    /// It is boxed, because a stream would keep several copies of it.
+    pub fn new(
+        calls: Arc<Calls>,
+        key: ForumKey,
+        mut call: ClientCall,
+        cursor: Option<EventCursor>,
+    ) -> Box<Self> {
+        let (place, now) = (calls.watchers.enter(key), Instant::now());
+        let is_outdated = cursor.is_some_and(|cursor| calls.watchers.were_rows_replaced_after(cursor.record));
+        let rows_version = (!is_outdated).then(|| place.shared().rows_version);
+        Box::new(Self {
+            key,
+            name: String::from_utf8_lossy(call.forum_name().unwrap_or_default()).into_owned(),
+            asked: decoded(&mut call),
+            session_id: call.request.session_id,
+            from: call.from,
+            cursor,
+            group_id: calls.log.group_id(),
+            calls,
+            place,
+            typing: (None, now),
+            is_typing_due: false,
+            status: None,
+            rows_version,
+            check_at: now + HEARTBEAT_EVERY,
+            people: None,
+        })
+    }
+
     fn heartbeat(&self) -> Arc<SharedEvent> {
         SharedEvent::new(event("heartbeat", self.cursor))
     }
 
-    async fn next(
-        &mut self,
-        mut people: Option<&mut tokio::sync::watch::Receiver<usize>>,
-    ) -> Result<Batch, ForumError> {
+    /// Waits for events. The large futures are boxed, so that an idle reader keeps little.
+    pub async fn next(&mut self) -> Result<Batch, ForumError> {
         let quiet_until = Instant::now() + HEARTBEAT_EVERY;
         loop {
-            let until = if self.is_typing_due { self.typing.1 } else { quiet_until };
-            let count = async {
-                let people = people.as_mut()?;
-                people.changed().await.ok()?;
-                u32::try_from(*people.borrow_and_update()).ok()
-            };
-            tokio::select! {
+            let until = if self.is_typing_due { self.typing.1 + TYPING_LINGER } else { quiet_until };
+            let recounted = async { self.people.as_mut()?.changes.changed().await.ok() };
+            let is_recounted = tokio::select! {
                 biased;
-                _ = timeout_at(until, self.place.changed()) => {}
-                Some(count) = count => return Ok(vec![SharedEvent::new(v1::ForumEvent { count: Some(count), ..event("people", None) })]),
+                _ = timeout_at(until, self.place.changed()) => false,
+                Some(()) = recounted => true,
+            };
+            if is_recounted {
+                match self.people_change() {
+                    Some(event) => return Ok(vec![event]),
+                    None => continue,
+                }
             }
-            let (is_quiet, deadline) = (Instant::now() >= quiet_until, Instant::now() + LOOK_WITHIN);
+            let now = Instant::now();
+            let (is_quiet, deadline) = (now >= quiet_until, now + LOOK_WITHIN);
             if is_quiet {
                 // Silence must not be that of a hub which is cut off.
-                self.calls.log.fresh_soon(deadline).await.map_err(CallError::from)?;
+                Box::pin(self.calls.log.fresh_soon(deadline)).await.map_err(CallError::from)?;
             }
-            self.place.turn().await;
-            let mut batch = self.look(deadline).await?;
-            // Bans lapse and sessions log in without a sign.
-            batch.extend(self.status_change(is_quiet));
+            let mut batch = Box::pin(self.look(deadline)).await?;
+            let is_check_due = is_quiet || now >= self.check_at;
+            batch.extend(self.status_change(is_check_due));
+            if is_check_due {
+                self.check_at = now + HEARTBEAT_EVERY;
+                batch.extend(self.people_change());
+            }
             if !batch.is_empty() {
                 return Ok(batch);
             }
@@ -165,6 +191,15 @@ impl Follower {
                 return Ok(vec![self.heartbeat()]);
             }
         }
+    }
+
+    /// The event that says how many people show the forum, if that has changed.
+    fn people_change(&mut self) -> Option<Arc<SharedEvent>> {
+        let people = self.people.as_mut()?;
+        let total = people.seat.total();
+        let count = u32::try_from(total).ok();
+        (std::mem::replace(&mut people.told, total) != total)
+            .then(|| SharedEvent::new(v1::ForumEvent { count, ..event("people", None) }))
     }
 
     /// The event that says that its status has changed, if it has.
@@ -182,7 +217,7 @@ impl Follower {
     }
 
     /// What there is to tell. Rights are checked anew each time.
-    async fn look(&mut self, deadline: Instant) -> Result<Batch, ForumError> {
+    pub async fn look(&mut self, deadline: Instant) -> Result<Batch, ForumError> {
         self.place.looks();
         let log = &self.calls.log;
         let rows_version = {
@@ -190,7 +225,7 @@ impl Follower {
             shared.journal.begin(|| log.read(HubState::newest));
             shared.rows_version
         };
-        let are_rows_kept = std::mem::replace(&mut self.rows_version, rows_version) == rows_version;
+        let are_rows_kept = self.rows_version.replace(rows_version) == Some(rows_version);
         let (forum, newest_facts, newest) = log.read(|state| {
             let forum = state.forum_by_key(self.key).and_then(|forum| state.forum(forum));
             (forum.map(|forum| forum.id), forum.map_or(0, |forum| forum.newest_facts), state.newest())

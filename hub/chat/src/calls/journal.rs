@@ -77,6 +77,19 @@ pub(super) fn people_of(window: Option<&ForumWindow>) -> People {
     people
 }
 
+/// Whether a record's facts only begin or end typing notices.
+pub(super) fn is_only_typing(record: &Record) -> bool {
+    let is_notice = |fact: &v1::Fact| match &fact.kind {
+        Some(Kind::MessageStored(row)) => row.status() == v1::MessageStatus::Typing,
+        Some(Kind::MessageHidden(_)) => true,
+        _ => false,
+    };
+    let of_task = record.facts().filter(|facts| facts.task.is_some());
+    of_task.is_some_and(|body| {
+        v1::Facts::decode(body.facts.clone()).is_ok_and(|all| all.facts.iter().all(is_notice))
+    })
+}
+
 impl Journal {
     /// The journal of a reader who is behind, from a forum's records after `after`. Give it all of them, so that a later deletion hides
     /// what it has deleted. With too many, it has no beginning.

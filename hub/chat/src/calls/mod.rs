@@ -1,10 +1,12 @@
 //! One client call each, from request to answer.
 
+mod bookmarks;
 mod describe;
 mod download;
 pub mod downloads;
 mod drafts;
 mod events;
+pub(crate) mod fan_out;
 mod journal;
 pub mod limits;
 mod messages;

@@ -1,123 +1,43 @@
-//! Watching: what is in a forum, and how it changes, for as long as this hub knows what is agreed.
+//! `/api/watch`: AtomJump's list of a forum, and how it changes, for as long as this hub knows what is agreed.
 
-use std::{net::IpAddr, sync::Arc, time::Duration};
+use std::{net::IpAddr, sync::Arc};
 
-use bytes::Bytes;
 use futures::{
     future::BoxFuture,
-    stream::{self, BoxStream, StreamExt, TryStreamExt},
+    stream::{self, BoxStream, StreamExt},
 };
-use loop_atomjump::{Call, Followed, ReadView, Session, Shown, follow, render_change};
+use loop_atomjump::{Call, ReadView, Session, Shown, render_change};
 use loop_hub_consensus::log::Stale;
 use loop_hub_fleet::mesh::company::Seat;
-use loop_hub_gateway as gateway;
-use loop_hub_gateway::{CallError, Change, ClientCall, ForumError};
-use loop_proto::{
-    ids::{ForumId, ForumKey},
-    v1,
-};
+use loop_hub_gateway::{CallError, Change, ClientCall};
+use loop_proto::ids::{ForumId, ForumKey};
 use tokio::{
     sync::watch,
     time::{Instant, timeout},
 };
 
 use super::{
+    events::{HEARTBEAT_EVERY, LOOK_WITHIN},
     parts::{Calls, decoded},
     watchers::Place,
 };
 use crate::windows::{HubView, Missing};
 
-/// How often somebody for whom nothing happens makes sure that nothing does: the hub knows what is agreed, and the forum is
-/// neither opened nor closed.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
-
-/// Time for one look: the window may have to be loaded again.
-const LOOK_WITHIN: Duration = Duration::from_secs(5);
-
-/// What somebody who watches has been told.
-trait Told: Clone + Send + Sync + 'static {
-    /// What there is to tell after a look.
-    type News: Send + 'static;
-
-    /// What is new, if anything is, and what has been told with it.
-    fn look(
-        &self,
-        asked: &Call,
-        session: Session<'_>,
-        view: &HubView<'_>,
-    ) -> Result<(Self, Option<Self::News>), Missing>;
-
-    /// Whether there is more than was told at a time.
-    fn is_behind(&self) -> bool {
-        false
-    }
-}
-
-/// The list that a browser shows; none yet.
-#[derive(Clone)]
-struct Browser(Option<Shown>);
-
-impl Told for Browser {
-    type News = Bytes;
-
-    fn look(
-        &self,
-        asked: &Call,
-        session: Session<'_>,
-        view: &HubView<'_>,
-    ) -> Result<(Self, Option<Bytes>), Missing> {
-        let (shown, json) = render_change(asked, session, view, self.0.as_ref())?;
-        Ok((Self(Some(shown)), json))
-    }
-}
-
-/// What a program has.
-#[derive(Clone)]
-struct Program(Followed);
-
-impl Told for Program {
-    type News = Result<v1::WatchEvent, ForumError>;
-
-    fn look(
-        &self,
-        asked: &Call,
-        session: Session<'_>,
-        view: &HubView<'_>,
-    ) -> Result<(Self, Option<Self::News>), Missing> {
-        if session.is_shut_out_of(view.forum()) {
-            return Ok((self.clone(), Some(Err(ForumError::ShutOut))));
-        }
-        let (followed, event) = follow(asked, session, view, &self.0)?;
-        Ok((Self(followed), event.map(Ok)))
-    }
-
-    fn is_behind(&self) -> bool {
-        self.0.is_behind()
-    }
-}
-
-/// Somebody who watches.
-struct Watching<T> {
+/// A browser that watches.
+struct Watching {
     calls: Arc<Calls>,
     key: ForumKey,
     session_id: String,
     from: IpAddr,
     asked: Call,
     place: Place,
-    /// Where a browser is counted.
-    seat: Option<Seat>,
+    /// Where it is counted.
+    seat: Seat,
     /// Which forum it was, the last time it was looked at.
     forum: Option<ForumId>,
-    /// Nobody has looked yet.
-    is_new: bool,
-    told: T,
+    /// The list that it shows; `None` before the first look.
+    shown: Option<Shown>,
 }
-
-/// News, and through which record of the forum they are everything.
-type News<T> = (u64, <T as Told>::News);
-
-/// What there is to tell now, and what there will be.
-type Story<T> = (Option<News<T>>, BoxStream<'static, News<T>>);
 
 impl Calls {
     /// The list as it is now, at the latest at `deadline`, and from then on its changes. The stream ends when this hub cannot
@@ -125,118 +45,65 @@ impl Calls {
     /// `through` the newest record is told nothing at first.
     pub fn watch(
         self: Arc<Self>,
-        call: ClientCall,
+        mut call: ClientCall,
         through: Option<u64>,
         deadline: Instant,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Change>, CallError>> {
         Box::pin(async move {
-            let Some(forum) = call.forum else { return Ok(stream::empty().boxed()) };
+            let Some(key) = call.forum else { return Ok(stream::empty().boxed()) };
             let page = call.params.text("seat").and_then(|page| page.parse().ok());
-            let (seat, company) = self.company.seat(forum, page);
-            let (first, following) = self.news(call, Browser(None), Some(seat), deadline).await?;
-            let first = first.filter(|(now, _)| through != Some(*now));
-            let list = |(through, json): News<Browser>| Change::List { through, json };
-            Ok(with_company(stream::iter(first).chain(following).map(list).boxed(), company))
+            let (seat, company) = self.company.seat(key, page);
+            let (asked, place) = (decoded(&mut call), self.watchers.enter(key));
+            self.log.fresh(deadline).await?;
+            let (session_id, from) = (call.request.session_id, call.from);
+            let mut watching =
+                Watching { calls: self, key, session_id, from, asked, place, seat, forum: None, shown: None };
+            let mut first = watching.look(deadline).await?;
+            first.take_if(|list| matches!(list, Change::List { through: now, .. } if through == Some(*now)));
+            let following =
+                stream::unfold(watching, |mut watching| async { Some((watching.next().await?, watching)) });
+            Ok(with_company(stream::iter(first).chain(following).boxed(), company))
         })
-    }
-
-    /// The same for a program, which is told what has been said since `after`, or is said from now on.
-    pub fn follow(
-        self: Arc<Self>,
-        call: ClientCall,
-        after: Option<v1::Bookmark>,
-        deadline: Instant,
-    ) -> BoxFuture<'static, Result<gateway::Followed, ForumError>> {
-        Box::pin(async move {
-            let forum = call.forum;
-            let (first, following) =
-                self.clone().news(call, Program(Followed::after(after)), None, deadline).await?;
-            let first = first.map(|(_, event)| event).transpose()?;
-            let following = following.map(|(_, event)| event);
-            let with_roles = move |mut event: v1::WatchEvent| {
-                self.add_roles(forum, event.messages.iter_mut().chain(&mut event.changed));
-                event
-            };
-            Ok(stream::iter(first).map(Ok).chain(following).map_ok(with_roles).boxed())
-        })
-    }
-
-    /// What there is to tell to somebody who has been told so much.
-    async fn news<T: Told>(
-        self: Arc<Self>,
-        mut call: ClientCall,
-        told: T,
-        seat: Option<Seat>,
-        deadline: Instant,
-    ) -> Result<Story<T>, CallError> {
-        let Some(key) = call.forum else { return Ok((None, stream::empty().boxed())) };
-        let asked = decoded(&mut call);
-        let place = self.watchers.enter(key);
-        self.log.fresh(deadline).await?;
-        let (session_id, from) = (call.request.session_id, call.from);
-        let mut watching = Watching {
-            calls: self,
-            key,
-            session_id,
-            from,
-            asked,
-            place,
-            seat,
-            forum: None,
-            is_new: true,
-            told,
-        };
-        let first = watching.look(deadline).await?;
-        let following = stream::unfold(watching, |mut watching| async {
-            let news = watching.next().await?;
-            Some((news, watching))
-        });
-        Ok((first, following.boxed()))
     }
 }
 
-impl<T: Told> Watching<T> {
+impl Watching {
     /// Waits for the next change that there is to tell.
-    async fn next(&mut self) -> Option<News<T>> {
+    async fn next(&mut self) -> Option<Change> {
         loop {
-            if !self.told.is_behind() && timeout(LOOK_EVERY, self.place.changed()).await.is_err() {
+            // Silence must not be that of a hub which is cut off, or of a forum that was closed.
+            if timeout(HEARTBEAT_EVERY, self.place.changed()).await.is_err() {
                 self.calls.log.fresh(Instant::now() + LOOK_WITHIN).await.ok()?;
                 if self.find().0 == self.forum {
                     continue;
                 }
             }
-            self.place.turn().await;
-            let news = self.look(Instant::now() + LOOK_WITHIN).await;
-            if let Some(news) = news.ok()? {
-                return Some(news);
+            if let Some(change) = self.look(Instant::now() + LOOK_WITHIN).await.ok()? {
+                return Some(change);
             }
         }
     }
 
     /// What is new. What has happened before this call is in it, and may be in it what happens meanwhile.
-    async fn look(&mut self, deadline: Instant) -> Result<Option<News<T>>, CallError> {
+    async fn look(&mut self, deadline: Instant) -> Result<Option<Change>, CallError> {
         self.place.looks();
-        let calls = self.calls.clone();
-        let (forum, through) = self.find();
+        let (calls, (forum, through)) = (&self.calls, self.find());
         // The window has that record a moment later. Whoever is told its number without what it says, and then loses the connection,
         // is never told what it says.
         calls.log.state().wait_told().await.map_err(|_| Stale::NoLeader)?;
         self.asked.set_place(forum, calls.log.now());
-        let (asked, before) = (&self.asked, &self.told);
+        let (asked, before) = (&self.asked, self.shown.as_ref());
         let look = |session: Session<'_>, view: &HubView<'_>| -> Result<_, Missing> {
-            Ok((!session.is_shut_out_of(view.forum()), before.look(asked, session, view)?))
+            Ok((!session.is_shut_out_of(view.forum()), render_change(asked, session, view, before)?))
         };
-        let (is_shown, (told, news)) = calls.look(&self.session_id, self.from, forum, deadline, look).await?;
-        if let Some(seat) = &mut self.seat {
-            seat.shows(is_shown);
-        }
-        if self.is_new
-            && let Some(forum) = forum
-        {
+        let (is_shown, (shown, json)) =
+            calls.look(&self.session_id, self.from, forum, deadline, look).await?;
+        self.seat.shows(is_shown);
+        if let Some(forum) = forum.filter(|_| self.shown.is_none()) {
             calls.traffic.read(forum);
         }
-        (self.forum, self.is_new, self.told) = (forum, false, told);
-        Ok(news.map(|news| (through, news)))
+        (self.forum, self.shown) = (forum, Some(shown));
+        Ok(json.map(|json| Change::List { through, json }))
     }
 
     /// The forum, if somebody has opened it, and its newest record.

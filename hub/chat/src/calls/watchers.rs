@@ -3,27 +3,32 @@
 //! Soft state of the hub that holds the connections. Says that there is something new; what it is, is read when it is shown, from the
 //! forum's window or its journal.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{
+    collections::HashMap,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
 
 use loop_proto::{ids::ForumKey, sites::Scope};
 use loop_raft_store::machine::Record;
 use parking_lot::{Mutex, MutexGuard};
-use tokio::{
-    sync::watch,
-    time::{Instant, sleep_until},
+use tokio::sync::watch;
+
+use super::{
+    fan_out::{FanOut, Urgency},
+    journal::{Journal, is_only_typing},
 };
 
-use super::journal::Journal;
-
-/// For each browser that watches the same forum, whoever is shown something waits this long before it looks again. So a forum
-/// that thousands watch and hundreds write in costs its hub a part of one processor, however often it changes.
-const PACE: Duration = Duration::from_micros(20);
-/// Nobody waits longer.
-const PACE_MAX: Duration = Duration::from_secs(1);
-
-/// All browsers that watch, by the key of their forum: one that nobody has opened yet has no id.
+/// All browsers that watch.
 #[derive(Default)]
-pub struct Watchers(Mutex<HashMap<ForumKey, Watched>>);
+pub struct Watchers {
+    /// By the key of their forum: one that nobody has opened yet has no id.
+    forums: Mutex<HashMap<ForumKey, Watched>>,
+    /// The newest record when the rows of some forum last changed without records.
+    rows_replaced_at: AtomicU64,
+}
 
 /// What the watchers of one forum share.
 #[derive(Default)]
@@ -43,8 +48,9 @@ pub(crate) const fn key_of_site(site: Scope) -> ForumKey {
 }
 
 /// A forum that browsers watch.
+#[derive(Default)]
 struct Watched {
-    told: Arc<watch::Sender<()>>,
+    fan_out: FanOut,
     shared: Arc<Mutex<Shared>>,
     /// How many of them there are. Receivers say less: two that leave at once both still count the other's.
     places: usize,
@@ -54,71 +60,73 @@ struct Watched {
 pub struct Place {
     watchers: Arc<Watchers>,
     forum: ForumKey,
-    told: Arc<watch::Sender<()>>,
     changes: watch::Receiver<()>,
     shared: Arc<Mutex<Shared>>,
-    looked_at: Instant,
 }
 
 impl Watchers {
     /// Watches a forum from now on.
     pub fn enter(self: &Arc<Self>, forum: ForumKey) -> Place {
-        let (told, changes, shared) = {
-            let mut all = self.0.lock();
-            let begin =
-                || Watched { told: Arc::new(watch::Sender::new(())), shared: Arc::default(), places: 0 };
-            let watched = all.entry(forum).or_insert_with(begin);
-            watched.places += 1;
-            (watched.told.clone(), watched.told.subscribe(), watched.shared.clone())
-        };
-        Place { watchers: self.clone(), forum, told, changes, shared, looked_at: Instant::now() }
+        let mut all = self.forums.lock();
+        let watched = all.entry(forum).or_default();
+        watched.places += 1;
+        Place {
+            watchers: self.clone(),
+            forum,
+            changes: watched.fan_out.join(),
+            shared: watched.shared.clone(),
+        }
     }
 
     /// Whether nobody watches anything.
     pub fn is_empty(&self) -> bool {
-        self.0.lock().is_empty()
+        self.forums.lock().is_empty()
     }
 
-    /// Facts of a forum have joined the log.
-    pub(crate) fn record(&self, forum: ForumKey, record: &Arc<Record>) {
-        self.shared(forum).inspect(|shared| shared.lock().journal.push(record));
+    /// Facts of a forum have joined the log. Returns how soon its watchers should be woken for them.
+    pub(crate) fn record(&self, forum: ForumKey, record: &Arc<Record>) -> Urgency {
+        let Some(shared) = self.shared(forum) else { return Urgency::High };
+        shared.lock().journal.push(record);
+        if is_only_typing(record) { Urgency::Low } else { Urgency::High }
     }
 
-    /// A forum's rows have changed without records.
-    pub(crate) fn rows_replaced(&self, forum: ForumKey) {
+    /// A forum's rows have changed without records, while `newest` was the log's newest one.
+    pub(crate) fn rows_replaced(&self, forum: ForumKey, newest: u64) {
+        self.rows_replaced_at.store(newest, Ordering::Relaxed);
         self.shared(forum).inspect(|shared| shared.lock().rows_version += 1);
     }
 
+    /// Whether a reader who was away since this record may have missed rows that came without records.
+    pub(super) fn were_rows_replaced_after(&self, record: u64) -> bool {
+        record < self.rows_replaced_at.load(Ordering::Relaxed)
+    }
+
     fn shared(&self, forum: ForumKey) -> Option<Arc<Mutex<Shared>>> {
-        self.0.lock().get(&forum).map(|watched| watched.shared.clone())
+        self.forums.lock().get(&forum).map(|watched| watched.shared.clone())
     }
 
     /// The status may have changed in the forums that `is_concerned` picks by their key and site.
     pub(crate) fn status_changed(&self, is_concerned: impl Fn(ForumKey, Option<Scope>) -> bool) {
-        for (forum, watched) in self.0.lock().iter() {
+        for (forum, watched) in self.forums.lock().iter() {
             let mut shared = watched.shared.lock();
             if is_concerned(*forum, shared.scope) {
                 shared.status_version += 1;
-                watched.told.send_replace(());
+                watched.fan_out.wake(Urgency::High);
             }
         }
     }
 
     /// Something has changed in a forum.
-    pub fn changed(&self, forum: ForumKey) {
-        let told = self.0.lock().get(&forum).map(|watched| watched.told.clone());
-        // Waking thousands takes milliseconds, in which others come and go.
-        if let Some(told) = told {
-            told.send_replace(());
-        }
+    pub(crate) fn changed(&self, forum: ForumKey, urgency: Urgency) {
+        self.forums.lock().get(&forum).inspect(|watched| watched.fan_out.wake(urgency));
     }
 
     /// Anything may have changed.
     pub fn all_changed(&self) {
-        for watched in self.0.lock().values() {
+        for watched in self.forums.lock().values() {
             let mut shared = watched.shared.lock();
             (shared.journal, shared.status_version) = (Journal::default(), shared.status_version + 1);
-            watched.told.send_replace(());
+            watched.fan_out.wake(Urgency::High);
         }
     }
 }
@@ -130,35 +138,19 @@ impl Place {
 
     /// Waits for a change since the last [`Self::looks`].
     pub async fn changed(&mut self) {
-        // The sender is kept beside the receiver, so this cannot fail.
+        // The sender is kept for as long as any place is, so this cannot fail.
         let _ = self.changes.changed().await;
     }
 
     /// What has changed until now is about to be looked at.
     pub fn looks(&mut self) {
-        self.looked_at = Instant::now();
         self.changes.borrow_and_update();
-    }
-
-    /// Waits until it is time for another look: mostly it is, for the last one was long ago.
-    pub async fn turn(&self) {
-        let due = self.looked_at + self.pace();
-        // A timer would take until the next millisecond for what is due already.
-        if due > Instant::now() {
-            sleep_until(due).await;
-        }
-    }
-
-    /// How much time there is between two looks at least.
-    fn pace(&self) -> Duration {
-        let others = u32::try_from(self.told.receiver_count() - 1).unwrap_or(u32::MAX);
-        PACE.saturating_mul(others).min(PACE_MAX)
     }
 }
 
 impl Drop for Place {
     fn drop(&mut self) {
-        let mut all = self.watchers.0.lock();
+        let mut all = self.watchers.forums.lock();
         let Some(watched) = all.get_mut(&self.forum) else { return };
         watched.places -= 1;
         if watched.places == 0 {
@@ -170,7 +162,6 @@ impl Drop for Place {
 #[cfg(test)]
 mod tests {
     use futures::FutureExt;
-    use tokio::time::advance;
 
     use super::*;
 
@@ -183,8 +174,8 @@ mod tests {
         let watchers = Arc::new(Watchers::default());
         let (mut one, mut two) = (watchers.enter(key("a")), watchers.enter(key("b")));
         assert!(one.changed().now_or_never().is_none());
-        watchers.changed(key("a"));
-        watchers.changed(key("a"));
+        watchers.changed(key("a"), Urgency::High);
+        watchers.changed(key("a"), Urgency::High);
         assert!(one.changed().now_or_never().is_some() && one.changed().now_or_never().is_none());
         assert!(two.changed().now_or_never().is_none());
         watchers.all_changed();
@@ -198,7 +189,7 @@ mod tests {
         let (one, two) = (watchers.enter(key("a")), watchers.enter(key("a")));
         drop(one);
         assert!(!watchers.is_empty());
-        watchers.changed(key("a"));
+        watchers.changed(key("a"), Urgency::High);
         drop(two);
         assert!(watchers.is_empty());
     }
@@ -211,20 +202,5 @@ mod tests {
         let _receiver = last.changes.clone();
         drop(last);
         assert!(watchers.is_empty());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn the_more_watch_one_forum_the_more_time_is_between_two_looks_of_each() {
-        let watchers = Arc::new(Watchers::default());
-        let (mut first, mut alone) = (watchers.enter(key("a")), watchers.enter(key("b")));
-        let _others: Vec<Place> = (0..1000).map(|_| watchers.enter(key("a"))).collect();
-        advance(1000 * PACE).await;
-        let may_look = |place: &Place| place.turn().now_or_never().is_some();
-        assert!(may_look(&first) && may_look(&alone));
-        first.looks();
-        alone.looks();
-        assert!(!may_look(&first) && may_look(&alone));
-        advance(1000 * PACE).await;
-        assert!(may_look(&first));
     }
 }

@@ -210,7 +210,7 @@ async fn who_is_not_served_is_told_why_and_when_to_try_again() {
 #[tokio::test(start_paused = true)]
 async fn a_stream_shows_that_it_lives_and_leaves_nothing_behind_when_it_is_cancelled() {
     let (service, _cluster) = service();
-    let bookmark = Some(v1::Bookmark { ids: vec![7], second: 100 });
+    let bookmark = Some(v1::Bookmark { ids: vec![7], second: 100, ..Default::default() });
     let watch = || Request::new(v1::WatchRequest { forum: "f".into(), after: bookmark.clone() });
     let mut events = service.watch(watch()).await.unwrap().into_inner();
     assert!(events.next().await.unwrap().unwrap().gap);

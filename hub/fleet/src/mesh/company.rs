@@ -17,7 +17,7 @@ use tokio::{
 };
 use tonic::Status;
 
-/// Nobody is told a higher number: where thousands come and go, each of them would be told of each other.
+/// Nobody is woken for a higher number: where thousands come and go, each of them would be told of each other.
 const COUNTED_MAX: usize = 100;
 /// Forums of one hub that are counted at once.
 const FORUMS_MAX: usize = 65_536;
@@ -156,7 +156,7 @@ impl Inner {
         if browsers == 0 {
             of_hub.remove(&forum);
         } else if of_hub.len() < FORUMS_MAX || of_hub.contains_key(&forum) {
-            of_hub.insert(forum, usize::try_from(browsers).unwrap_or(COUNTED_MAX).min(COUNTED_MAX));
+            of_hub.insert(forum, browsers as usize);
         }
         self.count(forum);
     }
@@ -167,11 +167,15 @@ impl Inner {
         }
     }
 
+    fn total(&self, forum: ForumKey) -> usize {
+        let elsewhere: usize = self.elsewhere.values().filter_map(|of_hub| of_hub.get(&forum)).sum();
+        self.here.get(&forum).map_or(0, |here| here.seats.len()) + elsewhere
+    }
+
     /// Tells the browsers of this hub that show a forum, if their number is another one now.
     fn count(&mut self, forum: ForumKey) {
+        let browsers = self.total(forum).min(COUNTED_MAX);
         let Some(here) = self.here.get_mut(&forum) else { return };
-        let elsewhere: usize = self.elsewhere.values().filter_map(|of_hub| of_hub.get(&forum)).sum();
-        let browsers = (here.seats.len() + elsewhere).min(COUNTED_MAX);
         if here.told != browsers {
             here.told = browsers;
             here.seats.values().for_each(|seat| tell(seat, browsers));
@@ -182,7 +186,7 @@ impl Inner {
     fn news(&mut self, link: u64) -> Vec<v1::Company> {
         let untold = self.untold.get_mut(&link).map(std::mem::take).unwrap_or_default();
         let told = |forum: &ForumKey| {
-            let browsers = self.here.get(forum).map_or(0, |here| here.seats.len().min(COUNTED_MAX));
+            let browsers = self.here.get(forum).map_or(0, |here| here.seats.len());
             let browsers = u32::try_from(browsers).unwrap_or(u32::MAX);
             v1::ForumCompany { key: Bytes::copy_from_slice(&forum.0), browsers }
         };
@@ -200,6 +204,11 @@ impl Inner {
 }
 
 impl Seat {
+    /// How many show the forum, also above the number at which seats stop being told.
+    pub fn total(&self) -> usize {
+        self.company.0.lock().total(self.forum)
+    }
+
     /// Whether the browser is shown the forum now.
     pub fn shows(&mut self, is_shown: bool) {
         if is_shown == self.is_taken {
@@ -319,6 +328,9 @@ mod tests {
         crowd[0].1.mark_unchanged();
         let last = shown(&company);
         assert_eq!((*last.1.borrow(), crowd[0].1.has_changed().unwrap()), (COUNTED_MAX, false));
+        let other = Arc::new(Company::default());
+        link.news().iter().for_each(|news| other.heard(1, news));
+        assert_eq!((last.0.total(), shown(&other).0.total()), (COUNTED_MAX + 2, COUNTED_MAX + 3));
         drop((crowd, last));
         assert!(company.0.lock().here.is_empty());
         drop(link);

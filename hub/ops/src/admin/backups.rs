@@ -1,4 +1,4 @@
-//! What a backup asks of the hubs beside copies and accounts: the sessions, and a note that it was made.
+//! What a backup asks of the hubs beside copies and accounts: sessions, tombstones, and a note that it was made.
 
 use loop_proto::v1::{self, backup_step::Step};
 use loop_raft_store::machine::{HubState, level, sessions::PORTIONS};
@@ -12,6 +12,8 @@ use super::{
 
 /// A page ends with the portion that brings it to this many sessions.
 const PAGE_SESSIONS: usize = 10_000;
+/// A page must fit into one piece of an import.
+const PAGE_TOMBSTONES: usize = 2500;
 
 /// Positions and the passwords of forums that a session has given stay out: a backup needs neither.
 pub(super) async fn sessions(cx: &AdminContext, first: u32) -> v1::ListSessionsReply {
@@ -32,6 +34,11 @@ pub(super) async fn sessions(cx: &AdminContext, first: u32) -> v1::ListSessionsR
         yield_now().await;
     }
     v1::ListSessionsReply { sessions, next_portion: 0 }
+}
+
+pub(super) fn tombstones(cx: &AdminContext, after: Option<v1::Tombstone>) -> v1::TombstonePage {
+    let tombstones = cx.log.read(|state| state.tombstones().after(after).take(PAGE_TOMBSTONES).collect());
+    v1::TombstonePage { tombstones }
 }
 
 pub(super) async fn note(cx: &AdminContext) -> Result<v1::NoteBackupReply, Status> {

@@ -72,6 +72,8 @@ dispatch! { |cx, call|
         sites::entries(for_page(cx, call.get_ref().after.is_none()).await, call.into_inner());
     list_sessions(ListSessionsRequest) -> ListSessionsReply =
         backups::sessions(for_page(cx, call.get_ref().portion == 0).await, call.get_ref().portion).await;
+    list_tombstones(ListTombstonesRequest) -> TombstonePage =
+        backups::tombstones(for_page(cx, call.get_ref().after.is_none()).await, call.get_ref().after);
     note_backup(NoteBackupRequest) -> NoteBackupReply = backups::note(cx).await?;
     list_held_back(ListHeldBackRequest) -> ListHeldBackReply = limits::list(cx, call.get_ref());
     list_evidence(ListEvidenceRequest) -> ListEvidenceReply = evidence::list(cx);

@@ -9,8 +9,6 @@ import { byId, durationOf, isolated } from './dom.js';
 import { nameOf } from './message.js';
 
 const NAMED_MAX = 3;
-/** A hub may stop counting here. */
-const COUNTED_MAX = 100;
 
 function showTypists() {
   const { people, count } = typing.others();
@@ -21,7 +19,7 @@ function showTypists() {
 
 /** @param {number} count 0: unknown. */
 function showPeople(count) {
-  byId('company').textContent = count > 1 ? text('company', count === COUNTED_MAX ? `${count}+` : count.toLocaleString(page.language)) : '';
+  byId('company').textContent = count > 1 ? text('company', count.toLocaleString(page.language)) : '';
 }
 
 export function startActivity() {

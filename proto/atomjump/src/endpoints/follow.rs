@@ -148,7 +148,7 @@ impl Look {
         // Not 0, which would mean that it is not known. Where there is nothing, all that will be said is new.
         let second = newest.into_iter().chain(untold).min().unwrap_or(1).max(since).max(1);
         let ids = told().filter(|(of, _)| *of >= second).map(|(_, id)| id).collect();
-        v1::Bookmark { ids, second }
+        v1::Bookmark { ids, second, ..Default::default() }
     }
 }
 
@@ -244,7 +244,7 @@ mod tests {
     }
 
     fn after(ids: &[u32], second: u64) -> Followed {
-        Followed::after(Some(v1::Bookmark { ids: ids.to_vec(), second }))
+        Followed::after(Some(v1::Bookmark { ids: ids.to_vec(), second, ..Default::default() }))
     }
 
     #[test]

@@ -102,7 +102,7 @@ class Forum:
         """What is said from now on, or after a message: each once and in order, also when hubs are lost."""
         for event in self.events(pb.Bookmark(ids=[after]) if after else None):
             if event.gap:
-                logging.getLogger(__name__).warning("too much was said meanwhile: newest(before_id=…) has what is lacking")
+                logging.getLogger(__name__).warning("messages or changes were missed: newest() has the forum as it is now")
             yield from event.messages
 
     def events(self, bookmark: pb.Bookmark | None = None) -> Iterator[pb.WatchEvent]:

@@ -12,6 +12,7 @@ mod people;
 mod piece;
 mod rows;
 mod sites;
+mod tombstones;
 
 use loop_proto::v1::{self, import_part::Kind as Part};
 use loop_raft_store::machine::HubState;
@@ -46,6 +47,7 @@ pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Resul
         Part::Sites(sites) => import.sites(sites).await?,
         Part::Images(images) => import.images(images).await?,
         Part::Visitors(sessions) => import.visitors(sessions).await?,
+        Part::Tombstones(page) => import.tombstones(page).await?,
         Part::End(_) => import.end().await?,
     };
     let Import { state, opened, .. } = import;

@@ -55,6 +55,7 @@ impl People {
                 | Part::MigrationHead(_)
                 | Part::Sessions(_)
                 | Part::Visitors(_)
+                | Part::Tombstones(_)
                 | Part::End(_) => {}
             }
         }
