@@ -11,7 +11,7 @@ use loop_proto::ids::{ForumId, ForumKey, PeerId};
 use loop_raft_store::{
     adapter::{ApplySink, StateReader},
     machine::{
-        Event, Record, RecordBody,
+        Event, HubState, Record, RecordBody,
         sites::{Key, Kind, Sites},
     },
 };
@@ -65,6 +65,8 @@ impl OnApplied {
         counted: Counted,
         reader: StateReader,
     ) -> Arc<Self> {
+        // A snapshot does not say what became of the rows before its oldest record. A recovery may have put them back.
+        browsers.watchers.reset_before(reader.read(HubState::trimmed_through));
         Arc::new(Self { presence, browsers, windows, counted, reader, sites: Mutex::default() })
     }
 
@@ -85,11 +87,7 @@ impl OnApplied {
         forums.sort_unstable();
         forums.dedup_by_key(|(forum, _)| *forum);
         for (forum, urgency) in forums {
-            let keys = self.reader.read(|state| {
-                let key = state.forum(forum)?.key;
-                Some([Some(key), state.sites().of_forum(key).map(key_of_site)])
-            });
-            keys.into_iter().flatten().flatten().for_each(|key| watchers.changed(key, urgency));
+            self.keys_of(forum).for_each(|key| watchers.changed(key, urgency));
         }
     }
 
@@ -122,10 +120,18 @@ impl OnApplied {
     }
 
     fn tell_of_replaced_rows(&self, forum: ForumId) {
-        if let Some((key, newest)) = self.reader.read(|state| Some((state.forum(forum)?.key, state.newest())))
-        {
-            self.browsers.watchers.rows_replaced(key, newest);
-        }
+        let watchers = &self.browsers.watchers;
+        watchers.reset_before(self.reader.read(HubState::newest));
+        self.keys_of(forum).for_each(|key| watchers.rows_replaced(key));
+    }
+
+    /// The keys under which a forum is watched: its own, and its site's.
+    fn keys_of(&self, forum: ForumId) -> impl Iterator<Item = ForumKey> {
+        let keys = self.reader.read(|state| {
+            let key = state.forum(forum)?.key;
+            Some([Some(key), state.sites().of_forum(key).map(key_of_site)])
+        });
+        keys.into_iter().flatten().flatten()
     }
 
     fn tell_journal(&self, forum: ForumId, record: &Arc<Record>) -> Urgency {
@@ -179,6 +185,7 @@ impl ApplySink for OnApplied {
 
     fn replaced(&self, _applied_index: u64) {
         self.windows.clear();
+        self.browsers.watchers.reset_before(self.reader.read(HubState::trimmed_through));
         self.browsers.watchers.all_changed();
         for connection in self.presence.all_here() {
             self.part_from_unwanted(connection.peer);

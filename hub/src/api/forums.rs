@@ -55,7 +55,10 @@ impl Forums for HubGateway {
         within: Duration,
     ) -> BoxFuture<'_, Result<Followed, ForumError>> {
         Box::pin(async move {
-            self.limits.read(&call)?;
+            match self.calls.is_far_behind(self.calls.cursor_of(after.as_ref())) {
+                true => self.limits.read_of_peers(&call)?,
+                false => self.limits.read(&call)?,
+            }
             self.calls.clone().follow(call, after, Instant::now() + within).await
         })
     }

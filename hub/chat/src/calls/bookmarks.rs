@@ -23,6 +23,11 @@ struct Program {
 }
 
 impl Calls {
+    /// Where the changes after a bookmark begin.
+    pub fn cursor_of(&self, after: Option<&v1::Bookmark>) -> Option<EventCursor> {
+        after.and_then(|after| self.log.read(|state| cursor_of(state, after)))
+    }
+
     /// What has happened since `after`, or happens from now on.
     pub fn follow(
         self: Arc<Self>,
@@ -33,7 +38,7 @@ impl Calls {
         Box::pin(async move {
             let Some(key) = call.forum else { return Ok(stream::empty().boxed()) };
             self.log.fresh(deadline).await.map_err(CallError::from)?;
-            let cursor = after.as_ref().and_then(|after| self.log.read(|state| cursor_of(state, after)));
+            let cursor = self.cursor_of(after.as_ref());
             self.forum_of(&call).inspect(|forum| self.traffic.read(*forum));
             let (follower, followed) = (Follower::new(self, key, call, cursor), Followed::after(after));
             let mut program = Program { follower, followed, bookmark: v1::Bookmark::default() };
@@ -50,7 +55,7 @@ impl Calls {
     }
 }
 
-/// Where the changes after a bookmark begin. A client of an earlier release may have dropped the cursor, and gets all since its second.
+/// A client of an earlier release may have dropped the cursor, and gets all since its second.
 fn cursor_of(state: &HubState, after: &v1::Bookmark) -> Option<EventCursor> {
     let by_time = || {
         let (mut before, mut last) = (state.trimmed_through(), state.newest());
@@ -74,7 +79,8 @@ impl Program {
             let batch = if self.followed.is_behind() { Vec::new() } else { self.follower.next().await? };
             let event = Box::pin(self.event(&batch, Instant::now() + LOOK_WITHIN)).await?;
             let is_empty = event.messages.is_empty() && event.hidden.is_empty() && event.changed.is_empty();
-            if !is_empty || event.gap {
+            // A heartbeat keeps the bookmark within the retained log.
+            if !is_empty || event.gap || has(&batch, |event| event.r#type == "heartbeat") {
                 return Ok(event);
             }
         }
@@ -97,8 +103,14 @@ impl Program {
         };
         let found = calls.look(session_id, *from, forum, deadline, look).await?;
         let ((followed, news), mut changed) = found.ok_or(ForumError::ShutOut)?;
-        let v1::WatchEvent { mut messages, bookmark, gap, .. } = news.unwrap_or_default();
+        let v1::WatchEvent { mut messages, bookmark, gap, changed: seen, .. } = news.unwrap_or_default();
         changed.retain(|one| messages.iter().all(|new| new.id != one.id));
+        // The program may have got a message with a reaction that was taken back before the events were read.
+        let is_added =
+            |id| has(batch, |event| event.message.as_ref().is_some_and(|message| message.id == id));
+        let undone =
+            seen.into_iter().filter(|one| is_added(one.id) && rows.iter().all(|row| row.id != one.id));
+        changed.extend(undone);
         calls.add_roles(Some(*key), messages.iter_mut().chain(&mut changed));
         self.followed = followed;
         let cursor = cursor.map(|cursor| cursor.to_string()).unwrap_or_default();
@@ -107,10 +119,14 @@ impl Program {
             messages,
             hidden: batch.iter().flat_map(|one| one.event.ids.iter().copied()).collect(),
             changed,
-            gap: gap || !is_whole || batch.iter().any(|one| one.event.r#type == "reset"),
+            gap: gap || !is_whole || has(batch, |event| event.r#type == "reset"),
             bookmark: Some(self.bookmark.clone()),
         })
     }
+}
+
+fn has(batch: &Batch, is_wanted: impl Fn(&v1::ForumEvent) -> bool) -> bool {
+    batch.iter().any(|one| is_wanted(&one.event))
 }
 
 /// The rows of the messages that `batch` has changed, and whether all could be read.

@@ -29,6 +29,9 @@ use super::{
 };
 use crate::sites::{NO_SITE, arrival, item_id};
 
+/// A position beyond the log, which gets a reset.
+const LOST: u64 = u64::MAX;
+
 struct SiteFollower {
     calls: Arc<Calls>,
     group_id: u64,
@@ -37,6 +40,8 @@ struct SiteFollower {
     place: Place,
     /// It has every change through this record.
     record: u64,
+    /// The version of the rows that it has.
+    rows_version: u64,
     /// The items of the inbox that it was told of, and the version of the status at that time.
     inbox: (BTreeSet<String>, Option<u64>),
 }
@@ -58,9 +63,12 @@ impl Calls {
             self.log.fresh(deadline).await.map_err(CallError::from)?;
             let group_id = self.log.group_id();
             let now = EventCursor::new(self.log.read(HubState::newest), None, group_id);
-            // A position beyond the log gets a reset.
-            let record = cursor
-                .map_or(now.record, |cursor| if cursor.leads_to(now) { cursor.record } else { u64::MAX });
+            let is_valid = |cursor: EventCursor| {
+                cursor.leads_to(now) && !self.watchers.were_rows_replaced_after(cursor.record)
+            };
+            let record =
+                cursor.map_or(now.record, |cursor| if is_valid(cursor) { cursor.record } else { LOST });
+            let rows_version = place.shared().rows_version;
             let mut follower = SiteFollower {
                 calls: self,
                 group_id,
@@ -68,6 +76,7 @@ impl Calls {
                 session_id,
                 place,
                 record,
+                rows_version,
                 inbox: Default::default(),
             };
             let mut first = follower.look(deadline).await?;
@@ -108,6 +117,10 @@ impl SiteFollower {
 
     async fn look(&mut self, deadline: Instant) -> Result<Batch, SiteError> {
         self.place.looks();
+        let rows_version = self.place.shared().rows_version;
+        if std::mem::replace(&mut self.rows_version, rows_version) != rows_version {
+            self.record = LOST;
+        }
         let (log, mut people) = (&self.calls.log, BTreeMap::new());
         let forums = log.read(|state| {
             self.role(state).map(|_| self.records(state).unwrap_or_default().into_keys().collect::<Vec<_>>())

@@ -26,7 +26,7 @@ use super::{
 pub struct Watchers {
     /// By the key of their forum: one that nobody has opened yet has no id.
     forums: Mutex<HashMap<ForumKey, Watched>>,
-    /// The newest record when the rows of some forum last changed without records.
+    /// The newest record up to which the rows of some forum may have changed without records.
     rows_replaced_at: AtomicU64,
 }
 
@@ -90,10 +90,14 @@ impl Watchers {
         if is_only_typing(record) { Urgency::Low } else { Urgency::High }
     }
 
-    /// A forum's rows have changed without records, while `newest` was the log's newest one.
-    pub(crate) fn rows_replaced(&self, forum: ForumKey, newest: u64) {
-        self.rows_replaced_at.store(newest, Ordering::Relaxed);
+    /// The rows of a forum or a site have changed without records.
+    pub(crate) fn rows_replaced(&self, forum: ForumKey) {
         self.shared(forum).inspect(|shared| shared.lock().rows_version += 1);
+    }
+
+    /// Readers who come back from before this record get a reset, in whichever forum.
+    pub(crate) fn reset_before(&self, record: u64) {
+        self.rows_replaced_at.fetch_max(record, Ordering::Relaxed);
     }
 
     /// Whether a reader who was away since this record may have missed rows that came without records.

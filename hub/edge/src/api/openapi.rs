@@ -90,7 +90,7 @@ impl Schemas {
             Action::SendMessage => {
                 parameters.push(header("Idempotency-Key", "The same as the field idempotency_key."))
             }
-            Action::FollowEvents => {
+            Action::FollowEvents | Action::PollEvents => {
                 parameters.push(header("Last-Event-ID", "Replaces the parameter cursor."))
             }
             _ => {}

@@ -12,7 +12,7 @@ use loop_raft_store::machine::{
     HubState,
     command::SITE_BATCH_MAX,
     sites::{Entry, Value},
-    tombstones::of_forum,
+    tombstones::{UserTombstone, of_forum},
 };
 use tonic::Status;
 
@@ -40,38 +40,56 @@ impl Import<'_> {
                 self.propose(Body::RemoveMessages(removal), Some(forum)).await?;
             }
         }
-        // Each step of an erasure can be repeated, so a leader finishes these like any other.
-        let ranges = self.ranges(&erased);
-        let job = |user: &v1::Tombstone| {
-            let user_id =
-                Renumbering::new(&ranges).user(user.id).filter(|_| erased.of_user(user.id).is_none())?;
-            let job = v1::UserErasure { user_id, keep_messages: user.keep_messages, ..Default::default() };
-            Some(Entry::of(Scope::GROUP, Value::Erasure(job)).to_wire())
-        };
-        for users in users.chunks(SITE_BATCH_MAX) {
-            let store: Vec<_> = users.iter().filter_map(job).collect();
-            if !store.is_empty() {
-                let jobs = v1::ChangeSites { scope: Scope::GROUP.to_bytes(), store, ..Default::default() };
-                self.propose(Body::ChangeSites(jobs), None).await?;
-            }
+        self.erase(&erased, &users).await
+    }
+
+    /// Stores the jobs, which the leader does like those of any erasure.
+    async fn erase(&mut self, erased: &Erased, users: &[v1::Tombstone]) -> Result<LeftOut, Status> {
+        let (ranges, mut jobs, mut owners) = (self.ranges(erased), Vec::new(), Vec::new());
+        for &v1::Tombstone { id, keep_messages, .. } in users {
+            let extent = if keep_messages { UserTombstone::Account } else { UserTombstone::Everything };
+            let here = Renumbering::new(&ranges).user(id).filter(|_| erased.of_user(id) < Some(extent));
+            let Some(user_id) = here else { continue };
+            self.cx.log.read(|state| {
+                if state.sites().of_staff(user_id).any(|site| state.owner_of(site) == Some(user_id)) {
+                    return owners.push(format!("u{user_id}"));
+                }
+                let job = v1::UserErasure {
+                    user_id,
+                    keep_messages,
+                    through_record: 0,
+                    at_s: state.now().seconds(),
+                };
+                jobs.push(Entry::of(Scope::GROUP, Value::Erasure(job)).to_wire());
+            });
         }
-        Ok(None)
+        for store in jobs.chunks(SITE_BATCH_MAX).map(<[_]>::to_vec) {
+            let jobs = v1::ChangeSites { scope: Scope::GROUP.to_bytes(), store, ..Default::default() };
+            self.propose(Body::ChangeSites(jobs), None).await?;
+        }
+        self.totals().accounts_left_out += owners.len() as u64;
+        Ok((!owners.is_empty()).then(|| {
+            format!(
+                "the erasures of {}, who still own sites here: `hubctl site transfer` these, and restore again",
+                owners.join(", ")
+            )
+        }))
     }
 }
 
-/// The ids here of those deleted messages that an earlier restore may have brought, by their forum.
+/// The ids here of those deleted messages that a forum may have, by their forum.
 fn removals(state: &HubState, erased: &Erased, messages: &[v1::Tombstone]) -> BTreeMap<ForumId, Vec<u32>> {
-    let is_new = |id| erased.unfinished.iter().any(|of| (of.message_first..=of.message_last).contains(&id));
     let mut ids = BTreeMap::<u64, Vec<u32>>::new();
-    for message in messages.iter().filter(|message| !is_new(message.id)) {
+    for message in messages {
         ids.entry(message.forum).or_default().extend(erased.message_ids(message.id));
-    }
-    if ids.is_empty() {
-        return BTreeMap::new();
     }
     let here = state.forums().filter_map(|forum| {
         let mut ids = ids.remove(&of_forum(forum.key))?;
-        ids.retain(|id| !state.tombstones().has_message(forum.key, *id));
+        let known = state.known_messages(forum.id).filter(|known| known.is_complete());
+        ids.retain(|id| match &known {
+            Some(known) => known.with_ids(*id..=*id).next().is_some(),
+            None => !state.tombstones().has_message(forum.key, *id),
+        });
         Some((forum.id, ids))
     });
     here.collect()
