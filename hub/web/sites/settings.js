@@ -111,7 +111,7 @@ export async function settings(site, redraw) {
     .map((one) => line(one.email, button('Remove', () => act({ remove_moderator: { user_id: one.user_id } }))));
   const keys = site.keys.map((key, at) => h('p', {}, at ? 'Older key: ' : 'Key: ', h('code', {}, key)));
   const remove = button('Remove the site', async () => {
-    if (window.confirm('Remove the site with its settings, bans, held messages and keys? Its forums stay yours. This cannot be undone.')) {
+    if (window.confirm('Remove the site with its settings, bans, held messages and keys? Its forums stay yours, and keep its retention. This cannot be undone.')) {
       await act({ remove_site: {} });
     }
   });

@@ -99,8 +99,10 @@ pub const CLOCK_JUMPS: u32 = 21;
 pub const BOTS: u32 = 21;
 /// From here on a restore brings back sessions and can keep visitors out, and the group knows its last verified backup.
 pub const RESTORES: u32 = 21;
+/// From here on the images of a held message go with it, or with the message that it becomes.
+pub(super) const HELD_IMAGES: u32 = 22;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 21;
+pub const KNOWN: u32 = 22;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;

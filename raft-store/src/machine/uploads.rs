@@ -91,6 +91,8 @@ pub(super) enum UploadStep {
     NamedBy(UploadName, MessageId, ForumId),
     /// That message was edited, and names it no more.
     Unnamed(UploadName, MessageId),
+    /// A held message has kept it for that forum, and waits no longer. If it was published, it is that message.
+    Released(UploadName, ForumId, Option<MessageId>),
     /// A message names it whose forum cannot be noted.
     Pinned(UploadName),
     /// Other peers are counted on for it in this size.
@@ -196,6 +198,13 @@ impl Uploads {
                 self.edit(name, |upload| upload.messages.retain(|id, _| *id != message));
                 return self.drop_unnamed(vec![name]);
             }
+            UploadStep::Released(name, forum, message) => {
+                self.edit(name, |upload| {
+                    upload.forums.remove(&forum);
+                    upload.messages.extend(message.map(|message| (message, forum)));
+                });
+                return self.drop_unnamed(vec![name]);
+            }
             UploadStep::Pinned(name) => self.edit(name, |upload| upload.is_pinned = true),
             UploadStep::Held(name, variant, holders) => self.edit(name, |upload| match variant {
                 Variant::Small => upload.small.holders = holders,
@@ -227,6 +236,12 @@ impl Uploads {
         let is_new =
             |upload: &Arc<Upload>| upload.forums.len() < FORUMS_MAX && !upload.forums.contains(&forum);
         self.0.by_name.get(&name).is_some_and(is_new)
+    }
+
+    /// Whether the picture is kept for this forum, and not because more messages name it than can be noted.
+    pub(super) fn can_be_released(&self, name: UploadName, forum: ForumId) -> bool {
+        self.upload(name)
+            .is_some_and(|upload| upload.forums.contains(&forum) && upload.messages.len() < MESSAGES_MAX)
     }
 
     /// What is to be noted where this message names the picture. It stays anyway where its forum is known already.

@@ -36,6 +36,7 @@ mod machines;
 mod mariadb;
 mod membership;
 mod migration;
+mod moderation;
 mod nowhere;
 mod operator;
 mod ordinary_text;

@@ -25,7 +25,7 @@ fn node(script: &str, arguments: &[&str]) -> Result<String> {
 }
 
 /// A JWT that ends so many seconds from now.
-fn token(key: &Value, claims: Value, valid_s: i64) -> Result<Value> {
+pub fn token(key: &Value, claims: Value, valid_s: i64) -> Result<Value> {
     let script = "import { createHmac } from 'node:crypto';
         const [, key, claims] = process.argv, { valid, ...rest } = JSON.parse(claims);
         const text = [{ alg: 'HS256' }, { ...rest, exp: Math.floor(Date.now() / 1000) + valid }]

@@ -9,7 +9,10 @@ use loop_proto::{
     uploads::UploadName,
     v1::{self, RejectionCode, command::Body},
 };
-use loop_raft_store::machine::{HubState, level};
+use loop_raft_store::machine::{
+    HubState, level,
+    sites::{Entry, SiteRole, Value},
+};
 use tokio::time::Instant;
 
 use super::{
@@ -31,16 +34,17 @@ impl Calls {
     ) -> BoxFuture<'_, Result<(), ReviseError>> {
         Box::pin(async move {
             revision.check()?;
+            // Rows may have any run of symbols, which earlier releases allowed, and in which words can be spelt.
+            if matches!(&revision, Revision::React { emoji, is_on: true } if emojis::get(emoji).is_none()) {
+                return Err(RevisionError::NoEmoji.into());
+            }
             self.check_room(&call)?;
             self.log.fresh(deadline).await.map_err(CallError::from)?;
             if self.log.read(HubState::level) < level::CONVERSATIONS {
                 return Err(CallError::Upgrading.into());
             }
             let forum = self.forum_of(&call).ok_or(RevisionError::NotFound)?;
-            let now = self.log.now();
-            self.log
-                .read(|state| screening::check_revision(state, &call, &revision, now))
-                .map_err(CallError::from)?;
+            self.screen_revision(&call, &revision, None)?;
             let mut asked = decoded(&mut call);
             asked.set_place(Some(forum), self.log.now());
             if matches!(revision, Revision::React { .. }) {
@@ -53,8 +57,31 @@ impl Calls {
             let reviser =
                 self.look(&call.request.session_id, call.from, Some(forum), deadline, reviser).await?;
             let reviser = reviser.ok_or(ReviseError::Forum(ForumError::ShutOut))?;
-            self.revise_until_agreed(&reviser, (forum, id), &revision, deadline).await
+            self.revise_until_agreed((&call, &reviser), (forum, id), &revision, deadline).await
         })
+    }
+
+    fn screen_revision(
+        &self,
+        call: &ClientCall,
+        revision: &Revision,
+        row: Option<&v1::MessageStored>,
+    ) -> Result<(), CallError> {
+        let now = self.log.now();
+        Ok(self.log.read(|state| screening::check_revision(state, call, (revision, row), now))?)
+    }
+
+    /// Staff have pinned a text, and not whatever a visitor makes of it.
+    async fn unpin(&self, call: &ClientCall, id: MessageId, deadline: Instant) -> Result<(), CallError> {
+        let unpinned = self.log.read(|state| {
+            let (key, site) = (call.forum?, state.sites().of_forum(call.forum?)?);
+            let forum = state.sites().forum(site, key).filter(|forum| forum.pinned_message_id == id.get())?;
+            let forum = Box::new(v1::SiteForum { pinned_message_id: 0, ..forum.clone() });
+            let is_visitor = state.site_role(site, &call.request.session_id) == SiteRole::Visitor;
+            is_visitor.then(|| Entry::new(site, key.0, Value::Forum(forum)))
+        });
+        let Some(entry) = unpinned else { return Ok(()) };
+        self.store_entry(entry, deadline).await.map_err(|error| not_revised(&error))
     }
 
     /// A reaction names its user, and a session gets one with its first task. This task changes nothing else.
@@ -68,7 +95,7 @@ impl Calls {
 
     async fn revise_until_agreed(
         &self,
-        reviser: &Reviser<'_>,
+        (call, reviser): (&ClientCall, &Reviser<'_>),
         (forum, id): (ForumId, MessageId),
         revision: &Revision,
         deadline: Instant,
@@ -82,6 +109,10 @@ impl Calls {
             let row =
                 self.windows.find_message(forum, id.get(), deadline).await?.ok_or(RevisionError::NotFound)?;
             let Some(message) = reviser.revise(&row, revision)? else { return Ok(()) };
+            self.screen_revision(call, revision, Some(&row))?;
+            if matches!(revision, Revision::Edit(_)) {
+                self.unpin(call, id, deadline).await?;
+            }
             let known =
                 self.log.read(|state| state.known_messages(forum)).ok_or(RevisionError::Unverified)?;
             let (read, current) =

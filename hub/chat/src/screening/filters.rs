@@ -3,6 +3,8 @@
 use loop_atomjump::{has_link, look_of_name};
 use loop_proto::v1;
 
+use super::words;
+
 /// What a badge says, in the chat's languages.
 const BADGES: [&str; 19] = [
     "owner",
@@ -31,11 +33,7 @@ pub fn reason_to_hold(settings: &v1::SiteSettings, name: &str, text: &str) -> Op
     if settings.hold_links && [name, text].into_iter().any(has_link) {
         return Some("link");
     }
-    if settings.hold_words.is_empty() {
-        return None;
-    }
-    let text = fold(&format!("{name}: {text}"));
-    settings.hold_words.iter().any(|word| has_word(&text, &fold(word))).then_some("word")
+    words::contains_any(&format!("{name}: {text}"), &settings.hold_words).then_some("word")
 }
 
 /// Whether a name has what front ends without badges would show as one, such as `Ann (owner)` or `Owner`.
@@ -45,21 +43,6 @@ pub fn imitates_badge(name: &str) -> bool {
     let is_badge = |part: &str| BADGES.iter().any(|badge| part == look_of_name(badge));
     is_badge(look.trim_matches(|c: char| !c.is_alphanumeric()))
         || look.split(is_bracket).skip(1).any(|inside| is_badge(inside.trim()))
-}
-
-/// Without case, look-alike letters, invisible characters, and the marks of formatting, which readers do not see either.
-fn fold(text: &str) -> String {
-    look_of_name(&text.replace(['*', '_', '`'], ""))
-}
-
-/// Whole words only, in scripts that put spaces between them.
-fn has_word(text: &str, word: &str) -> bool {
-    let joins = |c: Option<char>| c.is_some_and(|c| c.is_alphanumeric() && c < '\u{0e00}');
-    let is_whole = |(at, _): (usize, &str)| {
-        !(joins(text[..at].chars().next_back()) && joins(word.chars().next())
-            || joins(text[at + word.len()..].chars().next()) && joins(word.chars().next_back()))
-    };
-    !word.is_empty() && text.match_indices(word).any(is_whole)
 }
 
 #[cfg(test)]

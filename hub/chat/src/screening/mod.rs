@@ -5,6 +5,7 @@ mod filters;
 pub mod origins;
 mod pressure;
 mod verdict;
+mod words;
 
 pub use loop_atomjump::post::set_recipient;
 pub use pressure::Pressure;

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use loop_atomjump::{
-    Revision, clean_name,
+    Message, Revision, clean_name,
     post::{Post, Recipient, remove_name, set_recipient},
 };
 use loop_hub_gateway::ClientCall;
@@ -48,25 +48,38 @@ pub fn address_hash(state: &HubState, scope: Scope, name: Option<&[u8]>, from: I
     mac.as_ref().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
 
-/// Checks an edit or a reaction. An edit cannot wait for approval, so one that would be held is refused.
+/// Checks an edit or a reaction. Neither can wait for approval, so one that would be held is refused. Without its `row`, the checks that
+/// need the message are left out.
 pub fn check_revision(
     state: &HubState,
     call: &ClientCall,
-    revision: &Revision,
+    (revision, row): (&Revision, Option<&v1::MessageStored>),
     now: HubTime,
 ) -> Result<(), Denial> {
     let Some(screening) = Screening::of(state, call, now)? else { return Ok(()) };
     let session_id = &call.request.session_id;
     let sender = v1::Sender { to_staff: false, ..screening.sender(call, &Post::default()) };
     state.check_standing(session_id, &sender, now)?;
-    match (revision, screening.settings()) {
-        (Revision::Edit(text), Some(settings))
-            if screening.is_visitor(session_id) && !screening.is_bot(session_id) =>
-        {
-            filters::reason_to_hold(settings, "", text).map_or(Ok(()), |_| Err(Denial::NeedsApproval))
-        }
-        _ => Ok(()),
+    let Some(settings) = screening.settings().filter(|_| screening.is_visitor(session_id)) else {
+        return Ok(());
+    };
+    let (text, is_edit) = match revision {
+        Revision::Edit(text) => (text, true),
+        Revision::React { emoji, is_on: true } => (emoji, false),
+        Revision::React { .. } => return Ok(()),
+    };
+    let exists = |key: Key| state.sites().get(&key).is_some();
+    let (scope, user) = (screening.scope, state.user_of(session_id).unwrap_or(0));
+    let private = row.filter(|row| Message::from_row(row).is_private());
+    let mut readers = private.into_iter().flat_map(|row| [row.author_id, row.whisper_to_id]).flatten();
+    if readers.any(|reader| exists(Key::of_block(scope, reader, user))) {
+        return Err(Denial::Blocked);
     }
+    // Moderators must see what was reported.
+    let is_reported = is_edit && row.is_some_and(|row| exists(Key::new(scope, Kind::Report, row.id.into())));
+    let is_first = !is_edit && settings.hold_first && !screening.has_published(session_id);
+    let is_held = is_first || filters::reason_to_hold(settings, "", text).is_some();
+    if is_reported || is_held && !screening.is_bot(session_id) { Err(Denial::NeedsApproval) } else { Ok(()) }
 }
 
 /// A write into a moderated forum, as of one state.
@@ -224,6 +237,10 @@ impl<'a> Screening<'a> {
         self.state.sites().member(self.scope, self.state.user_of(session_id).filter(|user| *user != 0)?)
     }
 
+    fn has_published(&self, session_id: &str) -> bool {
+        self.member(session_id).is_some_and(|member| member.published)
+    }
+
     fn reason_to_hold(
         &self,
         call: &ClientCall,
@@ -273,7 +290,7 @@ impl<'a> Screening<'a> {
         if sender.to_staff || self.is_bot(session_id) {
             return Ok(None);
         }
-        if settings.hold_first && !self.member(session_id).is_some_and(|member| member.published) {
+        if settings.hold_first && !self.has_published(session_id) {
             return Ok(Some("first"));
         }
         Ok(filters::reason_to_hold(settings, &sender.name, &format!("{} {}", post.text, post.reply_name)))

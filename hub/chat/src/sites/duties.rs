@@ -31,6 +31,7 @@ use crate::calls::Calls;
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Until then, the hub that has begun a deletion is still at it.
 const RESUME_AFTER_S: u64 = 4;
+const WARN_EVERY: Duration = Duration::from_secs(600);
 /// Work that can wait pauses for so many times as long as it has taken, but for at most [`PAUSE_MAX`].
 const PAUSE_FACTOR: u32 = 10;
 const PAUSE_MAX: Duration = Duration::from_secs(60);
@@ -45,6 +46,7 @@ pub(super) async fn run(calls: &Calls, raft: &HubRaftNode) {
 async fn resume(calls: &Calls, raft: &HubRaftNode) {
     // For each deletion, the forums that it is through with.
     let mut progress: BTreeMap<Key, BTreeSet<ForumKey>> = BTreeMap::new();
+    let mut warned_at: Option<Instant> = None;
     loop {
         calls.log.next_tick(CHECK_INTERVAL).await;
         if !raft.is_leader() || breakage::is_on(Breakage::PurgeNotResumed) {
@@ -64,10 +66,16 @@ async fn resume(calls: &Calls, raft: &HubRaftNode) {
         drop(sites);
         for entry in due {
             let done = progress.entry(entry.key).or_default();
-            match &entry.value {
+            let result = match &entry.value {
                 Value::Erasure(job) => erasure::run(calls, job, done).await,
                 _ => purge::run(calls, &entry, done).await,
             };
+            if let Err(error) = result
+                && warned_at.is_none_or(|at| at.elapsed() >= WARN_EVERY)
+            {
+                tracing::warn!(%error, "an erasure or a bulk deletion is not finished, and will be tried again");
+                warned_at = Some(Instant::now());
+            }
         }
     }
 }

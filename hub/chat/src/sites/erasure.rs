@@ -6,11 +6,11 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures::{StreamExt, stream};
-use loop_atomjump::{restored, traces};
+use loop_atomjump::{Message, traces};
 use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError};
 use loop_hub_gateway::SiteError;
 use loop_proto::{
-    ids::{EmailKey, ForumId, ForumKey},
+    ids::{EmailKey, ForumKey},
     sites::Scope,
     uploads::UploadName,
     v1::{self, command::Body, erasure_step::Step},
@@ -19,7 +19,7 @@ use loop_raft_store::machine::{
     HubState, SessionKey,
     command::{ERASED_IMAGES_MAX, SITE_BATCH_MAX},
     sessions::PORTIONS,
-    sites::{Entry, Key, Kind, Value},
+    sites::{Entry, Key, Kind, Sites, Value},
 };
 use tokio::{
     task::yield_now,
@@ -28,7 +28,8 @@ use tokio::{
 
 use super::{
     context::Context,
-    purge::{self, CLIENT, PORTION},
+    purge::{CLIENT, PORTION},
+    rows::{self, DeletionError, catch_up},
     walk::Walk,
 };
 use crate::calls::Calls;
@@ -38,8 +39,6 @@ const WAIT: Duration = Duration::from_secs(4);
 const FORUMS_AT_ONCE: usize = 8;
 /// Stands for the hubs' own state among the forums that are done.
 const HUBS: ForumKey = ForumKey([0; 16]);
-/// How often a reply or a reaction is read again because somebody else has changed its message first.
-const REVISION_TRIES: usize = 5;
 
 /// Refuses an erasure that cannot be done as things are.
 pub(super) fn check(state: &HubState, user: u32) -> Result<(), SiteError> {
@@ -80,15 +79,19 @@ pub(super) async fn begin(
     .await?;
     let is_done =
         timeout_at(cx.deadline.min(Instant::now() + WAIT), run(cx.calls, &job, &mut BTreeSet::new())).await;
-    Ok(is_done != Ok(true))
+    Ok(!matches!(is_done, Ok(Ok(()))))
 }
 
-/// Goes through what is not `done`. Returns whether the erasure is finished.
-pub(super) async fn run(calls: &Calls, job: &v1::UserErasure, done: &mut BTreeSet<ForumKey>) -> bool {
-    if !done.contains(&HUBS) && erase_from_hubs(calls, job).await.is_none() {
-        return false;
+/// Goes through what is not `done`. A forum that fails does not keep the others waiting.
+pub(super) async fn run(
+    calls: &Calls,
+    job: &v1::UserErasure,
+    done: &mut BTreeSet<ForumKey>,
+) -> Result<(), DeletionError> {
+    if !done.contains(&HUBS) {
+        erase_from_hubs(calls, job).await?;
+        done.insert(HUBS);
     }
-    done.insert(HUBS);
     let mut left = Vec::new();
     for portion in calls.log.read(|state| state.authors().clone()).forums_of(job.user_id).chunks(PORTION) {
         calls.log.read(|state| {
@@ -99,27 +102,33 @@ pub(super) async fn run(calls: &Calls, job: &v1::UserErasure, done: &mut BTreeSe
         });
         yield_now().await;
     }
-    let mut is_finished = true;
+    let mut result = Ok(());
     let mut passes = stream::iter(left)
         .map(|(key, walk)| erase_from_forum(calls, *job, key, walk))
         .buffer_unordered(FORUMS_AT_ONCE);
     while let Some(passed) = passes.next().await {
-        is_finished &= passed.is_some();
-        done.extend(passed);
+        result = result.and(passed.map(|key| _ = done.insert(key)));
     }
+    result?;
+    // Only now are all the messages deleted that held replies may answer.
+    let tombstones = calls.log.read(|state| state.tombstones().clone());
+    change_entries(calls, |entry| {
+        let Value::Held(held) = &entry.value else { return None };
+        let is_due = !held.reply_name.is_empty()
+            && tombstones.has_message(ForumKey::of_name(held.forum.as_bytes()), held.reply_to);
+        let unnamed =
+            || Value::Held(Box::new(v1::HeldMessage { reply_name: String::new(), ..(**held).clone() }));
+        is_due.then(|| Some(Entry { value: unnamed(), ..entry.clone() }))
+    })
+    .await?;
     let remove = vec![Entry::of(Scope::GROUP, Value::Erasure(*job)).to_wire()];
     let finish = v1::ChangeSites { scope: Scope::GROUP.to_bytes(), remove, ..Default::default() };
-    is_finished
-        && propose(calls, Body::ChangeSites(finish)).await.is_some()
-        && catch_up(calls).await.is_some()
+    propose(calls, Body::ChangeSites(finish)).await?;
+    Ok(catch_up(calls).await?)
 }
 
-async fn propose(calls: &Calls, command: Body) -> Option<()> {
-    calls.log.propose(command, PROPOSE_WITHIN).await.ok()
-}
-
-async fn catch_up(calls: &Calls) -> Option<()> {
-    calls.log.fresh(calls.log.deadline(PROPOSE_WITHIN)).await.ok()
+async fn propose(calls: &Calls, command: Body) -> Result<(), ProposeError> {
+    calls.log.propose(command, PROPOSE_WITHIN).await
 }
 
 /// A user's sessions. Applying the log goes on between their portions.
@@ -169,12 +178,12 @@ pub(super) async fn erase_images(
     Ok(())
 }
 
-/// The account goes after the sites' logs, in which its address has to be found.
-async fn erase_from_hubs(calls: &Calls, job: &v1::UserErasure) -> Option<()> {
-    let user = job.user_id;
-    let email = calls.log.read(|state| Some(state.accounts().of_user(user)?.email.clone()));
-    let changes =
-        pick_entries(calls, |entry| Some((entry.clone(), without_user(entry, job, email.as_deref())?))).await;
+/// Stores what `change` leaves of each entry that it picks, and removes those of which it leaves nothing.
+async fn change_entries(
+    calls: &Calls,
+    change: impl Fn(&Entry) -> Option<Option<Entry>>,
+) -> Result<(), ProposeError> {
+    let changes = pick_entries(calls, |entry| Some((entry.clone(), change(entry)?))).await;
     for changes in changes
         .chunk_by(|(one, _), (next, _)| one.key.scope == next.key.scope)
         .flat_map(|all| all.chunks(SITE_BATCH_MAX))
@@ -186,6 +195,16 @@ async fn erase_from_hubs(calls: &Calls, job: &v1::UserErasure) -> Option<()> {
         propose(calls, Body::ChangeSites(v1::ChangeSites { scope, expected_version: 0, store, remove }))
             .await?;
     }
+    Ok(())
+}
+
+/// The account goes after the sites' logs, in which its address has to be found.
+async fn erase_from_hubs(calls: &Calls, job: &v1::UserErasure) -> Result<(), DeletionError> {
+    let user = job.user_id;
+    let (email, sites) = calls.log.read(|state| {
+        (state.accounts().of_user(user).map(|account| account.email.clone()), state.sites().clone())
+    });
+    change_entries(calls, |entry| without_user(&sites, entry, job, email.as_deref())).await?;
     if let Some(email) = email {
         propose(
             calls,
@@ -201,24 +220,33 @@ async fn erase_from_hubs(calls: &Calls, job: &v1::UserErasure) -> Option<()> {
     let (images, unfinished): (Vec<_>, Vec<_>) =
         calls.log.read(|state| (images_of(state, group, user), state.unfinished_of(user).collect()));
     if !job.keep_messages {
-        erase_images(calls, &images, false).await.ok()?;
+        erase_images(calls, &images, false).await?;
     }
     for (forum, message) in unfinished {
-        purge::remove(calls, forum, vec![message.get()]).await?;
+        rows::remove(calls, forum, vec![message.get()], 0).await?;
     }
     // The row of an imported user has the address from which they came.
     let row = v1::UserStored { id: user, balance: "0.000".to_owned(), ..Default::default() };
     let rows = vec![v1::Fact { kind: Some(v1::fact::Kind::UserStored(row)) }];
     propose(calls, Body::StoreRows(v1::StoreRows { forum_id: 0, rows, newest_record: 0 })).await?;
-    catch_up(calls).await
+    Ok(catch_up(calls).await?)
 }
 
 /// What is left of an entry that is about the user; `None`: it is not about them. A ban stays, or it could be lifted in this way.
-fn without_user(entry: &Entry, job: &v1::UserErasure, email: Option<&str>) -> Option<Option<Entry>> {
+fn without_user(
+    sites: &Sites,
+    entry: &Entry,
+    job: &v1::UserErasure,
+    email: Option<&str>,
+) -> Option<Option<Entry>> {
     let user = job.user_id;
     let is_theirs = match &entry.value {
         Value::Member(member) => member.user_id == user,
-        Value::Identity(identity) => identity.user_id == user,
+        // Signing on again must lead to the banned user, for as long as the ban lasts.
+        Value::Identity(identity) if identity.user_id == user => {
+            let ban = sites.get(&Key::new(entry.key.scope, Kind::Ban, user.into()));
+            return Some(ban.map(|ban| entry.clone().until(ban.expires_at_s)));
+        }
         Value::Block(block) => block.blocker == user || block.blocked == user,
         Value::Held(held) => held.user_id == user,
         Value::Report(item) | Value::Private(item) => item.user_id == user && !job.keep_messages,
@@ -252,80 +280,59 @@ fn anonymous(event: &v1::SiteEvent, user: u32, email: Option<&str>) -> Option<v1
     (left != *event).then_some(left)
 }
 
-/// Returns the forum's key if nothing of the user is left in it.
+/// Returns the forum's key once nothing of the user is left in it.
 async fn erase_from_forum(
     calls: &Calls,
     job: v1::UserErasure,
     key: ForumKey,
     mut walk: Walk,
-) -> Option<ForumKey> {
+) -> Result<ForumKey, DeletionError> {
     let (forum, user) = (walk.forum, job.user_id);
     // A message that waits for a peer is in no row yet, and neither is one in a gap.
     let is_whole = calls.log.read(|state| {
-        let forum = state.forum(forum)?;
-        Some(
-            forum.gap.is_none()
-                && forum.oldest_open_task().is_none_or(|task| task.get() > job.through_record),
-        )
-    })?;
-    let mut removed = BTreeSet::new();
+        state.forum(forum).is_some_and(|forum| {
+            forum.gap.is_none() && forum.oldest_open_task().is_none_or(|task| task.get() > job.through_record)
+        })
+    });
+    // A message gets its id with its typing notice, so a reply can have a lower one than its original.
+    let known = calls.log.read(|state| state.known_messages(forum));
+    if let Some(known) = known.filter(|_| !job.keep_messages) {
+        let first =
+            known.with_ids(walk.after.saturating_add(1)..=u32::MAX).map(|message| message.place().0).min();
+        let later = first.into_iter().flat_map(|at_s| known.between((at_s, 0), None));
+        walk.after = later.map(|message| message.id - 1).fold(walk.after, u32::min);
+    }
+    let (mut removed, mut deferred) = (BTreeSet::new(), Vec::new());
     while !job.keep_messages
-        && let Some(rows) = walk.next(calls, CLIENT).await.ok()?
+        && let Some(page) = walk.next(calls, CLIENT).await?
     {
-        let (own, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.author_id == Some(user));
+        let (own, mut others): (Vec<_>, Vec<_>) =
+            page.into_iter().partition(|row| row.author_id == Some(user));
         removed.extend(own.iter().map(|row| row.id));
-        purge::remove(calls, forum, own.iter().map(|row| row.id).collect()).await?;
+        rows::remove(calls, forum, own.iter().map(|row| row.id).collect(), 0).await?;
+        others.append(&mut deferred);
+        let is_original_unread = |row: &mut v1::MessageStored| {
+            !walk.is_over() && Message::from_row(row).reply_to() > Some(walk.after)
+        };
+        deferred.extend(others.extract_if(.., is_original_unread));
         let tombstones = calls.log.read(|state| state.tombstones().clone());
         let is_deleted = |id| removed.contains(&id) || tombstones.has_message(key, id);
         for row in others {
-            revise(calls, forum, row, |row| traces::without_traces(row, |other| other == user, is_deleted))
-                .await?;
+            let change =
+                |row: &v1::MessageStored| traces::without_traces(row, |other| other == user, is_deleted);
+            rows::revise(calls, forum, row, change).await?;
         }
     }
-    if calls.windows.head(forum, calls.log.deadline(PROPOSE_WITHIN)).await.ok()?.1.contains(&user) {
+    if calls.windows.head(forum, calls.log.deadline(PROPOSE_WITHIN)).await?.1.contains(&user) {
         let unsubscribe =
             v1::Subscribe { forum_id: forum.get(), user_id: user, active: false, ..Default::default() };
         propose(calls, Body::Subscribe(unsubscribe)).await?;
     }
     if is_whole && !job.keep_messages {
         let forget = v1::ChangeAuthors { forum_id: forum.get(), add: Vec::new(), remove: Some(user) };
-        calls.log.propose(Step::Authors(forget), PROPOSE_WITHIN).await.ok()?;
+        calls.log.propose(Step::Authors(forget), PROPOSE_WITHIN).await?;
     }
-    is_whole.then_some(key)
-}
-
-/// Replaces somebody else's message by what `change` makes of it. One that the hubs cannot verify stays as it is.
-async fn revise(
-    calls: &Calls,
-    forum: ForumId,
-    mut row: v1::MessageStored,
-    change: impl Fn(&v1::MessageStored) -> Option<v1::MessageStored>,
-) -> Option<()> {
-    for _ in 0..REVISION_TRIES {
-        let Some(changed) = change(&row).filter(|row| row.active) else { return Some(()) };
-        let Some(read) = calls.log.read(|state| Some(state.known_messages(forum)?.fingerprint(&row))) else {
-            break;
-        };
-        let revision = v1::ReviseMessage {
-            message: Some(restored(changed)),
-            fingerprint: read.hash,
-            ..Default::default()
-        };
-        match calls.log.propose(Body::ReviseMessage(Box::new(revision)), PROPOSE_WITHIN).await {
-            Ok(()) => return Some(()),
-            Err(ProposeError::Rejected(no)) if no.code() == v1::RejectionCode::NotCaughtUp => {
-                catch_up(calls).await?
-            }
-            Err(_) => return None,
-        }
-        match calls.windows.find_message(forum, row.id, calls.log.deadline(PROPOSE_WITHIN)).await.ok()? {
-            Some(again) if again == row => break,
-            Some(again) => row = again,
-            None => return Some(()),
-        }
-    }
-    tracing::warn!(%forum, id = row.id, "a message cannot be verified, and keeps a reaction or a name of an erased user");
-    Some(())
+    is_whole.then_some(key).ok_or(DeletionError::Incomplete(forum))
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ mod personal_data;
 mod purge;
 mod redating;
 mod retention;
+mod rows;
 mod service;
 mod settings;
 mod takedown;

@@ -2,7 +2,6 @@
 
 use std::{cmp::Reverse, collections::BTreeSet, sync::Arc, time::Duration};
 
-use loop_atomjump::look_of_name;
 use loop_hub_gateway::SiteError;
 use loop_proto::{sites::Scope, v1};
 use loop_raft_store::machine::{
@@ -56,14 +55,15 @@ impl Person {
 
     /// With the users who are taken for the same person: a troll makes a new one with each session, but neighbours share an address.
     fn users(&self, state: &HubState, scope: Scope) -> BTreeSet<u32> {
-        let name = Some(look_of_name(&self.name))
+        // Names that only look alike, as `Ian` and `Lan`, may be neighbours'.
+        let name = Some(self.name.to_lowercase())
             .filter(|_| !self.name.is_empty() && !self.name.starts_with("Anon "));
         let is_same = |other: &Self| {
             // All robots are user 0, wherever they are.
             let is_anonymous = other.user != 0
                 && state.accounts().of_user(other.user).is_none()
                 && state.sites().of_identity(other.user).is_none();
-            is_anonymous && (other.is_sessionless || name == Some(look_of_name(&other.name)))
+            is_anonymous && (other.is_sessionless || name == Some(other.name.to_lowercase()))
         };
         let there = [Kind::Member, Kind::Held]
             .into_iter()
@@ -145,7 +145,7 @@ pub(super) async fn delete_messages(cx: &Context<'_>, user: u32) -> Reply {
         .await?;
     let until = cx.deadline.min(Instant::now() + PURGE_WAIT);
     let is_done = timeout_at(until, purge::run(cx.calls, &entry, &mut BTreeSet::new())).await;
-    Ok(v1::SiteReply { pending: is_done != Ok(true), ..Default::default() })
+    Ok(v1::SiteReply { pending: !matches!(is_done, Ok(Ok(()))), ..Default::default() })
 }
 
 fn ban_info(entry: &Entry) -> Option<v1::BanInfo> {

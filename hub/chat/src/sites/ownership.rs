@@ -3,7 +3,7 @@
 use data_encoding::HEXLOWER;
 use loop_atomjump::{escape::attr, normalize};
 use loop_hub_gateway::SiteError;
-use loop_proto::{sites::Scope, v1};
+use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
     HubState,
     command::SITE_BATCH_MAX,
@@ -12,7 +12,7 @@ use loop_raft_store::machine::{
 
 use super::{
     context::{Context, NO_SITE, Reply, page},
-    inbox, settings,
+    inbox, retention, settings,
 };
 
 /// Sites that one account makes for itself.
@@ -308,6 +308,7 @@ pub(super) async fn remove_forum(cx: &Context<'_>) -> Reply {
         state.sites().get(&Key { scope, kind: Kind::Forum, id: key.0 }).map(|entry| entry.to_wire())
     });
     let entry = entry.ok_or(SiteError::NotFound("the site has no forum of that name"))?;
+    retention::hand_down(cx, scope, vec![key]).await?;
     cx.change(scope, 0, cx.event(scope, "remove_forum", name), vec![entry]).await?;
     shown(cx, scope, cx.role)
 }
@@ -316,6 +317,8 @@ pub(super) async fn remove_forum(cx: &Context<'_>) -> Reply {
 pub(super) async fn remove_site(cx: &Context<'_>) -> Reply {
     let (scope, _) = cx.require_site(SiteRole::Owner)?;
     let sites = cx.read(|state| state.sites().clone());
+    let forums: Vec<_> = sites.of_kind(scope, Kind::Forum).map(|entry| ForumKey(entry.key.id)).collect();
+    retention::hand_down(cx, scope, forums).await?;
     cx.change(scope, 0, [], sites.of_scope(scope).rev().map(|entry| entry.to_wire()).collect()).await?;
     Ok(v1::SiteReply::default())
 }

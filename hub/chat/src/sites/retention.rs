@@ -2,21 +2,24 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError};
 use loop_hub_gateway::SiteError;
 use loop_proto::{
     ids::{ForumId, ForumKey},
     sites::Scope,
-    v1,
+    v1::{self, command::Body},
 };
 use loop_raft_store::machine::{
     HubState,
-    sites::{Entry, Kind, SiteRole, Value},
+    command::SITE_BATCH_MAX,
+    sites::{Entry, Kind, SiteRole, Sites, Value},
 };
 use tokio::{task::yield_now, time::Instant};
 
 use super::{
     context::{Context, NO_SITE, Reply},
-    purge::{CLIENT, PORTION, remove_expired},
+    purge::{CLIENT, PORTION},
+    rows,
     takedown::by_id,
     walk::PAGE_WITHIN,
 };
@@ -88,6 +91,40 @@ fn cutoff_s(retention: v1::Retention, seen_ago_s: impl Fn(u32) -> u64, confirmed
     by_age.max(if retention.decays_at_s <= confirmed_s { retention.decays_at_s } else { 0 })
 }
 
+/// Removes the held messages and reports of a site, or of one of its forums, that came before a time.
+async fn expire_inbox(calls: &Calls, sites: &Sites, scope: Scope, before_s: u64) -> Result<(), ProposeError> {
+    let site = sites.of_forum(ForumKey(scope.0)).unwrap_or(scope);
+    let is_expired = |entry: &&std::sync::Arc<Entry>| {
+        let (at_s, forum) = match &entry.value {
+            Value::Held(held) => (held.at_s, Some(ForumKey::of_name(held.forum.as_bytes()))),
+            Value::Report(item) | Value::Private(item) => (item.at_s, ForumKey::from_bytes(&item.forum_key)),
+            _ => return false,
+        };
+        at_s < before_s && (site == scope || forum == Some(ForumKey(scope.0)))
+    };
+    let items =
+        [Kind::Held, Kind::Report, Kind::Private].into_iter().flat_map(|kind| sites.of_kind(site, kind));
+    let expired: Vec<_> = items.filter(is_expired).map(|entry| entry.to_wire()).collect();
+    for remove in expired.chunks(SITE_BATCH_MAX).map(<[_]>::to_vec) {
+        let change = v1::ChangeSites { scope: site.to_bytes(), remove, ..Default::default() };
+        calls.log.propose(Body::ChangeSites(change), PROPOSE_WITHIN).await?;
+    }
+    Ok(())
+}
+
+/// Gives forums that leave a site its retention, unless their own is shorter: visitors have written there under that promise.
+pub(super) async fn hand_down(cx: &Context<'_>, site: Scope, forums: Vec<ForumKey>) -> Result<(), SiteError> {
+    let seconds = cx.read(|state| state.sites().retention(site).seconds);
+    for scope in forums.into_iter().map(Scope::of_forum) {
+        let own = cx.read(|state| state.sites().retention(scope));
+        if seconds != 0 && !(1..=seconds).contains(&own.seconds) {
+            let entry = Entry::of(scope, Value::Retention(v1::Retention { seconds, ..own }));
+            cx.change(scope, 0, [entry], Vec::new()).await?;
+        }
+    }
+    Ok(())
+}
+
 /// What a leader remembers between two passes.
 #[derive(Default)]
 pub(super) struct Expiry {
@@ -106,6 +143,9 @@ impl Expiry {
                 let seen_ago_s = |age_s| state.seen_ago(u64::from(age_s) * 1000).seconds();
                 cutoff_s(sites.retention(scope), seen_ago_s, state.confirmed_time().seconds())
             });
+            if let Err(error) = expire_inbox(calls, &sites, scope, before_s).await {
+                tracing::debug!(%error, "expired items stay in an inbox until the next pass");
+            }
             let own = sites.site(scope).is_none().then_some(scope.0);
             for key in sites
                 .of_kind(scope, Kind::Forum)
@@ -129,7 +169,7 @@ impl Expiry {
         let expired = known.iter().flat_map(|known| known.between((0, 0), Some((before_s, 0))));
         let expired: Vec<u32> = expired.map(|message| message.id).collect();
         let is_complete = known.is_some_and(|known| known.is_complete());
-        remove_expired(calls, forum, expired, before_s).await?;
+        rows::remove(calls, forum, expired, before_s).await.ok()?;
         if is_complete || self.asked_at.contains_key(&forum) || calls.placement.is_deserted(forum) {
             return Some(());
         }
@@ -141,7 +181,9 @@ impl Expiry {
                 .await
                 .ok()
                 .filter(|page| !page.is_refuted)?;
-            remove_expired(calls, forum, page.messages.iter().map(|row| row.id).collect(), before_s).await?;
+            rows::remove(calls, forum, page.messages.iter().map(|row| row.id).collect(), before_s)
+                .await
+                .ok()?;
             match page.messages.last().filter(|_| !page.is_complete) {
                 Some(last) => below = (last.shouted_at_s, last.id),
                 None => break,

@@ -108,8 +108,12 @@ pub(super) async fn sign_in(cx: &Context<'_>, token: &str) -> Reply {
     let identity = token::verify(token.trim(), &site.keys, &scope.site_id(), cx.now.seconds());
     let token::Identity { subject, name } =
         identity.map_err(|why| SiteError::Unauthenticated(format!("the token is refused: {why}")))?;
+    let key = Key { scope, kind: Kind::Identity, id: subject };
+    if let Some(outdated) = cx.read(|state| identity_of_lifted_ban(state, &key)) {
+        cx.change(scope, 0, [], vec![outdated]).await?;
+    }
     let is_signed_in = |state: &HubState| {
-        let entry = state.sites().get(&Key { scope, kind: Kind::Identity, id: subject });
+        let entry = state.sites().get(&key);
         let session = state.session(&visitor.session_id)?;
         matches!(&entry?.value, Value::Identity(identity) if identity.user_id == session.user_id)
             .then(|| session.name == name)
@@ -134,6 +138,14 @@ pub(super) async fn sign_in(cx: &Context<'_>, token: &str) -> Reply {
         session: if is_new { visitor.next_session_id.clone() } else { session_id },
         ..Default::default()
     })
+}
+
+/// An erased user's identity was kept for their ban alone. Without the ban, they begin as somebody new.
+fn identity_of_lifted_ban(state: &HubState, key: &Key) -> Option<v1::SiteEntry> {
+    let entry = state.sites().get(key)?;
+    let Value::Identity(v1::SiteIdentity { user_id }) = entry.value else { return None };
+    let is_banned = state.sites().get(&Key::new(key.scope, Kind::Ban, user_id.into())).is_some();
+    state.tombstones().of_user(user_id).filter(|_| !is_banned).map(|_| entry.to_wire())
 }
 
 pub(super) async fn report(cx: &Context<'_>, asked: v1::ReportMessage) -> Reply {

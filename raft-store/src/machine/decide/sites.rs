@@ -28,6 +28,7 @@ use super::{
     drafts::draft_task,
     session::BegunSession,
     tasks::append_task,
+    uploads::release_held,
 };
 
 const DAY_S: u64 = 86_400;
@@ -88,6 +89,7 @@ fn change(
         return Err(outdated());
     }
     let mut changes: Vec<Change> = remove.iter().copied().map(Change::SiteEntryRemoved).collect();
+    changes.extend(release_held(state, scope, &remove));
     if remove.iter().any(|key| key.kind == Kind::Site) {
         // The rest goes with a site's record, but its hub removes that in batches first.
         changes.extend(state.sites.of_scope(scope).map(|entry| Change::SiteEntryRemoved(entry.key)));

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use loop_proto::{
-    ids::{ForumId, MessageId},
+    ids::{ForumId, ForumKey, MessageId, RequestId},
+    sites::Scope,
     uploads::{UploadName, Variant},
     v1::{self, RejectionCode, outcome::Kind},
 };
@@ -12,6 +13,7 @@ use super::{
     super::{
         evolve::Change,
         level,
+        sites::{Entry, Key, Kind as EntryKind, Value},
         state::HubState,
         uploads::{
             StoreUpload, Upload, UploadLimit, UploadStep,
@@ -77,6 +79,37 @@ pub(super) fn named_by(
     let is_known =
         |step: &UploadStep| state.level >= level::LASTING_UPLOADS || !matches!(step, UploadStep::Pinned(_));
     steps.filter(is_known).map(Change::UploadStepped).collect()
+}
+
+/// Ends the hold that these entries, which leave a site's inbox, have on their authors' own pictures. Anybody can write the address of
+/// another's picture, so a discarded message must not take that away.
+pub(super) fn release_held(state: &HubState, scope: Scope, removed: &[Key]) -> Vec<Change> {
+    let pictures_of = |entry: &Entry| {
+        let Value::Held(held) = &entry.value else { return Vec::new() };
+        let forum = state.forum_by_key(ForumKey::of_name(held.forum.as_bytes()));
+        let own = UploadName::all_in(&held.text).into_iter().filter(|name| name.user == held.user_id);
+        own.filter_map(|name| Some((name, forum?))).collect()
+    };
+    let (mut waiting, mut steps) = (None, Vec::new());
+    for entry in
+        removed.iter().filter(|_| state.level >= level::HELD_IMAGES).filter_map(|key| state.sites.get(key))
+    {
+        let message = state.request(RequestId(entry.key.id)).and_then(|(_, message, _)| message);
+        for (name, forum) in pictures_of(entry) {
+            let waiting: &BTreeSet<_> = waiting.get_or_insert_with(|| {
+                let held =
+                    state.sites.of_kind(scope, EntryKind::Held).filter(|other| !removed.contains(&other.key));
+                held.flat_map(|other| pictures_of(other)).collect()
+            });
+            if state.uploads.can_be_released(name, forum) {
+                steps.extend(match waiting.contains(&(name, forum)) {
+                    true => message.map(|message| UploadStep::NamedBy(name, message, forum)),
+                    false => Some(UploadStep::Released(name, forum, message)),
+                });
+            }
+        }
+    }
+    steps.into_iter().map(Change::UploadStepped).collect()
 }
 
 /// Limits of users do not apply: these pictures were acknowledged once.
