@@ -36,14 +36,9 @@ impl<K: Hash + Eq, V> Recent<K, V> {
     /// Keeps a value at least until `durable` reaches `record`.
     pub fn insert(&mut self, key: K, value: V, record: u64, durable: u64) {
         if self.young.len() >= self.capacity {
-            let mut old = std::mem::replace(&mut self.old, std::mem::take(&mut self.young));
-            old.retain(|_, (record, _)| *record > durable);
-            // What is not durable yet stays, unless a newer value of the same key took its place.
-            for (key, value) in old {
-                if !self.old.contains_key(&key) {
-                    self.young.insert(key, value);
-                }
-            }
+            // What is not durable yet stays old. Were it young again, each insertion of a burst would move all of it.
+            self.old.retain(|_, (record, _)| *record > durable);
+            self.old.extend(self.young.drain());
         }
         self.young.insert(key, (record, value));
     }
@@ -65,6 +60,15 @@ mod tests {
         }
         assert_eq!(recent.get(&1), None);
         assert_eq!(recent.get(&40), Some(&40));
+    }
+
+    #[test]
+    fn a_burst_that_is_not_durable_does_not_fill_the_young_generation() {
+        let mut recent = Recent::new(4);
+        for key in 1..=100_u64 {
+            recent.insert(key, key, key, 0);
+            assert_eq!(recent.young.len() as u64, (key - 1) % 4 + 1);
+        }
     }
 
     #[test]
