@@ -15,7 +15,7 @@ import { parseArgs } from 'node:util';
  * @typedef {object} Server
  * @property {import('node:child_process').ChildProcess} process
  * @property {() => number} pid Of the process that serves.
- * @property {(number: number, text: string, onSend: () => void) => Promise<unknown>} post
+ * @property {(number: number, text: string, onSend: () => void) => Promise<void>} post
  * @typedef {Record<string, number>} Figures
  */
 
@@ -87,7 +87,7 @@ function startNchan(folder) {
   const post = async (id, text, onSend) => {
     await sleep(TYPING_MS);
     onSend();
-    return send('messages?forum=live', 0, { id, at: Date.now(), author: { id: id % WRITERS, name: `Name${id % WRITERS}` }, text });
+    await send('messages?forum=live', 0, { id, at: Date.now(), author: { id: id % WRITERS, name: `Name${id % WRITERS}` }, text });
   };
   return { process: nginx, pid: () => Number(readFileSync(`/proc/${nginx.pid}/task/${nginx.pid}/children`, 'utf8')), post };
 }
@@ -160,7 +160,7 @@ async function measure(server, crowd) {
   }
   await Promise.all(Array.from({ length: WRITERS }, (_, writer) => server.post(writer, 'before the event', () => {})));
   await timeBystander();
-  const [idle, joining] = [usage(server.pid()), []];
+  const [idle, joining] = [usage(server.pid()), /** @type {number[]} */ ([])];
   for (let first = 0; first < watchers; first += 100) {
     const joined = Promise.all(Array.from({ length: 100 }, (_, at) => crowd.add(first + at)));
     joining.push(await timeBystander());

@@ -1,7 +1,6 @@
 //! The hub's program: reads the configuration, sets up logs and signals, runs the hub.
 
 mod group_file;
-mod memory;
 
 use std::{
     io::{self, Write},
@@ -14,7 +13,7 @@ use anyhow::Context;
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use loop_hub::{
     SECONDS,
-    config::{Connections, HubConfig, Options, data_dir},
+    config::{Connections, HubConfig, Options, data_dir, memory_limit},
     doctor,
     environment::Environment,
     helper, recovery, run,
@@ -247,7 +246,7 @@ fn read(
     let stored = group_file::load(&options, is_dry_run)?;
     let is_self_contained = stored.is_some();
     options = options.or(stored.unwrap_or_default());
-    let browsers = options.connections_max.unwrap_or_else(|| Connections::browsers_for(memory::limit()));
+    let browsers = options.connections_max.unwrap_or_else(|| Connections::browsers_for(memory_limit()));
     let connections = Connections::within(raise_open_files(), Some(browsers))?;
     // Not an error, because release e4db57e accepts any number, and prints its default into configuration files.
     if let Some(asked) = options.connections_max.filter(|asked| *asked > connections.browsers) {

@@ -9,6 +9,7 @@ mod https;
 mod in_force;
 mod limits;
 mod mail;
+mod memory;
 mod presets;
 mod projection;
 mod realtime;
@@ -38,6 +39,7 @@ pub use loop_hub_chat::config::{
 pub use loop_hub_consensus::config::{HubAddrs, has_addrs};
 pub use loop_hub_ops::acme::AcmeConfig;
 pub use loop_hub_projection::config::{ProjectionConfig, ProjectionEngine};
+pub use memory::memory_limit;
 pub use options::{AssistAddresses, LogEngineKind, Options};
 pub use realtime::RealtimeConfig;
 pub use scripts::ScriptsConfig;

@@ -8,6 +8,7 @@ import { connectWidget } from './state/host.js';
 import { outbox } from './state/outbox.js';
 import { fetchTitle, page } from './state/page.js';
 import { site } from './state/site.js';
+import { usePerson } from './state/storage.js';
 import { stream } from './state/stream.js';
 import { typing } from './state/typing.js';
 import { unread } from './state/unread.js';
@@ -30,15 +31,22 @@ async function start() {
     connectWidget();
   }
   const brought = await failover.arrive();
+  const subject = brought?.subject ?? site.subject;
+  usePerson(subject);
   composer.start(brought?.draft);
   focusField();
   await site.signIn();
   site.follow();
   account.restore();
   unread.reload();
-  composer.allowSending();
-  attachments.unpack(brought?.pictures ?? []);
-  outbox.start(brought?.waiting ?? []);
+  // After a failed sign-on, the session is somebody else's.
+  if (site.signInError) {
+    composer.refuseSending();
+  } else {
+    composer.allowSending();
+    attachments.unpack(brought?.pictures ?? []);
+    outbox.start(brought?.waiting ?? []);
+  }
   drawPending();
   startActions();
   startPointer();
@@ -48,7 +56,7 @@ async function start() {
   startSettings();
   const firstRefresh = account.refresh();
 
-  connection.failed.on(() => failover.consider(async () => ({ pictures: await attachments.pack(), draft: composer.draft(), waiting: outbox.pack() })));
+  connection.failed.on(() => failover.consider(async () => ({ pictures: await attachments.pack(), draft: composer.draft(), waiting: outbox.pack(), subject })));
   // A page that has loaded while the forum's peers were away does not know yet whether it has a password.
   connection.restored.on(() => firstRefresh.then(() => (account.standing ? undefined : account.refresh())));
   feed.shutOut.on(account.refresh);

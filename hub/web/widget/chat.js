@@ -12,8 +12,9 @@ const READY_WITHIN_MS = 6000;
  * @param {Element | null} target The element that an inline chat fills.
  * @param {string[]} hubs Those of the page's lines, with more as their scripts load.
  * @param {() => void} changed The count has changed, or the chat is destroyed.
+ * @param {boolean} isOpen It replaces an open chat.
  */
-export function createChat(options, forum, target, hubs, changed) {
+export function createChat(options, forum, target, hubs, changed, isOpen) {
   const view = createView(options, target);
   const { host, shadow, opener, panel } = view;
   /** @type {HTMLIFrameElement | null} */
@@ -158,7 +159,7 @@ export function createChat(options, forum, target, hubs, changed) {
   addEventListener('message', hear);
   view.showUnread(unread);
   // A column of text, and the chat beside it.
-  if (target || ('open' in options && matchMedia('(min-width:1184px)').matches)) {
+  if (target || isOpen || ('open' in options && matchMedia('(min-width:1184px)').matches)) {
     load(0);
   } else {
     rest();

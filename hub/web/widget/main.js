@@ -8,14 +8,30 @@ import { createChat } from './chat.js';
 const SHARED = Symbol.for('loop-chat');
 /** A router removes the old page before it adds the next, and an open chat outlasts that. */
 const SETTLE_MS = 100;
+const ATTRIBUTES = ['forum', 'title', 'color', 'theme', 'lang', 'position', 'target', 'per-page', 'token'].map((name) => `data-${name}`);
+
+/**
+ * One line's mistake must not stop the others, nor throw in the page.
+ * @param {string} selector
+ */
+function find(selector) {
+  try {
+    return document.querySelector(selector);
+  } catch {
+    // An id may begin with a digit, and a selector may not.
+    return document.getElementById(selector.slice(1));
+  }
+}
 
 /**
  * The forum of a line. With `data-per-page`, each page has its own.
  * @param {DOMStringMap} options
  */
 function forumOf({ forum = '', perPage }) {
-  const canonical = /** @type {HTMLLinkElement | null} */ (document.querySelector('link[rel=canonical][href]'));
-  const { pathname, search } = canonical ? new URL(canonical.href) : { pathname: location.pathname, search: '' };
+  const canonical = /** @type {HTMLLinkElement | null} */ (find('link[rel=canonical][href]'));
+  // Unlike `URL`, a link does not throw: its protocol is `:` if its address is none.
+  const link = Object.assign(document.createElement('a'), { href: canonical?.href ?? '' });
+  const { pathname, search } = canonical && link.protocol !== ':' ? link : { pathname: location.pathname, search: '' };
   return (perPage ?? 'false') === 'false' ? forum : forum + (pathname.replace(/\/(index\.\w+)?$/, '') || '/') + search;
 }
 
@@ -43,7 +59,7 @@ function watchPage() {
     for (const line of /** @type {NodeListOf<HTMLScriptElement>} */ (document.querySelectorAll('script[data-forum]'))) {
       const options = line.dataset;
       const [key, forum] = [`${options.forum} ${options.perPage} ${options.target}`, forumOf(options)];
-      const target = options.target && sources.has(line.src) ? document.querySelector(options.target) : null;
+      const target = options.target && sources.has(line.src) ? find(options.target) : null;
       if (!sources.has(line.src) || !options.forum || (options.target && !target)) {
         continue;
       }
@@ -52,12 +68,14 @@ function watchPage() {
       const hub = new URL('.', line.src).href.slice(0, -1);
       // A chat that was destroyed stays away as long as its line is the same.
       const isGone = chat && (chat.target !== target || (!chat.line.isConnected && (!chat.host.isConnected || chat.looks !== looks)));
-      if (!chat || isGone) {
+      const isChanged = chat?.line === line && chat.looks !== looks && chat.host.isConnected;
+      if (!chat || isGone || isChanged) {
+        const [shown, wasOpen] = chat && isChanged ? [chat.forum === forum ? chat.api.forum : forum, chat.api.isOpen] : [forum, false];
         chat?.api.destroy();
         // A router's cache has copied the element, and not its shadow tree.
         target?.querySelector('[data-loop-chat]')?.remove();
         const hubs = [hub];
-        chats.set(key, chat = { ...createChat(options, forum, target, hubs, markTitle), line, forum, hubs, target, looks });
+        chats.set(key, chat = { ...createChat(options, shown, target, hubs, markTitle, wasOpen), line, forum, hubs, target, looks });
         line.loopChat = chat.api;
         document.dispatchEvent(new CustomEvent('loopchat:ready', { detail: chat.api }));
       }
@@ -74,7 +92,7 @@ function watchPage() {
   }
 
   const later = () => { timer ||= window.setTimeout(sync, SETTLE_MS); };
-  new MutationObserver(later).observe(document, { childList: true, subtree: true });
+  new MutationObserver(later).observe(document, { childList: true, subtree: true, attributeFilter: ATTRIBUTES });
   addEventListener('popstate', later);
   return (/** @type {string} */ source) => {
     sources.add(source);

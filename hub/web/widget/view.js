@@ -7,6 +7,7 @@ const CORNERS = ['bottom-right', 'bottom-left', 'top-right', 'top-left'];
 export const MARK = 'data-loop-chat';
 
 const DARK = '--accent:#74b0ff;--on:#08111f;--back:#0f141b;--line:#353c46;color-scheme:dark';
+/** An inline chat has its element's height. Where that has none, it has the height of `::before`. */
 const STYLE = `
   :host{all:initial}
   *{box-sizing:border-box}
@@ -29,8 +30,10 @@ const STYLE = `
   border:1px solid var(--line);border-radius:16px;background:var(--back);box-shadow:0 8px 40px #0004}
   iframe{display:block;width:100%;height:100%;border:0}
   @media(max-width:512px),(max-height:480px){.all section{position:fixed;inset:0;width:auto;height:auto;border:0;border-radius:0}}
-  .inline{position:static;height:100%}
-  .inline section{position:relative;width:auto;height:100%;border-radius:8px;box-shadow:none}
+  :host([${MARK}=inline]){display:block;position:relative;flex:auto;width:100%;height:100%;min-height:inherit;overflow:hidden}
+  :host([${MARK}=inline])::before{content:"";display:block;height:480px}
+  .inline{position:absolute;inset:0;z-index:auto;grid-template:100%/100%}
+  .all.inline section{position:relative;width:auto;height:100%;border-radius:8px;box-shadow:none}
 `;
 
 /**
@@ -76,10 +79,6 @@ export function createView(options, target) {
     shadow.append(h('style', {}, STYLE));
   }
   shadow.append(all);
-  if (target) {
-    // An element without a height of its own gets one.
-    host.style.cssText = `display:block;height:${target.clientHeight > 200 ? '100%' : '480px'}`;
-  }
   // Outside the body, which routers replace.
   (target ?? document.documentElement).append(host);
 

@@ -71,11 +71,13 @@ export default async (person, { email }) => {
   await ben.place.locator('#logout').waitFor();
   assert.equal(await ben.place.locator('#subscribe').isVisible(), false);
 
+  await away.fills('a draft of hers');
   await away.place.locator('#settings-open').click();
   await away.place.locator('#subscribe').waitFor();
   await away.place.locator('#logout').click();
   await away.place.locator('#login-form').waitFor();
   await away.place.locator('#messages .mine').first().waitFor({ state: 'detached' });
+  assert.equal(await away.place.locator('#message').inputValue(), '');
 
   // Whoever mistypes the address is told so, and gets back to it.
   await away.place.locator('#email-opt').fill('amn@example.org');

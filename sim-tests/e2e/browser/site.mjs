@@ -92,6 +92,14 @@ export default async (person, { email }) => {
   await ben.settled();
   await ben.place.locator('#message').press('Enter');
   await ann.item('signed in').locator('.author').filter({ hasText: 'Benedict' }).waitFor();
+  // Others at his browser do not get his draft, and nobody writes in the browser's own session after a failed sign-on.
+  await ben.fills('his private draft');
+  for (const [signer, sub, expected] of [[key, 8, ['', false]], ['wrong', 9, ['', true]], [key, 7, ['his private draft', false]]]) {
+    await ben.visits(shop(` data-token="${token(signer, { sub, name: 'Benedict' })}"`));
+    await ben.opensChat();
+    const entry = ben.place.locator('#message');
+    assert.deepEqual([await entry.inputValue(), await entry.isDisabled()], expected);
+  }
   await ben.visits(shop());
   await ben.opensChat();
   await ben.place.locator('#messages .mine').filter({ hasText: 'I was here first' }).waitFor();

@@ -27,6 +27,31 @@ async function inline(ann, forum) {
   assert.ok(send.x < entry.x, 'the layout is mirrored');
 }
 
+/** The chat fills its element however that gets its size, and the article scrolls on under the wheel. */
+async function layouts(ann, forum) {
+  const sizes = { 'min-height: 600px': 600, 'display: flex; height: 300px': 300, 'display: none; height: 250px': 250, '': 480 };
+  for (const [style, height] of Object.entries(sizes)) {
+    await ann.visits(`<div id="1st" style="width: 600px; ${style}"></div><p style="height: 3000px"></p>${line(forum, 'data-target="#1st"')}`);
+    await ann.page.locator('section').waitFor({ state: 'attached' });
+    await ann.page.locator('[id="1st"]').evaluate(({ style: own }) => { own.display = own.display.replace('none', ''); });
+    const box = await ann.page.locator('section').boundingBox();
+    assert.deepEqual([box.width, box.height], [600, height], style);
+  }
+  ann.place = ann.page.frameLocator('iframe');
+  await ann.settled();
+  await ann.place.locator('#scroller').hover();
+  await ann.page.mouse.wheel(0, 300);
+  await ann.page.waitForFunction(() => window.scrollY > 0);
+}
+
+/** Other lines and links of the page are wrong, and the page changes the line. */
+async function sloppyPage(ann, forum) {
+  await ann.visits(`<link rel="canonical" href="http://">${line('other', 'data-target="]["')}${line(forum, 'id="line" data-theme="light"')}`);
+  await ann.opensChat();
+  await ann.page.locator('#line').evaluate(({ dataset }) => { dataset.theme = 'dark'; });
+  await ann.page.locator('iframe[src*="theme=dark"]').waitFor();
+}
+
 /** A router replaces the body, with a copy of the line that does not run. */
 async function router(ann, forum) {
   await ann.visits(`<body>${line(forum)}${line(`${forum}:`, 'data-per-page data-position="bottom-left"')}`);
@@ -106,6 +131,8 @@ export default async (person, { forum }) => {
   await ben.sees('already there');
   await foreignPage(ann, forum);
   await inline(ann, forum);
+  await layouts(ann, forum);
+  await sloppyPage(ann, forum);
   await router(ann, forum);
   await api(ann, ben, forum);
   await lines(ann, forum);

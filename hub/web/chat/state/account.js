@@ -7,7 +7,7 @@ import { get, identity, post, refusalOf, session, setCookie, signedInSite } from
 import { feed, timeline } from './feed.js';
 import { field, page, text } from './page.js';
 import { site } from './site.js';
-import { store } from './storage.js';
+import { forgetPerson, store } from './storage.js';
 
 /**
  * @typedef {import('../core/timeline.js').Message} Message
@@ -62,6 +62,8 @@ function isMentioned({ text: words, mentions }) {
 
 export const account = {
   changed: new Signal(),
+  /** Somebody has logged out, here or on another page of this browser. */
+  left: new Signal(),
   standing: /** @type {Standing | null} */ (null),
   user: 0,
   /** The name that was given; empty: none. */
@@ -123,7 +125,12 @@ export const account = {
     if (account.standing && account.standing.subscribed !== value.subscribed) {
       feed.reload();
     }
+    const hasLeft = account.standing?.email && Number(value.user) !== account.standing.user;
     account.standing = value;
+    if (hasLeft) {
+      forgetPerson();
+      account.left.emit();
+    }
     setUser(Number(value.user));
     // With an account one has the same name everywhere. Others keep theirs where this browser has forgotten it.
     const isTaken = value.name && (value.email || signedInSite() || !account.name);

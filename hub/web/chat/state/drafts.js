@@ -1,6 +1,6 @@
 // Keeps what is being written. Each page has its own draft, so that no page overwrites or removes another's.
 
-import { forumStore, uniqueNumber } from './storage.js';
+import { personStore, uniqueNumber } from './storage.js';
 
 /**
  * @typedef {object} Draft Earlier pages have stored the first three fields, under the name `draft`.
@@ -24,9 +24,9 @@ const contentOf = (draft) => JSON.stringify({ ...draft, savedAt: 0 });
  * @returns {Draft | null}
  */
 export function loadDraft() {
-  const age = (/** @type {string} */ key) => -(forumStore.get(key)?.savedAt ?? 0);
-  name = forumStore.names(/^draft(\/\d+)?$/).sort((one, other) => age(one) - age(other))[0] ?? name;
-  const draft = forumStore.get(name);
+  const age = (/** @type {string} */ key) => -(personStore.get(key)?.savedAt ?? 0);
+  name = personStore.names(/^draft(\/\d+)?$/).sort((one, other) => age(one) - age(other))[0] ?? name;
+  const draft = personStore.get(name);
   seen = contentOf(draft);
   return draft;
 }
@@ -36,9 +36,9 @@ export function saveDraft(draft) {
   if (contentOf(draft) === seen) {
     return;
   }
-  if (contentOf(forumStore.get(name)) !== seen) {
+  if (contentOf(personStore.get(name)) !== seen) {
     name = `draft/${uniqueNumber()}`;
   }
-  forumStore.set(name, draft && { ...draft, savedAt: Date.now() });
+  personStore.set(name, draft && { ...draft, savedAt: Date.now() });
   seen = contentOf(draft);
 }

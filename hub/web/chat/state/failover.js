@@ -13,6 +13,7 @@ import { forumStore, store } from './storage.js';
  * @typedef {object} Unsent
  * @property {import('./drafts.js').Draft | null} draft
  * @property {import('../core/retry.js').Pending[]} waiting
+ * @property {string} [subject] Whose it is, with single sign-on.
  * @property {string[]} [pictures] Those that no hub has yet, as data URLs.
  */
 

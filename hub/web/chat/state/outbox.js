@@ -9,7 +9,7 @@ import { connection } from './connection.js';
 import { feed, timeline } from './feed.js';
 import { field, text } from './page.js';
 import { site } from './site.js';
-import { forumStore } from './storage.js';
+import { personStore } from './storage.js';
 import { stream } from './stream.js';
 import { typing } from './typing.js';
 
@@ -30,7 +30,7 @@ let pauseMs = 0;
 let timer = 0;
 
 /** @param {Pending} message */
-const save = (message) => forumStore.set(`waiting/${message.number}`, message.isDone ? null : message);
+const save = (message) => personStore.set(`waiting/${message.number}`, message.isDone ? null : message);
 
 /**
  * @param {Pending} message
@@ -207,7 +207,7 @@ export const outbox = {
 
   /** @param {Pending} message */
   discard(message) {
-    forumStore.set(`waiting/${message.number}`, null);
+    personStore.set(`waiting/${message.number}`, null);
     messages = messages.filter((one) => one !== message);
     outbox.changed.emit();
   },
@@ -221,9 +221,9 @@ export const outbox = {
 
   /** @param {Pending[]} brought From the page of another hub. */
   start(brought) {
-    const names = forumStore.names(/^waiting\/\d+$/);
-    messages = restore(names.flatMap((name) => forumStore.get(name) ?? []), brought, Date.now());
-    names.forEach((name) => forumStore.set(name, null));
+    const names = personStore.names(/^waiting\/\d+$/);
+    messages = restore(names.flatMap((name) => personStore.get(name) ?? []), brought, Date.now());
+    names.forEach((name) => personStore.set(name, null));
     messages.forEach(save);
     flush();
   },
@@ -242,6 +242,8 @@ feed.changed.on((arrived) => {
     inFlight.isPushed ||= arrived.some((one) => account.wrote(one) && one.text === inFlight?.message.words);
   }
 });
+
+account.left.on(() => messages.forEach(outbox.discard));
 
 connection.restored.on(() => {
   pauseMs = 0;

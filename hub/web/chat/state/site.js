@@ -27,6 +27,8 @@ const REFRESH_MS = 15_000;
 /** All readers hear of a change at once, and must not all ask at once. */
 const JITTER_MS = 1000;
 const TOKEN = '#token=';
+/** The widget puts it behind the `#`, which no server sees. */
+const token = window.location.hash.startsWith(TOKEN) ? window.location.hash.slice(TOKEN.length) : '';
 
 /** @type {Status} */
 const NO_SITE = { site: '', role: 'visitor', staff: [], pinned_message_id: 0, refusal: '', until_s: 0, blocked: [], held: 0, signed_in: false, slow_mode_s: 0, inbox: 0 };
@@ -47,11 +49,8 @@ function refreshSoon() {
  */
 const ask = (action, asWhom = session()) => write('POST', 'site', { action }, { 'loop-session': asWhom });
 
-/**
- * Unverified, and only to recognise a token of the same person.
- * @param {string} token
- */
-function subjectOf(token) {
+/** Unverified, and only to recognise a token of the same person. */
+function subjectOfToken() {
   try {
     return String(JSON.parse(atob(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/'))).sub);
   } catch {
@@ -62,6 +61,8 @@ function subjectOf(token) {
 export const site = {
   changed: new Signal(),
   status: NO_SITE,
+  /** Whom the page's token names; empty: nobody. */
+  subject: subjectOfToken(),
   /** Why the page's token was refused; empty: it was not. */
   signInError: '',
 
@@ -105,14 +106,12 @@ export const site = {
     return outcome;
   },
 
-  /** Takes the token that the widget has put behind the `#`, which no server sees. */
   async signIn() {
-    const token = window.location.hash.startsWith(TOKEN) ? window.location.hash.slice(TOKEN.length) : '';
     if (!token) {
       return;
     }
     const slot = page.forum.split('/')[0];
-    const [before, subject] = [store.get(`session/${slot}`) ?? '', subjectOf(token)];
+    const [before, subject] = [store.get(`session/${slot}`) ?? '', site.subject];
     const isSamePerson = before && store.get(`subject/${slot}`) === subject;
     // Owners and moderators log in with their accounts, and stay so.
     if (isSamePerson && (await get('session', [['passcode', page.forum], ['ses', before]])).value?.email) {

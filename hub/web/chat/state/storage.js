@@ -63,6 +63,20 @@ class Store {
 
 export const store = new Store(PREFIX);
 export const forumStore = new Store(`${PREFIX}${page.forum}/`);
+/** What a person has written and not sent. Each user of single sign-on has their own, because a site's visitors may share a browser. */
+export const personStore = new Store(forumStore.prefix);
+
+/** @param {string} subject Of their token; empty: the browser's ordinary session. */
+export function usePerson(subject) {
+  personStore.prefix = forumStore.prefix + (subject && `@${encodeURIComponent(subject)}/`);
+}
+
+/** Removes the drafts and waiting messages of the person who has logged out, in all forums. */
+export function forgetPerson() {
+  const own = personStore.prefix.slice(forumStore.prefix.length);
+  const isOwn = (/** @type {string} */ name) => (/\/(@[^/]*\/)(draft|waiting)[/\d]*$/.exec(name)?.[1] ?? '') === own;
+  store.names(/\/(draft(\/\d+)?|waiting\/\d+)$/).filter(isOwn).forEach((name) => store.set(name, null));
+}
 
 /** Decimal digits that no other message, draft or page has. */
 export function uniqueNumber() {

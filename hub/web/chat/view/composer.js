@@ -177,6 +177,10 @@ export const composer = {
     say(notice, '');
   },
 
+  refuseSending() {
+    entry.disabled = true;
+  },
+
   /**
    * From here on messages are for one person, or with `null` for all.
    * @param {Draft['whisperTo']} recipient
@@ -290,6 +294,8 @@ attachments.refused.on((sentence) => {
   isQueued = false;
   say(notice, sentence, true);
 });
+
+account.left.on(() => show(null));
 
 byId('to-owners').addEventListener('click', () => composer.whisper(owners));
 byId('whisper-cancel').addEventListener('click', () => composer.whisper(null));

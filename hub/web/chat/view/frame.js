@@ -28,6 +28,7 @@ export function startFrame() {
   const [color, widget] = [page.options.get('color') ?? '', page.options.get('widget')];
   // Around any other frame, the title is the embedding page's.
   classList.toggle('framed', page.isFramed && !widget);
+  classList.toggle('inline', widget === 'inline');
   classList.toggle('keyed', page.options.has('cssFeedback'));
   if (/^[0-9a-f]{6}$/i.test(color) && CSS.supports('color: oklch(from red l c h)')) {
     style.setProperty('--own', `#${color}`);
@@ -52,7 +53,7 @@ export function startFrame() {
 
 /** Lets a visitor who has opened the pop-up write at once. The field must be enabled by now. */
 export function focusField() {
-  const focus = () => document.activeElement === document.body && !isTouch() && byId(page.isLocked ? 'forumpass' : 'message').focus();
+  const focus = () => document.activeElement === document.body && !isTouch() && byId(page.isLocked ? 'forumpass' : 'message').focus({ preventScroll: true });
   window.addEventListener('focus', focus, { once: true });
   // The frame may have got the focus before its script.
   if (page.options.has('widget') && document.hasFocus()) {

@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 /// The machine's memory in bytes, or the lowest limit of the process's control groups.
-pub fn limit() -> u64 {
+pub fn memory_limit() -> u64 {
     // The packages' sandbox hides `/proc/meminfo`.
     let machine = rustix::system::sysinfo();
     #[allow(clippy::useless_conversion, reason = "the field has 32 bits on some machines")]
