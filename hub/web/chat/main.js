@@ -36,6 +36,7 @@ async function start() {
   composer.start(brought?.draft);
   focusField();
   await site.signIn();
+  site.signInError ||= brought?.signInError ?? '';
   site.follow();
   account.restore();
   unread.reload();
@@ -56,7 +57,7 @@ async function start() {
   startSettings();
   const firstRefresh = account.refresh();
 
-  connection.failed.on(() => failover.consider(async () => ({ pictures: await attachments.pack(), draft: composer.draft(), waiting: outbox.pack(), subject })));
+  connection.failed.on(() => failover.consider(async () => ({ pictures: await attachments.pack(), draft: composer.draft(), waiting: outbox.pack(), subject, signInError: site.signInError })));
   // A page that has loaded while the forum's peers were away does not know yet whether it has a password.
   connection.restored.on(() => firstRefresh.then(() => (account.standing ? undefined : account.refresh())));
   feed.shutOut.on(account.refresh);

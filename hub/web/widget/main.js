@@ -24,6 +24,20 @@ function find(selector) {
 }
 
 /**
+ * All that a chat is made anew for. A fresh token of the same person is not.
+ * @param {HTMLScriptElement} line
+ */
+function looksOf(line) {
+  const values = ATTRIBUTES.map((name) => line.getAttribute(name));
+  try {
+    values.push(JSON.parse(atob(values.pop()?.split('.')[1].replaceAll('-', '+').replaceAll('_', '/') ?? '')).sub);
+  } catch {
+    // It has no token that names anybody.
+  }
+  return JSON.stringify(values);
+}
+
+/**
  * The forum of a line. With `data-per-page`, each page has its own.
  * @param {DOMStringMap} options
  */
@@ -64,7 +78,7 @@ function watchPage() {
         continue;
       }
       let chat = chats.get(key);
-      const looks = JSON.stringify({ ...options });
+      const looks = looksOf(line);
       const hub = new URL('.', line.src).href.slice(0, -1);
       // A chat that was destroyed stays away as long as its line is the same.
       const isGone = chat && (chat.target !== target || (!chat.line.isConnected && (!chat.host.isConnected || chat.looks !== looks)));

@@ -30,7 +30,7 @@ const STYLE = `
   border:1px solid var(--line);border-radius:16px;background:var(--back);box-shadow:0 8px 40px #0004}
   iframe{display:block;width:100%;height:100%;border:0}
   @media(max-width:512px),(max-height:480px){.all section{position:fixed;inset:0;width:auto;height:auto;border:0;border-radius:0}}
-  :host([${MARK}=inline]){display:block;position:relative;flex:auto;width:100%;height:100%;min-height:inherit;overflow:hidden}
+  :host([${MARK}=inline]){display:block!important;position:relative!important;flex:auto;width:100%;height:100%!important;min-height:inherit;overflow:hidden}
   :host([${MARK}=inline])::before{content:"";display:block;height:480px}
   .inline{position:absolute;inset:0;z-index:auto;grid-template:100%/100%}
   .all.inline section{position:relative;width:auto;height:100%;border-radius:8px;box-shadow:none}

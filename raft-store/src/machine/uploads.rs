@@ -91,8 +91,8 @@ pub(super) enum UploadStep {
     NamedBy(UploadName, MessageId, ForumId),
     /// That message was edited, and names it no more.
     Unnamed(UploadName, MessageId),
-    /// A held message has kept it for that forum, and waits no longer. If it was published, it is that message.
-    Released(UploadName, ForumId, Option<MessageId>),
+    /// A held message has kept it for that forum, and waits no longer.
+    Released(UploadName, ForumId),
     /// A message names it whose forum cannot be noted.
     Pinned(UploadName),
     /// Other peers are counted on for it in this size.
@@ -198,11 +198,8 @@ impl Uploads {
                 self.edit(name, |upload| upload.messages.retain(|id, _| *id != message));
                 return self.drop_unnamed(vec![name]);
             }
-            UploadStep::Released(name, forum, message) => {
-                self.edit(name, |upload| {
-                    upload.forums.remove(&forum);
-                    upload.messages.extend(message.map(|message| (message, forum)));
-                });
+            UploadStep::Released(name, forum) => {
+                self.edit(name, |upload| upload.forums.retain(|other| *other != forum));
                 return self.drop_unnamed(vec![name]);
             }
             UploadStep::Pinned(name) => self.edit(name, |upload| upload.is_pinned = true),
@@ -244,15 +241,18 @@ impl Uploads {
             .is_some_and(|upload| upload.forums.contains(&forum) && upload.messages.len() < MESSAGES_MAX)
     }
 
-    /// What is to be noted where this message names the picture. It stays anyway where its forum is known already.
+    /// What is to be noted where this message names the picture. It stays anyway where its forum is known already, unless a held
+    /// message `may_release` it.
     pub(super) fn named_by(
         &self,
         name: UploadName,
         message: MessageId,
         forum: ForumId,
+        may_release: bool,
     ) -> Option<UploadStep> {
         let upload = self.0.by_name.get(&name)?;
-        if upload.forums.contains(&forum) || upload.messages.contains_key(&message) {
+        let is_kept = upload.forums.contains(&forum) && !(may_release && self.can_be_released(name, forum));
+        if is_kept || upload.messages.contains_key(&message) {
             return None;
         }
         if upload.messages.len() < MESSAGES_MAX {

@@ -72,6 +72,12 @@ async fn the_image_of_a_held_message_goes_with_the_last_message_that_shows_it() 
 
     let url = share(40).await?;
     ian.write(forum, &url).await?;
+    site.owner.write(forum, &url).await?;
+    site.decide("dismiss").await?;
+    assert!(is_served(&url).await, "the owner's message shows it");
+
+    let url = share(50).await?;
+    ian.write(forum, &url).await?;
     site.decide("approve").await?;
     assert!(is_served(&url).await);
     let id = &site.messages().await?[0]["id"];

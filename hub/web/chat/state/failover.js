@@ -14,6 +14,7 @@ import { forumStore, store } from './storage.js';
  * @property {import('./drafts.js').Draft | null} draft
  * @property {import('../core/retry.js').Pending[]} waiting
  * @property {string} [subject] Whose it is, with single sign-on.
+ * @property {string} [signInError]
  * @property {string[]} [pictures] Those that no hub has yet, as data URLs.
  */
 

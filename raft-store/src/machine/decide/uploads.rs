@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use loop_proto::{
-    ids::{ForumId, ForumKey, MessageId, RequestId},
+    ids::{ForumId, ForumKey, MessageId},
     sites::Scope,
     uploads::{UploadName, Variant},
     v1::{self, RejectionCode, outcome::Kind},
@@ -75,7 +75,9 @@ pub(super) fn named_by(
     if state.level < level::PICTURES_OF_MESSAGES {
         return Vec::new();
     }
-    let steps = names.iter().filter_map(|name| state.uploads.named_by(*name, message, forum));
+    let steps = names
+        .iter()
+        .filter_map(|name| state.uploads.named_by(*name, message, forum, state.level >= level::HELD_IMAGES));
     let is_known =
         |step: &UploadStep| state.level >= level::LASTING_UPLOADS || !matches!(step, UploadStep::Pinned(_));
     steps.filter(is_known).map(Change::UploadStepped).collect()
@@ -90,26 +92,19 @@ pub(super) fn release_held(state: &HubState, scope: Scope, removed: &[Key]) -> V
         let own = UploadName::all_in(&held.text).into_iter().filter(|name| name.user == held.user_id);
         own.filter_map(|name| Some((name, forum?))).collect()
     };
-    let (mut waiting, mut steps) = (None, Vec::new());
-    for entry in
-        removed.iter().filter(|_| state.level >= level::HELD_IMAGES).filter_map(|key| state.sites.get(key))
-    {
-        let message = state.request(RequestId(entry.key.id)).and_then(|(_, message, _)| message);
-        for (name, forum) in pictures_of(entry) {
-            let waiting: &BTreeSet<_> = waiting.get_or_insert_with(|| {
-                let held =
-                    state.sites.of_kind(scope, EntryKind::Held).filter(|other| !removed.contains(&other.key));
-                held.flat_map(|other| pictures_of(other)).collect()
-            });
-            if state.uploads.can_be_released(name, forum) {
-                steps.extend(match waiting.contains(&(name, forum)) {
-                    true => message.map(|message| UploadStep::NamedBy(name, message, forum)),
-                    false => Some(UploadStep::Released(name, forum, message)),
-                });
-            }
-        }
+    let leaving =
+        removed.iter().filter(|_| state.level >= level::HELD_IMAGES).filter_map(|key| state.sites.get(key));
+    let mut released: BTreeSet<_> = leaving.flat_map(|entry| pictures_of(entry)).collect();
+    released.retain(|(name, forum)| state.uploads.can_be_released(*name, *forum));
+    if !released.is_empty() {
+        let waiting =
+            state.sites.of_kind(scope, EntryKind::Held).filter(|entry| !removed.contains(&entry.key));
+        waiting.flat_map(|entry| pictures_of(entry)).for_each(|kept| _ = released.remove(&kept));
     }
-    steps.into_iter().map(Change::UploadStepped).collect()
+    released
+        .into_iter()
+        .map(|(name, forum)| Change::UploadStepped(UploadStep::Released(name, forum)))
+        .collect()
 }
 
 /// Limits of users do not apply: these pictures were acknowledged once.

@@ -45,10 +45,11 @@ impl Import<'_> {
 
     /// Stores the jobs, which the leader does like those of any erasure.
     async fn erase(&mut self, erased: &Erased, users: &[v1::Tombstone]) -> Result<LeftOut, Status> {
-        let (ranges, mut jobs, mut owners) = (self.ranges(erased), Vec::new(), Vec::new());
+        // Not `self.ranges`: somebody who was joined with an account here must not take that one along.
+        let (ranges, mut jobs, mut owners) = (&erased.places, Vec::new(), Vec::new());
         for &v1::Tombstone { id, keep_messages, .. } in users {
             let extent = if keep_messages { UserTombstone::Account } else { UserTombstone::Everything };
-            let here = Renumbering::new(&ranges).user(id).filter(|_| erased.of_user(id) < Some(extent));
+            let here = Renumbering::new(ranges).user(id).filter(|_| erased.of_user(id) < Some(extent));
             let Some(user_id) = here else { continue };
             self.cx.log.read(|state| {
                 if state.sites().of_staff(user_id).any(|site| state.owner_of(site) == Some(user_id)) {
