@@ -178,6 +178,7 @@ fn try_main() -> anyhow::Result<ExitCode> {
     let metrics =
         PrometheusBuilder::new().set_buckets(&SECONDS).and_then(PrometheusBuilder::install_recorder);
     let metrics = metrics.context("cannot set up metrics")?;
+    loop_hub_edge::prepare_assets(config.assist.is_some());
     let runtime = runtime(config.threads).context("cannot start the threads")?;
     let env = with_tls(Environment::new(Io::system()).with_helper(OWN_PROGRAM), &config)?;
     runtime.block_on(async {

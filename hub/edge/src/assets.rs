@@ -134,6 +134,15 @@ impl Asset {
     }
 }
 
+/// Links and compresses the files now. Otherwise the first request does, and all others block the runtime's threads until it is done, so
+/// that a slow machine misses its heartbeats.
+pub fn prepare_assets(assists: bool) {
+    LazyLock::force(&USUAL);
+    if assists {
+        LazyLock::force(&ASSISTED);
+    }
+}
+
 /// The file at a path. `assists`: browsers pass pictures to one another.
 pub fn find(path: &str, assists: bool) -> Option<&'static Asset> {
     assists.then(|| ASSISTED.get(path)).flatten().or_else(|| USUAL.get(path))

@@ -54,6 +54,7 @@ mod uploads;
 mod watching;
 
 pub use answer_body::AnswerBody;
+pub use assets::prepare_assets;
 pub use config::HttpConfig;
 pub use dashboard::{Dashboard, Desk, NoOperator};
 pub use dates::header as date_header;
