@@ -112,8 +112,8 @@ pub struct History {
     images: Vec<String>,
 }
 
-/// The log is kept so short here that a fast writer must wait until it is trimmed.
-async fn post(person: &Person, forum: &str, text: &str) -> Result<u64> {
+/// Posts into a log that is kept so short that a fast writer must wait until it is trimmed.
+pub async fn post(person: &Person, forum: &str, text: &str) -> Result<u64> {
     let answer = eventually("room in the log", PATIENCE, || async {
         let answer = person.say(forum, text, &[]).await?;
         ensure!(!answer.body.contains("the cluster is full"), "{answer:?}");

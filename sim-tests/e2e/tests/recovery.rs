@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf};
 
 use anyhow::{Result, ensure};
 use loop_sim_tests::{
-    damage::{Harm, History, Kept, NEW, PROTECTED, TEA, copy_folder},
+    damage::{Harm, History, Kept, NEW, PROTECTED, TEA, copy_folder, post},
     expect::eventually,
     installation::{Installation, PATIENCE},
     site::Person,
@@ -169,7 +169,7 @@ async fn messages_behind_a_damaged_frame_of_sqlites_log_are_saved() -> Result<()
     hub.done("bounds set records=100").await?;
     let ann = Person::new(&hub.url, "Ann", 1)?;
     for number in 0..120 {
-        ann.post(TEA, &format!("words {number}")).await?;
+        post(&ann, TEA, &format!("words {number}")).await?;
     }
     hub.until("a log without the first messages", "status", |said| {
         said["trimmed_through"].as_u64() > Some(100)
