@@ -36,6 +36,7 @@ const SECRET: &[&str] = &[
     "PassPollRequest",
     "PassPollReply",
     "MakeJoinCodeReply",
+    "NewAddress",
 ];
 
 /// Methods that a released service has gained. They get a default body, so that its implementations still compile.
@@ -154,6 +155,7 @@ fn main() -> Result<(), Box<dyn Error>> {
                 generator.boxed(format!(".loop.p2p.v1.SiteEntry.value.{kind}"))
             })
             .boxed(".loop.p2p.v1.Command.body.backup_step")
+            .boxed(".loop.p2p.v1.Command.body.change_address")
             .boxed(".loop.p2p.v1.Command.body.screened_task")
             .boxed(".loop.p2p.v1.Command.body.hold_message");
     let generator = with_json(generator, &descriptors);

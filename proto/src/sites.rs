@@ -54,6 +54,15 @@ impl Scope {
     }
 }
 
+/// Whether a page's origin is among those that a site allows. An empty list allows all.
+pub fn allows_origin(allowed: &[String], origin: &str) -> bool {
+    let fits = |pattern: &String| match pattern.split_once('*') {
+        Some((scheme, domain)) => origin.strip_prefix(scheme).is_some_and(|host| host.ends_with(domain)),
+        None => pattern.eq_ignore_ascii_case(origin),
+    };
+    allowed.is_empty() || allowed.iter().any(fits)
+}
+
 /// Why a message is not published.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Denial {
@@ -146,6 +155,13 @@ impl fmt::Display for Remaining {
     }
 }
 
+/// It has a password.
+impl fmt::Debug for v1::NewAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("NewAddress").finish_non_exhaustive()
+    }
+}
+
 impl v1::SiteEntry {
     /// Every user id in it, for a restore into a group that gives other ones. 0 stands for nobody.
     pub fn users_mut(&mut self) -> Vec<&mut u32> {
@@ -157,7 +173,11 @@ impl v1::SiteEntry {
             Some(Value::Block(block)) => vec![&mut block.blocker, &mut block.blocked],
             Some(Value::Identity(identity)) => vec![&mut identity.user_id],
             Some(Value::Held(held)) => vec![&mut held.user_id, &mut held.recipient],
-            Some(Value::Report(item) | Value::Private(item)) => vec![&mut item.user_id, &mut item.recipient],
+            Some(Value::Report(item) | Value::Private(item)) => {
+                vec![&mut item.user_id, &mut item.recipient, &mut item.reporter]
+            }
+            Some(Value::Invitation(invitation)) => vec![&mut invitation.user_id],
+            Some(Value::AddressChange(change)) => vec![&mut change.user_id],
             Some(Value::Purge(purge)) => purge.users.iter_mut().collect(),
             Some(Value::Erasure(erasure)) => vec![&mut erasure.user_id],
             Some(Value::Policy(_) | Value::Forum(_) | Value::Event(_) | Value::Budget(_))

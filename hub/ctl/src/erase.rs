@@ -116,15 +116,24 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         if asked.confirm_decay {
             wanted.decays_at_s = shown.proposed_decay_s;
         }
+        if asked.dry_run {
+            let preview = self.ask_site(site, forum, Action::PreviewRetention(wanted)).await?;
+            return self.print(&ErasedView::new(preview, true));
+        }
         if Some(wanted) != shown.retention {
             if !asked.off && !asked.yes {
+                // Hubs of earlier releases do not count.
+                let preview = self.ask_site(site, forum, Action::PreviewRetention(wanted)).await;
+                let now = preview
+                    .map(|reply| format!(" Now that is {}.", ErasedView::new(reply, true).summary()))
+                    .unwrap_or_default();
                 let means =
                     RetentionView(v1::RetentionInfo { retention: Some(wanted), ..Default::default() })
                         .sentences()
                         .join(" ");
                 self.confirm(
                     &format!(
-                        "The new setting would be: {means} Existing messages go too, which cannot be undone."
+                        "The new setting would be: {means} Existing messages go too, which cannot be undone.{now}"
                     ),
                     "erase",
                 )?;

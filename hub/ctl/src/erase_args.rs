@@ -79,6 +79,9 @@ pub struct RetentionArgs {
     /// Keep messages for good
     #[arg(long, conflicts_with_all = ["keep", "confirm_decay"])]
     pub off: bool,
+    /// Only show what the new setting would erase now
+    #[arg(long)]
+    pub dry_run: bool,
     /// Do not ask for confirmation
     #[arg(long)]
     pub yes: bool,

@@ -7,7 +7,8 @@ use loop_proto::v1::{self, ListPage, NoArguments, site_request::Action};
 
 use super::{
     environment::Run,
-    site_args::{BanUser, SetSite, SiteCommand},
+    site_args::{BanUser, SetSite, SiteCommand, SiteUser},
+    table::clean,
     view::{SiteList, SiteView},
 };
 
@@ -52,6 +53,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             C::Set(set) => (&set.site, "", Action::Configure(self.site_settings(set.clone()).await?)),
             C::Transfer(to) => (&to.site, "", Action::Transfer(address(&to.email))),
             C::AddModerator(who) => (&who.site, "", Action::AddModerator(address(&who.email))),
+            C::Invite(site) => (&site.id, "", Action::InviteModerator(NoArguments {})),
             C::RemoveModerator(who) => {
                 (&who.site, "", Action::RemoveModerator(v1::SiteUser { user_id: who.user }))
             }
@@ -59,17 +61,12 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             C::RemoveForum(forum) => (&forum.site, forum.name.as_str(), Action::RemoveForum(NoArguments {})),
             C::Approve(held) => (&held.site, "", Action::Approve(item(&held.item))),
             C::Dismiss(any) => (&any.site, "", Action::Dismiss(item(&any.item))),
-            C::Ban(asked) => (&asked.who.site, "", ban(asked)),
+            C::Ban(asked) => (&asked.who.site, "", self.ban(asked).await?),
             C::Unban(who) => (&who.site, "", Action::Unban(v1::SiteUser { user_id: who.user })),
             C::RotateKey(site) => (&site.id, "", Action::RotateKey(NoArguments {})),
             C::RetireKey(site) => (&site.id, "", Action::RetireKey(NoArguments {})),
             C::DeleteMessages { who, yes } => {
-                if !yes {
-                    self.confirm(
-                        "This deletes all that the user has written in the site. It cannot be undone.",
-                        "delete",
-                    )?;
-                }
+                self.confirm_deletion(who, *yes).await?;
                 (&who.site, "", Action::DeleteMessages(v1::DeleteMessages { user_id: who.user }))
             }
             C::Remove { site, yes } => {
@@ -146,16 +143,51 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         }
         self.print(&SiteView::Policy(policy))
     }
-}
 
-fn ban(asked: &BanUser) -> Action {
-    // A length of 0 would mean for good.
-    let seconds = asked.length.map_or(0, |length| u32::try_from(length.as_secs()).unwrap_or(u32::MAX).max(1));
-    Action::Ban(v1::BanUser {
-        user_id: asked.who.user,
-        mute: asked.mute,
-        seconds,
-        address: asked.address,
-        delete_messages: false,
-    })
+    /// Hubs of earlier releases do not say.
+    async fn user_info(&self, who: &SiteUser) -> v1::UserInfo {
+        let shown = self.ask_site(&who.site, "", Action::ShowUser(v1::SiteUser { user_id: who.user })).await;
+        shown.ok().and_then(|reply| reply.user).unwrap_or_default()
+    }
+
+    async fn confirm_deletion(&mut self, who: &SiteUser, is_confirmed: bool) -> Result<(), AdminError> {
+        if is_confirmed {
+            return Ok(());
+        }
+        let others = match self.user_info(who).await {
+            v1::UserInfo { aliases: 0, .. } => String::new(),
+            info => format!(
+                " The same goes for {} more sessions at their address: {}.",
+                info.aliases,
+                info.alias_names.join(", ")
+            ),
+        };
+        self.confirm(
+            &clean(&format!(
+                "This deletes all that the user has written in the site.{others} It cannot be undone."
+            )),
+            "delete",
+        )
+    }
+
+    async fn ban(&mut self, asked: &BanUser) -> Result<Action, AdminError> {
+        if asked.address && self.user_info(&asked.who).await.is_address_shared {
+            const WARNING: &str = "The site's staff have that address too. If a proxy hides visitors' addresses, this ban keeps everybody out.";
+            // Scripts have never been asked.
+            match self.env.asks {
+                true => self.confirm(WARNING, "ban")?,
+                false => _ = writeln!(self.env.err, "{WARNING}"),
+            }
+        }
+        // A length of 0 would mean for good.
+        let seconds =
+            asked.length.map_or(0, |length| u32::try_from(length.as_secs()).unwrap_or(u32::MAX).max(1));
+        Ok(Action::Ban(v1::BanUser {
+            user_id: asked.who.user,
+            mute: asked.mute,
+            seconds,
+            address: asked.address,
+            delete_messages: false,
+        }))
+    }
 }

@@ -28,8 +28,10 @@ pub enum SiteCommand {
     Set(SetSite),
     /// Give a site to another account
     Transfer(SiteAccount),
-    /// Make an account a moderator
+    /// Make an account a moderator. Where hubs send mail, its address must be confirmed
     AddModerator(SiteAccount),
+    /// Print a link that makes whoever follows it a moderator. It works once, within a week
+    Invite(SiteId),
     /// Take a moderator's role away
     RemoveModerator(SiteUser),
     /// List a site's forums, the most recently active first

@@ -30,18 +30,20 @@ const STYLES: [&str; 4] = [
     include_str!("../../web/chat/style/dialogs.css"),
 ];
 
-const SITES_MODULES: [(&str, &str); 5] = [
+const SITES_MODULES: [(&str, &str); 6] = [
     ("main.js", include_str!("../../web/sites/main.js")),
     ("api.js", include_str!("../../web/sites/api.js")),
     ("dom.js", include_str!("../../web/sites/dom.js")),
     ("lists.js", include_str!("../../web/sites/lists.js")),
     ("settings.js", include_str!("../../web/sites/settings.js")),
+    ("team.js", include_str!("../../web/sites/team.js")),
 ];
 
 const FAVICON: &[u8] = include_bytes!("../../web/favicon.svg");
 
 /// Files compiled in: path, content.
-const ASSETS: [(&str, &[u8]); 12] = [
+const ASSETS: [(&str, &[u8]); 13] = [
+    ("/front/refused.js", include_bytes!("../../web/front/refused.js")),
     ("/front/sites.css", include_bytes!("../../web/sites/style.css")),
     ("/front/close.js", include_bytes!("../../web/front/close.js")),
     ("/front/popup.js", include_bytes!("../../web/front/popup.js")),
@@ -185,6 +187,7 @@ fn widget() -> String {
         ("main.js", include_str!("../../web/widget/main.js")),
         ("chat.js", include_str!("../../web/widget/chat.js")),
         ("badge.js", include_str!("../../web/widget/badge.js")),
+        ("forum.js", include_str!("../../web/widget/forum.js")),
         ("view.js", include_str!("../../web/widget/view.js")),
     ];
     let script = linker::link(&modules, &["main.js"]).replacen("{en:'TEXTS'}", &format!("{{{texts}}}"), 1);

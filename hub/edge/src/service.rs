@@ -296,10 +296,16 @@ impl Edge {
                 let label = route::label(Route::Peer(call.reply.endpoint));
                 let forum = call.call.forum;
                 let is_page = call.reply.endpoint == Endpoint::ChatPage;
-                let framed = is_page.then(|| call.call.forum_name().unwrap_or_default().to_vec());
+                let origins =
+                    is_page.then(|| self.gateway.framing_origins(call.call.forum_name().unwrap_or_default()));
+                if let Some(refusal) =
+                    origins.as_ref().and_then(|origins| sites::refuse_widget(&call.call, origins))
+                {
+                    return simple(refusal, label, unread);
+                }
                 let mut answer = self.call(*call).await;
-                if let Some(name) = framed {
-                    sites::limit_framing(&mut answer, &self.gateway.framing_origins(&name));
+                if let Some(origins) = origins {
+                    sites::limit_framing(&mut answer, &origins);
                     answer = assets::compress_first_visit(answer, parts).await;
                 }
                 Answered { answer, label, forum, unread }

@@ -384,7 +384,9 @@ fn visitor<'a>(
     let is_elsewhere = is_of_another_site(headers, door);
     let cookies = if is_elsewhere { Cookies::default() } else { cookies(headers) };
     let session = session_of(endpoint, headers, params, &cookies, env)?;
-    let session = Session { set_cookie: session.set_cookie && !is_elsewhere, ..session };
+    // Our own page names its session, and asks for no cookie while its visitor only reads.
+    let wants_cookie = !is_elsewhere && !params.has("no_cookie");
+    let session = Session { set_cookie: session.set_cookie && wants_cookie, ..session };
     Ok((cookies, session))
 }
 

@@ -3,12 +3,13 @@
 use std::{net::IpAddr, time::Duration};
 
 use http::{HeaderValue, Method, StatusCode, header::CONTENT_SECURITY_POLICY, request::Parts};
-use loop_proto::{credentials::SESSION, php_params::Params, v1};
+use loop_atomjump::{escape::attr, words_of};
+use loop_proto::{credentials::SESSION, php_params::Params, sites::allows_origin, v1};
 
 use crate::{
     answer::{self, Answer, in_time},
     environment::Environment,
-    gateway::{CallError, Forums, SiteCall, SiteError, SiteVisitor},
+    gateway::{CallError, ClientCall, Forums, SiteCall, SiteError, SiteVisitor},
     session::{Cookies, Session},
     shim::Head,
 };
@@ -100,4 +101,36 @@ pub fn limit_framing(answer: &mut Answer, origins: &[String]) {
         // Browsers enforce each of several policies.
         answer.headers_mut().append(CONTENT_SECURITY_POLICY, policy.unwrap_or(answer::TEXT_PAGE));
     }
+}
+
+/// The page for a widget on an origin that its site does not allow. Browsers would show a broken frame there, and not say why.
+pub fn refuse_widget(call: &ClientCall, origins: &[String]) -> Option<Answer> {
+    let address = call
+        .params
+        .text("clientremoteurl")
+        .filter(|address| call.params.has("widget") && address.starts_with("http"))?;
+    let origin = origin_of(&address);
+    // As `frame-ancestors` has it, an origin with `http` allows its `https` too.
+    let spellings = [origin.to_owned(), origin.replacen("https://", "http://", 1)];
+    if spellings.iter().any(|origin| allows_origin(origins, origin))
+        || origin == origin_of(&call.request.base_url)
+    {
+        return None;
+    }
+    let words = words_of(&call.request, &call.params);
+    let page = include_str!("../../web/refused.html")
+        .replace("{{lang}}", words.code())
+        .replace("{{direction}}", words.say("direction"))
+        .replace("{{title}}", words.say("chat"))
+        .replace("{{text}}", &attr(&words.say_of("site-refuses", origin)));
+    let policy = HeaderValue::from_static(
+        "default-src 'none'; script-src 'self'; style-src 'self'; base-uri 'none'; form-action 'none'",
+    );
+    let mut answer = answer::private_page(StatusCode::FORBIDDEN, page, policy);
+    answer::allow_isolated_embedders(answer.headers_mut());
+    Some(answer)
+}
+
+fn origin_of(url: &str) -> &str {
+    url.match_indices('/').nth(2).map_or(url, |(path, _)| &url[..path])
 }

@@ -32,6 +32,10 @@ pub trait ChatAdmin: Send + Sync {
         request: v1::SiteRequest,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>>;
+    /// Deletes a user's account, with all that has its address. Their messages stay.
+    fn remove_account(&self, _user: u32) -> BoxFuture<'_, Result<(), SiteError>> {
+        Box::pin(async { Err(SiteError::Forbidden("this hub removes no accounts")) })
+    }
     /// The clients that are rate-limited now, most often refused first.
     fn held_back(&self) -> Vec<HeldBack>;
 }

@@ -53,6 +53,10 @@ impl ChatAdmin for HubChatAdmin {
         self.sites.serve(SiteCall { request, visitor: None, base_url: self.base_url.clone() }, by)
     }
 
+    fn remove_account(&self, user: u32) -> BoxFuture<'_, Result<(), SiteError>> {
+        self.sites.remove_account(user)
+    }
+
     fn held_back(&self) -> Vec<HeldBack> {
         self.limits.held_back()
     }

@@ -210,6 +210,10 @@ impl Forums for HubGateway {
         Box::pin(async move {
             if let Some(visitor) = &call.visitor {
                 self.limits.site(&call.request, visitor)?;
+                // Passwords are the accounts' business.
+                if let Some(v1::site_request::Action::ChangeAddress(asked)) = &call.request.action {
+                    return self.accounts.change_address(visitor, asked, Instant::now() + within).await;
+                }
             }
             Sites(self.calls.clone()).serve(call, Instant::now() + within).await
         })

@@ -211,6 +211,7 @@ impl Parts {
             downloads: Downloads::new(self.config.scripts.feed_delay),
             searches: search_turns(),
             pressure: Default::default(),
+            sends_mail: self.config.scripts.mail.is_some(),
         }
     }
 

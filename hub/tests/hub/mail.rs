@@ -210,3 +210,47 @@ async fn whoever_confirms_an_address_at_the_domain_that_the_owner_has_named_may_
     hub.stop().await;
     server.abort();
 }
+
+/// The answer to a request of `sites.proto`.
+async fn ask_site(hub: &LoneHub, session: &str, request: &str) -> String {
+    let head =
+        format!("POST /site HTTP/1.1\r\nHost: {}\r\nConnection: close\r\nloop-session: {session}", hub.http);
+    exchange(hub.http, &format!("{head}\r\nContent-Length: {}\r\n\r\n{request}", request.len()))
+        .await
+        .unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_role_and_a_new_address_need_the_mail_of_that_address() {
+    let (folder, smtp) = (tempfile::tempdir().unwrap(), free_port().await);
+    let (tx, mut mails) = mpsc::unbounded_channel();
+    let server = tokio::spawn(take_mail(TcpListener::bind(smtp).await.unwrap(), tx));
+    let hub = start(folder.path(), Some(smtp)).await;
+    let ann = newcomer(&hub, "ann", "example.org").await;
+    let made = eventually(|| async {
+        let made =
+            ask_site(&hub, &ann, r#"{"action": {"create": {"name": "Tea", "origins": ["example.org"]}}}"#)
+                .await;
+        if made.contains("https://www.example.org") { Ok(made) } else { Err(made) }
+    })
+    .await;
+    let site = &made.split(r#""id":""#).nth(1).unwrap()[..16];
+    let add =
+        |email| format!(r#"{{"site": "{site}", "action": {{"add_moderator": {{"email": "{email}"}}}}}}"#);
+    let bob = newcomer(&hub, "bob", "old.example").await;
+    assert!(ask_site(&hub, &ann, &add("bob@old.example")).await.contains("has not confirmed its address"));
+
+    let change = r#"{"action": {"change_address": {"email": "bob@new.example", "password": "long-enough"}}}"#;
+    assert!(ask_site(&hub, &bob, change).await.contains(r#""pending":true"#));
+    assert!(ask_site(&hub, &ann, &add("bob@new.example")).await.starts_with("HTTP/1.1 404"));
+    let link = link(&mail_to("bob@new.example", &mut mails).await);
+    assert!(press(&hub, &link, "").await.contains("Your address is confirmed"));
+    assert!(press(&hub, &link, "").await.starts_with("HTTP/1.1 404"));
+    assert!(
+        ask_site(&hub, &ann, &add("bob@new.example"))
+            .await
+            .contains(r#""email":"bob@new.example","unconfirmed":false"#)
+    );
+    hub.stop().await;
+    server.abort();
+}

@@ -1,6 +1,7 @@
 // Starts the chat page. `core` is pure, `state` talks to the hub and to storage, and `view` shows the state; each imports only what precedes it here.
 
 import { account } from './state/account.js';
+import { dropSession } from './state/api.js';
 import { connection } from './state/connection.js';
 import { failover } from './state/failover.js';
 import { feed } from './state/feed.js';
@@ -8,7 +9,6 @@ import { connectWidget } from './state/host.js';
 import { outbox } from './state/outbox.js';
 import { fetchTitle, page } from './state/page.js';
 import { site } from './state/site.js';
-import { usePerson } from './state/storage.js';
 import { stream } from './state/stream.js';
 import { typing } from './state/typing.js';
 import { unread } from './state/unread.js';
@@ -31,16 +31,17 @@ async function start() {
     connectWidget();
   }
   const brought = await failover.arrive();
-  const subject = brought?.subject ?? site.subject;
-  usePerson(subject);
+  await account.checkPerson();
   composer.start(brought?.draft);
   focusField();
   await site.signIn();
   site.signInError ||= brought?.signInError ?? '';
+  if (site.signInError) {
+    dropSession(site.signInError);
+  }
   site.follow();
   account.restore();
   unread.reload();
-  // After a failed sign-on, the session is somebody else's.
   if (site.signInError) {
     composer.refuseSending();
   } else {
@@ -57,7 +58,7 @@ async function start() {
   startSettings();
   const firstRefresh = account.refresh();
 
-  connection.failed.on(() => failover.consider(async () => ({ pictures: await attachments.pack(), draft: composer.draft(), waiting: outbox.pack(), subject, signInError: site.signInError })));
+  connection.failed.on(() => failover.consider(async () => ({ pictures: await attachments.pack(), draft: composer.draft(), waiting: outbox.pack(), subject: page.subject, signInError: site.signInError })));
   // A page that has loaded while the forum's peers were away does not know yet whether it has a password.
   connection.restored.on(() => firstRefresh.then(() => (account.standing ? undefined : account.refresh())));
   feed.shutOut.on(account.refresh);

@@ -4,9 +4,9 @@
  * The messages of `sites.proto` that this page reads.
  * @typedef {{ name: string, origins: string[], slow_mode_s: number, accounts_only: boolean, hold_first: boolean, hold_links: boolean,
  *   hold_words: string[], allow_floods: boolean }} Settings
- * @typedef {{ user_id: number, role: string, name: string, email: string }} StaffMember
+ * @typedef {{ user_id: number, role: string, name: string, email: string, unconfirmed: boolean }} StaffMember
  * @typedef {{ id: string, role: string, settings: Settings, staff: StaffMember[], keys: string[], inbox: number, forums: number, embed: string,
- *   bots: { user_id: number, name: string, right: string }[] }} Site
+ *   bots: { user_id: number, name: string, right: string }[], invitations: { id: string, until_s: number }[] }} Site
  */
 
 const STORED = 'loop-chat/session';
@@ -73,3 +73,12 @@ export const ask = (site, action, forum = '') => call('POST', 'site', { site, fo
 
 /** @param {string} forum */
 export const chatAddress = (forum) => `search-secure.php?${new URLSearchParams({ uniqueFeedbackId: forum })}`;
+
+/** Has the open chats of this browser ask who their visitor is now. */
+export function tellChats() {
+  try {
+    localStorage.setItem('loop-chat/user', JSON.stringify([session, null, Date.now()]));
+  } catch {
+    // They ask when they are looked at.
+  }
+}

@@ -58,15 +58,30 @@ function answerForm(item, act) {
 }
 
 /**
+ * Whom else a ban of an address and a deletion would cover.
+ * @param {Site} site
+ * @param {number} user
+ */
+async function covered(site, user) {
+  const info = (await ask(site.id, { show_user: { user_id: user } })).user;
+  return [
+    info.aliases ? ` The deletion also covers ${info.aliases} more sessions at that address: ${info.alias_names.join(', ')}.` : '',
+    info.neighbours ? ` Others who write from that address: ${info.neighbours}.` : '',
+    info.is_address_shared ? ' You or your team have that address too. Behind a proxy, this may keep everybody out.' : '',
+  ].join('');
+}
+
+/**
+ * @param {Site} site
  * @param {Item} item
  * @param {(action: object) => Promise<void>} act
  */
-function itemActions(item, act) {
+function itemActions(site, item, act) {
   const dismiss = (/** @type {string} */ label) => button(label, () => act({ dismiss: { id: item.id } }));
   // User 0 stands for all robots, so the button must say that.
   const whom = item.user_id ? `${item.author || 'this visitor'} and their network address` : 'all programs that call themselves robots';
   const ban = button(item.user_id ? 'Ban and delete all' : 'Ban all robots', async () => {
-    if (window.confirm(`Ban ${whom} for good, and delete all their messages?`)) {
+    if (window.confirm(`Ban ${whom} for good, and delete all their messages?${item.user_id ? await covered(site, item.user_id) : ''}`)) {
       await act({ ban: { user_id: item.user_id, address: item.user_id > 0, delete_messages: true } });
     }
   });
@@ -96,8 +111,8 @@ export async function inbox(site, redraw) {
     const missing = item.state === 'deleted' ? 'This message has been deleted.' : 'This message cannot be loaded now.';
     return [
       h('p', { className: 'hint' }, `${kinds[/** @type {keyof typeof kinds} */ (item.kind)]} · ${when(item.at_s)} · `, ...(item.forum ? [forumLink(site, item.forum)] : [])),
-      item.state ? hint(missing) : h('p', { className: 'text' }, h('b', { dir: 'auto' }, item.author || 'Anonymous'), ': ', h('bdi', {}, item.text)),
-      ...itemActions(item, act),
+      item.state ? hint(missing) : h('p', { className: 'text' }, h('b', { dir: 'auto' }, item.author || 'Anon'), ': ', h('bdi', {}, item.text)),
+      ...itemActions(site, item, act),
     ];
   });
   const discardAll = button('Discard all held messages', async () => {
@@ -129,7 +144,7 @@ export async function forums(site, redraw) {
 /** @type {Panel} */
 export const bans = (site, redraw) => paged(site, 'bans', 'Nobody is banned. To ban somebody, press the shield at one of their messages.',
   (/** @type {{ user_id: number, name: string, mute: boolean, address: boolean, until_s: number }} */ ban) => [
-    h('b', { dir: 'auto' }, ban.name || `Anonymous ${ban.user_id}`),
+    h('b', { dir: 'auto' }, ban.name || `Anon ${ban.user_id}`),
     hint(`${ban.mute ? 'Muted' : 'Banned'} ${ban.until_s ? `until ${when(ban.until_s)}` : 'for good'}${ban.address ? ', with their network address' : ''}`),
     button('Lift the ban', () => ask(site.id, { unban: { user_id: ban.user_id } }).then(redraw)),
   ]);

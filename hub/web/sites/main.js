@@ -1,22 +1,26 @@
 // The page of sites' owners and moderators: logging in, making a site, and choosing a site and one of its panels.
 
-import { ask, script } from './api.js';
+import { ask, script, tellChats } from './api.js';
 import { attempt, button, byId, h, onSubmit } from './dom.js';
 import { bans, forums, inbox, log } from './lists.js';
 import { bots, embed, settings } from './settings.js';
+import { team } from './team.js';
 
 /** @typedef {import('./api.js').Site} Site */
 
 const NEW = 'new';
 /** @type {Record<string, import('./lists.js').Panel>} */
-const PANELS = { Inbox: inbox, Forums: forums, Bans: bans, Embed: embed, Settings: settings, Bots: bots, Log: log };
-const FOR_OWNERS = ['Settings', 'Bots', 'Log'];
+const PANELS = { Inbox: inbox, Forums: forums, Bans: bans, Embed: embed, Settings: settings, Team: team, Bots: bots, Log: log };
+const FOR_OWNERS = ['Settings', 'Team', 'Bots', 'Log'];
 
 let panel = '';
 let draws = 0;
 
 /** @param {Record<string, unknown>} parts By their ids: whether each is shown. */
 const show = (parts) => Object.entries(parts).forEach(([id, isShown]) => { byId(id).hidden = !isShown; });
+
+/** The site and the token of the invitation whose link has led here. */
+const invitation = () => /^#join=(\w+)\.(\w+)/.exec(window.location.hash)?.slice(1);
 
 async function draw() {
   const number = ++draws;
@@ -32,7 +36,7 @@ async function draw() {
   if (number !== draws) {
     return;
   }
-  show({ 'login': !email, 'account': email, 'chooser': sites.length, 'create': !site && mayCreate, 'closed': !site && !mayCreate, 'tabs': site });
+  show({ 'invited': !email && invitation(), 'login': !email, 'account': email, 'chooser': sites.length, 'create': !site && mayCreate, 'closed': !site && !mayCreate, 'tabs': site });
   show({ 'without-site': !site && !listed.policy.sites_only });
   byId('who').textContent = email;
   byId('site').replaceChildren(...sites.map((one) => new Option(one.settings.name, one.id)), new Option('A new site…', NEW));
@@ -56,6 +60,18 @@ function choose(id) {
   return draw();
 }
 
+/** Draws the page, and accepts an invitation once somebody is logged in. */
+async function enter() {
+  const [site, token] = invitation() ?? [];
+  await draw();
+  if (!site || byId('account').hidden) {
+    return '';
+  }
+  const { sites: [joined] } = await ask(site, { accept_invitation: { token } });
+  await choose(site);
+  return joined.role === 'owner' ? 'This is your own site. The link still works for a colleague.' : `You are a moderator of ${joined.settings.name}.`;
+}
+
 onSubmit(byId('login'), async () => {
   const address = byId('email').value.trim();
   const answer = await script('confirm.php', { 'email-opt': address, 'pd': byId('password').value });
@@ -63,8 +79,8 @@ onSubmit(byId('login'), async () => {
     throw new Error('This is not the account’s password, or a new account’s is shorter than 8 characters.');
   }
   byId('password').value = '';
-  await draw();
-  return answer.includes('NEW_USER') ? `You have a new account for ${address}.` : '';
+  tellChats();
+  return `${answer.includes('NEW_USER') ? `You have a new account for ${address}. ` : ''}${await enter()}`.trim();
 });
 byId('forgot').onclick = () => attempt(async () => {
   if (!byId('email').reportValidity()) {
@@ -72,11 +88,12 @@ byId('forgot').onclick = () => attempt(async () => {
   }
   return JSON.parse((await script('clear-pass-phone.php', { email: byId('email').value.trim(), lang: 'en' })).replace(/^\((.*)\)$/s, '$1'));
 });
-byId('logout').onclick = () => attempt(() => script('logout.php', {}).then(draw));
+byId('logout').onclick = () => attempt(() => script('logout.php', {}).then(tellChats).then(draw));
 byId('site').onchange = () => attempt(() => choose(byId('site').value));
 onSubmit(byId('create'), async () => {
   const { sites } = await ask('', { create: { name: byId('new-name').value, origins: byId('new-origin').value.split(/[\s,]+/) } });
   byId('new-name').value = byId('new-origin').value = '';
   await choose(sites[0].id);
 });
-attempt(draw);
+window.addEventListener('hashchange', () => attempt(enter));
+attempt(enter);

@@ -1,4 +1,4 @@
-// What a site's owner sets up: the line to embed, the rules, moderators, keys and bots.
+// What a site's owner sets up: the line to embed, the rules, keys and bots.
 
 import { ask, chatAddress } from './api.js';
 import { button, h, hint, line, onSubmit } from './dom.js';
@@ -15,7 +15,7 @@ const RIGHTS = { read: 'Read', write: 'Read and write', moderate: 'Read, write a
 /** @type {Panel} */
 export async function embed(site) {
   const text = h('textarea', { id: 'line', rows: 4, readOnly: true, ariaLabel: 'Your line', value: site.embed });
-  const perPage = h('input', { type: 'checkbox', onchange: () => { text.value = perPage.checked ? site.embed.replace(' async>', ' data-per-page async>') : site.embed; } });
+  const perPage = h('input', { type: 'checkbox', onchange: () => { text.value = perPage.checked ? site.embed.replace(' async>', ' data-per-page="normalized" async>') : site.embed; } });
   const copy = button('Copy', async () => {
     text.select();
     await navigator.clipboard?.writeText(text.value);
@@ -25,9 +25,31 @@ export async function embed(site) {
     h('p', {}, 'Put this line into your page, anywhere before </body>.'),
     text,
     h('label', {}, perPage, 'A forum of its own for each page'),
+    hint('If your pages have a line with data-per-page already, keep it: it names their forums in its own way.'),
     line(copy, h('a', { href: chatAddress(`${site.id}/chat`), target: '_blank' }, 'Open the chat')),
     hint(`Every forum whose name begins with ${site.id}/ is this site's. Browsers keep sites apart, so to moderate on your own page, log in there once, under Settings.`),
   ];
+}
+
+/**
+ * Shows what the rules would do with a message, before they are saved.
+ * @param {Site} site
+ * @param {() => object} typed The settings as they are in the form.
+ */
+function sentenceTrial(site, typed) {
+  const [input, outcome] = [h('input', { ariaLabel: 'A sentence to try', placeholder: 'Try a sentence', dir: 'auto' }), h('p', { role: 'status', id: 'tried' })];
+  const control = button('Try', async () => {
+    const { reason, word } = (await ask(site.id, { try_text: { text: input.value, settings: typed() } })).verdict;
+    outcome.textContent = reason === 'word' ? `Held: it has “${word}”.` : reason ? 'Held: it has a link.' : 'Its words and links are not held.';
+  });
+  // Enter would save the form around it.
+  input.onkeydown = (event) => {
+    if (event.key === 'Enter' && !event.isComposing) {
+      event.preventDefault();
+      control.click();
+    }
+  };
+  return [line(input, control), outcome];
 }
 
 /** @param {Site} site */
@@ -41,6 +63,10 @@ function rulesForm(site) {
   };
   const box = (/** @type {boolean} */ checked) => h('input', { type: 'checkbox', checked });
   const [accounts, first, links, limit] = [settings.accounts_only, settings.hold_first, settings.hold_links, !settings.allow_floods].map(box);
+  const typed = () => ({
+    name: fields.name.value, origins: fields.origins.value.split(/[\s,]+/), slow_mode_s: Number(fields.slowMode.value), accounts_only: accounts.checked,
+    hold_first: first.checked, hold_links: links.checked, hold_words: fields.words.value.split(/[\n,]/), allow_floods: !limit.checked,
+  });
   const form = h('form', {},
     h('label', {}, 'Name', fields.name),
     h('label', {}, 'Pages that may show the chat', fields.origins),
@@ -51,13 +77,11 @@ function rulesForm(site) {
     h('label', {}, links, 'Hold messages with links or pictures'),
     h('label', {}, 'Hold messages with these words', fields.words),
     hint('One word or phrase on each line.'),
+    ...sentenceTrial(site, typed),
     h('label', {}, limit, 'Slow down floods of new visitors'),
     h('p', {}, h('button', {}, 'Save')));
   return onSubmit(form, async () => {
-    const { sites: [saved] } = await ask(site.id, { configure: {
-      name: fields.name.value, origins: fields.origins.value.split(/[\s,]+/), slow_mode_s: Number(fields.slowMode.value), accounts_only: accounts.checked,
-      hold_first: first.checked, hold_links: links.checked, hold_words: fields.words.value.split(/[\n,]/), allow_floods: !limit.checked,
-    } });
+    const { sites: [saved] } = await ask(site.id, { configure: typed() });
     fields.origins.value = saved.settings.origins.join('\n');
     return 'Saved.';
   });
@@ -69,8 +93,11 @@ async function retentionForm(site) {
   const days = h('input', { type: 'number', min: '0', max: '36500', step: 'any', placeholder: 'Never', value: String(seconds / DAY_SECONDS || '') });
   const form = h('form', {}, h('label', {}, 'Delete messages after so many days', days), h('p', {}, h('button', {}, 'Apply')));
   return onSubmit(form, async () => {
-    if (!Number(days.value) || window.confirm(`Delete all messages older than ${days.value} days, in all forums of the site, from now on? This cannot be undone.`)) {
-      await ask(site.id, { set_retention: { seconds: Math.ceil(Number(days.value) * DAY_SECONDS) } });
+    const retention = { seconds: Math.ceil(Number(days.value) * DAY_SECONDS) };
+    const { messages, at_least: isMore, inbox_items: items } = (await ask(site.id, { preview_retention: retention })).erased;
+    const now = `Messages that go now: ${isMore ? 'at least ' : ''}${messages}. Items of the inbox: ${items}.`;
+    if (!retention.seconds || window.confirm(`Delete all messages older than ${days.value} days, in all forums of the site, from now on? ${now} This cannot be undone.`)) {
+      await ask(site.id, { set_retention: retention });
       return 'Saved.';
     }
     return '';
@@ -106,9 +133,6 @@ export async function bots(site, redraw) {
 /** @type {Panel} */
 export async function settings(site, redraw) {
   const act = (/** @type {object} */ action) => ask(site.id, action).then(redraw);
-  const email = h('input', { required: true, inputMode: 'email', ariaLabel: 'The address of a moderator’s account' });
-  const moderators = site.staff.filter(({ role }) => role === 'moderator')
-    .map((one) => line(one.email, button('Remove', () => act({ remove_moderator: { user_id: one.user_id } }))));
   const keys = site.keys.map((key, at) => h('p', {}, at ? 'Older key: ' : 'Key: ', h('code', {}, key)));
   const remove = button('Remove the site', async () => {
     if (window.confirm('Remove the site with its settings, bans, held messages and keys? Its forums stay yours, and keep its retention. This cannot be undone.')) {
@@ -119,10 +143,6 @@ export async function settings(site, redraw) {
     rulesForm(site),
     h('h2', {}, 'Retention'),
     await retentionForm(site),
-    h('h2', {}, 'Moderators'),
-    hint('They ban, delete, pin, and work through the inbox. Each needs an account: logging in once on this page makes one.'),
-    ...moderators,
-    onSubmit(h('form', {}, line(email, h('button', {}, 'Add'))), () => act({ add_moderator: { email: email.value } })),
     h('h2', {}, 'Single sign-on'),
     hint('Your server signs a JWT (HS256) with sub, name and exp, and puts it into the line as data-token. Keep the key on your server.'),
     h('details', {}, h('summary', {}, 'Show the key'), ...keys),

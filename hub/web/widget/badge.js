@@ -36,19 +36,17 @@ export function stored(name, value) {
   }
 }
 
-/** @type {(forum: string, marker?: Marker) => Marker | undefined} */
-export const markerOf = (forum, marker) => stored(`/${forum}`, marker);
-
 /**
  * Polls every few seconds at first, and every half minute on a page that has been open for long.
  * @param {string} forum
+ * @param {(marker?: Marker) => Marker | undefined} markerOf Reads the visitor's marker in it, or stores one.
  * @param {Marker | undefined} fallback For browsers without storage.
  * @param {(unread: import('./embed.js').Unread) => void} show
  * @param {AbortSignal} signal
  */
-export async function poll(forum, fallback, show, signal) {
+export async function poll(forum, markerOf, fallback, show, signal) {
   const since = Date.now();
-  for (let failures = 0, marker; !signal.aborted && (marker = markerOf(forum) ?? fallback);) {
+  for (let failures = 0, marker; !signal.aborted && (marker = markerOf() ?? fallback);) {
     const { reader, hubs } = marker;
     const fold = marker.fold && marker.fold.until > Date.now() ? marker.fold : undefined;
     const { at, after } = fold ?? marker;
@@ -57,13 +55,13 @@ export async function poll(forum, fallback, show, signal) {
       const answer = await (await fetch(`${hubs[failures % hubs.length]}/unread?${query}`, { credentials: 'omit', signal })).json();
       if (fold && !answer.count) {
         // The newest one was deleted, and perhaps all others with it.
-        fallback = markerOf(forum, { ...marker, fold: undefined });
+        fallback = markerOf({ ...marker, fold: undefined });
         continue;
       }
       const unread = { count: (fold?.count ?? 0) + answer.count, isForYou: fold?.isForYou || answer.for_reader > 0, hasMore: fold?.hasMore || answer.more };
       if (answer.count >= FOLD_AT) {
         const until = fold?.until ?? Date.now() + FOLD_MS * answer.count;
-        fallback = markerOf(forum, { ...marker, fold: { ...unread, count: unread.count - 1, at: answer.at, after: answer.after - 1, until } });
+        fallback = markerOf({ ...marker, fold: { ...unread, count: unread.count - 1, at: answer.at, after: answer.after - 1, until } });
       }
       show(unread);
     } catch {

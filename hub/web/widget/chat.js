@@ -1,6 +1,6 @@
 // One chat on a page: its frame, which exists only while it is open, and its API.
 
-import { markerOf, poll, stored } from './badge.js';
+import { poll, stored } from './badge.js';
 import { createView, h, MARK } from './view.js';
 
 /** A frame that has not started by then is tried on another hub. */
@@ -13,13 +13,20 @@ const READY_WITHIN_MS = 6000;
  * @param {string[]} hubs Those of the page's lines, with more as their scripts load.
  * @param {() => void} changed The count has changed, or the chat is destroyed.
  * @param {boolean} isOpen It replaces an open chat.
+ * @param {string} subject Whom the line's token names. Each has their own count.
  */
-export function createChat(options, forum, target, hubs, changed, isOpen) {
+export function createChat(options, forum, target, hubs, changed, isOpen, subject) {
   const view = createView(options, target);
   const { host, shadow, opener, panel } = view;
   /** @type {HTMLIFrameElement | null} */
   let frame = null;
-  let marker = markerOf(forum);
+  /** @type {(next?: import('./badge.js').Marker) => typeof next} */
+  const markerOf = (next) => stored(`${subject && `@${subject}`}/${forum}`, next);
+  let marker = markerOf();
+  /** The chat shows by itself. Nothing is stored then, until the visitor does more than read. */
+  let isUnasked = true;
+  let isDestroyed = false;
+  let home = '';
   /** @type {import('./embed.js').Unread} */
   let unread = { count: 0, isForYou: false };
   let polling = new AbortController();
@@ -42,13 +49,13 @@ export function createChat(options, forum, target, hubs, changed, isOpen) {
    */
   function load(attempt, takesFocus = panel.contains(shadow.activeElement)) {
     // Each hub's address has its own session and drafts, so of several lines the same one is used each time, whichever runs first.
-    const home = [...document.scripts].some(({ src }) => src === `${stored('')}/embed.js`) ? stored('') : stored('', hubs[0]);
-    const all = [...new Set([home ?? hubs[0], ...hubs, ...marker?.hubs ?? []])];
+    home = [...document.querySelectorAll('script')].some(({ src }) => src === `${stored('')}/embed.js`) ? String(stored('')) : hubs[0];
+    const all = [...new Set([home, ...hubs, ...marker?.hubs ?? []])];
     const server = all[attempt % all.length];
     // What stands behind the `?` of somebody's page may be nobody else's business.
     const query = new URLSearchParams({
       uniqueFeedbackId: forum, server, clientremoteurl: location.origin + location.pathname, widget: target ? 'inline' : 'popup',
-      read: (markerOf(forum) ?? marker)?.read ?? '', ...view.parameters,
+      read: (markerOf() ?? marker)?.read ?? '', no_cookie: '1', ...(isUnasked && { unasked: '1' }), ...view.parameters,
     });
     const src = `${server}/search-secure.php?${query}${options.token ? `#token=${options.token}` : ''}`;
     const next = /** @type {HTMLIFrameElement} */ (h('iframe', { title: view.label, loading: target ? 'lazy' : 'eager', src, allow: 'fullscreen' }));
@@ -92,7 +99,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen) {
   function rest() {
     unload();
     polling = new AbortController();
-    poll(forum, marker, show, polling.signal);
+    poll(forum, markerOf, marker, show, polling.signal);
   }
 
   function dismiss() {
@@ -118,7 +125,11 @@ export function createChat(options, forum, target, hubs, changed, isOpen) {
     } else if (data.unread) {
       // The visitor may close the chat before the frame has its key.
       const reader = data.reader || marker?.reader;
-      marker = reader && data.marker ? markerOf(forum, { ...data.marker, reader, hubs: [...new Set([...hubs, ...data.hubs])] }) : marker;
+      marker = reader && data.marker ? { ...data.marker, reader, hubs: [...new Set([...hubs, ...data.hubs])] } : marker;
+      if (data.isStored !== false) {
+        markerOf(marker);
+        stored('', home);
+      }
       show(data.unread);
     }
   }
@@ -130,19 +141,23 @@ export function createChat(options, forum, target, hubs, changed, isOpen) {
     open() {
       if (!frame && host.isConnected) {
         document.querySelectorAll(`[${MARK}=${host.getAttribute(MARK)}]`).forEach((other) => other.dispatchEvent(new Event(MARK)));
+        isUnasked = false;
         load(0, true);
+        stored('', home);
       }
     },
     close: () => frame && rest(),
     /** @param {string} name */
     setForum(name) {
       if (name && name !== forum) {
-        marker = markerOf(host.dataset.forum = forum = name);
+        host.dataset.forum = forum = name;
+        marker = markerOf();
         show({ count: 0, isForYou: false });
         (frame ? load : rest)(0);
       }
     },
     destroy() {
+      isDestroyed = true;
       unload();
       removeEventListener('message', hear);
       host.remove();
@@ -164,5 +179,5 @@ export function createChat(options, forum, target, hubs, changed, isOpen) {
   } else {
     rest();
   }
-  return { api, host };
+  return { api, host, options, isDestroyed: () => isDestroyed };
 }

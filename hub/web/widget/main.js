@@ -4,6 +4,7 @@
 // that runs watches the page for all. It leaves no global name, and reads no cookie.
 
 import { createChat } from './chat.js';
+import { forumOf } from './forum.js';
 
 const SHARED = Symbol.for('loop-chat');
 /** A router removes the old page before it adds the next, and an open chat outlasts that. */
@@ -24,30 +25,22 @@ function find(selector) {
 }
 
 /**
- * All that a chat is made anew for. A fresh token of the same person is not.
+ * Whom a line's token names; empty: nobody.
  * @param {HTMLScriptElement} line
  */
-function looksOf(line) {
-  const values = ATTRIBUTES.map((name) => line.getAttribute(name));
+function subjectOf({ dataset: { token = '' } }) {
   try {
-    values.push(JSON.parse(atob(values.pop()?.split('.')[1].replaceAll('-', '+').replaceAll('_', '/') ?? '')).sub);
+    return String(JSON.parse(atob(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/'))).sub);
   } catch {
-    // It has no token that names anybody.
+    return token;
   }
-  return JSON.stringify(values);
 }
 
 /**
- * The forum of a line. With `data-per-page`, each page has its own.
- * @param {DOMStringMap} options
+ * All that a chat is made anew for. A fresh token of the same person is not.
+ * @param {HTMLScriptElement} line
  */
-function forumOf({ forum = '', perPage }) {
-  const canonical = /** @type {HTMLLinkElement | null} */ (find('link[rel=canonical][href]'));
-  // Unlike `URL`, a link does not throw: its protocol is `:` if its address is none.
-  const link = Object.assign(document.createElement('a'), { href: canonical?.href ?? '' });
-  const { pathname, search } = canonical && link.protocol !== ':' ? link : { pathname: location.pathname, search: '' };
-  return (perPage ?? 'false') === 'false' ? forum : forum + (pathname.replace(/\/(index\.\w+)?$/, '') || '/') + search;
-}
+const looksOf = (line) => JSON.stringify(ATTRIBUTES.map((name) => (name === 'data-token' ? subjectOf(line) : line.getAttribute(name))));
 
 function watchPage() {
   /** Only addresses that have run this script are hubs. */
@@ -60,19 +53,22 @@ function watchPage() {
   function markTitle() {
     const shown = [...chats.values()].filter(({ host }) => host.isConnected).map(({ api }) => api.unread);
     const count = shown.reduce((sum, unread) => sum + unread.count, 0);
-    const title = mark && document.title.startsWith(mark) ? document.title.slice(mark.length).trimStart() : document.title;
+    // An element of the page that has the name `title` hides the document's.
+    const now = Reflect.get(Document.prototype, 'title', document);
+    const title = mark && now.startsWith(mark) ? now.slice(mark.length).trimStart() : now;
     mark = count ? `(${count}${shown.some((unread) => unread.isForYou) ? ' @' : ''})` : '';
-    if (document.title !== `${mark} ${title}`.trim()) {
-      document.title = `${mark} ${title}`.trim();
+    if (now !== `${mark} ${title}`.trim()) {
+      Reflect.set(Document.prototype, 'title', `${mark} ${title}`.trim(), document);
     }
   }
 
   function sync() {
     timer = 0;
     const present = new Set();
+    const canonical = /** @type {HTMLLinkElement | null} */ (find('link[rel=canonical][href]'))?.href ?? '';
     for (const line of /** @type {NodeListOf<HTMLScriptElement>} */ (document.querySelectorAll('script[data-forum]'))) {
       const options = line.dataset;
-      const [key, forum] = [`${options.forum} ${options.perPage} ${options.target}`, forumOf(options)];
+      const [key, forum] = [`${options.forum} ${options.perPage} ${options.target}`, forumOf(options, canonical, location)];
       const target = options.target && sources.has(line.src) ? find(options.target) : null;
       if (!sources.has(line.src) || !options.forum || (options.target && !target)) {
         continue;
@@ -81,7 +77,8 @@ function watchPage() {
       const looks = looksOf(line);
       const hub = new URL('.', line.src).href.slice(0, -1);
       // A chat that was destroyed stays away as long as its line is the same.
-      const isGone = chat && (chat.target !== target || (!chat.line.isConnected && (!chat.host.isConnected || chat.looks !== looks)));
+      const isEmptied = target && !chat?.host.isConnected && !chat?.isDestroyed();
+      const isGone = chat && (chat.target !== target || isEmptied || (!chat.line.isConnected && (!chat.host.isConnected || chat.looks !== looks)));
       const isChanged = chat?.line === line && chat.looks !== looks && chat.host.isConnected;
       if (!chat || isGone || isChanged) {
         const [shown, wasOpen] = chat && isChanged ? [chat.forum === forum ? chat.api.forum : forum, chat.api.isOpen] : [forum, false];
@@ -89,7 +86,7 @@ function watchPage() {
         // A router's cache has copied the element, and not its shadow tree.
         target?.querySelector('[data-loop-chat]')?.remove();
         const hubs = [hub];
-        chats.set(key, chat = { ...createChat(options, shown, target, hubs, markTitle, wasOpen), line, forum, hubs, target, looks });
+        chats.set(key, chat = { ...createChat(options, shown, target, hubs, markTitle, wasOpen, subjectOf(line)), line, forum, hubs, target, looks });
         line.loopChat = chat.api;
         document.dispatchEvent(new CustomEvent('loopchat:ready', { detail: chat.api }));
       }
@@ -97,7 +94,11 @@ function watchPage() {
         chat.api.setForum(chat.forum = forum);
       }
       chat.hubs.push(...(chat.hubs.includes(hub) ? [] : [hub]));
-      chat.line = chat.line.isConnected ? chat.line : line;
+      if (!chat.line.isConnected) {
+        // The new line may have a fresher token.
+        chat.options.token = options.token ?? '';
+        chat.line = line;
+      }
       line.loopChat = chat.api;
       present.add(key);
     }
@@ -106,8 +107,10 @@ function watchPage() {
   }
 
   const later = () => { timer ||= window.setTimeout(sync, SETTLE_MS); };
-  new MutationObserver(later).observe(document, { childList: true, subtree: true, attributeFilter: ATTRIBUTES });
+  new MutationObserver(later).observe(document, { childList: true, subtree: true, attributeFilter: [...ATTRIBUTES, 'href'] });
   addEventListener('popstate', later);
+  // A router may change the address, and nothing in the page.
+  /** @type {Window & { navigation?: EventTarget }} */ (window).navigation?.addEventListener?.('currententrychange', later);
   return (/** @type {string} */ source) => {
     sources.add(source);
     // The page's own scripts, and an element to fill, may come behind the line.

@@ -63,7 +63,11 @@ pub use language::{Language, Words};
 pub use limits::{FieldError, PASSWORD_BYTES_MAX, check_fields};
 pub use list::{KeptList, ListForm};
 pub use markup::is_harmless;
-pub use message::{Audience, Author, Message, State, mentions::People, post};
+pub use message::{
+    Audience, Author, Message, State,
+    mentions::{People, display_name},
+    post,
+};
 pub use name_holders::{NAME_HOLDERS_MAX, NameHolders};
 pub use names::look as look_of_name;
 pub use pictures::{end_with_pictures, name_pictures};

@@ -11,9 +11,11 @@ use loop_proto::{
     sites::{Denial, Remaining, Scope},
     v1,
 };
+use sha2::{Digest, Sha256};
 
 use super::{
     jumps::STEP_MAX_MS,
+    level,
     sites::{Entry, Key, Kind, SiteRole, Value},
     state::HubState,
 };
@@ -57,7 +59,11 @@ impl<'a> Applicant<'a> {
         }
         let (sites, scope) = (&self.state.sites, self.scope);
         let own = self.user.and_then(|user| sites.get(&Key::new(scope, Kind::Ban, user.into())));
-        let bans = own.into_iter().chain(sites.at_address(scope, Kind::Ban, sender.address));
+        // Few sites have bans, and so few writes pay for the hash.
+        let has_bans = self.state.level >= level::INVENTORY && sites.usage(scope, Kind::Ban).0 > 0;
+        let identity = self.user.filter(|_| has_bans).and_then(|user| self.state.identity_hash(scope, user));
+        let hashes = identity.into_iter().chain([sender.address]);
+        let bans = own.into_iter().chain(hashes.flat_map(|hash| sites.at_address(scope, Kind::Ban, hash)));
         // The strictest one, and of those the longest.
         let strictest = bans
             .filter_map(|entry| self.state.in_force(entry, self.now))
@@ -129,6 +135,17 @@ impl HubState {
     /// Checks a message: also blocks, slow mode, and the newcomers' budget.
     pub fn admit(&self, session_id: &str, sender: &v1::Sender, now: HubTime) -> Result<(), Denial> {
         Applicant::new(self, scope(sender), session_id, now).admit(sender)
+    }
+
+    /// A keyed hash of what a person shows when they come back as a new user: their account's address, or their subject of single sign-on.
+    /// The key is a site's secret, or else the hash of the forum's secret name.
+    pub fn identity_hash(&self, scope: Scope, user: u32) -> Option<u64> {
+        let subject = self.sites.identity(user).filter(|key| key.scope == scope).map(|key| key.id);
+        let address = || Some(self.accounts.of_user(user)?.email.as_bytes());
+        let identity = subject.as_ref().map(<[u8; 16]>::as_slice).or_else(address)?;
+        let key = self.sites.site(scope).map_or(&scope.0[..], |site| &site.secret);
+        let hash = Sha256::new().chain_update(key).chain_update(identity).finalize();
+        hash.first_chunk().map(|bytes| u64::from_be_bytes(*bytes))
     }
 
     /// When a ban ends, in seconds; 0: never. Unconfirmed jumps of the time since it began do not count towards its length.

@@ -25,7 +25,8 @@ mod tasks;
 
 pub use super::unreadable::Unreadable;
 pub use accounts::{
-    ChangeForum, GrantForum, LogIn, OpenAccount, PASSWORD_HASH_BYTES_MAX, SetPassword, Subscribe, Subscriber,
+    ChangeAddress, ChangeForum, GrantForum, LogIn, OpenAccount, PASSWORD_HASH_BYTES_MAX, SetPassword,
+    Subscribe, Subscriber,
 };
 pub use aside::{ForumAside, KeepAside};
 pub use backup::BackupStep;
@@ -129,6 +130,7 @@ pub enum Command {
     Erasure(v1::erasure_step::Step),
     SetClock(v1::SetClock),
     Backup(Box<BackupStep>),
+    ChangeAddress(Box<ChangeAddress>),
 }
 
 /// Gives a forum its id, its replicas and its row.
@@ -236,6 +238,7 @@ impl TryFrom<v1::command::Body> for Command {
             Body::LogIn(wire) => Self::LogIn(wire.try_into()?),
             Body::LogOut(wire) => Self::LogOut(accounts::session(&wire.session_id)?),
             Body::SetPassword(wire) => Self::SetPassword(wire.try_into()?),
+            Body::ChangeAddress(wire) => Self::ChangeAddress(Box::new((*wire).try_into()?)),
             Body::GrantForum(wire) => Self::GrantForum(wire.try_into()?),
             Body::ChangeForum(wire) => Self::ChangeForum(wire.try_into()?),
             Body::Subscribe(wire) => Self::Subscribe(wire.try_into()?),

@@ -246,7 +246,12 @@ fn set_gap(state: &mut HubState, forum: ForumId, gap: Option<Gap>, events: &mut 
 /// Where no message is missing, the fingerprints are right, and stay.
 fn accept_loss(state: &mut HubState, forum: ForumId, events: &mut Vec<Event>) {
     if state.forum(forum).and_then(|forum| forum.gap.as_ref()?.missing) != Some(0) {
-        state.fingerprints.forget(forum);
+        if state.level >= level::INVENTORY {
+            let newest_id = u32::try_from(state.next_message - 1).unwrap_or(u32::MAX);
+            state.fingerprints.restart(forum, (state.now.seconds(), newest_id));
+        } else {
+            state.fingerprints.forget(forum);
+        }
         events.push(Event::RowsReplaced(forum));
     }
     state.forums.set_gap(forum, None);

@@ -341,6 +341,14 @@ impl Fingerprints {
         }
     }
 
+    /// Forgets a forum's messages, and knows those that stand behind all of them and behind `now`.
+    pub fn restart(&mut self, forum: ForumId, now: Place) {
+        let Some((changed_at, known)) = self.forums.get(&forum).cloned() else { return };
+        let floor = known.iter().next_back().map(Fingerprint::place).max(known.floor).max(Some(now));
+        self.forget(forum);
+        self.put(forum, changed_at, Known { floor, ..Known::default() });
+    }
+
     fn note_blocks(&mut self, forum: ForumId, before: usize, now: usize) {
         self.by_blocks.remove(&(before, forum));
         if now > 0 {

@@ -3,7 +3,7 @@
 //! A group begins at the first level and is raised to a newer one when all its hubs know it. What `apply` does at a level
 //! never changes: a version that decides otherwise, keeps more, or reads more in a command does so from a new level on.
 
-use loop_proto::v1::{self, RemoveMessages, command::Body};
+use loop_proto::v1::{self, RemoveMessages, command::Body, erasure_step::Step};
 
 use super::settable::Settable;
 
@@ -101,6 +101,11 @@ pub const BOTS: u32 = 21;
 pub const RESTORES: u32 = 21;
 /// From here on the images of a held message go with it, or with the message that it becomes.
 pub(super) const HELD_IMAGES: u32 = 22;
+/// From here on reports name their reporters, bans outlast erased identities, images are counted again, and a message needs no fingerprint
+/// to lose an erased person's traces.
+pub const INVENTORY: u32 = 22;
+/// From here on moderators can be invited, and accounts can change their address.
+pub const INVITATIONS: u32 = 22;
 /// The newest level that this version knows.
 pub const KNOWN: u32 = 22;
 
@@ -191,19 +196,44 @@ const fn has_entry_of_restores(mut entries: &[v1::SiteEntry]) -> bool {
     false
 }
 
+const fn has_entry_of_inventory(mut entries: &[v1::SiteEntry]) -> bool {
+    use v1::site_entry::Value::{AddressChange, Ban, Invitation, Report};
+    while let [entry, rest @ ..] = entries {
+        match &entry.value {
+            Some(Invitation(_) | AddressChange(_) | Ban(v1::SiteBan { identity: 1.., .. })) => return true,
+            Some(Report(report)) if report.reporter != 0 => return true,
+            _ => entries = rest,
+        }
+    }
+    false
+}
+
+const fn of_change(store: &[v1::SiteEntry]) -> u32 {
+    match store {
+        _ if has_entry_of_inventory(store) => INVENTORY,
+        _ if has_entry_of_restores(store) => RESTORES,
+        _ if has_bots(store) => BOTS,
+        _ if has_entry_of_erasure(store) => ERASURE,
+        _ => SITES,
+    }
+}
+
 /// The level that a command needs. Every command is named, so that whoever adds one decides.
 pub const fn needed(body: &Body) -> u32 {
     match body {
         Body::SetBounds(set) => of_bounds(set.bounds.as_slice()),
         Body::SetClock(_) => CLOCK_JUMPS,
         Body::BackupStep(_) => RESTORES,
-        Body::ChangeSites(change) if has_entry_of_restores(change.store.as_slice()) => RESTORES,
+        Body::ChangeSites(change) => of_change(change.store.as_slice()),
+        Body::ChangeAddress(_) => INVITATIONS,
+        Body::AskMail(ask) if ask.kind == v1::MailKind::NewAddress as i32 => INVITATIONS,
+        Body::SignInUser(v1::SignInUser { is_anonymous: true, .. }) => INVENTORY,
+        Body::ErasureStep(v1::ErasureStep { step: Some(Step::CountImages(_)) }) => INVENTORY,
+        Body::ReviseMessage(revise) if revise.read_at != 0 => INVENTORY,
         Body::DraftTask(_) => DRAFTS,
         Body::ReviseMessage(_) => CONVERSATIONS,
         Body::ErasureStep(_) | Body::RemoveMessages(RemoveMessages { expired_before_s: 1.., .. }) => ERASURE,
-        Body::ChangeSites(change) if has_bots(change.store.as_slice()) => BOTS,
-        Body::ChangeSites(change) if has_entry_of_erasure(change.store.as_slice()) => ERASURE,
-        Body::ChangeSites(_) | Body::ScreenedTask(_) | Body::HoldMessage(_) => SITES,
+        Body::ScreenedTask(_) | Body::HoldMessage(_) => SITES,
         Body::SignInUser(_) | Body::RemoveMessages(_) => SITES,
         Body::LogIn(log_in) => of_log_in(log_in),
         Body::RegisterAnchor(_) | Body::MakeHubCode(_) | Body::RedeemHubCode(_) => ANCHORS,

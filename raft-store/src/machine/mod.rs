@@ -22,6 +22,7 @@ pub mod fingerprints;
 pub mod forum;
 mod forum_index;
 pub mod gap;
+pub mod image_counts;
 mod invariants;
 pub mod invitations;
 pub mod join_codes;

@@ -102,6 +102,11 @@ impl HubState {
         owner.filter(|owner| self.accounts.of_user(*owner).is_some())
     }
 
+    /// The sites that a user owns.
+    pub fn sites_owned_by(&self, user: u32) -> impl Iterator<Item = Scope> {
+        self.sites.of_staff(user).filter(move |site| self.owner_of(*site) == Some(user))
+    }
+
     /// A user's role in a scope.
     pub fn user_role(&self, scope: Scope, user: u32) -> SiteRole {
         match self.sites.site(scope) {

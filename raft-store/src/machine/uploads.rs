@@ -24,7 +24,7 @@ const UNNAMED_AGE_MS: u64 = 3_600_000;
 /// Of how many forums it is noted that a picture is named in them.
 const FORUMS_MAX: usize = 8;
 /// Of how many messages it is noted that they name a picture. For one more, its forum is.
-const MESSAGES_MAX: usize = 8;
+pub(super) const MESSAGES_MAX: usize = 8;
 
 /// Before and after all names.
 const FIRST: UploadName = UploadName { user: 0, number: 0 };
@@ -60,11 +60,11 @@ pub struct Upload {
     pub large: ContentFile,
     /// When it came, in the log's time without its jumps.
     pub stored_at: HubTime,
-    /// Forums in which it is named, nobody knows by which messages: it stays for as long as they do.
+    /// Forums in which it is named, nobody knows by which messages: it stays until these are counted.
     pub forums: BTreeSet<ForumId>,
     /// The messages that name it, and where each is. It goes with the last of both.
     pub messages: BTreeMap<MessageId, ForumId>,
-    /// It is named in more forums than can be noted, so it never goes.
+    /// It is named in more forums than can be noted.
     pub is_pinned: bool,
 }
 
@@ -112,6 +112,8 @@ struct Table {
     by_forum: OrdSet<(ForumId, UploadName)>,
     by_message: OrdSet<(MessageId, UploadName)>,
     by_holder: OrdSet<(PeerId, UploadName)>,
+    /// Those that are kept for whole forums, although more messages could be noted.
+    uncounted: OrdSet<UploadName>,
     /// How many files each peer holds.
     held: OrdMap<PeerId, u64>,
     /// How many pictures each user has, and their bytes.
@@ -176,6 +178,10 @@ impl Uploads {
             .map(|(name, _)| *name)
     }
 
+    pub(super) fn uncounted(&self) -> impl Iterator<Item = (UploadName, &Upload)> {
+        self.0.uncounted.iter().filter_map(|name| Some((*name, self.upload(*name)?)))
+    }
+
     pub(super) fn iter(&self) -> impl Iterator<Item = (UploadName, &Upload)> {
         self.after(None)
     }
@@ -225,6 +231,7 @@ impl Uploads {
         table.unnamed += usize::from(!upload.is_named());
         table.by_forum.extend(upload.named_in().map(|forum| (forum, name)));
         table.by_message.extend(upload.messages.keys().map(|message| (*message, name)));
+        table.uncounted.extend(upload.is_uncounted().then_some(name));
         table.by_name.insert(name, Arc::new(upload));
     }
 
@@ -343,6 +350,7 @@ impl Uploads {
             table.of_users.insert(name.user, (count - 1, bytes - upload.bytes()));
         }
         table.by_age.remove(&upload.age(name));
+        table.uncounted.remove(&name);
         table.unnamed -= usize::from(!upload.is_named());
         for forum in upload.named_in() {
             table.by_forum.remove(&(forum, name));
@@ -442,6 +450,10 @@ impl Upload {
     pub(super) fn named_in(&self) -> impl Iterator<Item = ForumId> {
         let forums: BTreeSet<ForumId> = self.forums.iter().chain(self.messages.values()).copied().collect();
         forums.into_iter()
+    }
+
+    pub(super) fn is_uncounted(&self) -> bool {
+        (self.is_pinned || !self.forums.is_empty()) && self.messages.len() < MESSAGES_MAX
     }
 
     fn is_named(&self) -> bool {

@@ -289,3 +289,25 @@ fn restored_image_goes_with_its_message() {
     delete(&mut story, message_id);
     assert!(story.state.uploads().is_empty());
 }
+
+#[test]
+fn an_image_that_is_restored_before_its_messages_is_not_taken_for_an_orphan() {
+    for is_abandoned in [false, true] {
+        let mut story = Story::with_a_forum(Bounds::STANDARD).at_newest_level();
+        let v1::StoreUpload { small, large, .. } = picture(1);
+        let name = Some(v1::UploadName { user_id: 414, number: 1 });
+        let uploads = vec![v1::Upload { name, small, large, forums: vec![178], ..Default::default() }];
+        story.propose("restore", Body::RestoreUploads(v1::RestoreUploads { uploads }));
+        let images = vec![v1::ImageCount { name, messages: Vec::new() }];
+        let none_found = Body::from(v1::erasure_step::Step::CountImages(v1::CountImages { images }));
+        story.propose("count", none_found.clone());
+        assert!(is_there(&story, 1) && story.state.uncountable_images() == 1);
+        if is_abandoned {
+            story.minutes_pass(24 * 60);
+        } else {
+            story.propose("end", Body::from(v1::backup_step::Step::End(v1::EndRestore::default())));
+        }
+        story.propose("count again", none_found);
+        assert!(!is_there(&story, 1));
+    }
+}

@@ -33,6 +33,8 @@ pub enum Allows {
     ConfirmAddress,
     /// To get no more mail about a forum.
     Unsubscribe(ForumId),
+    /// To give an account the address that the link names.
+    NewAddress,
 }
 
 /// What somebody shows who follows a link: their own words until [`Links::is_ours`] has looked at it.
@@ -71,7 +73,7 @@ impl Links {
         let now_minutes = now.0 / MINUTE_MS;
         let (script, until_minutes) = match allows {
             Allows::NewPassword => ("clear-pass.php?action", now_minutes + PASSWORD_MINUTES),
-            Allows::ConfirmAddress => ("link.php?d", now_minutes + ADDRESS_MINUTES),
+            Allows::ConfirmAddress | Allows::NewAddress => ("link.php?d", now_minutes + ADDRESS_MINUTES),
             Allows::Unsubscribe(_) => ("unsubscribe.php?d", u64::MAX),
         };
         let until_minutes = u32::try_from(until_minutes).unwrap_or(u32::MAX);
@@ -101,6 +103,7 @@ impl Shown {
             (1, None) => Allows::NewPassword,
             (2, None) => Allows::ConfirmAddress,
             (3, Some(forum)) => Allows::Unsubscribe(forum),
+            (4, None) => Allows::NewAddress,
             _ => return None,
         };
         let (mut account, mut code) = ([0; 16], [0; CODE_BYTES]);
@@ -115,13 +118,14 @@ fn said(allows: Allows, account: EmailKey, until_minutes: u32) -> Vec<u8> {
         Allows::NewPassword => (1, 0),
         Allows::ConfirmAddress => (2, 0),
         Allows::Unsubscribe(forum) => (3, forum.get()),
+        Allows::NewAddress => (4, 0),
     };
     [&[kind][..], &forum.to_be_bytes(), &until_minutes.to_be_bytes(), &account.0].concat()
 }
 
 /// What the code is made of.
 fn signed(allows: Allows, said: &[u8], password: &str) -> Vec<u8> {
-    let password = if allows == Allows::NewPassword { password } else { "" };
+    let password = if matches!(allows, Allows::NewPassword | Allows::NewAddress) { password } else { "" };
     [said, password.as_bytes()].concat()
 }
 

@@ -3,6 +3,7 @@
 //! Served by the hub that is asked. Passwords are compared here; neither the log nor a volunteer's machine ever sees one, nor what
 //! it is compared with.
 
+pub(crate) mod address;
 mod by_mail;
 mod links;
 mod passwords;

@@ -16,7 +16,7 @@ use loop_proto::{
 };
 use loop_raft_store::{
     log_store::Sink,
-    machine::{HubState, level},
+    machine::{HubState, level, sites::SiteRole},
 };
 use tokio::time::Instant;
 
@@ -364,7 +364,7 @@ impl Accounts {
         chosen: &BTreeSet<u32>,
     ) -> Result<(), CallError> {
         let held = self.windows.read(Some(forum), visit.deadline, |view| {
-            let Some(window) = view.window else { return Ok((Vec::new(), false)) };
+            let Some(window) = view.window else { return Ok((Vec::new(), false, false)) };
             let left_out = window.subscriptions().filter(|row| row.active && !chosen.contains(&row.user_id));
             let decided: BTreeSet<u32> = window.subscriptions().map(|row| row.user_id).collect();
             let authors: BTreeSet<u32> = window.active_before(None).filter_map(|row| row.author_id).collect();
@@ -372,11 +372,18 @@ impl Accounts {
             let added = added.filter(|user| window.has_room_for(**user)).map(|user| (*user, true));
             let changes = left_out.map(|row| (row.user_id, false)).chain(added);
             let has_group = window.forum().is_some_and(|row| row.group_user_id.is_some());
-            Ok((changes.collect::<Vec<_>>(), has_group))
+            Ok((changes.collect::<Vec<_>>(), has_group, window.forum().is_some_and(new_rows::is_read_only)))
         });
-        let (changes, has_group) = held.await?;
+        let (changes, has_group, is_read_only) = held.await?;
         for (user_id, active) in changes {
-            if active && self.log.read(|state| state.accounts().of_user(user_id).is_none()) {
+            // In a site, only the staff read what is written to the owners. There a colleague gains nothing, unless it is to write.
+            let is_refused = |state: &HubState| {
+                let site = state.forum(forum).and_then(|forum| state.sites().of_forum(forum.key));
+                state.accounts().of_user(user_id).is_none()
+                    || !is_read_only
+                        && site.is_some_and(|site| state.user_role(site, user_id) == SiteRole::Visitor)
+            };
+            if active && self.log.read(is_refused) {
                 continue;
             }
             let (forum_id, makes_group) = (forum.get(), active && !has_group);

@@ -97,13 +97,17 @@ impl Limits {
             Some(Action::Report(_) | Action::Block(_) | Action::Create(_) | Action::AddModerator(_)) => {
                 (&self.messages, MESSAGE)
             }
-            Some(Action::EraseSelf(_)) => (&self.messages, MESSAGE),
+            Some(Action::EraseSelf(_) | Action::InviteModerator(_) | Action::AcceptInvitation(_)) => {
+                (&self.messages, MESSAGE)
+            }
             Some(Action::SignIn(_)) => (&self.messages, 1),
             Some(
                 Action::ListInbox(_)
                 | Action::ListForums(_)
                 | Action::DeleteMessages(_)
-                | Action::ExportData(_),
+                | Action::ExportData(_)
+                | Action::PreviewRetention(_)
+                | Action::TryText(_),
             ) => (&self.reads, OF_PEERS),
             _ => (&self.reads, 1),
         };

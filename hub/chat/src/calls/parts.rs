@@ -41,6 +41,8 @@ pub struct Calls {
     pub searches: Turns,
     /// Which sites are being flooded through this hub.
     pub pressure: Pressure,
+    /// Whether people can confirm their addresses.
+    pub sends_mail: bool,
 }
 
 impl Calls {

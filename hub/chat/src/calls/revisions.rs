@@ -124,6 +124,7 @@ impl Calls {
                     is_edit: matches!(revision, Revision::Edit(_)),
                     fingerprint: read.hash,
                     uploads: uploads.clone(),
+                    read_at: 0,
                 };
                 let within = deadline.saturating_duration_since(Instant::now());
                 match self.log.propose(Body::ReviseMessage(Box::new(revise)), within).await {

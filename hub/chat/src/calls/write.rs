@@ -254,15 +254,16 @@ impl Calls {
                 Verdict::Publish(sender) => sender,
                 Verdict::Ignore => return Ok(Appending::Nothing(known)),
                 Verdict::Hold(hold) => {
-                    if !pictures.is_empty()
-                        && let Some(forum) = self.open_in(site, call, deadline).await?
-                    {
+                    let forum =
+                        if pictures.is_empty() { None } else { self.open_in(site, call, deadline).await? };
+                    if !Box::pin(self.hold(call.request_id, hold, deadline)).await? {
+                        continue;
+                    }
+                    // Only now: the leader removes an image that is kept for a forum, and that nothing shows.
+                    if let Some(forum) = forum {
                         self.keep_pictures(forum, pictures, deadline).await?;
                     }
-                    match Box::pin(self.hold(call.request_id, hold, deadline)).await? {
-                        true => return Ok(Appending::Held),
-                        false => continue,
-                    }
+                    return Ok(Appending::Held);
                 }
             };
             let Some(forum) = self.open_in(site, call, deadline).await? else {

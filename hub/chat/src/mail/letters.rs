@@ -28,6 +28,8 @@ pub enum About {
     Password(&'static Words),
     /// Whether an account is of whoever reads the mail of its address.
     Address(&'static Words),
+    /// Whether an account is to get the address to which the mail goes.
+    NewAddress(&'static Words),
     /// Something was written.
     Message(Arc<Notice>),
 }
@@ -40,7 +42,7 @@ impl About {
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Password(_) => "password",
-            Self::Address(_) => "address",
+            Self::Address(_) | Self::NewAddress(_) => "address",
             Self::Message(_) => "message",
         }
     }
@@ -85,6 +87,11 @@ impl Letters {
             About::Address(words) => {
                 let link = link(Allows::ConfirmAddress);
                 let text = [words.say("mail-address-text"), &link, words.say("mail-ignore")];
+                self.form(account, words.say("mail-address"), &text, None, now)
+            }
+            About::NewAddress(words) => {
+                let link = link(Allows::NewAddress);
+                let text = [words.say("mail-new-address-text"), &link, words.say("mail-ignore")];
                 self.form(account, words.say("mail-address"), &text, None, now)
             }
             About::Message(notice) => {

@@ -90,18 +90,21 @@ impl Readers {
             if !is_there(window, message) {
                 return Ok(None);
             }
-            Ok(Some((listeners(window, said), row.title.clone(), row.password_hash.is_some())))
+            // It may have been edited while its mail waits.
+            let current = window.message(message.id, false).flatten();
+            let current = current.as_ref().map_or(message, |row| &row.message);
+            let text = loop_atomjump::Message::from_row(current).text.to_owned();
+            Ok(Some((listeners(window, said), row.title.clone(), row.password_hash.is_some(), text)))
         });
-        let Some((users, title, had_password)) = look.await? else { return Ok(None) };
+        let Some((users, title, had_password, text)) = look.await? else { return Ok(None) };
         let is_open = self.log.read(|state| {
             state.forum(said.forum).is_some_and(|forum| forum.access.password.is_none()) && !had_password
         });
         let (name, language) = self.place(said.task);
         let author = match message.author_name.as_str() {
-            "" => language.say("nobody"),
-            name => name,
+            "" => language.say("nobody").to_owned(),
+            name => loop_atomjump::display_name(name, message.author_id),
         };
-        let text = loop_atomjump::Message::from_row(message).text;
         let link = |name: Vec<u8>| {
             let name = percent_encode(&name, NON_ALPHANUMERIC);
             format!("{}/search-secure.php?uniqueFeedbackId={name}", self.public_url)
@@ -109,8 +112,8 @@ impl Readers {
         let notice = Notice {
             said: said.clone(),
             title: if title.is_empty() { self.public_url.clone() } else { title },
-            author: author.to_owned(),
-            text: is_open.then(|| text.to_owned()),
+            author,
+            text: is_open.then_some(text),
             link: name.map(link),
             language,
         };

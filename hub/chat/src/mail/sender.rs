@@ -31,7 +31,11 @@ use super::{
     readers::Readers,
     smtp::{Conversation, Outcome},
 };
-use crate::{accounts::Links, config::MailConfig, windows::Windows};
+use crate::{
+    accounts::{Links, address},
+    config::MailConfig,
+    windows::Windows,
+};
 
 /// How often it is looked what is due.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -329,7 +333,12 @@ impl Mailer {
 
     /// The mail as it is to be now; `None`: nobody is to get it any more.
     async fn letter(&self, due: &Due) -> Option<Message> {
-        let account = self.log.read(|state| state.accounts().by_key(&due.to).cloned())?;
+        let mut account = self.log.read(|state| state.accounts().by_key(&due.to).cloned())?;
+        if let About::NewAddress(_) = due.about {
+            let is_its = |change: &&v1::AddressChange| change.user_id == account.user;
+            account.email =
+                self.log.read(|state| Some(address::waiting(state).find(is_its)?.email.clone()))?;
+        }
         let about = match &due.about {
             About::Message(notice) => {
                 About::Message(Arc::new(self.readers.again(notice, account.user).await?))
@@ -389,7 +398,7 @@ impl Desk {
         match (&due.claim, &due.about) {
             (None, _) => self.again.push_front(due),
             (Some(_), About::Message(_)) => self.notices.push_front(due),
-            (Some(_), About::Password(_) | About::Address(_)) => {}
+            (Some(_), About::Password(_) | About::Address(_) | About::NewAddress(_)) => {}
         }
     }
 }
@@ -398,6 +407,7 @@ fn about(asked: &AskedMail) -> About {
     let language = Words::or_english(&asked.mail.language);
     match asked.mail.kind {
         MailKind::Address => About::Address(language),
+        MailKind::NewAddress => About::NewAddress(language),
         MailKind::Password | MailKind::Unspecified => About::Password(language),
     }
 }

@@ -28,12 +28,21 @@ const BADGES: [&str; 19] = [
     "管理员",
 ];
 
-/// Why the site's settings hold a text, if they do.
-pub fn reason_to_hold(settings: &v1::SiteSettings, name: &str, text: &str) -> Option<&'static str> {
-    if settings.hold_links && [name, text].into_iter().any(has_link) {
-        return Some("link");
+/// What a site's settings hold.
+pub struct Found<'a> {
+    /// As the inbox names it.
+    pub reason: &'static str,
+    /// The entry of the word list; empty for a link.
+    pub word: &'a str,
+}
+
+/// Looks through the parts of a message, such as its name and its text.
+pub fn find<'a>(settings: &'a v1::SiteSettings, parts: &[&str]) -> Option<Found<'a>> {
+    if settings.hold_links && parts.iter().copied().any(has_link) {
+        return Some(Found { reason: "link", word: "" });
     }
-    words::contains_any(&format!("{name}: {text}"), &settings.hold_words).then_some("word")
+    // No phrase is found across two parts.
+    words::find(&parts.join(" \u{fffd} "), &settings.hold_words).map(|word| Found { reason: "word", word })
 }
 
 /// Whether a name has what front ends without badges would show as one, such as `Ann (owner)` or `Owner`.
@@ -55,7 +64,7 @@ mod tests {
             hold_words: vec!["casino".into(), "free money".into(), "赌场".into()],
             ..Default::default()
         };
-        let holds = |text: &str| reason_to_hold(&settings, "Ann", text).is_some();
+        let holds = |text: &str| find(&settings, &["Ann", text]).is_some();
         for text in
             ["CASINO!", "a **cas**ino", "саsinо", "ca\u{200b}sino", "Free\r\n money", "去赌场吧", "cas1n0"]
         {
@@ -64,7 +73,7 @@ mod tests {
         for text in ["occasinot", "casinos", "free of money"] {
             assert!(!holds(text), "{text}");
         }
-        assert_eq!(reason_to_hold(&settings, "Best Casino", "hello"), Some("word"));
+        assert_eq!(find(&settings, &["Best Casino", "hello"]).map(|found| found.word), Some("casino"));
     }
 
     #[test]
@@ -73,7 +82,7 @@ mod tests {
         for (text, is_link) in
             [("see https://a.example/x", true), ("www.example.com", true), ("it is 3.5 times", false)]
         {
-            assert_eq!(reason_to_hold(&settings, "Ann", text).is_some(), is_link, "{text}");
+            assert_eq!(find(&settings, &["Ann", text]).is_some(), is_link, "{text}");
         }
     }
 

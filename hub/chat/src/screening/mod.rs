@@ -1,8 +1,9 @@
 //! Decides whether a write is published, held or refused, before it enters the log. Reads the state, and changes nothing.
 
 mod challenge;
-mod filters;
+pub mod filters;
 pub mod origins;
+mod policy;
 mod pressure;
 mod verdict;
 mod words;

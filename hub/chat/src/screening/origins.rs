@@ -1,5 +1,6 @@
 //! The origins that a site allows: as owners type them, and whether a page has one of them.
 
+pub use loop_proto::sites::allows_origin as allows;
 use url::Url;
 
 /// Stands for `*` while an address is parsed.
@@ -20,13 +21,15 @@ pub fn normalize(typed: &str) -> Option<String> {
     (is_plain && url.username().is_empty() && origin.len() <= 300).then_some(origin)
 }
 
-/// Whether a page's origin is among the allowed ones. An empty list allows all.
-pub fn allows(allowed: &[String], origin: &str) -> bool {
-    let fits = |pattern: &String| match pattern.split_once('*') {
-        Some((scheme, domain)) => origin.strip_prefix(scheme).is_some_and(|host| host.ends_with(domain)),
-        None => pattern.eq_ignore_ascii_case(origin),
+/// The origins, each followed by its twin with or without `www.`: most websites answer at both.
+pub fn with_www(origins: Vec<String>) -> Vec<String> {
+    let twin = |origin: &str| {
+        let (scheme, host) = origin.split_once("://")?;
+        let is_named = Url::parse(origin).ok()?.domain().is_some_and(|domain| domain.contains('.'));
+        let other = host.strip_prefix("www.").map_or_else(|| format!("www.{host}"), str::to_owned);
+        (is_named && !host.contains('*') && other.contains('.')).then(|| format!("{scheme}://{other}"))
     };
-    allowed.is_empty() || allowed.iter().any(fits)
+    origins.into_iter().flat_map(|origin| [twin(&origin), Some(origin)].into_iter().rev().flatten()).collect()
 }
 
 #[cfg(test)]
@@ -54,6 +57,23 @@ mod tests {
             "file:///x",
         ] {
             assert_eq!(normalize(typed), None, "{typed}");
+        }
+    }
+
+    #[test]
+    fn only_a_website_has_a_twin_with_www() {
+        for (origin, twin) in [
+            ("https://example.org", Some("https://www.example.org")),
+            ("http://www.example.org:81", Some("http://example.org:81")),
+            ("https://www.com", None),
+            ("https://*.example.org", None),
+            ("http://localhost:8000", None),
+            ("http://127.0.0.1", None),
+        ] {
+            assert_eq!(
+                with_www(vec![origin.to_owned()]),
+                [origin].into_iter().chain(twin).collect::<Vec<_>>()
+            );
         }
     }
 

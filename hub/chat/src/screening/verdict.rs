@@ -19,7 +19,11 @@ use loop_raft_store::machine::{
 };
 use ring::hmac;
 
-use super::{challenge, filters, origins, pressure::Pressure};
+use super::{
+    challenge, origins,
+    policy::{self, Act, Audience, Author, Ruling},
+    pressure::Pressure,
+};
 
 /// What becomes of a write that is not refused.
 pub enum Verdict {
@@ -48,8 +52,7 @@ pub fn address_hash(state: &HubState, scope: Scope, name: Option<&[u8]>, from: I
     mac.as_ref().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
 
-/// Checks an edit or a reaction. Neither can wait for approval, so one that would be held is refused. Without its `row`, the checks that
-/// need the message are left out.
+/// Checks an edit or a reaction. Without its `row`, only the standing of its author is checked.
 pub fn check_revision(
     state: &HubState,
     call: &ClientCall,
@@ -60,26 +63,29 @@ pub fn check_revision(
     let session_id = &call.request.session_id;
     let sender = v1::Sender { to_staff: false, ..screening.sender(call, &Post::default()) };
     state.check_standing(session_id, &sender, now)?;
-    let Some(settings) = screening.settings().filter(|_| screening.is_visitor(session_id)) else {
-        return Ok(());
-    };
-    let (text, is_edit) = match revision {
-        Revision::Edit(text) => (text, true),
-        Revision::React { emoji, is_on: true } => (emoji, false),
-        Revision::React { .. } => return Ok(()),
-    };
     let exists = |key: Key| state.sites().get(&key).is_some();
     let (scope, user) = (screening.scope, state.user_of(session_id).unwrap_or(0));
-    let private = row.filter(|row| Message::from_row(row).is_private());
-    let mut readers = private.into_iter().flat_map(|row| [row.author_id, row.whisper_to_id]).flatten();
-    if readers.any(|reader| exists(Key::of_block(scope, reader, user))) {
-        return Err(Denial::Blocked);
+    let act = match revision {
+        Revision::Edit(text) => Act::Edit {
+            text,
+            is_reported: row.is_some_and(|row| exists(Key::new(scope, Kind::Report, row.id.into()))),
+        },
+        Revision::React { emoji, is_on: true } => Act::React { emoji },
+        Revision::React { .. } => return Ok(()),
+    };
+    let Some(row) = row else { return Ok(()) };
+    let other = [row.author_id, row.whisper_to_id].into_iter().flatten().find(|reader| *reader != user);
+    let audience = match other {
+        _ if !Message::from_row(row).is_private() => Audience::Everybody,
+        Some(other) if exists(Key::of_block(scope, other, user)) => Audience::Unwilling,
+        Some(other) if state.user_role(scope, other) > SiteRole::Visitor => Audience::Staff,
+        _ => Audience::Visitor,
+    };
+    match screening.ruling(session_id, act, audience) {
+        Ruling::Allow => Ok(()),
+        Ruling::Hold(_) => Err(Denial::NeedsApproval),
+        Ruling::Refuse(denial) => Err(denial),
     }
-    // Moderators must see what was reported.
-    let is_reported = is_edit && row.is_some_and(|row| exists(Key::new(scope, Kind::Report, row.id.into())));
-    let is_first = !is_edit && settings.hold_first && !screening.has_published(session_id);
-    let is_held = is_first || filters::reason_to_hold(settings, "", text).is_some();
-    if is_reported || is_held && !screening.is_bot(session_id) { Err(Denial::NeedsApproval) } else { Ok(()) }
 }
 
 /// A write into a moderated forum, as of one state.
@@ -139,13 +145,11 @@ impl<'a> Screening<'a> {
             let is_shown = self.is_typing_shown(call, &post, &sender, pressure);
             return Ok(if is_shown { Verdict::Publish(None) } else { Verdict::Ignore });
         }
-        let Some(reason) = self.reason_to_hold(call, &post, &sender, pressure)? else {
-            return Ok(Verdict::Publish(Some(sender)));
+        let reason = match self.ruling_on_post(call, &post, &sender, pressure)? {
+            Ruling::Allow => return Ok(Verdict::Publish(Some(sender))),
+            Ruling::Hold(reason) => reason,
+            Ruling::Refuse(denial) => return Err(denial),
         };
-        // Moderators would read what is not meant for them.
-        if post.is_private() && !sender.to_staff {
-            return Err(Denial::NeedsApproval);
-        }
         if !self.state.has_room_to_hold(self.scope, sender.address, 0) {
             return Err(Denial::InboxFull);
         }
@@ -171,11 +175,6 @@ impl<'a> Screening<'a> {
 
     fn is_visitor(&self, session_id: &str) -> bool {
         self.state.site_role(self.scope, session_id) == SiteRole::Visitor
-    }
-
-    /// The owner has made it, so what it writes needs no approval.
-    fn is_bot(&self, session_id: &str) -> bool {
-        self.state.bot(self.scope, session_id).is_some()
     }
 
     fn is_signed_in(&self, session_id: &str) -> bool {
@@ -229,7 +228,8 @@ impl<'a> Screening<'a> {
         let is_admitted =
             self.state.admit(session_id, &v1::Sender { has_proof: true, ..sender.clone() }, self.now).is_ok();
         is_admitted
-            && matches!(self.rule_to_hold(call, post, sender), Ok(None))
+            && self.ruling(session_id, Act::Typing { name: &sender.name }, audience_of(post, sender))
+                == Ruling::Allow
             && (!is_newcomer || self.member(session_id).is_some() && pressure.allows_typing(self.scope))
     }
 
@@ -237,17 +237,28 @@ impl<'a> Screening<'a> {
         self.state.sites().member(self.scope, self.state.user_of(session_id).filter(|user| *user != 0)?)
     }
 
-    fn has_published(&self, session_id: &str) -> bool {
-        self.member(session_id).is_some_and(|member| member.published)
+    /// A forum outside sites has no settings.
+    fn ruling(&self, session_id: &str, act: Act<'_>, audience: Audience) -> Ruling {
+        let Some(settings) = self.settings() else { return Ruling::Allow };
+        let author = if !self.is_visitor(session_id) {
+            Author::Staff
+        } else if self.state.bot(self.scope, session_id).is_some() {
+            Author::Bot
+        } else {
+            let has_published = self.member(session_id).is_some_and(|member| member.published);
+            Author::Visitor { is_signed_on: self.is_signed_in(session_id), has_published }
+        };
+        policy::decide(settings, author, act, audience)
     }
 
-    fn reason_to_hold(
+    /// What the log would say of a message, and then the settings.
+    fn ruling_on_post(
         &self,
         call: &ClientCall,
         post: &Post,
         sender: &v1::Sender,
         pressure: &Pressure,
-    ) -> Result<Option<&'static str>, Denial> {
+    ) -> Result<Ruling, Denial> {
         let session_id = &call.request.session_id;
         let is_over_budget = match self.state.admit(session_id, sender, self.now) {
             Ok(()) => {
@@ -258,42 +269,29 @@ impl<'a> Screening<'a> {
             Err(Denial::Pressure(_)) => true,
             Err(denial) => return Err(denial),
         };
-        let by_rule = self.rule_to_hold(call, post, sender)?;
-        if by_rule.is_some() || !is_over_budget {
-            return Ok(by_rule);
+        let act = Act::Post { name: &sender.name, text: &post.text, quoted_name: &post.reply_name };
+        let audience = audience_of(post, sender);
+        let ruling = self.ruling(session_id, act, audience);
+        if ruling != Ruling::Allow || !is_over_budget {
+            return Ok(ruling);
         }
         pressure.turn_away(self.scope);
         match self.site.filter(|_| call.params.non_empty("proof").is_some()) {
             Some(site) => {
                 Err(Denial::Pressure(challenge::issue(&site.secret, call.request_id, self.now.seconds())))
             }
-            None => Ok(Some("flood")),
+            None => Ok(policy::hold(act, audience, "flood")),
         }
     }
+}
 
-    /// What the site's settings say of a visitor's message.
-    fn rule_to_hold(
-        &self,
-        call: &ClientCall,
-        post: &Post,
-        sender: &v1::Sender,
-    ) -> Result<Option<&'static str>, Denial> {
-        let session_id = &call.request.session_id;
-        let Some(settings) = self.settings().filter(|_| self.is_visitor(session_id)) else { return Ok(None) };
-        if filters::imitates_badge(&sender.name) && !self.is_signed_in(session_id) {
-            return Err(Denial::Name);
-        }
-        // A recipient who is named only by an address could not block the sender.
-        if post.is_private() && !sender.to_staff && sender.recipient == 0 {
-            return Err(Denial::Blocked);
-        }
-        if sender.to_staff || self.is_bot(session_id) {
-            return Ok(None);
-        }
-        if settings.hold_first && !self.has_published(session_id) {
-            return Ok(Some("first"));
-        }
-        Ok(filters::reason_to_hold(settings, &sender.name, &format!("{} {}", post.text, post.reply_name)))
+/// The log checks a new message against its recipient's blocks.
+fn audience_of(post: &Post, sender: &v1::Sender) -> Audience {
+    match sender {
+        _ if !post.is_private() => Audience::Everybody,
+        v1::Sender { to_staff: true, .. } => Audience::Staff,
+        v1::Sender { recipient: 0, .. } => Audience::Unwilling,
+        _ => Audience::Visitor,
     }
 }
 

@@ -22,12 +22,12 @@ const GEORGIAN: RangeInclusive<char> = '\u{10a0}'..='\u{10ff}';
 /// Readers see the effect of these, and not the marks.
 const FORMATTING: [char; 3] = ['*', '_', '`'];
 
-/// Whether `text` has one of the entries.
-pub(super) fn contains_any(text: &str, entries: &[String]) -> bool {
-    if entries.is_empty() {
-        return false;
+/// The first of the listed entries that `text` has.
+pub(super) fn find<'a>(text: &str, listed: &'a [String]) -> Option<&'a str> {
+    if listed.is_empty() {
+        return None;
     }
-    let (folded, entries): (_, Vec<_>) = (fold(text), entries.iter().map(|entry| fold(entry)).collect());
+    let (folded, entries): (_, Vec<_>) = (fold(text), listed.iter().map(|entry| fold(entry)).collect());
     let unformatted = text.replace(FORMATTING, "");
     // The rest of a phrase may be plain.
     let is_listed =
@@ -44,10 +44,11 @@ pub(super) fn contains_any(text: &str, entries: &[String]) -> bool {
     // A Cyrillic `В` looks like `B`, and its small letter does not look like `b`.
     let (plain, disguised) =
         ([folded, fold(&unformatted)], [look_of_name(&suspects), look_of_name(&fold(&suspects))]);
-    entries.iter().any(|entry| {
+    let at = entries.iter().position(|entry| {
         let look = look_of_name(entry);
         plain.iter().any(|text| has_word(text, entry)) || disguised.iter().any(|text| has_word(text, &look))
-    })
+    })?;
+    Some(&listed[at])
 }
 
 /// Without case and optional marks, and with one space for all that separates the words of a phrase.
@@ -120,7 +121,7 @@ mod tests {
     fn an_entry_means_what_its_owner_would_think() {
         let mut wrong = Vec::new();
         for (entry, found, passed) in CASES {
-            let is_found = |text: &str| contains_any(text, &[(*entry).to_owned()]);
+            let is_found = |text: &str| find(text, &[(*entry).to_owned()]).is_some();
             wrong.extend(
                 found.iter().filter(|text| !is_found(text)).map(|text| format!("{entry} misses {text}")),
             );

@@ -102,6 +102,6 @@ fn sign_in(site: Scope, bot: &v1::SiteBot) -> v1::SignInUser {
         name: bot.name.clone(),
         session_id: bot.session_id.clone(),
         next_session_id: bot.session_id.clone(),
-        user_id: 0,
+        ..Default::default()
     }
 }

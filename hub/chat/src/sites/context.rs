@@ -163,7 +163,7 @@ pub(crate) fn actor(state: &HubState, site: Scope, session_id: &str) -> String {
     }
 }
 
-pub(super) fn not_changed(error: &ProposeError) -> SiteError {
+pub(crate) fn not_changed(error: &ProposeError) -> SiteError {
     match error {
         ProposeError::Rejected(no) if no.code() == RejectionCode::Full => SiteError::Conflict(format!(
             "the limit of {} such entries is reached, or the server's room for sites is used up: remove some, or ask the operator",

@@ -1,5 +1,5 @@
 //! What the leader does for deletions: finishes those that other hubs have begun, enforces retention, corrects dates in the
-//! future, and indexes old forums.
+//! future, counts images, and indexes old forums.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,7 +20,7 @@ use loop_raft_store::machine::{
 use tokio::time::{Instant, sleep};
 
 use super::{
-    erasure,
+    erasure, image_counts,
     purge::{self, CLIENT},
     redating::Redating,
     retention::Expiry,
@@ -89,6 +89,9 @@ async fn maintain(calls: &Calls, raft: &HubRaftNode) {
         if raft.is_leader() {
             redating.pass(calls).await;
             expiry.enforce(calls).await;
+            if let Err(error) = image_counts::pass(calls).await {
+                tracing::debug!(%error, "some images are not counted before the next pass");
+            }
             let backlog: Vec<ForumId> = calls
                 .log
                 .read(|state| state.authors().backlog(indexed_through).take(INDEXED_AT_ONCE).collect());

@@ -10,7 +10,7 @@ use std::{
 use data_encoding::HEXLOWER;
 use futures::{StreamExt, stream};
 use loop_atomjump::{
-    Message,
+    Message, display_name,
     post::{Post, set_recipient},
 };
 use loop_hub_gateway::{CallError, ClientCall, Opening, SiteError};
@@ -87,7 +87,15 @@ async fn item(
     let reference = match entry.value.clone() {
         Value::Held(held) => {
             let v1::HeldMessage { forum, user_id, name, text, reason, to_staff, .. } = *held;
-            return v1::InboxItem { forum, user_id, author: name, text, reason, private: to_staff, ..item };
+            return v1::InboxItem {
+                forum,
+                user_id,
+                author: shown(&name, user_id),
+                text,
+                reason,
+                private: to_staff,
+                ..item
+            };
         }
         Value::Report(reference) | Value::Private(reference) => reference,
         _ => return item,
@@ -106,7 +114,7 @@ async fn item(
             let message = Message::from_row(&row);
             v1::InboxItem {
                 forum,
-                author: message.author.shown.to_owned(),
+                author: shown(message.author.shown, user_id),
                 text: message.text.to_owned(),
                 private: message.is_private(),
                 state: String::new(),
@@ -116,6 +124,10 @@ async fn item(
         Ok(_) => v1::InboxItem { forum, ..item },
         Err(_) => v1::InboxItem { forum, state: "unavailable".to_owned(), ..item },
     }
+}
+
+fn shown(name: &str, user: u32) -> String {
+    display_name(name, Some(user).filter(|user| *user != 0))
 }
 
 fn find(cx: &Context<'_>, scope: Scope, id: &str) -> Result<Arc<Entry>, SiteError> {
@@ -134,7 +146,12 @@ fn find(cx: &Context<'_>, scope: Scope, id: &str) -> Result<Arc<Entry>, SiteErro
 fn label(entry: &Entry) -> String {
     match &entry.value {
         Value::Held(held) => {
-            format!("held message of {} (user {}) in {}", held.name, held.user_id, held.forum)
+            format!(
+                "held message of {} (user {}) in {}",
+                shown(&held.name, held.user_id),
+                held.user_id,
+                held.forum
+            )
         }
         Value::Report(item) => format!("report of message {}", item.message_id),
         _ => "private message".to_owned(),

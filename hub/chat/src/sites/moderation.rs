@@ -1,22 +1,23 @@
 //! What moderators do about people and forums: bans, deleting all that somebody has written, pins.
 
-use std::{cmp::Reverse, collections::BTreeSet, sync::Arc, time::Duration};
+use std::{cmp::Reverse, collections::BTreeSet};
 
+use loop_atomjump::display_name;
 use loop_hub_gateway::SiteError;
 use loop_proto::{sites::Scope, v1};
 use loop_raft_store::machine::{
     HubState,
     sites::{Entry, Key, Kind, SiteRole, Value},
 };
-use tokio::time::{Instant, timeout_at};
 
 use super::{
-    context::{Context, NO_MESSAGE, Reply, page},
-    purge,
+    context::{Context, NO_MESSAGE, Reply, not_changed, page},
+    inventory::{self, Removal},
+    purge, rows, sweep, visitors,
 };
 
-/// So long a moderator waits for a deletion; the leader does the rest.
-const PURGE_WAIT: Duration = Duration::from_secs(4);
+/// Names that a moderator is shown of those whom a deletion would cover too.
+const ALIAS_NAMES_MAX: usize = 10;
 
 /// What a scope knows of a user who has written there.
 #[derive(Default)]
@@ -53,40 +54,79 @@ impl Person {
         Ok(known.find(|person| person.user == user).unwrap_or(Self { user, ..Self::default() }))
     }
 
-    /// With the users who are taken for the same person: a troll makes a new one with each session, but neighbours share an address.
-    fn users(&self, state: &HubState, scope: Scope) -> BTreeSet<u32> {
-        // Names that only look alike, as `Ian` and `Lan`, may be neighbours'.
-        let name = Some(self.name.to_lowercase())
-            .filter(|_| !self.name.is_empty() && !self.name.starts_with("Anon "));
-        let is_same = |other: &Self| {
-            // All robots are user 0, wherever they are.
-            let is_anonymous = other.user != 0
-                && state.accounts().of_user(other.user).is_none()
-                && state.sites().of_identity(other.user).is_none();
-            is_anonymous && (other.is_sessionless || name == Some(other.name.to_lowercase()))
-        };
+    /// All who have written last from the same address. Somebody with held messages comes more than once.
+    fn neighbours(&self, state: &HubState, scope: Scope) -> impl Iterator<Item = Self> {
+        let address = self.address;
         let there = [Kind::Member, Kind::Held]
             .into_iter()
-            .flat_map(|kind| state.sites().at_address(scope, kind, self.address));
-        there
-            .filter_map(|entry| Self::of(entry))
-            .filter(is_same)
-            .map(|other| other.user)
-            .chain([self.user])
-            .collect()
+            .flat_map(move |kind| state.sites().at_address(scope, kind, address));
+        there.filter_map(|entry| Self::of(entry))
+    }
+
+    /// Whether a neighbour is taken for the same person: a troll makes a new user with each session.
+    fn is_also(&self, state: &HubState, other: &Self) -> bool {
+        // All robots are user 0, wherever they are.
+        let is_anonymous = other.user != 0
+            && state.accounts().of_user(other.user).is_none()
+            && state.sites().of_identity(other.user).is_none();
+        // Names that only look alike, as `Ian` and `Lan`, may be neighbours'.
+        let is_named = !self.name.is_empty() && !self.name.starts_with("Anon ");
+        let is_namesake = is_named && self.name.to_lowercase() == other.name.to_lowercase();
+        other.user == self.user || is_anonymous && (other.is_sessionless || is_namesake)
+    }
+
+    /// With the users who are taken for the same person.
+    fn users(&self, state: &HubState, scope: Scope) -> BTreeSet<u32> {
+        let aliases = self.neighbours(state, scope).filter(|other| self.is_also(state, other));
+        aliases.map(|other| other.user).chain([self.user]).collect()
+    }
+
+    fn shown(&self) -> String {
+        display_name(&self.name, Some(self.user).filter(|user| *user != 0))
     }
 
     fn label(&self) -> String {
-        format!("{} (user {})", self.name, self.user).trim_start().to_owned()
+        format!("{} (user {})", self.shown(), self.user).trim_start().to_owned()
     }
+}
+
+pub(super) fn show_user(cx: &Context<'_>, user: u32) -> Reply {
+    let scope = cx.require(SiteRole::Moderator)?;
+    cx.read(|state| {
+        let person = Person::find(state, scope, user)?;
+        let users = person.users(state, scope);
+        let (aliases, others): (Vec<_>, Vec<_>) = person
+            .neighbours(state, scope)
+            .filter(|other| other.user != user)
+            .partition(|other| users.contains(&other.user));
+        let is_staff_there =
+            others.iter().any(|other| state.user_role(scope, other.user) > SiteRole::Visitor);
+        let names: BTreeSet<String> = aliases.iter().map(Person::shown).collect();
+        let info = v1::UserInfo {
+            name: person.shown(),
+            aliases: users.len() as u32 - 1,
+            alias_names: names.into_iter().take(ALIAS_NAMES_MAX).collect(),
+            neighbours: others.iter().map(|other| other.user).collect::<BTreeSet<_>>().len() as u32,
+            is_address_shared: person.address != 0
+                && (is_staff_there || person.address == visitors::address(cx, state, scope)),
+        };
+        Ok(v1::SiteReply { user: Some(info), ..Default::default() })
+    })
 }
 
 pub(super) async fn ban(cx: &Context<'_>, asked: v1::BanUser) -> Reply {
     let scope = cx.require(SiteRole::Moderator)?;
     let person = cx.read(|state| Person::find(state, scope, asked.user_id))?;
     let (at_s, address) = (cx.now.seconds(), if asked.address { person.address } else { 0 });
-    let ban =
-        v1::SiteBan { user_id: person.user, name: person.name.clone(), address, mute: asked.mute, at_s };
+    let identity = cx.read(|state| inventory::banned_identity(state, scope, person.user));
+    let ban = v1::SiteBan {
+        user_id: person.user,
+        name: display_name(&person.name, Some(person.user).filter(|user| *user != 0)),
+        address,
+        mute: asked.mute,
+        at_s,
+        identity,
+    };
     let until_s = if asked.seconds == 0 { 0 } else { at_s + u64::from(asked.seconds) };
     let entry = Entry::of(scope, Value::Ban(ban)).until(until_s);
     let bans = ban_info(&entry).into_iter().collect();
@@ -99,8 +139,12 @@ pub(super) async fn ban(cx: &Context<'_>, asked: v1::BanUser) -> Reply {
     let event = cx.event(scope, if asked.mute { "mute" } else { "ban" }, detail);
     cx.change(scope, 0, [entry].into_iter().chain(event), Vec::new()).await?;
     // After the ban, so that nothing is written between the two.
-    let pending = asked.delete_messages && delete_messages(cx, asked.user_id).await?.pending;
-    Ok(v1::SiteReply { bans, pending, ..Default::default() })
+    let deleted = if asked.delete_messages {
+        delete_messages(cx, asked.user_id).await?
+    } else {
+        v1::SiteReply::default()
+    };
+    Ok(v1::SiteReply { bans, ..deleted })
 }
 
 pub(super) async fn unban(cx: &Context<'_>, user: u32) -> Reply {
@@ -116,42 +160,41 @@ pub(super) async fn unban(cx: &Context<'_>, user: u32) -> Reply {
 
 pub(super) async fn delete_messages(cx: &Context<'_>, user: u32) -> Reply {
     let scope = cx.require(SiteRole::Moderator)?;
-    let (person, purge, inbox) = cx.read(|state| {
+    let (person, users, purge) = cx.read(|state| {
         let person = Person::find(state, scope, user)?;
         let users = person.users(state, scope);
-        let is_theirs = |entry: &&Arc<Entry>| match &entry.value {
-            Value::Held(held) => users.contains(&held.user_id),
-            Value::Report(item) | Value::Private(item) => users.contains(&item.user_id),
-            _ => false,
-        };
-        let inbox = [Kind::Held, Kind::Report, Kind::Private]
-            .into_iter()
-            .flat_map(|kind| state.sites().of_kind(scope, kind));
-        let inbox: Vec<_> = inbox.filter(is_theirs).map(|entry| entry.to_wire()).collect();
         let purge = v1::Purge {
-            users: users.into_iter().collect(),
+            users: users.iter().copied().collect(),
             before_message_id: u32::try_from(state.ids().message).unwrap_or(u32::MAX),
             through_record: state.newest(),
             at_s: cx.now.seconds(),
         };
-        Ok::<_, SiteError>((person, purge, inbox))
+        Ok::<_, SiteError>((person, users, purge))
     })?;
     let detail = match purge.users.len() - 1 {
         0 => person.label(),
         others => format!("{}, and {others} more sessions at their address", person.label()),
     };
     let entry = Entry::new(scope, cx.random(), Value::Purge(purge));
-    cx.change(scope, 0, [entry.clone()].into_iter().chain(cx.event(scope, "delete_messages", detail)), inbox)
-        .await?;
-    let until = cx.deadline.min(Instant::now() + PURGE_WAIT);
-    let is_done = timeout_at(until, purge::run(cx.calls, &entry, &mut BTreeSet::new())).await;
-    Ok(v1::SiteReply { pending: !matches!(is_done, Ok(Ok(()))), ..Default::default() })
+    let removal = Removal::Messages { users: &users, scope };
+    sweep::entries(&cx.calls.log, removal).await.map_err(|error| not_changed(&error))?;
+    cx.change(
+        scope,
+        0,
+        [entry.clone()].into_iter().chain(cx.event(scope, "delete_messages", detail)),
+        Vec::new(),
+    )
+    .await?;
+    Ok(rows::attempt(cx.deadline, purge::run(cx.calls, &entry, &mut BTreeSet::new())).await)
 }
 
 fn ban_info(entry: &Entry) -> Option<v1::BanInfo> {
-    let Value::Ban(v1::SiteBan { user_id, name, address, mute, at_s }) = entry.value.clone() else {
+    let Value::Ban(v1::SiteBan { user_id, name, address, mute, at_s, .. }) = entry.value.clone() else {
         return None;
     };
+    // An erased user has no name.
+    let name =
+        if name.is_empty() { name } else { display_name(&name, Some(user_id).filter(|user| *user != 0)) };
     Some(v1::BanInfo { user_id, name, mute, address: address != 0, at_s, until_s: entry.expires_at_s })
 }
 

@@ -1,26 +1,30 @@
-//! What owners and operators decide: sites, their settings, moderators, keys and forums.
+//! What owners and operators decide: sites, their settings, keys and forums.
+
+use std::collections::BTreeSet;
 
 use data_encoding::HEXLOWER;
-use loop_atomjump::{escape::attr, normalize};
+use loop_atomjump::{escape::attr, normalize, post::Post};
 use loop_hub_gateway::SiteError;
-use loop_proto::{ids::ForumKey, sites::Scope, v1};
+use loop_proto::{sites::Scope, v1};
 use loop_raft_store::machine::{
-    HubState,
+    Account, HubState,
     command::SITE_BATCH_MAX,
     sites::{Entry, Key, Kind, SiteRole, Value},
 };
 
 use super::{
-    context::{Context, NO_SITE, Reply, page},
-    inbox, retention, settings,
+    context::{Context, NO_SITE, Reply, not_changed, page},
+    inbox,
+    inventory::Removal,
+    retention, rows, settings, sweep,
 };
+use crate::screening::{filters, origins};
 
 /// Sites that one account makes for itself.
 const SITES_PER_OWNER_MAX: usize = 20;
-const MODERATORS_MAX: usize = 50;
 const CREATORS: [&str; 3] = ["accounts", "confirmed", "operator"];
 
-fn log_in_first() -> SiteError {
+pub(super) fn log_in_first() -> SiteError {
     SiteError::Unauthenticated("this needs an account: log in first".to_owned())
 }
 
@@ -29,10 +33,10 @@ fn policy(state: &HubState) -> v1::SitePolicy {
     state.sites().policy().cloned().unwrap_or_else(upgraded)
 }
 
-fn user_of_address(cx: &Context<'_>, email: &str) -> Result<u32, SiteError> {
-    let user =
-        normalize::address(email).and_then(|email| cx.read(|state| Some(state.accounts().get(&email)?.user)));
-    user.ok_or(SiteError::NotFound(
+pub(super) fn account_of(cx: &Context<'_>, email: &str) -> Result<Account, SiteError> {
+    let account =
+        normalize::address(email).and_then(|email| cx.read(|state| state.accounts().get(&email).cloned()));
+    account.ok_or(SiteError::NotFound(
         "there is no account with that address: it is made by logging in once, at /sites",
     ))
 }
@@ -52,9 +56,7 @@ fn creator(state: &HubState, session_id: &str) -> Result<u32, SiteError> {
             "confirm your address first, by the link in the mail that was sent to it",
         ));
     }
-    let owned =
-        state.sites().of_staff(account.user).filter(|site| state.owner_of(*site) == Some(account.user));
-    if owned.count() >= SITES_PER_OWNER_MAX {
+    if state.sites_owned_by(account.user).count() >= SITES_PER_OWNER_MAX {
         return Err(SiteError::Conflict(format!(
             "an account makes at most {SITES_PER_OWNER_MAX} sites: ask the operator for more"
         )));
@@ -66,13 +68,13 @@ fn new_key(cx: &Context<'_>) -> String {
     HEXLOWER.encode(&[cx.random(), cx.random()].concat())
 }
 
-fn new_version(cx: &Context<'_>) -> u64 {
+pub(super) fn new_version(cx: &Context<'_>) -> u64 {
     u128::from_be_bytes(cx.random()) as u64 | 1
 }
 
 pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
     let (owner, role) = match cx.role {
-        SiteRole::Operator => (user_of_address(cx, &asked.owner_email)?, SiteRole::Operator),
+        SiteRole::Operator => (account_of(cx, &asked.owner_email)?.user, SiteRole::Operator),
         _ if !asked.owner_email.is_empty() => {
             return Err(SiteError::Forbidden("only an operator makes sites for others"));
         }
@@ -83,6 +85,10 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
         origins: asked.origins,
         ..Default::default()
     })?;
+    // Where the twins would be too many, the typed ones stay alone.
+    let with_www =
+        v1::SiteSettings { origins: origins::with_www(settings.origins.clone()), ..settings.clone() };
+    let settings = settings::normalize(with_www).unwrap_or(settings);
     let site = v1::SiteRecord {
         version: new_version(cx),
         owner,
@@ -118,7 +124,7 @@ pub(super) fn show(cx: &Context<'_>) -> Reply {
     shown(cx, cx.require(SiteRole::Moderator)?, cx.role)
 }
 
-fn shown(cx: &Context<'_>, scope: Scope, role: SiteRole) -> Reply {
+pub(super) fn shown(cx: &Context<'_>, scope: Scope, role: SiteRole) -> Reply {
     let site = cx.read(|state| info(cx, state, scope, role)).ok_or(NO_SITE)?;
     Ok(v1::SiteReply { sites: vec![site], ..Default::default() })
 }
@@ -139,6 +145,15 @@ fn info(cx: &Context<'_>, state: &HubState, scope: Scope, role: SiteRole) -> Opt
         forums: count(Kind::Forum),
         inbox: inbox::count(state, scope),
         bots: list_bots(state, scope),
+        invitations: state
+            .sites()
+            .of_kind(scope, Kind::Invitation)
+            .filter(|entry| role >= SiteRole::Owner && entry.expires_at_s > cx.now.seconds())
+            .map(|entry| v1::StaffInvitationInfo {
+                id: HEXLOWER.encode(&entry.key.id),
+                until_s: entry.expires_at_s,
+            })
+            .collect(),
     })
 }
 
@@ -157,11 +172,12 @@ pub(super) fn staff(state: &HubState, scope: Scope, role: SiteRole) -> Vec<v1::S
     let moderators = state.sites().site(scope).into_iter().flat_map(|site| site.moderators.iter().copied());
     let accounts =
         state.owner_of(scope).into_iter().chain(moderators).filter_map(|user| state.accounts().of_user(user));
-    let member = |account: &loop_raft_store::machine::Account| v1::StaffMember {
+    let member = |account: &Account| v1::StaffMember {
         user_id: account.user,
         role: state.user_role(scope, account.user).name().to_owned(),
         name: if role > SiteRole::Visitor { account.name.clone() } else { String::new() },
         email: if role >= SiteRole::Owner { account.email.clone() } else { String::new() },
+        unconfirmed: role >= SiteRole::Owner && !account.is_confirmed,
     };
     accounts.map(member).collect()
 }
@@ -202,38 +218,14 @@ pub(super) async fn set_slow_mode(cx: &Context<'_>, seconds: u32) -> Reply {
     update(cx, (SiteRole::Moderator, "set_slow_mode"), edit).await
 }
 
-pub(super) async fn add_moderator(cx: &Context<'_>, email: &str) -> Reply {
-    let edit = |site: &mut v1::SiteRecord| {
-        let user = user_of_address(cx, email)?;
-        if SiteRole::of(site, user) == SiteRole::Visitor {
-            site.moderators.push(user);
-        }
-        if site.moderators.len() > MODERATORS_MAX {
-            return Err(SiteError::Conflict(format!("a site has at most {MODERATORS_MAX} moderators")));
-        }
-        Ok(email.trim().to_owned())
-    };
-    update(cx, (SiteRole::Owner, "add_moderator"), edit).await
-}
-
-pub(super) async fn remove_moderator(cx: &Context<'_>, user: u32) -> Reply {
-    let edit = |site: &mut v1::SiteRecord| {
-        site.moderators.retain(|other| *other != user);
-        Ok(cx.read(|state| {
-            state.accounts().of_user(user).map_or(format!("user {user}"), |account| account.email.clone())
-        }))
-    };
-    update(cx, (SiteRole::Owner, "remove_moderator"), edit).await
-}
-
-pub(super) async fn transfer(cx: &Context<'_>, email: &str) -> Reply {
-    let edit = |site: &mut v1::SiteRecord| {
-        let owner = user_of_address(cx, email)?;
-        site.owner = owner;
-        site.moderators.retain(|user| *user != owner);
-        Ok(email.trim().to_owned())
-    };
-    update(cx, (SiteRole::Operator, "transfer"), edit).await
+pub(super) fn try_text(cx: &Context<'_>, asked: v1::TryText) -> Reply {
+    let (_, site) = cx.require_site(SiteRole::Owner)?;
+    let settings = asked.settings.map(settings::normalize).transpose()?.or(site.settings).unwrap_or_default();
+    Post::new("", &asked.text).check().map_err(|error| SiteError::Invalid(error.to_string()))?;
+    let found = filters::find(&settings, &[&asked.text]);
+    let verdict =
+        found.map(|found| v1::TextVerdict { reason: found.reason.to_owned(), word: found.word.to_owned() });
+    Ok(v1::SiteReply { verdict: Some(verdict.unwrap_or_default()), ..Default::default() })
 }
 
 pub(super) async fn rotate_key(cx: &Context<'_>) -> Reply {
@@ -274,7 +266,8 @@ pub(super) async fn add_forum(cx: &Context<'_>) -> Reply {
     // Hashes of addresses were made with another key, so bans go on for their users only.
     let moved = entries.iter().filter_map(|entry| match &entry.value {
         Value::Ban(ban) => Some(
-            Entry::of(scope, Value::Ban(v1::SiteBan { address: 0, ..ban.clone() })).until(entry.expires_at_s),
+            Entry::of(scope, Value::Ban(v1::SiteBan { address: 0, identity: 0, ..ban.clone() }))
+                .until(entry.expires_at_s),
         ),
         _ => None,
     });
@@ -298,7 +291,7 @@ pub(super) async fn add_forum(cx: &Context<'_>) -> Reply {
 }
 
 pub(super) async fn remove_forum(cx: &Context<'_>) -> Reply {
-    let ((scope, _), key, name) = (cx.require_site(SiteRole::Owner)?, cx.forum()?, &cx.call.request.forum);
+    let ((scope, site), key, name) = (cx.require_site(SiteRole::Owner)?, cx.forum()?, &cx.call.request.forum);
     if Scope::of_prefix(name.as_bytes()) == Some(scope) {
         return Err(SiteError::Conflict(
             "a forum whose name begins with the site's id is always the site's".to_owned(),
@@ -308,18 +301,55 @@ pub(super) async fn remove_forum(cx: &Context<'_>) -> Reply {
         state.sites().get(&Key { scope, kind: Kind::Forum, id: key.0 }).map(|entry| entry.to_wire())
     });
     let entry = entry.ok_or(SiteError::NotFound("the site has no forum of that name"))?;
-    retention::hand_down(cx, scope, vec![key]).await?;
+    release(cx, (scope, &site), vec![key]).await?;
     cx.change(scope, 0, cx.event(scope, "remove_forum", name), vec![entry]).await?;
     shown(cx, scope, cx.role)
 }
 
+/// Prepares forums for leaving their site. Outside sites, subscribers read what is written to the owners.
+async fn release(
+    cx: &Context<'_>,
+    (scope, site): (Scope, &v1::SiteRecord),
+    forums: Vec<ForumKey>,
+) -> Result<(), SiteError> {
+    let leaving: BTreeSet<_> = forums.iter().copied().collect();
+    for moderator in &site.moderators {
+        rows::end_subscriptions(cx.calls, *moderator, |_, forum| leaving.contains(&forum)).await?;
+    }
+    retention::hand_down(cx, scope, forums).await
+}
+
 /// The site's own record goes last, so that a removal that breaks off can be asked for again.
 pub(super) async fn remove_site(cx: &Context<'_>) -> Reply {
-    let (scope, _) = cx.require_site(SiteRole::Owner)?;
+    let ((scope, site), log) = (cx.require_site(SiteRole::Owner)?, &cx.calls.log);
     let sites = cx.read(|state| state.sites().clone());
-    let forums: Vec<_> = sites.of_kind(scope, Kind::Forum).map(|entry| ForumKey(entry.key.id)).collect();
-    retention::hand_down(cx, scope, forums).await?;
-    cx.change(scope, 0, [], sites.of_scope(scope).rev().map(|entry| entry.to_wire()).collect()).await?;
+    let forums = retention::forums_of(&sites, scope);
+    // A bulk deletion that is under way goes on in each forum.
+    let purges: Vec<Entry> = sites.of_kind(scope, Kind::Purge).map(|entry| (**entry).clone()).collect();
+    for own in forums.iter().copied().map(Scope::of_forum).filter(|_| !purges.is_empty()) {
+        let moved: Vec<_> =
+            purges.iter().map(|purge| Entry::new(own, purge.key.id, purge.value.clone())).collect();
+        cx.change(own, 0, moved, Vec::new()).await?;
+    }
+    release(cx, (scope, &site), forums).await?;
+    // Without their identities, the sessions of its single sign-on would be valid everywhere.
+    let user_of =
+        |value: &Value| if let Value::Identity(identity) = value { Some(identity.user_id) } else { None };
+    let users: BTreeSet<u32> =
+        sites.of_kind(scope, Kind::Identity).filter_map(|entry| user_of(&entry.value)).collect();
+    let signed_on = |state: &HubState, portion| {
+        state
+            .live_sessions(portion)
+            .filter(|session| users.contains(&session.user_id))
+            .map(|session| session.id.clone())
+            .collect()
+    };
+    sweep::log_out(log, sweep::sessions(log, signed_on).await).await.map_err(|error| not_changed(&error))?;
+    sweep::entries(log, Removal::Site(scope)).await.map_err(|error| not_changed(&error))?;
+    cx.change(scope, 0, [], vec![Entry::of(scope, Value::Site(Box::new(site))).to_wire()]).await?;
+    // Somebody may have signed on in between.
+    sweep::log_out(log, sweep::sessions(log, signed_on).await).await.map_err(|error| not_changed(&error))?;
+    cx.catch_up().await?;
     Ok(v1::SiteReply::default())
 }
 

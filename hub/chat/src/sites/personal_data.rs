@@ -4,13 +4,15 @@ use std::time::Duration;
 
 use loop_atomjump::{Message, traces};
 use loop_hub_gateway::SiteError;
-use loop_proto::{uploads::Variant, v1};
-use loop_raft_store::machine::sites::{Entry, SiteRole, Value};
-use tokio::time::Instant;
+use loop_proto::{ids::EmailKey, uploads::Variant, v1};
+use tokio::{task::yield_now, time::Instant};
 
 use super::{
     context::{Context, Reply},
     erasure,
+    inventory::{self, Record},
+    purge::PORTION,
+    sweep,
     walk::Walk,
 };
 
@@ -20,11 +22,10 @@ const PART_WITHIN: Duration = Duration::from_secs(2);
 
 pub(super) async fn erase(cx: &Context<'_>, asked: v1::EraseSelf) -> Reply {
     // Robots share user 0, and a session that has never written has no user.
-    let pending = match cx.user().filter(|user| *user != 0) {
-        Some(user) => erasure::begin(cx, user, asked.keep_messages, None).await?,
-        None => false,
-    };
-    Ok(v1::SiteReply { pending, ..Default::default() })
+    match cx.user().filter(|user| *user != 0) {
+        Some(user) => erasure::begin(cx, user, asked.keep_messages, None).await,
+        None => Ok(v1::SiteReply::default()),
+    }
 }
 
 pub(super) async fn export(cx: &Context<'_>, from: v1::ExportPosition) -> Reply {
@@ -40,45 +41,83 @@ pub(super) async fn export(cx: &Context<'_>, from: v1::ExportPosition) -> Reply 
 
 /// What the hubs themselves store.
 async fn profile(cx: &Context<'_>, user_id: u32) -> v1::PersonalData {
-    let records =
-        erasure::pick_entries(cx.calls, |entry| Some((entry.key.scope, record(entry, user_id)?))).await;
-    let group = cx.calls.log.group_id();
-    cx.read(|state| {
-        let account = state.accounts().of_user(user_id);
-        let session_name = || state.session(cx.session_id()).map(|session| session.name.clone());
-        let named = |(scope, (kind, text)): (_, (&str, String))| {
-            let site = state.sites().site(scope).and_then(|site| Some(site.settings.as_ref()?.name.clone()));
-            v1::PersonalRecord { site: site.unwrap_or_default(), kind: kind.to_owned(), text }
-        };
-        let address = |name: loop_proto::uploads::UploadName| {
-            format!("{}{}", cx.call.base_url, name.path(Variant::Large))
-        };
-        v1::PersonalData {
-            user_id,
-            email: account.map(|account| account.email.clone()).unwrap_or_default(),
-            name: account.map(|account| account.name.clone()).or_else(session_name).unwrap_or_default(),
-            language: account.map(|account| account.language.clone()).unwrap_or_default(),
-            registered_at_s: account.map_or(0, |account| account.opened_at.seconds()),
-            images: erasure::images_of(state, group, user_id).into_iter().map(address).collect(),
-            sites: records.into_iter().map(named).collect(),
-            ..Default::default()
+    let mut data = v1::PersonalData::default();
+    let of_no_site =
+        |kind: &str, text| v1::PersonalRecord { site: String::new(), kind: kind.to_owned(), text };
+    let account = cx.read(|state| state.accounts().of_user(user_id).cloned());
+    for record in Record::ALL {
+        match record {
+            Record::Entries => data.sites = entries(cx, user_id).await,
+            Record::Mail => cx.read(|state| {
+                let key = account.as_ref().map(|account| EmailKey::of(&account.email));
+                let own = state.mail().asked().filter(|(_, asked)| Some(asked.mail.account) == key);
+                data.sites.extend(
+                    own.map(|(_, asked)| of_no_site("mail", asked.mail.kind.as_str_name().to_owned())),
+                );
+            }),
+            Record::Sessions => {
+                let keys = sweep::sessions_of(&cx.calls.log, user_id).await;
+                cx.read(|state| {
+                    let sessions = keys.iter().filter_map(|key| state.session(key));
+                    data.sites.extend(sessions.map(|session| of_no_site("session", session.name.clone())));
+                    data.name = state
+                        .session(cx.session_id())
+                        .map(|session| session.name.clone())
+                        .unwrap_or_default();
+                });
+            }
+            Record::Account => {
+                let Some(account) = account.clone() else { continue };
+                data.registered_at_s = account.opened_at.seconds();
+                (data.email, data.name, data.language) = (account.email, account.name, account.language);
+            }
+            Record::Images => {
+                let group = cx.calls.log.group_id();
+                let names = cx.read(|state| erasure::images_of(state, group, user_id));
+                data.images = names
+                    .iter()
+                    .map(|name| format!("{}{}", cx.call.base_url, name.path(Variant::Large)))
+                    .collect();
+            }
+            Record::Typing => cx.read(|state| {
+                data.sites.extend(
+                    state.unfinished_of(user_id).map(|(forum, _)| of_no_site("typing", forum.to_string())),
+                );
+            }),
+            Record::User => data.user_id = user_id,
+            // They follow, part by part.
+            Record::Rows => {}
         }
-    })
+    }
+    data
 }
 
-/// The kind and the text of an entry that is about a user.
-fn record(entry: &Entry, user: u32) -> Option<(&'static str, String)> {
-    Some(match &entry.value {
-        Value::Site(site) if SiteRole::of(site, user) > SiteRole::Visitor => {
-            (SiteRole::of(site, user).name(), String::new())
+async fn entries(cx: &Context<'_>, user: u32) -> Vec<v1::PersonalRecord> {
+    let (mut records, mut after) = (Vec::new(), None);
+    loop {
+        let end = cx.read(|state| {
+            let mut end = None;
+            for entry in state.sites().after(after).take(PORTION) {
+                end = Some(entry.key);
+                let Some((kind, text)) = inventory::describe(state, entry, user) else { continue };
+                let site = state
+                    .sites()
+                    .site(entry.key.scope)
+                    .and_then(|site| Some(site.settings.as_ref()?.name.clone()));
+                records.push(v1::PersonalRecord {
+                    site: site.unwrap_or_default(),
+                    kind: kind.to_owned(),
+                    text,
+                });
+            }
+            end
+        });
+        if end.is_none() {
+            return records;
         }
-        Value::Member(member) if member.user_id == user => ("member", member.name.clone()),
-        Value::Ban(ban) if ban.user_id == user => ("ban", ban.name.clone()),
-        Value::Block(block) if block.blocker == user => ("block", format!("user {}", block.blocked)),
-        Value::Identity(identity) if identity.user_id == user => ("sign-on", String::new()),
-        Value::Held(held) if held.user_id == user => ("held", held.text.clone()),
-        _ => return None,
-    })
+        after = end;
+        yield_now().await;
+    }
 }
 
 /// Adds what the user has left in forums, as far as one part goes. Returns where the next part begins.

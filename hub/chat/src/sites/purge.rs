@@ -1,4 +1,4 @@
-//! Deletes all that some users have written in a scope, and their reactions.
+//! Deletes all that some users have written in a scope, their reactions, and their names in replies.
 //!
 //! The job is an entry in the replicated state, and each step can be repeated, so any hub can begin it and any leader finish it. It reads
 //! one page and proposes one small command at a time, so other forums wait for no more than that.
@@ -9,7 +9,7 @@ use std::{
     net::{IpAddr, Ipv4Addr},
 };
 
-use loop_atomjump::traces;
+use loop_atomjump::{Message, traces};
 use loop_hub_consensus::log::PROPOSE_WITHIN;
 use loop_hub_gateway::CallError;
 use loop_proto::{
@@ -24,7 +24,9 @@ use loop_raft_store::machine::{
 use tokio::{task::yield_now, time::Instant};
 
 use super::{
-    rows::{self, DeletionError},
+    inventory::Removal,
+    rows::{self, DeletionError, catch_up},
+    sweep,
     walk::{PAGE_WITHIN, in_window},
 };
 use crate::calls::Calls;
@@ -53,6 +55,7 @@ pub(super) async fn run(
         result = result.and(purged);
     }
     result?;
+    sweep::entries(&calls.log, Removal::Quotes(Some(scope))).await?;
     let finish =
         v1::ChangeSites { scope: scope.to_bytes(), remove: vec![entry.to_wire()], ..Default::default() };
     Ok(calls.log.propose(Body::ChangeSites(finish), PROPOSE_WITHIN).await?)
@@ -85,9 +88,10 @@ async fn purge_forum(calls: &Calls, key: ForumKey, purge: &v1::Purge) -> Result<
         Some((forum.id, is_whole))
     };
     let Some((forum, is_whole)) = calls.log.read(look) else { return Ok(()) };
+    let mut left = Left { quotes: Vec::new(), revised: Ok(()) };
     if calls.placement.is_deserted(forum) {
         let (rows, has_all) = in_window(calls, forum, Instant::now() + PAGE_WITHIN).await?;
-        purge_rows(calls, forum, rows, purge).await?;
+        purge_rows(calls, forum, rows, purge, &mut left).await?;
         has_all.then_some(()).ok_or(CallError::NoPeer)?;
     } else {
         let mut below = Some((u64::from(u32::MAX), u32::MAX));
@@ -96,10 +100,28 @@ async fn purge_forum(calls: &Calls, key: ForumKey, purge: &v1::Purge) -> Result<
                 calls.windows.messages_below(CLIENT, forum, place, Instant::now() + PAGE_WITHIN).await?;
             below =
                 page.messages.last().filter(|_| !page.is_complete).map(|last| (last.shouted_at_s, last.id));
-            purge_rows(calls, forum, page.messages, purge).await?;
+            purge_rows(calls, forum, page.messages, purge, &mut left).await?;
         }
     }
+    // A reply is read before its original, so only now is it known which names have to go.
+    catch_up(calls).await?;
+    let tombstones = calls.log.read(|state| state.tombstones().clone());
+    for (reply, _) in left.quotes.into_iter().filter(|(_, original)| tombstones.has_message(key, *original)) {
+        if let Some(row) = calls.windows.find_message(forum, reply, Instant::now() + PAGE_WITHIN).await? {
+            let without_name = |row: &_| traces::without_traces(row, |_| false, |_| true);
+            left.revised = left.revised.and(rows::revise(calls, forum, row, without_name).await);
+        }
+    }
+    left.revised?;
     is_whole.then_some(()).ok_or(DeletionError::Incomplete(forum))
+}
+
+/// What a pass through a forum has to come back to.
+struct Left {
+    /// The id of each reply that stays and names somebody, with that of its original.
+    quotes: Vec<(u32, u32)>,
+    /// The first message that could not be revised. It must not keep the messages behind it.
+    revised: Result<(), DeletionError>,
 }
 
 async fn purge_rows(
@@ -107,6 +129,7 @@ async fn purge_rows(
     forum: ForumId,
     all: Vec<v1::MessageStored>,
     purge: &v1::Purge,
+    left: &mut Left,
 ) -> Result<(), DeletionError> {
     let (robots, is_purged) = (loop_atomjump::fake_ip(b""), |user| purge.users.contains(&user));
     let (own, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|row| {
@@ -116,7 +139,15 @@ async fn purge_rows(
     });
     rows::remove(calls, forum, own.iter().map(|row| row.id).collect(), 0).await?;
     for row in others {
-        rows::revise(calls, forum, row, |row| traces::without_traces(row, is_purged, |_| false)).await?;
+        let is_named = traces::without_traces(&row, |_| false, |_| true).is_some();
+        left.quotes.extend(
+            Message::from_row(&row).reply_to().filter(|_| is_named).map(|original| (row.id, original)),
+        );
+        let revised =
+            rows::revise(calls, forum, row, |row| traces::without_traces(row, is_purged, |_| false)).await;
+        if left.revised.is_ok() {
+            left.revised = revised;
+        }
     }
     Ok(())
 }

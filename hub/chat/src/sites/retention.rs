@@ -1,25 +1,28 @@
 //! Sites and forums that keep messages for a set time only: the setting, and its enforcement by the leader.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError};
 use loop_hub_gateway::SiteError;
 use loop_proto::{
     ids::{ForumId, ForumKey},
     sites::Scope,
-    v1::{self, command::Body},
+    v1,
 };
 use loop_raft_store::machine::{
     HubState,
-    command::SITE_BATCH_MAX,
     sites::{Entry, Kind, SiteRole, Sites, Value},
 };
 use tokio::{task::yield_now, time::Instant};
 
 use super::{
     context::{Context, NO_SITE, Reply},
+    inventory::{Fate, Removal, fate},
     purge::{CLIENT, PORTION},
-    rows,
+    rows::{self, DeletionError},
+    sweep,
     takedown::by_id,
     walk::PAGE_WITHIN,
 };
@@ -64,7 +67,8 @@ pub(super) async fn show(cx: &Context<'_>) -> Reply {
     })
 }
 
-pub(super) async fn set(cx: &Context<'_>, retention: v1::Retention) -> Reply {
+/// The scope of a setting that can hold there.
+fn check(cx: &Context<'_>, retention: v1::Retention) -> Result<Scope, SiteError> {
     let (scope, forum) = target(cx)?;
     if (1..SECONDS_MIN).contains(&retention.seconds) {
         return Err(SiteError::Invalid(format!("messages are kept for at least {SECONDS_MIN} seconds")));
@@ -72,6 +76,37 @@ pub(super) async fn set(cx: &Context<'_>, retention: v1::Retention) -> Reply {
     if retention.decays_at_s != 0 && forum.is_none() {
         return Err(SiteError::Invalid("only a forum has a decay date".to_owned()));
     }
+    Ok(scope)
+}
+
+/// Counts what a setting would erase now.
+pub(super) async fn preview(cx: &Context<'_>, retention: v1::Retention) -> Reply {
+    let scope = check(cx, retention)?;
+    let (sites, before_s) = cx.read(|state| (state.sites().clone(), expired_before_s(state, retention)));
+    let (forums, mut erased) = (forums_of(&sites, scope), v1::ErasureReport::default());
+    for key in forums.iter().filter(|_| before_s != 0) {
+        let Some(known) = cx.read(|state| Some(state.known_messages(state.forum_by_key(*key)?))) else {
+            continue;
+        };
+        let count = known.iter().flat_map(|known| known.between((0, 0), Some((before_s, 0)))).count() as u32;
+        erased.messages += count;
+        erased.forums += u32::from(count > 0);
+        erased.at_least |= !known.is_some_and(|known| known.is_complete());
+        tokio::task::coop::consume_budget().await;
+    }
+    let site = sites.of_forum(ForumKey(scope.0)).unwrap_or(scope);
+    let before_s =
+        |_: &HubState, forum: ForumKey| if site == scope || forum.0 == scope.0 { before_s } else { 0 };
+    let removal = Removal::Expired { site, before_s: &before_s };
+    let (first, last) = removal.keys();
+    erased.inbox_items = cx.read(|state| {
+        sites.between(first, last).filter(|entry| fate(state, entry, removal) == Fate::Remove).count()
+    }) as u32;
+    Ok(v1::SiteReply { erased: Some(erased), ..Default::default() })
+}
+
+pub(super) async fn set(cx: &Context<'_>, retention: v1::Retention) -> Reply {
+    let scope = check(cx, retention)?;
     // Also one that keeps messages for good is stored, so that no restore puts an older one in its place.
     cx.change(scope, 0, [Entry::of(scope, Value::Retention(retention))], Vec::new()).await?;
     let v1::Retention { seconds, decays_at_s } = retention;
@@ -91,25 +126,15 @@ fn cutoff_s(retention: v1::Retention, seen_ago_s: impl Fn(u32) -> u64, confirmed
     by_age.max(if retention.decays_at_s <= confirmed_s { retention.decays_at_s } else { 0 })
 }
 
-/// Removes the held messages and reports of a site, or of one of its forums, that came before a time.
-async fn expire_inbox(calls: &Calls, sites: &Sites, scope: Scope, before_s: u64) -> Result<(), ProposeError> {
-    let site = sites.of_forum(ForumKey(scope.0)).unwrap_or(scope);
-    let is_expired = |entry: &&std::sync::Arc<Entry>| {
-        let (at_s, forum) = match &entry.value {
-            Value::Held(held) => (held.at_s, Some(ForumKey::of_name(held.forum.as_bytes()))),
-            Value::Report(item) | Value::Private(item) => (item.at_s, ForumKey::from_bytes(&item.forum_key)),
-            _ => return false,
-        };
-        at_s < before_s && (site == scope || forum == Some(ForumKey(scope.0)))
-    };
-    let items =
-        [Kind::Held, Kind::Report, Kind::Private].into_iter().flat_map(|kind| sites.of_kind(site, kind));
-    let expired: Vec<_> = items.filter(is_expired).map(|entry| entry.to_wire()).collect();
-    for remove in expired.chunks(SITE_BATCH_MAX).map(<[_]>::to_vec) {
-        let change = v1::ChangeSites { scope: site.to_bytes(), remove, ..Default::default() };
-        calls.log.propose(Body::ChangeSites(change), PROPOSE_WITHIN).await?;
-    }
-    Ok(())
+fn expired_before_s(state: &HubState, retention: v1::Retention) -> u64 {
+    let seen_ago_s = |age_s| state.seen_ago(u64::from(age_s) * 1000).seconds();
+    cutoff_s(retention, seen_ago_s, state.confirmed_time().seconds())
+}
+
+/// A site's forums, or the forum whose own scope it is.
+pub(super) fn forums_of(sites: &Sites, scope: Scope) -> Vec<ForumKey> {
+    let own = sites.site(scope).is_none().then_some(scope.0);
+    sites.of_kind(scope, Kind::Forum).map(|entry| entry.key.id).chain(own).map(ForumKey).collect()
 }
 
 /// Gives forums that leave a site its retention, unless their own is shorter: visitors have written there under that promise.
@@ -137,60 +162,62 @@ impl Expiry {
     pub async fn enforce(&mut self, calls: &Calls) {
         self.asked_at.retain(|_, at| at.elapsed() < ASK_PEERS_EVERY);
         let sites = calls.log.read(|state| state.sites().clone());
-        let mut looked_at = 0_usize;
+        let (mut looked_at, mut inboxes) = (0_usize, BTreeSet::new());
         for scope in sites.retaining() {
-            let before_s = calls.log.read(|state| {
-                let seen_ago_s = |age_s| state.seen_ago(u64::from(age_s) * 1000).seconds();
-                cutoff_s(sites.retention(scope), seen_ago_s, state.confirmed_time().seconds())
-            });
-            if let Err(error) = expire_inbox(calls, &sites, scope, before_s).await {
-                tracing::debug!(%error, "expired items stay in an inbox until the next pass");
+            let before_s = calls.log.read(|state| expired_before_s(state, sites.retention(scope)));
+            if before_s == 0 {
+                continue;
             }
-            let own = sites.site(scope).is_none().then_some(scope.0);
-            for key in sites
-                .of_kind(scope, Kind::Forum)
-                .map(|entry| entry.key.id)
-                .chain(own)
-                .filter(|_| before_s != 0)
-            {
-                self.expire(calls, ForumKey(key), before_s).await;
+            inboxes.insert(sites.of_forum(ForumKey(scope.0)).unwrap_or(scope));
+            for key in forums_of(&sites, scope) {
+                if let Err(error) = self.expire(calls, key, before_s).await {
+                    tracing::debug!(%error, "expired messages stay until the next pass");
+                }
                 looked_at += 1;
                 if looked_at.is_multiple_of(PORTION) {
                     yield_now().await;
                 }
             }
         }
+        for site in inboxes {
+            let before_s = |state: &HubState, forum: ForumKey| {
+                let of = |scope| expired_before_s(state, state.sites().retention(scope));
+                of(site).max(of(Scope::of_forum(forum)))
+            };
+            if let Err(error) =
+                sweep::entries(&calls.log, Removal::Expired { site, before_s: &before_s }).await
+            {
+                tracing::debug!(%error, "expired items stay in an inbox until the next pass");
+            }
+        }
     }
 
-    async fn expire(&mut self, calls: &Calls, key: ForumKey, before_s: u64) -> Option<()> {
+    async fn expire(&mut self, calls: &Calls, key: ForumKey, before_s: u64) -> Result<(), DeletionError> {
         let look =
             |state: &HubState| state.forum_by_key(key).map(|forum| (forum, state.known_messages(forum)));
-        let (forum, known) = calls.log.read(look)?;
+        let Some((forum, known)) = calls.log.read(look) else { return Ok(()) };
         let expired = known.iter().flat_map(|known| known.between((0, 0), Some((before_s, 0))));
         let expired: Vec<u32> = expired.map(|message| message.id).collect();
         let is_complete = known.is_some_and(|known| known.is_complete());
-        rows::remove(calls, forum, expired, before_s).await.ok()?;
+        rows::remove(calls, forum, expired, before_s).await?;
         if is_complete || self.asked_at.contains_key(&forum) || calls.placement.is_deserted(forum) {
-            return Some(());
+            return Ok(());
         }
         let mut below = (before_s, 0);
         loop {
-            let page = calls
-                .windows
-                .messages_below(CLIENT, forum, below, Instant::now() + PAGE_WITHIN)
-                .await
-                .ok()
-                .filter(|page| !page.is_refuted)?;
-            rows::remove(calls, forum, page.messages.iter().map(|row| row.id).collect(), before_s)
-                .await
-                .ok()?;
+            let page =
+                calls.windows.messages_below(CLIENT, forum, below, Instant::now() + PAGE_WITHIN).await?;
+            if page.is_refuted {
+                return Err(DeletionError::Incomplete(forum));
+            }
+            rows::remove(calls, forum, page.messages.iter().map(|row| row.id).collect(), before_s).await?;
             match page.messages.last().filter(|_| !page.is_complete) {
                 Some(last) => below = (last.shouted_at_s, last.id),
                 None => break,
             }
         }
         self.asked_at.insert(forum, Instant::now());
-        Some(())
+        Ok(())
     }
 }
 

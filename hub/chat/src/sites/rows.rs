@@ -1,15 +1,22 @@
 //! The steps by which erasures, bulk deletions and retention change a forum's rows. Each can be repeated.
 
+use std::time::Duration;
+
 use loop_atomjump::restored;
 use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError, Stale};
-use loop_hub_gateway::CallError;
+use loop_hub_gateway::{CallError, SiteError};
 use loop_proto::{
-    ids::ForumId,
+    ids::{ForumId, ForumKey},
     v1::{self, command::Body},
 };
+use loop_raft_store::machine::{HubState, level};
+use tokio::time::{Instant, timeout_at};
 
+use super::context::not_changed;
 use crate::calls::Calls;
 
+/// So long a request waits for its deletion; the leader does the rest.
+const WAIT: Duration = Duration::from_secs(4);
 const REMOVALS_AT_ONCE: usize = 100;
 /// How often a reply or a reaction is read again because somebody else has changed its message first.
 const REVISION_TRIES: usize = 5;
@@ -23,14 +30,64 @@ pub(super) enum DeletionError {
     Read(#[from] CallError),
     #[error("{0} has a gap, or messages that wait for a peer")]
     Incomplete(ForumId),
-    #[error("message {1} of {0} keeps changing")]
-    Contended(ForumId, u32),
+    #[error(
+        "message {1} of {0} keeps changing or cannot be verified, and has a reaction or a name that is to go"
+    )]
+    Unverified(ForumId, u32),
 }
 
 impl From<Stale> for DeletionError {
     fn from(stale: Stale) -> Self {
         Self::Read(stale.into())
     }
+}
+
+impl From<DeletionError> for SiteError {
+    fn from(error: DeletionError) -> Self {
+        match error {
+            DeletionError::Propose(error) => not_changed(&error),
+            DeletionError::Read(error) => error.into(),
+            DeletionError::Incomplete(_) | DeletionError::Unverified(..) => Self::Conflict(error.to_string()),
+        }
+    }
+}
+
+/// Works on a stored deletion for a while. The reply says whether something is left for the leader, and why.
+pub(super) async fn attempt(
+    deadline: Instant,
+    job: impl Future<Output = Result<(), DeletionError>>,
+) -> v1::SiteReply {
+    let pending_reason = match timeout_at(deadline.min(Instant::now() + WAIT), job).await {
+        Ok(Ok(())) => return v1::SiteReply::default(),
+        Ok(Err(error)) => error.to_string(),
+        Err(_) => "it takes longer than a request may".to_owned(),
+    };
+    v1::SiteReply { pending: true, pending_reason, ..Default::default() }
+}
+
+pub(super) async fn unsubscribe(calls: &Calls, forum: ForumId, user_id: u32) -> Result<(), ProposeError> {
+    let end = v1::Subscribe { forum_id: forum.get(), user_id, active: false, ..Default::default() };
+    calls.log.propose(Body::Subscribe(end), PROPOSE_WITHIN).await
+}
+
+/// Unsubscribes a user from those forums that `is_meant` picks, also while their peers are away.
+pub(super) async fn end_subscriptions(
+    calls: &Calls,
+    user: u32,
+    is_meant: impl Fn(&HubState, ForumKey) -> bool,
+) -> Result<(), DeletionError> {
+    let forums: Vec<ForumId> = calls.log.read(|state| {
+        let all = state.authors().forums_of(user).into_iter().filter_map(|(forum, _)| state.forum(forum));
+        all.filter(|forum| is_meant(state, forum.key)).map(|forum| forum.id).collect()
+    });
+    for forum in forums {
+        let may_subscribe = calls.placement.is_deserted(forum)
+            || calls.windows.head(forum, calls.log.deadline(PROPOSE_WITHIN)).await?.1.contains(&user);
+        if may_subscribe {
+            unsubscribe(calls, forum, user).await?;
+        }
+    }
+    Ok(())
 }
 
 pub(super) async fn catch_up(calls: &Calls) -> Result<(), Stale> {
@@ -52,34 +109,50 @@ pub(super) async fn remove(
     Ok(())
 }
 
-/// Replaces somebody else's message by what `change` makes of it. One that the hubs cannot verify stays as it is, and the log says so.
+/// Replaces somebody else's message by what `change` makes of it.
 pub(super) async fn revise(
     calls: &Calls,
     forum: ForumId,
-    mut row: v1::MessageStored,
+    row: v1::MessageStored,
     change: impl Fn(&v1::MessageStored) -> Option<v1::MessageStored>,
 ) -> Result<(), DeletionError> {
+    let change = |row: &v1::MessageStored| {
+        change(row).filter(|row| row.active && row.status() == v1::MessageStatus::Final)
+    };
+    if change(&row).is_none() {
+        return Ok(());
+    }
+    let (id, place, mut read) = (row.id, (row.shouted_at_s, row.id), Some(row));
     for _ in 0..REVISION_TRIES {
-        let Some(changed) = change(&row).filter(|row| row.active) else { return Ok(()) };
-        let read = calls.log.read(|state| Some(state.known_messages(forum)?.fingerprint(&row)));
-        if let Some(read) = read {
-            let message = Some(restored(changed));
-            let revision = v1::ReviseMessage { message, fingerprint: read.hash, ..Default::default() };
-            match calls.log.propose(Body::ReviseMessage(Box::new(revision)), PROPOSE_WITHIN).await {
-                Err(ProposeError::Rejected(no)) if no.code() == v1::RejectionCode::NotCaughtUp => {
-                    catch_up(calls).await?
-                }
-                revised => return Ok(revised?),
+        let (known, read_at) = calls.log.read(|state| {
+            let is_allowed = state.level() >= level::INVENTORY;
+            let newest = state
+                .forum(forum)
+                .filter(|forum| is_allowed && forum.gap.is_none())
+                .map(|forum| forum.newest_record);
+            (state.known_messages(forum).filter(|known| known.reaches(place)), newest)
+        });
+        let deadline = calls.log.deadline(PROPOSE_WITHIN);
+        let (row, read_at) = match (&known, read.take(), read_at) {
+            (Some(_), Some(row), _) => (Some(row), 0),
+            (Some(_), None, _) => (calls.windows.find_message(forum, id, deadline).await?, 0),
+            (None, _, Some(read_at)) => (calls.windows.agreed_message(forum, id, deadline).await?, read_at),
+            (None, _, None) => break,
+        };
+        let Some((changed, row)) = row.as_ref().and_then(&change).zip(row) else { return Ok(()) };
+        let fingerprint = known.map_or(0, |known| known.fingerprint(&row).hash);
+        let revision = v1::ReviseMessage {
+            message: Some(restored(changed)),
+            fingerprint,
+            read_at,
+            ..Default::default()
+        };
+        match calls.log.propose(Body::ReviseMessage(Box::new(revision)), PROPOSE_WITHIN).await {
+            Err(ProposeError::Rejected(no)) if no.code() == v1::RejectionCode::NotCaughtUp => {
+                catch_up(calls).await?
             }
-        }
-        match calls.windows.find_message(forum, row.id, calls.log.deadline(PROPOSE_WITHIN)).await? {
-            Some(again) if again == row => {
-                tracing::warn!(%forum, id = row.id, "a message cannot be verified, and keeps a reaction or a name that was to go");
-                return Ok(());
-            }
-            Some(again) => row = again,
-            None => return Ok(()),
+            revised => return Ok(revised?),
         }
     }
-    Err(DeletionError::Contended(forum, row.id))
+    Err(DeletionError::Unverified(forum, id))
 }

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::{
     bots,
     context::{Context, Reply},
-    duties, inbox, moderation, ownership, personal_data, retention, takedown, visitors,
+    duties, erasure, inbox, moderation, ownership, personal_data, retention, staff, takedown, visitors,
 };
 use crate::{calls::Calls, screening};
 
@@ -54,6 +54,11 @@ impl Sites {
         bots::authenticate(&self.0, token, deadline).await
     }
 
+    /// Deletes a user's account, with all that has its address. Their messages stay.
+    pub fn remove_account(&self, user: u32) -> BoxFuture<'_, Result<(), SiteError>> {
+        Box::pin(async move { Ok(erasure::remove_account(&self.0, user).await?) })
+    }
+
     /// The origins whose pages may frame a forum's chat; empty: all.
     pub fn origins(&self, name: &[u8]) -> Vec<String> {
         let origins = |state: &HubState| {
@@ -78,6 +83,7 @@ const fn level_of(action: &Action) -> u32 {
         }
         Action::ExportData(_) | Action::SetRetention(_) => level::ERASURE,
         Action::CreateBot(_) | Action::RevokeBot(_) => level::BOTS,
+        Action::InviteModerator(_) => level::INVITATIONS,
         _ => level::SITES,
     }
 }
@@ -102,15 +108,15 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::Dismiss(item) => inbox::dismiss(cx, &item.id).await,
         Action::DismissHeld(_) => inbox::dismiss_held(cx).await,
         Action::Configure(settings) => ownership::configure(cx, settings).await,
-        Action::AddModerator(account) => ownership::add_moderator(cx, &account.email).await,
-        Action::RemoveModerator(asked) => ownership::remove_moderator(cx, asked.user_id).await,
+        Action::AddModerator(account) => staff::add_moderator(cx, &account.email).await,
+        Action::RemoveModerator(asked) => staff::remove_moderator(cx, asked.user_id).await,
         Action::AddForum(_) => ownership::add_forum(cx).await,
         Action::RemoveForum(_) => ownership::remove_forum(cx).await,
         Action::RotateKey(_) => ownership::rotate_key(cx).await,
         Action::RetireKey(_) => ownership::retire_key(cx).await,
         Action::ListLog(page) => ownership::list_log(cx, page),
         Action::RemoveSite(_) => ownership::remove_site(cx).await,
-        Action::Transfer(account) => ownership::transfer(cx, &account.email).await,
+        Action::Transfer(account) => staff::transfer(cx, &account.email).await,
         Action::SetPolicy(policy) => ownership::set_policy(cx, policy).await,
         Action::EraseMessage(asked) => takedown::erase_message(cx, asked).await,
         Action::EraseImage(asked) => takedown::erase_image(cx, asked).await,
@@ -125,5 +131,13 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::SetSlowMode(asked) => ownership::set_slow_mode(cx, asked.seconds).await,
         Action::CreateBot(asked) => bots::create(cx, asked).await,
         Action::RevokeBot(asked) => bots::revoke(cx, asked.user_id).await,
+        Action::ShowUser(asked) => moderation::show_user(cx, asked.user_id),
+        Action::InviteModerator(_) => staff::invite(cx).await,
+        Action::RevokeInvitation(asked) => staff::revoke(cx, &asked.id).await,
+        Action::AcceptInvitation(asked) => staff::accept(cx, &asked.token).await,
+        Action::TryText(asked) => ownership::try_text(cx, asked),
+        Action::PreviewRetention(asked) => retention::preview(cx, asked).await,
+        // The accounts answer it for visitors.
+        Action::ChangeAddress(_) => Err(SiteError::Forbidden("only an account's owner changes its address")),
     }
 }

@@ -13,7 +13,7 @@ use loop_proto::{
     v1::{self, command::Body},
 };
 use loop_raft_store::machine::{
-    HubState,
+    HubState, Upload,
     sites::{Entry, Kind, SiteRole, Value},
 };
 use percent_encoding::percent_decode_str;
@@ -25,7 +25,9 @@ use tokio::{
 use super::{
     context::{Context, NO_MESSAGE, Reply, not_changed, page},
     erasure,
+    inventory::Removal,
     purge::{CLIENT, PORTION},
+    sweep,
     walk::Walk,
 };
 
@@ -57,8 +59,8 @@ fn event(cx: &Context<'_>, action: &str, detail: String) -> Entry {
     })
 }
 
-fn report(erased: v1::ErasureReport, pending: bool) -> Reply {
-    Ok(v1::SiteReply { erased: Some(erased), pending, ..Default::default() })
+fn report(erased: v1::ErasureReport) -> Reply {
+    Ok(v1::SiteReply { erased: Some(erased), ..Default::default() })
 }
 
 /// The query of a link to the chat, also where a mail filter or a search engine has made that link a parameter of its own.
@@ -110,7 +112,7 @@ pub(super) fn by_id(state: &HubState, name: &str) -> Option<ForumKey> {
 pub(super) async fn erase_message(cx: &Context<'_>, asked: v1::EraseMessage) -> Reply {
     require_operator(cx)?;
     let (key, id) = locate(&cx.call.request.forum, &asked.message)?;
-    let (forum, is_known) = cx.read(|state| {
+    let (key, forum, is_known) = cx.read(|state| {
         let is_named = key == ForumKey::of_name(cx.call.request.forum.as_bytes());
         let key = by_id(state, &cx.call.request.forum).filter(|_| is_named).unwrap_or(key);
         check_room(state)?;
@@ -118,7 +120,11 @@ pub(super) async fn erase_message(cx: &Context<'_>, asked: v1::EraseMessage) -> 
             return Err(SiteError::NotFound("this message has been deleted already"));
         }
         let forum = state.forum_by_key(key).ok_or(SiteError::NotFound("there is no forum of this name"))?;
-        Ok((forum, state.known_messages(forum).is_some_and(|known| known.with_ids(id..=id).next().is_some())))
+        Ok((
+            key,
+            forum,
+            state.known_messages(forum).is_some_and(|known| known.with_ids(id..=id).next().is_some()),
+        ))
     })?;
     // The hubs' own knowledge is enough while the forum's peers are away.
     let row = match cx
@@ -133,6 +139,17 @@ pub(super) async fn erase_message(cx: &Context<'_>, asked: v1::EraseMessage) -> 
         Err(error) => return Err(error.into()),
     };
     let excerpt = Message::from_row(&row).text.chars().take(EXCERPT_CHARS).collect();
+    // An image that another message shows stays.
+    let images = cx.read(|state| {
+        let uploads =
+            UploadName::all_in(&row.text).into_iter().filter_map(|name| state.uploads().upload(name));
+        let is_last = |upload: &&Upload| {
+            upload.forums.is_empty()
+                && !upload.is_pinned
+                && upload.messages.keys().map(|other| other.get()).eq([id])
+        };
+        uploads.filter(is_last).count() as u32
+    });
     if !asked.dry_run {
         let removal =
             v1::RemoveMessages { forum_id: forum.get(), message_ids: vec![id], expired_before_s: 0 };
@@ -141,6 +158,11 @@ pub(super) async fn erase_message(cx: &Context<'_>, asked: v1::EraseMessage) -> 
             .propose(Body::RemoveMessages(removal), PROPOSE_WITHIN)
             .await
             .map_err(|error| not_changed(&error))?;
+        cx.catch_up().await?;
+        if let Some(scope) = cx.read(|state| state.scope_of(key)) {
+            let removal = Removal::Message { scope, forum: key, id };
+            sweep::entries(&cx.calls.log, removal).await.map_err(|error| not_changed(&error))?;
+        }
         cx.change(
             Scope::GROUP,
             0,
@@ -149,11 +171,8 @@ pub(super) async fn erase_message(cx: &Context<'_>, asked: v1::EraseMessage) -> 
         )
         .await?;
     }
-    let (user_id, images) = (row.author_id.unwrap_or(0), UploadName::all_in(&row.text).len() as u32);
-    report(
-        v1::ErasureReport { user_id, forums: 1, messages: 1, images, excerpt, ..Default::default() },
-        false,
-    )
+    let user_id = row.author_id.unwrap_or(0);
+    report(v1::ErasureReport { user_id, forums: 1, messages: 1, images, excerpt, ..Default::default() })
 }
 
 pub(super) async fn erase_image(cx: &Context<'_>, asked: v1::EraseImage) -> Reply {
@@ -182,7 +201,7 @@ pub(super) async fn erase_image(cx: &Context<'_>, asked: v1::EraseImage) -> Repl
         let detail = format!("an image of user {}; uploads of it: {}", name.user, names.len());
         cx.change(Scope::GROUP, 0, [event(cx, "erase_image", detail)], Vec::new()).await?;
     }
-    report(v1::ErasureReport { user_id: name.user, images: names.len() as u32, ..Default::default() }, false)
+    report(v1::ErasureReport { user_id: name.user, images: names.len() as u32, ..Default::default() })
 }
 
 fn find_user(state: &HubState, typed: &str) -> Result<u32, SiteError> {
@@ -218,7 +237,7 @@ pub(super) async fn erase_user(cx: &Context<'_>, asked: v1::EraseUser) -> Reply 
         ))
     })?;
     let (user, forums) = (erased.user_id, authors.forums_of(erased.user_id));
-    erased.sessions = erasure::sessions_of(cx.calls, user).await.len() as u32;
+    erased.sessions = sweep::sessions_of(&cx.calls.log, user).await.len() as u32;
     let count = async {
         let mut is_exact = true;
         for (forum, after) in forums {
@@ -232,9 +251,12 @@ pub(super) async fn erase_user(cx: &Context<'_>, asked: v1::EraseUser) -> Reply 
         is_exact
     };
     erased.at_least = timeout_at(Instant::now() + COUNTED_WITHIN, count).await != Ok(true);
-    let pending = !asked.dry_run
-        && erasure::begin(cx, user, false, Some(event(cx, "erase_user", format!("user {user}")))).await?;
-    report(erased, pending)
+    if asked.dry_run {
+        return report(erased);
+    }
+    let reply =
+        erasure::begin(cx, user, false, Some(event(cx, "erase_user", format!("user {user}")))).await?;
+    Ok(v1::SiteReply { erased: Some(erased), ..reply })
 }
 
 pub(super) fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {

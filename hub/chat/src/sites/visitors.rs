@@ -10,7 +10,7 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::{
-    HubState,
+    HubState, level,
     sites::{Entry, Key, Kind, SiteRole, Value},
 };
 use tokio::time::Instant;
@@ -26,7 +26,7 @@ use crate::{calls::Calls, screening::address_hash};
 const REASON_CHARS_MAX: usize = 200;
 const BLOCKS_MAX: usize = 200;
 
-fn address(cx: &Context<'_>, state: &HubState, scope: Scope) -> u64 {
+pub(super) fn address(cx: &Context<'_>, state: &HubState, scope: Scope) -> u64 {
     let name = cx.call.request.forum.as_bytes();
     cx.call.visitor.as_ref().map_or(0, |visitor| address_hash(state, scope, Some(name), visitor.from))
 }
@@ -109,9 +109,6 @@ pub(super) async fn sign_in(cx: &Context<'_>, token: &str) -> Reply {
     let token::Identity { subject, name } =
         identity.map_err(|why| SiteError::Unauthenticated(format!("the token is refused: {why}")))?;
     let key = Key { scope, kind: Kind::Identity, id: subject };
-    if let Some(outdated) = cx.read(|state| identity_of_lifted_ban(state, &key)) {
-        cx.change(scope, 0, [], vec![outdated]).await?;
-    }
     let is_signed_in = |state: &HubState| {
         let entry = state.sites().get(&key);
         let session = state.session(&visitor.session_id)?;
@@ -129,7 +126,7 @@ pub(super) async fn sign_in(cx: &Context<'_>, token: &str) -> Reply {
             name,
             session_id: session_id.clone(),
             next_session_id,
-            user_id: 0,
+            ..Default::default()
         };
         cx.sign_in(sign_in).await?;
     }
@@ -138,14 +135,6 @@ pub(super) async fn sign_in(cx: &Context<'_>, token: &str) -> Reply {
         session: if is_new { visitor.next_session_id.clone() } else { session_id },
         ..Default::default()
     })
-}
-
-/// An erased user's identity was kept for their ban alone. Without the ban, they begin as somebody new.
-fn identity_of_lifted_ban(state: &HubState, key: &Key) -> Option<v1::SiteEntry> {
-    let entry = state.sites().get(key)?;
-    let Value::Identity(v1::SiteIdentity { user_id }) = entry.value else { return None };
-    let is_banned = state.sites().get(&Key::new(key.scope, Kind::Ban, user_id.into())).is_some();
-    state.tombstones().of_user(user_id).filter(|_| !is_banned).map(|_| entry.to_wire())
 }
 
 pub(super) async fn report(cx: &Context<'_>, asked: v1::ReportMessage) -> Reply {
@@ -166,20 +155,32 @@ pub(super) async fn report(cx: &Context<'_>, asked: v1::ReportMessage) -> Reply 
     let row = row
         .filter(|row| row.active && row.status() == v1::MessageStatus::Final && viewer.sees(row))
         .ok_or(NO_MESSAGE)?;
-    let report = v1::MessageReference {
-        forum_key: key.0.to_vec().into(),
-        message_id: row.id,
-        user_id: row.author_id.unwrap_or(0),
-        at_s: cx.now.seconds(),
-        recipient: 0,
-        reason: asked.reason,
-    };
-    let entry = Entry::of(scope, Value::Report(Box::new(report)));
     // The first report stays, so that its reason cannot be overwritten.
-    if cx.read(|state| state.sites().get(&entry.key).is_none()) {
-        cx.change(scope, 0, [entry], Vec::new()).await?;
+    if cx.read(|state| state.sites().get(&Key::new(scope, Kind::Report, row.id.into())).is_none()) {
+        let report = v1::MessageReference {
+            forum_key: key.0.to_vec().into(),
+            message_id: row.id,
+            user_id: row.author_id.unwrap_or(0),
+            at_s: cx.now.seconds(),
+            recipient: 0,
+            reporter: if asked.reason.is_empty() { 0 } else { reporter(cx).await? },
+            reason: asked.reason,
+        };
+        cx.change(scope, 0, [Entry::of(scope, Value::Report(Box::new(report)))], Vec::new()).await?;
     }
     Ok(v1::SiteReply::default())
+}
+
+/// The user by whom a reporter's words are exported and erased. Somebody who has only read gets one now.
+async fn reporter(cx: &Context<'_>) -> Result<u32, SiteError> {
+    if cx.call.visitor.is_none() || cx.read(HubState::level) < level::INVENTORY {
+        return Ok(0);
+    }
+    if cx.user().is_none() {
+        let next_session_id = cx.session_id().to_owned();
+        cx.sign_in(v1::SignInUser { next_session_id, is_anonymous: true, ..Default::default() }).await?;
+    }
+    Ok(cx.user().unwrap_or(0))
 }
 
 pub(super) async fn block(cx: &Context<'_>, asked: v1::BlockUser) -> Reply {

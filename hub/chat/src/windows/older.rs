@@ -2,6 +2,8 @@
 
 use std::{net::IpAddr, sync::Arc};
 
+use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
+use loop_atomjump::restored;
 use loop_hub_gateway::CallError;
 use loop_net::turns::Turn;
 use loop_proto::{
@@ -116,7 +118,41 @@ impl Windows {
         Ok(page.messages.into_iter().find(|message| message.id == id))
     }
 
-    /// The same as this peer's copy has them, also an outdated one. They are compared with nothing and not made harmless, so
+    /// One message without a fingerprint, as an anchor has it or else most of the serving copies, so that it can go into the log.
+    pub(crate) async fn agreed_message(
+        &self,
+        forum: ForumId,
+        id: u32,
+        deadline: Instant,
+    ) -> Result<Option<v1::MessageStored>, CallError> {
+        let asked = self.cache.state.read(|state| {
+            let is_anchor = |peer| state.peer(peer).is_some_and(|peer| peer.anchor_of.is_some());
+            let serving: Vec<_> = state.forum(forum)?.serving().map(|peer| (peer, is_anchor(peer))).collect();
+            Some((Question::new(state, forum, Which::Above(id.saturating_sub(1)), 1)?, serving))
+        });
+        let (question, serving) = asked.ok_or(CallError::NoPeer)?;
+        let mut answers: FuturesUnordered<_> = serving
+            .iter()
+            .map(|&(peer, is_anchor)| {
+                question.ask(&self.rows, vec![peer], deadline).map(move |sent| (sent, is_anchor))
+            })
+            .collect();
+        let mut rows = Vec::new();
+        while let Some((sent, is_anchor)) = answers.next().await {
+            let Ok((_, page)) = sent else { continue };
+            let row =
+                page.harmless().messages.into_iter().find(|row| row.id == id && row.active).map(restored);
+            rows.push(row.clone());
+            if is_anchor || rows.iter().filter(|other| **other == row).count() * 2 > serving.len() {
+                return Ok(row);
+            }
+        }
+        Err(CallError::NotNow(
+            "most of a forum's copies must be there, and agree on a message without a fingerprint",
+        ))
+    }
+
+    /// Messages above an id as this peer's copy has them, also an outdated one. They are compared with nothing and not made harmless, so
     /// they are not for readers.
     pub(super) async fn page_above(
         &self,

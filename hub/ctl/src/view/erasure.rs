@@ -17,12 +17,18 @@ pub struct ErasedView {
     report: v1::ErasureReport,
     dry_run: bool,
     pending: bool,
+    pending_reason: String,
 }
 
 impl ErasedView {
     /// Of the hubs' reply.
     pub fn new(reply: v1::SiteReply, dry_run: bool) -> Self {
-        Self { report: reply.erased.unwrap_or_default(), dry_run, pending: reply.pending }
+        Self {
+            report: reply.erased.unwrap_or_default(),
+            dry_run,
+            pending: reply.pending,
+            pending_reason: reply.pending_reason,
+        }
     }
 
     /// What it is, as the object of a sentence.
@@ -40,9 +46,11 @@ impl ErasedView {
             (report.at_least && report.messages == 0)
                 .then(|| "messages that could not be counted".to_owned()),
             count(report.images, "image"),
+            count(report.inbox_items, "inbox item"),
         ];
         let parts: Vec<String> = parts.into_iter().flatten().collect();
-        let what = if parts.is_empty() { "what is left".to_owned() } else { parts.join(", ") };
+        let rest = if report.user_id == 0 { "nothing" } else { "what is left" };
+        let what = if parts.is_empty() { rest.to_owned() } else { parts.join(", ") };
         let whose = if report.user_id == 0 { String::new() } else { format!(" of user u{}", report.user_id) };
         let excerpt =
             if report.excerpt.is_empty() { String::new() } else { format!(": \"{}\"", report.excerpt) };
@@ -61,7 +69,17 @@ impl View for ErasedView {
         };
         match (self.dry_run, self.pending) {
             (true, _) => format!("Would erase {}.\n", self.summary()),
-            (false, true) => format!("Erasing {}; the hubs go on by themselves.\n{BYTES}\n", self.summary()),
+            (false, true) => {
+                let why = if self.pending_reason.is_empty() {
+                    String::new()
+                } else {
+                    format!(" ({})", clean(&self.pending_reason))
+                };
+                format!(
+                    "Erasing {}. It is not finished{why}; the hubs go on by themselves.\n{BYTES}\n",
+                    self.summary()
+                )
+            }
             (false, false) => format!("Erased {}.\n{BYTES}\n{cached}", self.summary()),
         }
     }
@@ -83,7 +101,7 @@ impl ScrubView {
         }
         (self.0.deletions > 0).then(|| {
             format!(
-                "{} deletions of users' messages are not finished, as when a forum's peers are away (`hubctl status`). \
+                "{} deletions of messages or images are not finished, as when a forum's peers are away (`hubctl status`). \
                  The hubs go on by themselves",
                 self.0.deletions
             )
@@ -106,7 +124,15 @@ impl View for ScrubView {
             ),
         ];
         let lists = lists.into_iter().filter(|(_, peers)| !peers.is_empty());
+        let images = (self.0.uncountable_images > 0).then(|| {
+            format!(
+                "Images that stay although their last message may be gone: {}. A restore is under way, or their forum has a gap, \
+                 no peer, or unverified messages on volunteers' machines. `hubctl erase image` erases one anyway.\n",
+                self.0.uncountable_images
+            )
+        });
         done.into_iter()
+            .chain(images)
             .chain(lists.map(|(what, peers)| format!("{what}: {}\n", clean(&peers.join(", ")))))
             .collect()
     }

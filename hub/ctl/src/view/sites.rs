@@ -16,6 +16,11 @@ pub enum SiteView {
     Site(Box<v1::SiteInfo>),
     /// What the operator allows.
     Policy(v1::SitePolicy),
+    /// A new invitation.
+    Invitation {
+        /// Whoever follows it becomes a moderator.
+        link: String,
+    },
     /// It is done.
     Done {
         /// Messages are still being deleted.
@@ -25,6 +30,9 @@ pub enum SiteView {
 
 impl From<v1::SiteReply> for SiteView {
     fn from(mut reply: v1::SiteReply) -> Self {
+        if !reply.link.is_empty() {
+            return Self::Invitation { link: reply.link };
+        }
         reply.sites.pop().map_or(Self::Done { pending: reply.pending }, |site| Self::Site(Box::new(site)))
     }
 }
@@ -36,6 +44,7 @@ impl View for SiteView {
             Self::Done { pending: true } => {
                 return "Messages are still being deleted; the hubs go on by themselves.\n".to_owned();
             }
+            Self::Invitation { link } => return format!("{}\n", clean(link)),
             Self::Policy(policy) => vec![
                 ("enabled", policy.enabled.to_string()),
                 ("creators", policy.creators.clone()),
@@ -51,7 +60,10 @@ impl View for SiteView {
 fn site_lines(site: &v1::SiteInfo) -> Vec<(&str, String)> {
     let settings = site.settings.clone().unwrap_or_default();
     let mut lines = vec![("id", site.id.clone()), ("name", settings.name)];
-    lines.extend(site.staff.iter().map(|one| (one.role.as_str(), format!("u{} {}", one.user_id, one.email))));
+    lines.extend(site.staff.iter().map(|one| {
+        let doubt = if one.unconfirmed { " (address not confirmed)" } else { "" };
+        (one.role.as_str(), format!("u{} {}{doubt}", one.user_id, one.email))
+    }));
     lines.extend([
         ("origins", if settings.origins.is_empty() { "all".to_owned() } else { settings.origins.join(" ") }),
         ("slow-mode", format!("{} s", settings.slow_mode_s)),

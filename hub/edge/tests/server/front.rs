@@ -11,7 +11,7 @@ fn tell(story: &str) {
 
 #[test]
 fn unit_tests_of_the_chat_page_pass() {
-    for unit in ["core", "failover", "feed", "format", "sending", "sharing"] {
+    for unit in ["core", "failover", "feed", "format", "sending", "sharing", "storage", "widget"] {
         tell(&format!("chat/{unit}.test.mjs"));
     }
 }

@@ -2,13 +2,9 @@
 
 use std::time::Duration;
 
-use futures::future::try_join_all;
-use loop_proto::{
-    ids::EmailKey,
-    v1::{self, command},
-};
-use loop_raft_store::machine::{HubState, level, sessions::PORTIONS};
-use tokio::{task::yield_now, time::Instant};
+use loop_proto::v1::{self, command};
+use loop_raft_store::machine::{HubState, level};
+use tokio::time::Instant;
 use tonic::Status;
 
 use super::{
@@ -19,8 +15,6 @@ use super::{
 
 /// How long a change may take that a peer executes: a query for rows, two commits, a round trip to the peer and a lost packet.
 const EXECUTED_WITHIN: Duration = Duration::from_secs(8);
-/// Logouts that are proposed together. One by one, each would cost two round trips between hubs.
-const LOGOUTS_AT_ONCE: usize = 64;
 
 pub(super) async fn forum_owner(
     cx: &AdminContext,
@@ -70,33 +64,29 @@ pub(super) async fn reset_password(
     Ok(v1::ResetPasswordReply { password })
 }
 
-/// Sessions that were logged in to it go first, because they have its address. If that breaks off, it can be asked for again.
+/// Refuses the owner of a site, which nobody could look after any more.
 pub(super) async fn remove_account(
     cx: &AdminContext,
     request: v1::RemoveAccountRequest,
 ) -> Result<v1::RemoveAccountReply, Status> {
     fresh(cx).await?;
-    let (email, user) = (address(&request.email)?, user(cx, &request.email)?);
-    let account = EmailKey::of(&email).0.to_vec().into();
-    let removal = command::Body::RemoveAccount(v1::RemoveAccount { account });
-    check_level(&removal, cx.log.read(HubState::level))?;
-    let change = |body: command::Body| propose(cx, cx.log.new_request(), body, Asked::Account, None);
-    let mut session_ids = Vec::new();
-    for portion in 0..PORTIONS {
-        let logged_in = |state: &HubState| {
-            let sessions = state.logged_in(portion).filter(|session| session.email == email);
-            sessions.map(|session| session.id.clone()).collect::<Vec<_>>()
-        };
-        session_ids.extend(cx.log.read(logged_in));
-        yield_now().await;
+    let user = user(cx, &request.email)?;
+    if let Some(site) = cx.log.read(|state| state.sites_owned_by(user).next()) {
+        let id = site.site_id();
+        return Err(Status::failed_precondition(format!(
+            "this account owns the site {id}: first run `hubctl site transfer {id} EMAIL`, or `hubctl site remove {id}`"
+        )));
     }
-    for batch in session_ids.chunks(LOGOUTS_AT_ONCE) {
-        let log_out = |session_id| change(command::Body::LogOut(v1::LogOut { session_id }));
-        try_join_all(batch.iter().cloned().map(log_out)).await?;
-    }
-    change(removal).await?;
-    tracing::info!(user, "an operator has deleted an account");
+    remove(cx, user).await?;
     Ok(v1::RemoveAccountReply {})
+}
+
+/// Deletes a user's account, with all that has its address. If that breaks off, it can be asked for again.
+pub(super) async fn remove(cx: &AdminContext, user: u32) -> Result<(), Status> {
+    check_level(&command::Body::RemoveAccount(v1::RemoveAccount::default()), cx.log.read(HubState::level))?;
+    cx.chat.remove_account(user).await.map_err(|error| Status::new(error.code(), error.to_string()))?;
+    tracing::info!(user, "an operator has deleted an account");
+    Ok(())
 }
 
 /// Says no where the log would, before anybody is logged out for nothing.

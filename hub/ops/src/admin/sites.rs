@@ -35,7 +35,12 @@ async fn scrub(cx: &AdminContext, asked: v1::ScrubRequest) -> Result<v1::ScrubPr
     let newest_ms = cx.log.read(|state| Some(state.scrub()?.as_of_ms));
     let newest_ms = newest_ms
         .ok_or_else(|| Status::failed_precondition("files are scrubbed once all hubs run this version"))?;
-    Ok(cx.health.scrub_progress(if asked.as_of_ms == 0 { newest_ms } else { asked.as_of_ms }))
+    let mut progress = cx.health.scrub_progress(if asked.as_of_ms == 0 { newest_ms } else { asked.as_of_ms });
+    cx.log.read(|state| {
+        progress.deletions += state.uncounted_images().count() as u32;
+        progress.uncountable_images = state.uncountable_images() as u32;
+    });
+    Ok(progress)
 }
 
 /// As many entries as fit into one piece of a backup. It needs no leader, because a backup may be made without a majority.
@@ -51,8 +56,8 @@ pub(super) fn entries(cx: &AdminContext, request: v1::ListSiteEntriesRequest) ->
         state
             .sites()
             .after(after)
-            // It is of this group alone, and an earlier hubctl could not name it as the end of a page.
-            .filter(|entry| entry.key.kind != Kind::Backups)
+            // A restore must not bring back a used link. An earlier hubctl could not name these as the end of a page either.
+            .filter(|entry| !matches!(entry.key.kind, Kind::Backups | Kind::Invitation | Kind::AddressChange))
             .take(SITE_BATCH_MAX)
             .take_while(has_room)
             .map(|entry| entry.to_wire())

@@ -3,7 +3,7 @@
 import { format, leavesOf } from '../core/format.js';
 import { cleanName, handleOf, isMadeUp } from '../core/people.js';
 import { Signal } from '../core/signal.js';
-import { get, identity, post, refusalOf, session, setCookie, signedInSite } from './api.js';
+import { get, identity, keepVisitor, post, refusalOf, session, setCookie, signedInSite } from './api.js';
 import { feed, timeline } from './feed.js';
 import { field, page, text } from './page.js';
 import { site } from './site.js';
@@ -27,6 +27,8 @@ import { forgetPerson, store } from './storage.js';
  * @property {boolean} read_only
  */
 
+const CHECK_AGAIN_MS = 1000;
+
 /** The ids of messages that this page has written. */
 const written = new Set();
 /** The name on the visitor's last message, with the mark that tells them from others of that name. */
@@ -44,7 +46,7 @@ function setUser(user) {
     feed.reload();
   }
   account.user = user;
-  store.set('user', [session(), user || null]);
+  store.set('user', user || store.get('user') ? [session(), user || null] : null);
 }
 
 /**
@@ -69,6 +71,29 @@ export const account = {
   /** The name that was given; empty: none. */
   name: '',
 
+  /** Whoever was logged in here may have left while no chat was open: on another page, or by a new password on another device. */
+  async checkPerson() {
+    const before = !page.subject && store.get('account');
+    // Until the hub has answered, the draft and the waiting messages may be somebody else's.
+    while (before) {
+      const { value } = await get('session', [['ses', session()]]);
+      if (value) {
+        return Number(value.user) === before ? undefined : account.forget();
+      }
+      await new Promise((resolve) => { setTimeout(resolve, CHECK_AGAIN_MS); });
+    }
+  },
+
+  /** The person has left, and all that the browser keeps of them goes. */
+  forget() {
+    forgetPerson();
+    if (!page.subject) {
+      store.set('account', null);
+    }
+    account.setName('');
+    account.left.emit();
+  },
+
   /** Takes what the browser remembers, so that nobody's own messages from another device are news to them. */
   restore() {
     const [known, user] = store.get('user') ?? [];
@@ -82,8 +107,11 @@ export const account = {
     // AtomJump's form has this field encoded twice.
     field('your_name').value = account.name.replaceAll('%', '%25').replaceAll('+', '%2B');
     if (!signedInSite()) {
+      if (account.name) {
+        keepVisitor();
+      }
       setCookie('your_name', account.name);
-      store.set('name', account.name);
+      store.set('name', account.name || null);
     }
     account.changed.emit();
   },
@@ -128,8 +156,10 @@ export const account = {
     const hasLeft = account.standing?.email && Number(value.user) !== account.standing.user;
     account.standing = value;
     if (hasLeft) {
-      forgetPerson();
-      account.left.emit();
+      account.forget();
+    }
+    if (value.email && !page.subject) {
+      store.set('account', Number(value.user));
     }
     setUser(Number(value.user));
     // With an account one has the same name everywhere. Others keep theirs where this browser has forgotten it.
@@ -175,3 +205,4 @@ export const account = {
 feed.changed.on(() => { shownName = timeline.messages.findLast(account.wrote)?.author.shown ?? ''; });
 // Another page of this browser has logged in or out.
 window.addEventListener('storage', ({ key }) => key === 'loop-chat/user' && store.get('user')?.[0] === session() && account.refresh());
+document.addEventListener('visibilitychange', () => document.visibilityState === 'visible' && account.standing?.email && account.refresh());

@@ -2,7 +2,7 @@
 
 import { Signal } from '../core/signal.js';
 import { field, page, text } from './page.js';
-import { store } from './storage.js';
+import { keepStored, store, uniqueNumber } from './storage.js';
 
 /**
  * @typedef {[string, string][]} Fields
@@ -24,6 +24,12 @@ const API = 'api/v1/';
 const SESSION = /^[A-Za-z0-9,-]{1,32}$/;
 
 let sessionName = 'session';
+/** In other sites' pages many browsers keep no cookies, so the stored session is the same person there. */
+const knownSession = () => /(?:^|; )ses=([^;]+)/.exec(document.cookie)?.[1] || store.get('session');
+/** Somebody who only reads in the widget gets no cookie, and no session that outlasts the page. */
+let isVisitorKept = Boolean(knownSession()) || !page.options.has('widget');
+/** @type {Answer | null} The answer to all that would change something, once the page's token was refused. */
+let refusal = null;
 
 export const sessionChanged = new Signal();
 /** @type {Signal<any>} The JSON of each answer and event. */
@@ -35,18 +41,20 @@ export const received = new Signal();
  * @param {string} value
  */
 export function setCookie(name, value) {
-  document.cookie = `${name}=${encodeURIComponent(value)}; path=/; max-age=${COOKIE_SECONDS}`;
+  document.cookie = `${name}=${encodeURIComponent(value)}; path=/; max-age=${value ? COOKIE_SECONDS : 0}`;
 }
 
 export const session = () => field('ses').value;
 
 /** @param {string | null} id */
 export function setSession(id) {
-  if (id && SESSION.test(id) && (id !== session() || id !== store.get(sessionName))) {
+  if (id && !refusal && SESSION.test(id) && (id !== session() || id !== store.get(sessionName))) {
     const isOther = id !== session();
     field('ses').value = id;
-    store.set(sessionName, id);
-    if (!signedInSite()) {
+    if (signedInSite() || isVisitorKept) {
+      store.set(sessionName, id);
+    }
+    if (!signedInSite() && isVisitorKept) {
       setCookie('ses', id);
     }
     if (isOther) {
@@ -54,6 +62,31 @@ export function setSession(id) {
     }
   }
 }
+
+export const hasActed = () => isVisitorKept;
+
+/** The visitor does more than read, so the browser has to know them again. */
+export function keepVisitor() {
+  if (!isVisitorKept && !refusal) {
+    isVisitorKept = true;
+    keepStored();
+    // They may have acted on another page since this one was loaded.
+    setSession((!signedInSite() && knownSession()) || session());
+  }
+}
+
+/**
+ * After a failed sign-on the browser's session is somebody else's. The page goes on in one of nobody, and only reads.
+ * @param {string} sentence Why the token was refused.
+ */
+export function dropSession(sentence) {
+  refusal = { status: 403, value: null, sentence, waitSeconds: 0 };
+  field('ses').value = uniqueNumber() + uniqueNumber();
+  sessionChanged.emit();
+}
+
+/** The answer that a page without a session gets in place of a change; `null`: it may ask the hub. */
+export const localRefusal = () => refusal;
 
 /** The site whose single sign-on the session is of; empty: none. */
 export const signedInSite = () => sessionName.split('/')[1] ?? '';
@@ -65,6 +98,11 @@ export const signedInSite = () => sessionName.split('/')[1] ?? '';
  */
 export function setSiteSession(site, id) {
   sessionName = site ? `session/${site}` : 'session';
+  if (site) {
+    keepStored();
+    store.set('has-people', true);
+    store.set(`subject/${site}`, page.subject);
+  }
   setSession(id);
 }
 
@@ -144,24 +182,42 @@ export const read = (...target) => request(apiUrl(...target), { headers: { 'loop
  * @param {object} [body]
  * @param {Record<string, string>} [headers] An empty one is left out.
  */
-export const write = (method, route, body, headers) => request(apiUrl(route), {
-  method,
-  headers: Object.entries({ 'content-type': 'application/json', 'loop-session': session(), ...headers }).filter(([, value]) => value),
-  body: body && JSON.stringify(body),
-  keepalive: true,
-});
+export function write(method, route, body, headers) {
+  // Every reader asks a site for its status.
+  if (route !== 'site') {
+    if (refusal) {
+      return Promise.resolve(refusal);
+    }
+    keepVisitor();
+  }
+  return request(apiUrl(route), {
+    method,
+    headers: Object.entries({ 'content-type': 'application/json', 'loop-session': session(), ...headers }).filter(([, value]) => value),
+    body: body && JSON.stringify(body),
+    keepalive: true,
+  });
+}
+
+/**
+ * The hub would make a session of single sign-on the browser's own by its cookie.
+ * @param {Fields} fields
+ */
+const encode = (fields) => new URLSearchParams(isVisitorKept && !page.token && !page.subject ? fields : [...fields, ['no_cookie', '1']]);
 
 /**
  * @param {string} path
  * @param {Fields} fields
  */
-export const get = (path, fields) => request(`${path}?${new URLSearchParams(fields)}`);
+export const get = (path, fields) => request(`${path}?${encode(fields)}`);
 
 /**
  * @param {string} path
  * @param {Fields} fields
  */
-export const post = (path, fields) => request(path, { method: 'POST', body: new URLSearchParams(fields) });
+export function post(path, fields) {
+  keepVisitor();
+  return refusal ? Promise.resolve(refusal) : request(path, { method: 'POST', body: encode(fields) });
+}
 
 /**
  * The name of the text for an answer that served nothing. The hub's own sentences are in English only.
@@ -199,7 +255,18 @@ export function refusalOf(answer) {
   return outageOf(answer) === 'deserted' ? text('deserted') : answer.sentence || text(answer.status ? 'unserved' : 'offline');
 }
 
-// In other sites' pages many browsers keep no cookies, so the stored session is the same person there.
-setSession(/(?:^|; )ses=([^;]+)/.exec(document.cookie)?.[1] || store.get('session') || session());
-// Another page of this browser has logged in.
-window.addEventListener('storage', () => setSession(store.get(sessionName)));
+if (isVisitorKept) {
+  keepStored();
+}
+setSession(knownSession() || session());
+// Another page of this browser has written, logged in, or signed on.
+window.addEventListener('storage', () => {
+  if (signedInSite() && store.get(`subject/${signedInSite()}`) !== page.subject) {
+    // Somebody else is at this browser now.
+    window.history.replaceState(null, '', window.location.pathname + window.location.search);
+    window.location.reload();
+  } else if (store.get(sessionName)) {
+    setSession(store.get(sessionName));
+    keepVisitor();
+  }
+});

@@ -1,5 +1,6 @@
 // Keeps what is being written. Each page has its own draft, so that no page overwrites or removes another's.
 
+import { keepVisitor } from './api.js';
 import { personStore, uniqueNumber } from './storage.js';
 
 /**
@@ -36,6 +37,7 @@ export function saveDraft(draft) {
   if (contentOf(draft) === seen) {
     return;
   }
+  keepVisitor();
   if (contentOf(personStore.get(name)) !== seen) {
     name = `draft/${uniqueNumber()}`;
   }

@@ -3,11 +3,11 @@
 // Storage belongs to one address, so that travels behind the `#`, which no server sees. It is taken only from the page of a known hub:
 // a link in somebody's mail must not write in one's name.
 
-import { get, session, setSiteSession, signedInSite } from './api.js';
+import { get, hasActed, keepVisitor, session, setSiteSession, signedInSite } from './api.js';
 import { connection } from './connection.js';
 import { feed } from './feed.js';
 import { withoutFolder } from './page.js';
-import { forumStore, store } from './storage.js';
+import { personStore, store, usePerson } from './storage.js';
 
 /**
  * @typedef {object} Unsent
@@ -79,8 +79,8 @@ export const failover = {
           break;
         }
         connection.set('moving');
-        const [read, readPlace] = [forumStore.get('read'), forumStore.get('read-place')];
-        const state = { ...await pack(), session: session(), site: signedInSite(), name: store.get('name'), read, readPlace, moves: moves + 1 };
+        const [read, readPlace] = [personStore.get('read'), personStore.get('read-place')];
+        const state = { ...await pack(), session: session(), site: signedInSite(), name: store.get('name'), read, readPlace, moves: moves + 1, isReader: !hasActed() };
         const { pathname, search } = window.location;
         window.location.replace(hub + withoutFolder(pathname) + search + MARK + encodeURIComponent(JSON.stringify(state)));
         return;
@@ -106,10 +106,14 @@ export const failover = {
         return null;
       }
       moves = state.moves;
+      usePerson(state.subject ?? '');
       setSiteSession(state.site ?? '', state.session);
+      if (!state.isReader) {
+        keepVisitor();
+      }
       store.set('name', state.name);
-      forumStore.set('read', state.read ?? null);
-      forumStore.set('read-place', state.readPlace ?? null);
+      personStore.set('read', state.read ?? null);
+      personStore.set('read-place', state.readPlace ?? null);
       return state;
     } catch {
       // The address was cut on its way, or no page has sent it.

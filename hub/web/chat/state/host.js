@@ -7,6 +7,7 @@ import { session } from './api.js';
 import { failover } from './failover.js';
 import { feed } from './feed.js';
 import { tellParent, text } from './page.js';
+import { isStored, kept } from './storage.js';
 import { unread } from './unread.js';
 
 let told = '';
@@ -23,7 +24,7 @@ function tellUnread() {
   }
   const { reader } = unread;
   const marker = unread.marker && { at: unread.marker.at, after: unread.marker.id, read: String(unread.marker.id), words: text('unread') };
-  const news = { unread: { count: unread.count(), isForYou: unread.messages.some(account.isAddressed) }, marker, reader, hubs: failover.hubs };
+  const news = { unread: { count: unread.count(), isForYou: unread.messages.some(account.isAddressed) }, marker, reader, hubs: failover.hubs, isStored: isStored() };
   if (JSON.stringify(news) !== told) {
     told = JSON.stringify(news);
     tellParent(news);
@@ -43,6 +44,7 @@ function tellMessage(message) {
 
 export function connectWidget() {
   unread.changed.on(tellUnread);
+  kept.on(tellUnread);
   feed.changed.on((arrived) => arrived.forEach(tellMessage));
   window.addEventListener('message', ({ data }) => data === 'loaded' && tellParent({ ready: true }));
   tellParent({ ready: true });

@@ -17,6 +17,18 @@ const variables = variablesOf(document);
 
 export const form = /** @type {HTMLFormElement} */ (document.getElementById('shout-form'));
 
+/** The widget puts the token of single sign-on behind the `#`, which no server sees. */
+const token = /^#token=(.*)/.exec(window.location.hash)?.[1] ?? '';
+
+/** Unverified, and only to recognise a token of the same person. */
+function subjectOfToken() {
+  try {
+    return String(JSON.parse(atob(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/'))).sub);
+  } catch {
+    return '';
+  }
+}
+
 export const page = {
   forum: variables.ajFeedback.uniqueFeedbackId,
   site: variables.ajFeedback.myMachineUser,
@@ -28,6 +40,9 @@ export const page = {
   isFramed: window.parent !== window,
   language: variables.texts.code,
   options: new URLSearchParams(window.location.search),
+  token,
+  /** Whom the page's token names; empty: nobody. */
+  subject: subjectOfToken(),
 };
 
 /** A forum gets its title with its first message, and only its page tells it. Empty: the hub has not answered. */

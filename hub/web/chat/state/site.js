@@ -1,7 +1,7 @@
 // What the forum's site says: who its staff are, what is pinned, and whether the visitor may write. Also single sign-on.
 
 import { Signal } from '../core/signal.js';
-import { get, refusalOf, session, setSiteSession, write } from './api.js';
+import { get, keepVisitor, localRefusal, refusalOf, session, setSiteSession, write } from './api.js';
 import { feed } from './feed.js';
 import { page } from './page.js';
 import { store } from './storage.js';
@@ -26,9 +26,6 @@ import { stream } from './stream.js';
 const REFRESH_MS = 15_000;
 /** All readers hear of a change at once, and must not all ask at once. */
 const JITTER_MS = 1000;
-const TOKEN = '#token=';
-/** The widget puts it behind the `#`, which no server sees. */
-const token = window.location.hash.startsWith(TOKEN) ? window.location.hash.slice(TOKEN.length) : '';
 
 /** @type {Status} */
 const NO_SITE = { site: '', role: 'visitor', staff: [], pinned_message_id: 0, refusal: '', until_s: 0, blocked: [], held: 0, signed_in: false, slow_mode_s: 0, inbox: 0 };
@@ -49,20 +46,9 @@ function refreshSoon() {
  */
 const ask = (action, asWhom = session()) => write('POST', 'site', { action }, { 'loop-session': asWhom });
 
-/** Unverified, and only to recognise a token of the same person. */
-function subjectOfToken() {
-  try {
-    return String(JSON.parse(atob(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/'))).sub);
-  } catch {
-    return '';
-  }
-}
-
 export const site = {
   changed: new Signal(),
   status: NO_SITE,
-  /** Whom the page's token names; empty: nobody. */
-  subject: subjectOfToken(),
   /** Why the page's token was refused; empty: it was not. */
   signInError: '',
 
@@ -92,7 +78,8 @@ export const site = {
    * @returns {Promise<{ reply: any, error: string }>}
    */
   async ask(action) {
-    const answer = await ask(action);
+    keepVisitor();
+    const answer = localRefusal() ?? await ask(action);
     return { reply: answer.value, error: answer.value ? '' : refusalOf(answer) };
   },
 
@@ -107,11 +94,12 @@ export const site = {
   },
 
   async signIn() {
+    const { token, subject } = page;
     if (!token) {
       return;
     }
     const slot = page.forum.split('/')[0];
-    const [before, subject] = [store.get(`session/${slot}`) ?? '', site.subject];
+    const before = store.get(`session/${slot}`) ?? '';
     const isSamePerson = before && store.get(`subject/${slot}`) === subject;
     // Owners and moderators log in with their accounts, and stay so.
     if (isSamePerson && (await get('session', [['passcode', page.forum], ['ses', before]])).value?.email) {
@@ -120,7 +108,6 @@ export const site = {
     }
     const answer = await ask({ sign_in: { token } }, before);
     if (answer.value) {
-      store.set(`subject/${slot}`, subject);
       setSiteSession(slot, answer.value.session);
     } else if (isSamePerson) {
       // The page has been open for longer than its token lasts.

@@ -1,12 +1,15 @@
 // What this browser keeps: drafts, waiting messages, the read marker and the session. Never a password.
 //
-// Without storage, as in some private windows, values last as long as the page.
+// Without storage, as in some private windows, values last as long as the page. So they do in a chat that nobody has asked for, until its
+// visitor does more than read.
 
+import { Signal } from '../core/signal.js';
 import { page } from './page.js';
 
 const PREFIX = 'loop-chat/';
 /** @type {Map<string, string>} */
 const inMemory = new Map();
+let isKept = true;
 
 class Store {
   /** @param {string} prefix */
@@ -36,6 +39,8 @@ class Store {
     try {
       if (value === null) {
         window.localStorage.removeItem(key);
+      } else if (!isKept && this !== windowStore) {
+        inMemory.set(key, JSON.stringify(value));
       } else {
         window.localStorage.setItem(key, JSON.stringify(value));
       }
@@ -62,21 +67,61 @@ class Store {
 }
 
 export const store = new Store(PREFIX);
+/** By this, the open windows of a browser share its connections. It says nothing of the visitor, and goes with the window. */
+export const windowStore = new Store(PREFIX);
 export const forumStore = new Store(`${PREFIX}${page.forum}/`);
-/** What a person has written and not sent. Each user of single sign-on has their own, because a site's visitors may share a browser. */
-export const personStore = new Store(forumStore.prefix);
 
-/** @param {string} subject Of their token; empty: the browser's ordinary session. */
+/**
+ * Each user of single sign-on has a store of their own, because a site's visitors may share a browser.
+ * @param {string} subject Empty: the browser's ordinary session.
+ */
+const storeOf = (subject) => (subject ? new Store(`loop-person/${encodeURIComponent(subject)}/`) : store);
+
+/** What a person has written in this forum and not sent, and how far they have read. */
+export const personStore = new Store('');
+const PERSONAL = /\/(draft(\/\d+)?|waiting\/\d+|read|read-place)$/;
+
+/** @param {string} subject */
 export function usePerson(subject) {
-  personStore.prefix = forumStore.prefix + (subject && `@${encodeURIComponent(subject)}/`);
+  page.subject = subject;
+  personStore.prefix = `${storeOf(subject).prefix}${page.forum}/`;
 }
 
-/** Removes the drafts and waiting messages of the person who has logged out, in all forums. */
+/** Removes what the person who has left had stored, in all forums. */
 export function forgetPerson() {
-  const own = personStore.prefix.slice(forumStore.prefix.length);
-  const isOwn = (/** @type {string} */ name) => (/\/(@[^/]*\/)(draft|waiting)[/\d]*$/.exec(name)?.[1] ?? '') === own;
-  store.names(/\/(draft(\/\d+)?|waiting\/\d+)$/).filter(isOwn).forEach((name) => store.set(name, null));
+  const own = storeOf(page.subject);
+  own.names(PERSONAL).forEach((name) => own.set(name, null));
 }
+
+export const kept = new Signal();
+
+/** From now on values outlast the page. */
+export function keepStored() {
+  isKept = true;
+  [...inMemory].forEach(([key, json]) => new Store('').set(key, JSON.parse(json)));
+  kept.emit();
+}
+
+export const isStored = () => isKept;
+
+/** Release eed0c6ca had one store for everybody. A waiting message names its session, and the rest is of whoever has signed on there last. */
+function migrate() {
+  for (const site of store.names(/^session\//).map((name) => name.slice('session/'.length))) {
+    const [session, own] = [store.get(`session/${site}`), storeOf(store.get(`subject/${site}`) ?? '')];
+    const isTheirs = (/** @type {string} */ name) => session === (new Map(store.get(name)?.fields).get('ses') ?? session);
+    for (const name of own === store ? [] : store.names(PERSONAL).filter((one) => one.startsWith(`${site}/`) && isTheirs(one))) {
+      own.set(name, store.get(name));
+      store.set(name, null);
+    }
+    store.set('has-people', true);
+  }
+}
+
+if (!store.get('has-people')) {
+  migrate();
+}
+usePerson(page.subject);
+isKept = !page.options.has('unasked');
 
 /** Decimal digits that no other message, draft or page has. */
 export function uniqueNumber() {

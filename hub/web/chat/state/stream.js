@@ -4,7 +4,7 @@
 
 import { Signal } from '../core/signal.js';
 import { apiUrl, received, session } from './api.js';
-import { store, uniqueNumber } from './storage.js';
+import { uniqueNumber, windowStore } from './storage.js';
 
 /**
  * @typedef {object} ForumEvent As in `forum.proto`.
@@ -47,15 +47,15 @@ function hasPlace() {
     return true;
   }
   const now = Date.now();
-  const since = store.get(LEASE)?.since ?? now;
-  const earlier = store.names(/^stream\/\d+$/).filter((name) => {
-    const lease = store.get(name);
+  const since = windowStore.get(LEASE)?.since ?? now;
+  const earlier = windowStore.names(/^stream\/\d+$/).filter((name) => {
+    const lease = windowStore.get(name);
     if (!(lease?.until > now)) {
-      store.set(name, null);
+      windowStore.set(name, null);
     }
     return lease?.until > now && (lease.since < since || (lease.since === since && name < LEASE));
   });
-  store.set(LEASE, earlier.length < STREAMS_MAX ? { since, until: now + LEASE_MS } : null);
+  windowStore.set(LEASE, earlier.length < STREAMS_MAX ? { since, until: now + LEASE_MS } : null);
   return earlier.length < STREAMS_MAX;
 }
 
@@ -148,7 +148,7 @@ export const stream = {
       current.abort();
       [batchTimer, silenceTimer, leaseTimer].forEach(clearTimeout);
       [current, waiting, batchTimer] = [null, [], 0];
-      store.set(LEASE, null);
+      windowStore.set(LEASE, null);
       setLive(false);
     }
   },

@@ -6,7 +6,7 @@ import { account } from './account.js';
 import { get, identity } from './api.js';
 import { feed, timeline } from './feed.js';
 import { page } from './page.js';
-import { forumStore } from './storage.js';
+import { personStore } from './storage.js';
 
 /**
  * @typedef {import('../core/timeline.js').Place} Place
@@ -20,8 +20,8 @@ let above = 0;
 
 /** Earlier pages stored only the id, whose time the hub tells. The widget passes one too, for frames that get no storage. */
 function storedMarker() {
-  const place = forumStore.get('read-place');
-  const read = forumStore.get('read') ?? (place ? null : page.options.get('read'));
+  const place = personStore.get('read-place');
+  const read = personStore.get('read') ?? (place ? null : page.options.get('read'));
   if (read === '0') {
     return START;
   }
@@ -91,8 +91,8 @@ export const unread = {
   },
 
   store() {
-    forumStore.set('read', unread.marker?.id ? String(unread.marker.id) : null);
-    forumStore.set('read-place', unread.marker);
+    personStore.set('read', unread.marker?.id ? String(unread.marker.id) : null);
+    personStore.set('read-place', unread.marker);
   },
 
   /**
@@ -114,4 +114,5 @@ export const unread = {
 
 feed.changed.on(unread.update);
 account.changed.on(unread.update);
+account.left.on(() => { unread.marker = null; });
 window.addEventListener('storage', ({ key }) => key?.endsWith('/read-place') && unread.reload());

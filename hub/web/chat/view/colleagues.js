@@ -1,9 +1,11 @@
 // Lets a forum's owner, who writes to somebody privately, decide whether that person reads what is written to the owners.
+// A site has moderators for that.
 
 import { userOf } from '../core/retry.js';
 import { account } from '../state/account.js';
 import { identity, post, refusalOf } from '../state/api.js';
 import { page, text } from '../state/page.js';
+import { site } from '../state/site.js';
 import { byId } from './dom.js';
 
 /** @typedef {{ address: string, name: string }} Recipient */
@@ -64,7 +66,7 @@ toggle.addEventListener('click', async () => {
 export function offerColleague(recipient) {
   person = recipient;
   line.hidden = true;
-  if (recipient && recipient.address !== page.site && userOf(recipient.address) > 0 && account.standing?.owner) {
+  if (recipient && recipient.address !== page.site && userOf(recipient.address) > 0 && account.standing?.owner && !site.status.site) {
     readers(recipient);
   }
 }

@@ -3,7 +3,6 @@
 import { account } from '../state/account.js';
 import { page, text } from '../state/page.js';
 import { site } from '../state/site.js';
-import { store } from '../state/storage.js';
 import { byId, inputById } from './dom.js';
 import { saveFile } from './download.js';
 
@@ -70,7 +69,7 @@ export async function eraseSelf() {
   if (error) {
     return [error];
   }
-  store.names(/\/draft/).forEach((name) => store.set(name, null));
+  account.forget();
   byId('erasure').removeAttribute('open');
   return [await account.logOut(), text(reply.pending ? 'still-deleting' : 'erased')];
 }

@@ -120,11 +120,28 @@ function visitorChoices(message) {
   return [report, ...(user && account.user && !site.roleOf(user) ? block() : [])];
 }
 
+/**
+ * Says whom else a ban or a deletion would cover.
+ * @param {number} user
+ */
+async function showCovered(user) {
+  const info = user ? (await site.ask({ show_user: { user_id: user } })).reply?.user : null;
+  const sentences = [
+    info?.aliases && text('covers-aliases', `${info.aliases} (${info.alias_names.join(', ')}).`),
+    info?.neighbours && `${text('address-neighbours', info.neighbours)}.`,
+    info?.is_address_shared && text('address-shared'),
+  ].filter(Boolean);
+  Object.assign(byId('ban-covers'), { hidden: !sentences.length, textContent: sentences.join(' ') });
+}
+
 /** @param {Message} message */
-export function moderate(message) {
+export async function moderate(message) {
   reason.value = '';
   withAddress.disabled = !message.author.user;
   const fields = site.isStaff() ? (site.roleOf(message.author.user) ? [] : ['ban-fields']) : ['report-fields'];
+  if (fields.includes('ban-fields')) {
+    await showCovered(message.author.user);
+  }
   open(nameOf(message.author), excerptOf(message), fields, site.isStaff() ? staffChoices(message) : visitorChoices(message));
 }
 

@@ -78,7 +78,7 @@ function show() {
   follow(yourName, account.name);
   const maySubscribe = Boolean(standing?.subscribed || standing?.may_subscribe || standing?.must_confirm);
   const visible = {
-    'read-only': !account.mayWrite(), 'account': standing, 'login-form': !standing?.email, 'logged-in': standing?.email, 'subscribers': maySubscribe,
+    'read-only': !account.mayWrite(), 'account': standing, 'login-form': !standing?.email, 'logged-in': standing?.email, 'subscribers': maySubscribe && !site.status.site,
     'subscribe': maySubscribe, 'name-form': !site.status.signed_in, 'forum-form': standing?.owner, 'remove-password': standing?.protected, 'assist-wish': standing?.may_assist,
   };
   Object.entries(visible).forEach(([id, isVisible]) => { byId(id).hidden = !isVisible; });
@@ -143,6 +143,19 @@ async function changePassword() {
   if (code) {
     old.value = next.value = '';
   }
+}
+
+async function changeAddress() {
+  const [typed, secret] = ['new-address', 'address-password'].map(inputById);
+  const address = typed.value.trim();
+  const { reply, error } = await site.ask({ change_address: { email: address, password: secret.value, language: page.language } });
+  if (reply && !reply.pending) {
+    // The change has ended all sessions of the account.
+    await account.confirm([['email-opt', address], ['pd', secret.value]]);
+    await account.refresh();
+  }
+  secret.value = '';
+  report(error, reply?.pending ? text('address-mailed', address) : text('saved'));
 }
 
 async function saveForum() {
@@ -220,7 +233,8 @@ function bind([id, action]) {
 
 export function startSettings() {
   Object.entries({
-    'name-form': saveName, 'login-form': logIn, 'password-form': changePassword, 'forum-form': saveForum, 'lock': unlock, forgot, 'logout': logOut,
+    'name-form': saveName, 'login-form': logIn, 'password-form': changePassword, 'address-form': changeAddress,
+    'forum-form': saveForum, 'lock': unlock, forgot, 'logout': logOut,
     'subscribe': toggleSubscription, 'download': saveMessages, 'remove-password': async () => report(await account.change([['setforumpassword', '-']])),
     'retention-form': async () => report(...await saveRetention()), 'export': async () => report(...await exportData()),
     'erase-form': async () => report(...await eraseSelf()),

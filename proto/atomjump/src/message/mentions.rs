@@ -68,14 +68,19 @@ impl People {
     }
 }
 
-/// Two people may get the same made-up name, so pages show and mention them by their user.
-pub(crate) fn handle(shown: &str, user: Option<u32>) -> String {
+/// What somebody is called everywhere. Two people may get the same made-up name, so that has their user in place of its number.
+pub fn display_name(shown: &str, user: Option<u32>) -> String {
     let is_made_up =
         shown.strip_prefix("Anon ").and_then(|rest| rest.split(' ').next()?.parse::<u32>().ok()).is_some();
     match user {
-        Some(user) if is_made_up => format!("anon {user}"),
-        _ => shown.to_lowercase(),
+        Some(user) if is_made_up || shown.is_empty() => format!("Anon {user}"),
+        _ => shown.to_owned(),
     }
+}
+
+/// What follows `@` to mention somebody, in lower case.
+pub(crate) fn handle(shown: &str, user: Option<u32>) -> String {
+    display_name(shown, user).to_lowercase()
 }
 
 /// Letters of the scripts that separate words by blanks.

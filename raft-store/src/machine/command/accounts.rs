@@ -45,6 +45,20 @@ pub struct SetPassword {
     pub compared: Option<String>,
 }
 
+/// Gives an account another address.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct ChangeAddress {
+    /// The account's address, in lower case.
+    pub email: String,
+    /// Its next one.
+    pub new_email: String,
+    /// The hash of its password.
+    pub compared: String,
+    /// Whether a link that was sent to the next one was followed.
+    pub is_confirmed: bool,
+}
+
 /// Gives an account to a user who had one elsewhere.
 #[derive(Clone)]
 pub struct OpenAccount {
@@ -135,6 +149,15 @@ impl TryFrom<v1::SetPassword> for SetPassword {
     fn try_from(wire: v1::SetPassword) -> Result<Self, Unreadable> {
         let compared = if wire.compared.is_empty() { None } else { Some(hash(wire.compared)?) };
         Ok(Self { email: address(wire.email)?, password: hash(wire.password)?, compared })
+    }
+}
+
+impl TryFrom<v1::ChangeAddress> for ChangeAddress {
+    type Error = Unreadable;
+
+    fn try_from(wire: v1::ChangeAddress) -> Result<Self, Unreadable> {
+        let (email, new_email) = (address(wire.email)?, address(wire.new_email)?);
+        Ok(Self { email, new_email, compared: hash(wire.compared)?, is_confirmed: wire.confirmed })
     }
 }
 

@@ -32,6 +32,7 @@ pub enum SiteCommand {
     Hold { scope: Scope, session: Option<SessionKey>, message: v1::HeldMessage },
     SignIn { scope: Scope, subject: [u8; 16], name: String, session: SessionKey, next: SessionKey },
     Resume { user: u32, session: SessionKey },
+    Begin(SessionKey),
     RemoveMessages { forum: ForumId, ids: Vec<MessageId>, expired_before_s: u64 },
 }
 
@@ -86,6 +87,9 @@ impl TryFrom<v1::SignInUser> for SiteCommand {
     type Error = Unreadable;
 
     fn try_from(wire: v1::SignInUser) -> Result<Self, Unreadable> {
+        if wire.is_anonymous {
+            return Ok(Self::Begin(session(&wire.next_session_id)?));
+        }
         if wire.user_id != 0 {
             return Ok(Self::Resume { user: wire.user_id, session: session(&wire.next_session_id)? });
         }

@@ -110,6 +110,8 @@ pub struct ReviseMessage {
     pub uploads: BTreeSet<UploadName>,
     /// It no longer names other pictures than these.
     pub is_edit: bool,
+    /// For a message without a fingerprint: the forum's newest record when the row was read.
+    pub read_at: Option<u64>,
 }
 
 impl TryFrom<v1::ReviseMessage> for ReviseMessage {
@@ -124,6 +126,7 @@ impl TryFrom<v1::ReviseMessage> for ReviseMessage {
             message,
             fingerprint: wire.fingerprint,
             is_edit: wire.is_edit,
+            read_at: Some(wire.read_at).filter(|record| *record != 0),
             uploads: wire.uploads.iter().take(NAMED_MAX).map(UploadName::of_wire).collect(),
         })
     }

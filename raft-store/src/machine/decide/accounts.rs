@@ -12,7 +12,9 @@ use loop_proto::{
 use super::{
     super::{
         accounts::Account,
-        command::{ChangeForum, GrantForum, LogIn, OpenAccount, SetPassword, Subscribe, Subscriber},
+        command::{
+            ChangeAddress, ChangeForum, GrantForum, LogIn, OpenAccount, SetPassword, Subscribe, Subscriber,
+        },
         evolve::Change,
         forum::{Access, Forum},
         level,
@@ -134,6 +136,21 @@ pub(super) fn set_password(state: &HubState, command: SetPassword) -> Decided {
     let passwords = known.passwords.saturating_add(round);
     let account = Account { email, password, passwords, ..known.clone() };
     Ok(Decision::done(vec![Change::AccountStored(account)]))
+}
+
+/// A new round of passwords ends the account's sessions for good, also if it gets its old address back.
+pub(super) fn change_address(state: &HubState, command: ChangeAddress) -> Decided {
+    let ChangeAddress { email, new_email, compared, is_confirmed } = command;
+    let account_at = |email: &str| state.accounts.get(email).filter(|account| account.password == compared);
+    if account_at(&new_email).is_some() {
+        // The same command again.
+        return Ok(Decision::done(Vec::new()));
+    }
+    let known =
+        account_at(&email).filter(|_| !state.accounts.is_taken(&new_email)).ok_or_else(wrong_password)?;
+    let passwords = known.passwords.saturating_add(1);
+    let account = Account { email: new_email, passwords, is_confirmed, ..known.clone() };
+    Ok(Decision::done(vec![Change::AccountRemoved(EmailKey::of(&email)), Change::AccountStored(account)]))
 }
 
 /// An address that has an account here keeps it, and so does a user: nobody has shown that both are the same person's. Asked again, it is

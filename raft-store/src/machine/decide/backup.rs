@@ -54,7 +54,12 @@ pub(super) fn decide(state: &HubState, step: BackupStep) -> Decided {
             let finished =
                 finished.into_iter().map(|of| restored(v1::Restoration { is_unfinished: false, ..of }));
             let finished = finished.filter(|entry| state.sites.get(&entry.key).is_some()).map(stored);
-            let ended = noted(v1::BackupState { holds_visitors: false, has_restored: true, ..known });
+            let ended = noted(v1::BackupState {
+                holds_visitors: false,
+                has_restored: true,
+                images_restored_at_ms: 0,
+                ..known
+            });
             Ok(Decision::done(finished.chain([ended]).collect()))
         }
     }
@@ -82,7 +87,7 @@ fn restored(restoration: v1::Restoration) -> Entry {
     Entry::of(Scope::GROUP, Value::Restoration(Box::new(restoration)))
 }
 
-fn noted(backups: v1::BackupState) -> Change {
+pub(super) fn noted(backups: v1::BackupState) -> Change {
     stored(Entry::of(Scope::GROUP, Value::Backups(backups)))
 }
 

@@ -13,7 +13,7 @@ use super::{
     super::{
         erasure::{ErasureChange, deleted_file},
         evolve::Change,
-        redaction,
+        image_counts, redaction,
         sessions::SessionKey,
         sites::{Entry, Value},
         state::HubState,
@@ -36,6 +36,7 @@ pub(super) fn decide(state: &HubState, step: Step) -> Decided {
         Step::Redact(command) => redact(state, scrub, &command)?,
         Step::Confirm(command) => vec![confirm(scrub.clone(), command)],
         Step::Images(command) => erase_images(state, &command),
+        Step::CountImages(command) => image_counts::decide(state, &command),
         Step::Authors(command) => {
             let forum = ForumId::new(command.forum_id).filter(|forum| state.forum(*forum).is_some());
             forum.map(|forum| Change::Erasure(ErasureChange::Authors(forum, command))).into_iter().collect()

@@ -110,7 +110,7 @@ pub(super) fn store_sessions(state: &HubState, StoreSessions(mut new): StoreSess
 
 /// Whether the hubs have changed rows of a forum after this record, or the log does not show that any more. Answers do not count: peers
 /// never change the forum's own row, and who closes a forum because it is flooded would never be fast enough.
-fn is_changed_since(state: &HubState, forum: &Forum, record: u64) -> bool {
+pub(super) fn is_changed_since(state: &HubState, forum: &Forum, record: u64) -> bool {
     let is_by_hubs = |later: &Record| later.facts().is_some_and(|facts| facts.task.is_none());
     let mut later = state.records_after(record);
     forum.newest_record > record

@@ -95,6 +95,7 @@ pub(super) fn decide(state: &HubState, Stamped { request, command, .. }: Stamped
         Command::LogIn(command) => accounts::log_in(state, command),
         Command::LogOut(session) => Ok(accounts::log_out(session)),
         Command::SetPassword(command) => accounts::set_password(state, command),
+        Command::ChangeAddress(command) => accounts::change_address(state, *command),
         Command::GrantForum(command) => accounts::grant_forum(state, &command),
         Command::ChangeForum(command) => accounts::change_forum(state, command),
         Command::Subscribe(command) => accounts::subscribe(state, command),

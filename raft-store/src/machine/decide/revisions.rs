@@ -1,6 +1,7 @@
 //! Edits and reactions: replaces a message if its fingerprint is that of the row which the hub has read.
 //!
 //! One comparison rules out both a concurrent change and a row from a lying peer. Replicas of every release store such facts.
+//! For a message without a fingerprint, the hub has compared the forum's copies instead.
 
 use loop_proto::v1::{self, MessageStatus, RejectionCode, fact::Kind};
 
@@ -14,6 +15,7 @@ use super::{
     },
     aside::check_room_aside,
     decision::{Decided, Decision, check_room_for_work, known_forum, next_record, rejection},
+    import::is_changed_since,
     uploads,
 };
 
@@ -21,7 +23,7 @@ use super::{
 const NO_NAME: u64 = u64::MAX;
 
 pub(super) fn revise_message(state: &HubState, command: ReviseMessage) -> Decided {
-    let ReviseMessage { forum, id, message, fingerprint, uploads, is_edit } = command;
+    let ReviseMessage { forum, id, message, fingerprint, uploads, is_edit, read_at } = command;
     let forum = known_forum(state, forum)?;
     if !message.active || message.status() != MessageStatus::Final {
         return Err(rejection(RejectionCode::Malformed, 0, 0));
@@ -37,7 +39,16 @@ pub(super) fn revise_message(state: &HubState, command: ReviseMessage) -> Decide
                 && at_s > state.now.seconds()
                 && message.shouted_at_s == state.clock.set_back_to().seconds()
     };
-    if !before.is_some_and(|before| before.hash == fingerprint && is_dated(before.place().0)) {
+    let is_current = match read_at {
+        None => before.is_some_and(|before| before.hash == fingerprint && is_dated(before.place().0)),
+        Some(record) => {
+            before.is_none()
+                && !known.as_ref().is_some_and(|known| known.reaches((message.shouted_at_s, id.get())))
+                && !state.tombstones.covers(forum.key, id.get(), message.shouted_at_s)
+                && !is_changed_since(state, forum, record)
+        }
+    };
+    if !is_current {
         return Err(rejection(RejectionCode::NotCaughtUp, 0, forum.newest_record));
     }
     let facts = v1::Facts { facts: vec![v1::Fact { kind: Some(Kind::MessageStored(message)) }] };

@@ -53,6 +53,7 @@ pub(super) fn decide(state: &HubState, request: RequestId, command: SiteCommand)
             sign_in(state, Key { scope, kind: Kind::Identity, id: subject }, name, session, next)
         }
         SiteCommand::Resume { user, session } => resume(state, user, session),
+        SiteCommand::Begin(session) => begin(state, session),
         SiteCommand::RemoveMessages { forum, ids, expired_before_s } => {
             remove_messages(state, forum, &ids, expired_before_s)
         }
@@ -177,7 +178,7 @@ fn screen(state: &HubState, sender: &v1::Sender, task: &AppendTask, mut decision
     if let Some(message_id) = message.filter(|_| sender.to_staff) {
         let (forum_key, at_s, recipient) = (key.0.to_vec().into(), now.seconds(), sender.recipient);
         let item =
-            v1::MessageReference { forum_key, message_id, user_id, at_s, recipient, reason: String::new() };
+            v1::MessageReference { forum_key, message_id, user_id, at_s, recipient, ..Default::default() };
         if !state.has_room_in(scope, Kind::Private, 0) {
             let oldest = state.sites.of_kind(scope, Kind::Private).next();
             decision.changes.extend(oldest.map(|entry| Change::SiteEntryRemoved(entry.key)));
@@ -251,6 +252,14 @@ fn resume(state: &HubState, user: u32, session: SessionKey) -> Decided {
     }
     let begun = BegunSession::known(session, sessions::new(&session, user, state.newest(), state.now));
     let answer = outcome::Kind::SessionUser(v1::SessionUser { user_id: user });
+    Ok(Decision { answer, changes: begun.changes(state) })
+}
+
+/// Gives a reader a user, by which what they leave in a site can be exported and erased.
+fn begin(state: &HubState, session: SessionKey) -> Decided {
+    check_room_for_work(state)?;
+    let begun = BegunSession::find(state, session)?;
+    let answer = outcome::Kind::SessionUser(v1::SessionUser { user_id: begun.record.user_id });
     Ok(Decision { answer, changes: begun.changes(state) })
 }
 

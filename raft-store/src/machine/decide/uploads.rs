@@ -114,6 +114,12 @@ pub(super) fn restore(state: &HubState, restored: BTreeMap<UploadName, Upload>) 
         return Err(reached((UploadLimit::All, state.bounds.images_max)));
     }
     let mut changes = Vec::with_capacity(restored.len());
+    // Its messages follow, and until then it must not be taken for one that no message shows.
+    if state.level >= level::INVENTORY && restored.values().any(Upload::is_uncounted) {
+        let images_restored_at_ms = state.elapsed_time().0;
+        changes
+            .push(super::backup::noted(v1::BackupState { images_restored_at_ms, ..state.sites.backups() }));
+    }
     for (name, upload) in restored {
         upload
             .files()

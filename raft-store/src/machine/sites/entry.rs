@@ -29,6 +29,8 @@ pub enum Kind {
     Scrub,
     DeletedFile,
     Restoration,
+    Invitation,
+    AddressChange,
     Backups,
     Budget,
 }
@@ -42,18 +44,18 @@ impl Kind {
             }
             Self::Forum | Self::Identity | Self::DeletedFile => (1_000_000, u64::MAX),
             Self::Member | Self::Block | Self::Erasure => (100_000, u64::MAX),
-            Self::Ban => (10_000, u64::MAX),
+            Self::Ban | Self::AddressChange => (10_000, u64::MAX),
             Self::Held => (5000, 16 << 20),
             Self::Report | Self::Private => (5000, u64::MAX),
             Self::Event | Self::Restoration => (1000, u64::MAX),
-            Self::Purge => (100, u64::MAX),
+            Self::Purge | Self::Invitation => (100, u64::MAX),
         }
     }
 
     /// Whether visitors make these. They get only a part of the table, so that moderators can always ban.
     pub const fn is_by_visitors(self) -> bool {
-        use Kind::{Block, Forum, Held, Identity, Member, Private, Report};
-        matches!(self, Forum | Member | Block | Identity | Held | Report | Private)
+        use Kind::{AddressChange, Block, Forum, Held, Identity, Member, Private, Report};
+        matches!(self, Forum | Member | Block | Identity | Held | Report | Private | AddressChange)
     }
 }
 
@@ -133,6 +135,8 @@ impl Entry {
             Value::Held(_) => Key { scope, kind: Kind::Held, id },
             Value::Event(_) => Key { scope, kind: Kind::Event, id },
             Value::Purge(_) => Key { scope, kind: Kind::Purge, id },
+            Value::Invitation(_) => Key { scope, kind: Kind::Invitation, id },
+            Value::AddressChange(change) => numbered(Kind::AddressChange, change.user_id),
         };
         Self { key, expires_at_s: 0, value }
     }

@@ -58,7 +58,7 @@ pub struct Sites {
     by_expiry: OrdSet<(u64, Key)>,
     by_address: OrdSet<(u64, Key)>,
     by_forum: OrdMap<ForumKey, Scope>,
-    by_identity: OrdMap<u32, Scope>,
+    by_identity: OrdMap<u32, Key>,
     by_staff: OrdSet<(u32, Scope)>,
     sites: OrdSet<Scope>,
     purges: OrdSet<Key>,
@@ -98,7 +98,7 @@ impl Sites {
         self.between(Key::new(scope, Kind::Site, 0), Key::new(scope, Kind::Budget, u128::MAX))
     }
 
-    /// A scope's entries of one kind with this hash of an address.
+    /// A scope's entries of one kind with this hash of an address, or of a banned identity.
     pub fn at_address(
         &self,
         scope: Scope,
@@ -146,6 +146,11 @@ impl Sites {
 
     /// The site whose single sign-on has made this user.
     pub fn of_identity(&self, user: u32) -> Option<Scope> {
+        self.by_identity.get(&user).map(|key| key.scope)
+    }
+
+    /// The key of that user's identity, whose id is a hash of their subject.
+    pub(in super::super) fn identity(&self, user: u32) -> Option<Key> {
         self.by_identity.get(&user).copied()
     }
 
@@ -288,7 +293,10 @@ impl Sites {
                 }
             }
             Value::Forum(_) => assign(&mut self.by_forum, ForumKey(id), scope, enters),
-            Value::Identity(identity) => assign(&mut self.by_identity, identity.user_id, scope, enters),
+            Value::Identity(identity) => assign(&mut self.by_identity, identity.user_id, entry.key, enters),
+            Value::Ban(ban) if ban.identity != 0 => {
+                toggle(&mut self.by_address, (ban.identity, entry.key), enters)
+            }
             Value::Purge(_) | Value::Erasure(_) => toggle(&mut self.purges, entry.key, enters),
             Value::Retention(retention) if *retention != v1::Retention::default() => {
                 toggle(&mut self.retaining, scope, enters)

@@ -9,7 +9,7 @@ use loop_raft_store::machine::{Account, level};
 use tonic::{Code, Status};
 
 use super::{
-    super::{accounts::remove_account, changes::fresh, people},
+    super::{accounts, changes::fresh, people},
     erased::Erased,
     merge::EARLY_AGE_MAX_S,
     piece::{Import, LeftOut, damaged},
@@ -82,6 +82,13 @@ impl Import<'_> {
         let Some(email) = normalize::address(&account.email) else {
             return Ok(self.leave_out_account(&account, "that is no e-mail address an account can have"));
         };
+        let has_moved =
+            |here: &Account| here.email != email && erased.is_same_user(account.user_id, here.user);
+        if self.cx.log.read(|state| state.accounts().of_user(user).is_some_and(has_moved)) {
+            // In its own group, the address is newer than any backup's.
+            return Ok((!erased.is_own)
+                .then(|| format!("the address {email:?}: user {user} has another one here, which stays")));
+        }
         let password = self.seal(&account.password_hash).await?;
         let mut remark = None;
         match self.cx.log.read(|state| state.accounts().get(&email).cloned()) {
@@ -169,9 +176,7 @@ impl Import<'_> {
             people::list(self.cx, one).await?.accounts.into_iter().flat_map(|account| account.forums);
         let mut owned: Vec<String> = forums.map(|forum| format!("f{forum}")).collect();
         self.cx.log.read(|state| {
-            let sites =
-                state.sites().of_staff(here.user).filter(|site| state.owner_of(*site) == Some(here.user));
-            owned.extend(sites.map(|site| format!("site {}", site.site_id())));
+            owned.extend(state.sites_owned_by(here.user).map(|site| format!("site {}", site.site_id())))
         });
         let mut remark =
             format!("the new, unconfirmed account of {:?}: the backup's has replaced it", here.email);
@@ -181,7 +186,7 @@ impl Import<'_> {
                 owned.join(", ")
             ));
         }
-        remove_account(self.cx, v1::RemoveAccountRequest { email: here.email }).await?;
+        accounts::remove(self.cx, here.user).await?;
         Ok(remark)
     }
 

@@ -1,0 +1,422 @@
+//! All that is stored about a person or a message, and what each kind of removal leaves of it.
+//!
+//! [`describe`] and [`fate`] name every kind of entry, so a new one does not compile until exports and removals know it. A test compares
+//! [`Record`] with the table in `docs/privacy.md`.
+
+use std::collections::BTreeSet;
+
+use loop_atomjump::normalize;
+use loop_proto::{ids::ForumKey, sites::Scope, v1};
+use loop_raft_store::machine::{
+    HubState, level,
+    sites::{Entry, Key, Kind, SiteRole, Value},
+};
+
+/// Stands for an address in a site's log whose account is gone, if its user is not known.
+const REMOVED_ACCOUNT: &str = "(removed account)";
+
+/// The kinds of what is stored about a person.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Record {
+    /// Those of the table of sites.
+    Entries,
+    Mail,
+    Sessions,
+    Account,
+    Images,
+    Typing,
+    User,
+    /// Messages, reactions, names in replies, and subscriptions.
+    Rows,
+}
+
+impl Record {
+    /// In the order of their erasure: the account goes after all that is found by its address.
+    pub const ALL: [Self; 8] = [
+        Self::Entries,
+        Self::Mail,
+        Self::Sessions,
+        Self::Account,
+        Self::Images,
+        Self::Typing,
+        Self::User,
+        Self::Rows,
+    ];
+}
+
+/// What goes.
+#[derive(Clone, Copy)]
+pub(crate) enum Removal<'a> {
+    /// A person, who may leave their messages.
+    User { user: u32, keeps_messages: bool },
+    /// Only their account.
+    Account { user: u32 },
+    /// The address that an account has had.
+    Address { user: u32, old: &'a str },
+    /// Somebody's role in a site.
+    Role { user: u32, site: Scope },
+    /// What these users have written in a scope.
+    Messages { users: &'a BTreeSet<u32>, scope: Scope },
+    /// One message, of a forum in this scope.
+    Message { scope: Scope, forum: ForumKey, id: u32 },
+    /// The names of deleted messages' authors, in the held replies of one scope or of all.
+    Quotes(Option<Scope>),
+    /// What has come into a site's inbox before the time that is given for its forum.
+    Expired { site: Scope, before_s: &'a (dyn Fn(&HubState, ForumKey) -> u64 + Sync) },
+    /// All of a site but its own record.
+    Site(Scope),
+}
+
+impl Removal<'_> {
+    /// The first and the last key that it may concern.
+    pub fn keys(self) -> (Key, Key) {
+        let between = |scope, first, last| (Key::new(scope, first, 0), Key::new(scope, last, u128::MAX));
+        match self {
+            Self::User { .. } | Self::Account { .. } | Self::Address { .. } | Self::Quotes(None) => (
+                Key::new(Scope::GROUP, Kind::Site, 0),
+                Key::new(Scope([u8::MAX; 16]), Kind::Budget, u128::MAX),
+            ),
+            Self::Role { site, .. } => between(site, Kind::Held, Kind::Invitation),
+            Self::Messages { scope, .. }
+            | Self::Message { scope, .. }
+            | Self::Quotes(Some(scope))
+            | Self::Expired { site: scope, .. } => between(scope, Kind::Held, Kind::Private),
+            Self::Site(site) => between(site, Kind::Policy, Kind::Budget),
+        }
+    }
+
+    /// The user who is erased.
+    const fn erased(self) -> Option<u32> {
+        if let Self::User { user, .. } = self { Some(user) } else { None }
+    }
+
+    /// The user who has no account afterwards.
+    const fn without_account(self) -> Option<u32> {
+        if let Self::User { user, .. } | Self::Account { user } = self { Some(user) } else { None }
+    }
+
+    /// Whether this user is not of the staff afterwards.
+    fn ends_role_of(self, other: u32) -> bool {
+        matches!(self, Self::Role { user, .. } if user == other) || self.without_account() == Some(other)
+    }
+
+    /// Whether an item of the inbox goes that has this author, and came into this forum at this time.
+    fn takes_item(self, state: &HubState, author: u32, forum: Option<ForumKey>, at_s: u64) -> bool {
+        match self {
+            Self::User { user, keeps_messages } => user == author && !keeps_messages,
+            Self::Messages { users, .. } => users.contains(&author),
+            Self::Expired { before_s, .. } => forum.is_some_and(|forum| at_s < before_s(state, forum)),
+            Self::Account { .. }
+            | Self::Address { .. }
+            | Self::Role { .. }
+            | Self::Message { .. }
+            | Self::Quotes(_)
+            | Self::Site(_) => false,
+        }
+    }
+}
+
+/// What becomes of an entry.
+#[derive(Debug, PartialEq)]
+pub(crate) enum Fate {
+    Keep,
+    Remove,
+    Replace(Value),
+}
+
+impl Fate {
+    const fn removed_if(is_removed: bool) -> Self {
+        if is_removed { Self::Remove } else { Self::Keep }
+    }
+}
+
+/// What a removal leaves of an entry among its [keys](Removal::keys).
+pub(crate) fn fate(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fate {
+    let (scope, is_erased) = (entry.key.scope, |user| removal.erased() == Some(user));
+    // Nobody moderates a forum whose owner has no account.
+    let is_ownerless = || {
+        removal.without_account().is_some()
+            && state.sites().site(scope).is_none()
+            && state.owner_of(scope) == removal.without_account()
+    };
+    match &entry.value {
+        _ if matches!(removal, Removal::Site(_)) => Fate::Remove,
+        Value::Site(site) => match removal.without_account().filter(|user| site.moderators.contains(user)) {
+            Some(user) => Fate::Replace(Value::Site(Box::new(v1::SiteRecord {
+                version: site.version ^ u64::from(user) << 1,
+                moderators: site.moderators.iter().copied().filter(|other| *other != user).collect(),
+                ..(**site).clone()
+            }))),
+            None => Fate::Keep,
+        },
+        Value::Member(member) => Fate::removed_if(is_erased(member.user_id) || is_ownerless()),
+        Value::Ban(_) if is_ownerless() => Fate::Remove,
+        Value::Ban(ban) => of_ban(state, scope, ban, removal),
+        Value::Block(block) => Fate::removed_if(is_erased(block.blocker) || is_erased(block.blocked)),
+        Value::Identity(identity) => Fate::removed_if(is_erased(identity.user_id)),
+        Value::Held(held) => of_held(state, held, removal),
+        Value::Report(item) | Value::Private(item)
+            if removal.takes_item(state, item.user_id, ForumKey::from_bytes(&item.forum_key), item.at_s)
+                || matches!(removal, Removal::Message { forum, id, .. } if item.forum_key == forum.0[..] && item.message_id == id)
+                || removal.ends_role_of(item.recipient) =>
+        {
+            Fate::Remove
+        }
+        // The message may still need a moderator.
+        Value::Report(item) if is_erased(item.reporter) => {
+            Fate::Replace(Value::Report(Box::new(v1::MessageReference {
+                reporter: 0,
+                reason: String::new(),
+                ..(**item).clone()
+            })))
+        }
+        Value::Event(event) => of_event(state, event, removal),
+        Value::Invitation(invitation) => Fate::removed_if(removal.ends_role_of(invitation.user_id)),
+        Value::AddressChange(change) => Fate::removed_if(
+            removal.without_account() == Some(change.user_id)
+                || matches!(removal, Removal::Address { user, .. } if user == change.user_id),
+        ),
+        Value::Report(_) | Value::Private(_) => Fate::Keep,
+        // These name nobody, or by numbers that a deletion needs.
+        Value::Forum(_) | Value::Policy(_) | Value::Budget(_) | Value::Retention(_) | Value::Backups(_) => {
+            Fate::Keep
+        }
+        Value::Purge(_)
+        | Value::Erasure(_)
+        | Value::Scrub(_)
+        | Value::DeletedFile(_)
+        | Value::Restoration(_) => Fate::Keep,
+    }
+}
+
+/// A ban stays, or it could be lifted in this way. A keyed hash recognises the person when they come back.
+fn of_ban(state: &HubState, scope: Scope, ban: &v1::SiteBan, removal: Removal<'_>) -> Fate {
+    if removal.without_account() != Some(ban.user_id) {
+        return Fate::Keep;
+    }
+    let name = if removal.erased().is_some() { String::new() } else { ban.name.clone() };
+    Fate::Replace(Value::Ban(v1::SiteBan {
+        name,
+        identity: banned_identity(state, scope, ban.user_id),
+        ..*ban
+    }))
+}
+
+/// The hash that a user's ban keeps: the first that it has got, so that no change of address sheds it. 0: there is none.
+pub(super) fn banned_identity(state: &HubState, scope: Scope, user: u32) -> u64 {
+    match state.sites().get(&Key::new(scope, Kind::Ban, user.into())).map(|entry| &entry.value) {
+        Some(Value::Ban(ban)) if ban.identity != 0 => ban.identity,
+        _ => state.identity_hash(scope, user).filter(|_| state.level() >= level::INVENTORY).unwrap_or(0),
+    }
+}
+
+fn of_held(state: &HubState, held: &v1::HeldMessage, removal: Removal<'_>) -> Fate {
+    let forum = ForumKey::of_name(held.forum.as_bytes());
+    let is_quote_gone = matches!(removal, Removal::Quotes(_) | Removal::Message { .. })
+        && state.tombstones().has_message(forum, held.reply_to);
+    if is_quote_gone {
+        return Fate::Replace(Value::Held(Box::new(v1::HeldMessage {
+            reply_name: String::new(),
+            ..held.clone()
+        })));
+    }
+    // Nobody but its recipient could decide on it.
+    Fate::removed_if(
+        removal.erased() == Some(held.user_id)
+            || removal.takes_item(state, held.user_id, Some(forum), held.at_s)
+            || removal.ends_role_of(held.recipient),
+    )
+}
+
+/// The log keeps a number in place of an address or a name. Addresses of accounts that were removed earlier go with any later one.
+fn of_event(state: &HubState, event: &v1::SiteEvent, removal: Removal<'_>) -> Fate {
+    let in_place_of = |text: &str| {
+        let address = Some(text).filter(|text| text.contains('@')).and_then(normalize::address)?;
+        match (removal, state.accounts().get(&address)) {
+            (Removal::Address { user, old }, _) if address == old => {
+                Some(state.accounts().of_user(user)?.email.clone())
+            }
+            (_, Some(account)) => removal.without_account().filter(|user| *user == account.user).map(label),
+            (_, None) => removal.without_account().map(|_| REMOVED_ACCOUNT.to_owned()),
+        }
+    };
+    let without_name = || Some(event.detail[event.detail.rfind(&label(removal.erased()?))?..].to_owned());
+    let actor = in_place_of(&event.actor);
+    let detail = in_place_of(&event.detail).or_else(without_name);
+    if actor.is_none() && detail.is_none() {
+        return Fate::Keep;
+    }
+    let (actor, detail) =
+        (actor.unwrap_or_else(|| event.actor.clone()), detail.unwrap_or_else(|| event.detail.clone()));
+    Fate::Replace(Value::Event(Box::new(v1::SiteEvent { actor, detail, ..event.clone() })))
+}
+
+fn label(user: u32) -> String {
+    format!("(user {user})")
+}
+
+/// For an export: the kind and the text of an entry that is about a user.
+pub(super) fn describe(state: &HubState, entry: &Entry, user: u32) -> Option<(&'static str, String)> {
+    let (kind, is_theirs, text) = match &entry.value {
+        Value::Site(site) => {
+            (SiteRole::of(site, user).name(), SiteRole::of(site, user) > SiteRole::Visitor, "")
+        }
+        Value::Member(member) => ("member", member.user_id == user, &*member.name),
+        Value::Ban(ban) => ("ban", ban.user_id == user, &*ban.name),
+        Value::Block(block) => {
+            return (block.blocker == user).then(|| ("block", format!("user {}", block.blocked)));
+        }
+        Value::Identity(identity) => ("sign-on", identity.user_id == user, ""),
+        Value::Held(held) => ("held", held.user_id == user, &*held.text),
+        Value::Report(item) => ("report", item.reporter == user, &*item.reason),
+        Value::Invitation(invitation) => ("invitation", invitation.user_id == user, ""),
+        Value::AddressChange(change) => ("new-address", change.user_id == user, &*change.email),
+        Value::Event(event) => {
+            let email = state.accounts().of_user(user).map(|account| &account.email);
+            let is_about = event.detail.contains(&label(user))
+                || email.is_some_and(|email| event.detail.eq_ignore_ascii_case(email));
+            // What they have done to others is these people's business.
+            let text =
+                if is_about { format!("{}: {}", event.action, event.detail) } else { event.action.clone() };
+            return (is_about || email == Some(&event.actor)).then_some(("log", text));
+        }
+        // Its message is exported with its forum.
+        Value::Private(_) => return None,
+        Value::Forum(_) | Value::Policy(_) | Value::Budget(_) | Value::Retention(_) | Value::Backups(_) => {
+            return None;
+        }
+        Value::Purge(_)
+        | Value::Erasure(_)
+        | Value::Scrub(_)
+        | Value::DeletedFile(_)
+        | Value::Restoration(_) => return None,
+    };
+    is_theirs.then(|| (kind, text.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use loop_raft_store::machine::{Bounds, apply_command};
+
+    use super::*;
+
+    const SITE: Scope = Scope([b'1'; 16]);
+
+    /// With Ann's account, and her user.
+    fn state() -> (HubState, u32) {
+        let mut state = HubState::new(Bounds::default());
+        let (session_id, email, password) = ("aaa".into(), "ann@example.org".into(), "hash".into());
+        let bodies = [
+            v1::command::Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }),
+            v1::command::Body::LogIn(v1::LogIn {
+                session_id,
+                email,
+                password,
+                opens: true,
+                ..Default::default()
+            }),
+        ];
+        for (number, body) in (1..).zip(bodies) {
+            apply_command(
+                &mut state,
+                v1::Command { request_id: vec![number; 16].into(), at_ms: 1, body: Some(body) },
+            );
+        }
+        let ann = state.accounts().get("ann@example.org").unwrap().user;
+        (state, ann)
+    }
+
+    /// One entry of each kind that can be about a user. All of their texts have the word `private`.
+    fn entries_of(user_id: u32) -> Vec<Entry> {
+        let text = || "private".to_owned();
+        let values = [
+            Value::Site(Box::new(v1::SiteRecord { moderators: vec![user_id], ..Default::default() })),
+            Value::Member(v1::SiteMember { user_id, name: text(), ..Default::default() }),
+            Value::Ban(v1::SiteBan { user_id, name: text(), ..Default::default() }),
+            Value::Block(v1::SiteBlock { blocker: user_id, blocked: 1 }),
+            Value::Identity(v1::SiteIdentity { user_id }),
+            Value::Held(Box::new(v1::HeldMessage { user_id, text: text(), ..Default::default() })),
+            Value::Report(Box::new(v1::MessageReference {
+                reporter: user_id,
+                reason: text(),
+                ..Default::default()
+            })),
+            Value::Invitation(v1::StaffInvitation { user_id }),
+            Value::AddressChange(v1::AddressChange { user_id, email: text() }),
+            Value::Event(Box::new(v1::SiteEvent {
+                detail: format!("private (user {user_id})"),
+                ..Default::default()
+            })),
+        ];
+        values.into_iter().map(|value| Entry::of(SITE, value)).collect()
+    }
+
+    #[test]
+    fn what_an_export_has_is_erased_and_nothing_of_others() {
+        let (state, ann) = state();
+        for keeps_messages in [false, true] {
+            for entry in entries_of(ann) {
+                let (kind, _) = describe(&state, &entry, ann).unwrap();
+                let left = fate(&state, &entry, Removal::User { user: ann, keeps_messages });
+                assert!(left != Fate::Keep && !format!("{left:?}").contains("private"), "{kind}: {left:?}");
+                assert_eq!(
+                    fate(&state, &entry, Removal::User { user: ann + 1, keeps_messages }),
+                    Fate::Keep,
+                    "{kind}"
+                );
+                assert_eq!(describe(&state, &entry, ann + 1), None, "{kind}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_sites_log_keeps_no_address_without_its_account() {
+        let (state, ann) = state();
+        let event = |actor: &str, detail: &str| {
+            Value::Event(Box::new(v1::SiteEvent {
+                actor: actor.into(),
+                detail: detail.into(),
+                ..Default::default()
+            }))
+        };
+        let (removal, number) = (Removal::Account { user: ann }, label(ann));
+        let left = |actor, detail, removal| fate(&state, &Entry::of(SITE, event(actor, detail)), removal);
+        assert_eq!(
+            left("ann@example.org", "Bob (user 7)", removal),
+            Fate::Replace(event(&number, "Bob (user 7)"))
+        );
+        assert_eq!(
+            left("gone@example.org", "Ann@Example.org", removal),
+            Fate::Replace(event(REMOVED_ACCOUNT, &number))
+        );
+        assert_eq!(left("operator", "a@b (user 7)", removal), Fate::Keep);
+        let moved = Removal::Address { user: ann, old: "old@example.org" };
+        assert_eq!(left("old@example.org", "", moved), Fate::Replace(event("ann@example.org", "")));
+    }
+
+    #[test]
+    fn the_privacy_page_lists_the_inventory() {
+        let (state, ann) = state();
+        let names = |record| match record {
+            Record::Entries => entries_of(ann)
+                .iter()
+                .map(|entry| describe(&state, entry, ann).unwrap().0)
+                .chain(["owner"])
+                .collect(),
+            Record::Mail => vec!["mail"],
+            Record::Sessions => vec!["session"],
+            Record::Account => vec!["email"],
+            Record::Images => vec!["images"],
+            Record::Typing => vec!["typing"],
+            Record::User => vec!["user_id"],
+            Record::Rows => vec!["messages", "reactions", "subscribed"],
+        };
+        let rows =
+            include_str!("../../../../docs/privacy.md").lines().filter_map(|line| line.strip_prefix("| "));
+        let listed: BTreeSet<&str> = rows
+            .flat_map(|row| row.split('|').nth(3))
+            .flat_map(|cell| cell.split('`').skip(1).step_by(2))
+            .collect();
+        assert_eq!(listed, Record::ALL.into_iter().flat_map(names).collect());
+    }
+}

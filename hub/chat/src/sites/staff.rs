@@ -1,0 +1,143 @@
+//! How people get a role in a site, and lose it. Anybody can register any address, so a role needs a confirmed one, or an invitation.
+
+use data_encoding::HEXLOWER;
+use loop_hub_gateway::SiteError;
+use loop_proto::{sites::Scope, v1};
+use loop_raft_store::machine::{
+    HubState,
+    sites::{Entry, Key, Kind, SiteRole, Value},
+};
+use sha2::{Digest, Sha256};
+
+use super::{
+    context::{Context, Reply, not_changed},
+    inventory::Removal,
+    ownership::{account_of, log_in_first, new_version, shown, update},
+    rows, sweep,
+};
+
+const MODERATORS_MAX: usize = 50;
+const INVITATION_S: u64 = 7 * 86_400;
+const NO_INVITATION: SiteError = SiteError::NotFound(
+    "this invitation has been used or revoked, or is too old: ask the site's owner for a new one",
+);
+
+fn appoint(site: &mut v1::SiteRecord, user: u32) -> Result<(), SiteError> {
+    if SiteRole::of(site, user) == SiteRole::Visitor {
+        site.moderators.push(user);
+    }
+    if site.moderators.len() > MODERATORS_MAX {
+        return Err(SiteError::Conflict(format!("a site has at most {MODERATORS_MAX} moderators")));
+    }
+    Ok(())
+}
+
+/// Without mail no address can be confirmed, and programs of earlier releases know no invitations. There the reply marks the account.
+pub(super) async fn add_moderator(cx: &Context<'_>, email: &str) -> Reply {
+    let edit = |site: &mut v1::SiteRecord| {
+        let account = account_of(cx, email)?;
+        if cx.calls.sends_mail
+            && !account.is_confirmed
+            && SiteRole::of(site, account.user) == SiteRole::Visitor
+        {
+            return Err(SiteError::Conflict(
+                "this account has not confirmed its address, so it may be a stranger's: send your colleague an invitation link instead"
+                    .to_owned(),
+            ));
+        }
+        appoint(site, account.user)?;
+        Ok(account.email)
+    };
+    update(cx, (SiteRole::Owner, "add_moderator"), edit).await
+}
+
+pub(super) async fn remove_moderator(cx: &Context<'_>, user: u32) -> Reply {
+    let edit = |site: &mut v1::SiteRecord| {
+        site.moderators.retain(|other| *other != user);
+        Ok(cx.read(|state| {
+            state.accounts().of_user(user).map_or(format!("user {user}"), |account| account.email.clone())
+        }))
+    };
+    let (scope, before) = cx.require_site(SiteRole::Owner)?;
+    // First, so that a request that breaks off can be repeated; and again for what they have done in between.
+    let is_moderator = before.moderators.contains(&user);
+    if is_moderator {
+        end_role(cx, scope, user).await?;
+    }
+    let reply = update(cx, (SiteRole::Owner, "remove_moderator"), edit).await?;
+    if is_moderator {
+        end_role(cx, scope, user).await?;
+    }
+    Ok(reply)
+}
+
+pub(super) async fn transfer(cx: &Context<'_>, email: &str) -> Reply {
+    let ((scope, before), account) = (cx.require_site(SiteRole::Operator)?, account_of(cx, email)?);
+    if account.user != before.owner {
+        end_role(cx, scope, before.owner).await?;
+    }
+    let edit = |site: &mut v1::SiteRecord| {
+        site.owner = account.user;
+        site.moderators.retain(|user| *user != account.user);
+        Ok(account.email)
+    };
+    update(cx, (SiteRole::Operator, "transfer"), edit).await
+}
+
+/// Ends all that has come with a role.
+async fn end_role(cx: &Context<'_>, site: Scope, user: u32) -> Result<(), SiteError> {
+    sweep::entries(&cx.calls.log, Removal::Role { user, site }).await.map_err(|error| not_changed(&error))?;
+    rows::end_subscriptions(cx.calls, user, |state, forum| state.sites().of_forum(forum) == Some(site))
+        .await?;
+    cx.catch_up().await
+}
+
+/// Hubs store only a hash of the token.
+fn id_of(token: &str) -> [u8; 16] {
+    *Sha256::digest(token.trim()).first_chunk().expect("SHA-256 has 32 bytes")
+}
+
+pub(super) async fn invite(cx: &Context<'_>) -> Reply {
+    let ((scope, _), token) = (cx.require_site(SiteRole::Owner)?, HEXLOWER.encode(&cx.random()));
+    let invitation = Value::Invitation(v1::StaffInvitation { user_id: cx.user().unwrap_or(0) });
+    let entry = Entry::new(scope, id_of(&token), invitation).until(cx.now.seconds() + INVITATION_S);
+    cx.change(scope, 0, [entry].into_iter().chain(cx.event(scope, "invite_moderator", "")), Vec::new())
+        .await?;
+    // Behind the `#`, the token is in no log.
+    let link = format!("{}/sites#join={}.{token}", cx.call.base_url, scope.site_id());
+    Ok(v1::SiteReply { token, link, ..shown(cx, scope, cx.role)? })
+}
+
+fn find(state: &HubState, scope: Scope, id: [u8; 16], now_s: u64) -> Result<v1::SiteEntry, SiteError> {
+    let entry = state.sites().get(&Key { scope, kind: Kind::Invitation, id });
+    entry.filter(|entry| entry.expires_at_s > now_s).map(|entry| entry.to_wire()).ok_or(NO_INVITATION)
+}
+
+pub(super) async fn revoke(cx: &Context<'_>, id: &str) -> Reply {
+    let (scope, _) = cx.require_site(SiteRole::Owner)?;
+    let id =
+        HEXLOWER.decode(id.trim().as_bytes()).ok().and_then(|id| id.try_into().ok()).ok_or(NO_INVITATION)?;
+    let invitation = cx.read(|state| find(state, scope, id, cx.now.seconds()))?;
+    cx.change(scope, 0, cx.event(scope, "revoke_invitation", ""), vec![invitation]).await?;
+    shown(cx, scope, cx.role)
+}
+
+pub(super) async fn accept(cx: &Context<'_>, token: &str) -> Reply {
+    let user = cx.read(|state| Some(state.accounts().get(&state.session(cx.session_id())?.email)?.user));
+    let (user, (scope, before)) =
+        (user.ok_or_else(log_in_first)?, cx.require_site(SiteRole::Visitor).map_err(|_| NO_INVITATION)?);
+    // An owner who tries their own link does not use it up.
+    if cx.role == SiteRole::Visitor {
+        let invitation = cx.read(|state| find(state, scope, id_of(token), cx.now.seconds()))?;
+        let mut site = v1::SiteRecord { version: new_version(cx), ..before.clone() };
+        appoint(&mut site, user)?;
+        let store = [Entry::of(scope, Value::Site(Box::new(site)))].into_iter().chain(cx.event(
+            scope,
+            "accept_invitation",
+            "",
+        ));
+        // The version lets only one of two people through who follow the link at once.
+        cx.change(scope, before.version, store, vec![invitation]).await?;
+    }
+    shown(cx, scope, cx.role.max(SiteRole::Moderator))
+}

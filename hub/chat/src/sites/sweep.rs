@@ -1,0 +1,129 @@
+//! Carries out a removal in what the hubs store, in small commands. Each step can be repeated.
+
+use std::collections::BTreeMap;
+
+use futures::future::try_join_all;
+use loop_hub_consensus::log::{AgreedLog, PROPOSE_WITHIN, ProposeError};
+use loop_proto::{
+    ids::EmailKey,
+    sites::Scope,
+    v1::{self, RejectionCode, command::Body},
+};
+use loop_raft_store::machine::{
+    HubState,
+    command::SITE_BATCH_MAX,
+    sessions::PORTIONS,
+    sites::{Entry, Key, Value},
+};
+use tokio::task::coop::consume_budget;
+
+use super::inventory::{Fate, Removal, fate};
+
+/// Logouts that are proposed together. One by one, each would cost two round trips between hubs.
+const LOGOUTS_AT_ONCE: usize = 64;
+
+/// Gives each entry its fate.
+pub(crate) async fn entries(log: &AgreedLog, removal: Removal<'_>) -> Result<(), ProposeError> {
+    let ((first, last), mut after) = (removal.keys(), None);
+    loop {
+        let (changes, end) = log.read(|state| plan(state, removal, (after.unwrap_or(first), last), after));
+        for change in changes.into_values() {
+            log.propose(Body::ChangeSites(change), PROPOSE_WITHIN).await?;
+        }
+        if end.is_none() {
+            return Ok(());
+        }
+        after = end;
+        consume_budget().await;
+    }
+}
+
+/// The commands for one portion of the keys, and the last key of it.
+fn plan(
+    state: &HubState,
+    removal: Removal<'_>,
+    (first, last): (Key, Key),
+    done: Option<Key>,
+) -> (BTreeMap<Scope, v1::ChangeSites>, Option<Key>) {
+    let (mut changes, mut end) = (BTreeMap::new(), None);
+    for entry in
+        state.sites().between(first, last).filter(|entry| Some(entry.key) != done).take(SITE_BATCH_MAX)
+    {
+        end = Some(entry.key);
+        let left = match fate(state, entry, removal) {
+            Fate::Keep => continue,
+            Fate::Replace(value) if value == entry.value => continue,
+            Fate::Replace(value) => Some(Entry { value, ..**entry }),
+            Fate::Remove => None,
+        };
+        let scope = entry.key.scope;
+        let change: &mut v1::ChangeSites = changes
+            .entry(scope)
+            .or_insert_with(|| v1::ChangeSites { scope: scope.to_bytes(), ..Default::default() });
+        if let Value::Site(site) = &entry.value {
+            change.expected_version = site.version;
+        }
+        match left {
+            Some(left) => change.store.push(left.to_wire()),
+            None => change.remove.push(entry.to_wire()),
+        }
+    }
+    (changes, end)
+}
+
+/// The keys of the sessions that `list` finds in each portion. Applying the log goes on between these.
+pub(super) async fn sessions(log: &AgreedLog, list: impl Fn(&HubState, usize) -> Vec<String>) -> Vec<String> {
+    let mut sessions = Vec::new();
+    for portion in 0..PORTIONS {
+        sessions.extend(log.read(|state| list(state, portion)));
+        consume_budget().await;
+    }
+    sessions
+}
+
+/// A user's sessions, also those that have ended with a password, and still have the account's address.
+pub(super) async fn sessions_of(log: &AgreedLog, user: u32) -> Vec<String> {
+    sessions(log, |state, portion| {
+        state.sessions_of(user, portion).map(|key| key.as_str().to_owned()).collect()
+    })
+    .await
+}
+
+/// The sessions that have an account's address, ended ones too.
+pub(crate) async fn logged_in_as(log: &AgreedLog, email: &str) -> Vec<String> {
+    sessions(log, |state, portion| {
+        state
+            .logged_in(portion)
+            .filter(|session| session.email == email)
+            .map(|session| session.id.clone())
+            .collect()
+    })
+    .await
+}
+
+pub(crate) async fn log_out(log: &AgreedLog, sessions: Vec<String>) -> Result<(), ProposeError> {
+    for batch in sessions.chunks(LOGOUTS_AT_ONCE) {
+        let log_out = |session_id| log.propose(Body::LogOut(v1::LogOut { session_id }), PROPOSE_WITHIN);
+        try_join_all(batch.iter().cloned().map(log_out)).await?;
+    }
+    Ok(())
+}
+
+/// Claims the mails that wait for an address, so that nobody sends them.
+pub(crate) async fn mail(log: &AgreedLog, email: &str) -> Result<(), ProposeError> {
+    let waiting: Vec<u64> = log.read(|state| {
+        let own = state.mail().asked().filter(|(_, asked)| asked.mail.account == EmailKey::of(email));
+        own.map(|(number, _)| number).collect()
+    });
+    for asked in waiting {
+        match log
+            .propose(Body::ClaimMail(v1::ClaimMail { asked, ..Default::default() }), PROPOSE_WITHIN)
+            .await
+        {
+            // The leader has sent it in this moment.
+            Err(ProposeError::Rejected(no)) if no.code() == RejectionCode::AlreadyAnswered => {}
+            claimed => claimed?,
+        }
+    }
+    Ok(())
+}
