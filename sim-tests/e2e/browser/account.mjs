@@ -1,5 +1,6 @@
 // Ann says hello, makes an account at home, and logs in later in another browser: the forum is hers, and she is the same person there.
 import assert from 'node:assert/strict';
+import { hubs } from './people.mjs';
 
 const PASSWORD = 'a long password of hers';
 
@@ -70,6 +71,21 @@ export default async (person, { email }) => {
   await ben.place.locator('#settings-open').click();
   await ben.place.locator('#logout').waitFor();
   assert.equal(await ben.place.locator('#subscribe').isVisible(), false);
+
+  // He gets another address, and stays logged in. Then he logs out on another page, and leaves the browser to somebody else.
+  await ben.place.getByText('Change your e-mail address').click();
+  await ben.place.locator('#new-address').fill(email('benedict'));
+  await ben.place.locator('#address-password').fill('a long password of his');
+  await ben.place.locator('#address-password').press('Enter');
+  await ben.place.locator('#account-email').filter({ hasText: 'benedict' }).waitFor();
+  await ben.place.locator('#settings-close').click();
+  await ben.fills('a draft of his');
+  await ben.page.goto(`${hubs[2]}/sites`);
+  assert.ok(await ben.page.evaluate(() => JSON.stringify(localStorage).includes('a draft of his')));
+  await ben.page.locator('#logout').click();
+  await ben.page.locator('#login').waitFor();
+  await ben.open(3);
+  assert.deepEqual([await ben.place.locator('#message').inputValue(), await who.textContent()], ['', 'Anon']);
 
   await away.fills('a draft of hers');
   await away.place.locator('#settings-open').click();

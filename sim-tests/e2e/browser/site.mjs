@@ -62,6 +62,10 @@ export default async (person, { email }) => {
   await press('Settings');
   await page.getByLabel('Hold messages with links').check();
   await page.getByLabel('Slow down floods').uncheck();
+  await page.getByLabel('Hold messages with these words').fill('Казино');
+  await page.getByLabel('A sentence to try').fill('моё КАЗИНО!');
+  await page.getByLabel('A sentence to try').press('Enter');
+  await page.locator('#tried').filter({ hasText: 'Held: it has “Казино”.' }).waitFor();
   await press('Save');
   await page.locator('#said').filter({ hasText: 'Saved.' }).waitFor();
   const key = await page.locator('details code').textContent();
@@ -99,6 +103,8 @@ export default async (person, { email }) => {
     await ben.opensChat();
     const entry = ben.place.locator('#message');
     assert.deepEqual([await entry.inputValue(), await entry.isDisabled()], expected);
+    await ben.sees('I was here first');
+    assert.equal(await ben.place.locator('#messages .mine').filter({ hasText: 'I was here first' }).count(), 0);
   }
   await ben.visits(shop());
   await ben.opensChat();
@@ -111,6 +117,7 @@ export default async (person, { email }) => {
   await spam(hubs[1], forum, 'the last spam');
   await ann.sees('the last spam');
   await act(ann, 'the last spam', 'moderate');
+  await ann.place.locator('#ban-covers').filter({ hasText: /also covers these sessions.*200.*keep everybody out/ }).waitFor();
   assert.deepEqual(await faults(ann), []);
   await ann.place.locator('#moderation .ban-and-delete').click();
   await ann.place.locator('#moderation .unban').waitFor();
@@ -129,12 +136,11 @@ export default async (person, { email }) => {
   await ben.place.locator('.send-again').click();
   await ann.sees('and me?');
 
-  // Another origin cannot frame it.
+  // Another origin cannot frame it, and its widget says why.
   await ben.page.goto(ann.page.url().replace('localhost', '127.0.0.1'));
-  const refused = ben.page.waitForResponse(/search-secure/);
   await ben.page.locator('.opener').click();
-  await refused.catch(() => {});
-  await ben.page.waitForTimeout(1000);
+  await ben.page.frameLocator('iframe').getByText('This chat is not allowed on http://127.0.0.1').waitFor();
+  await ben.page.setContent(`<iframe src="${hubs[0]}/search-secure.php?uniqueFeedbackId=${forum}"></iframe>`);
   assert.equal(await ben.page.frameLocator('iframe').locator('#messages').count(), 0);
   await ben.page.goto('about:blank');
   ben.troubles = ben.troubles.filter((trouble) => !/frame-ancestors|status of 403/.test(trouble));

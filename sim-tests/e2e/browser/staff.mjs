@@ -1,4 +1,4 @@
-// Ann owns a site. She makes a bot and revokes it; in the chat itself she approves a held message, turns on slow mode, and bans by name.
+// Ann owns a site. She invites a moderator, and makes a bot and revokes it; in the chat itself she approves a held message, turns on slow mode, and bans by name.
 import assert from 'node:assert/strict';
 import { faults } from './accessible.mjs';
 import { act } from './conversation.mjs';
@@ -25,6 +25,19 @@ export default async (person, { email }) => {
   await page.getByLabel('Hold messages with links').check();
   await press('Save');
   await page.locator('#said').filter({ hasText: 'Saved.' }).waitFor();
+
+  await press('Team');
+  await press('Invite a moderator');
+  const cleo = await person('Cleo');
+  await cleo.page.goto(await page.locator('#invitation').inputValue());
+  assert.deepEqual(await faults(ann), []);
+  await cleo.page.locator('#invited').waitFor();
+  await cleo.page.locator('#email').fill(email('cleo'));
+  await cleo.page.locator('#password').fill('correct horse');
+  await cleo.page.locator('#password').press('Enter');
+  await cleo.page.locator('#said').filter({ hasText: 'You are a moderator of Shop.' }).waitFor();
+  await press('Team');
+  await page.locator('li').filter({ hasText: email('cleo').toLowerCase() }).filter({ hasText: 'not confirmed' }).waitFor();
 
   await press('Bots');
   await page.getByLabel('Name of the bot').fill('Echo');

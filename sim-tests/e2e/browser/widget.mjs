@@ -25,6 +25,9 @@ async function inline(ann, forum) {
   assert.deepEqual([width, height, await ann.place.locator('#close').isVisible()], [600, 500, false]);
   const [send, entry] = await Promise.all(['#send', '#message'].map((control) => ann.place.locator(control).boundingBox()));
   assert.ok(send.x < entry.x, 'the layout is mirrored');
+  // A framework renders the element anew.
+  await ann.page.locator('#comments').evaluate((target) => target.replaceChildren());
+  await ann.page.locator('#comments iframe').waitFor();
 }
 
 /** The chat fills its element however that gets its size, and the article scrolls on under the wheel. */
@@ -44,12 +47,40 @@ async function layouts(ann, forum) {
   await ann.page.waitForFunction(() => window.scrollY > 0);
 }
 
+/** Nothing is stored of somebody who only reads. Their first click is not lost, although the field is below the fold. */
+async function reader(cleo, forum) {
+  const stored = async () => [
+    (await cleo.page.context().cookies()).length,
+    ...await Promise.all(cleo.page.frames().map((frame) => frame.evaluate(() => Object.keys(localStorage).filter((key) => !key.includes('/stream/')).length))),
+  ];
+  const top = cleo.page.viewportSize().height - 300;
+  // The hub's own host name, so that the browser would keep its cookies.
+  await cleo.visits(`<body style="margin: ${top}px 0 2000px"><div id="comments"></div>${line(forum, 'data-target="#comments"')}`);
+  await cleo.page.goto(cleo.page.url().replace('localhost', '127.0.0.1'));
+  cleo.place = cleo.page.frameLocator('iframe');
+  await cleo.sees('already there');
+  await cleo.place.locator('#company').filter({ hasText: 'here now' }).waitFor();
+  assert.deepEqual(await stored(), [0, 0, 0]);
+
+  await cleo.comesToFront();
+  const [control, before] = [await cleo.place.locator('#search-open').boundingBox(), await cleo.page.evaluate(() => window.scrollY)];
+  await cleo.page.mouse.click(control.x + 10, control.y + 10, { delay: 100 });
+  await cleo.place.locator('#search-words').waitFor();
+  assert.equal(await cleo.page.evaluate(() => window.scrollY), before);
+  await cleo.place.locator('#search-words').press('Escape');
+  await cleo.say('now I write');
+  await cleo.sees('now I write');
+  await cleo.page.reload();
+  await cleo.place.locator('#messages .mine').filter({ hasText: 'now I write' }).waitFor();
+}
+
 /** Other lines and links of the page are wrong, and the page changes the line. */
 async function sloppyPage(ann, forum) {
-  await ann.visits(`<link rel="canonical" href="http://">${line('other', 'data-target="]["')}${line(forum, 'id="line" data-theme="light"')}`);
+  await ann.visits(`<title>Tea</title><form name="title"></form><img name="scripts"><link rel="canonical" href="http://">${line('other', 'data-target="]["')}${line(forum, 'id="line" data-theme="light"')}`);
   await ann.opensChat();
   await ann.page.locator('#line').evaluate(({ dataset }) => { dataset.theme = 'dark'; });
   await ann.page.locator('iframe[src*="theme=dark"]').waitFor();
+  assert.equal(await ann.page.locator('title').last().textContent(), 'Tea');
 }
 
 /** A router replaces the body, with a copy of the line that does not run. */
@@ -70,6 +101,10 @@ async function router(ann, forum) {
   await ann.page.locator('[data-loop-chat]').first().waitFor({ state: 'detached' });
   await navigate('/shop', true);
   await ann.page.locator(`[data-forum="${forum}:/shop"] .opener`).waitFor();
+  await ann.visits(line(forum, 'data-per-page="normalized"'));
+  await ann.page.locator('.opener').waitFor();
+  await ann.page.evaluate(() => history.pushState(null, '', '/shop//index.html#/tea'));
+  await ann.page.locator(`[data-forum="${forum}/shop/tea"] .opener`).waitFor();
 }
 
 async function api(ann, ben, forum) {
@@ -132,6 +167,7 @@ export default async (person, { forum }) => {
   await foreignPage(ann, forum);
   await inline(ann, forum);
   await layouts(ann, forum);
+  await reader(await person('Cleo'), forum);
   await sloppyPage(ann, forum);
   await router(ann, forum);
   await api(ann, ben, forum);

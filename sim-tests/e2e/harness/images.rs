@@ -4,6 +4,7 @@ use std::{io::Cursor, time::Duration};
 
 use anyhow::{Context, Result, anyhow};
 use image::{DynamicImage, ImageFormat, Rgb, RgbImage};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use serde_json::Value;
 
 use crate::client::{Commit, Visitor, client};
@@ -16,6 +17,13 @@ pub fn photo(width: u32, height: u32) -> Result<Vec<u8>> {
     let photo = RgbImage::from_fn(width, height, |x, y| Rgb([x as u8, y as u8, 99]));
     let mut file = Cursor::new(Vec::new());
     DynamicImage::from(photo).write_to(&mut file, ImageFormat::Jpeg)?;
+    Ok(file.into_inner())
+}
+
+/// A small image of random pixels, so that no part of its file is in another one.
+pub fn noise(seed: u64) -> Result<Vec<u8>> {
+    let (mut random, mut file) = (StdRng::seed_from_u64(seed), Cursor::new(Vec::new()));
+    RgbImage::from_fn(24, 24, |_, _| Rgb(random.random())).write_to(&mut file, ImageFormat::Jpeg)?;
     Ok(file.into_inner())
 }
 

@@ -8,6 +8,9 @@ use serde_json::{Value, json};
 
 use crate::{expect::unique, installation::PATIENCE};
 
+/// That of every account.
+pub const PASSWORD: &str = "correct horse";
+
 /// What a hub has answered.
 #[derive(Debug)]
 pub struct Response {
@@ -95,12 +98,16 @@ impl Person {
     /// The same, logged in to the account `NAME@example.org`.
     pub async fn with_account(hub: &str, name: &str, address: u16) -> Result<Self> {
         let mut person = Self::new(hub, name, address)?;
-        let answer = person
-            .form("confirm.php", &[("email-opt", &person.email()), ("pd", "correct horse")], &[])
-            .await?;
-        ensure!(!answer.header("loop-session").is_empty(), "{answer:?}");
-        answer.header("loop-session").clone_into(&mut person.session);
+        person.log_in(&person.email()).await?;
         Ok(person)
+    }
+
+    /// Logs in to an account with [`PASSWORD`], or makes it.
+    pub async fn log_in(&mut self, email: &str) -> Result<()> {
+        let answer = self.form("confirm.php", &[("email-opt", email), ("pd", PASSWORD)], &[]).await?;
+        ensure!(!answer.header("loop-session").is_empty(), "{answer:?}");
+        answer.header("loop-session").clone_into(&mut self.session);
+        Ok(())
     }
 
     /// Their account's address.
@@ -257,6 +264,12 @@ impl Person {
         settings["name"] = "Tea".into();
         self.act(&site, "", json!({"configure": settings})).await?;
         Ok(site)
+    }
+
+    /// Has somebody with an account become a moderator of a site of theirs, by an invitation.
+    pub async fn invite(&self, site: &str, guest: &Self) -> Result<()> {
+        let made = self.act(site, "", json!({"invite_moderator": {}})).await?;
+        guest.act(site, "", json!({"accept_invitation": {"token": made["token"]}})).await.map(drop)
     }
 
     /// A site's inbox, newest first.

@@ -11,6 +11,7 @@ use loop_sim_tests::{
     expect::{self, eventually, unique},
     hubctl::{ask, done},
     operator::{peer_id, set_peer_state, verify},
+    site::Person,
     system::System,
 };
 use serde_json::json;
@@ -73,7 +74,7 @@ async fn two_copies_that_each_lack_messages_are_merged_unless_an_operator_has_gi
         .await;
     }
     assert_eq!(shown(&merged, &hub).await?, written);
-    assert_eq!(shown(&given_up, &hub).await?.len(), 1);
+    assert_eq!(shown(&given_up, &hub).await?.len(), 2, "one from before the loss, and one from after it");
     eventually("all is well", SOON, || done(&system, 0, "status")).await;
     let evidence = done(&system, 0, "evidence").await?;
     assert_eq!(evidence["cases"], json!([]), "a gap is not the fault of the peers that have it");
@@ -160,5 +161,14 @@ async fn a_loss_is_accepted(system: &System, visitor: &Visitor) -> Result<()> {
     let accepted = done(system, 0, &format!("forum accept-loss f{forum} --yes")).await?;
     assert_eq!(accepted["gap"]["missing"], 2);
     assert_eq!(system.forum(visitor.forum()).await?.gap, None);
+    let id = write(system, visitor, 3..4).await?[0];
+    let mut author = Person::new(&system.hub(0), "", 1)?;
+    visitor.session().clone_into(&mut author.session);
+    eventually("an edit of a new message", SOON, || {
+        let line = format!("PATCH messages/{id}?forum={}", visitor.forum());
+        let author = author.clone();
+        async move { author.call(&line, json!({"text": "edited"})).await }
+    })
+    .await;
     Ok(())
 }

@@ -14,17 +14,17 @@ use serde_json::{Value, json};
 use crate::sites::token;
 
 /// A site with one forum, and two visitors at one address.
-struct Site {
-    hub: Installation,
-    id: String,
-    forum: String,
-    owner: Person,
-    ian: Person,
-    lan: Person,
+pub struct Site {
+    pub hub: Installation,
+    pub id: String,
+    pub forum: String,
+    pub owner: Person,
+    pub ian: Person,
+    pub lan: Person,
 }
 
 impl Site {
-    async fn new(mut settings: Value) -> Result<Self> {
+    pub async fn new(mut settings: Value) -> Result<Self> {
         let hub = Installation::standalone().await?;
         let owner = Person::with_account(&hub.url, "Olga", 1).await?;
         settings["allow_floods"] = true.into();
@@ -34,15 +34,15 @@ impl Site {
         Ok(Self { hub, id, forum, owner, ian, lan })
     }
 
-    async fn act(&self, action: Value) -> Result<Value> {
+    pub async fn act(&self, action: Value) -> Result<Value> {
         self.owner.act(&self.id, &self.forum, action).await
     }
 
-    async fn status_of(&self, person: &Person, line: &str, body: impl ToString) -> Result<u16> {
+    pub async fn status_of(&self, person: &Person, line: &str, body: impl ToString) -> Result<u16> {
         Ok(person.api(&format!("{line}?forum={}", self.forum), body).await?.status)
     }
 
-    async fn messages(&self) -> Result<Value> {
+    pub async fn messages(&self) -> Result<Value> {
         Ok(self.owner.call(&format!("GET messages?forum={}", self.forum), "").await?["messages"].clone())
     }
 
@@ -138,7 +138,7 @@ async fn an_edit_gets_around_no_block_no_report_and_no_pin() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_ban_outlives_the_erasure_of_a_signed_on_user() -> Result<()> {
+async fn a_ban_outlives_the_erasure_of_a_signed_on_user_or_of_an_account() -> Result<()> {
     let site = Site::new(json!({})).await?;
     let key = site.act(json!({"show": {}})).await?["sites"][0]["keys"][0].clone();
     let sign_on = async || {
@@ -158,6 +158,12 @@ async fn a_ban_outlives_the_erasure_of_a_signed_on_user() -> Result<()> {
     let sam = sign_on().await?;
     sam.write(&site.forum, "sorry").await?;
     assert_ne!(sam.user().await?, user);
+
+    let tom = Person::with_account(&site.hub.url, "Tom", 4).await?;
+    site.act(json!({"ban": {"user_id": tom.user().await?}})).await?;
+    tom.act("", "", json!({"erase_self": {}})).await?;
+    let tom = Person::with_account(&site.hub.url, "Tom", 5).await?;
+    assert_eq!(tom.say(&site.forum, "back", &[]).await?.verdict(), "BANNED");
     Ok(())
 }
 
@@ -204,5 +210,60 @@ async fn retention_covers_the_inbox_and_outlasts_the_site() -> Result<()> {
         owner.act("", forum, json!({"show_retention": {}})).await?["retention"]["retention"]["seconds"],
         3600
     );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn moderators_see_first_whom_a_ban_and_a_deletion_cover() -> Result<()> {
+    let site = Site::new(json!({})).await?;
+    let Site { hub, ian, lan, forum, owner, .. } = &site;
+    let (twin, nameless) = (Person::new(&hub.url, "ian", 2)?, Person::new(&hub.url, "", 1)?);
+    for person in [ian, lan, &twin] {
+        person.write(forum, "hello").await?;
+    }
+    let show = async |person: &Person| {
+        anyhow::Ok(site.act(json!({"show_user": {"user_id": person.user().await?}})).await?["user"].take())
+    };
+    let expected = json!({"name": "Ian", "aliases": 1, "alias_names": ["ian"], "neighbours": 1, "is_address_shared": false});
+    assert_eq!(show(ian).await?, expected);
+
+    // Behind a proxy that hides addresses, the owner has that of every visitor.
+    nameless.call("POST messages", json!({"forum": forum, "text": "help", "to_staff": true})).await?;
+    let (info, user) = (show(&nameless).await?, nameless.user().await?);
+    assert_eq!(info["is_address_shared"], true);
+    let banned = site.act(json!({"ban": {"user_id": user}})).await?;
+    let names = [&info["name"], &owner.inbox(&site.id).await?[0]["author"], &banned["bans"][0]["name"]]
+        .map(Value::clone);
+    assert_eq!(names, [(); 3].map(|()| json!(format!("Anon {user}"))));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_owner_tries_a_sentence_and_a_retention_before_they_count() -> Result<()> {
+    let site = Site::new(json!({"hold_words": ["Казино"]})).await?;
+    let Site { hub, ian, forum, id, .. } = &site;
+    let tried = async |asked| anyhow::Ok(site.act(json!({"try_text": asked})).await?["verdict"].take());
+    assert_eq!(tried(json!({"text": "моё КАЗИНО!"})).await?, json!({"reason": "word", "word": "Казино"}));
+    assert_eq!(tried(json!({"text": "www.a.example"})).await?["reason"], "");
+    let unsaved = json!({"name": "Tea", "hold_links": true});
+    assert_eq!(tried(json!({"text": "www.a.example", "settings": unsaved})).await?["reason"], "link");
+
+    for text in ["one", "two", "казино"] {
+        ian.write(forum, text).await?;
+    }
+    let decays_at_s = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() + 1;
+    eventually("counted", PATIENCE, || async {
+        // The log's time moves with its entries.
+        ian.call("POST typing", json!({"forum": "elsewhere"})).await?;
+        let erased =
+            site.act(json!({"preview_retention": {"decays_at_s": decays_at_s}})).await?["erased"].take();
+        ensure!([&erased["messages"], &erased["inbox_items"]] == [2, 1], "{erased}");
+        Ok(())
+    })
+    .await;
+    let said = hub.hubctl(&format!("erase retention --site {id} --keep 1d --dry-run")).await?;
+    assert_eq!(said.out, "Would erase nothing.\n", "{said:?}");
+    assert_eq!(hub.done(&format!("erase retention --site {id}")).await?["retention"]["seconds"], 0);
+    assert_eq!(site.messages().await?.as_array().map(Vec::len), Some(2));
     Ok(())
 }

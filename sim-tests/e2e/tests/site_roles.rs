@@ -72,6 +72,7 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
                 json!({"ban": user}),
                 json!({"unban": user}),
                 json!({"delete_messages": user}),
+                json!({"show_user": user}),
                 json!({"pin": {"message_id": message}}),
             ],
         ),
@@ -105,6 +106,10 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
                 "set_retention",
                 "create_bot",
                 "revoke_bot",
+                "invite_moderator",
+                "revoke_invitation",
+                "try_text",
+                "preview_retention",
             ]
             .map(|name| json!({name: {}}))
             .into(),

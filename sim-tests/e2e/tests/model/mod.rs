@@ -1,0 +1,59 @@
+//! Draws sequences of all actions by all roles, with a marker of its own in every text, name, address and image.
+//!
+//! After each step, everybody sees what a small model says. After a scrub, no deleted marker is in any stored byte. `MODEL_SEEDS=3,4` and
+//! `MODEL_STEPS=1000` run other and longer sequences.
+
+mod actions;
+mod reference;
+mod world;
+
+use std::{env, time::Duration};
+
+use anyhow::{Context, Result};
+use futures::future::try_join_all;
+use tokio::time::{Instant, sleep};
+
+use self::world::World;
+
+const STEPS: usize = 200;
+const SCRUB_EVERY: usize = 100;
+/// Retention, and a deletion that has taken too long for its request, are the leader's to finish.
+const SETTLED_WITHIN: Duration = Duration::from_secs(90);
+
+impl World {
+    /// Waits until the hub and the model agree.
+    async fn settle(&self) -> Result<()> {
+        let deadline = Instant::now() + SETTLED_WITHIN;
+        loop {
+            match self.compare().await {
+                Err(_) if Instant::now() < deadline => sleep(Duration::from_millis(200)).await,
+                compared => return compared,
+            }
+        }
+    }
+}
+
+async fn run(seed: u64, steps: usize) -> Result<()> {
+    let mut world = World::new(seed).await?;
+    for step in 1..=steps {
+        if let Some(done) = world.step().await? {
+            println!("seed {seed}, step {step}: {done}");
+            world.settle().await?;
+        }
+        if step % SCRUB_EVERY == 0 || step == steps {
+            world.search_files().await?;
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn everybody_sees_what_the_model_says_and_nothing_deleted_stays() -> Result<()> {
+    let steps = env::var("MODEL_STEPS").map_or(Ok(STEPS), |steps| steps.parse())?;
+    let seeds = env::var("MODEL_SEEDS").unwrap_or_else(|_| "1,2,3".to_owned());
+    // Most of the time is spent waiting for the leader's next pass.
+    let run = async |seed: &str| {
+        run(seed.parse()?, steps).await.with_context(|| format!("with MODEL_SEEDS={seed}"))
+    };
+    try_join_all(seeds.split(',').map(run)).await.map(drop)
+}
