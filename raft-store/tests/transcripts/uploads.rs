@@ -299,13 +299,20 @@ fn an_image_that_is_restored_before_its_messages_is_not_taken_for_an_orphan() {
         let uploads = vec![v1::Upload { name, small, large, forums: vec![178], ..Default::default() }];
         story.propose("restore", Body::RestoreUploads(v1::RestoreUploads { uploads }));
         let images = vec![v1::ImageCount { name, messages: Vec::new() }];
-        let none_found = Body::from(v1::erasure_step::Step::CountImages(v1::CountImages { images }));
+        let none_found = Body::ErasureStep(v1::ErasureStep {
+            step: Some(v1::erasure_step::Step::CountImages(v1::CountImages { images })),
+        });
         story.propose("count", none_found.clone());
         assert!(is_there(&story, 1) && story.state.uncountable_images() == 1);
         if is_abandoned {
             story.minutes_pass(24 * 60);
         } else {
-            story.propose("end", Body::from(v1::backup_step::Step::End(v1::EndRestore::default())));
+            story.propose(
+                "end",
+                Body::BackupStep(Box::new(v1::BackupStep {
+                    step: Some(v1::backup_step::Step::End(v1::EndRestore::default())),
+                })),
+            );
         }
         story.propose("count again", none_found);
         assert!(!is_there(&story, 1));

@@ -47,20 +47,27 @@ async fn an_invitation_works_once_and_until_it_is_revoked() -> Result<()> {
 async fn only_the_staff_are_made_subscribers_and_only_while_they_are_of_it() -> Result<()> {
     let site = Site::new(json!({})).await?;
     let Site { hub, id, owner, forum, .. } = &site;
-    let ben = Person::with_account(&hub.url, "Ben", 3).await?;
-    ben.write(forum, "hello").await?;
-    let users = format!("1:{}", ben.user().await?);
-    let choose = [("passcode", &**forum), ("email-opt", &owner.email()), ("users", &users)];
-    let is_subscribed =
-        async || anyhow::Ok(ben.get("session", &[("passcode", forum)]).await?.json()["subscribed"] == true);
-    owner.form("confirm.php", &choose, &[]).await?;
-    assert!(!is_subscribed().await?, "he would see nothing of what is written to the owners");
+    for (name, address, is_site_removed) in [("Ben", 3, false), ("Cleo", 4, true)] {
+        let person = Person::with_account(&hub.url, name, address).await?;
+        person.write(forum, "hello").await?;
+        let user_id = person.user().await?;
+        let choose =
+            [("passcode", &**forum), ("email-opt", &owner.email()), ("users", &format!("1:{user_id}"))];
+        let is_subscribed = async || {
+            anyhow::Ok(person.get("session", &[("passcode", forum)]).await?.json()["subscribed"] == true)
+        };
+        owner.form("confirm.php", &choose, &[]).await?;
+        assert!(!is_subscribed().await?, "they would see nothing of what is written to the owners");
 
-    for ending in [json!({"remove_moderator": {"user_id": ben.user().await?}}), json!({"remove_site": {}})] {
-        owner.invite(id, &ben).await?;
+        owner.invite(id, &person).await?;
         owner.form("confirm.php", &choose, &[]).await?;
         assert!(is_subscribed().await?);
-        site.act(ending).await?;
+        site.act(if is_site_removed {
+            json!({"remove_site": {}})
+        } else {
+            json!({"remove_moderator": {"user_id": user_id}})
+        })
+        .await?;
         assert!(!is_subscribed().await?);
     }
     Ok(())

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use data_encoding::HEXLOWER;
 use loop_atomjump::{escape::attr, normalize, post::Post};
 use loop_hub_gateway::SiteError;
-use loop_proto::{sites::Scope, v1};
+use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
     Account, HubState,
     command::SITE_BATCH_MAX,

@@ -217,6 +217,7 @@ impl World {
             self.hub
                 .done(&format!("erase message {} --name {} --yes", message.id, self.forums[message.forum]))
                 .await?;
+            self.model.inbox.retain(|item| item.message.id != message.id);
         } else {
             expect(&self.call_on(who, &message, ("DELETE", ""), "").await?, true)?;
         }
