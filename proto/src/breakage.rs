@@ -168,6 +168,8 @@ breakages! {
     RemovalsUnreplayed = "removals-unreplayed",
     /// Events of private messages go to every reader.
     EventsUnfiltered = "events-unfiltered",
+    /// Any peer is invited to a confined forum.
+    ConfinementIgnored = "confinement-ignored",
 }
 
 impl Breakage {

@@ -181,10 +181,28 @@ impl v1::SiteEntry {
             Some(Value::Purge(purge)) => purge.users.iter_mut().collect(),
             Some(Value::Erasure(erasure)) => vec![&mut erasure.user_id],
             Some(Value::Policy(_) | Value::Forum(_) | Value::Event(_) | Value::Budget(_))
-            | Some(Value::Backups(_))
+            | Some(Value::Backups(_) | Value::Confinement(_))
             | Some(Value::Retention(_) | Value::Scrub(_) | Value::DeletedFile(_) | Value::Restoration(_))
             | None => Vec::new(),
         }
+    }
+}
+
+impl v1::ConfinementRecord {
+    /// The stricter of two, as a forum has it that both are about.
+    #[must_use]
+    pub const fn or(self, other: Self) -> Self {
+        Self {
+            confined: self.confined || other.confined,
+            members_only: self.members_only || other.members_only,
+            by_operator: self.by_operator,
+        }
+    }
+}
+
+impl From<v1::ConfinementRecord> for v1::Confinement {
+    fn from(record: v1::ConfinementRecord) -> Self {
+        Self { confined: record.confined, members_only: record.members_only }
     }
 }
 

@@ -92,6 +92,7 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
         | Breakage::DraftIgnoresNames => ("one-name", DRAFTS),
         Breakage::RemovalsUnreplayed => ("events", &["events keep a list true"]),
         Breakage::EventsUnfiltered => ("events", &["events keep secrets"]),
+        Breakage::ConfinementIgnored => ("confined", &["nothing confined reaches a volunteer"]),
         Breakage::JumpBelieved => ("wrong-clocks", &["nothing expires early"]),
         Breakage::SeedUnchecked => ("rot", &["a bad copy never spreads"]),
         Breakage::DamageLeft => ("rot", &["a bad copy is replaced while a good one is reachable"]),

@@ -254,6 +254,7 @@ impl Admin {
         loop {
             let request = v1::ListSiteEntriesRequest {
                 after: pieces.last().and_then(|piece| piece.entries.last().cloned()),
+                knows_confinement: true,
             };
             let ask = |mut hub: Client, request| async move {
                 match hub.list_site_entries(request).await {

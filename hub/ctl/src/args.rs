@@ -8,6 +8,7 @@ use loop_net::secret::Secret;
 
 use super::{
     amount::{pause, seconds},
+    confine_args::ConfineCommand,
     erase_args::EraseCommand,
     ids::ForumRef,
     invite::Invite,
@@ -100,6 +101,11 @@ pub enum DataCommand {
     /// Erase a message, an image or a person from every hub and peer, or set for how long messages are kept
     #[command(subcommand)]
     Erase(EraseCommand),
+    /// Keep a site, a forum, or all forums with a password off volunteers' machines
+    ///
+    /// Confined forums and their images are stored only on anchors, and on the peers that `confine allow` names.
+    #[command(subcommand)]
+    Confine(ConfineCommand),
     /// Check all copies of forums, images and published files now, and repair the damaged ones
     ///
     /// The hubs also do this by themselves, once a week. Exit codes: 0 all is intact or was repaired, 1 damage

@@ -17,6 +17,8 @@ use loop_admin::{Admin, AdminError};
 use loop_net::private_file;
 use loop_proto::{
     import_file::{ImportWriter, PEOPLE},
+    sites::Scope,
+    v1::site_entry::Value,
     v1::{self, import_part::Kind as Part},
 };
 use sha2::{Digest, Sha256};
@@ -304,6 +306,13 @@ fn people(
 ) -> io::Result<Vec<u8>> {
     let mut parts = ImportWriter::new(Vec::new())?;
     let mut add = |part| parts.part(&v1::ImportPart { kind: Some(part) });
+    let is_confined = |entry: &v1::SiteEntry| {
+        entry.scope != Scope::GROUP.0[..]
+            && matches!(entry.value, Some(Value::Confinement(record)) if record.confined)
+    };
+    if sites.iter().flat_map(|sites| &sites.entries).any(is_confined) {
+        add(Part::HasConfined(true))?;
+    }
     for account in accounts {
         let v1::AccountInfo { user_id, email, password_hash, confirmed, name, opened_at_ms, .. } = account;
         add(Part::Account(v1::ImportAccount {

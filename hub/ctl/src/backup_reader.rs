@@ -17,7 +17,8 @@ use loop_peer::backend::embedded::read_checkpoint_with_users;
 use loop_proto::{
     ids::ForumKey,
     import_file::{PEOPLE, ROWS_BYTES_MAX},
-    v1::{self, fact::Kind as Row, import_part::Kind as Part},
+    sites::Scope,
+    v1::{self, fact::Kind as Row, import_part::Kind as Part, site_entry::Value},
 };
 use prost::Message;
 
@@ -85,6 +86,9 @@ pub struct BackupReader {
     people: Vec<Part>,
     owners: BTreeMap<Bytes, u32>,
     passwords: BTreeMap<Bytes, String>,
+    /// By scope, and the site of each forum that is in one.
+    confinements: BTreeMap<Bytes, v1::ConfinementRecord>,
+    sites: BTreeMap<Bytes, Bytes>,
     users: BTreeMap<u32, v1::UserStored>,
     /// Their ids need a place too, or an earlier backup could bring them back under others.
     erased_users: Vec<u32>,
@@ -137,6 +141,7 @@ impl BackupReader {
             let users: Vec<u32> = match &mut part {
                 Part::Account(account) => vec![account.user_id],
                 Part::Sites(sites) => {
+                    sites.entries.iter().for_each(|entry| self.note_confinement(entry));
                     sites.entries.iter_mut().flat_map(v1::SiteEntry::users_mut).map(|id| *id).collect()
                 }
                 Part::Visitors(visitors) => visitors.sessions.iter().map(|session| session.user_id).collect(),
@@ -162,6 +167,14 @@ impl BackupReader {
             self.people.push(part);
         }
         Ok(())
+    }
+
+    fn note_confinement(&mut self, entry: &v1::SiteEntry) {
+        match entry.value {
+            Some(Value::Confinement(record)) => _ = self.confinements.insert(entry.scope.clone(), record),
+            Some(Value::Forum(_)) => _ = self.sites.insert(entry.id.clone(), entry.scope.clone()),
+            _ => {}
+        }
     }
 
     /// Peers need a row of each user, also of one who has written nowhere.
@@ -233,7 +246,25 @@ impl BackupReader {
     pub fn summary(&self, forum: &v1::ImportForum) -> v1::BackupForum {
         let found = forum.row.as_ref().and_then(|row| self.forums.get(&row.id));
         let owner = self.owners.get(&forum.key).copied().unwrap_or(0);
-        v1::BackupForum { owner, is_empty: found.is_some_and(|forum| forum.messages == 0), is_intact: false }
+        // Sites come after their forums, whose rows must not go to volunteers meanwhile.
+        let scopes = [Some(&forum.key), self.sites.get(&forum.key)].into_iter().flatten();
+        v1::BackupForum {
+            owner,
+            is_empty: found.is_some_and(|forum| forum.messages == 0),
+            is_intact: false,
+            confinement: scopes
+                .filter_map(|scope| self.confinements.get(scope).copied())
+                .reduce(v1::ConfinementRecord::or),
+            passwords_confine: self
+                .confinements
+                .get(&Scope::GROUP.to_bytes())
+                .is_some_and(|record| record.confined),
+        }
+    }
+
+    /// Whether it says of anything that it is confined, or that it is not.
+    pub fn has_confinement(&self) -> bool {
+        !self.confinements.is_empty()
     }
 
     /// All pieces after the head, in the order in which hubs take them. Returns how many messages are too long for that.

@@ -11,6 +11,8 @@ mod backup_folder;
 mod backup_reader;
 mod check;
 mod compat;
+mod confine;
+mod confine_args;
 mod confirm;
 mod drain;
 mod environment;

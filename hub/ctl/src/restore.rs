@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, path::Path, sync::Arc};
 
 use bytes::Bytes;
 use loop_admin::{Admin, AdminError};
+use loop_proto::v1;
 use tokio::time::Instant;
 
 use super::{
@@ -36,6 +37,14 @@ impl Restore<'_> {
         // What comes first may take long.
         let own = group(admin).await?;
         let backup = Arc::new(BackupReader::open(self.dir, self.watched)?);
+        if backup.has_confinement() {
+            // Hubs of an earlier release would leave open what is confined.
+            let action = Some(v1::site_request::Action::ShowConfinement(v1::NoArguments {}));
+            admin.site(v1::SiteRequest { action, ..Default::default() }).await.map_err(|error| match error {
+                AdminError::Refused { .. } => AdminError::Impossible(format!("these hubs do not know confined forums ({error}): upgrade them first. Nothing was restored")),
+                error => error,
+            })?;
+        }
         let (index, is_own) = (read_index(self.dir)?, backup.group == Some(own));
         let (has_files, index) = (index.is_some(), index.unwrap_or_default());
         let (damage, intact) = self.find_damage(admin).await?;

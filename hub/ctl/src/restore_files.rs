@@ -177,6 +177,7 @@ impl<'a> FileRestore<'a> {
             forums: if named == Some(&None) { vec![0] } else { Vec::new() },
             messages: named.into_iter().flatten().flatten().map(message).collect(),
             pinned: image.pinned,
+            withheld: false,
         })
     }
 

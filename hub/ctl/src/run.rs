@@ -115,6 +115,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Command::Migrations { watch, interval_ms } => self.migrations(*watch, *interval_ms).await,
             Command::Plan { carry_out, yes } => self.plan(*carry_out, *yes).await,
             Command::Verify { forum, within } => self.verify(forum.0.get(), *within).await,
+            Command::Erase(DataCommand::Confine(command)) => self.confine(command).await,
             Command::Erase(DataCommand::Check) => self.check().await,
             Command::Erase(DataCommand::Clock(command)) => self.clock(*command).await,
             Command::Backup { dir, without_majority } => self.backup(dir, *without_majority).await,

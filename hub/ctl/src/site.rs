@@ -37,17 +37,20 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             C::Log(site) => {
                 return self.list_of_site(&site.id, Action::ListLog, |all| SiteList::Log(all.log)).await;
             }
-            C::Enable => return self.site_policy((Some(true), None, None)).await,
-            C::Policy { enabled, creators, sites_only } => {
-                return self.site_policy((*enabled, creators.clone(), *sites_only)).await;
+            C::Enable => return self.site_policy((Some(true), None, None), None).await,
+            C::Policy { enabled, creators, sites_only, privacy_url } => {
+                return self
+                    .site_policy((*enabled, creators.clone(), *sites_only), privacy_url.clone())
+                    .await;
             }
-            C::Create { name, owner, origins } => {
-                let site = v1::CreateSite {
-                    name: name.clone(),
-                    origins: origins.clone(),
-                    owner_email: owner.clone(),
-                };
-                (&String::new(), "", Action::Create(site))
+            C::Create { name, owner, origins, confined, members_only } => {
+                let confinement = self.new_confinement(*confined, *members_only).await?;
+                let (name, origins, owner_email) = (name.clone(), origins.clone(), owner.clone());
+                (
+                    &String::new(),
+                    "",
+                    Action::Create(v1::CreateSite { name, origins, owner_email, confinement }),
+                )
             }
             C::Show(site) => (&site.id, "", Action::Show(NoArguments {})),
             C::Set(set) => (&set.site, "", Action::Configure(self.site_settings(set.clone()).await?)),
@@ -112,6 +115,19 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         self.print(&view(all))
     }
 
+    async fn new_confinement(
+        &self,
+        confined: bool,
+        members_only: bool,
+    ) -> Result<Option<v1::Confinement>, AdminError> {
+        if !confined && !members_only {
+            return Ok(None);
+        }
+        // A hub of an earlier release refuses this question. It would make the site, and ignore the wish.
+        self.ask_site("", "", Action::ShowConfinement(NoArguments {})).await?;
+        Ok(Some(v1::Confinement { confined, members_only }))
+    }
+
     async fn site_settings(&self, set: SetSite) -> Result<v1::SiteSettings, AdminError> {
         let shown = self.ask_site(&set.site, "", Action::Show(NoArguments {})).await?;
         let before = shown.sites.into_iter().find_map(|site| site.settings).unwrap_or_default();
@@ -124,12 +140,14 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             hold_links: set.hold_links.unwrap_or(before.hold_links),
             hold_words: set.hold_words.unwrap_or(before.hold_words),
             allow_floods: set.allow_floods.unwrap_or(before.allow_floods),
+            privacy_url: set.privacy_url.unwrap_or(before.privacy_url),
         })
     }
 
     async fn site_policy(
         &mut self,
         (enabled, creators, sites_only): (Option<bool>, Option<String>, Option<bool>),
+        privacy_url: Option<String>,
     ) -> Result<(), AdminError> {
         let before =
             self.ask_site("", "", Action::ListSites(ListPage::default())).await?.policy.unwrap_or_default();
@@ -137,6 +155,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             enabled: enabled.unwrap_or(before.enabled),
             creators: creators.unwrap_or_else(|| before.creators.clone()),
             sites_only: sites_only.unwrap_or(before.sites_only),
+            privacy_url: privacy_url.unwrap_or_else(|| before.privacy_url.clone()),
         };
         if policy != before {
             self.ask_site("", "", Action::SetPolicy(policy.clone())).await?;

@@ -21,6 +21,12 @@ pub enum SiteCommand {
         /// A page that may embed the chat, such as https://example.org. May be repeated [default: all]
         #[arg(long = "origin", value_name = "ORIGIN")]
         origins: Vec<String>,
+        /// Keep its forums and images off volunteers' machines (see `hubctl confine`)
+        #[arg(long)]
+        confined: bool,
+        /// Also let only its staff, bots and users of single sign-on read and write
+        #[arg(long)]
+        members_only: bool,
     },
     /// Show a site's settings, staff, keys for single sign-on, and the line to embed
     Show(SiteId),
@@ -89,6 +95,9 @@ pub enum SiteCommand {
         /// Refuse to open new forums outside sites
         #[arg(long, value_name = "BOOL")]
         sites_only: Option<bool>,
+        /// The privacy notice to which chats link whose site has none; '' is the built-in one
+        #[arg(long, value_name = "URL")]
+        privacy_url: Option<String>,
     },
 }
 
@@ -183,4 +192,7 @@ pub struct SetSite {
     /// Set no common limit for visitors without history
     #[arg(long, value_name = "BOOL")]
     pub allow_floods: Option<bool>,
+    /// The privacy notice to which the chat links; '' is the hubs'
+    #[arg(long, value_name = "URL")]
+    pub privacy_url: Option<String>,
 }

@@ -30,12 +30,13 @@ const STYLES: [&str; 4] = [
     include_str!("../../web/chat/style/dialogs.css"),
 ];
 
-const SITES_MODULES: [(&str, &str); 6] = [
+const SITES_MODULES: [(&str, &str); 7] = [
     ("main.js", include_str!("../../web/sites/main.js")),
     ("api.js", include_str!("../../web/sites/api.js")),
     ("dom.js", include_str!("../../web/sites/dom.js")),
     ("lists.js", include_str!("../../web/sites/lists.js")),
     ("settings.js", include_str!("../../web/sites/settings.js")),
+    ("confinement.js", include_str!("../../web/sites/confinement.js")),
     ("team.js", include_str!("../../web/sites/team.js")),
 ];
 

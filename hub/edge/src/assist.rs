@@ -73,6 +73,8 @@ pub async fn names(
                 Err(error) => return answer::unserved(&error),
             };
         }
+        let found =
+            found.filter(|_| !UploadName::of_path(path).is_some_and(|(name, _)| gateway.is_restricted(name)));
         let Some(file) = found.filter(|file| !by_sha224 || file.size <= unread) else { continue };
         let hash = match by_sha224 {
             true => statics.sha224(&file, from, config.content_within).await,
@@ -106,5 +108,8 @@ pub fn answer_with_hashes(mut made: Made, gateway: &dyn Gateway) -> Made {
 
 /// A picture as messages show it.
 fn known(name: UploadName, gateway: &dyn Gateway) -> Option<(ContentHash, u64)> {
-    gateway.published(&name.path(Variant::Small)).map(|file| (file.hash, file.size))
+    gateway
+        .published(&name.path(Variant::Small))
+        .filter(|_| !gateway.is_restricted(name))
+        .map(|file| (file.hash, file.size))
 }

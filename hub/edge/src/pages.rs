@@ -105,6 +105,12 @@ pub fn multi(hubs: usize) -> Answer {
     own_page(page, HeaderValue::from_static(policy))
 }
 
+/// `chat-privacy`: what visitors are told where neither the site nor the operator has a notice.
+pub fn privacy() -> Answer {
+    let policy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+    own_page(include_str!("../../web/privacy.html").to_owned(), HeaderValue::from_static(policy))
+}
+
 fn own_page(page: String, policy: HeaderValue) -> Answer {
     let mut answer = answer::with_body(StatusCode::OK, answer::HTML, page);
     answer.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);

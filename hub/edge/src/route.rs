@@ -56,6 +56,8 @@ pub enum Route {
     RealtimePage,
     /// The page with several.
     MultiPage,
+    /// The privacy notice for chats that have no other.
+    PrivacyPage,
     /// Where browsers that look at the same forum are introduced to one another.
     Assist,
     /// What the files hash to that these browsers pass on.
@@ -107,6 +109,7 @@ impl<'a> RequestPath<'a> {
             "/revise" => Route::Revise,
             "/site" => Route::Site,
             "/sites" => Route::SitesPage,
+            "/chat-privacy" if !self.api => Route::PrivacyPage,
             "/unread" => Route::Unread,
             "/download" => Route::Peer(Endpoint::Download),
             "/session" => Route::Peer(Endpoint::Session),
@@ -245,7 +248,7 @@ pub fn label(route: Route) -> &'static str {
         Route::SitesPage => "sites_page",
         Route::Upload => "upload",
         Route::ImageExists | Route::MissingImage => "image",
-        Route::Front => "front",
+        Route::Front | Route::PrivacyPage => "front",
         Route::EmbedPage => "embed_page",
         Route::Hubs => "hubs",
         Route::Health => "healthz",

@@ -214,6 +214,7 @@ impl Edge {
                 pages::sites(&head.base_url, &self.gateway.hub_http_addrs())
             }
             Route::EmbedPage => pages::embed(&head.base_url, &self.gateway.hub_http_addrs()),
+            Route::PrivacyPage => pages::privacy(),
             Route::Hubs => pages::hubs(&head.base_url, &self.gateway.hub_http_addrs()),
             Route::AssistNames if self.mounts.assist.is_some() => self.names(parts, &head).await,
             Route::RealtimePage if self.mounts.realtime.is_some() => {

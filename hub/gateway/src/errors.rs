@@ -70,7 +70,8 @@ impl CallError {
 pub enum ForumError {
     /// Its session may not read it, nor write in it.
     #[error(
-        "this forum has a password, which this session has not given: programs give it with LogIn; hubctl shows only forums without one"
+        "this forum has a password, which this session has not given: programs give it with LogIn; hubctl shows only forums without one. \
+         Or it is for the members of its site only, who need `sign_in` or a login of the staff"
     )]
     ShutOut,
     /// Its session may read it only.

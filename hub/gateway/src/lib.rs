@@ -16,6 +16,7 @@ use loop_proto::{
     content::ContentHash,
     ids::{ForumKey, MessageId, RequestId},
     php_params::Params,
+    uploads::UploadName,
     v1,
 };
 
@@ -304,7 +305,12 @@ pub trait Gateway: Send + Sync + 'static {
     /// What is published at a path. Asks nobody.
     fn published(&self, path: &str) -> Option<Published>;
 
-    /// The same for a picture that somebody may have uploaded a moment ago through another hub.
+    /// Whether a picture is private or confined, so that browsers must not pass it on.
+    fn is_restricted(&self, _name: UploadName) -> bool {
+        false
+    }
+
+    /// What is published at a path, for a picture that somebody may have uploaded a moment ago through another hub.
     fn uploaded<'a>(
         &'a self,
         path: &'a str,

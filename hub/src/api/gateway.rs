@@ -153,6 +153,10 @@ impl Gateway for HubGateway {
         })
     }
 
+    fn is_restricted(&self, name: UploadName) -> bool {
+        self.log.read(|state| state.is_restricted_name(name))
+    }
+
     fn published(&self, path: &str) -> Option<Published> {
         self.log.read(|state| published(state, path))
     }

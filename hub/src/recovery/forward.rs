@@ -106,6 +106,9 @@ impl Forward<'_> {
         let cursors = databases.iter().filter_map(|database| database.cursor);
         self.state.skip_records(cursors.fold(self.base_record, u64::max) + SPARE_RECORDS);
         let (mut changes, mut done) = (Changes::default(), BTreeSet::new());
+        let sites = self.state.sites();
+        let has_members =
+            sites.all().any(|site| sites.confinement(site).is_some_and(|record| record.members_only));
         for database in databases {
             let Survey { mut forums, erased_users, last_message, last_user } = Survey::of(database)?;
             set_ids_apart(self.state, last_message, last_user)?;
@@ -126,7 +129,10 @@ impl Forward<'_> {
             for (there, forum) in ids {
                 // A backup may lack a forum that is older than it.
                 let known_through = if known.contains(&there) { self.base_record } else { 0 };
-                if database.passwords_changed.get(&there).is_none_or(|record| *record > known_through) {
+                let may_be_for_members = has_members && !known.contains(&there);
+                if may_be_for_members
+                    || database.passwords_changed.get(&there).is_none_or(|record| *record > known_through)
+                {
                     changes.locked.push(forum);
                 }
             }
@@ -163,6 +169,14 @@ impl Forward<'_> {
     fn forum(&mut self, key: ForumKey, row: v1::ForumStored) -> Result<ForumId> {
         let known = self.state.forum_by_key(key).and_then(|id| self.state.forum(id)).cloned();
         let mut access = Access::default();
+        let sites = self.state.sites();
+        let site = sites
+            .of_forum(key)
+            .and_then(|site| Some((site.to_bytes(), sites.forum(site, key)?.name.clone())));
+        let (site, name) = site.unwrap_or_default();
+        // Nobody can tell any more whether a forum that the state lacks was one of a confined site.
+        let confinement = (known.is_none() && sites.has_confined())
+            .then(|| v1::ConfinementRecord { confined: true, ..Default::default() });
         if let Some(known) = known {
             let is_same = known.id.get() == row.id;
             if !is_same || !known.is_served_by(self.anchor) {
@@ -181,6 +195,9 @@ impl Forward<'_> {
             replicas,
             title,
             decays_at_s: row.decays_at_s,
+            site,
+            name,
+            confinement,
         }))?;
         let forum = self.state.forum_by_key(key).context("a forum that was opened is missing")?;
         let (forum_id, password) = (forum.get(), access.password.as_deref().map(str::to_owned));

@@ -107,7 +107,7 @@ function remember(hashes = {}) {
 function rememberImages(value) {
   /** @type {(import('./core/timeline.js').Sent | undefined)[]} */
   const messages = value?.messages ?? value?.events?.map((/** @type {import('./state/stream.js').ForumEvent} */ event) => event.message) ?? [];
-  remember(Object.fromEntries(messages.flatMap((message) => message?.images ?? []).map(({ path, sha256, size }) => [path, { hash: sha256, size }])));
+  remember(Object.fromEntries(messages.flatMap((message) => message?.images ?? []).filter((image) => !image.restricted).map(({ path, sha256, size }) => [path, { hash: sha256, size }])));
 }
 
 /** @param {string[]} paths */

@@ -3,7 +3,7 @@
 /**
  * The messages of `sites.proto` that this page reads.
  * @typedef {{ name: string, origins: string[], slow_mode_s: number, accounts_only: boolean, hold_first: boolean, hold_links: boolean,
- *   hold_words: string[], allow_floods: boolean }} Settings
+ *   hold_words: string[], allow_floods: boolean, privacy_url?: string }} Settings
  * @typedef {{ user_id: number, role: string, name: string, email: string, unconfirmed: boolean }} StaffMember
  * @typedef {{ id: string, role: string, settings: Settings, staff: StaffMember[], keys: string[], inbox: number, forums: number, embed: string,
  *   bots: { user_id: number, name: string, right: string }[], invitations: { id: string, until_s: number }[] }} Site

@@ -1,6 +1,7 @@
 // What a site's owner sets up: the line to embed, the rules, keys and bots.
 
 import { ask, chatAddress } from './api.js';
+import { confinementForm } from './confinement.js';
 import { button, h, hint, line, onSubmit } from './dom.js';
 
 /**
@@ -60,12 +61,14 @@ function rulesForm(site) {
     origins: h('textarea', { rows: 2, value: settings.origins.join('\n') }),
     slowMode: h('input', { type: 'number', min: '0', max: '86400', value: String(settings.slow_mode_s) }),
     words: h('textarea', { rows: 3, value: settings.hold_words.join('\n') }),
+    privacy: h('input', { type: 'url', value: settings.privacy_url ?? '' }),
   };
   const box = (/** @type {boolean} */ checked) => h('input', { type: 'checkbox', checked });
   const [accounts, first, links, limit] = [settings.accounts_only, settings.hold_first, settings.hold_links, !settings.allow_floods].map(box);
   const typed = () => ({
     name: fields.name.value, origins: fields.origins.value.split(/[\s,]+/), slow_mode_s: Number(fields.slowMode.value), accounts_only: accounts.checked,
     hold_first: first.checked, hold_links: links.checked, hold_words: fields.words.value.split(/[\n,]/), allow_floods: !limit.checked,
+    privacy_url: fields.privacy.value,
   });
   const form = h('form', {},
     h('label', {}, 'Name', fields.name),
@@ -79,6 +82,8 @@ function rulesForm(site) {
     hint('One word or phrase on each line.'),
     ...sentenceTrial(site, typed),
     h('label', {}, limit, 'Slow down floods of new visitors'),
+    h('label', {}, 'Address of your privacy notice', fields.privacy),
+    hint('The chat links to it. Empty: to this server’s.'),
     h('p', {}, h('button', {}, 'Save')));
   return onSubmit(form, async () => {
     const { sites: [saved] } = await ask(site.id, { configure: typed() });
@@ -135,12 +140,14 @@ export async function settings(site, redraw) {
   const act = (/** @type {object} */ action) => ask(site.id, action).then(redraw);
   const keys = site.keys.map((key, at) => h('p', {}, at ? 'Older key: ' : 'Key: ', h('code', {}, key)));
   const remove = button('Remove the site', async () => {
-    if (window.confirm('Remove the site with its settings, bans, held messages and keys? Its forums stay yours, and keep its retention. This cannot be undone.')) {
+    if (window.confirm('Remove the site with its settings, bans, held messages and keys? Its forums stay yours, and keep its retention and confinement. This cannot be undone.')) {
       await act({ remove_site: {} });
     }
   });
   return [
     rulesForm(site),
+    h('h2', {}, 'Who can read'),
+    await confinementForm(site),
     h('h2', {}, 'Retention'),
     await retentionForm(site),
     h('h2', {}, 'Single sign-on'),

@@ -9,6 +9,7 @@ use loop_atomjump::new_rows::TITLE_CHARS_MAX;
 use loop_proto::{
     content::{self, FILES_PER_COMMAND_MAX},
     ids::{EmailKey, ForumEpoch, ForumId, ForumKey, HubId, HubTime, PeerId, RequestId, TaskId},
+    sites::Scope,
     uploads::UploadName,
     v1,
 };
@@ -89,6 +90,7 @@ pub enum Command {
     NotePresence(Vec<(PeerId, bool)>),
     NoteBreach { peer: PeerId, rule: u32 },
     TrustPeer { peer: PeerId, owner: Option<String> },
+    EntrustPeer { peer: PeerId, is_entrusted: bool },
     ConfirmReplica { forum: ForumId, peer: PeerId, audit: Option<TaskId> },
     ReinstateReplica { forum: ForumId, peer: PeerId },
     CloseForum { forum: ForumId, forced: bool },
@@ -144,6 +146,10 @@ pub struct OpenForum {
     pub title: String,
     /// When it decays, seconds of Unix time.
     pub decays_at_s: Option<u64>,
+    /// The site that it is about to join, and its name there.
+    pub site: Option<(Scope, String)>,
+    /// The confinement that it had elsewhere.
+    pub confinement: v1::ConfinementRecord,
 }
 
 /// Makes a volunteer's machine known.
@@ -376,7 +382,9 @@ impl TryFrom<v1::OpenForum> for OpenForum {
         at_most("replicas", wire.replicas.len(), REPLICAS_LISTED_MAX)?;
         let replicas = wire.replicas.into_iter().map(peer).collect::<Result<_, _>>()?;
         at_most("title", wire.title.chars().count(), TITLE_CHARS_MAX)?;
-        Ok(Self { key, replicas, title: wire.title, decays_at_s: wire.decays_at_s })
+        let (site, confinement) =
+            (Scope::from_bytes(&wire.site).zip(Some(wire.name)), wire.confinement.unwrap_or_default());
+        Ok(Self { key, replicas, title: wire.title, decays_at_s: wire.decays_at_s, site, confinement })
     }
 }
 
@@ -405,6 +413,9 @@ impl TryFrom<v1::RenewPeer> for RenewPeer {
 }
 
 fn trust(wire: v1::TrustPeer) -> Result<Command, Unreadable> {
+    if let Some(is_entrusted) = wire.entrusted {
+        return Ok(Command::EntrustPeer { peer: peer(wire.peer_id)?, is_entrusted });
+    }
     let owner = (!wire.owner.is_empty()).then_some(wire.owner);
     if owner.as_deref().is_some_and(|owner| !join_codes::is_owner(owner)) {
         return Err(Unreadable::UnknownValue("owner"));

@@ -60,11 +60,16 @@ pub(super) fn begin(state: &mut HubState) {
 /// Notes the files of deleted images, so that the next scrub takes them from the peers' disks.
 pub(super) fn note_deleted(state: &mut HubState, uploads: &[Arc<Upload>]) {
     for file in uploads.iter().flat_map(|upload| upload.files()) {
-        if state.level >= level::ERASURE && !state.is_blocked(file.hash) {
-            let entry = deleted_file(state, file.hash).until(state.now.seconds() + DELETED_FILE_AGE_S);
-            state.sites.store(Arc::new(entry));
+        if let Some(entry) = scrubbed_file(state, file.hash) {
+            state.sites.store(entry);
         }
     }
+}
+
+/// The entry that has a file scrubbed, unless it is blocked anyway.
+pub(super) fn scrubbed_file(state: &HubState, hash: ContentHash) -> Option<Arc<Entry>> {
+    (state.level >= level::ERASURE && !state.is_blocked(hash))
+        .then(|| Arc::new(deleted_file(state, hash).until(state.now.seconds() + DELETED_FILE_AGE_S)))
 }
 
 /// The entry that blocks a file.

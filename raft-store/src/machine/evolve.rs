@@ -318,7 +318,7 @@ fn raise_level(state: &mut HubState, to: u32, proposal: RequestId) {
     }
     // Only a new group skips all levels at once. In an upgraded one, the operator enables sites.
     if state.level == level::FIRST && to >= level::SITES {
-        let policy = v1::SitePolicy { enabled: true, creators: "accounts".to_owned(), sites_only: false };
+        let policy = v1::SitePolicy { enabled: true, creators: "accounts".to_owned(), ..Default::default() };
         state.sites.store(Arc::new(Entry::of(Scope::GROUP, Value::Policy(policy))));
     }
     if state.level < level::ERASURE && to >= level::ERASURE {
@@ -392,6 +392,9 @@ fn append_with(
     state.tasks.push(record.clone());
     state.aside.follow(&record);
     follow_messages(state, &record, facts);
+    if let Some(forum) = record.forum.filter(|_| state.level >= level::CONFINEMENT) {
+        state.publish_images(forum, facts);
+    }
     if let Some(forum) = record.forum.filter(|_| proposal.is_some() && state.level >= level::REFUSALS) {
         state.last_said.follow(forum, facts);
     }

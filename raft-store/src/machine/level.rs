@@ -106,8 +106,10 @@ pub(super) const HELD_IMAGES: u32 = 22;
 pub const INVENTORY: u32 = 22;
 /// From here on moderators can be invited, and accounts can change their address.
 pub const INVITATIONS: u32 = 22;
+/// From here on forums can be confined to trusted peers, images stay there until they are public, and sites can be for members only.
+pub const CONFINEMENT: u32 = 23;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 22;
+pub const KNOWN: u32 = 23;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;
@@ -208,13 +210,51 @@ const fn has_entry_of_inventory(mut entries: &[v1::SiteEntry]) -> bool {
     false
 }
 
+const fn has_entry_of_confinement(mut entries: &[v1::SiteEntry]) -> bool {
+    use v1::site_entry::Value::{Confinement, Policy, Site};
+    while let [entry, rest @ ..] = entries {
+        match &entry.value {
+            Some(Confinement(_)) => return true,
+            Some(Policy(policy)) if !policy.privacy_url.is_empty() => return true,
+            Some(Site(site)) if matches!(&site.settings, Some(settings) if !settings.privacy_url.is_empty()) =>
+            {
+                return true;
+            }
+            _ => entries = rest,
+        }
+    }
+    false
+}
+
 const fn of_change(store: &[v1::SiteEntry]) -> u32 {
     match store {
+        _ if has_entry_of_confinement(store) => CONFINEMENT,
         _ if has_entry_of_inventory(store) => INVENTORY,
         _ if has_entry_of_restores(store) => RESTORES,
         _ if has_bots(store) => BOTS,
         _ if has_entry_of_erasure(store) => ERASURE,
         _ => SITES,
+    }
+}
+
+const fn of_trust(trust: &v1::TrustPeer) -> u32 {
+    match trust {
+        _ if trust.entrusted.is_some() => CONFINEMENT,
+        _ if !trust.owner.is_empty() => BY_TOKEN,
+        _ => TRUST,
+    }
+}
+
+const fn of_revision(revise: &v1::ReviseMessage) -> u32 {
+    if revise.read_at == 0 { CONVERSATIONS } else { INVENTORY }
+}
+
+const fn of_rows(store: &v1::StoreRows) -> u32 {
+    match store {
+        _ if has_unfinished_message(store.rows.as_slice()) => MIGRATION,
+        // Hubs of before would take them in any case.
+        _ if store.newest_record != 0 => COMPARED_ROWS,
+        _ => IMPORTS,
     }
 }
 
@@ -225,13 +265,13 @@ pub const fn needed(body: &Body) -> u32 {
         Body::SetClock(_) => CLOCK_JUMPS,
         Body::BackupStep(_) => RESTORES,
         Body::ChangeSites(change) => of_change(change.store.as_slice()),
+        Body::OpenForum(open) if open.confinement.is_some() => CONFINEMENT,
         Body::ChangeAddress(_) => INVITATIONS,
         Body::AskMail(ask) if ask.kind == v1::MailKind::NewAddress as i32 => INVITATIONS,
         Body::SignInUser(v1::SignInUser { is_anonymous: true, .. }) => INVENTORY,
         Body::ErasureStep(v1::ErasureStep { step: Some(Step::CountImages(_)) }) => INVENTORY,
-        Body::ReviseMessage(revise) if revise.read_at != 0 => INVENTORY,
         Body::DraftTask(_) => DRAFTS,
-        Body::ReviseMessage(_) => CONVERSATIONS,
+        Body::ReviseMessage(revise) => of_revision(revise),
         Body::ErasureStep(_) | Body::RemoveMessages(RemoveMessages { expired_before_s: 1.., .. }) => ERASURE,
         Body::ScreenedTask(_) | Body::HoldMessage(_) => SITES,
         Body::SignInUser(_) | Body::RemoveMessages(_) => SITES,
@@ -254,13 +294,10 @@ pub const fn needed(body: &Body) -> u32 {
         Body::KeepAside(_) => ASIDE,
         Body::HoldContent(_) => HELD_CONTENT,
         Body::AskMail(_) | Body::ClaimMail(_) | Body::ConfirmAddress(_) => MAIL,
-        Body::StoreRows(store) if has_unfinished_message(store.rows.as_slice()) => MIGRATION,
-        // Hubs of before would take them in any case.
-        Body::StoreRows(store) if store.newest_record != 0 => COMPARED_ROWS,
-        Body::SetIdsApart(_) | Body::StoreRows(_) | Body::OpenAccount(_) => IMPORTS,
+        Body::StoreRows(store) => of_rows(store),
+        Body::SetIdsApart(_) | Body::OpenAccount(_) => IMPORTS,
         Body::MakeJoinCode(_) | Body::RevokeJoinCode(_) => JOIN_CODES,
-        Body::TrustPeer(trust) if !trust.owner.is_empty() => BY_TOKEN,
-        Body::TrustPeer(_) => TRUST,
+        Body::TrustPeer(trust) => of_trust(trust),
         Body::RenewPeer(_) => RENEWALS,
         Body::RemoveAccount(_) => REMOVED_ACCOUNTS,
         Body::RepairMessages(_) | Body::NoteRepair(_) | Body::AcceptLoss(_) => GAPS,

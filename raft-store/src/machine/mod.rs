@@ -12,6 +12,7 @@ pub mod authors;
 pub mod bounds;
 mod clock;
 pub mod command;
+mod confinement;
 pub mod content;
 mod decide;
 mod drafts;

@@ -81,6 +81,8 @@ pub struct Peer {
     pub keeps_outdated: bool,
     /// The hub that it runs in, if it is an anchor.
     pub anchor_of: Option<HubId>,
+    /// An operator lets it hold confined forums.
+    pub is_entrusted: bool,
 }
 
 /// A peer has broken a rule of answers, and is suspended for it.
@@ -150,12 +152,18 @@ impl Peer {
             breach: None,
             keeps_outdated: false,
             anchor_of: None,
+            is_entrusted: false,
         }
     }
 
     /// Whether it runs in a hub, and is to keep its copies.
     pub fn is_anchor(&self) -> bool {
         self.anchor_of.is_some() && self.stays()
+    }
+
+    /// Whether it may hold what is confined.
+    pub const fn is_trusted(&self) -> bool {
+        self.anchor_of.is_some() || self.is_entrusted
     }
 
     /// Whether no operator wants it emptied or gone.

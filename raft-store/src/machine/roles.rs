@@ -55,6 +55,9 @@ impl HubState {
     /// Who a session is to a forum.
     pub fn role_of(&self, session: Option<&v1::SessionRecord>, forum: ForumId) -> Role {
         let Some(forum) = self.forum(forum) else { return Role::default() };
+        if self.is_outsider(session, forum.key, None) {
+            return Role::ShutOut;
+        }
         let role = forum.access.role_of(forum.id, session);
         let is_bot = || self.bot(self.sites.of_forum(forum.key)?, &session?.id);
         if forum.is_private() && is_bot().is_some() {

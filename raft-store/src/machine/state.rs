@@ -365,6 +365,7 @@ impl HubState {
     pub fn holders_only(&self) -> Self {
         Self {
             peers: self.peers.clone(),
+            sites: self.sites.clone(),
             invitations: self.invitations.clone(),
             level: self.level,
             now: self.now,

@@ -66,6 +66,8 @@ pub struct Upload {
     pub messages: BTreeMap<MessageId, ForumId>,
     /// It is named in more forums than can be noted.
     pub is_pinned: bool,
+    /// No public message of a forum that is not confined has shown it yet.
+    pub is_withheld: bool,
 }
 
 /// What makes a picture known, whose bytes are on peers.
@@ -148,11 +150,14 @@ impl Uploads {
         })
     }
 
+    /// The pictures of which `peer` is counted on for a size.
+    pub fn of_holder(&self, peer: PeerId) -> impl Iterator<Item = &Upload> {
+        self.0.by_holder.range((peer, FIRST)..=(peer, LAST)).filter_map(|(_, name)| self.upload(*name))
+    }
+
     /// The files `peer` is counted on for.
     pub fn held_by(&self, peer: PeerId) -> impl Iterator<Item = &ContentFile> + '_ {
-        let names = self.0.by_holder.range((peer, FIRST)..=(peer, LAST));
-        let files = names.filter_map(|(_, name)| self.0.by_name.get(name)).flat_map(|upload| upload.files());
-        files.filter(move |file| file.holders.contains(&peer))
+        self.of_holder(peer).flat_map(Upload::files).filter(move |file| file.holders.contains(&peer))
     }
 
     /// How many these are.
@@ -176,6 +181,14 @@ impl Uploads {
             .by_name
             .range(UploadName { user, ..FIRST }..=UploadName { user, ..LAST })
             .map(|(name, _)| *name)
+    }
+
+    pub(super) fn of_forum(&self, forum: ForumId) -> impl Iterator<Item = &Upload> {
+        self.0.by_forum.range((forum, FIRST)..=(forum, LAST)).filter_map(|(_, name)| self.upload(*name))
+    }
+
+    pub(super) fn publish(&mut self, name: UploadName) {
+        self.edit(name, |upload| upload.is_withheld = false);
     }
 
     pub(super) fn uncounted(&self) -> impl Iterator<Item = (UploadName, &Upload)> {
@@ -390,6 +403,7 @@ impl Upload {
             forums: forums.ok_or("forums")?,
             messages: messages.ok_or("messages")?,
             is_pinned: wire.pinned,
+            is_withheld: wire.withheld,
         };
         Ok((UploadName::of_wire(wire.name.as_ref().ok_or("name")?), upload))
     }
@@ -413,6 +427,7 @@ impl Upload {
             forums: self.forums.iter().map(|forum| forum.get()).collect(),
             messages: self.messages.iter().map(message).collect(),
             pinned: self.is_pinned,
+            withheld: self.is_withheld,
         }
     }
 
@@ -422,7 +437,7 @@ impl Upload {
     }
 
     /// Who holds it, once for each size.
-    fn holders(&self) -> impl Iterator<Item = PeerId> {
+    pub(super) fn holders(&self) -> impl Iterator<Item = PeerId> {
         self.files().into_iter().flat_map(|file| &file.holders).copied()
     }
 

@@ -35,7 +35,7 @@ impl View<'_> {
                         key,
                         title,
                         replicas: replicas.clone(),
-                        decays_at_s: None,
+                        ..Default::default()
                     }),
                 )
             }

@@ -215,7 +215,7 @@ fn what_nobody_can_read_is_refused_and_changes_nothing() {
     story.command("append with a long session", id(), append(178, &"a".repeat(33)));
     let open = |key: &'static [u8], title: &str| {
         let (key, title) = (Bytes::from_static(key), title.to_owned());
-        Body::OpenForum(v1::OpenForum { key, title, replicas: vec![1], decays_at_s: None })
+        Body::OpenForum(v1::OpenForum { key, title, replicas: vec![1], ..Default::default() })
     };
     story.command("open without a key", id(), open(b"short", ""));
     story.command("open with a long title", id(), open(&[7; 16], &"é".repeat(256)));

@@ -88,7 +88,7 @@ impl Hubs {
 
     /// An operator says whose machine it is.
     fn name(&mut self, peer_id: u32, owner: &str) -> Result<(), RejectionCode> {
-        let trust = Body::TrustPeer(v1::TrustPeer { peer_id, owner: owner.into() });
+        let trust = Body::TrustPeer(v1::TrustPeer { peer_id, owner: owner.into(), entrusted: None });
         self.run(trust).map(drop).map_err(|no| no.code())
     }
 

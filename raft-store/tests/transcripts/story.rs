@@ -132,7 +132,7 @@ impl Story {
             key,
             replicas: replicas.to_vec(),
             title: name.into(),
-            decays_at_s: None,
+            ..Default::default()
         });
         self.propose(&format!("open forum {name} on {replicas:?}"), body)
     }

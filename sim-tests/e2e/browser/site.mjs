@@ -136,6 +136,18 @@ export default async (person, { email }) => {
   await ben.place.locator('.send-again').click();
   await ann.sees('and me?');
 
+  // Whoever writes privately is told of volunteers, and the owner that nothing can be confined in a group without anchors.
+  await ben.place.locator('#to-owners').click();
+  await ben.place.locator('#volunteers').filter({ hasText: 'Volunteers who store this chat' }).waitFor();
+  assert.match(await (await fetch(await ben.place.locator('#volunteers a').evaluate((link) => link.href))).text(), /Who can read it/);
+  await ben.place.locator('#whisper-cancel').click();
+  await press('Settings');
+  await page.locator('#confinement').filter({ hasText: 'can read them, private ones too' }).waitFor();
+  await page.getByLabel('Members only').check();
+  await page.getByRole('button', { name: 'Set', exact: true }).click();
+  await page.locator('#said').filter({ hasText: 'no trusted machine' }).waitFor();
+  desk.troubles = desk.troubles.filter((trouble) => !/status of 409/.test(trouble));
+
   // Another origin cannot frame it, and its widget says why.
   await ben.page.goto(ann.page.url().replace('localhost', '127.0.0.1'));
   await ben.page.locator('.opener').click();

@@ -14,6 +14,7 @@ mod bots;
 mod browser;
 mod clock;
 mod closing;
+mod confinement;
 mod conversations;
 mod damage;
 mod distance;

@@ -1,10 +1,14 @@
 //! Who may do and see what in a site: each role, with each action, by each way in.
 
 use anyhow::{Context, Result, ensure};
-use loop_proto::v1::{self, site_service_client::SiteServiceClient};
+use loop_proto::v1::{
+    self, forum_service_client::ForumServiceClient, site_service_client::SiteServiceClient,
+};
 use loop_sim_tests::{conversation::Speaker, installation::Installation, site::Person};
 use serde_json::{Value, json};
 use tonic::Code;
+
+use crate::sites::token;
 
 /// In ascending order of their rights.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -110,6 +114,8 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
                 "revoke_invitation",
                 "try_text",
                 "preview_retention",
+                "show_confinement",
+                "set_confinement",
             ]
             .map(|name| json!({name: {}}))
             .into(),
@@ -124,6 +130,7 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
                 "erase_user",
                 "list_erasures",
                 "scrub",
+                "entrust_peer",
             ]
             .map(|name| json!({name: {}}))
             .into(),
@@ -290,5 +297,84 @@ async fn held_message_reaches_no_visitor_by_any_way_until_it_is_approved() -> Re
     assert_eq!(eve.say(&forum, "a CASINO", &[]).await?.verdict(), "HELD");
     let edit = eve.form("revise", &[("passcode", &forum), ("mid", &id), ("message", "casino")], &[]).await?;
     assert_eq!(edit.verdict(), "NEEDS_APPROVAL");
+    Ok(())
+}
+
+/// The ways in by which this person finds the forum's message.
+async fn ways_in(person: &Person, forum: &str, id: u64) -> Result<Vec<String>> {
+    let mut found = Vec::new();
+    for path in [
+        format!("messages?forum={forum}"),
+        format!("messages/{id}?forum={forum}"),
+        format!("search?forum={forum}&q=oolong"),
+    ] {
+        found.push((path.clone(), person.api(&format!("GET {path}"), "").await?.body));
+    }
+    let fields = [
+        ("passcode", forum),
+        ("uniqueFeedbackId", forum),
+        ("q", "oolong"),
+        ("records", "9"),
+        ("format", "json"),
+    ];
+    for script in ["search-chat.php", "download.php", "search"] {
+        found.push((script.to_owned(), person.get(script, &fields).await?.body));
+    }
+    let mut request =
+        tonic::Request::new(v1::ListMessagesRequest { forum: forum.to_owned(), ..Default::default() });
+    request.metadata_mut().insert("loop-session", person.session.parse()?);
+    let listed = ForumServiceClient::connect(person.hub.clone()).await?.list_messages(request).await;
+    found.push(("gRPC".to_owned(), format!("{listed:?}")));
+    Ok(found.into_iter().filter(|(_, body)| body.contains("is brewing")).map(|(way, _)| way).collect())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_members_read_and_write_in_a_site_for_members() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let account = |name, address| Person::with_account(&hub.url, name, address);
+    let (owner, moderator, other) =
+        (account("Ann", 1).await?, account("Ben", 2).await?, account("Cleo", 3).await?);
+    let (site, elsewhere) = (owner.create_site(json!({})).await?, other.create_site(json!({})).await?);
+    owner.invite(&site, &moderator).await?;
+    let sign_on = async |owner: &Person, site: &str, address| {
+        let key = owner.act(site, "", json!({"show": {}})).await?["sites"][0]["keys"][0].take();
+        let mut person = Person::new(&hub.url, "Sam", address)?;
+        let reply = person.act(site, "", token(&key, json!({"sub": "42", "name": "Sam"}), 600)?).await?;
+        reply["session"].as_str().context("no session")?.clone_into(&mut person.session);
+        anyhow::Ok(person)
+    };
+    let (member, foreigner) = (sign_on(&owner, &site, 4).await?, sign_on(&other, &elsewhere, 5).await?);
+    let (forum, guest) = (format!("{site}/chat"), Person::new(&hub.url, "Eve", 6)?);
+    let id = guest.post(&forum, "oolong is brewing").await?;
+    let all = ways_in(&guest, &forum, id).await?;
+    assert_eq!(all.len(), 7, "{all:?}");
+
+    owner.act(&site, "", json!({"set_confinement": {"members_only": true}})).await?;
+    let table = [
+        (&owner, true),
+        (&moderator, true),
+        (&member, true),
+        (&guest, false),
+        (&other, false),
+        (&foreigner, false),
+    ];
+    for (at, (person, is_member)) in table.into_iter().enumerate() {
+        assert_eq!(ways_in(person, &forum, id).await?, if is_member { &all[..] } else { &[] }, "{at}");
+        for name in [forum.clone(), format!("{site}/new{at}")] {
+            let posted = person.api("POST messages", json!({"forum": name, "text": "hello"})).await?;
+            assert_eq!(posted.status == 403, !is_member, "{at}: {posted:?}");
+        }
+        let status = person.act("", &forum, json!({"status": {}})).await?["status"].take();
+        assert_eq!(status["refusal"] == "MEMBERS_ONLY", !is_member, "{at}");
+    }
+    let bot = owner.create_bot(&site, "Bot", "read").await?;
+    assert_eq!(bot.api(&format!("GET messages?forum={forum}"), "").await?.status, 200);
+    for path in ["events", "events/poll"] {
+        assert_eq!(guest.api(&format!("GET {path}?forum={forum}"), "").await?.status, 403, "{path}");
+    }
+
+    // Nothing becomes public when its site goes.
+    owner.act(&site, "", json!({"remove_site": {}})).await?;
+    assert_eq!((ways_in(&guest, &forum, id).await?, ways_in(&owner, &forum, id).await?), (Vec::new(), all));
     Ok(())
 }

@@ -86,6 +86,8 @@ struct State {
     left_at: Mutex<Duration>,
     /// The host that refuses this one.
     refused_by: Mutex<Option<String>>,
+    /// The bytes that are looked for in all that it reads, and whether they have come.
+    watched: Mutex<Option<(&'static [u8], bool)>>,
 }
 
 impl State {
@@ -113,7 +115,17 @@ impl Net {
     fn wrap(&self, stream: TcpStream) -> Socket {
         let serial = self.state.connections.fetch_add(1, Ordering::Relaxed);
         let (trace, state, label) = (self.trace.clone(), self.state.clone(), self.host << 32 | serial);
-        Socket { stream, trace, state, serial, label, pause: None, sending: None, writes: 0 }
+        Socket {
+            stream,
+            trace,
+            state,
+            serial,
+            label,
+            pause: None,
+            sending: None,
+            writes: 0,
+            tail: Vec::new(),
+        }
     }
 
     /// Each of its connections reads this many bytes in 10 ms from now on; 0: as many as there are.
@@ -139,6 +151,16 @@ impl Net {
     /// From now on this host, if any, refuses the connections of this one.
     pub fn refuse(&self, by: Option<String>) {
         *self.state.refused_by.lock() = by;
+    }
+
+    /// Looks for these bytes in all that it reads from now on.
+    pub fn watch_for(&self, marker: &'static [u8]) {
+        *self.state.watched.lock() = Some((marker, false));
+    }
+
+    /// Whether they have come.
+    pub fn has_read_marker(&self) -> bool {
+        self.state.watched.lock().is_some_and(|(_, has_come)| has_come)
     }
 
     /// Connects to `host:port`. Takes for ever where nothing arrives.
@@ -199,9 +221,19 @@ pub struct Socket {
     /// On a slow line, until what was written has left.
     sending: Option<Pin<Box<Sleep>>>,
     writes: u64,
+    /// The last bytes that were read, because a marker may come in two parts.
+    tail: Vec<u8>,
 }
 
 impl Socket {
+    fn note_read(&mut self, bytes: &[u8]) {
+        if let Some((marker, has_come)) = &mut *self.state.watched.lock() {
+            self.tail.extend(bytes);
+            *has_come |= self.tail.windows(marker.len()).any(|part| part == *marker);
+            self.tail.drain(..self.tail.len().saturating_sub(marker.len()));
+        }
+    }
+
     fn check(&self) -> io::Result<()> {
         match self.serial < self.state.hung_up.load(Ordering::Relaxed) {
             true => Err(io::ErrorKind::ConnectionReset.into()),
@@ -219,7 +251,10 @@ impl AsyncRead for Socket {
         self.check()?;
         let sip = self.state.sip.load(Ordering::Relaxed);
         if sip == 0 {
-            return Pin::new(&mut self.stream).poll_read(cx, buf);
+            let before = buf.filled().len();
+            ready!(Pin::new(&mut self.stream).poll_read(cx, buf))?;
+            self.note_read(&buf.filled()[before..]);
+            return Poll::Ready(Ok(()));
         }
         if let Some(pause) = &mut self.pause {
             ready!(pause.as_mut().poll(cx));
@@ -228,6 +263,7 @@ impl AsyncRead for Socket {
         let mut bytes = [0; SIP_MAX];
         let mut few = ReadBuf::new(&mut bytes[..sip.min(buf.remaining())]);
         ready!(Pin::new(&mut self.stream).poll_read(cx, &mut few))?;
+        self.note_read(few.filled());
         buf.put_slice(few.filled());
         self.pause = Some(Box::pin(sleep(SIP_EVERY)));
         Poll::Ready(Ok(()))

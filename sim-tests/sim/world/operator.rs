@@ -79,6 +79,8 @@ pub enum Order {
         /// Whose replica is to end.
         peer: u32,
     },
+    /// Let this peer hold confined forums.
+    Entrust(u32),
     /// Switch drafting on or off.
     Drafting(bool),
     /// Have what was deleted out of all files within so many milliseconds.
@@ -308,6 +310,7 @@ impl Operator {
             }
             Order::LiveCopies => self.live_copies(hub).await,
             Order::LetGo { .. }
+            | Order::Entrust(_)
             | Order::Drafting(_)
             | Order::EraseWithin(_)
             | Order::Access { .. }
@@ -361,6 +364,11 @@ impl Operator {
                 passed: self.ledger.newest(),
                 others_min: self.tuning.lock().replicas,
                 differs: false,
+            }),
+            Order::Entrust(peer_id) => command::Body::TrustPeer(v1::TrustPeer {
+                peer_id,
+                entrusted: Some(true),
+                ..Default::default()
             }),
             Order::Drafting(is_on) => set_bound("drafting", is_on.into())?,
             Order::EraseWithin(ms) => set_bound("erase-within", ms)?,

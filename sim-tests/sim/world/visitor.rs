@@ -2,6 +2,7 @@
 //! the same, until it is acknowledged. Any request of its one session may go through any hub, and to any forum.
 
 mod canary;
+pub mod confidant;
 pub(super) mod contender;
 pub mod eraser;
 mod follower;

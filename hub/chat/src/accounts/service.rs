@@ -483,10 +483,9 @@ impl Accounts {
     async fn standing(&self, visit: &Visit) -> Result<Standing, CallError> {
         let (forum, deadline) = (visit.forum, visit.deadline);
         let look = |state: &HubState| {
-            let has_password =
-                |forum| state.forum(forum).is_some_and(|forum| forum.access.password.is_some());
+            let is_closed = |forum| state.is_shut_out(None, forum);
             let assisted = (self.assisted_forums.has(state, forum), self.assisted_forums.are_chosen(state));
-            (state.visitor(&visit.session_id, forum), forum.is_some_and(has_password), assisted)
+            (state.visitor(&visit.session_id, forum), forum.is_some_and(is_closed), assisted)
         };
         let (visitor, is_protected, (is_assisted, may_choose)) = self.log.read(look);
         let (of, role) = (visitor.told(), visitor.role);

@@ -38,6 +38,7 @@ impl<'a> Describer<'a> {
                 path: name.path(Variant::Small),
                 sha256: file.hash.to_string(),
                 size: file.size,
+                restricted: self.state.is_restricted_name(name).then_some(true),
             })
         };
         message.images = UploadName::all_in(&message.text).into_iter().filter_map(image).collect();

@@ -107,6 +107,8 @@ impl Limits {
                 | Action::DeleteMessages(_)
                 | Action::ExportData(_)
                 | Action::PreviewRetention(_)
+                | Action::ShowConfinement(_)
+                | Action::SetConfinement(_)
                 | Action::TryText(_),
             ) => (&self.reads, OF_PEERS),
             _ => (&self.reads, 1),

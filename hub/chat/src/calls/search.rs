@@ -96,7 +96,13 @@ impl Calls {
             };
             let picture = |name: UploadName| {
                 let known = |file: &ContentFile| (file.hash, file.size);
-                self.log.read(|state| state.uploads().get(name, Variant::Small).map(known))
+                self.log.read(|state| {
+                    state
+                        .uploads()
+                        .get(name, Variant::Small)
+                        .filter(|_| !state.is_restricted_name(name))
+                        .map(known)
+                })
             };
             Ok(found?.answer(picture, |page| match wanted.by_sha224 {
                 true => HEXLOWER.encode(&Sha224::digest(page)),

@@ -289,8 +289,14 @@ impl Calls {
         deadline: Instant,
     ) -> Result<bool, CallError> {
         let session_id = &call.request.session_id;
+        // A forum that nobody has opened yet may be that of a site for members.
+        let site = call.opens.as_ref().and_then(|opening| Scope::of_prefix(&opening.name));
         let is_so = |state: &HubState| {
-            forum.is_some_and(|forum| state.is_shut_out(state.session(session_id).map(Arc::as_ref), forum))
+            let session = state.session(session_id).map(Arc::as_ref);
+            match forum {
+                Some(forum) => state.is_shut_out(session, forum),
+                None => call.forum.is_some_and(|key| state.is_outsider(session, key, site)),
+            }
         };
         if !self.log.read(is_so) {
             return Ok(false);
@@ -348,22 +354,37 @@ impl Calls {
         if let Some(forum) = self.forum_of(call) {
             return Ok(forum);
         }
-        let replicas = self.placement.choose();
-        if replicas.is_empty() {
-            return Err(CallError::NoPeer);
-        }
         let site_name =
             self.log.read(|state| Some(state.sites().site(site?)?.settings.as_ref()?.name.clone()));
-        let open = v1::OpenForum {
-            key: key.0.to_vec().into(),
-            replicas: replicas.iter().map(|peer| peer.get()).collect(),
-            title: site_name
-                .map_or_else(|| new_rows::title(&opening.name), |name| new_rows::clean_title(&name)),
-            decays_at_s: new_rows::decay_time(&opening.general, self.log.now()),
-        };
-        let opened = self.log.propose(open, deadline.saturating_duration_since(Instant::now())).await;
-        let opened = opened.map_err(|error| not_opened(&error))?;
-        ForumId::new(opened.forum_id).ok_or(CallError::Indeterminate)
+        let title =
+            site_name.map_or_else(|| new_rows::title(&opening.name), |name| new_rows::clean_title(&name));
+        let is_confined = || self.log.read(|state| state.confinement_of(key, site).confined);
+        loop {
+            let was_confined = is_confined();
+            let replicas = self.placement.choose_for(was_confined);
+            if replicas.is_empty() {
+                return Err(CallError::NoPeer);
+            }
+            let open = v1::OpenForum {
+                key: key.0.to_vec().into(),
+                replicas: replicas.iter().map(|peer| peer.get()).collect(),
+                title: title.clone(),
+                decays_at_s: new_rows::decay_time(&opening.general, self.log.now()),
+                site: site.map(|site| site.to_bytes()).unwrap_or_default(),
+                name: site.map(|_| String::from_utf8_lossy(&opening.name).into_owned()).unwrap_or_default(),
+                confinement: None,
+            };
+            let error = match self.log.propose(open, deadline.saturating_duration_since(Instant::now())).await
+            {
+                Ok(opened) => return ForumId::new(opened.forum_id).ok_or(CallError::Indeterminate),
+                Err(error) => error,
+            };
+            // It may have been confined a moment ago, through another hub.
+            let is_refused = matches!(error, ProposeError::Rejected(_));
+            if !(is_refused && !was_confined && self.log.fresh(deadline).await.is_ok() && is_confined()) {
+                return Err(not_opened(&error));
+            }
+        }
     }
 
     /// `None`: there is no such forum any more, or the log does not admit the sender.

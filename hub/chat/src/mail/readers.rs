@@ -96,9 +96,15 @@ impl Readers {
             let text = loop_atomjump::Message::from_row(current).text.to_owned();
             Ok(Some((listeners(window, said), row.title.clone(), row.password_hash.is_some(), text)))
         });
-        let Some((users, title, had_password, text)) = look.await? else { return Ok(None) };
+        let Some((mut users, title, had_password, text)) = look.await? else { return Ok(None) };
+        self.log.read(|state| {
+            let key = state.forum(said.forum).map(|forum| forum.key);
+            if let Some(key) = key.filter(|key| state.confinement_of(*key, None).members_only) {
+                users.retain(|user| state.is_member(*user, key, None));
+            }
+        });
         let is_open = self.log.read(|state| {
-            state.forum(said.forum).is_some_and(|forum| forum.access.password.is_none()) && !had_password
+            state.forum(said.forum).is_some() && !state.is_shut_out(None, said.forum) && !had_password
         });
         let (name, language) = self.place(said.task);
         let author = match message.author_name.as_str() {

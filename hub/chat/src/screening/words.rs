@@ -42,13 +42,24 @@ pub(super) fn find<'a>(text: &str, listed: &'a [String]) -> Option<&'a str> {
         .collect();
     let suspects = suspects.join(" ");
     // A Cyrillic `В` looks like `B`, and its small letter does not look like `b`.
-    let (plain, disguised) =
-        ([folded, fold(&unformatted)], [look_of_name(&suspects), look_of_name(&fold(&suspects))]);
+    let disguised = [look_of_name(&suspects), look_of_name(&fold(&suspects))];
+    let in_capitals = look_of_name(&suspects.to_uppercase());
+    let plain = [folded, fold(&unformatted), fold(&unglued(text))];
     let at = entries.iter().position(|entry| {
         let look = look_of_name(entry);
-        plain.iter().any(|text| has_word(text, entry)) || disguised.iter().any(|text| has_word(text, &look))
+        plain.iter().any(|text| has_word(text, entry))
+            || disguised.iter().any(|text| has_word(text, &look))
+            || !entry.is_ascii() && has_word(&in_capitals, &look_of_name(&entry.to_uppercase()))
     })?;
     Some(&listed[at])
+}
+
+/// With a space for each mark that glues two words together, as in `free.money`. One that has a space behind it ends a clause.
+fn unglued(text: &str) -> String {
+    let next = text.chars().skip(1).chain([' ']);
+    let glues =
+        |c: char, next: char| matches!(c, '.' | ',' | '/' | '+' | '|' | ':') && next.is_alphanumeric();
+    text.chars().zip(next).map(|(c, next)| if glues(c, next) { ' ' } else { c }).collect()
 }
 
 /// Without case and optional marks, and with one space for all that separates the words of a phrase.
@@ -94,7 +105,7 @@ mod tests {
             &["best_casino", "casino|poker", "«Casino»", "ⓒⓐⓢⓘⓝⓞ", "ｃａｓｉｎｏ", "去casino吧", "САSINО"],
             &["casinos"],
         ),
-        ("Казино", &["казино", "КАЗИНО!", "kaзинo казино"], &["казиношка"]),
+        ("Казино", &["казино", "КАЗИНО!", "kaзинo", "KАЗИНО", "ка3ино"], &["казиношка"]),
         ("дурак", &["ДУРАК", "Дура́к", "дypaк"], &["дураки"]),
         ("Привет", &["привет, мир"], &["Приветствую"]),
         ("ёлка", &["Елка"], &["тёлка"]),
@@ -106,7 +117,11 @@ mod tests {
         ("fail", &["fail."], &["fall", "Fall!"]),
         ("año", &["AÑO", "an\u{303}o"], &["ano"]),
         ("cafe", &["cafe"], &["café"]),
-        ("free money", &["free-money", "Free\n money", "free m0ney"], &["free of money"]),
+        (
+            "free money",
+            &["free-money", "Free\n money", "free m0ney", "free.money"],
+            &["free of money", "It is free. Money is not."],
+        ),
         ("don't", &["DON’T"], &["don"]),
         ("c++", &["I like C++."], &["c", "abc++"]),
         ("f*ck", &["F*CK"], &["flock"]),

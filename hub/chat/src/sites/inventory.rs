@@ -81,7 +81,8 @@ impl Removal<'_> {
             | Self::Message { scope, .. }
             | Self::Quotes(Some(scope))
             | Self::Expired { site: scope, .. } => between(scope, Kind::Held, Kind::Private),
-            Self::Site(site) => between(site, Kind::Policy, Kind::Budget),
+            // Its confinement goes with its record, so that no forum is opened without it in between.
+            Self::Site(site) => between(site, Kind::Forum, Kind::Budget),
         }
     }
 
@@ -182,6 +183,7 @@ pub(crate) fn fate(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fat
             Fate::Keep
         }
         Value::Purge(_)
+        | Value::Confinement(_)
         | Value::Erasure(_)
         | Value::Scrub(_)
         | Value::DeletedFile(_)
@@ -286,6 +288,7 @@ pub(super) fn describe(state: &HubState, entry: &Entry, user: u32) -> Option<(&'
             return None;
         }
         Value::Purge(_)
+        | Value::Confinement(_)
         | Value::Erasure(_)
         | Value::Scrub(_)
         | Value::DeletedFile(_)

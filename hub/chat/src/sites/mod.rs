@@ -1,6 +1,7 @@
 //! Serves the requests of `sites.proto`, for every way in.
 
 mod bots;
+mod confinement;
 mod context;
 mod duties;
 mod erasure;

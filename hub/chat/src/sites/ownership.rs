@@ -13,6 +13,7 @@ use loop_raft_store::machine::{
 };
 
 use super::{
+    confinement,
     context::{Context, NO_SITE, Reply, not_changed, page},
     inbox,
     inventory::Removal,
@@ -29,7 +30,8 @@ pub(super) fn log_in_first() -> SiteError {
 }
 
 fn policy(state: &HubState) -> v1::SitePolicy {
-    let upgraded = || v1::SitePolicy { enabled: false, creators: CREATORS[0].to_owned(), sites_only: false };
+    let upgraded =
+        || v1::SitePolicy { enabled: false, creators: CREATORS[0].to_owned(), ..Default::default() };
     state.sites().policy().cloned().unwrap_or_else(upgraded)
 }
 
@@ -99,7 +101,10 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
         bots: Vec::new(),
     };
     let scope = Scope::new_site(cx.random());
-    cx.change(scope, 0, [Entry::of(scope, Value::Site(Box::new(site)))], Vec::new()).await?;
+    let record =
+        asked.confinement.map(|asked| cx.read(|state| confinement::record(state, asked))).transpose()?;
+    let values = [Value::Site(Box::new(site))].into_iter().chain(record.map(Value::Confinement));
+    cx.change(scope, 0, values.map(|value| Entry::of(scope, value)), Vec::new()).await?;
     shown(cx, scope, role)
 }
 
@@ -145,6 +150,7 @@ fn info(cx: &Context<'_>, state: &HubState, scope: Scope, role: SiteRole) -> Opt
         forums: count(Kind::Forum),
         inbox: inbox::count(state, scope),
         bots: list_bots(state, scope),
+        confinement: Some(state.sites().confinement(scope).unwrap_or_default().into()),
         invitations: state
             .sites()
             .of_kind(scope, Kind::Invitation)
@@ -220,7 +226,9 @@ pub(super) async fn set_slow_mode(cx: &Context<'_>, seconds: u32) -> Reply {
 
 pub(super) fn try_text(cx: &Context<'_>, asked: v1::TryText) -> Reply {
     let (_, site) = cx.require_site(SiteRole::Owner)?;
-    let settings = asked.settings.map(settings::normalize).transpose()?.or(site.settings).unwrap_or_default();
+    // A name is not needed for this.
+    let named = asked.settings.map(|typed| v1::SiteSettings { name: "-".to_owned(), ..typed });
+    let settings = named.map(settings::normalize).transpose()?.or(site.settings).unwrap_or_default();
     Post::new("", &asked.text).check().map_err(|error| SiteError::Invalid(error.to_string()))?;
     let found = filters::find(&settings, &[&asked.text]);
     let verdict =
@@ -284,7 +292,7 @@ pub(super) async fn add_forum(cx: &Context<'_>) -> Reply {
     cx.change(scope, 0, [forum].into_iter().chain(cx.event(scope, "add_forum", name)), Vec::new()).await?;
     let left = entries
         .iter()
-        .filter(|entry| !matches!(entry.key.kind, Kind::Purge | Kind::Retention))
+        .filter(|entry| !matches!(entry.key.kind, Kind::Purge | Kind::Retention | Kind::Confinement))
         .map(|entry| entry.to_wire());
     cx.change(own, 0, [], left.collect()).await?;
     shown(cx, scope, cx.role)
@@ -316,6 +324,7 @@ async fn release(
     for moderator in &site.moderators {
         rows::end_subscriptions(cx.calls, *moderator, |_, forum| leaving.contains(&forum)).await?;
     }
+    confinement::hand_down(cx, &forums).await?;
     retention::hand_down(cx, scope, forums).await
 }
 
@@ -370,6 +379,7 @@ pub(super) async fn set_policy(cx: &Context<'_>, policy: v1::SitePolicy) -> Repl
     if !CREATORS.contains(&policy.creators.as_str()) {
         return Err(SiteError::Invalid(format!("creators is one of {}", CREATORS.join(", "))));
     }
+    let policy = v1::SitePolicy { privacy_url: settings::privacy_url(&policy.privacy_url)?, ..policy };
     cx.change(Scope::GROUP, 0, [Entry::of(Scope::GROUP, Value::Policy(policy.clone()))], Vec::new()).await?;
     Ok(v1::SiteReply { policy: Some(policy), ..Default::default() })
 }

@@ -33,7 +33,7 @@ const SECONDS_MIN: u32 = 60;
 const ASK_PEERS_EVERY: Duration = Duration::from_secs(600);
 
 /// The scope that has the setting, and the forum if the request names one.
-fn target(cx: &Context<'_>) -> Result<(Scope, Option<ForumId>), SiteError> {
+pub(super) fn target(cx: &Context<'_>) -> Result<(Scope, Option<ForumId>), SiteError> {
     if cx.call.request.forum.is_empty() {
         return Ok((cx.require_site(SiteRole::Owner)?.0, None));
     }

@@ -14,7 +14,7 @@ use loop_raft_store::machine::{HubState, level};
 use tokio::time::Instant;
 
 use super::{
-    bots,
+    bots, confinement,
     context::{Context, Reply},
     duties, erasure, inbox, moderation, ownership, personal_data, retention, staff, takedown, visitors,
 };
@@ -84,6 +84,14 @@ const fn level_of(action: &Action) -> u32 {
         Action::ExportData(_) | Action::SetRetention(_) => level::ERASURE,
         Action::CreateBot(_) | Action::RevokeBot(_) => level::BOTS,
         Action::InviteModerator(_) => level::INVITATIONS,
+        Action::SetConfinement(_) | Action::EntrustPeer(_) => level::CONFINEMENT,
+        Action::Create(v1::CreateSite { confinement: Some(_), .. }) => level::CONFINEMENT,
+        Action::Configure(v1::SiteSettings { privacy_url, .. })
+        | Action::SetPolicy(v1::SitePolicy { privacy_url, .. })
+            if !privacy_url.is_empty() =>
+        {
+            level::CONFINEMENT
+        }
         _ => level::SITES,
     }
 }
@@ -137,6 +145,9 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::AcceptInvitation(asked) => staff::accept(cx, &asked.token).await,
         Action::TryText(asked) => ownership::try_text(cx, asked),
         Action::PreviewRetention(asked) => retention::preview(cx, asked).await,
+        Action::ShowConfinement(_) => confinement::show(cx).await,
+        Action::SetConfinement(asked) => confinement::set(cx, asked).await,
+        Action::EntrustPeer(asked) => confinement::entrust(cx, asked).await,
         // The accounts answer it for visitors.
         Action::ChangeAddress(_) => Err(SiteError::Forbidden("only an account's owner changes its address")),
     }

@@ -9,6 +9,7 @@ const NAME_CHARS_MAX: usize = 100;
 const ORIGINS_MAX: usize = 50;
 const WORDS_MAX: usize = 500;
 const WORD_CHARS_MAX: usize = 50;
+const URL_BYTES_MAX: usize = 500;
 const SLOW_MODE_S_MAX: u32 = 86_400;
 
 /// The settings as they are stored. Empty lines and repetitions go; anything else that does not fit is an error.
@@ -41,7 +42,21 @@ pub(super) fn normalize(typed: v1::SiteSettings) -> Result<v1::SiteSettings, Sit
     if typed.slow_mode_s > SLOW_MODE_S_MAX {
         return invalid(format!("slow mode is at most {SLOW_MODE_S_MAX} seconds"));
     }
-    Ok(v1::SiteSettings { name, origins, hold_words, ..typed })
+    Ok(v1::SiteSettings { name, origins, hold_words, privacy_url: privacy_url(&typed.privacy_url)?, ..typed })
+}
+
+/// Visitors get it as a link, so it must be no script.
+pub(super) fn privacy_url(typed: &str) -> Result<String, SiteError> {
+    let url = typed.trim();
+    let host = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
+    let is_address = host.is_some_and(|host| !host.is_empty())
+        && !url.contains(|c: char| c.is_whitespace() || c.is_control());
+    match url.is_empty() || is_address && url.len() <= URL_BYTES_MAX {
+        true => Ok(url.to_owned()),
+        false => Err(SiteError::Invalid(format!(
+            "the address of a privacy notice begins with https://, and has no blank and at most {URL_BYTES_MAX} characters"
+        ))),
+    }
 }
 
 fn distinct(lines: &[String]) -> Vec<String> {

@@ -16,6 +16,7 @@ use loop_raft_store::machine::{
 use tokio::time::Instant;
 
 use super::{
+    confinement,
     context::{Context, NO_MESSAGE, Reply},
     inbox,
     ownership::staff,
@@ -77,6 +78,15 @@ pub(super) fn status(cx: &Context<'_>) -> Reply {
     let key = cx.forum()?;
     let mut status = v1::ForumStatus { role: cx.role.name().to_owned(), ..Default::default() };
     cx.read(|state| {
+        let (session, site) = (state.session(cx.session_id()), cx.scope.and_then(|scope| state.sites().site(scope)));
+        let of_site = site.and_then(|site| site.settings.as_ref()).map(|settings| &settings.privacy_url);
+        let mut urls = of_site.into_iter().chain(state.sites().policy().map(|policy| &policy.privacy_url));
+        status.privacy_url = urls.find(|url| !url.is_empty()).cloned().unwrap_or_default();
+        status.volunteers_can_read = confinement::is_readable_by_volunteers(state, key, cx.scope);
+        status.members_only = state.confinement_of(key, cx.scope).members_only;
+        if state.is_outsider(session.map(AsRef::as_ref), key, cx.scope) {
+            return "MEMBERS_ONLY".clone_into(&mut status.refusal);
+        }
         let Some(scope) = cx.scope else { return };
         let (sites, user) = (state.sites(), state.session(cx.session_id()).map(|session| session.user_id));
         if let Err(denial) = standing(cx, state, scope, false) {

@@ -83,7 +83,9 @@ impl View for InviteView {
         let here = "Other machines cannot reach these addresses: give the hubs ones that they can, with --domain or --cluster.";
         let here = if self.stays_here() { width.wrap(here, 0) } else { String::new() };
         let qr = self.qr.as_deref().unwrap_or_default();
-        format!("{}\n{}\n{qr}\n{}{here}", width.wrap(&first, 0), self.join_code, width.wrap(&next, 0))
+        let truth = "Volunteers can read the forums that they hold, private messages too; `hubctl confine` keeps sites and forums from them.";
+        let [first, next, truth] = [&first, &next, truth].map(|text| width.wrap(text, 0));
+        format!("{first}\n{}\n{qr}\n{next}{truth}{here}", self.join_code)
     }
 }
 

@@ -12,6 +12,7 @@ mod bounds;
 mod changed;
 mod check;
 mod clock;
+mod confinement;
 mod content;
 mod doctor;
 mod drain;
@@ -52,6 +53,7 @@ pub use changed::{
 };
 pub use check::CheckView;
 pub use clock::ClockView;
+pub use confinement::ConfinementView;
 pub use content::{Change, ContentView, PublishedView, RemovedView};
 pub use doctor::DoctorView;
 pub use drain::{DrainView, Moving};

@@ -49,6 +49,7 @@ impl View for SiteView {
                 ("enabled", policy.enabled.to_string()),
                 ("creators", policy.creators.clone()),
                 ("sites-only", policy.sites_only.to_string()),
+                ("privacy-url", policy.privacy_url.clone()),
             ],
             Self::Site(site) => site_lines(site),
         };
@@ -72,6 +73,9 @@ fn site_lines(site: &v1::SiteInfo) -> Vec<(&str, String)> {
         ("hold-links", settings.hold_links.to_string()),
         ("hold-words", settings.hold_words.join(", ")),
         ("allow-floods", settings.allow_floods.to_string()),
+        ("privacy-url", settings.privacy_url),
+        ("confined", site.confinement.is_some_and(|set| set.confined).to_string()),
+        ("members-only", site.confinement.is_some_and(|set| set.members_only).to_string()),
         ("forums", site.forums.to_string()),
         ("inbox", site.inbox.to_string()),
     ]);

@@ -5,7 +5,7 @@ use loop_raft_store::machine::ContentFile;
 
 use super::{
     fetch::Failure,
-    give::Upload,
+    give::{Upload, needs_trusted_peer},
     parts::{Content, PIECE_WITHIN},
 };
 
@@ -35,6 +35,7 @@ impl Content {
             return totals.lost.extend((!bad.is_empty()).then(|| path.to_owned()));
         };
         let upload = Upload { path: untold(path).to_owned(), hash: file.hash, body };
+        bad.retain(|peer| self.log.read(|state| state.is_trusted(*peer) || !needs_trusted_peer(state, path)));
         for peer in bad {
             let is_repaired = self.give(&upload, peer, PIECE_WITHIN).await.is_ok()
                 && match self.mesh.presence.find(peer) {

@@ -21,12 +21,19 @@ pub fn short_of_copies(state: &HubState, peer: PeerId, wanted: usize) -> impl Fn
         .filter(|other| other.id != peer && other.stays() && other.is_present())
         .map(|other| other.id)
         .collect();
-    let (published, images) = (state.manifest().clone(), state.uploads().clone());
+    let trusted: BTreeSet<PeerId> = others.iter().copied().filter(|other| state.is_trusted(*other)).collect();
+    let (published, images, state) =
+        (state.manifest().clone(), state.uploads().clone(), state.holders_only());
     move || {
-        let wanted = wanted.min(others.len()).max(1);
-        let is_short = |file: &&ContentFile| {
-            file.holders.iter().filter(|holder| others.contains(holder)).count() < wanted
+        let is_short = |file: &ContentFile, takers: &BTreeSet<PeerId>| {
+            let held = file.holders.iter().filter(|holder| takers.contains(holder)).count();
+            file.holders.contains(&peer) && held < wanted.min(takers.len()).max(1)
         };
-        published.held_by(peer).chain(images.held_by(peer)).filter(is_short).count() as u64
+        let of_images = images.of_holder(peer).map(|image| {
+            let takers = if state.needs_trusted_peer(Some(image)) { &trusted } else { &others };
+            image.files().into_iter().filter(|file| is_short(file, takers)).count()
+        });
+        (published.held_by(peer).filter(|file| is_short(file, &others)).count() + of_images.sum::<usize>())
+            as u64
     }
 }

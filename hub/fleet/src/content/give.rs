@@ -7,7 +7,7 @@ use futures::future::join_all;
 use loop_proto::{
     content::{ContentHash, HOLDERS_MAX, KEPT_MAX},
     ids::PeerId,
-    uploads::{is_picture, untold},
+    uploads::{UNNAMED_PATH, UploadName, is_picture, untold},
     v1::{self, rows_request},
 };
 use loop_raft_store::machine::{ContentFile, HubState, Peer, PeerState};
@@ -110,24 +110,24 @@ impl Content {
             false => choose(&mut others, &kept),
         };
         for Candidate { peer, .. } in chosen {
-            let Some(at) = self.mesh.presence.find(peer) else { continue };
-            let (sha256, path) = (file.hash.to_bytes(), untold(path).to_owned());
-            // Asked before it is fetched: nobody's line shall carry what nobody has room for.
-            let question =
-                v1::ContentPiece { sha256, size: file.size, path: path.clone(), ..Default::default() };
-            match self.say(question, peer, &at, PIECE_WITHIN).await {
-                Ok(true) => return Some(peer),
-                Ok(false) => {}
-                Err(_) => continue,
+            if let Some(has_it) = self.bring(path, file, peer).await {
+                return has_it.then_some(peer);
             }
-            let body = self.fetch(&path, file).await.ok()?;
-            return self
-                .give(&Upload { path, hash: file.hash, body }, peer, PIECE_WITHIN)
-                .await
-                .is_ok()
-                .then_some(peer);
         }
         None
+    }
+
+    /// Whether a peer has a whole file, which it is given if it lacks it; `None`: it does not answer, or has no room.
+    pub async fn bring(&self, path: &str, file: &ContentFile, peer: PeerId) -> Option<bool> {
+        let at = self.mesh.presence.find(peer)?;
+        let (sha256, path) = (file.hash.to_bytes(), untold(path).to_owned());
+        // Asked before it is fetched: nobody's line shall carry what nobody has room for.
+        let question = v1::ContentPiece { sha256, size: file.size, path: path.clone(), ..Default::default() };
+        if self.say(question, peer, &at, PIECE_WITHIN).await.ok()? {
+            return Some(true);
+        }
+        let Ok(body) = self.fetch(&path, file).await else { return Some(false) };
+        Some(self.give(&Upload { path, hash: file.hash, body }, peer, PIECE_WITHIN).await.is_ok())
     }
 
     /// Whether any peer is connected.
@@ -143,7 +143,9 @@ impl Content {
                 let (owner, by_token) = (peer.owner.clone(), peer.by_token.is_some());
                 Candidate { peer: peer.id, owner, by_token, is_anchor: peer.is_anchor() }
             };
-            state.peers().filter(|peer| self.takes_files(state, peer, image_bytes)).map(candidate).collect()
+            let is_restricted = needs_trusted_peer(state, path);
+            let allowed = state.peers().filter(|peer| peer.is_trusted() || !is_restricted);
+            allowed.filter(|peer| self.takes_files(state, peer, image_bytes)).map(candidate).collect()
         })
     }
 
@@ -195,6 +197,12 @@ impl Content {
         }
         reply.map(|reply| reply.kept)
     }
+}
+
+/// Whether only trusted peers may get the file at this path.
+pub(super) fn needs_trusted_peer(state: &HubState, path: &str) -> bool {
+    let image = UploadName::of_path(path).and_then(|(name, _)| state.uploads().upload(name));
+    (image.is_some() || path == UNNAMED_PATH) && state.needs_trusted_peer(image)
 }
 
 /// Takes as many of the candidates as are missing, those first whose owners have none yet. All who came by the hubs' token alone are taken

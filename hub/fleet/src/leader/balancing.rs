@@ -32,8 +32,8 @@ use super::{
 use crate::{
     mesh::presence::PeerLocation,
     placement::{
-        balance::{self, Heat, Load, PeerLoad, Plan, Step},
-        liveness::{LAG_MAX, wanted},
+        balance::{self, Heat, Load, PeerLoad, Plan, Step, Why},
+        liveness::{LAG_MAX, Wanted},
     },
 };
 
@@ -62,6 +62,8 @@ pub(super) struct Balancer {
     replaced_since: BTreeMap<ForumId, Instant>,
     /// Invitations by which false copies came.
     refused: Arc<Mutex<BTreeSet<TaskId>>>,
+    /// When a confined forum was last on its way from an untrusted peer.
+    pub confined_at: Option<Instant>,
 }
 
 impl Balancer {
@@ -76,6 +78,7 @@ impl Balancer {
             behind_since: BTreeMap::new(),
             replaced_since: BTreeMap::new(),
             refused,
+            confined_at: None,
         }
     }
 
@@ -136,6 +139,9 @@ impl Balancer {
         // What an operator has moved is seen through, whoever decides what is to be moved.
         let wanted = |step: &&Step| cx.config.balance || step.why.is_always_taken();
         let due: Vec<Step> = steps.iter().filter(|step| !step.held_back).filter(wanted).copied().collect();
+        if due.iter().any(|step| step.why == Why::Confined) {
+            self.confined_at = Some(now);
+        }
         cx.plan.show(Planned { steps, blocked, exposed, took });
         let taken = join_all(due.into_iter().map(|step| propose(cx, step))).await;
         for forum in taken.into_iter().flatten() {
@@ -171,10 +177,10 @@ impl Balancer {
         let forums = cx.mesh.traffic.forums();
         let since_start = millis(present.at.duration_since(self.started_at));
         // A leader before this one has given busy forums more copies. They would be taken away, and made once more.
-        let replicas = cx.config.policy.replicas_in(state);
+        let wanted = Wanted::new(state, cx.config.policy.replicas_in(state));
         let has_more = |id: ForumId| {
             let forum = state.forum(id);
-            forum.is_some_and(|forum| forum.serving().count() > wanted(forum, replicas))
+            forum.is_some_and(|forum| forum.serving().count() > wanted.of(state, forum))
         };
         let heat = self.heat.get_or_insert_with(|| Heat::of_busy(&forums, has_more));
         let hot = heat.note(&forums, state.counts().forums, since_start);

@@ -123,7 +123,7 @@ impl Duties {
         }
         self.closing.step(cx, present.at).await;
         self.repairs.step(cx, &present);
-        self.scrubbing.step(cx);
+        self.scrubbing.step(cx, self.balancer.confined_at.max(self.spreading.withdrawn_at));
         self.spreading.step(cx, &self.watch, &present);
         if self.trimmed_at.elapsed() >= TRIM_EVERY {
             self.trimmed_at = Instant::now();

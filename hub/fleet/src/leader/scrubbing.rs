@@ -16,31 +16,47 @@ use super::context::LeaderContext;
 const PAUSE_FACTOR: u32 = 4;
 const PAUSE_MAX: Duration = Duration::from_millis(50);
 
+/// Untrusted peers scrub what was confined once nothing has been taken from them for so long. Anybody can cause that with a password, so
+/// such a scrub keeps a distance from the one before.
+const QUIET: Duration = Duration::from_secs(8);
+const APART: Duration = Duration::from_secs(600);
+
 /// What this leader is at. Dropped with the lead; the next leader plans anew.
 #[derive(Default)]
-pub(super) struct Scrubbing(JoinSet<Option<()>>);
+pub(super) struct Scrubbing {
+    job: JoinSet<Option<()>>,
+    /// When it has last begun a scrub of what was confined.
+    hurried_at: Option<Instant>,
+}
 
 impl Scrubbing {
-    pub(super) fn step(&mut self, cx: &LeaderContext) {
-        self.0.try_join_next();
+    /// `withdrawn_at`: when something was last taken from an untrusted peer.
+    pub(super) fn step(&mut self, cx: &LeaderContext, withdrawn_at: Option<Instant>) {
+        self.job.try_join_next();
         let now_ms = cx.log.monotonic_now().0;
+        let is_urgent = withdrawn_at > self.hurried_at
+            && withdrawn_at.is_some_and(|at| at.elapsed() >= QUIET)
+            && self.hurried_at.is_none_or(|at| at.elapsed() >= APART);
         let is_due = cx.log.read(|state| {
             let scrub = state.scrub()?;
             // The last third is for the peers, which take turns.
             let next_ms = scrub.as_of_ms.max(scrub.since_ms) + state.bounds().erase_within_ms / 3 * 2;
             let is_under_way = scrub.as_of_ms != 0 && !scrub.redacted;
-            (is_under_way || now_ms >= next_ms).then_some(is_under_way)
+            (is_under_way || is_urgent || now_ms >= next_ms).then_some(is_under_way)
         });
-        if let Some(is_under_way) = is_due.filter(|_| self.0.is_empty()) {
-            self.0.spawn(run(cx.clone(), is_under_way));
+        if let Some(is_under_way) = is_due.filter(|_| self.job.is_empty()) {
+            if is_urgent && !is_under_way {
+                self.hurried_at = Some(Instant::now());
+            }
+            self.job.spawn(run(cx.clone(), (!is_under_way).then_some(v1::BeginScrub { urgent: is_urgent })));
         }
     }
 }
 
 /// `None`: it is tried again.
-async fn run(cx: LeaderContext, is_under_way: bool) -> Option<()> {
-    if !is_under_way {
-        cx.log.propose(Step::Begin(v1::BeginScrub { urgent: false }), PROPOSE_WITHIN).await.ok()?;
+async fn run(cx: LeaderContext, begin: Option<v1::BeginScrub>) -> Option<()> {
+    if let Some(begin) = begin {
+        cx.log.propose(Step::Begin(begin), PROPOSE_WITHIN).await.ok()?;
     }
     cx.log.fresh(cx.log.deadline(PROPOSE_WITHIN)).await.ok()?;
     let (state, _) = cx.log.state().copy();

@@ -1,4 +1,5 @@
-//! Has files put on other peers that too few have left, or no anchor has: published ones, and pictures that people have shared.
+//! Has files put on other peers that too few have left, or no anchor has: published ones, and pictures that people have shared. Takes
+//! restricted pictures from untrusted peers.
 //!
 //! A portion of them is looked at at a time. Whoever is away for a while counts, as for forums: volunteers come and go.
 
@@ -43,6 +44,8 @@ struct Due {
     instead_of: Option<PeerId>,
     /// It has enough copies, but none on an anchor.
     to_anchor: bool,
+    /// A trusted peer that has it, where `instead_of` is only to lose it.
+    kept_by: Option<PeerId>,
 }
 
 /// The peers, as they matter to files.
@@ -54,6 +57,8 @@ struct Holders {
     /// Those that may get more files.
     takers: BTreeSet<PeerId>,
     anchors: BTreeSet<PeerId>,
+    /// Those that may not have these files.
+    forbidden: BTreeSet<PeerId>,
     /// How many copies a forum gets.
     replicas: usize,
 }
@@ -65,6 +70,8 @@ pub(super) struct Spreading {
     published: Option<String>,
     picture: Option<UploadName>,
     copying: Option<JoinHandle<bool>>,
+    /// When an image was last on its way from an untrusted peer.
+    pub withdrawn_at: Option<Instant>,
 }
 
 impl Spreading {
@@ -97,10 +104,24 @@ impl Spreading {
                     cx.content.takes_files(state, peer, u64::from(peer.is_anchor()) * UPLOAD_BYTES_MAX)
                 }),
                 anchors: those(&Peer::is_anchor),
+                forbidden: BTreeSet::new(),
                 replicas: cx.config.policy.replicas_in(state),
             };
             holders.leaving.extend(lost);
-            self.look(state, &holders)
+            let forbidden = those(&|peer| !peer.is_trusted());
+            let of_restricted = Holders {
+                leaving: &holders.leaving | &forbidden,
+                connected: holders.connected.clone(),
+                takers: &holders.takers - &forbidden,
+                anchors: holders.anchors.clone(),
+                replicas: holders.replicas,
+                forbidden,
+            };
+            let due = self.look(state, &holders, &of_restricted);
+            if due.iter().any(|due| due.is_withdrawal(state)) {
+                self.withdrawn_at = Some(now);
+            }
+            due
         });
         if due.is_empty() {
             return;
@@ -113,13 +134,14 @@ impl Spreading {
         }));
     }
 
-    fn look(&mut self, state: &HubState, holders: &Holders) -> Vec<Due> {
+    fn look(&mut self, state: &HubState, holders: &Holders, of_restricted: &Holders) -> Vec<Due> {
         let mut found = Vec::new();
         let published = state.manifest().after(self.published.as_deref().unwrap_or_default());
         let published =
             published.map(|(path, file)| (path, holders.due(|| path.clone(), file).into_iter().collect()));
         self.published = look_at(published, &mut found).cloned();
         let pictures = state.uploads().after(self.picture).map(|(name, picture)| {
+            let holders = if state.needs_trusted_peer(Some(picture)) { of_restricted } else { holders };
             let sizes = [(Variant::Small, &picture.small), (Variant::Large, &picture.large)];
             (
                 name,
@@ -151,20 +173,40 @@ impl Holders {
             && self.takers.iter().any(can_take);
         let lacks_anchor =
             !staying().any(|peer| self.anchors.contains(&peer)) && self.anchors.iter().any(can_take);
-        if !(is_short || lacks_anchor) || !holders().any(|peer| self.connected.contains(&peer)) {
+        if !(is_short || lacks_anchor) {
+            let instead_of = Some(holders().find(|peer| self.forbidden.contains(peer))?);
+            let kept_by = Some(staying().find(|peer| self.connected.contains(peer))?);
+            return Some(Due { path: path(), file: file.clone(), instead_of, to_anchor: false, kept_by });
+        }
+        if !holders().any(|peer| self.connected.contains(&peer)) {
             return None;
         }
         let weakest =
             holders().min_by_key(|peer| (!self.leaving.contains(peer), self.connected.contains(peer)));
         let instead_of = weakest.filter(|_| file.holders.len() == HOLDERS_MAX);
-        Some(Due { path: path(), file: file.clone(), instead_of, to_anchor: !is_short })
+        Some(Due { path: path(), file: file.clone(), instead_of, to_anchor: !is_short, kept_by: None })
+    }
+}
+
+impl Due {
+    /// Whether an untrusted peer loses an image by it that it should not have.
+    fn is_withdrawal(&self, state: &HubState) -> bool {
+        let is_restricted =
+            || UploadName::of_path(&self.path).is_some_and(|(name, _)| state.is_restricted_name(name));
+        self.instead_of.is_some_and(|peer| !state.is_trusted(peer)) && is_restricted()
     }
 }
 
 /// Whether another peer is counted on now. Not tried again here: the next round finds it once more.
 async fn copy(cx: &LeaderContext, due: Due) -> bool {
-    let Due { path, file, instead_of, to_anchor } = due;
-    let copied = timeout(COPY_TIMEOUT, cx.content.copy(&path, &file, to_anchor)).await;
+    let Due { path, file, instead_of, to_anchor, kept_by } = due;
+    let copying = async {
+        match kept_by {
+            Some(peer) => cx.content.bring(&path, &file, peer).await?.then_some(peer),
+            None => cx.content.copy(&path, &file, to_anchor).await,
+        }
+    };
+    let copied = timeout(COPY_TIMEOUT, copying).await;
     let Some(peer) = copied.ok().flatten() else {
         tracing::debug!(path = untold(&path), "no other peer takes a file that too few have");
         return false;
@@ -242,8 +284,13 @@ mod tests {
     #[test]
     fn a_look_ends_where_enough_is_due_and_the_next_one_goes_on_there() {
         let files = |from: usize| {
-            let due =
-                |at: usize| Due { path: at.to_string(), file: on(&[1]), instead_of: None, to_anchor: false };
+            let due = |at: usize| Due {
+                path: at.to_string(),
+                file: on(&[1]),
+                instead_of: None,
+                to_anchor: false,
+                kept_by: None,
+            };
             (from..25_000).map(move |at| (at, if at >= 20_000 { vec![due(at)] } else { Vec::new() }))
         };
         let mut found = Vec::new();

@@ -92,10 +92,14 @@ impl PeerService for PeerGrpc {
             ms => Duration::from_millis(ms.into()).min(POLL_WAIT_MAX),
         };
         let until = Instant::now() + wait;
-        let began = self.cx.log.read(HubState::forums_only);
+        let mut began = self.cx.log.read(HubState::forums_only);
         let mut after = request.after;
         loop {
             let applied = self.cx.log.state().applied_index();
+            // A peer that begins ahead of the log would pass over the record that takes a forum from it.
+            if began.newest() < request.after {
+                began = self.cx.log.read(HubState::forums_only);
+            }
             let feed_batch = feed::polled(self.cx.log.state(), &began, peer, after)
                 .map_err(|trimmed| Status::out_of_range(trimmed.to_string()))?;
             // What was found to be for others is not looked at again with every record that is added.

@@ -74,6 +74,11 @@ impl Placement {
     /// primary of the fewest forums first: it becomes this one's. Newer peers fill up what is missing, then peers that are
     /// away and can be counted on to come back; they catch up then. Empty if nobody is connected.
     pub fn choose(&self) -> Vec<PeerId> {
+        self.choose_for(false)
+    }
+
+    /// The same for a forum that may be confined.
+    pub fn choose_for(&self, is_confined: bool) -> Vec<PeerId> {
         let present: BTreeMap<PeerId, PeerLocation> = self.presence.everyone().into_iter().collect();
         let mut counts = self.counts.lock();
         let now = Instant::now();
@@ -88,7 +93,7 @@ impl Placement {
         let candidates = self.log.read(|state| {
             let patience = self.policy.patience(state);
             let of = |peer: &Peer| candidate(peer, present.get(&peer.id), &counts, &patience);
-            state.peers().filter_map(of).collect()
+            state.peers().filter(|peer| peer.is_trusted() || !is_confined).filter_map(of).collect()
         });
         let mut chosen = pick(candidates, self.policy.replicas);
         chosen.sort_by_key(|peer| !(self.policy.plugin_peers.contains(peer) && present.contains_key(peer)));

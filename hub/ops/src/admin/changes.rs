@@ -139,7 +139,11 @@ pub(super) async fn trust_peer(
     if !owner.is_empty() {
         check_owner(&owner)?;
     }
-    let body = command::Body::TrustPeer(v1::TrustPeer { peer_id: peer.get(), owner: owner.clone() });
+    let body = command::Body::TrustPeer(v1::TrustPeer {
+        peer_id: peer.get(),
+        owner: owner.clone(),
+        entrusted: None,
+    });
     propose(cx, cx.log.new_request(), body, Asked::PeerState, None).await?;
     tracing::warn!(%peer, owner, "an operator trusts a peer");
     Ok(v1::TrustPeerReply {})
@@ -167,6 +171,13 @@ struct Wanted {
 async fn invite(cx: &AdminContext, id: RequestId, wanted: Wanted) -> Result<v1::MoveForumReply, Status> {
     let Wanted { forum, target, replaces, cause } = wanted;
     let source = source(cx, forum, replaces)?;
+    if cx.log.read(|state| {
+        state.peer(target).and(state.forum(forum)).is_some_and(|forum| !state.may_hold(target, forum))
+    }) {
+        return Err(Status::failed_precondition(format!(
+            "{forum} is confined, and {target} may not hold it: choose an anchor, or run `hubctl confine allow {target}`"
+        )));
+    }
     check_connected(cx, forum, target)?;
     preflight::check_move(cx, Move { forum, from: replaces, to: target })?;
     let invite = v1::InvitePeer {

@@ -9,7 +9,7 @@ use loop_hub_fleet::{
     mesh::presence::PeerLocation,
     placement::{
         balance::Patience,
-        liveness::{self, wanted},
+        liveness::{self, Wanted},
     },
 };
 use loop_proto::{
@@ -124,16 +124,22 @@ pub(super) async fn forums(cx: &AdminContext, request: v1::ListForumsRequest) ->
     if request.busiest {
         return look.busiest(limit);
     }
-    let asked_for = |forum: &&Forum| !request.unhealthy || look.is_short(forum) || forum.gap.is_some();
+    let asked_for = |state: &HubState, forum: &Forum| {
+        !request.unhealthy || look.is_short(state, forum) || forum.gap.is_some()
+    };
     let mut forums: Vec<v1::ForumInfo> = match PeerId::new(request.peer_id) {
         Some(peer) => cx.log.read(|state| {
             let later = state.forums_of(peer).filter(|forum| forum.id.get() > request.after);
-            later.filter(asked_for).take(limit + 1).map(|forum| look.info(forum)).collect()
+            later
+                .filter(|forum| asked_for(state, forum))
+                .take(limit + 1)
+                .map(|forum| look.info(state, forum))
+                .collect()
         }),
         None => {
             let mut found = Vec::new();
-            let add = |forum: &Forum| {
-                found.extend(asked_for(&forum).then(|| look.info(forum)));
+            let add = |state: &HubState, forum: &Forum| {
+                found.extend(asked_for(state, forum).then(|| look.info(state, forum)));
                 if found.len() > limit { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             };
             each_forum(cx, request.after, add).await;
@@ -151,14 +157,14 @@ pub(super) async fn forums(cx: &AdminContext, request: v1::ListForumsRequest) ->
 pub(super) async fn each_forum(
     cx: &AdminContext,
     mut after: u32,
-    mut look: impl FnMut(&Forum) -> ControlFlow<()>,
+    mut look: impl FnMut(&HubState, &Forum) -> ControlFlow<()>,
 ) {
     loop {
         let is_over = cx.log.read(|state| {
             let mut looked_at = 0;
             for forum in state.forums_after(after).take(PORTION) {
                 (after, looked_at) = (forum.id.get(), looked_at + 1);
-                if look(forum).is_break() {
+                if look(state, forum).is_break() {
                     return true;
                 }
             }
@@ -180,7 +186,7 @@ pub(super) fn forum(cx: &AdminContext, request: v1::ShowForumRequest) -> Result<
             Which::ForumId(id) => ForumId::new(id),
             Which::Key(key) => ForumKey::from_bytes(&key).and_then(|key| state.forum_by_key(key)),
         };
-        id.and_then(|id| state.forum(id)).map(|forum| look.info(forum))
+        id.and_then(|id| state.forum(id)).map(|forum| look.info(state, forum))
     });
     let mut found = found
         .ok_or_else(|| Status::not_found("there is no such forum; `hubctl forums` lists those there are"))?;
@@ -203,7 +209,7 @@ pub(super) async fn titles(cx: &AdminContext, forum_ids: Vec<u32>) -> Vec<v1::Fo
 struct Look<'a> {
     cx: &'a AdminContext,
     cursors: BTreeMap<PeerId, u64>,
-    replicas: usize,
+    wanted: Wanted,
 }
 
 impl<'a> Look<'a> {
@@ -211,7 +217,7 @@ impl<'a> Look<'a> {
         Self {
             cx,
             cursors: cx.mesh.presence.cursors(),
-            replicas: cx.log.read(|state| cx.fleet.policy.replicas_in(state)),
+            wanted: cx.log.read(|state| Wanted::new(state, cx.fleet.policy.replicas_in(state))),
         }
     }
 
@@ -219,13 +225,9 @@ impl<'a> Look<'a> {
         liveness::live(forum, |peer| self.cursors.get(&peer).copied())
     }
 
-    fn wanted(&self, forum: &Forum) -> usize {
-        wanted(forum, self.replicas)
-    }
-
     /// Whether a forum has fewer live copies than wanted.
-    fn is_short(&self, forum: &Forum) -> bool {
-        self.live(forum).count() < self.wanted(forum)
+    fn is_short(&self, state: &HubState, forum: &Forum) -> bool {
+        self.live(forum).count() < self.wanted.of(state, forum)
     }
 
     /// Those with the most to do, as this hub has seen and heard.
@@ -234,13 +236,13 @@ impl<'a> Look<'a> {
         busy.sort_by_key(|(_, rate)| Reverse(rate.requests_per_minute()));
         let first = busy.iter().take(limit);
         let mut forums: Vec<v1::ForumInfo> = self.cx.log.read(|state| {
-            first.filter_map(|(id, _)| state.forum(*id)).map(|forum| self.info(forum)).collect()
+            first.filter_map(|(id, _)| state.forum(*id)).map(|forum| self.info(state, forum)).collect()
         });
         forums.iter_mut().for_each(|forum| self.add_seen(forum));
         v1::ListForumsReply { forums, more: busy.len() > limit }
     }
 
-    fn info(&self, forum: &Forum) -> v1::ForumInfo {
+    fn info(&self, state: &HubState, forum: &Forum) -> v1::ForumInfo {
         let assignment = v1::Assignment::from(&forum.assignment());
         v1::ForumInfo {
             forum_id: forum.id.get(),
@@ -251,7 +253,7 @@ impl<'a> Look<'a> {
             open_tasks: forum.open_tasks.len() as u64,
             tasks_appended: forum.tasks_appended,
             opened_at_ms: forum.opened_at.0,
-            replicas_wanted: u32::try_from(self.wanted(forum)).unwrap_or(u32::MAX),
+            replicas_wanted: u32::try_from(self.wanted.of(state, forum)).unwrap_or(u32::MAX),
             messages_finished: forum.occupancy.finished_ever,
             messages_unfinished: forum.occupancy.unfinished,
             live: self.live(forum).map(PeerId::get).collect(),

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, ops::ControlFlow, time::Duration};
 
 use loop_proto::{ids::ForumId, v1};
-use loop_raft_store::machine::{Access, Account, Forum, sessions::PORTIONS};
+use loop_raft_store::machine::{Access, Account, Forum, HubState, sessions::PORTIONS};
 use tokio::{task::yield_now, time::Instant};
 use tonic::Status;
 
@@ -139,7 +139,7 @@ async fn add_names(cx: &AdminContext, found: &mut Found) {
 }
 
 async fn add_forums(cx: &AdminContext, found: &mut Found) {
-    let add = |forum: &Forum| {
+    let add = |_: &HubState, forum: &Forum| {
         if let Some(account) = forum.access.owner.and_then(|owner| found.get_mut(&owner)) {
             account.forums_total += 1;
             if account.forums.len() < FORUMS_MAX {

@@ -69,7 +69,7 @@ dispatch! { |cx, call|
         people::list(for_page(cx, call.get_ref().after == 0).await, call.into_inner()).await?;
     manage_site(SiteRequest) -> SiteReply = sites::manage(cx, call.into_inner()).await?;
     list_site_entries(ListSiteEntriesRequest) -> SiteEntries =
-        sites::entries(for_page(cx, call.get_ref().after.is_none()).await, call.into_inner());
+        sites::entries(for_page(cx, call.get_ref().after.is_none()).await, call.into_inner())?;
     list_sessions(ListSessionsRequest) -> ListSessionsReply =
         backups::sessions(for_page(cx, call.get_ref().portion == 0).await, call.get_ref().portion).await;
     list_tombstones(ListTombstonesRequest) -> TombstonePage =

@@ -44,7 +44,15 @@ async fn scrub(cx: &AdminContext, asked: v1::ScrubRequest) -> Result<v1::ScrubPr
 }
 
 /// As many entries as fit into one piece of a backup. It needs no leader, because a backup may be made without a majority.
-pub(super) fn entries(cx: &AdminContext, request: v1::ListSiteEntriesRequest) -> v1::SiteEntries {
+pub(super) fn entries(
+    cx: &AdminContext,
+    request: v1::ListSiteEntriesRequest,
+) -> Result<v1::SiteEntries, Status> {
+    if !request.knows_confinement && cx.log.read(|state| state.sites().has_confined()) {
+        return Err(Status::failed_precondition(
+            "this server has confined forums, which a backup by this hubctl would leave open: use the hubctl of the hubs' version",
+        ));
+    }
     let after = request.after.and_then(Entry::from_wire).map(|entry| entry.key);
     let mut bytes = 0;
     let has_room = |entry: &&std::sync::Arc<Entry>| {
@@ -58,10 +66,11 @@ pub(super) fn entries(cx: &AdminContext, request: v1::ListSiteEntriesRequest) ->
             .after(after)
             // A restore must not bring back a used link. An earlier hubctl could not name these as the end of a page either.
             .filter(|entry| !matches!(entry.key.kind, Kind::Backups | Kind::Invitation | Kind::AddressChange))
+            .filter(|entry| entry.key.kind != Kind::Confinement || request.knows_confinement)
             .take(SITE_BATCH_MAX)
             .take_while(has_room)
             .map(|entry| entry.to_wire())
             .collect()
     });
-    v1::SiteEntries { entries }
+    Ok(v1::SiteEntries { entries })
 }

@@ -29,6 +29,10 @@ pub struct Census {
     pub without_anchor: u64,
     /// Without a live copy on a peer of `--plugin-peers`, in a group that names some.
     pub without_plugins: Sample,
+    /// Confined ones that have fewer copies than others, for lack of trusted peers.
+    pub short_of_trusted: u64,
+    /// Confined ones that untrusted peers still have.
+    pub confining: u64,
 }
 
 /// Some of many forums, and the peers that matter to them.

@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use loop_hub_fleet::placement::liveness::{self, wanted};
+use loop_hub_fleet::placement::liveness::{self, Wanted};
 use loop_net::seldom::Seldom;
 use loop_proto::{
     ids::{ForumId, PeerId},
@@ -148,6 +148,7 @@ impl Health {
         let cursor = |peer: PeerId| cursors.get(&peer).copied();
         let seen: Vec<(ForumId, bool)> = self.log.read(|state| {
             let replicas = self.fleet.policy.replicas_in(state);
+            let copies = Wanted::new(state, replicas);
             let anchors: Vec<PeerId> =
                 state.peers().filter(|peer| peer.is_anchor()).map(|peer| peer.id).collect();
             let look = |forum: &Forum| {
@@ -158,7 +159,9 @@ impl Health {
                 if !plugins.is_empty() && !live.iter().any(|peer| plugins.contains(peer)) {
                     census.without_plugins.add(forum.id);
                 }
-                let wanted = wanted(forum, replicas);
+                let wanted = copies.of(state, forum);
+                census.short_of_trusted += u64::from(wanted < liveness::wanted(forum, replicas));
+                census.confining += u64::from(state.is_confined(forum) && state.is_exposed(forum));
                 (forum.id, census.count(forum, &live, wanted, |peer| cursor(peer).is_some()))
             };
             state.forums_after(after).take(PORTION).map(look).collect()

@@ -14,7 +14,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::Instant;
 
 use super::{
-    census::{Sample, add_some},
+    census::{Census, Sample, add_some},
     clock,
     files::FileCensus,
     gauges,
@@ -39,6 +39,20 @@ fn without_plugins(sample: &Sample) -> Option<String> {
          `hubctl forum add {first} --to PEER` pins one to such a peer",
         named.join(", ")
     ))
+}
+
+fn confined(&Census { short_of_trusted: short, confining, .. }: &Census) -> [Option<String>; 2] {
+    [
+        (short > 0).then(|| {
+            format!(
+                "{short} confined forums have fewer copies than others, because too few peers are trusted: back them up, add a hub with \
+                 an anchor, or run `hubctl confine allow PEER`"
+            )
+        }),
+        (confining > 0).then(|| {
+            format!("{confining} confined forums are still on untrusted peers; `hubctl plan` shows what they wait for")
+        }),
+    ]
 }
 
 impl Health {
@@ -116,7 +130,8 @@ impl Health {
             self.walked().and_then(|walked| without_plugins(&walked.census.without_plugins)),
             (lost > 0).then(|| format!("{lost} images or published files were only on peers that are removed: `hubctl peer resume` brings those back")),
         ];
-        report.notes = notes.into_iter().flatten().collect();
+        let of_confined = self.walked().map(|walked| confined(&walked.census)).unwrap_or_default();
+        report.notes = notes.into_iter().chain(of_confined).flatten().collect();
     }
 
     /// The same for whoever may ask at any rate: as it was a moment ago.

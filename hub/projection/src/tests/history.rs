@@ -81,7 +81,7 @@ impl History {
         let peers = state.counts().peers as u64;
         let first = 1 + self.below(peers);
         let replicas = [first, first % peers + 1].map(|peer| peer as u32).to_vec();
-        Body::OpenForum(v1::OpenForum { key, replicas, title: "t".into(), decays_at_s: None })
+        Body::OpenForum(v1::OpenForum { key, replicas, title: "t".into(), ..Default::default() })
     }
 
     fn forum<'a>(&mut self, state: &'a HubState) -> &'a Forum {

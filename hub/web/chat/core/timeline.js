@@ -16,7 +16,7 @@ import { personOf } from './people.js';
  * @property {boolean} [edited]
  * @property {{ emoji: string, user_ids: number[] }[]} [reactions]
  * @property {import('./people.js').Author[]} [mentions]
- * @property {{ path: string, sha256: string, size: number }[]} [images]
+ * @property {{ path: string, sha256: string, size: number, restricted?: boolean }[]} [images]
  * @typedef {ReturnType<typeof messageOf>} Message
  * @typedef {Map<number, Message | null>} Changes By id; `null`: it was deleted.
  */

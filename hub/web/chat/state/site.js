@@ -20,6 +20,9 @@ import { stream } from './stream.js';
  * @property {boolean} signed_in
  * @property {number} slow_mode_s
  * @property {number} inbox
+ * @property {boolean} [volunteers_can_read]
+ * @property {string} [privacy_url]
+ * @property {boolean} [members_only]
  */
 
 /** Only a stream says when the status has changed. */

@@ -87,11 +87,14 @@ function changed() {
   timer = window.setTimeout(rested, RESTED_MS);
 }
 
+const showVolunteers = () => { byId('volunteers').hidden = !(whisperTo && site.status.volunteers_can_read); };
+
 function showContext() {
   const answered = replyTo?.name.replace(/^Anon(?= \d)/, text('nobody'));
   field('whisper_to').value = whisperTo?.address ?? '';
   byId('whisper-text').textContent = whisperTo ? text('private-to', whisperTo.name) : '';
   byId('whisper-banner').hidden = !whisperTo;
+  showVolunteers();
   byId('audience').hidden = Boolean(whisperTo || replyTo || editing) || !(page.hasOwners || (site.status.site && !site.isStaff()));
   byId('context').hidden = !(replyTo || editing);
   byId('context-text').textContent = editing ? text('editing') : `${text('replying-to', isolated(answered))}: ${isolated(replyTo?.excerpt)}`;
@@ -303,6 +306,7 @@ byId('context-cancel').addEventListener('click', cancel);
 
 let audience = '';
 site.changed.on(() => {
+  showVolunteers();
   if (audience !== `${site.status.site} ${site.status.role}`) {
     audience = `${site.status.site} ${site.status.role}`;
     showContext();

@@ -216,6 +216,8 @@ function showStatus() {
   if (byId('site-said').textContent !== sentence) {
     byId('site-said').textContent = sentence;
   }
+  document.body.classList.toggle('outsider', refusal === 'MEMBERS_ONLY');
+  document.querySelectorAll('a.privacy').forEach((link) => link.setAttribute('href', site.status.privacy_url || 'chat-privacy'));
   byId('staff').hidden = !site.isStaff();
   Object.assign(byId('manage-site'), { hidden: !id, href: sitePage() });
   Object.assign(byId('inbox-open'), { hidden: !inbox, textContent: text('inbox-count', inbox) });

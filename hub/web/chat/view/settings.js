@@ -79,7 +79,7 @@ function show() {
   const maySubscribe = Boolean(standing?.subscribed || standing?.may_subscribe || standing?.must_confirm);
   const visible = {
     'read-only': !account.mayWrite(), 'account': standing, 'login-form': !standing?.email, 'logged-in': standing?.email, 'subscribers': maySubscribe && !site.status.site,
-    'subscribe': maySubscribe, 'name-form': !site.status.signed_in, 'forum-form': standing?.owner, 'remove-password': standing?.protected, 'assist-wish': standing?.may_assist,
+    'subscribe': maySubscribe, 'name-form': !site.status.signed_in, 'forum-form': standing?.owner, 'remove-password': standing?.protected && !site.status.members_only, 'assist-wish': standing?.may_assist,
   };
   Object.entries(visible).forEach(([id, isVisible]) => { byId(id).hidden = !isVisible; });
   form.hidden = !account.mayWrite();

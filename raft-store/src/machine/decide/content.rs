@@ -7,11 +7,12 @@ use loop_proto::{content::HOLDERS_MAX, uploads::UploadName};
 use super::{
     super::{
         content::{ContentFile, HoldContent},
+        erasure,
         evolve::Change,
         state::HubState,
         uploads::UploadStep,
     },
-    decision::{Decided, Decision, full, known_peer, present_peer},
+    decision::{Decided, Decision, full, known_peer, present_peer, untrusted},
 };
 
 pub(super) fn publish(state: &HubState, files: BTreeMap<String, ContentFile>) -> Decided {
@@ -34,11 +35,18 @@ pub(super) fn hold(state: &HubState, command: &HoldContent) -> Decided {
     let picture = UploadName::of_path(path);
     let picture = picture.and_then(|(name, size)| Some((name, size, state.uploads.get(name, size)?)));
     let file = picture.map(|(.., file)| file).or_else(|| state.manifest.get(path));
-    let Some(file) = file.filter(|file| file.hash == *hash && !file.holders.contains(peer)) else {
+    let is_restricted =
+        picture.is_some_and(|(name, ..)| state.needs_trusted_peer(state.uploads.upload(name)));
+    if is_restricted && !state.is_trusted(*peer) {
+        return Err(untrusted(*peer));
+    }
+    let is_withdrawn = is_restricted && instead_of.is_some_and(|other| !state.is_trusted(other));
+    let Some(file) = file.filter(|file| file.hash == *hash && (is_withdrawn || !file.holders.contains(peer)))
+    else {
         return Ok(Decision::done(Vec::new()));
     };
     let mut holders = file.holders.clone();
-    holders.retain(|holder| Some(*holder) != *instead_of);
+    holders.retain(|holder| Some(*holder) != *instead_of && holder != peer);
     if holders.len() >= HOLDERS_MAX {
         return Err(full(HOLDERS_MAX as u64));
     }
@@ -49,7 +57,9 @@ pub(super) fn hold(state: &HubState, command: &HoldContent) -> Decided {
             Change::ContentPublished { path: path.clone(), file: ContentFile { holders, ..file.clone() } }
         }
     };
-    Ok(Decision::done(vec![change]))
+    // The next scrub takes it from the disks of those who are not counted on for it.
+    let scrubbed = erasure::scrubbed_file(state, *hash).filter(|_| is_withdrawn).map(Change::SiteEntryStored);
+    Ok(Decision::done([change].into_iter().chain(scrubbed).collect()))
 }
 
 pub(super) fn remove(state: &HubState, paths: Vec<String>) -> Decision {

@@ -104,6 +104,11 @@ pub(super) fn exhausted() -> v1::Rejection {
     rejection(RejectionCode::IdsExhausted, 0, 0)
 }
 
+/// The no to a peer that is not trusted with what is confined.
+pub(super) fn untrusted(peer: PeerId) -> v1::Rejection {
+    rejection(RejectionCode::BadReplicas, peer.get().into(), 0)
+}
+
 pub(super) fn rejection(code: RejectionCode, held: u64, current: u64) -> v1::Rejection {
     v1::Rejection { code: code.into(), held, current }
 }

@@ -1,8 +1,11 @@
 //! Opening a forum, moving its primary, its settings and marks.
 
+use std::sync::Arc;
+
 use loop_atomjump::new_rows;
 use loop_proto::{
     ids::{ForumEpoch, ForumId, PeerId, RequestId},
+    sites::Scope,
     v1::{self, RejectionCode, fact::Kind as FactKind, outcome::Kind},
 };
 
@@ -17,12 +20,13 @@ use super::{
         proposals::ProposalOutcome,
         record::{Assignment, FactsBody, Record, RecordBody},
         replica::ReplicaState,
+        sites::{Entry, Kind as EntryKind, Value},
         state::HubState,
     },
     closing::make_room,
     decision::{
-        Decided, Decision, check_room_for_work, exhausted, known_forum, next_record, not_taking,
-        other_command, present_peer, rejection,
+        Decided, Decision, check_room_for_work, exhausted, full, known_forum, next_record, not_taking,
+        other_command, present_peer, rejection, untrusted,
     },
     replica_set::ReplicaSetChange,
 };
@@ -33,6 +37,7 @@ pub(super) fn open_forum(state: &HubState, command: &OpenForum) -> Decided {
     }
     check_replicas(state, &command.replicas)?;
     check_room_for_work(state)?;
+    let confinement = confine(state, command)?;
     let mut changes = make_room(state)?;
     let Some(id) = u32::try_from(state.forums.next_id()).ok().and_then(ForumId::new) else {
         return Err(exhausted());
@@ -60,11 +65,43 @@ pub(super) fn open_forum(state: &HubState, command: &OpenForum) -> Decided {
     ];
     let ahead = changes.iter().filter(|change| matches!(change, Change::ForumClosed(..))).count() as u64;
     changes.push(Change::ForumOpened(forum));
+    changes.extend(confinement);
     for (ahead, body) in (ahead..).zip(bodies) {
         let record = Record::new(next_record(state, ahead)?, state.now, Some(id), body);
         changes.push(Change::RecordAppended(record));
     }
     Ok(Decision { answer, changes })
+}
+
+/// A new forum is confined from its first moment, so that no volunteer gets it in between: it joins a confined site at once. The first
+/// forum of a group also settles whether passwords confine.
+fn confine(state: &HubState, command: &OpenForum) -> Result<Vec<Change>, v1::Rejection> {
+    let (own, mut entries) = (Scope::of_forum(command.key), Vec::new());
+    let is_confined = |scope| state.sites.confinement(scope).is_some_and(|record| record.confined);
+    if command.confinement.confined {
+        let record =
+            state.sites.confinement(own).map_or(command.confinement, |here| here.or(command.confinement));
+        entries.push(Entry::of(own, Value::Confinement(record)));
+    }
+    if let Some((site, name)) =
+        command.site.clone().filter(|(site, _)| state.sites.site(*site).is_some() && is_confined(*site))
+    {
+        let entry =
+            Entry::new(site, own.0, Value::Forum(Box::new(v1::SiteForum { name, pinned_message_id: 0 })));
+        if !state.has_room_in(site, EntryKind::Forum, entry.bytes()) {
+            return Err(full(EntryKind::Forum.limits().0));
+        }
+        entries.push(entry);
+    }
+    let other = command.replicas.iter().find(|peer| !state.is_trusted(**peer));
+    if let Some(peer) = other.filter(|_| !entries.is_empty() || is_confined(own)) {
+        return Err(untrusted(*peer));
+    }
+    if state.sites.confinement(Scope::GROUP).is_none() && state.passwords_confine() {
+        let record = v1::ConfinementRecord { confined: true, ..Default::default() };
+        entries.push(Entry::of(Scope::GROUP, Value::Confinement(record)));
+    }
+    Ok(entries.into_iter().map(|entry| Change::SiteEntryStored(Arc::new(entry))).collect())
 }
 
 fn check_replicas(state: &HubState, replicas: &[PeerId]) -> Result<(), v1::Rejection> {

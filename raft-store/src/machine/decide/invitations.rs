@@ -20,7 +20,8 @@ use super::{
         state::HubState,
     },
     decision::{
-        Decided, Decision, full, known_forum, next_record, not_taking, other_command, present_peer, rejection,
+        Decided, Decision, full, known_forum, next_record, not_taking, other_command, present_peer,
+        rejection, untrusted,
     },
     replica_set::{ReplicaSetChange, replacing, unchanged},
     replicas::wrong_stage,
@@ -62,6 +63,9 @@ fn check_invited(state: &HubState, forum: &Forum, command: &InvitePeer) -> Resul
     }
     if target.state != PeerState::Active {
         return Err(not_taking(target));
+    }
+    if !state.may_hold(target.id, forum) {
+        return Err(untrusted(target.id));
     }
     for peer in [Some(command.source), command.replaces].into_iter().flatten() {
         if !forum.is_served_by(peer) {
@@ -137,8 +141,11 @@ impl Step<'_> {
         present_peer(state, self.invitation.target).map(drop)
     }
 
-    /// The target reaches a stage.
+    /// The target reaches a stage, unless the forum has been confined since it was invited.
     fn reach(&self, state: &HubState, stage: JoinStage) -> Decided {
+        if !state.may_hold(self.invitation.target, self.forum) {
+            return self.end(state, InvitationStatus::Timeout, v1::RejectReason::Unspecified);
+        }
         let Invitation { id, source, target, .. } = *self.invitation;
         let mut next = ReplicaSetChange::of(state, self.forum);
         next.set(target, ReplicaState::Joining { invitation: id, source, stage });
@@ -211,6 +218,9 @@ pub(super) fn cut_over(state: &HubState, forum: ForumId, invitation: TaskId, thr
         None => return step.over(),
     }
     step.check_target(state)?;
+    if !state.may_hold(invitation.target, forum) {
+        return step.end(state, InvitationStatus::Timeout, v1::RejectReason::Unspecified);
+    }
     let least = forum.newest_record.saturating_sub(CUT_OVER_LAG_MAX);
     if through < least && !breakage::is_on(Breakage::CutOverByWallClock) {
         return Err(rejection(RejectionCode::NotCaughtUp, through, least));

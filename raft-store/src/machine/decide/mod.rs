@@ -83,6 +83,7 @@ pub(super) fn decide(state: &HubState, Stamped { request, command, .. }: Stamped
         Command::AuditForum { forum } => forums::audit_forum(state, request, forum),
         Command::NoteBreach { peer, rule } => peers::note_breach(state, peer, rule),
         Command::TrustPeer { peer, owner } => peers::trust(state, peer, owner),
+        Command::EntrustPeer { peer, is_entrusted } => peers::entrust(state, peer, is_entrusted),
         Command::PublishContent(files) => content::publish(state, files),
         Command::HoldContent(command) => content::hold(state, &command),
         Command::RemoveContent(paths) => Ok(content::remove(state, paths)),

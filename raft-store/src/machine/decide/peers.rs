@@ -67,7 +67,10 @@ pub(super) fn register_anchor(state: &HubState, hub: HubId, secret_hash: [u8; 32
     let peer = Peer { name, owner, by_token: None, anchor_of: Some(hub), ..peer };
     let answer = Kind::PeerRegistered(v1::PeerRegistered { peer_id: peer.id.get() });
     let former = state.peers().filter(|other| other.anchor_of == Some(hub) && other.id != peer.id);
-    let mut changed: Vec<Peer> = former.map(|other| Peer { anchor_of: None, ..other.clone() }).collect();
+    // Its disk is the operator's still.
+    let is_entrusted = state.level >= level::CONFINEMENT;
+    let mut changed: Vec<Peer> =
+        former.map(|other| Peer { anchor_of: None, is_entrusted, ..other.clone() }).collect();
     changed.extend((known != Some(&peer)).then_some(peer));
     Ok(Decision { answer, changes: changed.into_iter().map(Change::PeerRegistered).collect() })
 }
@@ -166,6 +169,11 @@ pub(super) fn trust(state: &HubState, peer: PeerId, owner: Option<String>) -> De
     // What is held against it is forgotten after that: the change before has it still.
     let trusted = is_held.then_some(Change::PeerTrusted { peer });
     Ok(Decision::done(named.into_iter().chain(trusted).collect()))
+}
+
+pub(super) fn entrust(state: &HubState, peer: PeerId, is_entrusted: bool) -> Decided {
+    let peer = Peer { is_entrusted, ..known_peer(state, peer)?.clone() };
+    Ok(Decision::done(vec![Change::PeerRegistered(peer)]))
 }
 
 /// Peers that are not known are left out: a leader cannot have seen them.

@@ -220,11 +220,14 @@ impl<'a> ReplicaSetChange<'a> {
     /// Has a copy made anew that lacks records which are gone from the log.
     pub fn begin_anew(&mut self, id: TaskId, replica: &Replica) {
         let (state, peer, source) = (self.state, replica.peer, self.primary);
-        let keeps_outdated = keeps_outdated(state);
+        let (keeps_outdated, may_hold) = (keeps_outdated(state), state.may_hold(peer, self.forum));
         if let ReplicaState::Joining { invitation, .. } = replica.state() {
             let before = state.invitation(invitation);
             if let Some(before) = before {
                 self.end(id, before, InvitationStatus::Timeout, v1::RejectReason::Unspecified);
+            }
+            if !may_hold {
+                return;
             }
             // Of one that had nothing before there is nothing to be kept.
             let cause = before.filter(|_| keeps_outdated).map_or(Cause::Behind, |before| before.cause);
@@ -237,7 +240,7 @@ impl<'a> ReplicaSetChange<'a> {
             false => replica.confirmed_at.is_some() && !is_confirmed_elsewhere(state, self.forum, peer),
         };
         let fits = (state.invitations.open_len() as u64) < state.bounds.invitations_open_max;
-        if fits && is_awaited && (!keeps_outdated || self.can_be_given(peer)) {
+        if may_hold && fits && is_awaited && (!keeps_outdated || self.can_be_given(peer)) {
             self.invite(id, source, peer, None, Cause::Behind);
         } else if keeps_outdated {
             self.put_by(id, peer);

@@ -85,8 +85,11 @@ fn change(
         return Ok(Decision::done(Vec::new()));
     }
     let is_site = version.or(next).is_some();
+    // A forum can be confined before anybody has opened it.
     let exists = is_site || scope == Scope::GROUP || state.forum_by_key(ForumKey(scope.0)).is_some();
-    if expected != 0 && version != Some(expected) || !exists && !store.is_empty() {
+    if expected != 0 && version != Some(expected)
+        || !exists && !store.iter().all(|entry| entry.key.kind == Kind::Confinement)
+    {
         return Err(outdated());
     }
     let mut changes: Vec<Change> = remove.iter().copied().map(Change::SiteEntryRemoved).collect();
@@ -100,6 +103,7 @@ fn change(
     let left = remove.iter().filter(|key| key.kind == Kind::Forum && state.sites.get(key).is_some());
     let left = left.filter_map(|key| state.forum_by_key(ForumKey(key.id)).zip(owner));
     changes.extend(left.map(|(forum, owner)| Change::ForumOwned { forum, owner }));
+    changes.extend(absorbed(state, scope, &store));
     for entry in store {
         let Key { kind, id, .. } = entry.key;
         let home = match &entry.value {
@@ -130,6 +134,18 @@ fn change(
         changes.push(Change::SiteEntryStored(entry));
     }
     Ok(Decision::done(changes))
+}
+
+/// Forums that join a site need no confinement of their own that the site's covers, and follow the site's from then on.
+fn absorbed(state: &HubState, site: Scope, store: &[Arc<Entry>]) -> Vec<Change> {
+    let stored = store
+        .iter()
+        .find_map(|entry| if let Value::Confinement(record) = entry.value { Some(record) } else { None });
+    let Some(of_site) = stored.or_else(|| state.sites.confinement(site)) else { return Vec::new() };
+    let is_covered = |own: v1::ConfinementRecord| !own.by_operator && of_site.or(own) == of_site;
+    let forums = store.iter().filter(|entry| entry.key.kind == Kind::Forum).map(|entry| Scope(entry.key.id));
+    let covered = forums.filter(|forum| state.sites.confinement(*forum).is_some_and(is_covered));
+    covered.map(|forum| Change::SiteEntryRemoved(Key::new(forum, Kind::Confinement, 0))).collect()
 }
 
 fn user_tombstone(entry: &Entry) -> Option<Change> {

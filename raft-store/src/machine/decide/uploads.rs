@@ -20,7 +20,7 @@ use super::{
             eviction::{BYTES_OF_ACCOUNT_MAX, BYTES_OF_VISITOR_MAX},
         },
     },
-    decision::{Decided, Decision, check_room_for_work, known_forum, known_peer, rejection},
+    decision::{Decided, Decision, check_room_for_work, known_forum, known_peer, rejection, untrusted},
     session::BegunSession,
 };
 
@@ -59,7 +59,9 @@ pub(super) fn store(state: &HubState, command: StoreUpload) -> Decided {
         forums: BTreeSet::new(),
         messages: BTreeMap::new(),
         is_pinned: false,
+        is_withheld: state.level >= level::CONFINEMENT,
     };
+    check_holders(state, &upload)?;
     let steps = going.into_iter().map(UploadStep::Removed).chain([UploadStep::Stored(name, upload)]);
     let changes = session.changes(state).into_iter().chain(steps.map(Change::UploadStepped));
     Ok(Decision { answer, changes: changes.collect() })
@@ -129,11 +131,21 @@ pub(super) fn restore(state: &HubState, restored: BTreeMap<UploadName, Upload>) 
         upload.named_in().try_for_each(|forum| known_forum(state, forum).map(drop))?;
         let upload = match state.uploads.upload(name) {
             Some(known) => known.clone().merged(upload),
-            None => Upload { stored_at: state.elapsed_time(), ..upload },
+            None => {
+                // Its messages follow, and a public one lets it go to volunteers.
+                let is_withheld = state.level >= level::CONFINEMENT;
+                let upload = Upload { stored_at: state.elapsed_time(), is_withheld, ..upload };
+                check_holders(state, &upload).map(|()| upload)?
+            }
         };
         changes.push(Change::UploadStepped(UploadStep::Stored(name, upload)));
     }
     Ok(Decision::done(changes))
+}
+
+fn check_holders(state: &HubState, upload: &Upload) -> Result<(), v1::Rejection> {
+    let other = upload.holders().find(|peer| !state.is_trusted(*peer));
+    other.filter(|_| state.needs_trusted_peer(Some(upload))).map_or(Ok(()), |peer| Err(untrusted(peer)))
 }
 
 fn reached((limit, bound): (UploadLimit, u64)) -> v1::Rejection {

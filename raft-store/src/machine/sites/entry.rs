@@ -14,6 +14,7 @@ const OVERHEAD_BYTES: u64 = 320;
 pub enum Kind {
     Site,
     Policy,
+    Confinement,
     Forum,
     Member,
     Ban,
@@ -39,9 +40,13 @@ impl Kind {
     /// The most entries and bytes of this kind in one scope. Part of the format.
     pub const fn limits(self) -> (u64, u64) {
         match self {
-            Self::Site | Self::Policy | Self::Backups | Self::Retention | Self::Scrub | Self::Budget => {
-                (1, u64::MAX)
-            }
+            Self::Site
+            | Self::Policy
+            | Self::Confinement
+            | Self::Backups
+            | Self::Retention
+            | Self::Scrub
+            | Self::Budget => (1, u64::MAX),
             Self::Forum | Self::Identity | Self::DeletedFile => (1_000_000, u64::MAX),
             Self::Member | Self::Block | Self::Erasure => (100_000, u64::MAX),
             Self::Ban | Self::AddressChange => (10_000, u64::MAX),
@@ -54,8 +59,11 @@ impl Kind {
 
     /// Whether visitors make these. They get only a part of the table, so that moderators can always ban.
     pub const fn is_by_visitors(self) -> bool {
-        use Kind::{AddressChange, Block, Forum, Held, Identity, Member, Private, Report};
-        matches!(self, Forum | Member | Block | Identity | Held | Report | Private | AddressChange)
+        use Kind::{AddressChange, Block, Confinement, Forum, Held, Identity, Member, Private, Report};
+        matches!(
+            self,
+            Forum | Member | Block | Identity | Held | Report | Private | AddressChange | Confinement
+        )
     }
 }
 
@@ -116,6 +124,7 @@ impl Entry {
         let key = match &value {
             Value::Site(_) => numbered(Kind::Site, 0),
             Value::Policy(_) => numbered(Kind::Policy, 0),
+            Value::Confinement(_) => numbered(Kind::Confinement, 0),
             Value::Budget(_) => numbered(Kind::Budget, 0),
             Value::Retention(_) => numbered(Kind::Retention, 0),
             Value::Scrub(_) => numbered(Kind::Scrub, 0),

@@ -63,6 +63,7 @@ pub struct Sites {
     sites: OrdSet<Scope>,
     purges: OrdSet<Key>,
     retaining: OrdSet<Scope>,
+    confined: OrdSet<Scope>,
 }
 
 impl Sites {
@@ -172,6 +173,17 @@ impl Sites {
         *retention
     }
 
+    /// What is set for a site, for a forum by itself, or for the group's forums with a password.
+    pub fn confinement(&self, scope: Scope) -> Option<v1::ConfinementRecord> {
+        let Value::Confinement(record) = self.value(scope, Kind::Confinement, 0)? else { return None };
+        Some(*record)
+    }
+
+    /// Whether any site, or any forum by itself, is confined.
+    pub fn has_confined(&self) -> bool {
+        !self.confined.is_empty()
+    }
+
     /// The bulk deletions and erasures that are not finished, by scope.
     pub fn purges(&self) -> impl Iterator<Item = &Arc<Entry>> {
         self.purges.iter().filter_map(|key| self.get(key))
@@ -264,10 +276,15 @@ impl Sites {
         }
     }
 
-    /// Removes a closed forum from its site, and what its owner has decided while it was in none.
+    /// Removes a closed forum from its site, and what its owner has decided while it was in none. It stays confined.
     pub(in super::super) fn close_forum(&mut self, key: ForumKey) {
         let in_site = self.of_forum(key).map(|scope| Key { scope, kind: Kind::Forum, id: key.0 });
-        let own: Vec<Key> = self.of_scope(Scope::of_forum(key)).map(|entry| entry.key).collect();
+        let lasts = |entry: &Entry| matches!(entry.value, Value::Confinement(record) if record.confined);
+        let own: Vec<Key> = self
+            .of_scope(Scope::of_forum(key))
+            .filter(|entry| !lasts(entry))
+            .map(|entry| entry.key)
+            .collect();
         own.iter().chain(&in_site).for_each(|key| self.remove(key));
     }
 
@@ -296,6 +313,9 @@ impl Sites {
             Value::Identity(identity) => assign(&mut self.by_identity, identity.user_id, entry.key, enters),
             Value::Ban(ban) if ban.identity != 0 => {
                 toggle(&mut self.by_address, (ban.identity, entry.key), enters)
+            }
+            Value::Confinement(record) if record.confined && scope != Scope::GROUP => {
+                toggle(&mut self.confined, scope, enters)
             }
             Value::Purge(_) | Value::Erasure(_) => toggle(&mut self.purges, entry.key, enters),
             Value::Retention(retention) if *retention != v1::Retention::default() => {

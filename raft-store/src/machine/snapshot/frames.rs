@@ -275,6 +275,7 @@ fn peer_frame(peer: &Peer) -> PeerFrame {
         by_token_ms: peer.by_token.map(|since| since.0),
         keeps_outdated: peer.keeps_outdated,
         anchor_of: peer.anchor_of.map_or(0, HubId::get),
+        is_entrusted: peer.is_entrusted,
     }
 }
 

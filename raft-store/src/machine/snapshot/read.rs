@@ -249,6 +249,7 @@ fn read_peers(frames: &mut Reader<'_>, count: u64, peers: &mut Peers) -> Read<()
             }),
             keeps_outdated: frame.keeps_outdated,
             anchor_of: HubId::new(frame.anchor_of),
+            is_entrusted: frame.is_entrusted,
         });
     }
     Ok(())

@@ -297,6 +297,8 @@ pub(super) struct PeerFrame {
     /// 0: of none.
     #[prost(uint64, tag = "15")]
     pub anchor_of: u64,
+    #[prost(bool, tag = "16")]
+    pub is_entrusted: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -90,7 +90,15 @@ mod tests {
         let file = ContentFile { hash, size: 1, kind: v1::ContentType::Jpeg, holders };
         let forums = forum.and_then(ForumId::new).into_iter().collect();
         let (stored_at, messages) = (HubTime(stored_at), BTreeMap::new());
-        Upload { small: file.clone(), large: file, stored_at, forums, messages, is_pinned: false }
+        Upload {
+            small: file.clone(),
+            large: file,
+            stored_at,
+            forums,
+            messages,
+            is_pinned: false,
+            is_withheld: false,
+        }
     }
 
     #[test]

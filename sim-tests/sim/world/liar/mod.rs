@@ -109,6 +109,8 @@ struct Inner {
     misreported: BTreeSet<u32>,
     rng: StdRng,
     told: u64,
+    /// It names no capability, as the first release did.
+    is_old: bool,
 }
 
 /// A message, and how long it is held back.
@@ -119,7 +121,15 @@ impl MessageTamper {
     pub fn new(seed: u64) -> Self {
         let rng = StdRng::seed_from_u64(seed);
         let (faked, misreported) = Default::default();
-        Self(Arc::new(Mutex::new(Inner { lie: None, ever: false, faked, misreported, rng, told: 0 })))
+        Self(Arc::new(Mutex::new(Inner {
+            lie: None,
+            ever: false,
+            is_old: false,
+            faked,
+            misreported,
+            rng,
+            told: 0,
+        })))
     }
 
     /// Lies from now on, or no more. Connections that exist are to be broken for it to begin.
@@ -127,6 +137,11 @@ impl MessageTamper {
         let mut inner = self.0.lock();
         inner.lie = lie;
         inner.ever |= lie.is_some();
+    }
+
+    /// From its next connection on, hubs take it for a peer of the first release.
+    pub fn make_old(&self) {
+        self.0.lock().is_old = true;
     }
 
     /// Whether it was ever to lie.
@@ -160,7 +175,7 @@ impl MessageTamper {
 
     /// The connection as the peer is to have it.
     pub fn behind(&self, socket: Socket) -> io::Result<BoxedConnection> {
-        if !self.0.lock().ever {
+        if !self.lied() && !self.0.lock().is_old {
             return Ok(Box::new(socket));
         }
         let (near, far) = tokio::io::duplex(PIPE_BYTES);
@@ -182,8 +197,11 @@ impl MessageTamper {
     /// What leaves the machine in place of `message`.
     fn twist(&self, message: v1::PeerToHub) -> Vec<Said> {
         let inner = &mut *self.0.lock();
-        let Some(lie) = inner.lie else { return vec![(Duration::ZERO, message)] };
         let mut message = message;
+        if let (true, Some(Kind::Hello(hello))) = (inner.is_old, &mut message.kind) {
+            hello.capabilities.clear();
+        }
+        let Some(lie) = inner.lie else { return vec![(Duration::ZERO, message)] };
         let answers = matches!(message.kind, Some(Kind::Answer(_) | Kind::Rows(_)));
         let by = inner.rng.random_range(1..50);
         let lied = match lie {

@@ -3,6 +3,7 @@
 mod anchors;
 mod caught;
 mod churn;
+mod confined;
 mod deserted;
 mod distance;
 mod drafts;
@@ -201,6 +202,12 @@ pub const SCENARIOS: &[Scenario] = &[
         erasure::erasure,
     )
     .in_a(drafts::unvisited),
+    Scenario::new(
+        "confined",
+        "no byte of a confined site reaches a volunteer, whatever fails",
+        confined::confined,
+    )
+    .in_a(confined::shape),
     Scenario::new("night", "all peers are away, and new visitors write and read", drafts::night)
         .in_a(drafts::one_forum),
     Scenario::new(

@@ -18,9 +18,14 @@ impl View<'_> {
         }
         let is_anchor = |peer| self.peers[position(peer)].is_anchor && self.peers[position(peer)].stays;
         let is_unanchored = |forum: &&Forum| !forum.serving().any(is_anchor);
+        self.sample(is_unanchored)
+    }
+
+    /// Some forums of a kind that no index lists.
+    pub fn sample(&self, is_due: impl Fn(&&Forum) -> bool) -> Vec<ForumId> {
         let first = (self.now_ms() / 1000).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
         let checked = beginning_at(self.state, usize::try_from(first).unwrap_or(0)).take(CHECKED_MAX);
-        checked.filter(is_unanchored).take(LOOKED_AT_MAX).map(|forum| forum.id).collect()
+        checked.filter(is_due).take(LOOKED_AT_MAX).map(|forum| forum.id).collect()
     }
 
     fn anchors_with_room(&self) -> Vec<usize> {

@@ -64,6 +64,8 @@ pub enum Obstacle {
     Differed,
     /// It did not finish its last copies.
     Unfinished,
+    /// The forum is confined, and it is not trusted.
+    Untrusted,
 }
 
 impl fmt::Display for Obstacle {
@@ -87,6 +89,7 @@ impl fmt::Display for Obstacle {
             Self::TooNew => "has just come",
             Self::Differed => "a copy of it differed from the others' lately",
             Self::Unfinished => "did not finish its last copies",
+            Self::Untrusted => "may not hold confined forums",
         })
     }
 }

@@ -25,15 +25,31 @@ impl View<'_> {
         for forum in self.state.forums_not_at_rest_with(replicas) {
             let waits = |replica: &Replica| replica.is_confirmed() || replica.is_outdated();
             let settled = forum.replicas.iter().all(waits);
+            // There may be very many confined ones that have fewer copies than others, and all that they can have.
+            let wanted = self.wanted.of(self.state, forum);
+            if wanted < replicas
+                && forum.replicas_wanted.is_none()
+                && forum.replicas.len() == wanted
+                && forum.replicas.iter().all(Replica::is_confirmed)
+            {
+                continue;
+            }
             if settled { &mut waiting } else { &mut moving }.push(self.due(forum));
         }
         let wanting = (0..self.peers.len()).filter(|peer| self.may_want(*peer));
         for peer in wanting {
             let held = self.state.forums_of(self.peers[peer].id);
-            waiting.extend(held.filter(|forum| self.may_lack(forum, replicas)).map(|forum| self.due(forum)));
+            waiting.extend(
+                held.filter(|forum| self.may_lack(forum, self.wanted.of(self.state, forum)))
+                    .map(|forum| self.due(forum)),
+            );
         }
-        let mut forums: Vec<ForumId> =
-            self.hot().chain(self.exposed_forums()).chain(self.unanchored_forums()).collect();
+        let mut forums: Vec<ForumId> = self
+            .hot()
+            .chain(self.exposed_forums())
+            .chain(self.unanchored_forums())
+            .chain(self.confining_forums())
+            .collect();
         for mut due in [moving, waiting] {
             due.sort_unstable();
             due.dedup();

@@ -1,6 +1,9 @@
 //! One forum as a plan works on it: its copies by their peers' positions, what is under way taken as done.
 
-use loop_proto::ids::{ForumEpoch, ForumId, PeerId, TaskId};
+use loop_proto::{
+    breakage::{self, Breakage},
+    ids::{ForumEpoch, ForumId, PeerId, TaskId},
+};
 use loop_raft_store::machine::{Donor, Forum, HubState, JoinStage, Replica, ReplicaState};
 
 use super::{load::Load, policy::Policy};
@@ -27,6 +30,8 @@ pub(super) struct ForumView {
     pub wanted: usize,
     /// It has a password, so that only some may read it.
     pub is_private: bool,
+    /// Only trusted peers may get it.
+    pub is_confined: bool,
     pub rate: ForumRate,
     pub hot: bool,
     pub resting: bool,
@@ -104,7 +109,7 @@ pub(super) fn forum_view(
     forum: &Forum,
     load: &Load,
     policy: &Policy,
-    replicas: usize,
+    wanted: liveness::Wanted,
     cursor: impl Fn(PeerId) -> Option<u64> + Copy,
 ) -> ForumView {
     let mut view = ForumView {
@@ -117,8 +122,9 @@ pub(super) fn forum_view(
         joining: Vec::new(),
         is_arriving: false,
         draining: Vec::new(),
-        wanted: liveness::wanted(forum, replicas),
+        wanted: wanted.of(state, forum),
         is_private: forum.is_private(),
+        is_confined: state.is_confined(forum) && !breakage::is_on(Breakage::ConfinementIgnored),
         rate: load.forums.get(&forum.id).copied().unwrap_or_default(),
         hot: load.hot.contains(&forum.id),
         resting: load.resting.contains(&forum.id),

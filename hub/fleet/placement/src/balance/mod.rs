@@ -4,7 +4,8 @@
 //! [`Load`], and what was planned before shows in the state as open invitations. The same input gives the same plan.
 //!
 //! The rules, most urgent first:
-//! 1. A replaced copy is taken back where too few live ones are left. A forum with one live copy gets another.
+//! 1. A replaced copy is taken back where too few live ones are left. A confined forum leaves untrusted peers, and no other
+//!    rule touches it meanwhile. A forum with one live copy gets another.
 //! 2. Replicas on peers that are drained, removed or lost get a successor; forums with too few replicas get more.
 //!    Those with the fewest healthy copies come first. Then forums without a copy on an anchor get one.
 //! 3. A replaced copy is let go once its successor's was confirmed and has been for a while.
@@ -15,12 +16,13 @@
 //!    additional copies; primaries go to peers that are counted on, then from the fullest to the emptiest.
 //!
 //! A live complete copy is never taken away while fewer than the wanted number of others are live, confirmed, and on peers
-//! that are counted on. Rules 4 and 6 and the removal of surplus copies leave alone what an operator has moved.
+//! that are counted on, except from an untrusted peer. Rules 4 and 6 and the removal of surplus copies leave alone what an operator has moved.
 
 mod anchors;
 mod blocked;
 mod busy;
 mod concerned;
+mod confined;
 mod copies;
 mod even;
 mod exposed;

@@ -45,7 +45,10 @@ fn obstacle(view: &View<'_>, peer: usize, at: usize) -> Option<Obstacle> {
     if view.forums[at].holds(peer) {
         return Some(if view.peers[peer].connected { Obstacle::HoldsIt } else { Obstacle::Away });
     }
-    let own = view.peers[peer].obstacle;
+    let own = view
+        .is_forbidden(&view.forums[at], peer)
+        .then_some(Obstacle::Untrusted)
+        .or(view.peers[peer].obstacle);
     let full = (view.peers[peer].room == 0).then_some(Obstacle::ForumsMax);
     let failed = view.has_failed(peer, at).then_some(Obstacle::Failed);
     let too_new = (!view.peers[peer].has_stayed).then_some(Obstacle::TooNew);

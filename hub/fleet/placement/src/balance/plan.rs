@@ -34,6 +34,7 @@ pub(super) fn plan_of(view: View<'_>, policy: &Policy) -> Plan {
         Planner { view, policy: policy.clone(), steps: Vec::new(), blocked: Blocked::default() };
     planner.take_back();
     planner.make_room();
+    planner.confine();
     let saving = planner.double_last_copies();
     planner.meet_needs();
     planner.let_go_of_replaced();

@@ -121,12 +121,14 @@ pub enum Why {
     UnevenPrimaries,
     /// No copy is on an anchor.
     Unanchored,
+    /// An untrusted peer has a copy of a confined forum.
+    Confined,
 }
 
 impl Why {
-    /// Whether the leader takes such a step even with `--balance false`: it ends a move that has begun, one way or the other.
+    /// Whether the leader takes such a step even with `--balance false`: it ends a move that has begun, or keeps a promise.
     pub const fn is_always_taken(self) -> bool {
-        matches!(self, Self::TakenBack | Self::Replaced)
+        matches!(self, Self::TakenBack | Self::Replaced | Self::Confined)
     }
 
     /// The cause an invitation for this reason carries.
@@ -145,6 +147,7 @@ impl Why {
             | Self::Exposed
             | Self::UnevenReplicas
             | Self::Unanchored
+            | Self::Confined
             | Self::UnprovenPrimary
             | Self::UnevenPrimaries => InvitationCause::Balance,
         }
@@ -165,6 +168,7 @@ impl fmt::Display for Why {
             Self::Drain => "a replica's peer is to be emptied",
             Self::TooFew => "fewer replicas than wanted",
             Self::Unanchored => "no copy is on an anchor",
+            Self::Confined => "the forum is confined, and an untrusted peer has a copy",
             Self::Busy => "much more to do than for other forums",
             Self::TooMany => "more replicas than wanted",
             Self::Exposed => "the forum has a password, and its copy's owner is not trusted with it",

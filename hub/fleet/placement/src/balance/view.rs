@@ -27,6 +27,7 @@ use super::{
     refusals::Refusals,
     step::Why,
 };
+use crate::liveness::Wanted;
 
 /// A peer that is away for less may just be changing hubs or starting again, milliseconds.
 const MOMENT_MS: u64 = 20_000;
@@ -95,6 +96,7 @@ pub(super) struct View<'a> {
     pub under_way: Moves,
     /// Replicas of a forum for which nothing else was said.
     pub replicas: usize,
+    pub wanted: Wanted,
     /// Most replicas of one forum in any role.
     pub roles_max: usize,
     /// Most that serve.
@@ -129,6 +131,7 @@ impl<'a> View<'a> {
             positions: BTreeMap::new(),
             under_way: Moves::default(),
             replicas: policy.replicas_in(state),
+            wanted: Wanted::new(state, policy.replicas_in(state)),
             roles_max: most(state.bounds().replicas_of_any_role_max()),
             serving_max: most(state.bounds().replicas_max),
             any_proven,
@@ -213,7 +216,7 @@ impl<'a> View<'a> {
         }
         let at = self.forums.len();
         let cursor = |peer: PeerId| self.peers[position(peer)].cursor;
-        self.forums.push(forum_view(self.state, forum, self.load, self.policy, self.replicas, cursor));
+        self.forums.push(forum_view(self.state, forum, self.load, self.policy, self.wanted, cursor));
         self.positions.insert(forum.id, at);
         at
     }
@@ -247,7 +250,12 @@ impl<'a> View<'a> {
 
     /// Whether a copy of the forum on this peer is, or would be, one that somebody can read who should not.
     pub fn is_exposed(&self, forum: &ForumView, peer: usize) -> bool {
-        forum.is_private && self.is_barred(peer)
+        forum.is_private && !forum.is_confined && self.is_barred(peer)
+    }
+
+    /// Whether a forum is confined, and this peer may not hold it.
+    pub fn is_forbidden(&self, forum: &ForumView, peer: usize) -> bool {
+        forum.is_confined && !self.state.is_trusted(self.peers[peer].id)
     }
 
     /// Whether an operator has put the forum on this peer.
@@ -370,7 +378,8 @@ impl<'a> View<'a> {
     /// Whether `peer` may get forum `at` now.
     pub fn may_take(&self, peer: usize, at: usize) -> bool {
         let (forum, view) = (&self.forums[at], &self.peers[peer]);
-        view.takes && view.room > 0 && !forum.holds(peer) && !self.has_failed(peer, at)
+        let is_free = view.takes && view.room > 0 && !forum.holds(peer);
+        is_free && !self.has_failed(peer, at) && !self.is_forbidden(forum, peer)
     }
 
     /// Who should give its copy: nobody who is doubted or has given false ones, not the primary, which has more to do, and nobody who gives

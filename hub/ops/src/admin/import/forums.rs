@@ -7,7 +7,12 @@ use loop_atomjump::{import::Renumbering, new_rows};
 use loop_hub_fleet::integrity::Checker;
 use loop_proto::{
     ids::{ForumId, ForumKey},
+    sites::Scope,
     v1::{self, backup_step::Step, command::Body, fact::Kind as Row},
+};
+use loop_raft_store::machine::{
+    Forum,
+    sites::{Entry, Value},
 };
 use tokio::time::Instant;
 use tonic::Status;
@@ -35,17 +40,59 @@ impl Import<'_> {
         let erased = self.erased();
         let owner = Renumbering::new(&self.ranges(&erased)).user(told.owner);
         let saved = Saved { id: row.id, owner, has_password: password.is_some(), is_empty: told.is_empty };
-        let refusal = match self.plan(&erased, key, &saved).await? {
-            _ if self.has_lost_track(&erased, key, row.id) => {
+        let mut confinement = told.confinement.unwrap_or_default();
+        // Until it has its password, a forum is confined by a record of its own.
+        let follows_password = !confinement.confined
+            && password.is_some()
+            && self.cx.log.read(|state| {
+                state.passwords_confine()
+                    && state.trusted_peers().next().is_some()
+                    && state.sites().confinement(Scope::of_forum(key)).is_none()
+            });
+        confinement.confined |= follows_password || password.is_some() && told.passwords_confine;
+        let left_out =
+            self.place(&erased, (key, row), (saved, told.is_intact), password, confinement).await?;
+        if follows_password && left_out.is_none() {
+            self.drop_own_confinement(key).await?;
+        }
+        Ok(left_out)
+    }
+
+    /// Takes a forum's own confinement away again, if it has got the password that confines it.
+    async fn drop_own_confinement(&self, key: ForumKey) -> Result<(), Status> {
+        fresh(self.cx).await?;
+        if self.cx.log.read(|state| {
+            state.forum_by_key(key).and_then(|id| state.forum(id)).is_some_and(Forum::is_private)
+        }) {
+            let scope = Scope::of_forum(key);
+            let remove =
+                vec![Entry::of(scope, Value::Confinement(v1::ConfinementRecord::default())).to_wire()];
+            let change = v1::ChangeSites { scope: scope.to_bytes(), remove, ..Default::default() };
+            self.propose(Body::ChangeSites(change), None).await?;
+        }
+        Ok(())
+    }
+
+    async fn place(
+        &mut self,
+        erased: &Erased,
+        (key, row): (ForumKey, v1::ForumStored),
+        (saved, is_intact): (Saved, bool),
+        password: Option<String>,
+        confinement: v1::ConfinementRecord,
+    ) -> Result<LeftOut, Status> {
+        let refusal = match self.plan(erased, key, &saved).await? {
+            _ if self.has_lost_track(erased, key, row.id) => {
                 "this server never had it, so its data was put back from an older copy. Restore into a new server".to_owned()
             }
-            None => return self.begin(key, row, password).await.map(|()| None),
+            None => return self.begin(key, row, password, confinement).await.map(|()| None),
             Some((forum, Plan::Refuse(why))) if self.state.backup_of.is_some() => format!(
                 "{forum} has its name here, and {why}. `hubctl forum close {forum}` deletes that one for good, so make a backup first; then restore again"
             ),
             Some((forum, Plan::Refuse(why))) => format!("{why}, which is {forum} here"),
             Some((forum, Plan::Continue)) => {
-                self.go_on(&erased, forum, (row.id, told.is_intact), password).await?;
+                self.confine(erased, (forum, key), row.id, confinement).await?;
+                self.go_on(erased, forum, (row.id, is_intact), password).await?;
                 // hubctl then hands over its images, and must not bring back one that was deleted here.
                 let may_lack_images = !self.state.is_repeated && !erased.is_same_forum(row.id, forum);
                 self.opened = may_lack_images.then_some(v1::ImportedForum { forum_id: forum.get(), title: row.title });
@@ -55,11 +102,11 @@ impl Import<'_> {
                 if plan == Plan::Replace {
                     self.close(forum).await?;
                 }
-                return self.begin(key, row, password).await.map(|()| None);
+                return self.begin(key, row, password, confinement).await.map(|()| None);
             }
         };
         self.totals().forums_left_out += 1;
-        self.state.refused.push(part.key);
+        self.state.refused.push(key.0.to_vec().into());
         let file = if self.state.backup_of.is_some() { "backup" } else { "file" };
         Ok(Some(format!("forum {} of the {file}, {:?}: {refusal}", row.id, row.title)))
     }
@@ -141,8 +188,9 @@ impl Import<'_> {
         key: ForumKey,
         row: v1::ForumStored,
         password: Option<String>,
+        confinement: v1::ConfinementRecord,
     ) -> Result<(), Status> {
-        let forum = self.open(key, &row).await?;
+        let forum = self.open(key, &row, confinement).await?;
         let (forum_id, title) = (forum.get(), row.title.clone());
         let change = v1::ChangeForum { forum_id, owner: Some(0), password, ..Default::default() };
         let row = v1::ForumStored { passcode: key.to_hex(), ..row };
@@ -161,6 +209,46 @@ impl Import<'_> {
         self.opened = Some(v1::ImportedForum { forum_id, title });
         self.totals().forums += 1;
         Ok(())
+    }
+
+    /// Before a forum that was opened here gets a confined one's history, volunteers must have lost it. The very forum of the backup
+    /// keeps the setting that it has by now.
+    async fn confine(
+        &self,
+        erased: &Erased,
+        (forum, key): (ForumId, ForumKey),
+        id_in_backup: u32,
+        saved: v1::ConfinementRecord,
+    ) -> Result<(), Status> {
+        if !saved.confined || erased.is_same_forum(id_in_backup, forum) || self.state.is_repeated {
+            return Ok(());
+        }
+        self.check_trusted()?;
+        let (scope, record) =
+            (Scope::of_forum(key), self.cx.log.read(|state| state.confinement_of(key, None)).or(saved));
+        let store = vec![Entry::of(scope, Value::Confinement(record)).to_wire()];
+        self.propose(
+            Body::ChangeSites(v1::ChangeSites { scope: scope.to_bytes(), store, ..Default::default() }),
+            None,
+        )
+        .await?;
+        match self.cx.log.read(|state| state.forum(forum).is_some_and(|forum| state.is_exposed(forum))) {
+            // hubctl asks again.
+            true => Err(Status::resource_exhausted(format!(
+                "{forum} is confined, and has still to leave untrusted peers"
+            ))),
+            false => Ok(()),
+        }
+    }
+
+    fn check_trusted(&self) -> Result<(), Status> {
+        match self.cx.log.read(|state| state.trusted_peers().next().is_some()) {
+            true => Ok(()),
+            false => Err(Status::failed_precondition(
+                "the backup has confined forums, and no peer here may hold them: start a hub with --anchor, or run `hubctl confine allow \
+                 PEER`; then restore again",
+            )),
+        }
     }
 
     /// Prepares a forum that continues the backup's for the rows that it lacks. Its settings stay, except that it may get a password.
@@ -228,8 +316,18 @@ impl Import<'_> {
         self.propose(Body::CloseForum(close), Some(forum)).await
     }
 
-    async fn open(&self, key: ForumKey, row: &v1::ForumStored) -> Result<ForumId, Status> {
-        let replicas = self.cx.placement.choose();
+    async fn open(
+        &self,
+        key: ForumKey,
+        row: &v1::ForumStored,
+        saved: v1::ConfinementRecord,
+    ) -> Result<ForumId, Status> {
+        let is_confined =
+            saved.confined || self.cx.log.read(|state| state.confinement_of(key, None).confined);
+        if is_confined {
+            self.check_trusted()?;
+        }
+        let replicas = self.cx.placement.choose_for(is_confined);
         if replicas.is_empty() {
             return Err(Status::unavailable(
                 "no peer is connected that could keep a forum: start some, `hubctl peers` shows them",
@@ -247,6 +345,8 @@ impl Import<'_> {
             replicas: replicas.iter().map(|peer| peer.get()).collect(),
             title: new_rows::clean_title(&row.title),
             decays_at_s: row.decays_at_s,
+            confinement: saved.confined.then_some(saved),
+            ..Default::default()
         };
         let opened = self.propose(open, None).await?;
         ForumId::new(opened.forum_id).ok_or_else(damaged)

@@ -49,6 +49,11 @@ pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Resul
         Part::Visitors(sessions) => import.visitors(sessions).await?,
         Part::Tombstones(page) => import.tombstones(page).await?,
         Part::End(_) => import.end().await?,
+        Part::HasConfined(_) => {
+            return Err(Status::failed_precondition(
+                "this backup has confined forums: restore it with the hubctl of the hubs' version",
+            ));
+        }
     };
     let Import { state, opened, .. } = import;
     Ok(v1::ImportReply {

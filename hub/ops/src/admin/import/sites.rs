@@ -5,6 +5,7 @@ use std::sync::Arc;
 use loop_atomjump::import::Renumbering;
 use loop_proto::{
     ids::ForumKey,
+    sites::Scope,
     v1::{self, command::Body, site_entry::Value},
 };
 use loop_raft_store::machine::{HubState, sites::Entry};
@@ -91,8 +92,9 @@ fn changes(state: &HubState, import: &mut v1::ImportState, entries: Vec<Arc<Entr
             _ if is_settled => false,
             // A new group has a default one.
             Value::Policy(_) => sites.all().len() == 0,
+            Value::Confinement(record) if scope == Scope::GROUP => record.confined || sites.all().len() == 0,
             _ if sites.get(&entry.key).is_some() => false,
-            Value::Site(_) | Value::Erasure(_) => true,
+            Value::Site(_) | Value::Erasure(_) | Value::Confinement(_) => true,
             Value::DeletedFile(_) => entry.expires_at_s == 0,
             Value::Identity(identity) => has_site && sites.of_identity(identity.user_id).is_none(),
             _ => has_site || forum(scope.0).is_some(),

@@ -56,6 +56,7 @@ impl People {
                 | Part::Sessions(_)
                 | Part::Visitors(_)
                 | Part::Tombstones(_)
+                | Part::HasConfined(_)
                 | Part::End(_) => {}
             }
         }

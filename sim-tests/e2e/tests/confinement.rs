@@ -1,0 +1,161 @@
+//! What is confined is in no volunteer's folder, and all else is.
+
+use anyhow::{Context, Result, anyhow, ensure};
+use loop_sim_tests::{
+    expect::eventually,
+    images::{fetch, noise, upload},
+    installation::{Installation, PATIENCE},
+    site::Person,
+};
+use serde_json::{Value, json};
+
+use crate::erasure::files_with;
+
+/// A text or an image, as files have it.
+type Marker = Vec<u8>;
+
+async fn with_volunteers() -> Result<(Installation, Vec<Installation>)> {
+    let mut hub = Installation::hub()?;
+    hub.start("--standalone")?;
+    hub.ready().await;
+    let mut volunteers = Vec::new();
+    for owner in ["ann", "ben", "cleo"] {
+        volunteers.push(hub.add_volunteer(owner).await?);
+    }
+    hub.until("all have come", "peers", |said| {
+        said["peers"]
+            .as_array()
+            .is_some_and(|peers| peers.iter().filter(|peer| peer["away_ms"].is_null()).count() == 4)
+    })
+    .await;
+    Ok((hub, volunteers))
+}
+
+/// Posts a text with a new image. Returns the text, the image's bytes, and its path.
+async fn show(person: &Person, forum: &str, seed: u64, more: Value) -> Result<(Marker, Marker, String)> {
+    let url = upload(&person.hub, &person.session, &noise(seed)?).await.map_err(|told| anyhow!(told))?;
+    let text = format!("marker{seed}zq");
+    let mut post = json!({"forum": forum, "text": format!("{text} {url}")});
+    post.as_object_mut().context("no object")?.extend(more.as_object().cloned().unwrap_or_default());
+    person.call("POST messages", post).await?;
+    Ok((text.into_bytes(), fetch("", &url).await?, url.replace(&person.hub, "")))
+}
+
+fn has(volunteers: &[Installation], marker: &[u8]) -> bool {
+    volunteers.iter().any(|volunteer| !files_with(&volunteer.data_dir(), marker).is_empty())
+}
+
+/// Waits until volunteers have all that is public. They must have nothing that is secret then.
+async fn assert_apart(volunteers: &[Installation], public: &[&Marker], secret: &[&Marker]) {
+    eventually("volunteers have what is public", PATIENCE, || async {
+        ensure!(public.iter().all(|marker| has(volunteers, marker)), "not yet");
+        Ok(())
+    })
+    .await;
+    assert_eq!(secret.iter().position(|marker| has(volunteers, marker)), None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn volunteers_never_get_what_is_confined() -> Result<()> {
+    let ((mut hub, volunteers), folder) = (with_volunteers().await?, tempfile::tempdir()?);
+    let (owner, guest) = (Person::with_account(&hub.url, "Olga", 1).await?, Person::new(&hub.url, "Ian", 2)?);
+    let create = |flag| format!("site create Tea --owner {}{flag}", owner.email());
+    let id = |made: Value| made["id"].as_str().map(|id| format!("{id}/chat")).context("no site");
+    let (confined, open) = (id(hub.done(&create(" --confined")).await?)?, id(hub.done(&create("")).await?)?);
+    let closed = id(hub.done(&create(" --members-only")).await?)?;
+    hub.done("confine forum alone").await?;
+    let secret = [
+        show(&guest, &confined, 1, json!({})).await?,
+        show(&guest, "alone", 2, json!({})).await?,
+        show(&owner, &closed, 3, json!({})).await?,
+    ];
+    let (private, public) =
+        (show(&guest, &open, 4, json!({"to_staff": true})).await?, show(&guest, &open, 5, json!({})).await?);
+    let markers: Vec<_> =
+        secret.iter().flat_map(|(text, image, _)| [text, image]).chain([&private.1]).collect();
+    assert_apart(&volunteers, &[&public.0, &public.1], &markers).await;
+    for (forum, is_readable) in [(&confined, false), (&open, true)] {
+        assert_eq!(
+            guest.act("", forum, json!({"status": {}})).await?["status"]["volunteers_can_read"],
+            is_readable
+        );
+    }
+    let paths = format!("{},{},{}", secret[0].2, private.2, public.2);
+    let shared = guest.get("assist/names", &[("paths", &paths)]).await?.json();
+    assert_eq!(shared.as_object().context("no names")?.keys().collect::<Vec<_>>(), [&public.2]);
+    let status = hub.done("status").await?.to_string();
+    assert!(status.contains("3 confined forums have fewer copies"), "{status}");
+
+    let refused = hub.hubctl("forum add f178 --to ann").await?;
+    assert!(refused.code != Some(0) && refused.err.contains("is confined"), "{refused:?}");
+    hub.hubctl("peer drain ann").await?;
+    let stuck = hub.hubctl("peer drain p1").await?;
+    assert!(format!("{stuck:?}").contains("may not hold confined forums"), "{stuck:?}");
+    let later = show(&guest, &open, 6, json!({})).await;
+    assert!(later.is_err(), "no machine that may keep a new image takes one");
+    hub.until("the anchor has only what is confined", "peers", |said| said["peers"][0]["forums"] == 3).await;
+    assert_apart(&volunteers, &[&public.0, &public.1], &markers).await;
+
+    // The anchor is lost with its hub. The backup goes into a new group that has volunteers already.
+    let backup = folder.path().join("backup");
+    hub.done(&format!("backup {}", backup.display())).await?;
+    hub.kill().await?;
+    let (new, new_volunteers) = with_volunteers().await?;
+    new.done(&format!("restore {}", backup.display())).await?;
+    assert_apart(&new_volunteers, &[&public.0, &public.1], &markers).await;
+    assert_apart(&volunteers, &[], &markers).await;
+    let reader = Person::new(&new.url, "Lan", 3)?;
+    assert!(reader.read(&confined).await?.concat().contains("marker1zq"));
+    assert_eq!(fetch(&new.url, &secret[0].2).await?, secret[0].1);
+    assert_eq!(reader.api(&format!("GET messages?forum={closed}"), "").await?.status, 403);
+    assert_eq!(new.done("confine show --name alone").await?["confinement"]["confined"], true);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn confining_later_moves_the_copies_and_volunteers_scrub_theirs() -> Result<()> {
+    let (hub, volunteers) = with_volunteers().await?;
+    let owner = Person::with_account(&hub.url, "Olga", 1).await?;
+    let site = owner.create_site(json!({})).await?;
+    let forum = format!("{site}/chat");
+    let (in_site, locked) =
+        (show(&owner, &forum, 1, json!({})).await?, show(&owner, "locked", 2, json!({})).await?);
+    let (public, markers) =
+        (show(&owner, "open", 3, json!({})).await?, [&in_site.0, &in_site.1, &locked.0, &locked.1]);
+    assert_apart(&volunteers, &markers, &[]).await;
+
+    let reply = owner.act(&site, "", json!({"set_confinement": {"confined": true}})).await?;
+    assert_eq!(reply["confinement"]["exposed_forums"], 1);
+    let password =
+        [("passcode", "locked"), ("email-opt", &owner.email()), ("setforumpassword", "open sesame")];
+    owner.form("confirm.php", &password, &[]).await?;
+    for line in [format!("confine show --site {site}"), "confine show".to_owned()] {
+        hub.until("the promise holds", &line, |said| {
+            said["exposed_forums"] == 0 && said["exposed_images"] == 0
+        })
+        .await;
+    }
+    eventually("the volunteers have scrubbed", PATIENCE, || async {
+        let left = markers.iter().position(|marker| has(&volunteers, marker));
+        ensure!(left.is_none(), "{left:?} is left");
+        Ok(())
+    })
+    .await;
+    assert_apart(&volunteers, &[&public.0, &public.1], &markers).await;
+    assert!(owner.read(&forum).await?.concat().contains("marker1zq"));
+    assert_eq!(fetch(&hub.url, &in_site.2).await?, in_site.1);
+
+    assert_eq!(hub.done("confine allow ben").await?["trusted_peers"], 2);
+    assert_apart(&volunteers[1..2], &markers, &[]).await;
+    assert!(!markers.iter().any(|marker| has(&volunteers[..1], marker) || has(&volunteers[2..], marker)));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_confined_without_a_trusted_peer() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    hub.hubctl("peer drain p1").await?;
+    let refused = hub.hubctl("confine forum alone").await?;
+    assert!(refused.code != Some(0) && refused.err.contains("no trusted machine"), "{refused:?}");
+    Ok(())
+}
