@@ -144,6 +144,8 @@ impl Model {
     pub fn outcome_of_post(&self, message: &Message) -> Outcome {
         match self.ban_of(message.author) {
             Some(is_mute) if !(is_mute && self.is_for_staff(message)) => Outcome::Refused,
+            // Nobody's block keeps a visitor from the team as a whole.
+            _ if message.to == To::Staff => Outcome::Shown,
             _ => self.by_settings(message.author, message, &message.text),
         }
     }
