@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result, anyhow, ensure};
 use loop_sim_tests::{
+    damage::copy_folder,
     expect::eventually,
     images::{fetch, noise, upload},
     installation::{Installation, PATIENCE},
@@ -157,5 +158,32 @@ async fn nothing_is_confined_without_a_trusted_peer() -> Result<()> {
     hub.hubctl("peer drain p1").await?;
     let refused = hub.hubctl("confine forum alone").await?;
     assert!(refused.code != Some(0) && refused.err.contains("no trusted machine"), "{refused:?}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn recovery_opens_no_forum_of_a_site_for_members() -> Result<()> {
+    let (mut hub, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let (owner, guest) = (Person::with_account(&hub.url, "Olga", 1).await?, Person::new(&hub.url, "Ian", 2)?);
+    let site = owner.create_site(json!({})).await?;
+    owner.act(&site, "", json!({"set_confinement": {"members_only": true}})).await?;
+    let forums = ["known", "later"].map(|name| format!("{site}/{name}"));
+    owner.write(&forums[0], "for members").await?;
+    hub.done("erase wait").await?;
+    copy_folder(&hub.data_dir().join("log"), &folder.path().join("log"))?;
+    owner.write(&forums[1], "for members").await?;
+    hub.done("check").await?;
+    hub.kill().await?;
+    copy_folder(&folder.path().join("log"), &hub.data_dir().join("log"))?;
+    let recovered = hub.run("recover").await?;
+    ensure!(hub.starts().await?, "{recovered:?} {}", hub.log());
+    for forum in &forums {
+        assert_eq!(guest.api(&format!("GET messages?forum={forum}"), "").await?.status, 403, "{forum}");
+    }
+    assert!(owner.read(&forums[0]).await?.concat().contains("for members"));
+    assert_eq!(
+        hub.done(&format!("confine show --name {}", forums[1])).await?["confinement"]["confined"],
+        true
+    );
     Ok(())
 }

@@ -5,11 +5,12 @@ use std::{
     time::Duration,
 };
 
+use loop_hub_consensus::log::PROPOSE_WITHIN;
 use loop_hub_gateway::SiteError;
 use loop_proto::{
     ids::{ForumId, ForumKey},
     sites::Scope,
-    v1,
+    v1::{self, command::Body},
 };
 use loop_raft_store::machine::{
     HubState,
@@ -29,6 +30,8 @@ use super::{
 use crate::calls::Calls;
 
 const SECONDS_MIN: u32 = 60;
+/// A log whose time is further behind is not waiting for a tick.
+const TICK_S_MAX: u64 = 60;
 /// How often the peers of a forum are asked for old messages of which the hubs have no fingerprints.
 const ASK_PEERS_EVERY: Duration = Duration::from_secs(600);
 
@@ -127,8 +130,37 @@ fn cutoff_s(retention: v1::Retention, seen_ago_s: impl Fn(u32) -> u64, confirmed
 }
 
 fn expired_before_s(state: &HubState, retention: v1::Retention) -> u64 {
-    let seen_ago_s = |age_s| state.seen_ago(u64::from(age_s) * 1000).seconds();
-    cutoff_s(retention, seen_ago_s, state.confirmed_time().seconds())
+    expired_soon_before_s(state, retention, 0)
+}
+
+/// The same once the log's time has gone on by so many seconds.
+fn expired_soon_before_s(state: &HubState, retention: v1::Retention, ahead_s: u64) -> u64 {
+    let seen_ago_s = |age_s| state.seen_ago(u64::from(age_s) * 1000).seconds() + ahead_s;
+    cutoff_s(retention, seen_ago_s, state.confirmed_time().seconds() + ahead_s)
+}
+
+/// Moves the log's time on if a message waits for that: without commands it only does so with the leader's next tick.
+async fn hasten(calls: &Calls, sites: &Sites) {
+    let now_s = calls.log.now().seconds();
+    let ahead_s = calls.log.read(|state| now_s.saturating_sub(state.seen_ago(0).seconds()));
+    for scope in sites.retaining().take_while(|_| (1..=TICK_S_MAX).contains(&ahead_s)) {
+        let (retention, forums) = (sites.retention(scope), forums_of(sites, scope));
+        for portion in forums.chunks(PORTION) {
+            let is_waiting = calls.log.read(|state| {
+                let [from, to] =
+                    [0, ahead_s].map(|ahead_s| (expired_soon_before_s(state, retention, ahead_s), 0));
+                let mut known =
+                    portion.iter().filter_map(|key| state.known_messages(state.forum_by_key(*key)?));
+                from < to && known.any(|known| known.between(from, Some(to)).next().is_some())
+            });
+            if is_waiting {
+                let tick = Body::NotePresence(v1::NotePresence::default());
+                _ = calls.log.propose(tick, PROPOSE_WITHIN).await;
+                return;
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+    }
 }
 
 /// A site's forums, or the forum whose own scope it is.
@@ -162,6 +194,7 @@ impl Expiry {
     pub async fn enforce(&mut self, calls: &Calls) {
         self.asked_at.retain(|_, at| at.elapsed() < ASK_PEERS_EVERY);
         let sites = calls.log.read(|state| state.sites().clone());
+        hasten(calls, &sites).await;
         let (mut looked_at, mut inboxes) = (0_usize, BTreeSet::new());
         for scope in sites.retaining() {
             let before_s = calls.log.read(|state| expired_before_s(state, sites.retention(scope)));

@@ -378,11 +378,8 @@ impl World {
     async fn expire(&mut self) -> Done {
         let forum = or_skip!(self.some_message(|_| true)).forum;
         let decays_at_s = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() + 1;
-        let action = json!({"set_retention": {"decays_at_s": decays_at_s}});
-        self.act(OWNER, forum, action.clone()).await?;
+        self.act(OWNER, forum, json!({"set_retention": {"decays_at_s": decays_at_s}})).await?;
         tokio::time::sleep(Duration::from_secs(1)).await;
-        // Without a command, the log's time would stand still until its next tick.
-        self.act(OWNER, forum, action).await?;
         self.model.expire(forum);
         self.clients.iter_mut().for_each(|(_, typing)| *typing = None);
         Ok(Some(format!("forum {forum} expires")))
