@@ -100,8 +100,11 @@ impl PeerService for PeerGrpc {
             if began.newest() < request.after {
                 began = self.cx.log.read(HubState::forums_only);
             }
-            let feed_batch = feed::polled(self.cx.log.state(), &began, peer, after)
-                .map_err(|trimmed| Status::out_of_range(trimmed.to_string()))?;
+            let feed_batch = match began.newest() < request.after {
+                true => feed::FeedBatch::default(),
+                false => feed::polled(self.cx.log.state(), &began, peer, after)
+                    .map_err(|trimmed| Status::out_of_range(trimmed.to_string()))?,
+            };
             // What was found to be for others is not looked at again with every record that is added.
             // A hub that is behind the peer must not lead it back.
             after = after.max(feed_batch.through);
