@@ -110,11 +110,16 @@ impl Look {
                 look.take(row, viewer, before);
             })?;
             look.is_whole = visited < limit && !view.is_cut_short();
-            if look.is_past || look.is_whole {
+            if look.is_whole || (look.is_past && look.covers_newest_second()) {
                 break;
             }
         }
         Ok(look)
+    }
+
+    /// A bookmark lists every message of its second. One that it left out would be sent as new.
+    fn covers_newest_second(&self) -> bool {
+        self.seen.first().zip(self.seen.last()).is_some_and(|(newest, oldest)| oldest.key.0 < newest.key.0)
     }
 
     fn take(&mut self, row: &Row, viewer: &Viewer<'_>, before: &Followed) {
@@ -286,6 +291,17 @@ mod tests {
         for (at, event) in events.iter().enumerate() {
             let rest = forum.look(&Followed::after(event.bookmark.clone())).1;
             assert_eq!(ids(&rest), ids(&events[at + 1..]), "after event {at}");
+        }
+    }
+
+    #[test]
+    fn the_first_bookmark_covers_a_second_with_more_than_a_hundred_messages() {
+        let mut forum = Forum::new();
+        forum.say(99, 1);
+        (2..=250).for_each(|id| forum.say(100, id));
+        for start in [Followed::after(None), after(&[250], 0)] {
+            let bookmark = forum.look(&start).1.remove(0).bookmark;
+            assert_eq!(ids(&forum.look(&Followed::after(bookmark)).1), Vec::<u32>::new());
         }
     }
 
