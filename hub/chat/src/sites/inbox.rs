@@ -126,7 +126,8 @@ async fn item(
     }
 }
 
-fn shown(name: &str, user: u32) -> String {
+/// Robots share user 0, which is nobody's number.
+pub(super) fn shown(name: &str, user: u32) -> String {
     display_name(name, Some(user).filter(|user| *user != 0))
 }
 

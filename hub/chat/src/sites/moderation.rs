@@ -2,7 +2,6 @@
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use loop_atomjump::display_name;
 use loop_hub_gateway::SiteError;
 use loop_proto::{sites::Scope, v1};
 use loop_raft_store::machine::{
@@ -12,6 +11,7 @@ use loop_raft_store::machine::{
 
 use super::{
     context::{Context, NO_MESSAGE, Reply, not_changed, page},
+    inbox,
     inventory::{self, Removal},
     purge, rows, sweep, visitors,
 };
@@ -82,7 +82,7 @@ impl Person {
     }
 
     fn shown(&self) -> String {
-        display_name(&self.name, Some(self.user).filter(|user| *user != 0))
+        inbox::shown(&self.name, self.user)
     }
 
     fn label(&self) -> String {
@@ -119,14 +119,8 @@ pub(super) async fn ban(cx: &Context<'_>, asked: v1::BanUser) -> Reply {
     let person = cx.read(|state| Person::find(state, scope, asked.user_id))?;
     let (at_s, address) = (cx.now.seconds(), if asked.address { person.address } else { 0 });
     let identity = cx.read(|state| inventory::banned_identity(state, scope, person.user));
-    let ban = v1::SiteBan {
-        user_id: person.user,
-        name: display_name(&person.name, Some(person.user).filter(|user| *user != 0)),
-        address,
-        mute: asked.mute,
-        at_s,
-        identity,
-    };
+    let ban =
+        v1::SiteBan { user_id: person.user, name: person.shown(), address, mute: asked.mute, at_s, identity };
     let until_s = if asked.seconds == 0 { 0 } else { at_s + u64::from(asked.seconds) };
     let entry = Entry::of(scope, Value::Ban(ban)).until(until_s);
     let bans = ban_info(&entry).into_iter().collect();
@@ -193,8 +187,7 @@ fn ban_info(entry: &Entry) -> Option<v1::BanInfo> {
         return None;
     };
     // An erased user has no name.
-    let name =
-        if name.is_empty() { name } else { display_name(&name, Some(user_id).filter(|user| *user != 0)) };
+    let name = if name.is_empty() { name } else { inbox::shown(&name, user_id) };
     Some(v1::BanInfo { user_id, name, mute, address: address != 0, at_s, until_s: entry.expires_at_s })
 }
 

@@ -24,9 +24,9 @@ const LOGOUTS_AT_ONCE: usize = 64;
 
 /// Gives each entry its fate.
 pub(crate) async fn entries(log: &AgreedLog, removal: Removal<'_>) -> Result<(), ProposeError> {
-    let ((first, last), mut after) = (removal.keys(), None);
+    let mut after = None;
     loop {
-        let (changes, end) = log.read(|state| plan(state, removal, (after.unwrap_or(first), last), after));
+        let (changes, end) = log.read(|state| plan(state, removal, after));
         for change in changes.into_values() {
             log.propose(Body::ChangeSites(change), PROPOSE_WITHIN).await?;
         }
@@ -42,13 +42,12 @@ pub(crate) async fn entries(log: &AgreedLog, removal: Removal<'_>) -> Result<(),
 fn plan(
     state: &HubState,
     removal: Removal<'_>,
-    (first, last): (Key, Key),
-    done: Option<Key>,
+    after: Option<Key>,
 ) -> (BTreeMap<Scope, v1::ChangeSites>, Option<Key>) {
+    let (first, last) = removal.keys();
+    let rest = state.sites().between(after.unwrap_or(first), last).filter(|entry| Some(entry.key) != after);
     let (mut changes, mut end) = (BTreeMap::new(), None);
-    for entry in
-        state.sites().between(first, last).filter(|entry| Some(entry.key) != done).take(SITE_BATCH_MAX)
-    {
+    for entry in rest.take(SITE_BATCH_MAX) {
         end = Some(entry.key);
         let left = match fate(state, entry, removal) {
             Fate::Keep => continue,
@@ -111,8 +110,9 @@ pub(crate) async fn log_out(log: &AgreedLog, sessions: Vec<String>) -> Result<()
 
 /// Claims the mails that wait for an address, so that nobody sends them.
 pub(crate) async fn mail(log: &AgreedLog, email: &str) -> Result<(), ProposeError> {
+    let account = EmailKey::of(email);
     let waiting: Vec<u64> = log.read(|state| {
-        let own = state.mail().asked().filter(|(_, asked)| asked.mail.account == EmailKey::of(email));
+        let own = state.mail().asked().filter(|(_, asked)| asked.mail.account == account);
         own.map(|(number, _)| number).collect()
     });
     for asked in waiting {
