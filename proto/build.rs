@@ -154,6 +154,8 @@ fn main() -> Result<(), Box<dyn Error>> {
             .fold(generator, |generator, kind| {
                 generator.boxed(format!(".loop.p2p.v1.SiteEntry.value.{kind}"))
             })
+            .boxed(".loop.p2p.v1.SiteEntry.value.conversation")
+            .boxed(".loop.p2p.v1.SiteEntry.value.notification")
             .boxed(".loop.p2p.v1.Command.body.backup_step")
             .boxed(".loop.p2p.v1.Command.body.change_address")
             .boxed(".loop.p2p.v1.Command.body.screened_task")

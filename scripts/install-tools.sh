@@ -164,13 +164,14 @@ if [ "$wanted" = verify ]; then cargo_tool cargo-deny '^0.20'; fi
 npm_packages scripts/linters "ESLint and TypeScript"
 npm_packages sim-tests/e2e/realtime "Socket.IO clients of all generations"
 
-# The example bot's gRPC, a Socket.IO client, buf, which looks at proto/, and linters: in an environment of their own. It is there
-# exactly when it was finished after the lists were written.
+# The example bot's gRPC, a Socket.IO client, a mail server, buf, which looks at proto/, and linters: in an environment of their own.
+# It is there exactly when it was finished after the lists were written.
 python=${CARGO_TARGET_DIR:-target}/python
-packages=(proto/examples/python/requirements.txt sim-tests/e2e/realtime/requirements.txt proto/requirements.txt scripts/linters/requirements.txt)
+packages=(proto/examples/python/requirements.txt sim-tests/e2e/realtime/requirements.txt proto/requirements.txt scripts/linters/requirements.txt
+    sim-tests/e2e/tests/sink/requirements.txt)
 is_ready() { for list in "${packages[@]}"; do [ "$python/ready" -nt "$list" ] || return; done; }
 if ! is_ready; then
-    say "fetching gRPC and Socket.IO for Python, buf, ruff and mypy"
+    say "fetching gRPC and Socket.IO for Python, a mail server, buf, ruff and mypy"
     python3 -m venv --clear "$python"
     "$python/bin/pip" install --quiet --disable-pip-version-check --no-compile --only-binary :all: "${packages[@]/#/-r}"
     touch "$python/ready"

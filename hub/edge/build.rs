@@ -1,14 +1,15 @@
-//! Lists the modules of the chat page, for `src/assets.rs`.
+//! Lists the modules of the chat page and of the owners' page, for `src/assets.rs`.
 
 use std::{env, fmt::Write, fs, path::Path};
 
 #[expect(clippy::disallowed_methods, reason = "cargo speaks to build scripts through the environment")]
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed=../web/chat");
+    println!("cargo::rerun-if-changed=../web/sites");
     let mut paths = Vec::new();
-    for folder in ["", "core/", "state/", "view/"] {
-        for entry in fs::read_dir(format!("../web/chat/{folder}"))? {
-            paths.push(format!("{folder}{}", entry?.file_name().to_string_lossy()));
+    for folder in ["chat", "chat/core", "chat/state", "chat/view", "sites"] {
+        for entry in fs::read_dir(format!("../web/{folder}"))? {
+            paths.push(format!("{folder}/{}", entry?.file_name().to_string_lossy()));
         }
     }
     paths.retain(|path| Path::new(path).extension().is_some_and(|extension| extension == "js"));
@@ -17,8 +18,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     for path in paths {
         writeln!(
             list,
-            r#"("{path}", include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../web/chat/{path}"))),"#
+            r#"("{path}", include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../web/{path}"))),"#
         )?;
     }
-    Ok(fs::write(Path::new(&env::var("OUT_DIR")?).join("chat_modules.rs"), format!("[{list}]"))?)
+    Ok(fs::write(Path::new(&env::var("OUT_DIR")?).join("modules.rs"), format!("[{list}]"))?)
 }

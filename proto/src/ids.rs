@@ -144,6 +144,11 @@ impl ForumKey {
         bytes.try_into().ok().map(Self)
     }
 
+    /// Its first eight bytes, which tell the forums of one site apart.
+    pub const fn prefix(self) -> u64 {
+        (u128::from_be_bytes(self.0) >> 64) as u64
+    }
+
     /// 32 lower-case hex digits, as `tbl_layer.passcode` holds it.
     pub fn to_hex(self) -> String {
         HEXLOWER.encode(&self.0)

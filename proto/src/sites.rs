@@ -180,10 +180,34 @@ impl v1::SiteEntry {
             Some(Value::AddressChange(change)) => vec![&mut change.user_id],
             Some(Value::Purge(purge)) => purge.users.iter_mut().collect(),
             Some(Value::Erasure(erasure)) => vec![&mut erasure.user_id],
-            Some(Value::Policy(_) | Value::Forum(_) | Value::Event(_) | Value::Budget(_))
+            Some(Value::Forum(forum)) => vec![&mut forum.visitor],
+            Some(Value::Conversation(conversation)) => vec![&mut conversation.user_id],
+            Some(Value::Contact(contact)) => vec![&mut contact.user_id],
+            // No backup has these.
+            Some(Value::Notification(_) | Value::Delivery(_))
+            | Some(Value::Policy(_) | Value::Event(_) | Value::Budget(_))
             | Some(Value::Backups(_) | Value::Confinement(_))
             | Some(Value::Retention(_) | Value::Scrub(_) | Value::DeletedFile(_) | Value::Restoration(_))
             | None => Vec::new(),
+        }
+    }
+}
+
+impl v1::Topics {
+    /// Those of staff who have not chosen.
+    pub const DEFAULT: Self = Self { private: true, held: true, reports: true, public: false, replies: true };
+
+    /// Whether it is among them.
+    pub const fn has(self, topic: v1::Topic) -> bool {
+        match topic {
+            v1::Topic::Private => self.private,
+            v1::Topic::Held => self.held,
+            v1::Topic::Report => self.reports,
+            v1::Topic::Public => self.public,
+            v1::Topic::Reply => self.replies,
+            v1::Topic::Overflow | v1::Topic::Unspecified => {
+                self.private || self.held || self.reports || self.public || self.replies
+            }
         }
     }
 }

@@ -41,6 +41,9 @@ macro_rules! ask {
     };
 }
 
+/// The newest feature level whose entries of sites this client can read.
+const SITES_LEVEL: u32 = 24;
+
 impl Admin {
     /// The group as the first hub that answers sees it.
     pub async fn status(&self) -> Result<v1::StatusReply, AdminError> {
@@ -255,6 +258,7 @@ impl Admin {
             let request = v1::ListSiteEntriesRequest {
                 after: pieces.last().and_then(|piece| piece.entries.last().cloned()),
                 knows_confinement: true,
+                level: SITES_LEVEL,
             };
             let ask = |mut hub: Client, request| async move {
                 match hub.list_site_entries(request).await {

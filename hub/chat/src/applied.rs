@@ -110,7 +110,10 @@ impl OnApplied {
                     | Kind::Private
             )
         };
-        let changed: Vec<Key> = now.changed_since(&before).filter(is_shown).collect();
+        let (changed, others): (Vec<Key>, Vec<Key>) = now.changed_since(&before).partition(is_shown);
+        for key in others.iter().filter(|key| key.kind == Kind::Conversation) {
+            watchers.changed(key_of_site(key.scope), Urgency::High);
+        }
         if !changed.is_empty() {
             let concerns = |key: &Key, forum: ForumKey, scope| {
                 if key.kind == Kind::Forum { key.id == forum.0 } else { Some(key.scope) == scope }

@@ -1,4 +1,4 @@
-//! What visitors do: reading, writing, searching and watching forums, accounts, sites, mail and uploads.
+//! What visitors do: reading, writing, searching and watching forums, accounts, sites, mail, webhooks and uploads.
 //!
 //! Takes validated calls, so it knows nothing of HTTP.
 
@@ -7,7 +7,9 @@ pub mod applied;
 pub mod calls;
 pub mod config;
 pub mod mail;
+mod outbox;
 pub mod screening;
 pub mod sites;
 pub mod uploads;
+pub mod webhooks;
 pub mod windows;

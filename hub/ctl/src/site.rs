@@ -12,6 +12,9 @@ use super::{
     view::{SiteList, SiteView},
 };
 
+/// The feature level from which on sites can be support desks.
+const DESKS_LEVEL: u32 = 24;
+
 impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     pub(super) async fn site(&mut self, command: &SiteCommand) -> Result<(), AdminError> {
         use SiteCommand as C;
@@ -43,13 +46,19 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                     .site_policy((*enabled, creators.clone(), *sites_only), privacy_url.clone())
                     .await;
             }
-            C::Create { name, owner, origins, confined, members_only } => {
+            C::Create { name, owner, origins, confined, members_only, desk } => {
+                // A hub that knows no desks would make a public chat.
+                if *desk && self.admin.status().await?.level < DESKS_LEVEL {
+                    return Err(AdminError::Usage(
+                        "upgrade all hubs before you make a support desk".to_owned(),
+                    ));
+                }
                 let confinement = self.new_confinement(*confined, *members_only).await?;
                 let (name, origins, owner_email) = (name.clone(), origins.clone(), owner.clone());
                 (
                     &String::new(),
                     "",
-                    Action::Create(v1::CreateSite { name, origins, owner_email, confinement }),
+                    Action::Create(v1::CreateSite { name, origins, owner_email, confinement, desk: *desk }),
                 )
             }
             C::Show(site) => (&site.id, "", Action::Show(NoArguments {})),

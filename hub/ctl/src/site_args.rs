@@ -27,6 +27,9 @@ pub enum SiteCommand {
         /// Also let only its staff, bots and users of single sign-on read and write
         #[arg(long)]
         members_only: bool,
+        /// Make a support desk, at which each visitor sees only their own conversation with the team
+        #[arg(long)]
+        desk: bool,
     },
     /// Show a site's settings, staff, keys for single sign-on, and the line to embed
     Show(SiteId),

@@ -19,33 +19,24 @@ use crate::{
     linker,
 };
 
-/// The modules in `hub/web/chat`, by their paths there; `build.rs` lists them.
-const CHAT_MODULES: &[(&str, &str)] = &include!(concat!(env!("OUT_DIR"), "/chat_modules.rs"));
+/// The modules of the chat page and of the owners' page, by their paths in `hub/web`; `build.rs` lists them.
+const MODULES: &[(&str, &str)] = &include!(concat!(env!("OUT_DIR"), "/modules.rs"));
 const CHAT_SCRIPT: &str = "/front/chat.js";
 const CHAT_STYLE: &str = "/front/chat.css";
-const STYLES: [&str; 4] = [
+const WORDS_STYLE: &str = include_str!("../../web/chat/style/words.css");
+const STYLES: [&str; 5] = [
     include_str!("../../web/chat/style/page.css"),
+    WORDS_STYLE,
     include_str!("../../web/chat/style/messages.css"),
     include_str!("../../web/chat/style/composer.css"),
     include_str!("../../web/chat/style/dialogs.css"),
 ];
 
-const SITES_MODULES: [(&str, &str); 7] = [
-    ("main.js", include_str!("../../web/sites/main.js")),
-    ("api.js", include_str!("../../web/sites/api.js")),
-    ("dom.js", include_str!("../../web/sites/dom.js")),
-    ("lists.js", include_str!("../../web/sites/lists.js")),
-    ("settings.js", include_str!("../../web/sites/settings.js")),
-    ("confinement.js", include_str!("../../web/sites/confinement.js")),
-    ("team.js", include_str!("../../web/sites/team.js")),
-];
-
 const FAVICON: &[u8] = include_bytes!("../../web/favicon.svg");
 
 /// Files compiled in: path, content.
-const ASSETS: [(&str, &[u8]); 13] = [
+const ASSETS: [(&str, &[u8]); 12] = [
     ("/front/refused.js", include_bytes!("../../web/front/refused.js")),
-    ("/front/sites.css", include_bytes!("../../web/sites/style.css")),
     ("/front/close.js", include_bytes!("../../web/front/close.js")),
     ("/front/popup.js", include_bytes!("../../web/front/popup.js")),
     ("/front/popup.css", include_bytes!("../../web/front/popup.css")),
@@ -93,17 +84,18 @@ type Assets = BTreeMap<&'static str, Asset>;
 
 static USUAL: LazyLock<Assets> = LazyLock::new(|| {
     let made = [
-        (CHAT_SCRIPT, linker::link(CHAT_MODULES, &["main.js"])),
+        (CHAT_SCRIPT, linker::link(MODULES, &["chat/main.js"])),
         (CHAT_STYLE, linker::compact_style(&STYLES.concat())),
         ("/embed.js", widget()),
-        ("/front/sites.js", linker::link(&SITES_MODULES, &["main.js"])),
+        ("/front/sites.js", linker::link(MODULES, &["sites/main.js"])),
+        ("/front/sites.css", [WORDS_STYLE, include_str!("../../web/sites/style.css")].concat()),
     ];
     let made = made.into_iter().map(|(path, text)| (path, text.into()));
     prepare(made.chain(ASSETS.map(|(path, body)| (path, Bytes::from_static(body)))))
 });
 
 static ASSISTED: LazyLock<Assets> = LazyLock::new(|| {
-    let chat = (CHAT_SCRIPT, linker::link(CHAT_MODULES, &["sharing.js", "main.js"]).into());
+    let chat = (CHAT_SCRIPT, linker::link(MODULES, &["chat/sharing.js", "chat/main.js"]).into());
     prepare(ASSIST_ASSETS.map(|(path, body)| (path, Bytes::from_static(body))).into_iter().chain([chat]))
 });
 

@@ -87,6 +87,9 @@ const fn names(kind: LinkKind) -> [&'static str; 4] {
         LinkKind::Address => {
             ["link-address", "link-address-text", "link-address-button", "link-address-done"]
         }
+        LinkKind::Contact => {
+            ["link-address", "link-contact-text", "link-contact-button", "link-address-done"]
+        }
         LinkKind::Unsubscribe => {
             ["link-unsubscribe", "link-unsubscribe-text", "link-unsubscribe-button", "link-unsubscribe-done"]
         }
@@ -101,12 +104,12 @@ fn form(kind: LinkKind, button: &str, words: &Words) -> String {
              autocomplete=\"new-password\" required>\n",
             words.say("password"),
         ),
-        LinkKind::Address | LinkKind::Unsubscribe => String::new(),
+        LinkKind::Address | LinkKind::Unsubscribe | LinkKind::Contact => String::new(),
     };
     format!("<form method=\"post\">\n{password}<button>{button}</button>\n</form>")
 }
 
-fn language(parts: &Parts) -> &'static Words {
+pub(crate) fn language(parts: &Parts) -> &'static Words {
     let named = shim::query(parts).ok().and_then(|query| query.text("lang"));
     let cookies = shim::cookies(&parts.headers);
     let kept = cookies.get("lang").and_then(|value| std::str::from_utf8(value).ok());

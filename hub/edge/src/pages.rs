@@ -4,7 +4,7 @@ use http::{
     HeaderValue, StatusCode,
     header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY},
 };
-use loop_atomjump::escape::attr;
+use loop_atomjump::{Words, escape::attr};
 
 use super::{
     answer::{self, Answer},
@@ -39,8 +39,14 @@ pub fn embed(base_url: &str, hubs: &[String]) -> Answer {
 }
 
 /// `/sites`: where owners make sites, and work through their inboxes.
-pub fn sites(base_url: &str, hubs: &[String]) -> Answer {
-    own_page(include_str!("../../web/sites/page.html").to_owned(), with_chat(&reachable(base_url, hubs)))
+pub fn sites(base_url: &str, hubs: &[String], words: &Words) -> Answer {
+    let texts = words.json(|name| !["aj-", "link-", "mail-"].iter().any(|prefix| name.starts_with(prefix)));
+    let mut parts = include_str!("../../web/sites/page.html").split("{{");
+    let mut page = parts.next().unwrap_or_default().to_owned();
+    for (name, rest) in parts.filter_map(|part| part.split_once("}}")) {
+        page.extend([name.strip_prefix('=').map_or(&*texts, |name| words.say(name)), rest]);
+    }
+    own_page(page, with_chat(&reachable(base_url, hubs)))
 }
 
 /// `hubs.json`: `["https://here", "https://there"]`, this hub first.

@@ -209,9 +209,11 @@ impl Edge {
             Route::File => self.file(parts, &head).await,
             Route::Front => pages::front(&self.config, &head.base_url, &self.gateway.hub_http_addrs()),
             Route::Site => return self.site(parts, &head, body).await,
-            Route::SitesPage => pages::sites(&head.base_url, &self.gateway.hub_http_addrs()),
+            Route::SitesPage => {
+                pages::sites(&head.base_url, &self.gateway.hub_http_addrs(), mail_links::language(parts))
+            }
             Route::EmbedPage if parts.uri.query() != Some("forum") && self.gateway.has_sites() => {
-                pages::sites(&head.base_url, &self.gateway.hub_http_addrs())
+                pages::sites(&head.base_url, &self.gateway.hub_http_addrs(), mail_links::language(parts))
             }
             Route::EmbedPage => pages::embed(&head.base_url, &self.gateway.hub_http_addrs()),
             Route::PrivacyPage => pages::privacy(),

@@ -36,6 +36,11 @@ pub trait ChatAdmin: Send + Sync {
     fn remove_account(&self, _user: u32) -> BoxFuture<'_, Result<(), SiteError>> {
         Box::pin(async { Err(SiteError::Forbidden("this hub removes no accounts")) })
     }
+    /// Whether this hub has a mail server.
+    fn sends_mail(&self) -> bool {
+        false
+    }
+
     /// The clients that are rate-limited now, most often refused first.
     fn held_back(&self) -> Vec<HeldBack>;
 }

@@ -42,7 +42,7 @@ pub trait Desk: Send + Sync + 'static {
         Box::pin(std::future::ready(Vec::new()))
     }
 
-    /// Serves a request of `sites.proto` that erases something, or asks about erasures.
+    /// Serves a request of `sites.proto` that erases something, asks about erasures, or lists the sites.
     fn erasure(&self, _request: v1::SiteRequest) -> BoxFuture<'_, Result<v1::SiteReply, Status>> {
         Box::pin(std::future::ready(Err(Status::unimplemented("this hub erases nothing"))))
     }

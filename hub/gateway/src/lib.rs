@@ -73,6 +73,20 @@ impl ClientCall {
         self.params.non_empty(SESSIONLESS).is_some()
     }
 
+    /// Leads the call to another forum.
+    pub fn set_forum(&mut self, name: &str) {
+        self.forum = Some(ForumKey::of_name(name.as_bytes()));
+        self.params.forget(|field, _| field == b"uniqueFeedbackId");
+        self.params.set("passcode", name.as_bytes());
+        // Only a write has its form in its request.
+        if !self.request.form.is_empty() || !self.request.query.is_empty() {
+            loop_atomjump::post::set_forum(&mut self.request, name);
+        }
+        if let Some(opening) = &mut self.opens {
+            opening.name = name.to_owned().into();
+        }
+    }
+
     /// The forum's name, unless an operator has addressed it by its key.
     pub fn forum_name(&self) -> Option<&[u8]> {
         let names =
@@ -183,8 +197,10 @@ pub enum LinkKind {
     Password,
     /// To confirm an address.
     Address,
-    /// To hear no more of a forum.
+    /// To hear no more of a forum, or of a site.
     Unsubscribe,
+    /// To confirm the address that a guest has left in a site.
+    Contact,
 }
 
 /// Where a link out of a mail has led.

@@ -160,6 +160,11 @@ pub struct Options {
     /// Address of this service for browsers, used for links in e-mails: `https://chat.example.org`
     #[arg(long, env = "LOOP_HUB_PUBLIC_URL", help_heading = MAIL)]
     pub public_url: Option<String>,
+    /// Addresses and networks to which sites' webhooks may go although they are not public, also without TLS:
+    /// "10.0.0.7,10.0.1.0/24". Every owner of a site can then send requests there. The same on all hubs
+    /// [default: none]
+    #[arg(long, env = "LOOP_HUB_WEBHOOK_NETWORKS", help_heading = MAIL)]
+    pub webhook_networks: Option<String>,
     /// Maximum number of messages a minute in one session; a third of them may come at once. Clients above it
     /// must wait, and browsers send the message later. Each hub counts for itself. 0 means no limit, also in
     /// the options below [default: 30]
@@ -394,6 +399,7 @@ impl Options {
         "private-forums",
         "realtime-ports",
         "trusted-proxies",
+        "webhook-networks",
     ];
 
     /// Reads a TOML file of options.
@@ -426,7 +432,7 @@ impl Options {
             connections_max realtime realtime_ports mesh_peer mesh_listen storm assist assist_ice_servers
             assist_addresses geo_database assist_fugitive devices devices_fail_ratio devices_ping_s
             otlp_endpoint otlp_one_in insecure_plaintext log log_json public_metrics standalone domain
-            join_code anchor anchor_disk_mib await_restore
+            join_code anchor anchor_disk_mib await_restore webhook_networks
         )
     }
 
@@ -438,7 +444,7 @@ impl Options {
         only!(
             join_token admin_token group_secret group_secret_old feed_delay_s payment_url plugin_peers smtp_url
             mail_from public_url replicas replicas_max balance peer_grace_s peer_probation_s copy_grace_s
-            private_forums invitation_timeout_s assist await_restore
+            private_forums invitation_timeout_s assist await_restore webhook_networks
         )
     }
 }

@@ -57,6 +57,10 @@ impl ChatAdmin for HubChatAdmin {
         self.sites.remove_account(user)
     }
 
+    fn sends_mail(&self) -> bool {
+        self.accounts.sends_mail()
+    }
+
     fn held_back(&self) -> Vec<HeldBack> {
         self.limits.held_back()
     }

@@ -9,7 +9,11 @@ use loop_hub_edge::gateway::{
     CallError, ClientCall, EventCursor, Events, Followed, ForumError, Forums, Identified, MessageError,
     ReviseError, Sent, SiteCall, SiteError, Span,
 };
-use loop_proto::{bots::BotToken, ids::MessageId, v1};
+use loop_proto::{
+    bots::BotToken,
+    ids::MessageId,
+    v1::{self, site_request::Action},
+};
 use tokio::time::Instant;
 
 use super::gateway::HubGateway;
@@ -18,23 +22,25 @@ use super::gateway::HubGateway;
 const CHEAP_PAGE_MAX: usize = 100;
 
 impl Forums for HubGateway {
-    fn post(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<MessageId, ForumError>> {
+    fn post(&self, mut call: ClientCall, within: Duration) -> BoxFuture<'_, Result<MessageId, ForumError>> {
         Box::pin(async move {
             self.limits.write(&call)?;
-            self.calls.post(call, Instant::now() + within).await
+            let deadline = self.route(&mut call, within).await?;
+            self.calls.post(call, deadline).await
         })
     }
 
-    fn hide(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<(), ForumError>> {
+    fn hide(&self, mut call: ClientCall, within: Duration) -> BoxFuture<'_, Result<(), ForumError>> {
         Box::pin(async move {
             self.limits.write(&call)?;
-            self.calls.hide(call, Instant::now() + within).await
+            let deadline = self.route(&mut call, within).await?;
+            self.calls.hide(call, deadline).await
         })
     }
 
     fn messages(
         &self,
-        call: ClientCall,
+        mut call: ClientCall,
         before: Option<MessageId>,
         limit: usize,
         within: Duration,
@@ -44,13 +50,14 @@ impl Forums for HubGateway {
                 Some(_) => self.limits.read_of_peers(&call)?,
                 None => self.limits.read(&call)?,
             }
-            self.calls.messages(call, before, limit, Instant::now() + within).await
+            let deadline = self.route(&mut call, within).await?;
+            self.calls.messages(call, before, limit, deadline).await
         })
     }
 
     fn follow(
         &self,
-        call: ClientCall,
+        mut call: ClientCall,
         after: Option<v1::Bookmark>,
         within: Duration,
     ) -> BoxFuture<'_, Result<Followed, ForumError>> {
@@ -59,13 +66,14 @@ impl Forums for HubGateway {
                 true => self.limits.read_of_peers(&call)?,
                 false => self.limits.read(&call)?,
             }
-            self.calls.clone().follow(call, after, Instant::now() + within).await
+            let deadline = self.route(&mut call, within).await?;
+            self.calls.clone().follow(call, after, deadline).await
         })
     }
 
     fn revise(
         &self,
-        call: ClientCall,
+        mut call: ClientCall,
         change: (MessageId, Revision),
         within: Duration,
     ) -> BoxFuture<'_, Result<(), ReviseError>> {
@@ -73,7 +81,8 @@ impl Forums for HubGateway {
             // It writes the whole message again, which a peer may have to send first.
             self.limits.write(&ClientCall { creates_message: true, ..call.clone() })?;
             self.limits.read_of_peers(&call)?;
-            self.calls.revise(call, change, Instant::now() + within).await
+            let deadline = self.route(&mut call, within).await?;
+            self.calls.revise(call, change, deadline).await
         })
     }
 
@@ -88,22 +97,24 @@ impl Forums for HubGateway {
             // The caller pays, not `reader`: else whoever knows a session's key could use up its reads.
             self.limits.read(&call)?;
             let request = v1::ClientRequest { session_id: reader, ..call.request.clone() };
-            let counted = ClientCall { request, ..call.clone() };
+            let mut counted = ClientCall { request, ..call.clone() };
+            let deadline = self.route(&mut counted, within).await?;
             let may_ask = move || self.limits.read_of_peers(&call).is_ok();
-            self.calls.unread(counted, marker, may_ask, Instant::now() + within).await
+            self.calls.unread(counted, marker, may_ask, deadline).await
         })
     }
 
-    fn send(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Sent, MessageError>> {
+    fn send(&self, mut call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Sent, MessageError>> {
         Box::pin(async move {
             self.limits.write(&call)?;
-            self.calls.send(call, Instant::now() + within).await
+            let deadline = self.route(&mut call, within).await?;
+            self.calls.send(call, deadline).await
         })
     }
 
     fn list(
         &self,
-        call: ClientCall,
+        mut call: ClientCall,
         page: (Span, usize),
         within: Duration,
     ) -> BoxFuture<'_, Result<v1::MessagePage, MessageError>> {
@@ -112,61 +123,69 @@ impl Forums for HubGateway {
                 (Span::Newest, ..=CHEAP_PAGE_MAX) => self.limits.read(&call)?,
                 _ => self.limits.read_of_peers(&call)?,
             }
-            self.calls.list(call, page, Instant::now() + within).await
+            let deadline = self.route(&mut call, within).await?;
+            self.calls.list(call, page, deadline).await
         })
     }
 
     fn get(
         &self,
-        call: ClientCall,
+        mut call: ClientCall,
         id: MessageId,
         within: Duration,
     ) -> BoxFuture<'_, Result<v1::ChatMessage, MessageError>> {
         Box::pin(async move {
             self.limits.read_of_peers(&call)?;
-            self.calls.get(call, id, Instant::now() + within).await
+            let deadline = self.route(&mut call, within).await?;
+            self.calls.get(call, id, deadline).await
         })
     }
 
     fn delete(
         &self,
-        call: ClientCall,
+        mut call: ClientCall,
         id: MessageId,
         within: Duration,
     ) -> BoxFuture<'_, Result<(), MessageError>> {
         Box::pin(async move {
             self.limits.write(&call)?;
-            self.calls.delete(call, id, Instant::now() + within).await
+            let deadline = self.route(&mut call, within).await?;
+            self.calls.delete(call, id, deadline).await
         })
     }
 
     fn find(
         &self,
-        call: ClientCall,
+        mut call: ClientCall,
         wanted: Wanted,
         within: Duration,
     ) -> BoxFuture<'_, Result<Vec<v1::SearchPage>, MessageError>> {
         Box::pin(async move {
             self.limits.read_of_peers(&call)?;
-            self.calls.search_pages(call, wanted, Instant::now() + within).await
+            let deadline = self.route(&mut call, within).await?;
+            self.calls.search_pages(call, wanted, deadline).await
         })
     }
 
     fn count(
         &self,
-        calls: Vec<ClientCall>,
+        mut calls: Vec<ClientCall>,
         within: Duration,
     ) -> BoxFuture<'_, Result<Vec<v1::ForumCount>, MessageError>> {
         Box::pin(async move {
             // An index page costs as much as one look into a forum's history.
             calls.first().map(|call| self.limits.read_of_peers(call)).transpose()?;
-            self.calls.count(calls, Instant::now() + within).await
+            let deadline = Instant::now() + within;
+            for call in &mut calls {
+                self.calls.route(call, deadline).await?;
+            }
+            self.calls.count(calls, deadline).await
         })
     }
 
     fn events(
         &self,
-        call: ClientCall,
+        mut call: ClientCall,
         cursor: Option<EventCursor>,
         seat: Option<u64>,
         within: Duration,
@@ -176,7 +195,8 @@ impl Forums for HubGateway {
                 true => self.limits.read_of_peers(&call)?,
                 false => self.limits.read(&call)?,
             }
-            self.calls.clone().events(call, cursor, seat, Instant::now() + within).await
+            let deadline = self.route(&mut call, within).await?;
+            self.calls.clone().events(call, cursor, seat, deadline).await
         })
     }
 
@@ -210,9 +230,16 @@ impl Forums for HubGateway {
         Box::pin(async move {
             if let Some(visitor) = &call.visitor {
                 self.limits.site(&call.request, visitor)?;
-                // Passwords are the accounts' business.
-                if let Some(v1::site_request::Action::ChangeAddress(asked)) = &call.request.action {
-                    return self.accounts.change_address(visitor, asked, Instant::now() + within).await;
+                // Passwords and links are the accounts' business.
+                match &call.request.action {
+                    Some(Action::ChangeAddress(asked)) => {
+                        return self.accounts.change_address(visitor, asked, Instant::now() + within).await;
+                    }
+                    Some(Action::Resume(asked)) => {
+                        return self.accounts.resume(visitor, &asked.token, Instant::now() + within).await;
+                    }
+                    Some(Action::LeaveAddress(_)) => self.accounts.spend_mail(visitor.from)?,
+                    _ => {}
                 }
             }
             Sites(self.calls.clone()).serve(call, Instant::now() + within).await

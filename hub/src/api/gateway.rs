@@ -54,6 +54,13 @@ pub struct HubGateway {
 }
 
 impl HubGateway {
+    /// Leads a visitor of a support desk to their own forum. Returns the call's deadline.
+    pub(super) async fn route(&self, call: &mut ClientCall, within: Duration) -> Result<Instant, CallError> {
+        let deadline = Instant::now() + within;
+        self.calls.route(call, deadline).await?;
+        Ok(deadline)
+    }
+
     /// Serves what somebody wants to see, and has the database show that.
     async fn shown<T>(
         &self,
@@ -71,22 +78,24 @@ impl HubGateway {
 }
 
 impl Gateway for HubGateway {
-    fn write(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
+    fn write(&self, mut call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
         Box::pin(async move {
             self.limits.write(&call)?;
-            self.calls.write(call, Instant::now() + within).await
+            let deadline = self.route(&mut call, within).await?;
+            self.calls.write(call, deadline).await
         })
     }
 
-    fn read(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
+    fn read(&self, mut call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
         Box::pin(async move {
             self.limits.read(&call)?;
+            let deadline = self.route(&mut call, within).await?;
             let forum = call.forum;
-            self.shown(Wants::Messages, forum, self.calls.read(call, Instant::now() + within)).await
+            self.shown(Wants::Messages, forum, self.calls.read(call, deadline)).await
         })
     }
 
-    fn account(&self, call: ClientCall, next: String, within: Duration) -> BoxFuture<'_, Identified> {
+    fn account(&self, mut call: ClientCall, next: String, within: Duration) -> BoxFuture<'_, Identified> {
         Box::pin(async move {
             let endpoint = call.request.endpoint();
             let has_forgotten = matches!(endpoint, Endpoint::ClearPass | Endpoint::ClearPassPhone);
@@ -98,13 +107,13 @@ impl Gateway for HubGateway {
                 Endpoint::Session => self.limits.read(&call),
                 _ => self.limits.write(&call),
             };
-            let deadline = Instant::now() + within;
-            match admitted {
+            let routed = async { admitted.map(|()| self.route(&mut call, within))?.await };
+            match routed.await {
                 Err(error) => Identified::as_before(Err(error)),
-                Ok(()) if has_forgotten => {
+                Ok(deadline) if has_forgotten => {
                     Identified::as_before(self.accounts.forgotten(&call, deadline).await)
                 }
-                Ok(()) => self.accounts.answer(call, next, deadline).await,
+                Ok(deadline) => self.accounts.answer(call, next, deadline).await,
             }
         })
     }
@@ -115,41 +124,45 @@ impl Gateway for HubGateway {
 
     fn watch(
         &self,
-        call: ClientCall,
+        mut call: ClientCall,
         through: Option<u64>,
         within: Duration,
     ) -> BoxFuture<'_, Result<BoxStream<'static, Change>, CallError>> {
         Box::pin(async move {
             self.limits.read(&call)?;
-            self.calls.clone().watch(call, through, Instant::now() + within).await
+            let deadline = self.route(&mut call, within).await?;
+            self.calls.clone().watch(call, through, deadline).await
         })
     }
 
-    fn download(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
+    fn download(&self, mut call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
         Box::pin(async move {
             self.limits.read_of_peers(&call)?;
+            let deadline = self.route(&mut call, within).await?;
             let forum = call.forum;
-            self.shown(Wants::Messages, forum, self.calls.download(call, Instant::now() + within)).await
+            self.shown(Wants::Messages, forum, self.calls.download(call, deadline)).await
         })
     }
 
-    fn search(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
+    fn search(&self, mut call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Answer, CallError>> {
         Box::pin(async move {
             self.limits.read_of_peers(&call)?;
+            let deadline = self.route(&mut call, within).await?;
             let forum = call.forum;
-            self.shown(Wants::Messages, forum, self.calls.search(call, Instant::now() + within)).await
+            self.shown(Wants::Messages, forum, self.calls.search(call, deadline)).await
         })
     }
 
     fn plugin<'a>(
         &'a self,
         script: &'a str,
-        call: ClientCall,
+        mut call: ClientCall,
         within: Duration,
     ) -> BoxFuture<'a, Result<Bytes, CallError>> {
         Box::pin(async move {
             self.limits.read_of_peers(&call)?;
-            self.plugins.ask(script, call, Instant::now() + within).await
+            let deadline = self.route(&mut call, within).await?;
+            self.plugins.ask(script, call, deadline).await
         })
     }
 

@@ -33,6 +33,7 @@ impl HubConfig {
             feed_delay_s: Some(self.scripts.feed_delay.as_secs()),
             payment_url: self.scripts.payment_url.clone(),
             plugin_peers: listed(&self.scripts.plugin_peers),
+            webhook_networks: listed(&self.scripts.webhook_networks),
             smtp_url: self.scripts.mail.as_ref().map(|mail| mail.url_masked.clone()),
             mail_from: self.scripts.mail.as_ref().map(|mail| mail.from.to_string()),
             public_url: self.scripts.mail.as_ref().map(|mail| mail.public_url.clone()),

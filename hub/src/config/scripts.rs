@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ipnetwork::IpNetwork;
 use loop_proto::ids::{PeerId, typed};
 
 use super::{
@@ -26,6 +27,8 @@ pub struct ScriptsConfig {
     pub plugin_peers: Vec<PeerId>,
     /// How mail is sent; `None`: none is.
     pub mail: Option<MailConfig>,
+    /// Where sites' webhooks may lead, beside public addresses.
+    pub webhook_networks: Vec<IpNetwork>,
 }
 
 impl ScriptsConfig {
@@ -42,7 +45,19 @@ impl ScriptsConfig {
         }
         let plugin_peers = peers(options.plugin_peers.as_deref().unwrap_or_default())?;
         let mail = super::mail::read(options)?;
-        Ok(Self { feed_delay: Duration::from_secs(feed_delay_s), payment_url, plugin_peers, mail })
+        let networks = options.webhook_networks.as_deref().unwrap_or_default().split(',').map(str::trim);
+        let Ok(webhook_networks) = networks.filter(|one| !one.is_empty()).map(str::parse).collect() else {
+            return invalid(
+                "--webhook-networks takes addresses and networks of IPv4 or IPv6: 10.0.0.7,10.0.1.0/24",
+            );
+        };
+        Ok(Self {
+            feed_delay: Duration::from_secs(feed_delay_s),
+            payment_url,
+            plugin_peers,
+            mail,
+            webhook_networks,
+        })
     }
 }
 

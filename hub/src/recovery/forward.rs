@@ -107,8 +107,8 @@ impl Forward<'_> {
         self.state.skip_records(cursors.fold(self.base_record, u64::max) + SPARE_RECORDS);
         let (mut changes, mut done) = (Changes::default(), BTreeSet::new());
         let sites = self.state.sites();
-        let has_members =
-            sites.all().any(|site| sites.confinement(site).is_some_and(|record| record.members_only));
+        let has_members = sites.has_desks()
+            || sites.all().any(|site| sites.confinement(site).is_some_and(|record| record.members_only));
         for database in databases {
             let Survey { mut forums, erased_users, last_message, last_user } = Survey::of(database)?;
             set_ids_apart(self.state, last_message, last_user)?;

@@ -212,6 +212,7 @@ impl Parts {
             searches: search_turns(),
             pressure: Default::default(),
             sends_mail: self.config.scripts.mail.is_some(),
+            webhook_networks: self.config.scripts.webhook_networks.as_slice().into(),
         }
     }
 

@@ -8,6 +8,7 @@ import { feed } from './state/feed.js';
 import { connectWidget } from './state/host.js';
 import { outbox } from './state/outbox.js';
 import { fetchTitle, page } from './state/page.js';
+import { reportSeen } from './state/seen.js';
 import { site } from './state/site.js';
 import { stream } from './state/stream.js';
 import { typing } from './state/typing.js';
@@ -23,6 +24,7 @@ import { drawPending } from './view/pending.js';
 import { startPointer } from './view/pointer.js';
 import { startSearch } from './view/search.js';
 import { startSettings } from './view/settings.js';
+import { startSupport } from './view/support.js';
 
 async function start() {
   startFrame();
@@ -32,6 +34,7 @@ async function start() {
   }
   const brought = await failover.arrive();
   await account.checkPerson();
+  const resumeError = await site.resume();
   composer.start(brought?.draft);
   focusField();
   await site.signIn();
@@ -49,7 +52,12 @@ async function start() {
     attachments.unpack(brought?.pictures ?? []);
     outbox.start(brought?.waiting ?? []);
   }
+  if (resumeError) {
+    composer.complain(resumeError);
+  }
+  reportSeen();
   drawPending();
+  startSupport();
   startActions();
   startPointer();
   startModeration();

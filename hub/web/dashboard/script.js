@@ -299,6 +299,27 @@ function moved({ hub, readers, kept, refused }) {
     : [];
 }
 
+function showOutbox({ outbox, backup_age_ms: age }) {
+  const waiting = outbox && `${count(outbox.for_mail, 'notification')} for mail and ${outbox.for_webhooks.toLocaleString()} for webhooks are waiting.`;
+  say('mail', outbox ? `${outbox.sends_mail ? 'This hub has a mail server.' : 'This hub sends no mail, because it has no --smtp-url.'} ${waiting}` : '');
+  say('backup', age === null ? 'No verified backup is known. Make one with hubctl backup.' : `The last verified backup is ${lasting(age)} old.`);
+  byId('backup').className = age === null ? 'bad' : '';
+}
+
+let sitesDue = 0;
+
+async function showSites() {
+  if (Date.now() < sitesDue) return;
+  sitesDue = Date.now() + FORUMS_EVERY;
+  const found = await ask('/api/sites').catch((error) => say('sites-more', `The sites cannot be listed now: ${error.message}`));
+  if (!found) return;
+  fill('sites', found.sites.map((site) => [
+    site.id, site.name.replace(/\p{Bidi_Control}/gu, ''), site.id, site.desk ? 'support desk' : 'public chat', site.owner ?? '–', site.forums.toLocaleString(),
+    site.confined ? 'trusted peers' : 'any peer', site.mail ? 'on' : 'off',
+  ]));
+  say('sites-more', found.more ? 'There are more: hubctl site list has them all.' : found.sites.length ? '' : 'Nobody has made a site yet.');
+}
+
 function show(summary) {
   const { health: told, hubs, leader } = summary;
   const problems = told?.problems ?? [];
@@ -325,6 +346,7 @@ function show(summary) {
   showHubs(summary);
   showMoves(summary);
   showEvidence(summary);
+  showOutbox(summary);
   showNews(summary);
 }
 
@@ -421,7 +443,7 @@ byId('short').addEventListener('click', () => list({ unhealthy: 1 }));
 async function tell(summary) {
   show(summary);
   const showTitles = async () => (await fetchTitles([...summary.migrations, ...summary.evidence])) && show(last);
-  await Promise.all([showPlan(), showForums(), showFigures(), showTitles()]);
+  await Promise.all([showPlan(), showForums(), showSites(), showFigures(), showTitles()]);
 }
 
 const lost = (error) => {

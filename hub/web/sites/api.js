@@ -6,10 +6,19 @@
  *   hold_words: string[], allow_floods: boolean, privacy_url?: string }} Settings
  * @typedef {{ user_id: number, role: string, name: string, email: string, unconfirmed: boolean }} StaffMember
  * @typedef {{ id: string, role: string, settings: Settings, staff: StaffMember[], keys: string[], inbox: number, forums: number, embed: string,
- *   bots: { user_id: number, name: string, right: string }[], invitations: { id: string, until_s: number }[] }} Site
+ *   bots: { user_id: number, name: string, right: string }[], invitations: { id: string, until_s: number }[], desk: boolean,
+ *   support: { mail: boolean, mail_delay_s: number, greeting: string, away_notice: string }, webhooks: Webhook[],
+ *   mail: { available: boolean, email: string, confirmed: boolean, topics: Topics | null }, sendsMail: boolean }} Site
+ * @typedef {Record<string, boolean>} Topics
+ * @typedef {{ id: number, url: string, topics: Topics, format: string, secret: string, waiting: number }} Webhook
+ * @typedef {(site: Site, redraw: () => Promise<void>) => Promise<HTMLElement[]>} Panel
  */
 
+import { text } from './texts.js';
+
 const STORED = 'loop-chat/session';
+/** Items in a page of a list. */
+const PAGE = 100;
 const COOKIE_SECONDS = 3 * 365 * 86_400;
 
 /** @param {string} id */
@@ -33,13 +42,13 @@ let session = keep(/(?:^|; )ses=([\w,-]+)/.exec(document.cookie)?.[1] ?? newSess
  */
 async function post(path, options) {
   const response = await fetch(path, { method: 'POST', ...options }).catch(() => {
-    throw new Error('The server cannot be reached. Try again.');
+    throw new Error(text('unreachable'));
   });
   const body = (await response.text()).trim();
   if (!response.ok) {
     const type = response.headers.get('content-type') ?? '';
     const sentence = type.startsWith('application/problem+json') ? JSON.parse(body).detail : type.startsWith('text/plain') && body;
-    throw new Error(sentence ? sentence[0].toUpperCase() + sentence.slice(1) : `The server answers with ${response.status}. Try again.`);
+    throw new Error(sentence ? sentence[0].toUpperCase() + sentence.slice(1) : text('server-error', response.status));
   }
   // Whoever logs in goes on under a new id.
   session = keep(response.headers.get('loop-session') ?? session);
@@ -70,6 +79,31 @@ export async function call(method, route, body) {
  * @returns {Promise<any>} A `SiteReply`.
  */
 export const ask = (site, action, forum = '') => call('POST', 'site', { site, forum, action });
+
+/**
+ * The items of a list's pages, as far as they are wanted, with the last page's reply.
+ * @param {string} site
+ * @param {(offset: number) => object} action
+ * @param {string} name Of the reply's field.
+ * @param {number} [pages]
+ */
+export async function collect(site, action, name, pages = Infinity) {
+  const items = [];
+  for (let page = 1; ; page += 1) {
+    const reply = await ask(site, action((page - 1) * PAGE));
+    items.push(...reply[name]);
+    if (!reply.more || page >= pages) {
+      return { items, reply };
+    }
+  }
+}
+
+/**
+ * Opens a site's stream of events.
+ * @param {string} site
+ * @param {AbortSignal} signal
+ */
+export const openEvents = (site, signal) => fetch(`api/v1/events?site=${site}`, { signal, headers: { 'accept': 'text/event-stream', 'loop-session': session } });
 
 /** @param {string} forum */
 export const chatAddress = (forum) => `search-secure.php?${new URLSearchParams({ uniqueFeedbackId: forum })}`;

@@ -1,7 +1,9 @@
 // Whether volunteers store a site's messages, and whether only its members read them.
 
+import { h } from '../chat/view/dom.js';
 import { ask } from './api.js';
-import { h, hint, onSubmit } from './dom.js';
+import { checkbox, field, hint, onSubmit, submit } from './dom.js';
+import { text } from './texts.js';
 
 /**
  * `ConfinementInfo` of `sites.proto`.
@@ -14,23 +16,16 @@ const POLL_MS = 2000;
 /** @param {Info} info */
 function describe({ confinement, exposed_forums: forums, exposed_images: images, trusted_peers: copies, has_volunteers: hasVolunteers }) {
   if (!confinement.confined) {
-    return `Volunteers’ machines ${hasVolunteers ? 'store' : 'will store, once there are any,'} this site’s messages, and these people can read them, private ones too.`;
+    return text(hasVolunteers ? 'volunteers-store' : 'volunteers-will-store');
   }
-  const state = forums + images
-    ? `Still on volunteers’ machines: forums ${forums}, images ${images}. The promise begins when these have moved.`
-    : `Only the operator’s trusted machines store this site’s messages and images. Copies at most: ${copies}.`;
-  return `${state} What volunteers were sent before cannot be recalled.`;
+  return `${forums + images ? text('still-exposed', forums + images) : text('confined', copies)} ${text('not-recalled')}`;
 }
 
 /** @param {import('./api.js').Site} site */
 export async function confinementForm(site) {
-  const [confined, members] = [h('input', { type: 'checkbox' }), h('input', { type: 'checkbox' })];
+  const [confined, members] = [checkbox(false), checkbox(false)];
   const state = h('p', { role: 'status', id: 'confinement' });
-  const form = h('form', {}, state,
-    h('label', {}, confined, 'Keep it off volunteers’ machines'),
-    h('label', {}, members, 'Members only'),
-    hint('Members are your team, your bots, and the people whom your single sign-on signs on. Nobody else reads or writes.'),
-    h('p', {}, h('button', {}, 'Set')));
+  const form = h('form', {}, state, field('confine', confined), field('members-only', members), hint(text('members-hint')), submit('set'));
   members.onchange = () => { confined.checked ||= members.checked; };
   confined.onchange = () => { members.checked &&= confined.checked; };
 
@@ -48,11 +43,11 @@ export async function confinementForm(site) {
   let before = await show({ show_confinement: {} });
   [confined.checked, members.checked] = [before.confined, before.members_only];
   return onSubmit(form, async () => {
-    const readers = before.members_only && !members.checked ? 'Everybody' : before.confined && !confined.checked && 'Volunteers';
-    if (readers && !window.confirm(`${readers} will be able to read what was written so far, too. Go on?`)) {
+    const question = before.members_only && !members.checked ? 'open-to-all-question' : before.confined && !confined.checked && 'open-to-volunteers-question';
+    if (question && !window.confirm(text(question))) {
       return '';
     }
     before = await show({ set_confinement: { confined: confined.checked, members_only: members.checked } });
-    return 'Saved.';
+    return text('saved');
   });
 }

@@ -1,27 +1,15 @@
-// Makes elements, and runs what a button starts. Text only ever enters the page as text.
+// This page's controls, and the line in which it says what has become of an action.
 
-/** @param {string} id */
-export const byId = (id) => /** @type {HTMLInputElement} */ (document.getElementById(id));
-
-/**
- * @template {keyof HTMLElementTagNameMap} K
- * @param {K} tag
- * @param {Partial<HTMLElementTagNameMap[K]>} properties
- * @param {...(Node | string)} children
- * @returns {HTMLElementTagNameMap[K]}
- */
-export function h(tag, properties, ...children) {
-  const element = Object.assign(document.createElement(tag), properties);
-  element.append(...children);
-  return element;
-}
+import { h, inputById } from '../chat/view/dom.js';
+import { ask } from './api.js';
+import { text } from './texts.js';
 
 /**
  * Runs an action, and shows the sentence with which it resolves or fails.
  * @param {() => Promise<string | void>} action
  */
 export async function attempt(action) {
-  const said = byId('said');
+  const said = inputById('said');
   try {
     Object.assign(said, { textContent: await action() ?? '', className: '' });
   } catch (error) {
@@ -30,21 +18,35 @@ export async function attempt(action) {
 }
 
 /**
- * A button that takes no second press while its action runs.
- * @param {string} label
+ * Takes no second press while the action runs.
+ * @param {HTMLElement} control
  * @param {() => Promise<string | void>} action
  */
-export function button(label, action) {
-  const control = h('button', { type: 'button', className: 'plain' }, label);
-  control.onclick = async () => {
-    if (control.ariaBusy !== 'true') {
-      control.ariaBusy = 'true';
-      await attempt(action);
-      control.ariaBusy = null;
-    }
-  };
+async function once(control, action) {
+  if (control.ariaBusy !== 'true') {
+    control.ariaBusy = 'true';
+    await attempt(action);
+    control.ariaBusy = null;
+  }
+}
+
+/**
+ * @param {string} label
+ * @param {() => Promise<string | void>} action
+ * @param {string} [className]
+ */
+export function button(label, action, className = 'plain') {
+  const control = h('button', { type: 'button', className, onclick: () => once(control, action) }, label);
   return control;
 }
+
+/**
+ * A button for what cannot be undone. It looks it, and asks first.
+ * @param {string} label
+ * @param {() => string | Promise<string>} question
+ * @param {() => Promise<string | void>} action
+ */
+export const danger = (label, question, action) => button(label, async () => (window.confirm(await question()) ? action() : ''), 'danger');
 
 /**
  * @param {HTMLElement} form
@@ -53,16 +55,51 @@ export function button(label, action) {
 export function onSubmit(form, action) {
   form.onsubmit = (event) => {
     event.preventDefault();
-    if (form.ariaBusy !== 'true') {
-      form.ariaBusy = 'true';
-      attempt(action).then(() => { form.ariaBusy = null; });
-    }
+    once(form, action);
   };
   return form;
 }
 
-/** @param {string} text */
-export const hint = (text) => h('p', { className: 'hint' }, text);
+/** @param {string} words */
+export const hint = (words) => h('p', { className: 'hint' }, words);
 
 /** @param {...(Node | string)} children */
 export const line = (...children) => h('div', { className: 'line' }, ...children);
+
+/** @param {boolean} checked */
+export const checkbox = (checked) => h('input', { type: 'checkbox', checked });
+
+/**
+ * @param {string} name Of the label's text.
+ * @param {HTMLElement & { type: string }} control
+ */
+export const field = (name, control) => h('label', {}, ...(control.type === 'checkbox' ? [control, text(name)] : [text(name), control]));
+
+/** @param {string} [name] Of its text. */
+export const submit = (name = 'save') => h('p', {}, h('button', {}, text(name)));
+
+/**
+ * @param {string} name Of its heading's text.
+ * @param {...(Node | string)} children
+ */
+export const card = (name, ...children) => h('section', { className: 'card' }, h('h2', {}, text(name)), ...children);
+
+/**
+ * A list that loads page by page.
+ * @template T
+ * @param {string} site
+ * @param {string} name Of the action, behind `list_`, and of the reply's field.
+ * @param {string} empty What it says without items.
+ * @param {(item: T) => (Node | string)[]} render
+ */
+export async function paged(site, name, empty, render) {
+  const list = h('ul', {});
+  const load = async () => {
+    const reply = await ask(site, { [`list_${name}`]: { offset: list.childElementCount } });
+    list.append(...reply[name].map((/** @type {T} */ item) => h('li', {}, ...render(item))));
+    more.hidden = !reply.more;
+  };
+  const more = button(text('find-more'), load);
+  await load();
+  return list.childElementCount ? [list, more] : [hint(empty)];
+}

@@ -1,36 +1,15 @@
-// What a site's owner sets up: the line to embed, the rules, keys and bots.
+// What a site's owner sets up: its rules, a desk's texts, retention, keys, and its export and removal.
 
-import { ask, chatAddress } from './api.js';
+import { h, isolated } from '../chat/view/dom.js';
+import { ask } from './api.js';
 import { confinementForm } from './confinement.js';
-import { button, h, hint, line, onSubmit } from './dom.js';
+import { button, card, checkbox, danger, field, hint, line, onSubmit, submit } from './dom.js';
+import { exportSite } from './export.js';
+import { text } from './texts.js';
 
-/**
- * @typedef {import('./api.js').Site} Site
- * @typedef {import('./lists.js').Panel} Panel
- */
+/** @typedef {import('./api.js').Site} Site */
 
 const DAY_SECONDS = 86_400;
-/** @type {Record<string, string>} */
-const RIGHTS = { read: 'Read', write: 'Read and write', moderate: 'Read, write and moderate' };
-
-/** @type {Panel} */
-export async function embed(site) {
-  const text = h('textarea', { id: 'line', rows: 4, readOnly: true, ariaLabel: 'Your line', value: site.embed });
-  const perPage = h('input', { type: 'checkbox', onchange: () => { text.value = perPage.checked ? site.embed.replace(' async>', ' data-per-page="normalized" async>') : site.embed; } });
-  const copy = button('Copy', async () => {
-    text.select();
-    await navigator.clipboard?.writeText(text.value);
-    return navigator.clipboard ? 'Copied.' : 'The line is selected: copy it now.';
-  });
-  return [
-    h('p', {}, 'Put this line into your page, anywhere before </body>.'),
-    text,
-    h('label', {}, perPage, 'A forum of its own for each page'),
-    hint('If your pages have a line with data-per-page already, keep it: it names their forums in its own way.'),
-    line(copy, h('a', { href: chatAddress(`${site.id}/chat`), target: '_blank' }, 'Open the chat')),
-    hint(`Every forum whose name begins with ${site.id}/ is this site's. Browsers keep sites apart, so to moderate on your own page, log in there once, under Settings.`),
-  ];
-}
 
 /**
  * Shows what the rules would do with a message, before they are saved.
@@ -38,10 +17,10 @@ export async function embed(site) {
  * @param {() => object} typed The settings as they are in the form.
  */
 function sentenceTrial(site, typed) {
-  const [input, outcome] = [h('input', { ariaLabel: 'A sentence to try', placeholder: 'Try a sentence', dir: 'auto' }), h('p', { role: 'status', id: 'tried' })];
-  const control = button('Try', async () => {
+  const [input, outcome] = [h('input', { ariaLabel: text('try-label'), placeholder: text('try-label'), dir: 'auto' }), h('p', { role: 'status', id: 'tried' })];
+  const control = button(text('try'), async () => {
     const { reason, word } = (await ask(site.id, { try_text: { text: input.value, settings: typed() } })).verdict;
-    outcome.textContent = reason === 'word' ? `Held: it has “${word}”.` : reason ? 'Held: it has a link.' : 'Its words and links are not held.';
+    outcome.textContent = reason === 'word' ? text('tried-word', word) : text(reason ? 'held-link' : 'tried-fine');
   });
   // Enter would save the form around it.
   input.onkeydown = (event) => {
@@ -58,103 +37,70 @@ function rulesForm(site) {
   const { settings } = site;
   const fields = {
     name: h('input', { required: true, maxLength: 100, value: settings.name }),
-    origins: h('textarea', { rows: 2, value: settings.origins.join('\n') }),
+    origins: h('textarea', { rows: 2, className: 'code', value: settings.origins.join('\n') }),
     slowMode: h('input', { type: 'number', min: '0', max: '86400', value: String(settings.slow_mode_s) }),
     words: h('textarea', { rows: 3, value: settings.hold_words.join('\n') }),
-    privacy: h('input', { type: 'url', value: settings.privacy_url ?? '' }),
+    privacy: h('input', { type: 'url', dir: 'ltr', value: settings.privacy_url ?? '' }),
   };
-  const box = (/** @type {boolean} */ checked) => h('input', { type: 'checkbox', checked });
-  const [accounts, first, links, limit] = [settings.accounts_only, settings.hold_first, settings.hold_links, !settings.allow_floods].map(box);
+  const [accounts, first, links, limit] = [settings.accounts_only, settings.hold_first, settings.hold_links, !settings.allow_floods].map(checkbox);
   const typed = () => ({
     name: fields.name.value, origins: fields.origins.value.split(/[\s,]+/), slow_mode_s: Number(fields.slowMode.value), accounts_only: accounts.checked,
     hold_first: first.checked, hold_links: links.checked, hold_words: fields.words.value.split(/[\n,]/), allow_floods: !limit.checked,
     privacy_url: fields.privacy.value,
   });
+  // What is written to the team is never held for its words.
+  const holding = site.desk ? [] : [field('hold-first', first), field('hold-links', links), field('hold-words', fields.words), hint(text('hold-words-hint')), ...sentenceTrial(site, typed)];
   const form = h('form', {},
-    h('label', {}, 'Name', fields.name),
-    h('label', {}, 'Pages that may show the chat', fields.origins),
-    hint('One address on each line, such as https://example.org or https://*.example.org. Empty: all pages.'),
-    h('label', {}, 'Slow mode: seconds between two messages of a visitor', fields.slowMode),
-    h('label', {}, accounts, 'Only people with an account write'),
-    h('label', {}, first, 'Hold a visitor’s messages until one is approved'),
-    h('label', {}, links, 'Hold messages with links or pictures'),
-    h('label', {}, 'Hold messages with these words', fields.words),
-    hint('One word or phrase on each line.'),
-    ...sentenceTrial(site, typed),
-    h('label', {}, limit, 'Slow down floods of new visitors'),
-    h('label', {}, 'Address of your privacy notice', fields.privacy),
-    hint('The chat links to it. Empty: to this server’s.'),
-    h('p', {}, h('button', {}, 'Save')));
+    field('name', fields.name), field('origins', fields.origins), hint(text('origins-hint')),
+    field('slow-seconds', fields.slowMode), field('accounts-only', accounts), ...holding, field('limit-floods', limit),
+    field('privacy-url', fields.privacy), hint(text('privacy-url-hint')), submit());
   return onSubmit(form, async () => {
     const { sites: [saved] } = await ask(site.id, { configure: typed() });
     fields.origins.value = saved.settings.origins.join('\n');
-    return 'Saved.';
+    return text('saved');
+  });
+}
+
+/** @param {Site} site */
+function deskForm({ id, support }) {
+  const area = (/** @type {string} */ value, /** @type {string} */ builtIn) => h('textarea', { rows: 2, dir: 'auto', value, placeholder: text(builtIn) });
+  const [greeting, away] = [area(support.greeting, 'desk-greeting'), area(support.away_notice, 'desk-away')];
+  return onSubmit(h('form', {}, field('greeting', greeting), field('away-notice', away), hint(text('away-hint')), submit()), async () => {
+    await ask(id, { set_support: { ...support, greeting: greeting.value, away_notice: away.value } });
+    return text('saved');
   });
 }
 
 /** @param {Site} site */
 async function retentionForm(site) {
   const { seconds } = (await ask(site.id, { show_retention: {} })).retention.retention;
-  const days = h('input', { type: 'number', min: '0', max: '36500', step: 'any', placeholder: 'Never', value: String(seconds / DAY_SECONDS || '') });
-  const form = h('form', {}, h('label', {}, 'Delete messages after so many days', days), h('p', {}, h('button', {}, 'Apply')));
-  return onSubmit(form, async () => {
+  const days = h('input', { type: 'number', min: '0', max: '36500', step: 'any', placeholder: text('never'), value: String(seconds / DAY_SECONDS || '') });
+  return onSubmit(h('form', {}, field('retention', days), h('p', {}, h('button', { className: 'danger' }, text('apply')))), async () => {
     const retention = { seconds: Math.ceil(Number(days.value) * DAY_SECONDS) };
     const { messages, at_least: isMore, inbox_items: items } = (await ask(site.id, { preview_retention: retention })).erased;
-    const now = `Messages that go now: ${isMore ? 'at least ' : ''}${messages}. Items of the inbox: ${items}.`;
-    if (!retention.seconds || window.confirm(`Delete all messages older than ${days.value} days, in all forums of the site, from now on? ${now} This cannot be undone.`)) {
-      await ask(site.id, { set_retention: retention });
-      return 'Saved.';
+    const question = [text('retention-question', days.value), text('retention-messages', `${isMore ? '≥ ' : ''}${messages}`), text('retention-items', items)];
+    if (retention.seconds && !window.confirm(question.join(' '))) {
+      return '';
     }
-    return '';
+    await ask(site.id, { set_retention: retention });
+    return text('saved');
   });
 }
 
-/** @type {Panel} */
-export async function bots(site, redraw) {
-  const name = h('input', { required: true, maxLength: 100, autocomplete: 'off' });
-  const right = h('select', {}, ...Object.entries(RIGHTS).map(([value, label]) => new Option(label, value, value === 'write', value === 'write')));
-  const list = h('ul', {});
-  const made = h('div', {});
-  const add = (/** @type {Site['bots'][number]} */ bot) => list.append(h('li', {}, h('b', { dir: 'auto' }, bot.name), hint(RIGHTS[bot.right]), button('Revoke', async () => {
-    if (window.confirm(`Revoke the token of ${bot.name}? Programs that use it stop working. Its messages stay.`)) {
-      await ask(site.id, { revoke_bot: { user_id: bot.user_id } }).then(redraw);
-    }
-  })));
-  site.bots.forEach(add);
-  const form = h('form', {}, h('label', {}, 'Name of the bot', name), h('label', {}, 'It may', right), h('p', {}, h('button', {}, 'Make a token')));
-  onSubmit(form, async () => {
-    const { token, sites: [saved] } = await ask(site.id, { create_bot: { name: name.value, right: right.value } });
-    // Drawing the panel again would take the token away.
-    list.replaceChildren();
-    saved.bots.forEach(add);
-    const field = h('textarea', { id: 'token', rows: 2, readOnly: true, value: token });
-    made.replaceChildren(h('label', {}, `The token of ${name.value}`, field), hint('Copy it now: it is not shown again. Keep it as secret as a password.'));
-    field.select();
-    name.value = '';
-  });
-  return [hint('A bot is a program that reads or writes in all forums of the site. It sends its token as Authorization: Bearer TOKEN.'), list, form, made];
-}
-
-/** @type {Panel} */
+/** @type {import('./api.js').Panel} */
 export async function settings(site, redraw) {
   const act = (/** @type {object} */ action) => ask(site.id, action).then(redraw);
-  const keys = site.keys.map((key, at) => h('p', {}, at ? 'Older key: ' : 'Key: ', h('code', {}, key)));
-  const remove = button('Remove the site', async () => {
-    if (window.confirm('Remove the site with its settings, bans, held messages and keys? Its forums stay yours, and keep its retention and confinement. This cannot be undone.')) {
-      await act({ remove_site: {} });
-    }
-  });
+  const keys = site.keys.map((key, at) => h('p', {}, `${text(at ? 'older-key' : 'key')} `, h('code', {}, key)));
+  const change = site.keys.length > 1
+    ? danger(text('retire-key'), () => text('retire-key-question'), () => act({ retire_key: {} }))
+    : button(text('rotate-key'), () => act({ rotate_key: {} }));
+  const remove = danger(text('remove-site'), () => text('remove-site-question', isolated(site.settings.name)), () => act({ remove_site: {} }));
   return [
-    rulesForm(site),
-    h('h2', {}, 'Who can read'),
-    await confinementForm(site),
-    h('h2', {}, 'Retention'),
-    await retentionForm(site),
-    h('h2', {}, 'Single sign-on'),
-    hint('Your server signs a JWT (HS256) with sub, name and exp, and puts it into the line as data-token. Keep the key on your server.'),
-    h('details', {}, h('summary', {}, 'Show the key'), ...keys),
-    line(site.keys.length > 1 ? button('Retire the older key', () => act({ retire_key: {} })) : button('Make a new key', () => act({ rotate_key: {} }))),
-    h('h2', {}, 'Remove'),
-    remove,
+    ...(site.desk ? [card('kind-desk', deskForm(site))] : []),
+    card('rules', rulesForm(site)),
+    card('who-reads', await confinementForm(site)),
+    card('retention-title', await retentionForm(site)),
+    card('sign-on', hint(text('sign-on-hint')), h('details', {}, h('summary', {}, text('show-key')), ...keys), line(change)),
+    card('export-title', hint(text('export-hint')), line(button(text('export'), () => exportSite(site)), remove)),
   ];
 }

@@ -1,28 +1,57 @@
-// A site's moderators, and the links by which new ones join.
+// A site's moderators, the links by which new ones join, and its bots.
 
+import { h, isolated } from '../chat/view/dom.js';
 import { ask } from './api.js';
-import { button, h, hint, line } from './dom.js';
+import { button, card, danger, field, hint, line, onSubmit, submit } from './dom.js';
+import { text, when } from './texts.js';
 
-const dates = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' });
+const RIGHTS = ['read', 'write', 'moderate'];
 
-/** @type {import('./lists.js').Panel} */
+/**
+ * Shows a secret that the hub tells only once. Drawing the panel again would take it away.
+ * @param {HTMLElement} place
+ * @param {{ id: string, label: string, value: string, hint: string }} secret
+ */
+function reveal(place, { id, label, value, hint: advice }) {
+  const area = h('textarea', { id, rows: 2, readOnly: true, value, className: 'code' });
+  place.replaceChildren(h('label', {}, label, area), hint(advice));
+  area.select();
+}
+
+/** @type {import('./api.js').Panel} */
 export async function team(site, redraw) {
   const act = (/** @type {object} */ action) => ask(site.id, action).then(redraw);
   const members = site.staff.map(({ user_id: user, role, email, unconfirmed }) => h('li', {},
     h('b', {}, email),
-    hint(`${role === 'owner' ? 'Owner' : 'Moderator'}${unconfirmed ? '. The address is not confirmed: anybody may have typed it.' : ''}`),
-    ...(role === 'owner' ? [] : [button('Remove', () => act({ remove_moderator: { user_id: user } }))])));
+    hint(`${text(`role-${role}`)}${unconfirmed ? ` · ${text('unconfirmed')}` : ''}`),
+    ...(role === 'owner' ? [] : [line(danger(text('remove'), () => text('remove-question', isolated(email)), () => act({ remove_moderator: { user_id: user } })))])));
   const [open, made] = [h('ul', {}), h('div', {})];
   const showOpen = (/** @type {typeof site.invitations} */ invitations) => open.replaceChildren(...invitations.map(({ id, until_s: until }) => h('li', {},
-    line(`An invitation is open until ${dates.format(1000 * until)}.`, button('Revoke', () => act({ revoke_invitation: { id } }))))));
+    line(text('invitation-open', when(until)), button(text('revoke'), () => act({ revoke_invitation: { id } }), 'danger')))));
   showOpen(site.invitations);
-  const invite = button('Invite a moderator', async () => {
+  const invite = button(text('invite'), async () => {
     const { link, sites: [saved] } = await ask(site.id, { invite_moderator: {} });
-    // Drawing the panel again would take the link away.
     showOpen(saved.invitations);
-    const field = h('textarea', { id: 'invitation', rows: 2, readOnly: true, value: link });
-    made.replaceChildren(h('label', {}, 'The link for your colleague', field), hint('Copy it now: it is not shown again. It works once, within a week.'));
-    field.select();
+    reveal(made, { id: 'invitation', label: text('invitation'), value: link, hint: text('invitation-hint') });
+  }, '');
+  return [card('team', hint(text('team-hint')), h('ul', {}, ...members), open, line(invite), made)];
+}
+
+/** @type {import('./api.js').Panel} */
+export async function bots(site, redraw) {
+  const name = h('input', { required: true, maxLength: 100, autocomplete: 'off' });
+  const right = h('select', {}, ...RIGHTS.map((value) => new Option(text(`right-${value}`), value, value === 'write', value === 'write')));
+  const [list, made] = [h('ul', {}), h('div', {})];
+  const show = (/** @type {typeof site.bots} */ all) => list.replaceChildren(...all.map((bot) => h('li', {},
+    h('b', { dir: 'auto' }, bot.name),
+    hint(text(`right-${bot.right}`)),
+    line(danger(text('revoke'), () => text('revoke-question', isolated(bot.name)), () => ask(site.id, { revoke_bot: { user_id: bot.user_id } }).then(redraw))))));
+  show(site.bots);
+  const form = onSubmit(h('form', {}, field('bot-name', name), field('bot-right', right), submit('make-token')), async () => {
+    const { token, sites: [saved] } = await ask(site.id, { create_bot: { name: name.value, right: right.value } });
+    show(saved.bots);
+    reveal(made, { id: 'token', label: text('token-of', name.value), value: token, hint: text('token-hint') });
+    name.value = '';
   });
-  return [hint('Moderators ban, delete and pin, and read the inbox with its private messages.'), h('ul', {}, ...members), open, line(invite), made];
+  return [card('bots', hint(text('bots-hint')), list, form, made)];
 }

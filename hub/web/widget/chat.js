@@ -27,6 +27,8 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   let isUnasked = true;
   let isDestroyed = false;
   let home = '';
+  /** What a link has said, for the frame that it opens. */
+  let link = new URLSearchParams();
   /** @type {import('./embed.js').Unread} */
   let unread = { count: 0, isForYou: false };
   let polling = new AbortController();
@@ -55,9 +57,9 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     // What stands behind the `?` of somebody's page may be nobody else's business.
     const query = new URLSearchParams({
       uniqueFeedbackId: forum, server, clientremoteurl: location.origin + location.pathname, widget: target ? 'inline' : 'popup',
-      read: (markerOf() ?? marker)?.read ?? '', no_cookie: '1', ...(isUnasked && { unasked: '1' }), ...view.parameters,
+      read: (markerOf() ?? marker)?.read ?? '', no_cookie: '1', mid: link.get('mid') ?? '', ...(isUnasked && { unasked: '1' }), ...view.parameters,
     });
-    const src = `${server}/search-secure.php?${query}${options.token ? `#token=${options.token}` : ''}`;
+    const src = `${server}/search-secure.php?${query}${options.token ? `#token=${options.token}` : link.has('resume') ? `#resume=${link.get('resume')}` : ''}`;
     const next = /** @type {HTMLIFrameElement} */ (h('iframe', { title: view.label, loading: target ? 'lazy' : 'eager', src, allow: 'fullscreen' }));
     unload();
     const retry = () => { timer = window.setTimeout(load, READY_WITHIN_MS * (attempt + 1), attempt + 1); };
@@ -118,6 +120,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     timer = -1;
     if (data.ready) {
       opener.hidden = true;
+      link = new URLSearchParams();
     } else if (data.close) {
       dismiss();
     } else if (data.message) {
@@ -179,5 +182,14 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   } else {
     rest();
   }
-  return { api, host, options, isDestroyed: () => isDestroyed };
+  /** @param {URLSearchParams} to A link's parameters. A desk's have only the site's id as the forum. */
+  function follow(to) {
+    link = to;
+    unload();
+    api.setForum(to.get('uniqueFeedbackId')?.replace(/^\w{16}\/$/, '') ?? '');
+    api.open();
+    target?.scrollIntoView();
+  }
+
+  return { api, host, options, follow, isDestroyed: () => isDestroyed };
 }

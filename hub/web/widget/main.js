@@ -49,6 +49,8 @@ function watchPage() {
   const chats = new Map();
   let mark = '';
   let timer = 0;
+  /** A router may replace the address before the chat's line is there. */
+  let link = new URLSearchParams();
 
   function markTitle() {
     const shown = [...chats.values()].filter(({ host }) => host.isConnected).map(({ api }) => api.unread);
@@ -104,6 +106,21 @@ function watchPage() {
     }
     chats.forEach(({ api }, key) => present.has(key) || (chats.delete(key) && api.destroy()));
     markTitle();
+    followLink();
+  }
+
+  /** Opens the chat that a link in a mail or to a message names, or else one of the same site. */
+  function followLink() {
+    link = new URLSearchParams(/^#loop-chat\?(.*)/.exec(location.hash)?.[1] ?? link);
+    const name = link.get('uniqueFeedbackId');
+    const all = [...chats.values()];
+    const chat = name && (all.find(({ forum }) => forum === name) ?? all.find(({ forum }) => forum[16] === '/' && name.startsWith(forum.slice(0, 17))));
+    if (chat) {
+      // Its token is not for the address bar or the history.
+      history.replaceState(history.state, '', location.pathname + location.search);
+      chat.follow(link);
+      link = new URLSearchParams();
+    }
   }
 
   const later = () => { timer ||= window.setTimeout(sync, SETTLE_MS); };

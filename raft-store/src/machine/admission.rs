@@ -98,6 +98,15 @@ impl<'a> Applicant<'a> {
         if wait_ms > 0 {
             return Err(Denial::SlowMode(wait_ms.div_ceil(1000)));
         }
+        // At a desk, the team finds a message only by its conversation.
+        let has_conversation =
+            || user.is_some_and(|user| state.sites.conversations_of(scope, user).next().is_some());
+        if state.sites.is_desk(scope)
+            && !state.has_room_in(scope, Kind::Conversation, 0)
+            && !has_conversation()
+        {
+            return Err(Denial::InboxFull);
+        }
         // Otherwise the oldest one leaves the inbox, and stays in its forum.
         if sender.to_staff
             && !state.has_room_in(scope, Kind::Private, 0)

@@ -108,8 +108,10 @@ pub const INVENTORY: u32 = 22;
 pub const INVITATIONS: u32 = 22;
 /// From here on forums can be confined to trusted peers, images stay there until they are public, and sites can be for members only.
 pub const CONFINEMENT: u32 = 23;
+/// From here on sites have conversations and an outbox for mail and webhooks, and can be support desks.
+pub const OUTBOX: u32 = 24;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 23;
+pub const KNOWN: u32 = 24;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;
@@ -226,8 +228,26 @@ const fn has_entry_of_confinement(mut entries: &[v1::SiteEntry]) -> bool {
     false
 }
 
+const fn has_entry_of_outbox(mut entries: &[v1::SiteEntry]) -> bool {
+    use v1::site_entry::Value::{Contact, Conversation, Delivery, Forum, Held, Member, Notification, Site};
+    while let [entry, rest @ ..] = entries {
+        match &entry.value {
+            Some(Conversation(_) | Contact(_) | Notification(_) | Delivery(_)) => return true,
+            Some(Site(site)) if site.desk || site.support.is_some() || !site.webhooks.is_empty() => {
+                return true;
+            }
+            Some(Forum(forum)) if forum.visitor != 0 => return true,
+            Some(Member(member)) if !member.page.is_empty() => return true,
+            Some(Held(held)) if !held.page.is_empty() => return true,
+            _ => entries = rest,
+        }
+    }
+    false
+}
+
 const fn of_change(store: &[v1::SiteEntry]) -> u32 {
     match store {
+        _ if has_entry_of_outbox(store) => OUTBOX,
         _ if has_entry_of_confinement(store) => CONFINEMENT,
         _ if has_entry_of_inventory(store) => INVENTORY,
         _ if has_entry_of_restores(store) => RESTORES,

@@ -55,7 +55,7 @@ impl HubState {
     /// Who a session is to a forum.
     pub fn role_of(&self, session: Option<&v1::SessionRecord>, forum: ForumId) -> Role {
         let Some(forum) = self.forum(forum) else { return Role::default() };
-        if self.is_outsider(session, forum.key, None) {
+        if self.is_outsider(session, forum.key, None) || self.is_kept_from(session, forum.key) {
             return Role::ShutOut;
         }
         let role = forum.access.role_of(forum.id, session);

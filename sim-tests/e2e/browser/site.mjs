@@ -73,15 +73,28 @@ export default async (person, { email }) => {
   await ben.say('see https://ben.example');
   await ben.place.locator('#waiting').filter({ hasText: 'approval' }).waitFor();
   await press('Inbox');
+  await page.getByText('This server cannot send mail').waitFor();
+  await press('To moderate (2)');
   await page.getByText('Reported').waitFor();
   assert.deepEqual(await faults(desk), []);
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= window.innerWidth));
   await press('Approve');
   await ann.sees('ben.example');
   await page.getByText('Held:').waitFor({ state: 'detached' });
+  await press('Open (1)');
+  await press('do you ship?');
   await page.getByLabel('Answer to Ben').fill('we do');
-  await press('Answer');
+  await press('Send');
   await ben.sees('we do');
+  await press('Back');
+
+  // A link to a message opens the chat on the site's own page.
+  await ben.pointsAt('welcome');
+  const link = await ben.place.locator('.permalink').getAttribute('href');
+  assert.ok(link.startsWith(`${ben.page.url()}#loop-chat?`), link);
+  await ben.page.goto('about:blank');
+  await ben.page.goto(link);
+  await ben.sees('welcome');
 
   // The site's server vouches for a name.
   await ben.visits(shop(` data-token="${token(key, { sub: 7, name: 'Benedict' })}"`));

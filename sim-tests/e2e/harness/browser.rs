@@ -11,6 +11,8 @@ use tokio::{
 /// How long stories may take: the browser, and each of them on average.
 const BROWSER_WITHIN: Duration = Duration::from_secs(90);
 const STORY_WITHIN: Duration = Duration::from_secs(30);
+/// One that also waits for mails and heartbeats.
+const STANDALONE_WITHIN: Duration = Duration::from_secs(300);
 
 /// How a line begins in which a story asks for something.
 const WISH: &str = "please ";
@@ -38,12 +40,21 @@ pub async fn tell_with_help(
     forums: &str,
     help: impl AsyncFnMut(&str) -> Result<()>,
 ) -> Result<()> {
-    let mut child = begin(steps, hubs, operators, forums)?;
-    let stories: Vec<&str> = steps.iter().flat_map(|step| step.split(',')).collect();
-    let within = BROWSER_WITHIN + STORY_WITHIN * u32::try_from(stories.len())?;
+    let stories = u32::try_from(steps.iter().flat_map(|step| step.split(',')).count())?;
+    follow(begin(steps, hubs, operators, forums, &[])?, BROWSER_WITHIN + STORY_WITHIN * stories, help).await
+}
+
+/// Tells one story about a standalone server, whose script finds these variables in its environment.
+pub async fn tell_standalone(story: &str, hub: &str, variables: &[(&str, &str)]) -> Result<()> {
+    let child = begin(&[story], &[(); 3].map(|()| hub.to_owned()), "", "standalone", variables)?;
+    follow(child, STANDALONE_WITHIN, async |wish: &str| -> Result<()> { bail!("nobody here can {wish}") })
+        .await
+}
+
+async fn follow(mut child: Child, within: Duration, help: impl AsyncFnMut(&str) -> Result<()>) -> Result<()> {
     let told = tokio::time::timeout(within, listen(&mut child, help));
     let (said, errors) =
-        told.await.with_context(|| format!("{stories:?} were not told within {within:?}"))??;
+        told.await.with_context(|| format!("the stories were not told within {within:?}"))??;
     let status = child.wait().await?;
     if !status.success() {
         bail!("{status}\n{said}{errors}");
@@ -51,7 +62,13 @@ pub async fn tell_with_help(
     Ok(())
 }
 
-fn begin(steps: &[&str], hubs: &[String], operators: &str, forums: &str) -> Result<Child> {
+fn begin(
+    steps: &[&str],
+    hubs: &[String],
+    operators: &str,
+    forums: &str,
+    variables: &[(&str, &str)],
+) -> Result<Child> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("e2e/browser");
     for package in ["playwright-core", "axe-core", "simple-peer"] {
         ensure!(
@@ -65,6 +82,7 @@ fn begin(steps: &[&str], hubs: &[String], operators: &str, forums: &str) -> Resu
         .env("LOOP_HUBS", hubs.join(","))
         .env("LOOP_OPERATORS", operators)
         .env("LOOP_FORUM", forums)
+        .envs(variables.iter().copied())
         .current_dir(&folder)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

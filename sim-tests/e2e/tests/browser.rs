@@ -18,6 +18,7 @@ use loop_sim_tests::{
 
 use crate::{
     accounts::{becomes, says},
+    sink::Sink,
     uploads::SOON,
 };
 
@@ -82,6 +83,13 @@ async fn people_chat_through_every_hub_and_go_on_when_theirs_is_gone() -> Result
     tell("people in a browser", stories).await;
     system.assert_nobody_fell();
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_question_reaches_the_owner_and_the_answer_reaches_the_guest() -> Result<()> {
+    let sink = Sink::start().await?;
+    let hub = sink.hub().await?;
+    browser::tell_standalone("support", &hub.url, &[("LOOP_SINK", &sink.url)]).await
 }
 
 /// Twenty minutes with a byte for each sample: so long that it is published in pieces, no two of which are alike.

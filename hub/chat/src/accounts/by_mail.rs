@@ -60,25 +60,29 @@ impl Accounts {
                 return Ok(LinkOutcome::Void);
             };
             self.log.fresh(deadline).await?;
-            if shown.allows == Allows::NewAddress {
-                return self.follow_to_new_address((links, &shown), link.pressed.is_some(), deadline).await;
-            }
+            let is_pressed = link.pressed.is_some();
+            let kind = match shown.allows {
+                Allows::NewPassword => LinkKind::Password,
+                Allows::ConfirmAddress => LinkKind::Address,
+                Allows::Unsubscribe(_) => LinkKind::Unsubscribe,
+                Allows::NewAddress => {
+                    return self.follow_to_new_address((links, &shown), is_pressed, deadline).await;
+                }
+                Allows::ConfirmContact(_) | Allows::LeaveSite(_) | Allows::Resume(_) => {
+                    return self.follow_to_site(&shown, is_pressed, deadline).await;
+                }
+            };
             let now = self.log.now();
             let account = self.log.read(|state| state.accounts().by_key(&shown.account).cloned());
             let account = account.filter(|account| links.is_ours(&shown, &account.password, now));
             let Some(account) = account else { return Ok(LinkOutcome::Void) };
-            let kind = match shown.allows {
-                Allows::NewPassword => LinkKind::Password,
-                Allows::ConfirmAddress | Allows::NewAddress => LinkKind::Address,
-                Allows::Unsubscribe(_) => LinkKind::Unsubscribe,
-            };
             let Some(typed) = link.pressed else { return Ok(LinkOutcome::Asks(kind)) };
             let target = Target::Account(shown.account);
             self.tries.spend(target, link.from).map_err(CallError::TooManyTries)?;
             match shown.allows {
                 Allows::NewPassword => return self.choose_password(&account, &typed, deadline).await,
-                Allows::ConfirmAddress | Allows::NewAddress => self.confirm(&account, deadline).await?,
                 Allows::Unsubscribe(forum) => self.end_subscription(&account, forum, deadline).await?,
+                _ => self.confirm(&account, deadline).await?,
             }
             Ok(LinkOutcome::Done(kind))
         })

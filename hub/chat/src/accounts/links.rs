@@ -35,6 +35,12 @@ pub enum Allows {
     Unsubscribe(ForumId),
     /// To give an account the address that the link names.
     NewAddress,
+    /// To say that the address is theirs which this guest has left in a site. Such links name the site in place of an account.
+    ConfirmContact(u32),
+    /// To have this user get no more mail from a site.
+    LeaveSite(u32),
+    /// To continue as this guest of a site.
+    Resume(u32),
 }
 
 /// What somebody shows who follows a link: their own words until [`Links::is_ours`] has looked at it.
@@ -70,17 +76,26 @@ impl Links {
 
     /// The address of a link that is sent `now` to whoever has this account, which has the `password` (its hash).
     pub fn make(&self, allows: Allows, account: EmailKey, password: &str, now: HubTime) -> String {
-        let now_minutes = now.0 / MINUTE_MS;
-        let (script, until_minutes) = match allows {
-            Allows::NewPassword => ("clear-pass.php?action", now_minutes + PASSWORD_MINUTES),
-            Allows::ConfirmAddress | Allows::NewAddress => ("link.php?d", now_minutes + ADDRESS_MINUTES),
-            Allows::Unsubscribe(_) => ("unsubscribe.php?d", u64::MAX),
+        let script = match allows {
+            Allows::NewPassword => "clear-pass.php?action",
+            Allows::Unsubscribe(_) | Allows::LeaveSite(_) => "unsubscribe.php?d",
+            _ => "link.php?d",
         };
-        let until_minutes = u32::try_from(until_minutes).unwrap_or(u32::MAX);
-        let said = said(allows, account, until_minutes);
+        format!("{}/{script}={}", self.public_url, self.token(allows, account, password, now))
+    }
+
+    /// What stands behind that address's `=`. For links about a site, `password` is the address to which they are sent.
+    pub(crate) fn token(&self, allows: Allows, account: EmailKey, password: &str, now: HubTime) -> String {
+        let minutes = match allows {
+            Allows::NewPassword => PASSWORD_MINUTES,
+            Allows::ConfirmAddress | Allows::NewAddress | Allows::ConfirmContact(_) | Allows::Resume(_) => {
+                ADDRESS_MINUTES
+            }
+            Allows::Unsubscribe(_) | Allows::LeaveSite(_) => u32::MAX.into(),
+        };
+        let said = said(allows, account, u32::try_from(now.0 / MINUTE_MS + minutes).unwrap_or(u32::MAX));
         let code = hmac::sign(&self.key, &signed(allows, &said, password));
-        let shown = HEXLOWER_PERMISSIVE.encode(&[&said[..], code.as_ref()].concat());
-        format!("{}/{script}={shown}", self.public_url)
+        HEXLOWER_PERMISSIVE.encode(&[&said[..], code.as_ref()].concat())
     }
 
     /// Whether hubs have made this link, and it still holds `now` that the account has this `password` (its hash).
@@ -104,6 +119,9 @@ impl Shown {
             (2, None) => Allows::ConfirmAddress,
             (3, Some(forum)) => Allows::Unsubscribe(forum),
             (4, None) => Allows::NewAddress,
+            (5, _) => Allows::ConfirmContact(number(1)),
+            (6, _) => Allows::LeaveSite(number(1)),
+            (7, _) => Allows::Resume(number(1)),
             _ => return None,
         };
         let (mut account, mut code) = ([0; 16], [0; CODE_BYTES]);
@@ -119,13 +137,17 @@ fn said(allows: Allows, account: EmailKey, until_minutes: u32) -> Vec<u8> {
         Allows::ConfirmAddress => (2, 0),
         Allows::Unsubscribe(forum) => (3, forum.get()),
         Allows::NewAddress => (4, 0),
+        Allows::ConfirmContact(user) => (5, user),
+        Allows::LeaveSite(user) => (6, user),
+        Allows::Resume(user) => (7, user),
     };
     [&[kind][..], &forum.to_be_bytes(), &until_minutes.to_be_bytes(), &account.0].concat()
 }
 
 /// What the code is made of.
 fn signed(allows: Allows, said: &[u8], password: &str) -> Vec<u8> {
-    let password = if matches!(allows, Allows::NewPassword | Allows::NewAddress) { password } else { "" };
+    let password =
+        if matches!(allows, Allows::ConfirmAddress | Allows::Unsubscribe(_)) { "" } else { password };
     [said, password.as_bytes()].concat()
 }
 

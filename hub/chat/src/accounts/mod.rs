@@ -5,6 +5,7 @@
 
 pub(crate) mod address;
 mod by_mail;
+mod contacts;
 mod links;
 mod passwords;
 mod refused;
@@ -13,5 +14,6 @@ mod tries;
 mod visit;
 mod writers;
 
+pub(crate) use contacts::can_resume;
 pub use links::{Allows, Links};
 pub use service::Accounts;

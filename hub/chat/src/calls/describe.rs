@@ -12,7 +12,7 @@ use loop_proto::{
 use loop_raft_store::machine::{HubState, sites::SiteRole};
 
 /// Describes the messages of one forum.
-pub(super) struct Describer<'a> {
+pub(crate) struct Describer<'a> {
     state: &'a HubState,
     scope: Option<Scope>,
     bots: BTreeSet<u32>,

@@ -100,12 +100,19 @@ impl Limits {
             Some(Action::EraseSelf(_) | Action::InviteModerator(_) | Action::AcceptInvitation(_)) => {
                 (&self.messages, MESSAGE)
             }
-            Some(Action::SignIn(_)) => (&self.messages, 1),
+            Some(Action::LeaveAddress(_) | Action::CreateWebhook(_) | Action::TestWebhook(_)) => {
+                (&self.messages, MESSAGE)
+            }
+            Some(Action::SignIn(_) | Action::Resume(_)) => (&self.messages, 1),
             Some(
                 Action::ListInbox(_)
                 | Action::ListForums(_)
                 | Action::DeleteMessages(_)
                 | Action::ExportData(_)
+                | Action::ExportSite(_)
+                | Action::ListConversations(_)
+                | Action::ListModeration(_)
+                | Action::ShowConversation(_)
                 | Action::PreviewRetention(_)
                 | Action::ShowConfinement(_)
                 | Action::SetConfinement(_)

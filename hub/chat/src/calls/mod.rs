@@ -2,6 +2,7 @@
 
 mod bookmarks;
 mod describe;
+mod desks;
 mod download;
 pub mod downloads;
 mod drafts;
@@ -27,6 +28,8 @@ mod watch;
 pub mod watchers;
 mod write;
 
+pub(crate) use describe::Describer;
+pub(crate) use desks::own_forum;
 pub use parts::Calls;
 pub use plugins::Plugins;
 pub use readers::Readers;

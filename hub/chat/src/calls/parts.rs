@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ipnetwork::IpNetwork;
 use loop_atomjump::{Call, Given};
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_fleet::{
@@ -43,6 +44,8 @@ pub struct Calls {
     pub pressure: Pressure,
     /// Whether people can confirm their addresses.
     pub sends_mail: bool,
+    /// Where webhooks may lead, beside public addresses.
+    pub webhook_networks: Arc<[IpNetwork]>,
 }
 
 impl Calls {

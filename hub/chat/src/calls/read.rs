@@ -78,7 +78,9 @@ impl Calls {
     ) -> Result<Answer, CallError> {
         asked.set_place(forum, self.log.now());
         if call.request.endpoint() == v1::Endpoint::ChatPage {
-            asked.set_assisted(self.log.read(|state| self.assisted_forums.has(state, forum)));
+            // A desk's page has no forum, and its visitors must not meet.
+            let is_assisted = self.log.read(|state| self.assisted_forums.has(state, forum));
+            asked.set_assisted(is_assisted && call.forum.is_some());
         }
         let asked = &*asked;
         if let Some(forum) = forum {

@@ -1,5 +1,7 @@
 //! Applies a site's rules to a write, and stores what follows from them: held messages, new forums, and moderators' deletions.
 
+use std::time::Duration;
+
 use loop_atomjump::People;
 use loop_hub_consensus::log::ProposeError;
 use loop_hub_gateway::{CallError, ClientCall};
@@ -15,8 +17,13 @@ use loop_raft_store::machine::{
 use metrics::counter;
 use tokio::time::Instant;
 
-use super::{describe::Describer, parts::Calls, refused::not_agreed};
+use super::{describe::Describer, journal::people_of, parts::Calls, refused::not_agreed};
 use crate::screening::{FORUM_NAME_BYTES_MAX, Hold, Screening, Verdict};
+
+/// How long a message waits for the rows that say whom it addresses.
+const ROWS_WITHIN: Duration = Duration::from_secs(2);
+/// The most people whom one message has mailed by mentioning them.
+const MENTIONS_MAX: usize = 50;
 
 impl Calls {
     /// The forum's site, if it is in one, and what becomes of the write.
@@ -30,7 +37,9 @@ impl Calls {
         if let Some(sender) = approved {
             let scope = Scope::from_bytes(&sender.scope);
             let site_version = self.log.read(|state| Some(state.sites().site(scope?)?.version)).unwrap_or(0);
-            return Ok((scope, Verdict::Publish(Some(v1::Sender { site_version, ..sender.clone() }))));
+            let mut sender = v1::Sender { site_version, ..sender.clone() };
+            self.address(scope, call, &mut sender, deadline).await;
+            return Ok((scope, Verdict::Publish(Some(sender))));
         }
         let may_be_new_site =
             |site| self.forum_of(call).is_none() && self.log.read(|state| state.sites().site(site).is_none());
@@ -46,11 +55,44 @@ impl Calls {
             self.log.fresh(deadline).await?;
             screened = self.screen_here(call);
         }
-        let (site, verdict) = screened.inspect_err(count_denial)?;
+        let (site, mut verdict) = screened.inspect_err(count_denial)?;
         if site.is_some() && (name.len() > FORUM_NAME_BYTES_MAX || std::str::from_utf8(&name).is_err()) {
             return Err(Denial::ForumName.into());
         }
+        if let Verdict::Publish(Some(sender)) = &mut verdict {
+            self.address(site, call, sender, deadline).await;
+        }
         Ok((site, verdict))
+    }
+
+    /// Notes whom a public message answers or mentions, so that they can be mailed. Without the forum's rows, it goes without.
+    async fn address(
+        &self,
+        site: Option<Scope>,
+        call: &ClientCall,
+        sender: &mut v1::Sender,
+        deadline: Instant,
+    ) {
+        let may_address = |field| call.params.get(field).is_some_and(|text| text.contains(&b'@'));
+        let reply_to = loop_atomjump::message_id(call.params.get("reply_to"));
+        let is_public = !sender.to_staff && sender.recipient == 0;
+        let is_wanted =
+            self.sends_mail && site.is_some() && is_public && (reply_to.is_some() || may_address("message"));
+        let Some(forum) = is_wanted.then(|| self.forum_of(call)).flatten() else { return };
+        if self.placement.is_deserted(forum) {
+            return;
+        }
+        let (text, until) =
+            (call.params.text("message").unwrap_or_default(), deadline.min(Instant::now() + ROWS_WITHIN));
+        let mentioned = self.windows.read(Some(forum), until, |view| {
+            Ok(people_of(view.window).mentioned_in(&text).map(|person| person.id).collect::<Vec<_>>())
+        });
+        let mentioned = Box::pin(mentioned).await.unwrap_or_default();
+        if let Some(id) = reply_to {
+            let original = Box::pin(self.windows.find_message(forum, id.get(), until)).await.ok().flatten();
+            sender.addressed.extend(original.filter(|row| row.active).and_then(|row| row.author_id));
+        }
+        sender.addressed.extend(mentioned.into_iter().take(MENTIONS_MAX));
     }
 
     fn screen_here(&self, call: &mut ClientCall) -> Result<(Option<Scope>, Verdict), Denial> {
@@ -91,7 +133,7 @@ impl Calls {
         name: &[u8],
         deadline: Instant,
     ) -> Result<(), CallError> {
-        let forum = v1::SiteForum { name: String::from_utf8_lossy(name).into_owned(), pinned_message_id: 0 };
+        let forum = v1::SiteForum { name: String::from_utf8_lossy(name).into_owned(), ..Default::default() };
         let entered =
             self.store_entry(Entry::new(site, key.0, Value::Forum(Box::new(forum))), deadline).await;
         entered.map_err(|error| {

@@ -9,6 +9,7 @@ use std::{
 
 use futures::{StreamExt, future::BoxFuture, stream};
 use loop_atomjump::{Audience, Message, People};
+use loop_hub_fleet::mesh::company::Seat;
 use loop_hub_gateway::{CallError, EventCursor, Events, SharedEvent, SiteError};
 use loop_proto::{
     ids::{ForumId, ForumKey},
@@ -17,7 +18,7 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     HubState, Record,
-    sites::{Entry, Kind, SiteRole, Value},
+    sites::{Entry, Key, Kind, SiteRole, Sites, Value},
 };
 use tokio::time::{Instant, timeout};
 
@@ -27,7 +28,7 @@ use super::{
     parts::Calls,
     watchers::{Place, key_of_site},
 };
-use crate::sites::{NO_SITE, arrival, item_id};
+use crate::sites::{NO_SITE, arrival, conversation_id, item_id};
 
 /// A position beyond the log, which gets a reset.
 const LOST: u64 = u64::MAX;
@@ -44,6 +45,10 @@ struct SiteFollower {
     rows_version: u64,
     /// The items of the inbox that it was told of, and the version of the status at that time.
     inbox: (BTreeSet<String>, Option<u64>),
+    /// The table as of the last look, to find the conversations that have changed.
+    sites: Sites,
+    /// Tells a desk's visitors that somebody of the team is there.
+    _seat: Seat,
 }
 
 impl Calls {
@@ -69,6 +74,12 @@ impl Calls {
             let record =
                 cursor.map_or(now.record, |cursor| if is_valid(cursor) { cursor.record } else { LOST });
             let rows_version = place.shared().rows_version;
+            let (mut seat, _) = self.company.seat(key_of_site(site), None);
+            let (sites, is_person) = self.log.read(|state| {
+                let is_staff = state.site_role(site, &session_id) >= SiteRole::Moderator;
+                (state.sites().clone(), is_staff && state.bot(site, &session_id).is_none())
+            });
+            seat.shows(is_person);
             let mut follower = SiteFollower {
                 calls: self,
                 group_id,
@@ -78,6 +89,8 @@ impl Calls {
                 record,
                 rows_version,
                 inbox: Default::default(),
+                sites,
+                _seat: seat,
             };
             let mut first = follower.look(deadline).await?;
             first.push(follower.heartbeat());
@@ -154,7 +167,17 @@ impl SiteFollower {
             );
             events.extend(items.into_iter().filter(|(id, _)| !told.contains(id)).map(|(_, event)| event));
         }
+        events.extend(self.conversations()?);
         Ok(events.into_iter().map(SharedEvent::new).collect())
+    }
+
+    /// An event for each conversation that has changed since the last look.
+    fn conversations(&mut self) -> Result<Vec<v1::ForumEvent>, SiteError> {
+        let (role, now) = self.calls.log.read(|state| (self.role(state), state.sites().clone()));
+        let (before, is_told) = (std::mem::replace(&mut self.sites, now), role? >= SiteRole::Moderator);
+        let is_own = |key: &Key| is_told && key.scope == self.site && key.kind == Kind::Conversation;
+        let told = |key| v1::ForumEvent { item: Some(conversation_id(&key)), ..event("conversation", None) };
+        Ok(self.sites.changed_since(&before).filter(is_own).map(told).collect())
     }
 
     fn role(&self, state: &HubState) -> Result<SiteRole, SiteError> {

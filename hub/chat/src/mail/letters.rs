@@ -82,17 +82,17 @@ impl Letters {
             About::Password(words) => {
                 let link = link(Allows::NewPassword);
                 let text = [words.say("mail-password-text"), &link, words.say("mail-ignore")];
-                self.form(account, words.say("mail-password"), &text, None, now)
+                self.form(&account.email, words.say("mail-password"), &text, None, now)
             }
             About::Address(words) => {
                 let link = link(Allows::ConfirmAddress);
                 let text = [words.say("mail-address-text"), &link, words.say("mail-ignore")];
-                self.form(account, words.say("mail-address"), &text, None, now)
+                self.form(&account.email, words.say("mail-address"), &text, None, now)
             }
             About::NewAddress(words) => {
                 let link = link(Allows::NewAddress);
                 let text = [words.say("mail-new-address-text"), &link, words.say("mail-ignore")];
-                self.form(account, words.say("mail-address"), &text, None, now)
+                self.form(&account.email, words.say("mail-address"), &text, None, now)
             }
             About::Message(notice) => {
                 let words = Words::of(&account.language).unwrap_or(notice.language);
@@ -110,21 +110,27 @@ impl Letters {
                 );
                 text.push(format!("{}\n{end}", words.say("mail-message-end")));
                 let text: Vec<&str> = text.iter().map(String::as_str).collect();
-                self.form(account, &words.say_of("mail-message", &notice.title), &text, Some(&end), now)
+                self.form(
+                    &account.email,
+                    &words.say_of("mail-message", &notice.title),
+                    &text,
+                    Some(&end),
+                    now,
+                )
             }
         }
     }
 
     /// `unsubscribe`: what programs offer by a button of their own.
-    fn form(
+    pub fn form(
         &self,
-        account: &Account,
+        email: &str,
         subject: &str,
         text: &[&str],
         unsubscribe: Option<&str>,
         now: HubTime,
     ) -> Option<Message> {
-        let to = recipient(&account.email)?;
+        let to = recipient(email)?;
         let id = HEXLOWER.encode(&self.io.random_id());
         let subject: String = subject.chars().filter(|c| !c.is_control()).collect();
         let mut letter = Message::builder()

@@ -1,20 +1,20 @@
-//! Mail: links for people who have forgotten a password or created an account, and notifications for
-//! subscribers of forums and recipients of private messages.
+//! Mail: links for accounts, notifications for the subscribers of forums, and digests of what is unread in a site.
 //!
-//! # Why each mail is sent at most once
+//! The leader sends all mails, and has no queue of its own. No request waits for mail. Addresses and texts are never logged.
 //!
-//! The leader sends all mails, and has no queue of its own. Mails that somebody has requested are in a short
-//! replicated list. Notifications follow from the messages in the log; only the position up to which people
-//! were notified is replicated. When the leader has reached the mail server, it claims a mail in the log, and
-//! then sends it. So the next leader finds all unclaimed mails, and if two hubs consider themselves the
-//! leader, only one of them gets the claim.
+//! # Links and subscribers: at most once
 //!
-//! The disadvantage: a mail is lost if its hub fails between the claim and the mail server's answer, or while
-//! that server has postponed it. People then request the link again, and subscribers are notified of the next
-//! message. Sending a mail twice would be worse.
+//! Mails that somebody has requested are in a short replicated list. Subscribers' notifications follow from the
+//! messages in the log; only the position up to which people were notified is replicated. When the leader has
+//! reached the mail server, it claims a mail in the log, and then sends it. So a mail is lost if its hub fails in
+//! between. People then request the link again, and subscribers are notified of the next message.
 //!
-//! No request waits for mail. Addresses and texts are never logged.
+//! # Digests: at least once
+//!
+//! A visitor's question has no next message, so it leaves the site's outbox only after the mail server has taken it.
 
+mod digest;
+mod digests;
 mod letters;
 mod news;
 mod readers;

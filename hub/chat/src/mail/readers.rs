@@ -149,7 +149,12 @@ fn may_tell_anybody(state: &HubState, said: &Said) -> bool {
     match said.to {
         // The first one who subscribes makes the user who stands for all of them.
         Audience::Forum => state.forum(said.forum).is_some_and(|forum| forum.access.group_user.is_some()),
-        Audience::User(user) => state.accounts().of_user(user).is_some_and(|account| account.is_confirmed),
+        Audience::User(user) => {
+            // A site that sends digests has it in its outbox.
+            let site = state.forum(said.forum).and_then(|forum| state.sites().of_forum(forum.key));
+            state.accounts().of_user(user).is_some_and(|account| account.is_confirmed)
+                && site.is_none_or(|site| state.mail_topics(site, user).is_none())
+        }
     }
 }
 

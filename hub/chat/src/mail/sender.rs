@@ -17,7 +17,11 @@ use loop_proto::{
     ids::EmailKey,
     v1::{self, MailKind, command::Body},
 };
-use loop_raft_store::machine::{HubState, level, mail::AskedMail};
+use loop_raft_store::machine::{
+    HubState, level,
+    mail::AskedMail,
+    sites::{Destination, Queue},
+};
 use metrics::counter;
 use tokio::{
     sync::Mutex,
@@ -26,6 +30,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    digests::{Digests, Prepared},
     letters::{About, Letters},
     news::{LATE_MS, News},
     readers::Readers,
@@ -34,6 +39,7 @@ use super::{
 use crate::{
     accounts::{Links, address},
     config::MailConfig,
+    outbox,
     windows::Windows,
 };
 
@@ -57,6 +63,8 @@ const PACE: Pace = Pace { burst: 5, every: Duration::from_secs(720) };
 const PACES_MAX: usize = 65_536;
 /// How long status reports a refused mail, unless the server accepts another one.
 const REFUSAL_SHOWN: Duration = Duration::from_secs(3600);
+/// What digests are called in logs and metrics.
+const DIGEST: &str = "digest";
 
 /// What mail is sent with.
 pub struct MailerParts {
@@ -119,6 +127,7 @@ struct Desk {
     notices: VecDeque<Due>,
     /// Claimed by this hub, and wanted later.
     again: VecDeque<Due>,
+    digests: Digests,
     /// When the mail server is tried next.
     next_try: Instant,
     /// For how long it is left alone if that fails.
@@ -131,7 +140,7 @@ impl Mailer {
         let MailerParts { config, links, raft, log, windows, io, shutdown } = parts;
         let public_url = links.public_url().to_owned();
         // An alert uses these, and Prometheus does not count the first value of a series as an increase.
-        for kind in About::KINDS {
+        for kind in About::KINDS.into_iter().chain([DIGEST]) {
             counter!("loop_mails_total", "kind" => kind, "outcome" => "refused").increment(0);
         }
         Arc::new(Self {
@@ -153,7 +162,8 @@ impl Mailer {
         Box::pin(async move {
             let mut look = interval(CHECK_INTERVAL);
             look.set_missed_tick_behavior(MissedTickBehavior::Delay);
-            let mut desk = Desk::new(Instant::now());
+            let mut desk =
+                Desk::new(Instant::now(), Digests::new(self.log.clone(), self.readers.windows.clone()));
             loop {
                 tokio::select! {
                     biased;
@@ -238,11 +248,11 @@ impl Mailer {
     }
 
     /// The next mail. Whoever asks for one while thousands of subscribers are told does not wait for these.
-    fn next(&self, desk: &mut Desk) -> Option<Due> {
+    fn next(&self, desk: &mut Desk, with_notices: bool) -> Option<Due> {
         if desk.asked_at.elapsed() >= CHECK_INTERVAL {
             self.look_for_asked(desk);
         }
-        desk.next(Instant::now())
+        desk.next(Instant::now(), with_notices)
     }
 
     /// Sends what is due. Nothing is claimed before the mail server is reached.
@@ -255,21 +265,33 @@ impl Mailer {
                 return;
             }
         }
-        while let Some(due) = self.next(desk) {
+        let is_settled = desk.leads_since.is_some_and(|since| since.elapsed() >= SETTLE);
+        let mut queues = VecDeque::from(if is_settled { desk.digests.due() } else { Vec::new() });
+        loop {
+            // Whoever has asked for a mail is served first, and subscribers are served last.
+            let due = self.next(desk, queues.is_empty());
+            // Another site's digest may have used up what its address may get.
+            let is_ready = |queue: &Queue| desk.leads_since.is_some() && desk.digests.is_ready(*queue);
+            let queue =
+                due.is_none().then(|| std::iter::from_fn(|| queues.pop_front()).find(is_ready)).flatten();
+            if due.is_none() && queue.is_none() {
+                break;
+            }
             let mut conversation = match open.take() {
                 Some(conversation) => conversation,
                 None => match self.begin(desk).await {
                     Some(conversation) => conversation,
-                    None => return desk.put_back(due),
+                    None => return due.into_iter().for_each(|due| desk.put_back(due)),
                 },
             };
             let _under_way = self.under_way.lock().await;
-            if self.shutdown.is_cancelled() {
-                return;
-            }
-            if self.send(due, &mut conversation, desk).await {
-                open = Some(conversation);
-            }
+            let goes_on = match (due, queue) {
+                _ if self.shutdown.is_cancelled() => return,
+                (Some(due), _) => self.send(due, &mut conversation, desk).await,
+                (_, Some(queue)) => self.send_digest(queue, &mut conversation, &mut desk.digests).await,
+                (None, None) => break,
+            };
+            open = goes_on.then_some(conversation);
         }
         if let Some(conversation) = open {
             conversation.end().await;
@@ -331,6 +353,44 @@ impl Mailer {
         false
     }
 
+    /// Hands over the mail of a site's queue, and then takes its notifications out. Whether the conversation goes on.
+    async fn send_digest(
+        &self,
+        queue: Queue,
+        conversation: &mut Conversation,
+        digests: &mut Digests,
+    ) -> bool {
+        let kind = if let Destination::Mail(_) = queue.to { DIGEST } else { "address" };
+        // A leader that is cut off would not know what has been read or erased since.
+        if self.log.fresh(self.log.deadline(PROPOSE_WITHIN)).await.is_err() {
+            return true;
+        }
+        let Prepared { letter, entries } = digests.prepare(queue, &self.letters).await;
+        if let Some(letter) = letter {
+            let outcome = conversation.hand_over(&letter).await;
+            digests.handed_over(queue);
+            let (name, why) = match &outcome {
+                Outcome::Sent => ("sent", ""),
+                Outcome::Later(why) => ("wanted_later", &**why),
+                Outcome::Refused(why) => ("refused", &**why),
+                Outcome::Unknown => ("unknown", ""),
+            };
+            note(kind, name, why);
+            match outcome {
+                Outcome::Sent => *self.refused.lock() = None,
+                Outcome::Refused(why) => {
+                    *self.refused.lock() = Some((Instant::now(), why));
+                    return false;
+                }
+                Outcome::Later(_) | Outcome::Unknown => return false,
+            }
+        }
+        if let Err(error) = outbox::remove(&self.log, queue.site, &entries, Vec::new()).await {
+            tracing::warn!(%error, "a digest may be sent a second time");
+        }
+        true
+    }
+
     /// The mail as it is to be now; `None`: nobody is to get it any more.
     async fn letter(&self, due: &Due) -> Option<Message> {
         let mut account = self.log.read(|state| state.accounts().by_key(&due.to).cloned())?;
@@ -371,8 +431,9 @@ impl Due {
 }
 
 impl Desk {
-    fn new(now: Instant) -> Self {
+    fn new(now: Instant, digests: Digests) -> Self {
         Self {
+            digests,
             leads_since: None,
             news: None,
             asked: VecDeque::new(),
@@ -385,12 +446,12 @@ impl Desk {
     }
 
     /// Who has asked for a mail waits for it.
-    fn next(&mut self, now: Instant) -> Option<Due> {
+    fn next(&mut self, now: Instant, with_notices: bool) -> Option<Due> {
         if let Some(due) = self.asked.pop_front() {
             return Some(due);
         }
         let again = self.again.iter().position(|due| due.from <= now);
-        again.and_then(|at| self.again.remove(at)).or_else(|| self.notices.pop_front())
+        again.and_then(|at| self.again.remove(at)).or_else(|| self.notices.pop_front_if(|_| with_notices))
     }
 
     /// What was asked for and not claimed is found again where it was.

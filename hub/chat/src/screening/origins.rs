@@ -5,6 +5,7 @@ use url::Url;
 
 /// Stands for `*` while an address is parsed.
 const WILDCARD: &str = "wildcard-";
+const PAGE_BYTES_MAX: usize = 500;
 
 /// The origin as browsers write it. Takes any address of a page there, also without its scheme.
 pub fn normalize(typed: &str) -> Option<String> {
@@ -19,6 +20,14 @@ pub fn normalize(typed: &str) -> Option<String> {
     let is_plain = url.host_str()?.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte));
     let origin = url.origin().ascii_serialization().replacen(&format!("://{WILDCARD}."), "://*.", 1);
     (is_plain && url.username().is_empty() && origin.len() <= 300).then_some(origin)
+}
+
+/// A page's address for links, if it has one of these origins. Its query and fragment may be secret, so they go.
+pub fn own_page(allowed: &[String], address: &str) -> Option<String> {
+    let url = Url::parse(address).ok().filter(|url| matches!(url.scheme(), "http" | "https"))?;
+    let origin = url.origin().ascii_serialization();
+    let page = format!("{origin}{}", url.path());
+    (!allowed.is_empty() && allows(allowed, &origin) && page.len() <= PAGE_BYTES_MAX).then_some(page)
 }
 
 /// The origins, each followed by its twin with or without `www.`: most websites answer at both.
@@ -75,6 +84,22 @@ mod tests {
                 [origin].into_iter().chain(twin).collect::<Vec<_>>()
             );
         }
+    }
+
+    #[test]
+    fn links_lead_only_to_the_sites_own_pages() {
+        let allowed = ["https://*.example.org".to_owned()];
+        for (address, page) in [
+            ("https://ann:pw@Shop.example.org/a b?token=1#x", Some("https://shop.example.org/a%20b")),
+            ("https://shop.example.org@evil.example/", None),
+            ("https://evil.example/.example.org", None),
+            ("https://evil.example\\.example.org", None),
+            ("blob:https://shop.example.org/1", None),
+            ("javascript://shop.example.org/%0Aalert(1)", None),
+        ] {
+            assert_eq!(own_page(&allowed, address).as_deref(), page, "{address}");
+        }
+        assert_eq!(own_page(&[], "https://shop.example.org/"), None);
     }
 
     #[test]

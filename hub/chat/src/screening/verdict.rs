@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use loop_atomjump::{
     Message, Revision, clean_name,
-    post::{Post, Recipient, remove_name, set_recipient},
+    post::{Post, Recipient, remove_name, remove_recipient, set_recipient},
 };
 use loop_hub_gateway::ClientCall;
 use loop_net::callers::network;
@@ -76,6 +76,7 @@ pub fn check_revision(
     let Some(row) = row else { return Ok(()) };
     let other = [row.author_id, row.whisper_to_id].into_iter().flatten().find(|reader| *reader != user);
     let audience = match other {
+        _ if state.sites().is_desk(scope) => Audience::Staff,
         _ if !Message::from_row(row).is_private() => Audience::Everybody,
         Some(other) if exists(Key::of_block(scope, other, user)) => Audience::Unwilling,
         Some(other) if state.user_role(scope, other) > SiteRole::Visitor => Audience::Staff,
@@ -185,8 +186,16 @@ impl<'a> Screening<'a> {
         let session_id = &call.request.session_id;
         let kept = self.state.session(session_id).map_or("", |session| &session.name);
         let name = if self.is_signed_in(session_id) { kept.to_owned() } else { post.shown_name(kept) };
-        let to_all_staff = post.recipient == Recipient::Staff;
-        let recipient = if let Recipient::User(user) = post.recipient { user } else { 0 };
+        let desk = self.site.filter(|site| site.desk).and(call.forum);
+        let asks_desk = desk.is_some() && !self.state.is_of_team(self.scope, session_id);
+        let visitor =
+            desk.and_then(|key| self.state.sites().forum(self.scope, key)).map(|forum| forum.visitor);
+        let to_all_staff = post.recipient == Recipient::Staff || asks_desk;
+        let recipient = match post.recipient {
+            // All of the team read what is between a desk and its visitor.
+            Recipient::User(user) if !asks_desk && Some(user) != visitor => user,
+            _ => 0,
+        };
         let is_staff = self.site.is_some_and(|site| SiteRole::of(site, recipient) > SiteRole::Visitor);
         let proof = self.site.zip(call.params.text("proof"));
         v1::Sender {
@@ -201,7 +210,15 @@ impl<'a> Screening<'a> {
             to_staff: self.site.is_some() && self.is_visitor(session_id) && (to_all_staff || is_staff),
             recipient,
             approved: false,
+            page: self.page(call).unwrap_or_default(),
+            addressed: Vec::new(),
         }
+    }
+
+    /// Where a message was written, if links may lead there.
+    fn page(&self, call: &ClientCall) -> Option<String> {
+        let allowed = &self.settings()?.origins;
+        origins::own_page(allowed, &call.params.text("clientremoteurl").filter(|_| !allowed.is_empty())?)
     }
 
     fn complete(&self, call: &mut ClientCall, sender: &v1::Sender) {
@@ -210,8 +227,10 @@ impl<'a> Screening<'a> {
             remove_name(&mut call.request);
         }
         // Not to the forum's subscribers, who need not be of the staff. Moderators read it in the inbox.
-        if sender.to_staff && sender.recipient == 0 {
-            set_recipient(&mut call.request, site.owner);
+        match sender.recipient {
+            0 if site.desk => remove_recipient(&mut call.request),
+            0 if sender.to_staff => set_recipient(&mut call.request, site.owner),
+            _ => {}
         }
     }
 
@@ -228,7 +247,7 @@ impl<'a> Screening<'a> {
         let is_admitted =
             self.state.admit(session_id, &v1::Sender { has_proof: true, ..sender.clone() }, self.now).is_ok();
         is_admitted
-            && self.ruling(session_id, Act::Typing { name: &sender.name }, audience_of(post, sender))
+            && self.ruling(session_id, Act::Typing { name: &sender.name }, self.audience_of(post, sender))
                 == Ruling::Allow
             && (!is_newcomer || self.member(session_id).is_some() && pressure.allows_typing(self.scope))
     }
@@ -270,7 +289,7 @@ impl<'a> Screening<'a> {
             Err(denial) => return Err(denial),
         };
         let act = Act::Post { name: &sender.name, text: &post.text, quoted_name: &post.reply_name };
-        let audience = audience_of(post, sender);
+        let audience = self.audience_of(post, sender);
         let ruling = self.ruling(session_id, act, audience);
         if ruling != Ruling::Allow || !is_over_budget {
             return Ok(ruling);
@@ -283,15 +302,15 @@ impl<'a> Screening<'a> {
             None => Ok(policy::hold(act, audience, "flood")),
         }
     }
-}
 
-/// The log checks a new message against its recipient's blocks.
-fn audience_of(post: &Post, sender: &v1::Sender) -> Audience {
-    match sender {
-        _ if !post.is_private() => Audience::Everybody,
-        v1::Sender { to_staff: true, .. } => Audience::Staff,
-        v1::Sender { recipient: 0, .. } => Audience::Unwilling,
-        _ => Audience::Visitor,
+    /// The log checks a new message against its recipient's blocks.
+    fn audience_of(&self, post: &Post, sender: &v1::Sender) -> Audience {
+        match sender {
+            _ if sender.to_staff || self.site.is_some_and(|site| site.desk) => Audience::Staff,
+            _ if !post.is_private() => Audience::Everybody,
+            v1::Sender { recipient: 0, .. } => Audience::Unwilling,
+            _ => Audience::Visitor,
+        }
     }
 }
 
@@ -310,6 +329,7 @@ fn held_message(call: &ClientCall, post: Post, sender: v1::Sender, reason: &str)
         reply_name: clean_name(&post.reply_name),
         base_url: call.request.base_url.clone(),
         payment_page: call.request.payment_page,
+        page: sender.page,
         // The log fills these in.
         at_s: 0,
         user_id: 0,

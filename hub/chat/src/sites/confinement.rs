@@ -169,11 +169,15 @@ fn setting(state: &HubState, target: Target, role: SiteRole) -> v1::ConfinementI
     }
 }
 
-/// Gives forums that leave a site its confinement: visitors have written there under that promise.
-pub(super) async fn hand_down(cx: &Context<'_>, forums: &[ForumKey]) -> Result<(), SiteError> {
+/// Gives forums that leave a site its confinement: visitors have written there under that promise. Those of a desk stay closed.
+pub(super) async fn hand_down(cx: &Context<'_>, forums: &[ForumKey], is_desk: bool) -> Result<(), SiteError> {
     for key in forums {
-        let (scope, record) = (Scope::of_forum(*key), cx.read(|state| state.confinement_of(*key, None)));
-        if record.confined {
+        let scope = Scope::of_forum(*key);
+        let (mut record, own) =
+            cx.read(|state| (state.confinement_of(*key, None), state.sites().confinement(scope)));
+        record.members_only |= is_desk;
+        // A large site takes several requests, and each goes on where the last one has stopped.
+        if (record.confined || record.members_only) && own != Some(record) {
             cx.change(scope, 0, [Entry::of(scope, Value::Confinement(record))], Vec::new()).await?;
         }
     }

@@ -22,7 +22,7 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     HubState,
-    sites::{Entry, Key, Kind, SiteRole, Value},
+    sites::{Entry, Key, Kind, SiteRole, Sites, Value},
 };
 use tokio::time::Instant;
 
@@ -31,8 +31,8 @@ use crate::calls::Committed;
 
 const KINDS: [(Kind, &str); 3] = [(Kind::Held, "held"), (Kind::Report, "report"), (Kind::Private, "private")];
 /// Texts that have not come by then are listed as unavailable.
-const TEXTS_WITHIN: Duration = Duration::from_secs(3);
-const TEXTS_AT_ONCE: usize = 8;
+pub(super) const TEXTS_WITHIN: Duration = Duration::from_secs(3);
+pub(super) const TEXTS_AT_ONCE: usize = 8;
 const NO_ITEM: SiteError = SiteError::NotFound("this item is no longer in the inbox");
 
 /// When an item came, if it is for this user. Nobody else sees what is written to one of the staff.
@@ -57,15 +57,30 @@ pub(super) fn count(state: &HubState, site: Scope) -> u32 {
         .unwrap_or(u32::MAX)
 }
 
-pub(super) async fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
-    let ((scope, _), user) = (cx.require_site(SiteRole::Moderator)?, cx.user());
-    let sites = cx.read(|state| state.sites().clone());
+/// The items for a user, each with its time and the name of its kind.
+pub(super) fn items(
+    sites: &Sites,
+    (site, user): (Scope, Option<u32>),
+    with_conversations: bool,
+) -> Vec<(u64, &'static str, Arc<Entry>)> {
+    let is_in_conversation = |entry: &Entry| {
+        let Value::Private(item) = &entry.value else { return false };
+        let found =
+            ForumKey::from_bytes(&item.forum_key).and_then(|key| sites.conversation(site, item.user_id, key));
+        found.is_some_and(|conversation| conversation.message_ids.contains(&item.message_id))
+    };
     let mut entries = Vec::new();
     for (kind, name) in KINDS {
-        entries.extend(
-            sites.of_kind(scope, kind).filter_map(|entry| Some((arrival(entry, user)?, name, entry.clone()))),
-        );
+        let wanted =
+            sites.of_kind(site, kind).filter(|entry| with_conversations || !is_in_conversation(entry));
+        entries.extend(wanted.filter_map(|entry| Some((arrival(entry, user)?, name, entry.clone()))));
     }
+    entries
+}
+
+pub(super) async fn list(cx: &Context<'_>, asked: v1::ListPage, with_conversations: bool) -> Reply {
+    let ((scope, _), user) = (cx.require_site(SiteRole::Moderator)?, cx.user());
+    let mut entries = items(&cx.read(|state| state.sites().clone()), (scope, user), with_conversations);
     entries.sort_by_key(|(at_s, _, entry)| Reverse((*at_s, entry.key.id)));
     let (entries, more) = page(entries, asked);
     let until = cx.deadline.min(Instant::now() + TEXTS_WITHIN);
@@ -131,16 +146,14 @@ pub(super) fn shown(name: &str, user: u32) -> String {
     display_name(name, Some(user).filter(|user| *user != 0))
 }
 
+/// The reverse of [`item_id`].
+pub(super) fn item_key(scope: Scope, id: &str) -> Option<Key> {
+    let (kind, id) = id.trim().split_once('-')?;
+    Some(Key::new(scope, KINDS.iter().find(|(_, name)| *name == kind)?.0, u128::from_str_radix(id, 16).ok()?))
+}
+
 fn find(cx: &Context<'_>, scope: Scope, id: &str) -> Result<Arc<Entry>, SiteError> {
-    let key = || {
-        let (kind, id) = id.trim().split_once('-')?;
-        Some(Key::new(
-            scope,
-            KINDS.iter().find(|(_, name)| *name == kind)?.0,
-            u128::from_str_radix(id, 16).ok()?,
-        ))
-    };
-    let entry = key().and_then(|key| cx.read(|state| state.sites().get(&key).cloned()));
+    let entry = item_key(scope, id).and_then(|key| cx.read(|state| state.sites().get(&key).cloned()));
     entry.filter(|entry| arrival(entry, cx.user()).is_some()).ok_or(NO_ITEM)
 }
 
@@ -174,14 +187,14 @@ pub(super) async fn approve(cx: &Context<'_>, id: &str) -> Reply {
         let resume = v1::SignInUser { user_id: held.user_id, next_session_id, ..Default::default() };
         cx.sign_in(resume).await?;
     }
-    if held.to_staff {
+    if held.to_staff && !site.desk {
         set_recipient(&mut call.request, if held.recipient == 0 { site.owner } else { held.recipient });
     }
     let key = ForumKey::of_name(held.forum.as_bytes());
     if cx.read(|state| crate::screening::scope_of(state, key, Some(held.forum.as_bytes()))) != Some(scope) {
         return Err(SiteError::Conflict("its forum has left the site".to_owned()));
     }
-    let v1::HeldMessage { address, name, sessionless, to_staff, recipient, .. } = (**held).clone();
+    let v1::HeldMessage { address, name, sessionless, to_staff, recipient, page, .. } = (**held).clone();
     let sender = v1::Sender {
         scope: scope.to_bytes(),
         address,
@@ -190,6 +203,7 @@ pub(super) async fn approve(cx: &Context<'_>, id: &str) -> Reply {
         to_staff,
         recipient,
         approved: true,
+        page,
         ..Default::default()
     };
     match cx.calls.commit_approved(call, &sender, cx.deadline).await {

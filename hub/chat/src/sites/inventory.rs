@@ -9,7 +9,7 @@ use loop_atomjump::normalize;
 use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
     HubState, level,
-    sites::{Entry, Key, Kind, SiteRole, Value},
+    sites::{Destination, Entry, Key, Kind, Queue, SiteRole, Value},
 };
 
 /// Stands for an address in a site's log whose account is gone, if its user is not known.
@@ -80,7 +80,7 @@ impl Removal<'_> {
             Self::Messages { scope, .. }
             | Self::Message { scope, .. }
             | Self::Quotes(Some(scope))
-            | Self::Expired { site: scope, .. } => between(scope, Kind::Held, Kind::Private),
+            | Self::Expired { site: scope, .. } => between(scope, Kind::Held, Kind::Conversation),
             // Its confinement goes with its record, so that no forum is opened without it in between.
             Self::Site(site) => between(site, Kind::Forum, Kind::Budget),
         }
@@ -177,7 +177,13 @@ pub(crate) fn fate(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fat
             removal.without_account() == Some(change.user_id)
                 || matches!(removal, Removal::Address { user, .. } if user == change.user_id),
         ),
-        Value::Report(_) | Value::Private(_) => Fate::Keep,
+        Value::Conversation(conversation) => of_conversation(state, conversation, removal),
+        Value::Contact(contact) => Fate::removed_if(removal.without_account() == Some(contact.user_id)),
+        Value::Notification(notification) => Fate::removed_if(
+            is_erased(notification.author) && !matches!(removal, Removal::User { keeps_messages: true, .. })
+                || reader(entry).is_some_and(|user| removal.without_account() == Some(user)),
+        ),
+        Value::Report(_) | Value::Private(_) | Value::Delivery(_) => Fate::Keep,
         // These name nobody, or by numbers that a deletion needs.
         Value::Forum(_) | Value::Policy(_) | Value::Budget(_) | Value::Retention(_) | Value::Backups(_) => {
             Fate::Keep
@@ -189,6 +195,27 @@ pub(crate) fn fate(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fat
         | Value::DeletedFile(_)
         | Value::Restoration(_) => Fate::Keep,
     }
+}
+
+/// Messages that their author leaves stay in the inbox, without the page.
+fn of_conversation(state: &HubState, conversation: &v1::Conversation, removal: Removal<'_>) -> Fate {
+    let v1::Conversation { user_id, ref forum_key, at_s, .. } = *conversation;
+    match removal.erased() {
+        _ if removal.takes_item(state, user_id, ForumKey::from_bytes(forum_key), at_s) => Fate::Remove,
+        Some(user) if user == user_id => Fate::Replace(Value::Conversation(Box::new(v1::Conversation {
+            page: String::new(),
+            ..conversation.clone()
+        }))),
+        _ => Fate::Keep,
+    }
+}
+
+/// The user for whom a notification waits.
+fn reader(entry: &Entry) -> Option<u32> {
+    let (Destination::Mail(user) | Destination::Confirmation(user)) = Queue::of(&entry.key)?.to else {
+        return None;
+    };
+    Some(user)
 }
 
 /// A ban stays, or it could be lifted in this way. A keyed hash recognises the person when they come back.
@@ -263,7 +290,15 @@ pub(super) fn describe(state: &HubState, entry: &Entry, user: u32) -> Option<(&'
         Value::Site(site) => {
             (SiteRole::of(site, user).name(), SiteRole::of(site, user) > SiteRole::Visitor, "")
         }
-        Value::Member(member) => ("member", member.user_id == user, &*member.name),
+        Value::Member(member) => {
+            let text = || format!("{} {}", member.name, member.page).trim_end().to_owned();
+            return (member.user_id == user).then(|| ("member", text()));
+        }
+        Value::Conversation(conversation) => {
+            ("conversation", conversation.user_id == user, &*conversation.page)
+        }
+        Value::Contact(contact) => ("contact", contact.user_id == user, &*contact.email),
+        Value::Notification(_) => ("notification", reader(entry) == Some(user), ""),
         Value::Ban(ban) => ("ban", ban.user_id == user, &*ban.name),
         Value::Block(block) => {
             return (block.blocker == user).then(|| ("block", format!("user {}", block.blocked)));
@@ -284,7 +319,12 @@ pub(super) fn describe(state: &HubState, entry: &Entry, user: u32) -> Option<(&'
         }
         // Its message is exported with its forum.
         Value::Private(_) => return None,
-        Value::Forum(_) | Value::Policy(_) | Value::Budget(_) | Value::Retention(_) | Value::Backups(_) => {
+        Value::Delivery(_)
+        | Value::Forum(_)
+        | Value::Policy(_)
+        | Value::Budget(_)
+        | Value::Retention(_)
+        | Value::Backups(_) => {
             return None;
         }
         Value::Purge(_)
@@ -345,13 +385,18 @@ mod tests {
                 ..Default::default()
             })),
             Value::Invitation(v1::StaffInvitation { user_id }),
+            Value::Conversation(Box::new(v1::Conversation { user_id, page: text(), ..Default::default() })),
+            Value::Contact(v1::Contact { user_id, email: text(), ..Default::default() }),
             Value::AddressChange(v1::AddressChange { user_id, email: text() }),
             Value::Event(Box::new(v1::SiteEvent {
                 detail: format!("private (user {user_id})"),
                 ..Default::default()
             })),
         ];
-        values.into_iter().map(|value| Entry::of(SITE, value)).collect()
+        let queue = Queue { site: SITE, to: Destination::Mail(user_id) };
+        let notification =
+            HubState::new(Bounds::default()).next_in(queue, Default::default(), Default::default());
+        values.into_iter().map(|value| Entry::of(SITE, value)).chain([notification]).collect()
     }
 
     #[test]

@@ -3,12 +3,15 @@
 mod bots;
 mod confinement;
 mod context;
+mod conversations;
 mod duties;
 mod erasure;
+mod export;
 mod image_counts;
 mod inbox;
 pub(crate) mod inventory;
 mod moderation;
+mod notifications;
 mod ownership;
 mod personal_data;
 mod purge;
@@ -23,8 +26,10 @@ mod takedown;
 mod token;
 mod visitors;
 mod walk;
+mod webhooks;
 
 pub(crate) use context::{NO_SITE, actor, not_changed};
+pub(crate) use conversations::conversation_id;
 pub(crate) use inbox::{arrival, item_id};
 pub use service::Sites;
 pub(crate) use visitors::status_of;

@@ -206,7 +206,7 @@ pub(super) async fn list_forums(cx: &Context<'_>, asked: v1::ListPage) -> Reply 
     let (scope, _) = cx.require_site(SiteRole::Moderator)?;
     let (listed, more) = page(purge::forums_by_activity(cx.calls, scope).await, asked);
     let info = |(active_at_s, key)| {
-        let v1::SiteForum { name, pinned_message_id } =
+        let v1::SiteForum { name, pinned_message_id, .. } =
             cx.read(|state| state.sites().forum(scope, key).cloned())?;
         Some(v1::SiteForumInfo { name, active_at_s, pinned_message_id })
     };

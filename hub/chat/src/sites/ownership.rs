@@ -9,6 +9,7 @@ use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
     Account, HubState,
     command::SITE_BATCH_MAX,
+    level,
     sites::{Entry, Key, Kind, SiteRole, Value},
 };
 
@@ -17,7 +18,7 @@ use super::{
     context::{Context, NO_SITE, Reply, not_changed, page},
     inbox,
     inventory::Removal,
-    retention, rows, settings, sweep,
+    notifications, retention, rows, settings, sweep, webhooks,
 };
 use crate::screening::{filters, origins};
 
@@ -98,11 +99,17 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
         settings: Some(settings),
         keys: vec![new_key(cx)],
         secret: [cx.random(), cx.random()].concat().into(),
-        bots: Vec::new(),
+        desk: asked.desk,
+        support: (cx.read(HubState::level) >= level::OUTBOX)
+            .then(|| v1::SupportSettings { mail: true, ..Default::default() }),
+        ..Default::default()
     };
     let scope = Scope::new_site(cx.random());
     let record =
         asked.confinement.map(|asked| cx.read(|state| confinement::record(state, asked))).transpose()?;
+    let confined = v1::Confinement { confined: true, members_only: false };
+    let record =
+        record.or_else(|| cx.read(|state| confinement::record(state, confined)).ok().filter(|_| asked.desk));
     let values = [Value::Site(Box::new(site))].into_iter().chain(record.map(Value::Confinement));
     cx.change(scope, 0, values.map(|value| Entry::of(scope, value)), Vec::new()).await?;
     shown(cx, scope, role)
@@ -119,9 +126,21 @@ pub(super) fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
         let role = |scope| {
             if cx.role == SiteRole::Operator { cx.role } else { state.site_role(scope, cx.session_id()) }
         };
-        let listed = |scope| Some(v1::SiteInfo { keys: Vec::new(), ..info(cx, state, scope, role(scope))? });
+        let listed = |scope| {
+            Some(v1::SiteInfo {
+                keys: Vec::new(),
+                webhooks: Vec::new(),
+                ..info(cx, state, scope, role(scope))?
+            })
+        };
         let sites = scopes.into_iter().filter_map(listed).collect();
-        Ok(v1::SiteReply { sites, more, policy: Some(policy(state)), ..Default::default() })
+        Ok(v1::SiteReply {
+            sites,
+            more,
+            policy: Some(policy(state)),
+            sends_mail: cx.calls.sends_mail,
+            ..Default::default()
+        })
     })
 }
 
@@ -150,6 +169,15 @@ fn info(cx: &Context<'_>, state: &HubState, scope: Scope, role: SiteRole) -> Opt
         forums: count(Kind::Forum),
         inbox: inbox::count(state, scope),
         bots: list_bots(state, scope),
+        desk: site.desk,
+        support: Some(site.support.clone().unwrap_or_default()),
+        mail: Some(notifications::status(
+            cx,
+            state,
+            scope,
+            state.session(cx.session_id()).map(|one| one.user_id),
+        )),
+        webhooks: if role >= SiteRole::Owner { webhooks::list(state, scope, site) } else { Vec::new() },
         confinement: Some(state.sites().confinement(scope).unwrap_or_default().into()),
         invitations: state
             .sites()
@@ -258,6 +286,9 @@ pub(super) async fn retire_key(cx: &Context<'_>) -> Reply {
 
 pub(super) async fn add_forum(cx: &Context<'_>) -> Reply {
     let ((scope, site), key, name) = (cx.require_site(SiteRole::Owner)?, cx.forum()?, &cx.call.request.forum);
+    if site.desk {
+        return Err(SiteError::Conflict("a support desk has only its visitors' own forums".to_owned()));
+    }
     let own = Scope::of_forum(key);
     let (home, is_callers, entries) = cx.read(|state| {
         let is_callers = state.forum_by_key(key).is_some()
@@ -287,7 +318,7 @@ pub(super) async fn add_forum(cx: &Context<'_>) -> Reply {
     let forum = Entry::new(
         scope,
         key.0,
-        Value::Forum(Box::new(v1::SiteForum { name: name.clone(), pinned_message_id: 0 })),
+        Value::Forum(Box::new(v1::SiteForum { name: name.clone(), ..Default::default() })),
     );
     cx.change(scope, 0, [forum].into_iter().chain(cx.event(scope, "add_forum", name)), Vec::new()).await?;
     let left = entries
@@ -324,7 +355,7 @@ async fn release(
     for moderator in &site.moderators {
         rows::end_subscriptions(cx.calls, *moderator, |_, forum| leaving.contains(&forum)).await?;
     }
-    confinement::hand_down(cx, &forums).await?;
+    confinement::hand_down(cx, &forums, site.desk).await?;
     retention::hand_down(cx, scope, forums).await
 }
 

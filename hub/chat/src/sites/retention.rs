@@ -103,7 +103,11 @@ pub(super) async fn preview(cx: &Context<'_>, retention: v1::Retention) -> Reply
     let removal = Removal::Expired { site, before_s: &before_s };
     let (first, last) = removal.keys();
     erased.inbox_items = cx.read(|state| {
-        sites.between(first, last).filter(|entry| fate(state, entry, removal) == Fate::Remove).count()
+        // A conversation in a public chat has its messages among the items.
+        let items = sites
+            .between(first, last)
+            .filter(|entry| entry.key.kind != Kind::Conversation || sites.is_desk(site));
+        items.filter(|entry| fate(state, entry, removal) == Fate::Remove).count()
     }) as u32;
     Ok(v1::SiteReply { erased: Some(erased), ..Default::default() })
 }

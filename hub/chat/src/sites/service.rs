@@ -8,6 +8,7 @@ use loop_hub_gateway::{CallError, SiteCall, SiteError};
 use loop_proto::{
     bots::BotToken,
     ids::ForumKey,
+    sites::Scope,
     v1::{self, site_request::Action},
 };
 use loop_raft_store::machine::{HubState, level};
@@ -16,9 +17,13 @@ use tokio::time::Instant;
 use super::{
     bots, confinement,
     context::{Context, Reply},
-    duties, erasure, inbox, moderation, ownership, personal_data, retention, staff, takedown, visitors,
+    conversations, duties, erasure, export, inbox, moderation, notifications, ownership, personal_data,
+    retention, staff, takedown, visitors, webhooks,
 };
-use crate::{calls::Calls, screening};
+use crate::{
+    calls::{Calls, own_forum},
+    screening,
+};
 
 /// Serves owners, moderators, visitors and operators.
 #[derive(Clone)]
@@ -28,7 +33,7 @@ impl Sites {
     /// Serves a request, at the latest at `deadline`.
     pub fn serve(
         &self,
-        call: SiteCall,
+        mut call: SiteCall,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
         Box::pin(async move {
@@ -41,6 +46,10 @@ impl Sites {
             if self.0.log.read(HubState::level) < level_of(&action) {
                 return Err(CallError::Upgrading.into());
             }
+            let named = Scope::of_prefix(call.request.forum.as_bytes()).zip(call.visitor.as_ref());
+            let own = named
+                .and_then(|(site, who)| self.0.log.read(|state| own_forum(state, site, &who.session_id)));
+            call.request.forum = own.unwrap_or(call.request.forum);
             dispatch(&Context::new(&self.0, &call, deadline), action).await
         })
     }
@@ -85,6 +94,10 @@ const fn level_of(action: &Action) -> u32 {
         Action::CreateBot(_) | Action::RevokeBot(_) => level::BOTS,
         Action::InviteModerator(_) => level::INVITATIONS,
         Action::SetConfinement(_) | Action::EntrustPeer(_) => level::CONFINEMENT,
+        Action::SetTopics(_) | Action::SetSupport(_) | Action::CreateWebhook(_) | Action::LeaveAddress(_) => {
+            level::OUTBOX
+        }
+        Action::Create(v1::CreateSite { desk: true, .. }) => level::OUTBOX,
         Action::Create(v1::CreateSite { confinement: Some(_), .. }) => level::CONFINEMENT,
         Action::Configure(v1::SiteSettings { privacy_url, .. })
         | Action::SetPolicy(v1::SitePolicy { privacy_url, .. })
@@ -111,7 +124,7 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::Pin(asked) => moderation::pin(cx, asked.message_id).await,
         Action::Show(_) => ownership::show(cx),
         Action::ListForums(page) => moderation::list_forums(cx, page).await,
-        Action::ListInbox(page) => inbox::list(cx, page).await,
+        Action::ListInbox(page) => inbox::list(cx, page, true).await,
         Action::Approve(item) => inbox::approve(cx, &item.id).await,
         Action::Dismiss(item) => inbox::dismiss(cx, &item.id).await,
         Action::DismissHeld(_) => inbox::dismiss_held(cx).await,
@@ -148,7 +161,22 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::ShowConfinement(_) => confinement::show(cx).await,
         Action::SetConfinement(asked) => confinement::set(cx, asked).await,
         Action::EntrustPeer(asked) => confinement::entrust(cx, asked).await,
-        // The accounts answer it for visitors.
-        Action::ChangeAddress(_) => Err(SiteError::Forbidden("only an account's owner changes its address")),
+        Action::ListModeration(page) => inbox::list(cx, page, false).await,
+        Action::ListConversations(asked) => conversations::list(cx, asked).await,
+        Action::ShowConversation(asked) => conversations::show(cx, asked).await,
+        Action::ResolveConversation(asked) => conversations::resolve(cx, asked).await,
+        Action::SetTopics(topics) => notifications::set_topics(cx, topics).await,
+        Action::SetSupport(asked) => notifications::set_support(cx, asked).await,
+        Action::MarkRead(asked) => notifications::mark_read(cx, asked).await,
+        Action::LeaveAddress(asked) => notifications::leave_address(cx, asked).await,
+        Action::CreateWebhook(asked) => webhooks::create(cx, asked).await,
+        Action::RemoveWebhook(asked) => webhooks::remove(cx, asked.id).await,
+        Action::TestWebhook(asked) => webhooks::test(cx, asked.id).await,
+        Action::ListDeliveries(asked) => webhooks::list_deliveries(cx, asked.id),
+        Action::ExportSite(from) => export::part(cx, from).await,
+        // The accounts answer these for visitors.
+        Action::ChangeAddress(_) | Action::Resume(_) => {
+            Err(SiteError::Forbidden("only a visitor can do this"))
+        }
     }
 }

@@ -74,7 +74,15 @@ fn query_of(text: &str) -> Option<String> {
         _ => text.into(),
     };
     // Mail programs put links into brackets, and escape them as HTML.
-    Some(query.split_once(".php?")?.1.split(['#', '>', ' ']).next()?.replace("&amp;", "&"))
+    Some(
+        query
+            .split_once("#loop-chat?")
+            .or_else(|| query.split_once(".php?"))?
+            .1
+            .split(['#', '>', ' '])
+            .next()?
+            .replace("&amp;", "&"),
+    )
 }
 
 /// The forum and the message that a name or a link, and an id or a link, say.
@@ -288,6 +296,7 @@ mod tests {
             ("ab/chat", "2870".to_owned()),
             (link, " m2870 ".to_owned()),
             ("", format!("{link}&mid=2870")),
+            ("", "https://shop.example/a.php#loop-chat?uniqueFeedbackId=ab%2Fchat&mid=2870".to_owned()),
             ("", format!("see <{link}&amp;mid=2870>.")),
             ("", format!("{link}&mid=2870.")),
         ];

@@ -10,7 +10,7 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::{
-    HubState, level,
+    HubState, Readers, level,
     sites::{Entry, Key, Kind, SiteRole, Value},
 };
 use tokio::time::Instant;
@@ -18,11 +18,14 @@ use tokio::time::Instant;
 use super::{
     confinement,
     context::{Context, NO_MESSAGE, Reply},
-    inbox,
+    inbox, notifications,
     ownership::staff,
     token,
 };
-use crate::{calls::Calls, screening::address_hash};
+use crate::{
+    calls::{Calls, watchers::key_of_site},
+    screening::address_hash,
+};
 
 const REASON_CHARS_MAX: usize = 200;
 const BLOCKS_MAX: usize = 200;
@@ -33,7 +36,12 @@ pub(super) fn address(cx: &Context<'_>, state: &HubState, scope: Scope) -> u64 {
 }
 
 /// `to_staff`: it is something that a muted person may do.
-fn standing(cx: &Context<'_>, state: &HubState, scope: Scope, to_staff: bool) -> Result<(), Denial> {
+pub(super) fn standing(
+    cx: &Context<'_>,
+    state: &HubState,
+    scope: Scope,
+    to_staff: bool,
+) -> Result<(), Denial> {
     if state.is_of_other_site(cx.session_id(), Some(scope)) {
         return Err(Denial::OtherSite);
     }
@@ -95,6 +103,10 @@ pub(super) fn status(cx: &Context<'_>) -> Reply {
         }
         if let Some(settings) = sites.site(scope).and_then(|site| site.settings.as_ref()) {
             (status.site, status.slow_mode_s) = (scope.site_id(), settings.slow_mode_s);
+            status.has_origins = !settings.origins.is_empty();
+            status.mail = Some(notifications::status(cx, state, scope, user));
+            status.has_conversation = user.is_some_and(|user| sites.conversation(scope, user, key).is_some());
+            status.desk = site.filter(|site| site.desk).map(|site| desk_status(cx, scope, site));
         }
         if !is_shut_out(cx, state, key) {
             status.staff = staff(state, scope, SiteRole::Visitor);
@@ -110,6 +122,12 @@ pub(super) fn status(cx: &Context<'_>) -> Reply {
         status.held = sites.at_address(scope, Kind::Held, address(cx, state, scope)).filter(is_own).count() as u32;
     });
     Ok(v1::SiteReply { status: Some(status), ..Default::default() })
+}
+
+fn desk_status(cx: &Context<'_>, scope: Scope, site: &v1::SiteRecord) -> v1::DeskStatus {
+    let v1::SupportSettings { greeting, away_notice, .. } = site.support.clone().unwrap_or_default();
+    let away = cx.calls.company.total(key_of_site(scope)) == 0;
+    v1::DeskStatus { forum: cx.call.request.forum.clone(), greeting, away_notice, away }
 }
 
 pub(super) async fn sign_in(cx: &Context<'_>, token: &str) -> Reply {
@@ -176,7 +194,21 @@ pub(super) async fn report(cx: &Context<'_>, asked: v1::ReportMessage) -> Reply 
             reporter: if asked.reason.is_empty() { 0 } else { reporter(cx).await? },
             reason: asked.reason,
         };
-        cx.change(scope, 0, [Entry::of(scope, Value::Report(Box::new(report)))], Vec::new()).await?;
+        let v1::MessageReference { forum_key, message_id, user_id: author, .. } = report.clone();
+        let told = v1::Notification {
+            topic: v1::Topic::Report.into(),
+            forum_key,
+            message_id,
+            author,
+            ..Default::default()
+        };
+        // Here and not in the log, where a restore stores reports in the same way.
+        let (notifications, counted) = cx.read(|state| {
+            let (store, remove) = state.notify(scope, &told, Readers::Team(&[]));
+            (store, remove.iter().filter_map(|key| Some(state.sites().get(key)?.to_wire())).collect())
+        });
+        let store = [Entry::of(scope, Value::Report(Box::new(report)))].into_iter().chain(notifications);
+        cx.change(scope, 0, store, counted).await?;
     }
     Ok(v1::SiteReply::default())
 }

@@ -66,6 +66,7 @@ fn site_lines(site: &v1::SiteInfo) -> Vec<(&str, String)> {
         (one.role.as_str(), format!("u{} {}{doubt}", one.user_id, one.email))
     }));
     lines.extend([
+        ("kind", if site.desk { "support desk" } else { "public chat" }.to_owned()),
         ("origins", if settings.origins.is_empty() { "all".to_owned() } else { settings.origins.join(" ") }),
         ("slow-mode", format!("{} s", settings.slow_mode_s)),
         ("accounts-only", settings.accounts_only.to_string()),

@@ -146,6 +146,7 @@ impl Dashboard {
             "/api/summary" => answer::json(StatusCode::OK, self.newest.get(&*self.desk).await),
             "/api/live" => self.live(parts),
             "/api/forums" => self.forums(parts).await,
+            "/api/sites" => self.sites(parts).await,
             "/api/titles" => self.titles(parts).await,
             "/api/plan" => match self.desk.plan().await {
                 Ok(plan) => answer::json(StatusCode::OK, view::plan(&plan)),
@@ -276,10 +277,21 @@ impl Dashboard {
         answer::json(StatusCode::OK, view::forums(self.desk.forums(which).await))
     }
 
+    async fn sites(&self, parts: &Parts) -> Answer {
+        let offset =
+            shim::query(parts).unwrap_or_default().text("offset").and_then(|offset| offset.parse().ok());
+        let action = Some(v1::site_request::Action::ListSites(v1::ListPage { offset: offset.unwrap_or(0) }));
+        match self.desk.erasure(v1::SiteRequest { action, ..Default::default() }).await {
+            Ok(found) => answer::json(StatusCode::OK, view::sites(&found)),
+            Err(no) => orders::refused(&no),
+        }
+    }
+
     async fn titles(&self, parts: &Parts) -> Answer {
         let query = shim::query(parts).unwrap_or_default();
         let ids = query.text("forums").unwrap_or_default().split(',').flat_map(str::parse).collect();
-        let titles = self.desk.titles(ids).await.into_iter().map(|found| (found.forum_id, found.title));
+        let named = |found: v1::ForumTitle| format!("{} {}", found.title, found.path).trim_end().to_owned();
+        let titles = self.desk.titles(ids).await.into_iter().map(|found| (found.forum_id, named(found)));
         answer::json(StatusCode::OK, view::json(&titles.collect::<BTreeMap<_, _>>()))
     }
 

@@ -32,6 +32,13 @@ pub fn summary(
         "forums": status.forums,
         "connected_peers": status.connected_peers,
         "sessions": status.sessions,
+        // Nothing: no verified backup is known.
+        "backup_age_ms": status.health.as_ref().and_then(|health| health.backup_age_ms),
+        "outbox": status.outbox.map(|outbox| json!({
+            "sends_mail": outbox.sends_mail,
+            "for_mail": outbox.for_mail,
+            "for_webhooks": outbox.for_webhooks,
+        })),
         "health": status.health.as_ref().map(Health::from),
         "hubs": status.hubs.iter().map(|hub| hub_of(hub, status)).collect::<Value>(),
         "peers_left_out": peers.len().saturating_sub(PEERS_MAX),
@@ -56,6 +63,22 @@ pub fn summary(
 pub fn forums(found: v1::ListForumsReply) -> Vec<u8> {
     let forums: Value = found.forums.into_iter().map(forum).collect();
     json(&json!({ "forums": forums, "more": found.more }))
+}
+
+/// A page of sites, without their settings.
+pub fn sites(found: &v1::SiteReply) -> Vec<u8> {
+    let site = |info: &v1::SiteInfo| {
+        json!({
+            "id": info.id,
+            "name": info.settings.as_ref().map(|settings| &settings.name),
+            "desk": info.desk,
+            "owner": info.staff.first().map(|owner| &owner.email),
+            "forums": info.forums,
+            "confined": info.confinement.is_some_and(|set| set.confined),
+            "mail": info.support.as_ref().is_some_and(|support| support.mail),
+        })
+    };
+    json(&json!({ "sites": found.sites.iter().map(site).collect::<Value>(), "more": found.more }))
 }
 
 /// What is to be moved next.

@@ -84,6 +84,11 @@ impl Company {
         (Seat { company: self.clone(), forum, id, told: Arc::new(told), is_taken: false }, receiver)
     }
 
+    /// How many browsers show a forum, through all hubs.
+    pub fn total(&self, forum: ForumKey) -> usize {
+        self.0.lock().total(forum)
+    }
+
     /// What another hub says of its browsers.
     pub fn heard(&self, hub: u64, news: &v1::Company) {
         let mut inner = self.0.lock();
@@ -206,7 +211,7 @@ impl Inner {
 impl Seat {
     /// How many show the forum, also above the number at which seats stop being told.
     pub fn total(&self) -> usize {
-        self.company.0.lock().total(self.forum)
+        self.company.total(self.forum)
     }
 
     /// Whether the browser is shown the forum now.

@@ -199,7 +199,13 @@ pub(super) async fn titles(cx: &AdminContext, forum_ids: Vec<u32>) -> Vec<v1::Fo
     let deadline = Instant::now() + TITLES_WITHIN;
     let look_up = |forum_id| async move {
         let title = cx.chat.title(ForumId::new(forum_id)?, deadline).await?;
-        (!title.is_empty()).then_some(v1::ForumTitle { forum_id, title })
+        let path = cx.log.read(|state| {
+            let key = state.forum(ForumId::new(forum_id)?)?.key;
+            let site = state.sites().of_forum(key)?;
+            let name = &state.sites().forum(site, key)?.name;
+            Some(name.strip_prefix(&site.site_id()).unwrap_or(name).to_owned())
+        });
+        (!title.is_empty()).then(|| v1::ForumTitle { forum_id, title, path: path.unwrap_or_default() })
     };
     let lookups = stream::iter(forum_ids).take(TITLES_MAX).map(look_up);
     lookups.buffer_unordered(TITLES_AT_ONCE).filter_map(ready).collect().await

@@ -86,6 +86,7 @@ pub(super) fn status(cx: &AdminContext) -> v1::StatusReply {
             health: Some(report),
             level: state.level(),
             moved: moved(cx),
+            outbox: Some(super::sites::outbox(cx, state)),
         }
     })
 }

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use loop_proto::{import_file::ROWS_BYTES_MAX, v1};
 use loop_raft_store::machine::{
+    HubState,
     command::SITE_BATCH_MAX,
-    sites::{Entry, Kind},
+    level,
+    sites::{Destination, Entry, Kind},
 };
 use tokio::time::Instant;
 use tonic::Status;
@@ -53,6 +55,16 @@ pub(super) fn entries(
             "this server has confined forums, which a backup by this hubctl would leave open: use the hubctl of the hubs' version",
         ));
     }
+    let is_current = request.level >= level::OUTBOX;
+    let would_lose = |state: &HubState| {
+        let mut records = state.sites().all().filter_map(|site| state.sites().site(site));
+        records.any(|site| site.desk || !site.webhooks.is_empty())
+    };
+    if !is_current && cx.log.read(would_lose) {
+        return Err(Status::failed_precondition(
+            "this server has support desks or webhooks, which a backup by this hubctl would lack: use the hubctl of the hubs' version",
+        ));
+    }
     let after = request.after.and_then(Entry::from_wire).map(|entry| entry.key);
     let mut bytes = 0;
     let has_room = |entry: &&std::sync::Arc<Entry>| {
@@ -67,10 +79,24 @@ pub(super) fn entries(
             // A restore must not bring back a used link. An earlier hubctl could not name these as the end of a page either.
             .filter(|entry| !matches!(entry.key.kind, Kind::Backups | Kind::Invitation | Kind::AddressChange))
             .filter(|entry| entry.key.kind != Kind::Confinement || request.knows_confinement)
+            // A restored server must not mail or call anybody about what is long past.
+            .filter(|entry| !matches!(entry.key.kind, Kind::Notification | Kind::Delivery))
+            .filter(|entry| is_current || !matches!(entry.key.kind, Kind::Conversation | Kind::Contact))
             .take(SITE_BATCH_MAX)
             .take_while(has_room)
             .map(|entry| entry.to_wire())
             .collect()
     });
     Ok(v1::SiteEntries { entries })
+}
+
+pub(super) fn outbox(cx: &AdminContext, state: &HubState) -> v1::OutboxStatus {
+    let mut status = v1::OutboxStatus { sends_mail: cx.chat.sends_mail(), ..Default::default() };
+    for (queue, length) in state.sites().queues() {
+        match queue.to {
+            Destination::Webhook(_) | Destination::Test(_) => status.for_webhooks += u64::from(length),
+            _ => status.for_mail += u64::from(length),
+        }
+    }
+    status
 }

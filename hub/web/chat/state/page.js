@@ -17,8 +17,9 @@ const variables = variablesOf(document);
 
 export const form = /** @type {HTMLFormElement} */ (document.getElementById('shout-form'));
 
-/** The widget puts the token of single sign-on behind the `#`, which no server sees. */
+/** The tokens of single sign-on and of a link in a mail stand behind the `#`, which no server sees. */
 const token = /^#token=(.*)/.exec(window.location.hash)?.[1] ?? '';
+const resumeToken = /^#resume=(\w+)/.exec(window.location.hash)?.[1] ?? '';
 
 /** Unverified, and only to recognise a token of the same person. */
 function subjectOfToken() {
@@ -41,6 +42,7 @@ export const page = {
   language: variables.texts.code,
   options: new URLSearchParams(window.location.search),
   token,
+  resumeToken,
   /** Whom the page's token names; empty: nobody. */
   subject: subjectOfToken(),
 };

@@ -1,9 +1,9 @@
 // What the forum's site says: who its staff are, what is pinned, and whether the visitor may write. Also single sign-on.
 
 import { Signal } from '../core/signal.js';
-import { get, keepVisitor, localRefusal, refusalOf, session, setSiteSession, write } from './api.js';
+import { get, keepVisitor, localRefusal, refusalOf, session, setSession, setSiteSession, write } from './api.js';
 import { feed } from './feed.js';
-import { page } from './page.js';
+import { page, text } from './page.js';
 import { store } from './storage.js';
 import { stream } from './stream.js';
 
@@ -23,6 +23,10 @@ import { stream } from './stream.js';
  * @property {boolean} [volunteers_can_read]
  * @property {string} [privacy_url]
  * @property {boolean} [members_only]
+ * @property {{ forum: string, greeting: string, away_notice: string, away: boolean } | null} [desk]
+ * @property {{ available: boolean, email: string, confirmed: boolean, topics: { replies: boolean } | null } | null} [mail]
+ * @property {boolean} [has_conversation]
+ * @property {boolean} [has_origins]
  */
 
 /** Only a stream says when the status has changed. */
@@ -56,6 +60,12 @@ export const site = {
   signInError: '',
 
   isStaff: () => site.status.role !== 'visitor',
+
+  /** Whether all that the visitor writes here goes to the team, and to nobody else. */
+  isAtDesk: () => Boolean(site.status.desk) && !site.isStaff(),
+
+  /** The site's page for its team. */
+  managePage: () => `${window.location.pathname.replace(/(\/api)?\/[^/]*$/, '')}/sites#${site.status.site}`,
 
   /** @param {number | undefined} user */
   roleOf: (user) => site.status.staff.find((one) => one.user_id === user)?.role ?? '',
@@ -94,6 +104,20 @@ export const site = {
     const outcome = await site.ask(action);
     await site.refresh();
     return outcome;
+  },
+
+  /** Goes on as the guest to whom a mail was sent, if its link has led here. Resolves with why that was not possible. */
+  async resume() {
+    if (!page.resumeToken) {
+      return '';
+    }
+    window.history.replaceState(null, '', window.location.pathname + window.location.search);
+    const answer = await ask({ resume: { token: page.resumeToken } });
+    if (answer.value) {
+      keepVisitor();
+      setSession(answer.value.session);
+    }
+    return answer.value ? '' : answer.status === 401 ? text('resume-void') : refusalOf(answer);
   },
 
   async signIn() {

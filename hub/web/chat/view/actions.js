@@ -26,6 +26,17 @@ const [picker, reactButton, replyButton, permalink, editButton, deleteButton, mo
 let timer = 0;
 
 /**
+ * Leads to the site's own page where the widget is on one, because the hub lets no other page frame it.
+ * @param {Message} message
+ */
+function linkTo({ id }) {
+  const { desk, has_origins: hasOrigins } = site.status;
+  const host = hasOrigins && !desk && page.isFramed && page.options.has('widget') ? page.options.get('clientremoteurl') ?? '' : '';
+  const query = new URLSearchParams({ uniqueFeedbackId: desk?.forum ?? page.forum, mid: String(id) });
+  return /^https?:\/\//.test(host) ? `${host}#loop-chat?${query}` : `?${query}`;
+}
+
+/**
  * Shows why a change has failed, below its message.
  * @param {Message} message
  * @param {string} error Empty: it has not.
@@ -90,7 +101,7 @@ function attach({ target }) {
     return;
   }
   const isOwn = account.wrote(message);
-  permalink.setAttribute('href', `?${new URLSearchParams({ uniqueFeedbackId: page.forum, mid: String(message.id) })}`);
+  permalink.setAttribute('href', linkTo(message));
   const mayWrite = account.mayWrite();
   // The reply to a private message goes to its author.
   replyButton.hidden = !mayWrite || (message.isPrivate && (isOwn || !message.author.user));

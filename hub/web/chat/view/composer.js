@@ -87,7 +87,7 @@ function changed() {
   timer = window.setTimeout(rested, RESTED_MS);
 }
 
-const showVolunteers = () => { byId('volunteers').hidden = !(whisperTo && site.status.volunteers_can_read); };
+const showVolunteers = () => { byId('volunteers').hidden = !((whisperTo || site.isAtDesk()) && site.status.volunteers_can_read); };
 
 function showContext() {
   const answered = replyTo?.name.replace(/^Anon(?= \d)/, text('nobody'));
@@ -95,7 +95,7 @@ function showContext() {
   byId('whisper-text').textContent = whisperTo ? text('private-to', whisperTo.name) : '';
   byId('whisper-banner').hidden = !whisperTo;
   showVolunteers();
-  byId('audience').hidden = Boolean(whisperTo || replyTo || editing) || !(page.hasOwners || (site.status.site && !site.isStaff()));
+  byId('audience').hidden = Boolean(whisperTo || replyTo || editing || site.status.desk) || !(page.hasOwners || (site.status.site && !site.isStaff()));
   byId('context').hidden = !(replyTo || editing);
   byId('context-text').textContent = editing ? text('editing') : `${text('replying-to', isolated(answered))}: ${isolated(replyTo?.excerpt)}`;
   document.body.classList.toggle('whispering', Boolean(whisperTo));
@@ -195,7 +195,8 @@ export const composer = {
     typing.pause();
     // Others must not learn of a private message by a reply to it.
     replyTo = replyTo?.isPrivate && recipient?.address !== whisperTo?.address ? null : replyTo;
-    whisperTo = recipient;
+    // At a desk, all of the team read every message.
+    whisperTo = site.isAtDesk() ? null : recipient;
     showContext();
     composer.save();
     entry.focus();
@@ -204,8 +205,9 @@ export const composer = {
   /** @param {Message} message */
   reply(message) {
     const { author } = message;
-    // The answer to a private message is private.
-    composer.whisper(message.isPrivate ? recipientOf(author) : (editing?.draft ?? { whisperTo }).whisperTo);
+    // The answer to a private message is private. In a conversation, it goes to the whole team.
+    const isTeams = site.status.has_conversation && (author.isBot || site.roleOf(author.user));
+    composer.whisper(message.isPrivate ? (isTeams ? owners : recipientOf(author)) : (editing?.draft ?? { whisperTo }).whisperTo);
     replyTo = { id: message.id, name: handleOf(author), excerpt: excerptOf(message), isPrivate: message.isPrivate };
     showContext();
   },

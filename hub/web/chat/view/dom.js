@@ -74,3 +74,14 @@ export const isTouch = () => window.matchMedia('(hover: none) and (pointer: coar
  * @param {string} key
  */
 export const stepOf = (key) => (Number(key === 'ArrowRight') - Number(key === 'ArrowLeft')) * (document.dir === 'rtl' ? -1 : 1);
+
+/**
+ * @param {string} name
+ * @param {string} type
+ * @param {string} content
+ */
+export function saveFile(name, type, content) {
+  const href = URL.createObjectURL(new Blob([content], { type }));
+  h('a', { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+}

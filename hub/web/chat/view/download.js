@@ -4,7 +4,7 @@ import { csvLine } from '../core/text.js';
 import { messageOf } from '../core/timeline.js';
 import { read, refusalOf } from '../state/api.js';
 import { text } from '../state/page.js';
-import { h } from './dom.js';
+import { saveFile } from './dom.js';
 
 const PAGE = 500;
 
@@ -12,17 +12,6 @@ const PAGE = 500;
 function lineOf({ id, at, author, isPrivate, text: words }) {
   const time = new Date(Math.min(1000 * at, 2e14)).toISOString().replace('.000', '');
   return csvLine([String(id), time, isPrivate ? text('private') : '', `${author.shown}: ${words}`]);
-}
-
-/**
- * @param {string} name
- * @param {string} type
- * @param {string} content
- */
-export function saveFile(name, type, content) {
-  const href = URL.createObjectURL(new Blob([content], { type }));
-  h('a', { href, download: name }).click();
-  setTimeout(() => URL.revokeObjectURL(href), 60_000);
 }
 
 /** Resolves with what to tell the visitor, and whether that is an error. */

@@ -3,8 +3,7 @@
 import { account } from '../state/account.js';
 import { page, text } from '../state/page.js';
 import { site } from '../state/site.js';
-import { byId, inputById } from './dom.js';
-import { saveFile } from './download.js';
+import { byId, inputById, saveFile } from './dom.js';
 
 /** @typedef {Promise<[error: string, success?: string]>} Outcome */
 

@@ -4,7 +4,8 @@ import { completions, handleOf } from '../core/people.js';
 import { account } from '../state/account.js';
 import { byId, h, inputById } from './dom.js';
 import { list } from './list.js';
-import { avatar, nameOf } from './message.js';
+import { nameOf } from './message.js';
+import { avatar } from './parts.js';
 
 const entry = inputById('message');
 const box = byId('mentions');

@@ -27,8 +27,6 @@ const [withAddress, reason] = ['ban-address', 'report-reason'].map(inputById);
 const slowMode = inputById('slow-mode');
 const length = Object.assign(document.createElement('select'), { id: 'ban-length' });
 
-const sitePage = () => `${window.location.pathname.replace(/(\/api)?\/[^/]*$/, '')}/sites#${site.status.site}`;
-
 /** Messages have been deleted from the dialog. */
 export const deleted = new Signal();
 
@@ -181,7 +179,7 @@ function renderInboxItem({ id, kind, user_id: user, author, text: words = '' }) 
 async function showInbox() {
   const { reply, error } = await site.ask({ list_inbox: {} });
   const items = (reply?.inbox ?? []).map(renderInboxItem);
-  const manage = h('a', { href: sitePage(), target: '_blank', rel: 'noopener' }, text('manage-site'));
+  const manage = h('a', { href: site.managePage(), target: '_blank', rel: 'noopener' }, text('manage-site'));
   open(text('moderation'), items.length || error ? '' : text('inbox-empty'), [], [...items, manage]);
   byId('moderation-close').focus();
   say(said, error, true);
@@ -219,7 +217,7 @@ function showStatus() {
   document.body.classList.toggle('outsider', refusal === 'MEMBERS_ONLY');
   document.querySelectorAll('a.privacy').forEach((link) => link.setAttribute('href', site.status.privacy_url || 'chat-privacy'));
   byId('staff').hidden = !site.isStaff();
-  Object.assign(byId('manage-site'), { hidden: !id, href: sitePage() });
+  Object.assign(byId('manage-site'), { hidden: !id, href: site.managePage() });
   Object.assign(byId('inbox-open'), { hidden: !inbox, textContent: text('inbox-count', inbox) });
   byId('slow-mode-field').hidden = !id;
   if (slowMode.value !== String(site.status.slow_mode_s)) {

@@ -5,7 +5,8 @@ import { feed, timeline } from '../state/feed.js';
 import { outbox } from '../state/outbox.js';
 import { text } from '../state/page.js';
 import { button, byId, h } from './dom.js';
-import { avatar, nameOf, privateLabel, renderWords } from './message.js';
+import { nameOf, privateLabel, renderWords } from './message.js';
+import { avatar } from './parts.js';
 
 /** @typedef {import('../core/retry.js').Pending} Pending */
 

@@ -5,7 +5,8 @@ import { continues } from '../core/timeline.js';
 import { account } from '../state/account.js';
 import { page, text } from '../state/page.js';
 import { h } from './dom.js';
-import { avatar, badgeOf, nameOf, privateLabel, renderTime, renderWords } from './message.js';
+import { badgeOf, nameOf, privateLabel, renderWords } from './message.js';
+import { avatar, renderTime } from './parts.js';
 
 /**
  * @typedef {import('../core/timeline.js').Message} Message

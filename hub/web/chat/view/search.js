@@ -6,7 +6,8 @@ import { feed } from '../state/feed.js';
 import { page, text } from '../state/page.js';
 import { button, byId, dialogById, h, icon, inputById, say } from './dom.js';
 import { media } from './media.js';
-import { avatar, badgeOf, nameOf, privateLabel, renderTime, renderWords } from './message.js';
+import { badgeOf, nameOf, privateLabel, renderWords } from './message.js';
+import { avatar, renderTime } from './parts.js';
 import { deleted, labelModeration, moderate } from './moderation.js';
 
 const dialog = dialogById('search');

@@ -23,7 +23,7 @@ const FORM: &str = include_str!("chat_form.html");
 const LOCK: &str = include_str!("chat_lock.html");
 
 /// What the names of texts begin with that the page's script never shows.
-const OTHER_PAGES: [&str; 3] = ["aj-", "link-", "mail-"];
+const OTHER_PAGES: [&str; 4] = ["admin-", "aj-", "link-", "mail-"];
 
 /// After it stands the session id. No value from outside can look like it: their quotes are escaped.
 const SESSION_FIELD: &str = r#"name="ses" id="ses" value=""#;

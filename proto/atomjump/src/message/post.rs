@@ -165,8 +165,19 @@ impl Post {
 
 /// Makes a request private to one user.
 pub fn set_recipient(request: &mut v1::ClientRequest, user: u32) {
-    remove_fields(request, &[b"whisper_to", b"whisper_site"]);
+    remove_recipient(request);
     add_field(request, "whisper_to", &format!(":{user}"));
+}
+
+/// Makes a request public in its forum.
+pub fn remove_recipient(request: &mut v1::ClientRequest) {
+    remove_fields(request, &[b"whisper_to", b"whisper_site"]);
+}
+
+/// Makes a request name another forum.
+pub fn set_forum(request: &mut v1::ClientRequest, name: &str) {
+    remove_fields(request, &[b"passcode", b"uniqueFeedbackId"]);
+    add_field(request, "passcode", name);
 }
 
 /// Says whom a request answers.

@@ -31,7 +31,7 @@ pub enum SiteCommand {
     Draft(v1::Sender, Box<DraftTask>),
     Hold { scope: Scope, session: Option<SessionKey>, message: v1::HeldMessage },
     SignIn { scope: Scope, subject: [u8; 16], name: String, session: SessionKey, next: SessionKey },
-    Resume { user: u32, session: SessionKey },
+    Resume { user: u32, name: String, session: SessionKey },
     Begin(SessionKey),
     RemoveMessages { forum: ForumId, ids: Vec<MessageId>, expired_before_s: u64 },
 }
@@ -90,10 +90,14 @@ impl TryFrom<v1::SignInUser> for SiteCommand {
         if wire.is_anonymous {
             return Ok(Self::Begin(session(&wire.next_session_id)?));
         }
-        if wire.user_id != 0 {
-            return Ok(Self::Resume { user: wire.user_id, session: session(&wire.next_session_id)? });
-        }
         at_most("name", wire.name.chars().count(), NAME_CHARS_MAX)?;
+        if wire.user_id != 0 {
+            return Ok(Self::Resume {
+                user: wire.user_id,
+                name: wire.name,
+                session: session(&wire.next_session_id)?,
+            });
+        }
         Ok(Self::SignIn {
             scope: scope(&wire.scope)?,
             subject: wire.subject.as_ref().try_into().map_err(|_| Unreadable::UnknownValue("subject"))?,

@@ -90,6 +90,8 @@ impl StepBack {
             Value::Ban(ban) => Some(&mut ban.at_s),
             Value::Held(held) => Some(&mut held.at_s),
             Value::Report(item) | Value::Private(item) => Some(&mut item.at_s),
+            Value::Conversation(conversation) => Some(&mut conversation.at_s),
+            Value::Notification(notification) => Some(&mut notification.at_s),
             Value::Event(event) => Some(&mut event.at_s),
             Value::Purge(purge) => Some(&mut purge.at_s),
             Value::Erasure(erasure) => Some(&mut erasure.at_s),

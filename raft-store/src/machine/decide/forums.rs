@@ -87,7 +87,7 @@ fn confine(state: &HubState, command: &OpenForum) -> Result<Vec<Change>, v1::Rej
         command.site.clone().filter(|(site, _)| state.sites.site(*site).is_some() && is_confined(*site))
     {
         let entry =
-            Entry::new(site, own.0, Value::Forum(Box::new(v1::SiteForum { name, pinned_message_id: 0 })));
+            Entry::new(site, own.0, Value::Forum(Box::new(v1::SiteForum { name, ..Default::default() })));
         if !state.has_room_in(site, EntryKind::Forum, entry.bytes()) {
             return Err(full(EntryKind::Forum.limits().0));
         }

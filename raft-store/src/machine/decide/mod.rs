@@ -8,6 +8,7 @@ mod backup;
 mod clock;
 mod closing;
 mod content;
+mod conversations;
 mod decision;
 mod drafts;
 mod erasure;

@@ -14,6 +14,8 @@ use super::{
         command::{AppendTask, SiteCommand},
         erasure::ErasureChange,
         evolve::Change,
+        level,
+        outbox::Readers,
         record::{FactsBody, Record, RecordBody},
         sessions::{self, SessionKey},
         sites::{Entry, Key, Kind, Value},
@@ -22,6 +24,7 @@ use super::{
     },
     answers::message_steps,
     aside::check_room_aside,
+    conversations::{self, Arrival},
     decision::{
         Decided, Decision, check_room_for_work, full, known_forum, next_record, next_user, rejection,
     },
@@ -52,7 +55,7 @@ pub(super) fn decide(state: &HubState, request: RequestId, command: SiteCommand)
         SiteCommand::SignIn { scope, subject, name, session, next } => {
             sign_in(state, Key { scope, kind: Kind::Identity, id: subject }, name, session, next)
         }
-        SiteCommand::Resume { user, session } => resume(state, user, session),
+        SiteCommand::Resume { user, name, session } => resume(state, user, name, session),
         SiteCommand::Begin(session) => begin(state, session),
         SiteCommand::RemoveMessages { forum, ids, expired_before_s } => {
             remove_messages(state, forum, &ids, expired_before_s)
@@ -115,7 +118,7 @@ fn change(
             _ => None,
         };
         let is_new = state.sites.get(&entry.key).is_none();
-        if is_new && home.is_some() {
+        if is_new && home.is_some() || conversations::is_outdated(state, &entry) {
             return Err(outdated());
         }
         if is_new && kind == Kind::Site && state.sites.all().len() as u64 >= state.bounds.sites_max {
@@ -163,7 +166,10 @@ fn screen(state: &HubState, sender: &v1::Sender, task: &AppendTask, mut decision
     let (scope, key, now) = (admission::scope(sender), known_forum(state, task.forum)?.key, state.now);
     let session_id = task.session.as_ref().map_or("", SessionKey::as_str);
     let applicant = admission::Applicant::new(state, scope, session_id, now);
-    if state.scope_of(key) != Some(scope) || applicant.site_version != sender.site_version {
+    if state.scope_of(key) != Some(scope)
+        || applicant.site_version != sender.site_version
+        || state.is_kept_from(state.session(session_id).map(Arc::as_ref), key)
+    {
         return Err(outdated());
     }
     applicant.admit(sender).map_err(|_| outdated())?;
@@ -175,6 +181,8 @@ fn screen(state: &HubState, sender: &v1::Sender, task: &AppendTask, mut decision
         decision.changes.extend(spent.map(|budget| stored(Entry::of(scope, Value::Budget(budget)))));
     }
     let before = state.sites.member(scope, user_id);
+    let has_outbox = state.level >= level::OUTBOX && applicant.site_version != 0;
+    let has_page = has_outbox && !sender.page.is_empty();
     let member = v1::SiteMember {
         user_id,
         name: sender.name.clone(),
@@ -184,6 +192,8 @@ fn screen(state: &HubState, sender: &v1::Sender, task: &AppendTask, mut decision
         approved: sender.approved || before.is_some_and(|member| member.approved),
         sessionless: sender.sessionless,
         published: !sender.to_staff || before.is_some_and(|member| member.published),
+        page: if has_page { sender.page.clone() } else { String::new() },
+        page_forum: if has_page { key.prefix() } else { 0 },
     };
     // Whole days, so that few messages move the entry in the index by expiry.
     let member = Entry::of(scope, Value::Member(member)).until((now.seconds() / DAY_S + MEMBER_DAYS) * DAY_S);
@@ -191,7 +201,13 @@ fn screen(state: &HubState, sender: &v1::Sender, task: &AppendTask, mut decision
         decision.changes.push(stored(member));
     }
     let message = state.target_of(task, Some(user_id)).1.map(MessageId::get).or(message_id);
-    if let Some(message_id) = message.filter(|_| sender.to_staff) {
+    if let Some(message_id) = message.filter(|_| has_outbox) {
+        let is_of_team = state.is_of_team(scope, session_id);
+        let arrival = Arrival { site: scope, forum: key, message_id, author: user_id, is_of_team, sender };
+        decision.changes.extend(arrival.changes(state));
+    }
+    // A desk has only conversations.
+    if let Some(message_id) = message.filter(|_| sender.to_staff && !state.sites.is_desk(scope)) {
         let (forum_key, at_s, recipient) = (key.0.to_vec().into(), now.seconds(), sender.recipient);
         let item =
             v1::MessageReference { forum_key, message_id, user_id, at_s, recipient, ..Default::default() };
@@ -227,12 +243,23 @@ fn hold(
     let session = session.map(|id| BegunSession::find(state, id)).transpose()?;
     message.user_id = session.as_ref().map_or(0, |session| session.record.user_id);
     message.at_s = state.now.seconds();
+    if state.level < level::OUTBOX {
+        message.page.clear();
+    }
+    let notification = v1::Notification {
+        topic: v1::Topic::Held.into(),
+        held_id: request.0.to_vec().into(),
+        author: message.user_id,
+        ..Default::default()
+    };
+    let readers = if message.recipient == 0 { Readers::Team(&[]) } else { Readers::One(message.recipient) };
     let entry = Entry::new(scope, request.0, Value::Held(Box::new(message)));
     if !state.has_room_to_hold(scope, address, entry.bytes()) {
         return Err(full(Kind::Held.limits().0));
     }
     let mut changes = session.map_or(Vec::new(), |session| session.changes(state));
     changes.push(stored(entry));
+    changes.extend(conversations::notified(state, scope, &notification, readers));
     Ok(Decision::done(changes))
 }
 
@@ -261,12 +288,15 @@ fn sign_in(state: &HubState, key: Key, name: String, session: SessionKey, next: 
     Ok(Decision { answer, changes: begun.changes(state).into_iter().chain(identity).collect() })
 }
 
-/// Gives the author of a held message a session again, in which it can be published as theirs.
-fn resume(state: &HubState, user: u32, session: SessionKey) -> Decided {
+/// Gives a user a session again: the author of a held message, or a guest who follows the link in a mail.
+fn resume(state: &HubState, user: u32, name: String, session: SessionKey) -> Decided {
     if u64::from(user) >= state.ids().user {
         return Err(outdated());
     }
-    let begun = BegunSession::known(session, sessions::new(&session, user, state.newest(), state.now));
+    let mut begun = BegunSession::known(session, sessions::new(&session, user, state.newest(), state.now));
+    if state.level >= level::OUTBOX {
+        Arc::make_mut(&mut begun.record).name = name;
+    }
     let answer = outcome::Kind::SessionUser(v1::SessionUser { user_id: user });
     Ok(Decision { answer, changes: begun.changes(state) })
 }

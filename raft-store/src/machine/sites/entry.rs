@@ -3,7 +3,7 @@
 use std::{cmp::Ordering, sync::Arc};
 
 pub use loop_proto::v1::site_entry::Value;
-use loop_proto::{sites::Scope, v1};
+use loop_proto::{ids::ForumKey, sites::Scope, v1};
 
 /// An entry's nodes in the table and its indexes, and its allocations.
 const OVERHEAD_BYTES: u64 = 320;
@@ -23,6 +23,10 @@ pub enum Kind {
     Held,
     Report,
     Private,
+    Conversation,
+    Contact,
+    Notification,
+    Delivery,
     Event,
     Purge,
     Retention,
@@ -47,12 +51,15 @@ impl Kind {
             | Self::Retention
             | Self::Scrub
             | Self::Budget => (1, u64::MAX),
-            Self::Forum | Self::Identity | Self::DeletedFile => (1_000_000, u64::MAX),
+            Self::Forum | Self::Identity | Self::DeletedFile | Self::Conversation | Self::Contact => {
+                (1_000_000, u64::MAX)
+            }
+            Self::Notification => (2_000_000, u64::MAX),
             Self::Member | Self::Block | Self::Erasure => (100_000, u64::MAX),
             Self::Ban | Self::AddressChange => (10_000, u64::MAX),
             Self::Held => (5000, 16 << 20),
             Self::Report | Self::Private => (5000, u64::MAX),
-            Self::Event | Self::Restoration => (1000, u64::MAX),
+            Self::Event | Self::Restoration | Self::Delivery => (1000, u64::MAX),
             Self::Purge | Self::Invitation => (100, u64::MAX),
         }
     }
@@ -63,7 +70,7 @@ impl Kind {
         matches!(
             self,
             Forum | Member | Block | Identity | Held | Report | Private | AddressChange | Confinement
-        )
+        ) || matches!(self, Self::Conversation | Self::Contact | Self::Notification)
     }
 }
 
@@ -103,6 +110,11 @@ impl Key {
     /// The key of a block.
     pub const fn of_block(scope: Scope, blocker: u32, blocked: u32) -> Self {
         Self::new(scope, Kind::Block, (blocker as u128) << 32 | blocked as u128)
+    }
+
+    /// The key of a visitor's conversation in a forum.
+    pub const fn of_conversation(scope: Scope, visitor: u32, forum: ForumKey) -> Self {
+        Self::new(scope, Kind::Conversation, (visitor as u128) << 96 | u128::from_be_bytes(forum.0) >> 32)
     }
 }
 
@@ -145,6 +157,13 @@ impl Entry {
             Value::Event(_) => Key { scope, kind: Kind::Event, id },
             Value::Purge(_) => Key { scope, kind: Kind::Purge, id },
             Value::Invitation(_) => Key { scope, kind: Kind::Invitation, id },
+            Value::Conversation(conversation) => {
+                let forum = ForumKey::from_bytes(&conversation.forum_key).unwrap_or(ForumKey([0; 16]));
+                Key::of_conversation(scope, conversation.user_id, forum)
+            }
+            Value::Contact(contact) => numbered(Kind::Contact, contact.user_id),
+            Value::Notification(_) => Key { scope, kind: Kind::Notification, id },
+            Value::Delivery(_) => Key { scope, kind: Kind::Delivery, id },
             Value::AddressChange(change) => numbered(Kind::AddressChange, change.user_id),
         };
         Self { key, expires_at_s: 0, value }
@@ -169,6 +188,11 @@ impl Entry {
             Value::DeletedFile(file) => file.sha256 = file.sha256.to_vec().into(),
             Value::Site(site) => site.secret = site.secret.to_vec().into(),
             Value::Report(item) | Value::Private(item) => item.forum_key = item.forum_key.to_vec().into(),
+            Value::Conversation(item) => item.forum_key = item.forum_key.to_vec().into(),
+            Value::Notification(item) => {
+                (item.forum_key, item.held_id) =
+                    (item.forum_key.to_vec().into(), item.held_id.to_vec().into())
+            }
             _ => {}
         }
         Some(Arc::new(Self::new(scope, id, value).until(wire.expires_at_s)))

@@ -12,7 +12,10 @@ use loop_proto::{
     v1,
 };
 
-use super::entry::{Entry, Key, Kind, Value};
+use super::{
+    entry::{Entry, Key, Kind, Value},
+    queue::Queue,
+};
 
 /// What somebody may do in a site. Each role has the rights of those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,6 +67,12 @@ pub struct Sites {
     purges: OrdSet<Key>,
     retaining: OrdSet<Scope>,
     confined: OrdSet<Scope>,
+    desks: OrdSet<Scope>,
+    /// Conversations by site and whether they are done, then by their newest message.
+    by_activity: OrdSet<((Scope, bool), u32, [u8; 16])>,
+    conversations: OrdMap<(Scope, bool), u32>,
+    /// The lengths of those that are not empty.
+    queues: OrdMap<Queue, u32>,
 }
 
 impl Sites {
@@ -179,9 +188,72 @@ impl Sites {
         Some(*record)
     }
 
-    /// Whether any site, or any forum by itself, is confined.
+    /// Whether any site, or any forum by itself, is confined or for members only.
     pub fn has_confined(&self) -> bool {
         !self.confined.is_empty()
+    }
+
+    /// Whether any site is a support desk.
+    pub fn has_desks(&self) -> bool {
+        !self.desks.is_empty()
+    }
+
+    /// Whether this one is.
+    pub fn is_desk(&self, site: Scope) -> bool {
+        self.desks.contains(&site)
+    }
+
+    /// A visitor's conversation in a forum.
+    pub fn conversation(&self, site: Scope, visitor: u32, forum: ForumKey) -> Option<&v1::Conversation> {
+        let Value::Conversation(found) = &self.get(&Key::of_conversation(site, visitor, forum))?.value else {
+            return None;
+        };
+        Some(found)
+    }
+
+    /// All conversations of a visitor.
+    pub fn conversations_of(&self, site: Scope, visitor: u32) -> impl Iterator<Item = &v1::Conversation> {
+        let [first, last] =
+            [0, u8::MAX].map(|byte| Key::of_conversation(site, visitor, ForumKey([byte; 16])));
+        self.between(first, last).filter_map(|entry| {
+            if let Value::Conversation(found) = &entry.value { Some(&**found) } else { None }
+        })
+    }
+
+    /// A site's open conversations or its done ones, the most recently active first.
+    pub fn conversations(&self, site: Scope, is_done: bool) -> impl Iterator<Item = Key> {
+        let range = ((site, is_done), 0, [0; 16])..=((site, is_done), u32::MAX, [u8::MAX; 16]);
+        self.by_activity.range(range).rev().map(move |(.., id)| Key {
+            scope: site,
+            kind: Kind::Conversation,
+            id: *id,
+        })
+    }
+
+    /// How many these are.
+    pub fn conversation_count(&self, site: Scope, is_done: bool) -> u32 {
+        self.conversations.get(&(site, is_done)).copied().unwrap_or(0)
+    }
+
+    /// How a user has asked to be mailed.
+    pub fn contact(&self, site: Scope, user: u32) -> Option<&v1::Contact> {
+        let Value::Contact(contact) = self.value(site, Kind::Contact, user.into())? else { return None };
+        Some(contact)
+    }
+
+    /// The queues in which something waits, each with its length.
+    pub fn queues(&self) -> impl Iterator<Item = (Queue, u32)> {
+        self.queues.iter().map(|(queue, length)| (*queue, *length))
+    }
+
+    /// How many notifications wait in a queue.
+    pub fn queue_length(&self, queue: Queue) -> u32 {
+        self.queues.get(&queue).copied().unwrap_or(0)
+    }
+
+    /// These notifications, the oldest first.
+    pub fn queued(&self, queue: Queue) -> impl DoubleEndedIterator<Item = &Arc<Entry>> {
+        self.between(queue.key(0, 0), queue.key(u64::MAX, u32::MAX))
     }
 
     /// The bulk deletions and erasures that are not finished, by scope.
@@ -279,7 +351,7 @@ impl Sites {
     /// Removes a closed forum from its site, and what its owner has decided while it was in none. It stays confined.
     pub(in super::super) fn close_forum(&mut self, key: ForumKey) {
         let in_site = self.of_forum(key).map(|scope| Key { scope, kind: Kind::Forum, id: key.0 });
-        let lasts = |entry: &Entry| matches!(entry.value, Value::Confinement(record) if record.confined);
+        let lasts = |entry: &Entry| matches!(entry.value, Value::Confinement(record) if record.confined || record.members_only);
         let own: Vec<Key> = self
             .of_scope(Scope::of_forum(key))
             .filter(|entry| !lasts(entry))
@@ -305,6 +377,7 @@ impl Sites {
         match &entry.value {
             Value::Site(site) => {
                 toggle(&mut self.sites, scope, enters);
+                toggle(&mut self.desks, scope, enters && site.desk);
                 for user in site.moderators.iter().chain([&site.owner]) {
                     toggle(&mut self.by_staff, (*user, scope), enters);
                 }
@@ -314,8 +387,18 @@ impl Sites {
             Value::Ban(ban) if ban.identity != 0 => {
                 toggle(&mut self.by_address, (ban.identity, entry.key), enters)
             }
-            Value::Confinement(record) if record.confined && scope != Scope::GROUP => {
+            Value::Confinement(record)
+                if (record.confined || record.members_only) && scope != Scope::GROUP =>
+            {
                 toggle(&mut self.confined, scope, enters)
+            }
+            Value::Conversation(conversation) => {
+                let (list, newest) = ((scope, conversation.is_done), conversation.message_ids.last());
+                toggle(&mut self.by_activity, (list, newest.copied().unwrap_or(0), id), enters);
+                tally(&mut self.conversations, list, enters);
+            }
+            Value::Notification(_) => {
+                Queue::of(&entry.key).into_iter().for_each(|queue| tally(&mut self.queues, queue, enters))
             }
             Value::Purge(_) | Value::Erasure(_) => toggle(&mut self.purges, entry.key, enters),
             Value::Retention(retention) if *retention != v1::Retention::default() => {
@@ -358,4 +441,10 @@ fn assign<K: Ord + Clone, V: Clone>(map: &mut OrdMap<K, V>, key: K, value: V, is
     } else {
         map.remove(&key);
     }
+}
+
+fn tally<K: Ord + Clone>(counts: &mut OrdMap<K, u32>, key: K, enters: bool) {
+    let before = counts.get(&key).copied().unwrap_or(0);
+    let count = if enters { before + 1 } else { before - 1 };
+    assign(counts, key, count, count > 0);
 }

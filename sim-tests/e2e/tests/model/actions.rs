@@ -38,7 +38,9 @@ impl World {
         let who = or_skip!(self.somebody(|_, _| true));
         let staff = or_skip!(self.somebody(|_, someone| someone.is_staff));
         match self.random.random_range(0..100) {
-            0..33 => self.post(who).await,
+            0..28 => self.post(who).await,
+            28..30 => self.resolve(staff).await,
+            30..33 => self.leave_address().await,
             33..39 => self.begin_typing(who).await,
             39..48 => self.edit(who).await,
             48..57 => self.react(who).await,
@@ -98,10 +100,15 @@ impl World {
     async fn post(&mut self, who: Who) -> Done {
         let (forum, typing_id) =
             self.clients[who].1.take().unwrap_or_else(|| (self.random.random_range(0..2), 0));
-        let other = or_skip!(self.somebody(|other, _| other != who));
+        // The team mostly writes to somebody who has asked.
+        let askers: Vec<Who> = self.model.conversations.iter().map(|one| one.visitor).collect();
+        let is_staff = self.model.people[who].is_staff;
+        let asker = self.somebody(|other, _| is_staff && other != who && askers.contains(&other));
+        let other = or_skip!(asker.or_else(|| self.somebody(|other, _| other != who)));
         let to = match self.random.random_range(0..10) {
             0 | 1 if typing_id == 0 => To::One(other),
-            2 if typing_id == 0 && !self.model.people[who].is_staff => To::Staff,
+            2 | 3 if typing_id == 0 && asker.is_some() => To::One(other),
+            2 | 3 if typing_id == 0 && !self.model.people[who].is_staff => To::Staff,
             _ => To::Everybody,
         };
         let original = self.some_message(|message| message.forum == forum && message.to == To::Everybody);
@@ -111,6 +118,7 @@ impl World {
         let request = json!({
             "forum": self.forums[forum], "text": message.text, "name": self.client(who).name, "reply_to": reply_to, "typing_id": typing_id,
             "to": if to == To::One(other) { self.model.people[other].user } else { 0 }, "to_staff": to == To::Staff,
+            "page_url": format!("https://shop.example/{}", self.model.people[who].page),
         });
         let (answer, outcome) =
             (self.client(who).api("POST messages", &request).await?, self.model.outcome_of_post(&message));
@@ -139,6 +147,7 @@ impl World {
                     .is_for_staff(&message)
                     .then(|| Item { message: message.clone(), report: None });
                 self.model.inbox.extend(item);
+                self.model.converse(&message);
                 self.model.messages.push(message);
             }
         }
@@ -288,6 +297,37 @@ impl World {
         Ok(Some(format!("{staff}: {action} {} {}", text(&item["kind"]), item["text"])))
     }
 
+    /// Marks the newest open conversation as done.
+    async fn resolve(&mut self, staff: Who) -> Done {
+        let at = or_skip!(self.model.conversations.iter().rposition(|one| !one.is_done));
+        let id =
+            self.act(staff, 0, json!({"list_conversations": {}})).await?["conversations"][0]["id"].take();
+        self.act(staff, 0, json!({"resolve_conversation": {"id": id, "done": true}})).await?;
+        let Model { conversations, inbox, .. } = &mut self.model;
+        conversations[at].is_done = true;
+        inbox.retain(|item| item.report.is_some() || !conversations[at].ids.contains(&item.message.id));
+        Ok(Some(format!("{staff} resolves {:?}", conversations[at])))
+    }
+
+    /// Somebody without an account who has asked leaves an address, and perhaps confirms it.
+    async fn leave_address(&mut self) -> Done {
+        let askers: Vec<Who> = self.model.conversations.iter().map(|one| one.visitor).collect();
+        let who =
+            or_skip!(self.somebody(
+                |who, one| matches!(one.kind, Kind::Guest | Kind::SignedOn) && askers.contains(&who)
+            ));
+        let (email, is_allowed) =
+            (self.marker("contact", "@example.org"), self.model.ban_of(who) != Some(false));
+        expect(&self.ask(who, 0, json!({"leave_address": {"email": email}})).await?, is_allowed)?;
+        if is_allowed && self.chance(50) {
+            self.sink.follow(&email, "link.php").await?;
+        }
+        if is_allowed {
+            self.model.people[who].contact.clone_from(&email);
+        }
+        Ok(Some(format!("{who} leaves {email}: {is_allowed}")))
+    }
+
     async fn ban(&mut self, staff: Who) -> Done {
         let who = or_skip!(self.somebody(|_, someone| !someone.is_staff));
         let (user_id, mute, deletes) = (self.model.people[who].user, self.chance(30), self.chance(40));
@@ -324,8 +364,13 @@ impl World {
         let who = or_skip!(first.or_else(|| self.somebody(|who, someone| is_fit(who, someone.kind))));
         let someone = self.model.people[who].clone();
         let export = self.act(who, 0, json!({"export_data": {}})).await?.to_string();
-        let missing: Vec<_> =
-            self.model.words_of(who).into_iter().filter(|words| !export.contains(words)).collect();
+        let missing: Vec<_> = self
+            .model
+            .words_of(who)
+            .into_iter()
+            .chain([&*someone.contact])
+            .filter(|words| !export.contains(words))
+            .collect();
         ensure!(missing.is_empty(), "the export lacks {missing:?}");
         let exit = match self.random.random_range(0..6) {
             0 | 1 if someone.kind == Kind::Account => self
@@ -369,6 +414,7 @@ impl World {
             self.marker("id", "@example.org"),
         );
         self.act(who, 0, json!({"change_address": {"email": email, "password": PASSWORD}})).await?;
+        self.sink.follow(&email, "link.php").await?;
         self.clients[who].0.log_in(&email).await?;
         self.model.people[who].identity.clone_from(&email);
         Ok(Some(format!("{who} moves to {email}")))

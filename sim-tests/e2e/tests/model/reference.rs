@@ -36,6 +36,10 @@ pub struct Someone {
     /// Their identity when they were banned.
     pub banned_as: String,
     pub is_staff: bool,
+    /// On which they write.
+    pub page: String,
+    /// The address that they have left for answers.
+    pub contact: String,
     pub exit: Option<Exit>,
 }
 
@@ -66,6 +70,15 @@ pub struct Item {
     pub report: Option<(Who, String)>,
 }
 
+/// What a visitor and the team have written to one another in a forum.
+#[derive(Clone, Debug)]
+pub struct Conversation {
+    pub visitor: Who,
+    pub forum: usize,
+    pub ids: Vec<u64>,
+    pub is_done: bool,
+}
+
 #[derive(Clone, Debug)]
 pub struct Image {
     pub url: String,
@@ -86,6 +99,7 @@ pub struct Model {
     pub messages: Vec<Message>,
     pub held: Vec<Message>,
     pub inbox: Vec<Item>,
+    pub conversations: Vec<Conversation>,
     pub images: Vec<Image>,
     /// Each with whether it only mutes.
     pub bans: Vec<(Who, bool)>,
@@ -150,6 +164,38 @@ impl Model {
         }
     }
 
+    /// A question opens a conversation, and the team's private messages to its visitor join it.
+    pub fn converse(&mut self, message: &Message) {
+        let Someone { is_staff, kind, .. } = self.people[message.author];
+        let visitor = match message.to {
+            To::Staff => message.author,
+            To::One(other) if (is_staff || kind == Kind::Bot) && !self.is_for_staff(message) => other,
+            _ => return,
+        };
+        let at =
+            self.conversations.iter().position(|one| (one.visitor, one.forum) == (visitor, message.forum));
+        let begun = (message.to == To::Staff).then(|| Conversation {
+            visitor,
+            forum: message.forum,
+            ids: vec![],
+            is_done: false,
+        });
+        if let Some(mut conversation) = at.map(|at| self.conversations.remove(at)).or(begun) {
+            conversation.ids.push(message.id);
+            conversation.is_done &= message.to != To::Staff;
+            self.conversations.push(conversation);
+        }
+    }
+
+    /// The open conversations or the done ones, each as its visitor and its texts, newest first.
+    pub fn histories(&self, is_done: bool) -> Vec<(u64, Vec<&str>)> {
+        let history = |one: &Conversation| {
+            let texts = one.ids.iter().rev().filter_map(|id| Some(&*self.message(*id)?.text));
+            (self.people[one.visitor].user, texts.collect())
+        };
+        self.conversations.iter().rev().filter(|one| one.is_done == is_done).map(history).collect()
+    }
+
     pub fn may_revise(&self, who: Who, message: &Message, text: &str) -> bool {
         self.ban_of(who).is_none() && self.by_settings(who, message, text) == Outcome::Shown
     }
@@ -175,6 +221,7 @@ impl Model {
         self.messages.iter_mut().for_each(|message| message.reactions.retain(|(_, other)| *other != who));
         self.held.retain(|message| message.author != who);
         self.inbox.retain(|item| item.message.author != who);
+        self.conversations.retain(|one| one.visitor != who);
     }
 
     pub fn end_role(&mut self, who: Who) {
@@ -200,6 +247,7 @@ impl Model {
         self.messages.retain(|message| message.forum != forum);
         self.held.retain(|message| message.forum != forum);
         self.inbox.retain(|item| item.message.forum != forum);
+        self.conversations.retain(|one| one.forum != forum);
     }
 
     /// A forum as somebody reads it, by id.
@@ -254,7 +302,12 @@ impl Model {
             let is_named = someone.exit != Some(Exit::Erased) && someone.name == marker;
             let is_addressed =
                 someone.exit.is_none() && someone.kind == Kind::Account && someone.identity == marker;
-            is_named || is_addressed || self.words_of(who).iter().any(|words| words.contains(marker))
+            let is_kept = matches!(someone.exit, None | Some(Exit::AccountRemoved));
+            let is_own = is_kept && (someone.page == marker || someone.contact == marker);
+            is_named
+                || is_addressed
+                || is_own
+                || self.words_of(who).iter().any(|words| words.contains(marker))
         })
     }
 }

@@ -12,10 +12,11 @@ use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{Value, json};
 
 use super::reference::{Kind, LISTED, Model, OWNER, Someone, Who, line};
-use crate::{erasure::files_with, sites::token};
+use crate::{erasure::files_with, sink::Sink, sites::token};
 
 pub struct World {
     pub hub: Installation,
+    pub sink: Sink,
     pub site: String,
     pub forums: [String; 2],
     pub model: Model,
@@ -37,10 +38,12 @@ pub fn text(value: &Value) -> &str {
 
 impl World {
     pub async fn new(seed: u64) -> Result<Self> {
-        let hub = Installation::standalone().await?;
+        let sink = Sink::start().await?;
+        let hub = sink.hub().await?;
         let (site, forums, model, clients, image_bytes, markers) = Default::default();
         let mut world = Self {
             hub,
+            sink,
             site,
             forums,
             model,
@@ -51,8 +54,13 @@ impl World {
         };
         world.arrive(Kind::Account, None).await?;
         world.model.people[OWNER].is_staff = true;
-        world.site =
-            world.client(OWNER).create_site(json!({"hold_words": LISTED, "allow_floods": true})).await?;
+        let settings =
+            json!({"hold_words": LISTED, "allow_floods": true, "origins": ["https://shop.example"]});
+        world.site = world.client(OWNER).create_site(settings).await?;
+        // Its receiver never answers, so all that happens waits in the outbox.
+        let topics = json!({"private": true, "held": true, "reports": true, "public": true});
+        let webhook = json!({"url": format!("{}/hook/silent", world.sink.url), "topics": topics});
+        world.act(OWNER, 0, json!({"create_webhook": webhook})).await?;
         world.forums = ["tea", "cake"].map(|name| format!("{}/{name}", world.site));
         for kind in [Kind::Account, Kind::Account, Kind::SignedOn, Kind::Guest, Kind::Guest, Kind::Bot] {
             world.arrive(kind, None).await?;
@@ -110,7 +118,10 @@ impl World {
             }
         };
         let user = if let Some(user) = user { user } else { client.user().await? };
+        let page = self.marker("page", "");
         self.model.people.push(Someone {
+            page,
+            contact: String::new(),
             kind,
             user,
             name,
@@ -184,6 +195,7 @@ impl World {
             let expected = if someone.is_staff { self.model.inbox_of(who) } else { Vec::new() };
             ensure!(found == expected, "{someone:?} has {found:#?} in the inbox, in place of {expected:#?}");
         }
+        self.compare_conversations().await?;
         for (at, forum) in self.forums.iter().enumerate() {
             let pinned =
                 self.act(OWNER, at, json!({"status": {}})).await?["status"]["pinned_message_id"].take();
@@ -201,6 +213,27 @@ impl World {
                 fetch("", &image.url).await.is_ok() == self.model.is_served(image),
                 "wrongly there or gone: {image:?}"
             );
+        }
+        Ok(())
+    }
+
+    async fn compare_conversations(&self) -> Result<()> {
+        for is_done in [false, true] {
+            let (listed, mut shown) =
+                (self.act(OWNER, 0, json!({"list_conversations": {"done": is_done}})).await?, Vec::new());
+            for conversation in items(&listed["conversations"]) {
+                shown.push(
+                    self.act(OWNER, 0, json!({"show_conversation": {"id": conversation["id"]}})).await?,
+                );
+            }
+            let history = |reply| -> (u64, Vec<&str>) {
+                let reply: &Value = reply;
+                let texts = items(&reply["messages"]).map(|message| text(&message["text"]));
+                (reply["conversations"][0]["user_id"].as_u64().unwrap_or(0), texts.collect())
+            };
+            let (found, expected) =
+                (shown.iter().map(history).collect::<Vec<_>>(), self.model.histories(is_done));
+            ensure!(found == expected, "the conversations are {found:#?} in place of {expected:#?}");
         }
         Ok(())
     }

@@ -214,7 +214,7 @@ impl Erased {
                 return is_erased(&event.actor) || is_erased(&event.detail);
             }
             Some(Value::Ban(ban)) if is_about => ban.name.clear(),
-            Some(Value::Site(_) | Value::Purge(_) | Value::Erasure(_)) => {}
+            Some(Value::Site(_) | Value::Forum(_) | Value::Purge(_) | Value::Erasure(_)) => {}
             _ => return is_about,
         }
         false

@@ -121,6 +121,11 @@ fn renumbered(mut entry: v1::SiteEntry, ids: Renumbering<'_>, last: u32) -> Opti
         Value::Forum(forum) => forum.pinned_message_id = ids.message(forum.pinned_message_id).unwrap_or(0),
         Value::Held(held) => held.reply_to = ids.message(held.reply_to).unwrap_or(0),
         Value::Report(item) | Value::Private(item) => item.message_id = ids.message(item.message_id)?,
+        Value::Conversation(conversation) => {
+            conversation.message_ids =
+                conversation.message_ids.iter().filter_map(|id| ids.message(*id)).collect();
+            conversation.question_id = ids.message(conversation.question_id).unwrap_or(0);
+        }
         Value::Erasure(erasure) => erasure.through_record = 0,
         Value::Purge(purge) => {
             let through = ids.message(purge.before_message_id.saturating_sub(1).min(last))?;

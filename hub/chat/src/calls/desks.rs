@@ -1,0 +1,48 @@
+//! Leads the visitors of a support desk to their own forums, before anything else looks at their calls.
+
+use loop_hub_gateway::{CallError, ClientCall};
+use loop_proto::{sites::Scope, v1::Endpoint};
+use loop_raft_store::machine::HubState;
+use tokio::time::Instant;
+
+use super::parts::Calls;
+
+impl Calls {
+    /// Changes the forum of a call if it is that of a visitor at a desk.
+    pub async fn route(&self, call: &mut ClientCall, deadline: Instant) -> Result<(), CallError> {
+        let named =
+            ["passcode", "uniqueFeedbackId"].into_iter().filter_map(|field| call.params.non_empty(field));
+        // Most names are of no site, and then none is hashed again.
+        if !named.into_iter().any(|name| Scope::of_prefix(name).is_some()) {
+            return Ok(());
+        }
+        let Some(site) = call.forum_name().and_then(Scope::of_prefix) else { return Ok(()) };
+        let session_id = &call.request.session_id;
+        // A conversation stays where it is. Anything else may have changed a moment ago, through another hub.
+        let is_settled = |state: &HubState| match state.sites().site(site) {
+            Some(record) => !record.desk || state.conversation_forum(site, session_id).is_some(),
+            None => false,
+        };
+        if !self.log.read(is_settled) {
+            Box::pin(self.log.fresh(deadline)).await?;
+        }
+        match self.log.read(|state| own_forum(state, site, session_id)) {
+            // The page keeps the name that it was asked for, because only its script knows the session.
+            Some(_) if call.request.endpoint() == Endpoint::ChatPage => call.forum = None,
+            Some(name) => call.set_forum(&name),
+            None => {}
+        }
+        Ok(())
+    }
+}
+
+/// The name of a session's forum; `None`: the site is no desk, or the session is of its team.
+pub(crate) fn own_forum(state: &HubState, site: Scope, session_id: &str) -> Option<String> {
+    if !state.sites().is_desk(site) || state.is_of_team(site, session_id) {
+        return None;
+    }
+    state
+        .conversation_forum(site, session_id)
+        .map(str::to_owned)
+        .or_else(|| state.first_forum(site, session_id))
+}

@@ -1,0 +1,73 @@
+//! Gives an owner the messages of all forums of a site, part by part.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use loop_proto::{
+    ids::{ForumId, ForumKey},
+    sites::Scope,
+    v1,
+};
+use loop_raft_store::machine::{HubState, sites::SiteRole};
+use tokio::time::Instant;
+
+use super::{
+    context::{Context, Reply},
+    conversations::site_message,
+    purge::CLIENT,
+    retention,
+    walk::Walk,
+};
+
+/// A part ends after so many bytes of messages, or after so long.
+const PART_BYTES: usize = 1 << 20;
+const PART_WITHIN: Duration = Duration::from_secs(2);
+
+pub(super) async fn part(cx: &Context<'_>, from: v1::ExportPosition) -> Reply {
+    let ((site, _), user) = (cx.require_site(SiteRole::Owner)?, cx.user());
+    let state = cx.read(HubState::holders_only);
+    let left: BTreeSet<(ForumId, ForumKey)> = retention::forums_of(state.sites(), site)
+        .into_iter()
+        .filter_map(|key| Some((state.forum_by_key(key).filter(|id| id.get() >= from.forum_id)?, key)))
+        .collect();
+    let client = cx.call.visitor.as_ref().map_or(CLIENT, |visitor| visitor.from);
+    let (mut export, mut bytes, until) = (v1::SiteExport::default(), 0, Instant::now() + PART_WITHIN);
+    for (forum, key) in left {
+        let name = state.sites().forum(site, key).map(|forum| forum.name.clone()).unwrap_or_default();
+        let mut walk = Walk::new(forum, if forum.get() == from.forum_id { from.after_message_id } else { 0 });
+        let mut messages = Vec::new();
+        let is_full = loop {
+            let rows = walk.next(cx.calls, client).await?.unwrap_or_default();
+            bytes += rows.iter().map(|row| row.text.len() + 100).sum::<usize>();
+            cx.read(|state| {
+                let own = rows.iter().filter(|row| is_exported(state, (site, key), user, row));
+                messages.extend(own.filter_map(|row| site_message(state, key, row)));
+            });
+            let is_full = bytes >= PART_BYTES || Instant::now() >= until;
+            if is_full || walk.is_over() {
+                break is_full;
+            }
+        };
+        export.forums.push(v1::ExportedForum { name, messages });
+        if is_full {
+            let (forum_id, after_message_id) =
+                if walk.is_over() { (forum.get() + 1, 0) } else { (forum.get(), walk.after) };
+            export.next = Some(v1::ExportPosition { forum_id, after_message_id });
+            break;
+        }
+    }
+    Ok(v1::SiteReply { export: Some(export), ..Default::default() })
+}
+
+/// What visitors write to one another, or to one moderator, is not the owner's.
+fn is_exported(
+    state: &HubState,
+    (site, forum): (Scope, ForumKey),
+    caller: Option<u32>,
+    row: &v1::MessageStored,
+) -> bool {
+    let is_shared = |user| {
+        state.sites().conversation(site, user, forum).is_some_and(|one| one.message_ids.contains(&row.id))
+    };
+    let mut readers = [row.author_id, row.whisper_to_id].into_iter().flatten();
+    row.whisper_to_address.is_empty() || readers.any(|user| Some(user) == caller || is_shared(user))
+}

@@ -1,0 +1,136 @@
+//! One POST to a webhook, over a connection of its own. It follows no redirect, and reads no body.
+
+use std::{error::Error, net::SocketAddr, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use http::{
+    Request, StatusCode,
+    header::{CONTENT_TYPE, HOST, USER_AGENT},
+};
+use http_body_util::Full;
+use ipnetwork::IpNetwork;
+use loop_net::{io::Io, tls::Web, web_server::WebServer};
+use tokio::{net::lookup_host, sync::OnceCell, task::spawn_blocking, time::timeout};
+use url::{Position, Url};
+
+use super::addresses::may_call;
+
+/// The specification recommends 15 to 30 seconds.
+const ANSWER_WITHIN: Duration = Duration::from_secs(20);
+/// So long one of several addresses may take to connect, as where IPv6 leads nowhere.
+const CONNECTED_WITHIN: Duration = Duration::from_secs(5);
+
+/// Owners read these, so none says whether a name exists in the operator's network.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PostError {
+    #[error("its name has no public address")]
+    NoAddress,
+    #[error("no answer within {} seconds", ANSWER_WITHIN.as_secs())]
+    Timeout,
+    #[error("{0}")]
+    Failed(Box<dyn Error + Send + Sync>),
+}
+
+fn failed(error: impl Into<Box<dyn Error + Send + Sync>>) -> PostError {
+    PostError::Failed(error.into())
+}
+
+pub(super) struct Client {
+    io: Io,
+    allowed: Arc<[IpNetwork]>,
+    /// Loaded with the first webhook, which most hubs never have.
+    web: OnceCell<Web>,
+}
+
+impl Client {
+    pub fn new(io: Io, allowed: Arc<[IpNetwork]>) -> Self {
+        Self { io, allowed, web: OnceCell::new() }
+    }
+
+    pub async fn post(
+        &self,
+        url: &str,
+        headers: &[(&str, String)],
+        body: String,
+    ) -> Result<StatusCode, PostError> {
+        let url = Url::parse(url).map_err(failed)?;
+        let request = Request::post(&url[Position::BeforePath..Position::AfterQuery])
+            .header(HOST, &url[Position::BeforeHost..Position::AfterPort])
+            .header(CONTENT_TYPE, "application/json")
+            .header(USER_AGENT, concat!("loop-hub/", env!("CARGO_PKG_VERSION")));
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value));
+        let request = request.body(Full::new(Bytes::from(body))).map_err(failed)?;
+        let asked = async {
+            let mut server = self.connect(&url).await?;
+            Ok(server.ask(request).await.map_err(failed)?.status())
+        };
+        timeout(ANSWER_WITHIN, asked).await.map_err(|_| PostError::Timeout)?
+    }
+
+    async fn connect(&self, url: &Url) -> Result<WebServer<Full<Bytes>>, PostError> {
+        let (host, port) = url.host_str().zip(url.port_or_known_default()).ok_or(PostError::NoAddress)?;
+        let is_https = url.scheme() == "https";
+        let resolved = lookup_host(format!("{host}:{port}")).await.map_err(|_| PostError::NoAddress)?;
+        let addresses: Vec<SocketAddr> =
+            resolved.filter(|one| may_call(one.ip(), is_https, &self.allowed)).collect();
+        let mut error = PostError::NoAddress;
+        for address in addresses {
+            // The name is not resolved a second time, when it could lead elsewhere.
+            let io = self.io.clone();
+            let pinned = self.io.clone().with_dial(Arc::new(move |_| {
+                let io = io.clone();
+                Box::pin(async move { timeout(CONNECTED_WITHIN, io.dial(address.to_string())).await? })
+            }));
+            let connected = match is_https {
+                true => self.web().await?.dial(&pinned, host, port).await,
+                false => pinned.dial(host.to_owned()).await,
+            };
+            match connected {
+                Ok(connection) => return WebServer::over(connection).await.map_err(failed),
+                Err(cause) => error = failed(cause),
+            }
+        }
+        Err(error)
+    }
+
+    async fn web(&self) -> Result<&Web, PostError> {
+        let load = || spawn_blocking(|| Web::trusting(rustls_native_certs::load_native_certs().certs));
+        self.web.get_or_try_init(load).await.map_err(failed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::TcpListener,
+    };
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_name_is_checked_after_resolving_and_a_redirect_is_not_followed() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let port = listener.local_addr().unwrap().port();
+        for scheme in ["http", "https"] {
+            let url = format!("{scheme}://localhost:{port}/");
+            let refused = Client::new(Io::system(), [].into()).post(&url, &[], String::new()).await;
+            assert!(matches!(refused, Err(PostError::NoAddress)), "{refused:?}");
+        }
+        let receiver = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            let mut head = [0; 17];
+            stream.read_exact(&mut head).await.unwrap();
+            assert_eq!(&head, b"POST /allowed?a=1", "the refused ones have not connected");
+            stream
+                .write_all(b"HTTP/1.1 307 Moved\r\nlocation: /other\r\ncontent-length: 0\r\n\r\n")
+                .await
+                .unwrap();
+            stream
+        };
+        let client = Client::new(Io::system(), ["127.0.0.1".parse().unwrap()].into());
+        let url = format!("http://localhost:{port}/allowed?a=1#b");
+        let (status, _stream) = tokio::join!(client.post(&url, &[], String::new()), receiver);
+        assert_eq!(status.unwrap(), StatusCode::TEMPORARY_REDIRECT);
+    }
+}

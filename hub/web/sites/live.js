@@ -1,0 +1,89 @@
+// Follows a site's events while the page is open, also in a hidden tab. That is what tells a desk's visitors that somebody is there.
+
+import { Signal } from '../chat/core/signal.js';
+import { openEvents } from './api.js';
+
+/** The hub sends a heartbeat every ten seconds. */
+const SILENT_MS = 30_000;
+const RETRY_MS = 3000;
+/** A flood of events costs one look at the inbox in this time. */
+const GATHER_MS = 1000;
+/** Public messages are not in the inbox, and a conversation's have an event of their own. */
+const IGNORED = ['heartbeat', 'added'];
+
+let following = '';
+let connection = new AbortController();
+let lookedAt = 0;
+let timer = 0;
+
+export const live = {
+  /** The inbox may have changed. */
+  changed: new Signal(),
+  /** @type {Signal<boolean>} Whether the stream is open. */
+  connected: new Signal(),
+
+  /** @param {string} site Empty: none. */
+  follow(site) {
+    if (site !== following) {
+      following = site;
+      connection.abort();
+      connection = new AbortController();
+      live.connected.emit(true);
+      run(site, connection.signal);
+    }
+  },
+};
+
+function changeSoon() {
+  timer ||= window.setTimeout(() => {
+    [timer, lookedAt] = [0, Date.now()];
+    live.changed.emit();
+  }, lookedAt + GATHER_MS - Date.now());
+}
+
+/**
+ * Reads one stream to its end.
+ * @param {string} site
+ * @param {AbortSignal} signal
+ */
+async function read(site, signal) {
+  const attempt = new AbortController();
+  const abort = () => attempt.abort();
+  let watchdog = window.setTimeout(abort, SILENT_MS);
+  signal.addEventListener('abort', abort);
+  try {
+    const response = await openEvents(site, attempt.signal);
+    const reader = response.ok && response.body?.pipeThrough(new TextDecoderStream()).getReader();
+    // Nothing is known of the time without a stream.
+    if (reader) {
+      live.connected.emit(true);
+      changeSoon();
+    }
+    for (let rest = '', chunk; reader && !(chunk = await reader.read()).done;) {
+      const lines = (rest + chunk.value).split('\n');
+      rest = lines.pop() ?? '';
+      if (lines.some((one) => one.startsWith('data:') && !IGNORED.includes(JSON.parse(one.slice(5)).type))) {
+        changeSoon();
+      }
+      clearTimeout(watchdog);
+      watchdog = window.setTimeout(abort, SILENT_MS);
+    }
+  } finally {
+    clearTimeout(watchdog);
+    signal.removeEventListener('abort', abort);
+  }
+}
+
+/**
+ * @param {string} site
+ * @param {AbortSignal} signal
+ */
+async function run(site, signal) {
+  while (site && !signal.aborted) {
+    await read(site, signal).catch(() => {});
+    if (!signal.aborted) {
+      live.connected.emit(false);
+      await new Promise((resolve) => { setTimeout(resolve, RETRY_MS); });
+    }
+  }
+}

@@ -1,0 +1,78 @@
+// A message as the team reads it, made of the chat's own parts, and the ban of its author.
+
+import { format } from '../chat/core/format.js';
+import { isUploaded } from '../chat/core/links.js';
+import { displayName } from '../chat/core/people.js';
+import { h, isolated } from '../chat/view/dom.js';
+import { avatar, link, renderParts, renderTime } from '../chat/view/parts.js';
+import { ask, chatAddress } from './api.js';
+import { danger } from './dom.js';
+import { dates, text } from './texts.js';
+
+/** @typedef {{ user_id: number, name: string, at_s: number, text: string, role?: string, edited?: boolean }} Message */
+
+/** @param {{ user_id: number, name: string }} author */
+export const nameOf = ({ user_id: user, name }) => displayName({ user, shown: name || 'Anon 0' }, text('nobody'));
+
+/**
+ * Only this hub's own pictures are loaded: whoever writes another address would learn who reads.
+ * @type {import('../chat/view/parts.js').AddressRenderer}
+ */
+function renderAddress(part) {
+  if (part.kind !== 'picture' || !isUploaded(part.src)) {
+    return [link(part.href, 'label' in part ? part.label : part.text)];
+  }
+  const onThisHub = (/** @type {string} */ address) => address.slice(address.lastIndexOf('images/im/'));
+  return [Object.assign(link(onThisHub(part.href), h('img', { src: onThisHub(part.src), alt: text('picture') })), { className: 'picture' })];
+}
+
+/**
+ * @param {Message} message
+ * @param {HTMLElement} [inPlaceOfText]
+ */
+export function renderMessage(message, inPlaceOfText) {
+  const badge = message.role ? [h('span', { className: 'role' }, text(`role-${message.role}`))] : [];
+  const by = h('div', { className: 'by' }, h('b', {}, h('bdi', {}, nameOf(message))), ...badge, renderTime(message.at_s, dates), message.edited ? text('edited') : '');
+  const words = inPlaceOfText ?? renderParts(format(message.text, {}), renderAddress);
+  return h('div', { className: 'message' }, avatar({ user: message.user_id, shown: message.name || 'Anon 0' }), by, words);
+}
+
+/**
+ * @param {string} site
+ * @param {string} forum
+ */
+export const forumLink = (site, forum) => h('a', { href: chatAddress(forum), target: '_blank' }, forum.replace(`${site}/`, ''));
+
+/**
+ * Its question says whom else a ban of the address and the deletion would cover.
+ * @param {string} site
+ * @param {{ user_id: number, name: string }} author User 0 stands for all robots, so the button must say that.
+ * @param {() => Promise<void>} done
+ */
+export function banButton(site, author, done) {
+  const user = author.user_id;
+  const question = async () => {
+    const info = user && (await ask(site, { show_user: { user_id: user } })).user;
+    return [
+      user ? text('ban-question', isolated(nameOf(author))) : text('ban-robots-question'),
+      info?.aliases && text('covers-aliases', `${info.aliases} (${info.alias_names.join(', ')}).`),
+      info?.neighbours && `${text('address-neighbours', info.neighbours)}.`,
+      info?.is_address_shared && text('address-shared'),
+    ].filter(Boolean).join(' ');
+  };
+  return danger(text(user ? 'ban-and-delete' : 'ban-robots'), question, () => (
+    ask(site, { ban: { user_id: user, address: user > 0, delete_messages: true } }).then(done)
+  ));
+}
+
+/**
+ * What has been shown in a visible tab is not mailed.
+ * @param {string} site
+ * @param {{ message_ids?: number[], items?: string[] }} seen The newest first.
+ */
+export function markRead(site, { message_ids: ids = [], items = [] }) {
+  if (document.visibilityState === 'visible' && ids.length + items.length) {
+    // Otherwise there is one mail too many.
+    ask(site, { mark_read: { message_ids: ids.slice(0, 500), items: items.slice(0, 500) } }).catch(() => {});
+  }
+}

@@ -1,0 +1,95 @@
+// What waits for a decision: held messages, reports, and private messages that are in no conversation.
+
+import { h, isolated } from '../chat/view/dom.js';
+import { ask, call, collect } from './api.js';
+import { button, danger, hint, line, onSubmit } from './dom.js';
+import { banButton, forumLink, markRead, nameOf, renderMessage } from './messages.js';
+import { text } from './texts.js';
+
+/**
+ * @typedef {{ id: string, kind: string, forum: string, at_s: number, user_id: number, author: string, text: string, message_id: number,
+ *   reason: string, state: string }} Item
+ * @typedef {(action: object) => Promise<void>} Act
+ */
+
+/**
+ * Answers privately, in the item's forum. The number lets the hub recognise an answer that is sent again.
+ * @param {Item} item
+ * @param {Act} act
+ */
+function answerForm(item, act) {
+  const name = nameOf({ ...item, name: item.author });
+  const [input, number] = [h('input', { required: true, dir: 'auto', ariaLabel: text('answer-to', name) }), String(Date.now())];
+  return onSubmit(h('form', {}, line(input, h('button', {}, text('send')))), async () => {
+    await call('POST', 'messages', { forum: item.forum, text: input.value, idempotency_key: number, to: item.user_id, reply_to: item.message_id });
+    await act({ dismiss: { id: item.id } });
+  });
+}
+
+/**
+ * @param {string} site
+ * @param {Item} item
+ * @param {() => Promise<void>} refresh
+ */
+function actions(site, item, refresh) {
+  /** @type {Act} */
+  const act = (action) => ask(site, action).then(refresh);
+  const dismiss = (/** @type {string} */ name, className = 'plain') => button(text(name), () => act({ dismiss: { id: item.id } }), className);
+  const ban = banButton(site, { user_id: item.user_id, name: item.author }, refresh);
+  if (item.kind === 'held') {
+    return [line(button(text('approve'), () => act({ approve: { id: item.id } }), ''), dismiss('discard', 'danger'), ban)];
+  }
+  if (item.state === 'deleted') {
+    return [line(dismiss('dismiss'), ...(item.kind === 'report' ? [ban] : []))];
+  }
+  const remove = button(text('delete-one'), async () => {
+    await call('DELETE', `messages/${item.message_id}?${new URLSearchParams({ forum: item.forum })}`);
+    await act({ dismiss: { id: item.id } });
+  }, 'danger');
+  return item.kind === 'report' ? [line(dismiss('keep'), remove, ban)] : [...(item.user_id ? [answerForm(item, act)] : []), line(dismiss('dismiss'), ban)];
+}
+
+/**
+ * @param {string} site
+ * @param {Item} item
+ * @param {() => Promise<void>} refresh
+ */
+function render(site, item, refresh) {
+  const report = `${text('was-reported')}${item.reason ? `: “${isolated(item.reason)}”` : ''}`;
+  const kind = item.kind === 'held' ? text(`held-${item.reason}`) : item.kind === 'report' ? report : text('private-message');
+  return h('li', {},
+    h('p', { className: 'hint' }, kind, ...(item.forum ? [' · ', forumLink(site, item.forum)] : [])),
+    renderMessage({ ...item, name: item.author }, item.state ? hint(text(item.state)) : undefined),
+    ...actions(site, item, refresh));
+}
+
+/**
+ * @param {string} site
+ * @param {() => Promise<void>} changed
+ */
+export function moderationView(site, changed) {
+  const [list, empty] = [h('ul', {}), hint(text('moderation-empty'))];
+  /** @type {Map<string, HTMLElement>} Rows that stay keep their focus, and what is typed into them. */
+  let rows = new Map();
+  let [pages, isAimedAt] = [1, false];
+  const more = button(text('find-more'), () => {
+    pages += 1;
+    return refresh();
+  });
+  const discardAll = danger(text('discard-all'), () => text('discard-all-question'), () => ask(site, { dismiss_held: {} }).then(changed));
+  list.onpointerenter = ({ pointerType }) => { isAimedAt = pointerType === 'mouse'; };
+  list.onpointerleave = () => { isAimedAt = false; };
+
+  async function refresh() {
+    const { items, reply } = await collect(site, (offset) => ({ list_moderation: { offset } }), 'inbox', pages);
+    const before = rows;
+    rows = new Map(items.map((item) => [JSON.stringify(item), before.get(JSON.stringify(item)) ?? render(site, item, changed)]));
+    before.forEach((row, key) => rows.has(key) || row.remove());
+    // New items go below the others while a mouse is there, so that no click lands on another message.
+    [...rows.values()].forEach((row, at) => row.parentNode || list.insertBefore(row, isAimedAt ? null : list.children[at] ?? null));
+    [empty.hidden, more.hidden, discardAll.hidden] = [items.length > 0, !reply.more, items.filter(({ kind }) => kind === 'held').length < 2];
+    markRead(site, { items: items.map(({ id }) => id), message_ids: items.filter(({ kind }) => kind === 'private').map((item) => item.message_id) });
+  }
+
+  return { element: h('div', { className: 'moderation' }, empty, list, line(more, discardAll)), refresh };
+}

@@ -1,0 +1,109 @@
+//! What a message in a site adds to conversations and to the outbox.
+
+use std::sync::Arc;
+
+use loop_proto::{
+    ids::ForumKey,
+    sites::Scope,
+    v1::{self, Topic},
+};
+
+use super::super::{
+    evolve::Change,
+    outbox::Readers,
+    sites::{Entry, Kind, Value},
+    state::HubState,
+};
+
+/// The messages that a conversation lists. Older ones stay in its forum.
+const MESSAGES_MAX: usize = 1000;
+
+/// A message that a site has admitted.
+pub(super) struct Arrival<'a> {
+    pub site: Scope,
+    pub forum: ForumKey,
+    pub message_id: u32,
+    pub author: u32,
+    pub is_of_team: bool,
+    pub sender: &'a v1::Sender,
+}
+
+impl Arrival<'_> {
+    pub fn changes(&self, state: &HubState) -> Vec<Change> {
+        let Self { site, forum, message_id, author, sender, .. } = *self;
+        let at_desk = state.sites.forum(site, forum).filter(|_| state.sites.is_desk(site));
+        // At a desk, whatever the team writes into a visitor's forum is for that visitor.
+        let recipient = match at_desk {
+            Some(forum) if self.is_of_team && sender.recipient == 0 => forum.visitor,
+            _ => sender.recipient,
+        };
+        let mut entries = Vec::new();
+        let (topic, readers) = match (sender.to_staff, recipient) {
+            (true, 0) => {
+                entries.extend(self.question(state));
+                let unclaimed = at_desk.filter(|forum| forum.visitor == 0 && !self.is_of_team);
+                let claimed = unclaimed.map(|forum| v1::SiteForum { visitor: author, ..forum.clone() });
+                entries.extend(claimed.map(|own| Entry::new(site, forum.0, Value::Forum(Box::new(own)))));
+                (Topic::Private, Readers::Team(&[]))
+            }
+            (true, staff) => (Topic::Private, Readers::One(staff)),
+            (false, 0) => (Topic::Public, Readers::Team(&sender.addressed)),
+            (false, user) => {
+                let answered = state.sites.conversation(site, user, forum).filter(|_| self.is_of_team);
+                entries.extend(answered.map(|conversation| self.appended(state, conversation.clone())));
+                (Topic::Reply, Readers::One(user))
+            }
+        };
+        let forum_key = forum.0.to_vec().into();
+        let notification =
+            v1::Notification { topic: topic.into(), forum_key, message_id, author, ..Default::default() };
+        let stored = entries.into_iter().map(|entry| Change::SiteEntryStored(Arc::new(entry)));
+        stored.chain(notified(state, site, &notification, readers)).collect()
+    }
+
+    /// Robots share user 0, and nobody could answer them.
+    fn question(&self, state: &HubState) -> Option<Entry> {
+        let begun = || {
+            let (user_id, forum_key) = (self.author, self.forum.0.to_vec().into());
+            let is_possible = user_id != 0 && state.has_room_in(self.site, Kind::Conversation, 0);
+            is_possible.then(|| v1::Conversation { user_id, forum_key, ..Default::default() })
+        };
+        let mut conversation =
+            state.sites.conversation(self.site, self.author, self.forum).cloned().or_else(begun)?;
+        (conversation.question_id, conversation.is_done) = (self.message_id, false);
+        if !self.sender.page.is_empty() {
+            conversation.page.clone_from(&self.sender.page);
+        }
+        Some(self.appended(state, conversation))
+    }
+
+    fn appended(&self, state: &HubState, mut conversation: v1::Conversation) -> Entry {
+        if !conversation.message_ids.contains(&self.message_id) {
+            conversation.message_ids.push(self.message_id);
+        }
+        if conversation.message_ids.len() > MESSAGES_MAX {
+            conversation.message_ids.remove(0);
+            conversation.is_truncated = true;
+        }
+        conversation.at_s = state.now.seconds();
+        Entry::of(self.site, Value::Conversation(Box::new(conversation)))
+    }
+}
+
+pub(super) fn notified(
+    state: &HubState,
+    site: Scope,
+    notification: &v1::Notification,
+    readers: Readers<'_>,
+) -> impl Iterator<Item = Change> + use<> {
+    let (store, remove) = state.notify(site, notification, readers);
+    let stored = store.into_iter().map(|entry| Change::SiteEntryStored(Arc::new(entry)));
+    remove.into_iter().map(Change::SiteEntryRemoved).chain(stored)
+}
+
+/// Whether a hub has changed a copy of a conversation that lacks its newest message.
+pub(super) fn is_outdated(state: &HubState, proposed: &Entry) -> bool {
+    let Value::Conversation(copy) = &proposed.value else { return false };
+    let now = state.sites.get(&proposed.key).map(|entry| &entry.value);
+    matches!(now, Some(Value::Conversation(now)) if now.message_ids.last() != copy.message_ids.last())
+}

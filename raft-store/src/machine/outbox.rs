@@ -1,0 +1,169 @@
+//! A site's outbox: who is told of a message, by mail or by a webhook.
+//!
+//! A notification enters the table with the command that causes it, so no failover can skip it. It leaves when it is delivered, or when
+//! its reader has seen the message.
+
+use std::collections::BTreeMap;
+
+use loop_proto::{
+    ids::{ForumId, HubTime, MessageId},
+    sites::Scope,
+    v1::{self, Topic},
+};
+
+use super::{
+    level,
+    sites::{Destination, Entry, Key, Kind, Queue, SiteRole, Value},
+    state::HubState,
+};
+
+/// The most notifications that wait for one person, for one webhook, and in one site. Further ones are only counted.
+const FOR_PERSON_MAX: u32 = 500;
+const FOR_WEBHOOK_MAX: u32 = 10_000;
+const IN_SITE_MAX: u64 = 200_000;
+/// So long a mail waits for its mail server, or for the confirmation of its address.
+const MAIL_WAITS_S: u64 = 7 * 86_400;
+
+/// Where somebody reads their mail.
+#[derive(Clone, Copy)]
+#[non_exhaustive]
+pub struct Mailbox<'a> {
+    /// The address.
+    pub email: &'a str,
+    /// Whether they have followed a link that was sent there.
+    pub is_confirmed: bool,
+    /// Whether it is that of their account.
+    pub is_account: bool,
+    /// The language of their mails; empty: unknown.
+    pub language: &'a str,
+}
+
+/// Who may hear of something in a site.
+#[derive(Clone, Copy)]
+#[non_exhaustive]
+pub enum Readers<'a> {
+    /// Staff and webhooks that have its topic, and these users as of a reply.
+    Team(&'a [u32]),
+    /// Only this user.
+    One(u32),
+}
+
+impl HubState {
+    /// A user's address for a site: their account's, or the one that they have left there.
+    pub fn mailbox(&self, site: Scope, user: u32) -> Option<Mailbox<'_>> {
+        if let Some(account) = self.accounts.of_user(user) {
+            let (email, language) = (&account.email, &account.language);
+            return Some(Mailbox { email, is_confirmed: account.is_confirmed, is_account: true, language });
+        }
+        let v1::Contact { email, is_confirmed, language, .. } = self.sites.contact(site, user)?;
+        (!email.is_empty()).then_some(Mailbox {
+            email,
+            is_confirmed: *is_confirmed,
+            is_account: false,
+            language,
+        })
+    }
+
+    /// What a user is mailed about; `None`: neither the site nor they have turned mail on.
+    pub fn mail_topics(&self, site: Scope, user: u32) -> Option<v1::Topics> {
+        let record = self.sites.site(site)?;
+        let default = record.support.as_ref().filter(|support| support.mail).map(|_| v1::Topics::DEFAULT);
+        let chosen = self.sites.contact(site, user).and_then(|contact| contact.topics);
+        if SiteRole::of(record, user) > SiteRole::Visitor {
+            return chosen.or(default);
+        }
+        default.map(|default| v1::Topics { replies: chosen.unwrap_or(default).replies, ..Default::default() })
+    }
+
+    /// Whether a message is in the log, and its peer has not written it yet.
+    pub fn is_pending(&self, forum: ForumId, message: u32) -> bool {
+        let open = self.forum(forum).into_iter().flat_map(|forum| &forum.open_tasks);
+        let mut tasks = open.filter_map(|id| self.open_task(*id)?.task());
+        tasks.any(|task| task.open_message.or(task.message_id) == MessageId::new(message))
+    }
+
+    /// The entries to store and to remove so that its readers are told of something.
+    pub fn notify(
+        &self,
+        site: Scope,
+        notification: &v1::Notification,
+        readers: Readers<'_>,
+    ) -> (Vec<Entry>, Vec<Key>) {
+        let (mut store, mut remove) = (Vec::new(), Vec::new());
+        for (to, topic) in self.destinations(site, notification, readers) {
+            let queue = Queue { site, to };
+            let length_max = if let Destination::Mail(_) = to { FOR_PERSON_MAX } else { FOR_WEBHOOK_MAX };
+            let has_room = self.sites.queue_length(queue) < length_max
+                && self.sites.usage(site, Kind::Notification).0 < IN_SITE_MAX
+                && self.has_room_in(site, Kind::Notification, 0);
+            let mut queued = v1::Notification { topic: topic.into(), ..notification.clone() };
+            if !has_room {
+                // The count moves to a new key, so that a delivery of the old one does not take the new count with it.
+                let counted = self.sites.queued(queue).next_back().and_then(|entry| match &entry.value {
+                    Value::Notification(last) if last.topic() == Topic::Overflow => {
+                        Some((entry.key, last.count))
+                    }
+                    _ => None,
+                });
+                remove.extend(counted.map(|(key, _)| key));
+                let count = counted.map_or(1, |(_, count)| count.saturating_add(1));
+                queued = v1::Notification { topic: Topic::Overflow.into(), count, ..Default::default() };
+            }
+            store.push(self.next_in(queue, self.now, queued));
+        }
+        (store, remove)
+    }
+
+    /// The entry that puts a notification at the end of a queue.
+    pub fn next_in(&self, queue: Queue, now: HubTime, notification: v1::Notification) -> Entry {
+        let behind_last =
+            self.sites.queued(queue).next_back().map_or(0, |last| Queue::position(&last.key) + 1);
+        // Starting from the time, an empty queue gives out no key a second time. Receivers recognise events by it.
+        let key = queue.key(behind_last.max(now.0.saturating_mul(1024)), notification.message_id);
+        let value = Value::Notification(Box::new(v1::Notification { at_s: now.seconds(), ..notification }));
+        let is_mail = matches!(queue.to, Destination::Mail(_) | Destination::Confirmation(_));
+        Entry::new(queue.site, key.id, value).until(if is_mail { now.seconds() + MAIL_WAITS_S } else { 0 })
+    }
+
+    fn destinations(
+        &self,
+        site: Scope,
+        notification: &v1::Notification,
+        readers: Readers<'_>,
+    ) -> BTreeMap<Destination, Topic> {
+        let mut all = BTreeMap::new();
+        let Some(record) = self.sites.site(site).filter(|_| self.level >= level::OUTBOX) else { return all };
+        let (topic, author) = (notification.topic(), notification.author);
+        let mut mail = |user: u32, topic: Topic| {
+            // A guest's notifications wait until they confirm their address.
+            let is_reachable =
+                || self.mailbox(site, user).is_some_and(|one| one.is_confirmed || !one.is_account);
+            if (user != author || topic == Topic::Report)
+                && is_reachable()
+                && self.mail_topics(site, user).is_some_and(|topics| topics.has(topic))
+                && (topic != Topic::Reply || self.takes_replies(site, record, (user, author)))
+            {
+                all.insert(Destination::Mail(user), topic);
+            }
+        };
+        match readers {
+            Readers::One(user) => mail(user, topic),
+            Readers::Team(addressed) => {
+                record.moderators.iter().chain([&record.owner]).for_each(|user| mail(*user, topic));
+                addressed.iter().for_each(|user| mail(*user, Topic::Reply));
+                let hooks = record.webhooks.iter().filter(|hook| hook.topics.is_some_and(|of| of.has(topic)));
+                all.extend(hooks.map(|hook| (Destination::Webhook(hook.id), topic)));
+            }
+        }
+        all
+    }
+
+    /// Anybody can make a site and name any user in it, so only those are mailed who have taken part there.
+    fn takes_replies(&self, site: Scope, record: &v1::SiteRecord, (user, author): (u32, u32)) -> bool {
+        let has_taken_part = SiteRole::of(record, user) > SiteRole::Visitor
+            || self.sites.member(site, user).is_some()
+            || self.sites.contact(site, user).is_some()
+            || self.sites.conversations_of(site, user).next().is_some();
+        has_taken_part && self.sites.get(&Key::of_block(site, user, author)).is_none()
+    }
+}
