@@ -1,6 +1,6 @@
 //! What mail and webhooks share: looking up what a notification is about at the moment of sending, and removing it afterwards.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use loop_atomjump::{Message, People, State, display_name};
 use loop_hub_consensus::log::{AgreedLog, PROPOSE_WITHIN, ProposeError};
@@ -24,9 +24,6 @@ use crate::{
     sites::{conversation_id, item_id},
     windows::Windows,
 };
-
-/// How long a forum's peers may take to send a message.
-const ROW_WITHIN: Duration = Duration::from_secs(5);
 
 /// What a notification is about, as it is now.
 #[derive(Clone, Debug, Default)]
@@ -67,6 +64,7 @@ pub(crate) async fn look_up(
     (log, windows): (&AgreedLog, &Windows),
     site: Scope,
     notification: &v1::Notification,
+    until: Instant,
 ) -> Option<Subject> {
     let mut subject = log.read(|state| in_state(state, site, notification))?;
     if subject.topic == Topic::Held {
@@ -79,9 +77,7 @@ pub(crate) async fn look_up(
     })?;
     // A window has a message a moment after the log.
     let found = match log.state().wait_told().await {
-        Ok(()) => {
-            windows.find_message(forum, notification.message_id, Instant::now() + ROW_WITHIN).await.ok()
-        }
+        Ok(()) => windows.find_message(forum, notification.message_id, until).await.ok(),
         Err(_) => None,
     };
     let is_published = |row: &v1::MessageStored| Message::from_row(row).state == State::Published;
@@ -100,6 +96,11 @@ pub(crate) async fn look_up(
         Some(Describer::new(state, Some(key), &People::default()).message(&row))
     });
     subject.message.is_some().then_some(subject)
+}
+
+/// Whether it has been neither deleted nor dealt with, as far as the hubs know by themselves.
+pub(crate) fn stands(state: &HubState, site: Scope, notification: &v1::Notification) -> bool {
+    in_state(state, site, notification).is_some()
 }
 
 /// All that the hubs know of it by themselves.

@@ -306,9 +306,11 @@ fn people(
 ) -> io::Result<Vec<u8>> {
     let mut parts = ImportWriter::new(Vec::new())?;
     let mut add = |part| parts.part(&v1::ImportPart { kind: Some(part) });
-    let is_confined = |entry: &v1::SiteEntry| {
-        entry.scope != Scope::GROUP.0[..]
-            && matches!(entry.value, Some(Value::Confinement(record)) if record.confined)
+    let is_confined = |entry: &v1::SiteEntry| match &entry.value {
+        Some(Value::Confinement(record)) => record.confined && entry.scope != Scope::GROUP.0[..],
+        // An earlier release would restore it as a public chat.
+        Some(Value::Site(site)) => site.desk,
+        _ => false,
     };
     if sites.iter().flat_map(|sites| &sites.entries).any(is_confined) {
         add(Part::HasConfined(true))?;

@@ -89,6 +89,7 @@ pub struct BackupReader {
     /// By scope, and the site of each forum that is in one.
     confinements: BTreeMap<Bytes, v1::ConfinementRecord>,
     sites: BTreeMap<Bytes, Bytes>,
+    has_desks: bool,
     users: BTreeMap<u32, v1::UserStored>,
     /// Their ids need a place too, or an earlier backup could bring them back under others.
     erased_users: Vec<u32>,
@@ -170,8 +171,9 @@ impl BackupReader {
     }
 
     fn note_confinement(&mut self, entry: &v1::SiteEntry) {
-        match entry.value {
-            Some(Value::Confinement(record)) => _ = self.confinements.insert(entry.scope.clone(), record),
+        match &entry.value {
+            Some(Value::Confinement(record)) => _ = self.confinements.insert(entry.scope.clone(), *record),
+            Some(Value::Site(site)) => self.has_desks |= site.desk,
             Some(Value::Forum(_)) => _ = self.sites.insert(entry.id.clone(), entry.scope.clone()),
             _ => {}
         }
@@ -262,9 +264,9 @@ impl BackupReader {
         }
     }
 
-    /// Whether it says of anything that it is confined, or that it is not.
+    /// Whether it has a support desk, or says of anything that it is confined, or that it is not.
     pub fn has_confinement(&self) -> bool {
-        !self.confinements.is_empty()
+        self.has_desks || !self.confinements.is_empty()
     }
 
     /// All pieces after the head, in the order in which hubs take them. Returns how many messages are too long for that.

@@ -41,7 +41,7 @@ impl Restore<'_> {
             // Hubs of an earlier release would leave open what is confined.
             let action = Some(v1::site_request::Action::ShowConfinement(v1::NoArguments {}));
             admin.site(v1::SiteRequest { action, ..Default::default() }).await.map_err(|error| match error {
-                AdminError::Refused { .. } => AdminError::Impossible(format!("these hubs do not know confined forums ({error}): upgrade them first. Nothing was restored")),
+                AdminError::Refused { .. } => AdminError::Impossible(format!("these hubs do not know confined forums or support desks ({error}): upgrade them first. Nothing was restored")),
                 error => error,
             })?;
         }

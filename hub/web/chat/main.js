@@ -34,7 +34,6 @@ async function start() {
   }
   const brought = await failover.arrive();
   await account.checkPerson();
-  const resumeError = await site.resume();
   composer.start(brought?.draft);
   focusField();
   await site.signIn();
@@ -51,9 +50,6 @@ async function start() {
     composer.allowSending();
     attachments.unpack(brought?.pictures ?? []);
     outbox.start(brought?.waiting ?? []);
-  }
-  if (resumeError) {
-    composer.complain(resumeError);
   }
   reportSeen();
   drawPending();

@@ -55,7 +55,7 @@ export function conversationView(site, id, inbox) {
   const [head, history] = [h('header', {}), h('div', { className: 'history', role: 'log', tabIndex: 0, ariaLabel: text('messages') })];
   /** @type {Conversation} */
   let info;
-  let [pages, shown] = [1, ''];
+  let [pages, looks, shown] = [1, 0, ''];
   const { form, input } = answerForm(id, () => info, inbox.refresh);
   const older = button(text('show-older'), () => {
     pages += 1;
@@ -80,7 +80,12 @@ export function conversationView(site, id, inbox) {
   }
 
   async function refresh() {
+    const look = ++looks;
     const { items, reply } = await collect(site, (offset) => ({ show_conversation: { id, offset } }), 'messages', pages);
+    // What is not shown must not count as read.
+    if (look !== looks || !history.isConnected) {
+      return;
+    }
     const [before, isAtEnd] = [JSON.stringify(info), history.scrollHeight - history.scrollTop - history.clientHeight < 40];
     [info] = reply.conversations;
     if (JSON.stringify(info) !== before) {

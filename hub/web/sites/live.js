@@ -38,7 +38,7 @@ function changeSoon() {
   timer ||= window.setTimeout(() => {
     [timer, lookedAt] = [0, Date.now()];
     live.changed.emit();
-  }, lookedAt + GATHER_MS - Date.now());
+  }, Math.max(0, lookedAt + GATHER_MS - Date.now()));
 }
 
 /**

@@ -71,7 +71,7 @@ export function moderationView(site, changed) {
   const [list, empty] = [h('ul', {}), hint(text('moderation-empty'))];
   /** @type {Map<string, HTMLElement>} Rows that stay keep their focus, and what is typed into them. */
   let rows = new Map();
-  let [pages, isAimedAt] = [1, false];
+  let [pages, looks, isAimedAt] = [1, 0, false];
   const more = button(text('find-more'), () => {
     pages += 1;
     return refresh();
@@ -81,7 +81,12 @@ export function moderationView(site, changed) {
   list.onpointerleave = () => { isAimedAt = false; };
 
   async function refresh() {
+    const look = ++looks;
     const { items, reply } = await collect(site, (offset) => ({ list_moderation: { offset } }), 'inbox', pages);
+    // What is not shown must not count as read.
+    if (look !== looks || !list.isConnected) {
+      return;
+    }
     const before = rows;
     rows = new Map(items.map((item) => [JSON.stringify(item), before.get(JSON.stringify(item)) ?? render(site, item, changed)]));
     before.forEach((row, key) => rows.has(key) || row.remove());

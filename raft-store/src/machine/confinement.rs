@@ -50,8 +50,10 @@ impl HubState {
             return v1::ConfinementRecord::default();
         }
         let scopes = [Some(Scope::of_forum(key)), self.sites.of_forum(key).or(site)];
-        let [own, of_site] =
+        let [mut own, of_site] =
             scopes.map(|scope| scope.and_then(|scope| self.sites.confinement(scope)).unwrap_or_default());
+        // A forum that has left a desk is for members only. Restored to it, it is its visitor's again.
+        own.members_only &= !scopes[1].is_some_and(|site| self.sites.is_desk(site));
         own.or(of_site)
     }
 

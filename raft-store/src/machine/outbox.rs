@@ -49,19 +49,22 @@ pub enum Readers<'a> {
 }
 
 impl HubState {
-    /// A user's address for a site: their account's, or the one that they have left there.
+    /// A user's address for a site: their account's, or the one that they have left there. A confirmed one comes first.
     pub fn mailbox(&self, site: Scope, user: u32) -> Option<Mailbox<'_>> {
-        if let Some(account) = self.accounts.of_user(user) {
-            let (email, language) = (&account.email, &account.language);
-            return Some(Mailbox { email, is_confirmed: account.is_confirmed, is_account: true, language });
-        }
-        let v1::Contact { email, is_confirmed, language, .. } = self.sites.contact(site, user)?;
-        (!email.is_empty()).then_some(Mailbox {
-            email,
-            is_confirmed: *is_confirmed,
+        let of_account = self.accounts.of_user(user).map(|account| Mailbox {
+            email: &account.email,
+            is_confirmed: account.is_confirmed,
+            is_account: true,
+            language: &account.language,
+        });
+        let left = self.sites.contact(site, user).filter(|contact| !contact.email.is_empty());
+        let left = left.map(|contact| Mailbox {
+            email: &contact.email,
+            is_confirmed: contact.is_confirmed,
             is_account: false,
-            language,
-        })
+            language: &contact.language,
+        });
+        [of_account, left].into_iter().flatten().min_by_key(|mailbox| !mailbox.is_confirmed)
     }
 
     /// What a user is mailed about; `None`: neither the site nor they have turned mail on.

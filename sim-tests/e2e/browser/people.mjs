@@ -342,6 +342,6 @@ export class Person {
 
   /** Everything on the list. */
   async screen() {
-    return this.place.locator('#messages').innerText({ timeout: 1000 }).catch(() => '(no list)');
+    return this.place.locator('#messages').innerText({ timeout: 1000 }).catch(() => this.page.locator('body').innerText({ timeout: 1000 })).catch(() => '(no page)');
   }
 }

@@ -118,6 +118,9 @@ export default async (person) => {
 
   await annAtHome.page.goto(await linkIn('ann@home.example', 'on Mondays', 'resume='));
   annAtHome.place = annAtHome.page.frameLocator('iframe');
+  await annAtHome.place.locator('#resume').waitFor();
+  await isFine(annAtHome, 'resume', [DESKTOP]);
+  await annAtHome.place.getByRole('button', { name: 'Continue my conversation' }).click();
   await annAtHome.sees('on Mondays');
   assert.equal(annAtHome.page.url(), shopPage);
   await annAtHome.say('Thank you!');

@@ -83,8 +83,10 @@ async fn each_visitor_has_only_their_own_conversation() -> Result<()> {
     assert_eq!(ben.ask(&site, "", &json!({"show_conversation": {"id": item}})).await?.status, 404);
     let mut robot = ben.clone();
     robot.session.clear();
-    robot.say_from(&forum, "a crawler", &[], &[("user-agent", "Googlebot/2.1")]).await?;
-    assert!(!all_told(&owner, &forum, id).await?.contains("a crawler"));
+    for name in [forum.clone(), format!("{site}/~robot")] {
+        robot.say_from(&name, "a crawler", &[], &[("user-agent", "Googlebot/2.1")]).await?;
+        assert!(!all_told(&owner, &name, id).await?.contains("a crawler"));
+    }
 
     let assert_apart = async |hub: &Installation, names: &[&str]| {
         for person in [ben.at(&hub.url), robot.at(&hub.url), Person::new(&hub.url, "Cleo", 4)?] {

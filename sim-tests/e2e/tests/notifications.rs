@@ -118,13 +118,20 @@ async fn a_guests_address_gets_nothing_before_it_is_confirmed_and_goes_with_them
     assert!(sink.mails_to("victim+5@example.org").await?.is_empty());
 
     let token = link_in(&mail, "resume=")?.rsplit('=').next().context("no token")?;
-    let mut phone = Person::new(&hub.url, "Ann", 4)?;
-    let resumed = phone.act("", &forum, json!({"resume": {"token": token}})).await?;
-    resumed["session"].as_str().context("no session")?.clone_into(&mut phone.session);
+    let phone = Person::new(&hub.url, "Ann", 4)?;
+    phone.act("", &forum, json!({"resume": {"token": token}})).await?;
     assert!(phone.read(&forum).await?.concat().contains("we do"));
-    assert!(phone.act("", "", json!({"export_data": {}})).await?.to_string().contains(ADDRESS));
+    // The site's page can read the token, so it opens nothing but this site.
+    let other = owner.act("", "", json!({"create": {"name": "Other", "desk": true}})).await?;
+    let other = format!("{}/chat", other["sites"][0]["id"].as_str().context("no site")?);
+    ann.write(&other, "a secret").await?;
+    assert!(!phone.read(&other).await?.concat().contains("a secret"));
+    assert_eq!(phone.ask("", &forum, &json!({"erase_self": {}})).await?.status, 403);
+    assert!(!phone.ask("", "", &json!({"export_data": {}})).await?.body.contains(ADDRESS));
+    assert!(ann.act("", "", json!({"export_data": {}})).await?.to_string().contains(ADDRESS));
 
-    phone.act("", "", json!({"erase_self": {}})).await?;
+    ann.act("", "", json!({"erase_self": {}})).await?;
+    assert!(!phone.read(&forum).await?.concat().contains("we do"));
     assert_eq!(pest.ask("", &forum, &json!({"resume": {"token": token}})).await?.status, 401);
     assert_eq!(conversations(&owner, &site).await?.as_array().map(Vec::len), Some(1));
     hub.done("erase wait").await?;

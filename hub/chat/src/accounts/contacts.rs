@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use data_encoding::HEXLOWER;
 use loop_hub_gateway::{CallError, LinkKind, LinkOutcome, SiteError, SiteVisitor};
 use loop_proto::{
     sites::Scope,
@@ -9,8 +10,9 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     HubState,
-    sites::{Entry, Value},
+    sites::{Entry, Kind, Value},
 };
+use sha2::{Digest, Sha256};
 use tokio::time::Instant;
 
 use super::{
@@ -45,7 +47,7 @@ impl Accounts {
             _ => return Ok(LinkOutcome::Void),
         };
         let found = self.log.read(|state| {
-            let is_account = state.accounts().of_user(user_id).is_some();
+            let is_account = state.mailbox(site, user_id).is_some_and(|mailbox| mailbox.is_account);
             let is_valid = state.sites().site(site).is_some() && self.is_valid(state, shown, user_id);
             is_valid.then(|| (is_account, state.sites().contact(site, user_id).cloned()))
         });
@@ -70,7 +72,7 @@ impl Accounts {
         Ok(LinkOutcome::Done(kind))
     }
 
-    /// Gives the reader of a mail a session of the guest to whom it was sent.
+    /// Lets a browser go on, in one site, as the guest to whom a mail was sent.
     pub async fn resume(
         &self,
         visitor: &SiteVisitor,
@@ -80,33 +82,47 @@ impl Accounts {
         self.log.fresh(deadline).await.map_err(CallError::from)?;
         let guest = |state: &HubState| {
             let shown = Shown::read(token.trim())?;
-            let Allows::Resume(user) = shown.allows else { return None };
+            let (Allows::Resume(user), site) = (shown.allows, Scope(shown.account.0)) else { return None };
+            let name = state.sites().member(site, user).map(|member| member.name.clone());
             // Whoever has made an account since logs in with it.
-            (self.is_valid(state, &shown, user) && can_resume(state, user)).then(|| {
-                (user, state.sites().member(Scope(shown.account.0), user).map(|member| member.name.clone()))
-            })
+            (self.is_valid(state, &shown, user) && can_resume(state, user)).then_some((site, user, name))
         };
-        let (guest, session) =
-            self.log.read(|state| (guest(state), state.session(&visitor.session_id).cloned()));
-        let (user_id, name) =
+        let (guest, own) = self.log.read(|state| (guest(state), state.user_of(&visitor.session_id)));
+        let (site, user_id, name) =
             guest.ok_or_else(|| SiteError::Unauthenticated("this link is too old".to_owned()))?;
-        match session {
-            Some(session) if session.user_id == user_id => {
-                return Ok(v1::SiteReply { session: visitor.session_id.clone(), ..Default::default() });
-            }
-            Some(session) if !session.email.is_empty() => {
-                return Err(SiteError::Conflict(
-                    "this link is that of a guest: log out, and follow it again".to_owned(),
-                ));
-            }
-            _ => {}
+        if own.is_some_and(|own| own == 0 || !self.log.read(|state| can_resume(state, own))) {
+            return Err(SiteError::Conflict(
+                "this link is that of a guest: log out, and follow it again".to_owned(),
+            ));
         }
-        let (next_session_id, name) = (visitor.next_session_id.clone(), name.unwrap_or_default());
+        let (next_session_id, name) = (key_in_site(site, &visitor.session_id), name.unwrap_or_default());
         let resume = v1::SignInUser { user_id, name, next_session_id, ..Default::default() };
         let within = deadline.saturating_duration_since(Instant::now());
         self.log.propose(resume, within).await.map_err(|error| not_changed(&error))?;
-        Ok(v1::SiteReply { session: visitor.next_session_id.clone(), ..Default::default() })
+        // The browser's next call is routed by what this hub has applied.
+        self.log.fresh(deadline).await.map_err(CallError::from)?;
+        Ok(v1::SiteReply { session: visitor.session_id.clone(), ..Default::default() })
     }
+}
+
+/// The key of the session that a link has given a browser.
+///
+/// The page that a link opens can read its token. No browser's id hashes to this key, so the guest's other sites, and an account that they
+/// make later, stay out of that page's reach.
+fn key_in_site(site: Scope, session_id: &str) -> String {
+    let hash =
+        Sha256::new().chain_update("resumed in ").chain_update(site.0).chain_update(session_id).finalize();
+    HEXLOWER.encode(&hash[..16])
+}
+
+/// The session that stands in for a browser's own in a site, for as long as the guest has a confirmed address there.
+pub(crate) fn resumed_session(state: &HubState, site: Scope, session_id: &str) -> Option<String> {
+    if state.sites().usage(site, Kind::Contact).0 == 0 {
+        return None;
+    }
+    let key = key_in_site(site, session_id);
+    let user = state.session(&key)?.user_id;
+    (state.sites().contact(site, user)?.is_confirmed && can_resume(state, user)).then_some(key)
 }
 
 /// A link in a mail must not stand in for a password, or for a site's single sign-on.

@@ -14,6 +14,6 @@ mod tries;
 mod visit;
 mod writers;
 
-pub(crate) use contacts::can_resume;
+pub(crate) use contacts::{can_resume, resumed_session};
 pub use links::{Allows, Links};
 pub use service::Accounts;

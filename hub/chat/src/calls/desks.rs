@@ -1,4 +1,5 @@
-//! Leads the visitors of a support desk to their own forums, before anything else looks at their calls.
+//! Leads the visitors of a support desk to their own forums, and guests who have followed a mail's link to their session in that site,
+//! before anything else looks at their calls.
 
 use loop_hub_gateway::{CallError, ClientCall};
 use loop_proto::{sites::Scope, v1::Endpoint};
@@ -6,9 +7,10 @@ use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
 
 use super::parts::Calls;
+use crate::accounts::resumed_session;
 
 impl Calls {
-    /// Changes the forum of a call if it is that of a visitor at a desk.
+    /// Changes the session and the forum of a call where its site has others for this visitor.
     pub async fn route(&self, call: &mut ClientCall, deadline: Instant) -> Result<(), CallError> {
         let named =
             ["passcode", "uniqueFeedbackId"].into_iter().filter_map(|field| call.params.non_empty(field));
@@ -19,14 +21,22 @@ impl Calls {
         let Some(site) = call.forum_name().and_then(Scope::of_prefix) else { return Ok(()) };
         let session_id = &call.request.session_id;
         // A conversation stays where it is. Anything else may have changed a moment ago, through another hub.
-        let is_settled = |state: &HubState| match state.sites().site(site) {
-            Some(record) => !record.desk || state.conversation_forum(site, session_id).is_some(),
-            None => false,
+        let is_settled = |state: &HubState| {
+            let resumed = resumed_session(state, site, session_id);
+            let session_id = resumed.as_ref().unwrap_or(session_id);
+            let record = state.sites().site(site);
+            record.is_some_and(|record| !record.desk || state.conversation_forum(site, session_id).is_some())
         };
         if !self.log.read(is_settled) {
             Box::pin(self.log.fresh(deadline)).await?;
         }
-        match self.log.read(|state| own_forum(state, site, session_id)) {
+        // Accounts and passwords are the business of the browser's own session.
+        if !matches!(call.request.endpoint(), Endpoint::Confirm | Endpoint::Logout)
+            && let Some(resumed) = self.log.read(|state| resumed_session(state, site, session_id))
+        {
+            call.request.session_id = resumed;
+        }
+        match self.log.read(|state| own_forum(state, site, &call.request.session_id)) {
             // The page keeps the name that it was asked for, because only its script knows the session.
             Some(_) if call.request.endpoint() == Endpoint::ChatPage => call.forum = None,
             Some(name) => call.set_forum(&name),
@@ -45,4 +55,6 @@ pub(crate) fn own_forum(state: &HubState, site: Scope, session_id: &str) -> Opti
         .conversation_forum(site, session_id)
         .map(str::to_owned)
         .or_else(|| state.first_forum(site, session_id))
+        // Robots have no session. They get a name that is closed to all visitors.
+        .or_else(|| Some(format!("{}/", site.site_id())))
 }

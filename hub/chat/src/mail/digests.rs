@@ -40,7 +40,8 @@ const CONFIRMATIONS: [(&str, Pace); 1] =
 const PACES_MAX: usize = 65_536;
 /// The pause after a mail that the server has not taken doubles from the first of these to the second.
 const RETRY: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(12 * 3600));
-const WINDOW_WITHIN: Duration = Duration::from_secs(5);
+/// For all messages of a digest, because other mail waits meanwhile. Those that are late are linked without their text.
+const TEXTS_WITHIN: Duration = Duration::from_secs(5);
 
 /// A queue as the leader has found it.
 struct Timer {
@@ -168,14 +169,23 @@ impl Digests {
             .collect();
         // A busy chat must not push a question out of the quoted messages.
         wanted.sort_by_key(|one| one.topic() == Topic::Public);
-        let (mut parts, mut more) = (Vec::new(), 0);
+        let (mut quoted, mut counted, until) = (Vec::new(), Vec::new(), Instant::now() + TEXTS_WITHIN);
         for notification in wanted {
-            if notification.topic() == Topic::Overflow || parts.len() == QUOTED_MAX {
-                more += notification.count.max(1);
-            } else if let Some(subject) = self.subject(to, notification).await {
-                parts.push(Part { link: self.link_to(to, &subject, letters), subject });
+            if notification.topic() == Topic::Overflow || quoted.len() == QUOTED_MAX {
+                counted.push(notification);
+            } else if let Some(subject) = self.subject(to, notification, until).await {
+                quoted.push((notification, subject));
             }
         }
+        // Last, because something may have been erased while the others were loaded.
+        self.log.read(|state| {
+            let stands = |one: &v1::Notification| outbox::stands(state, to.site, one);
+            quoted.retain(|(one, _)| stands(one));
+            counted.retain(|one| one.topic() == Topic::Overflow || stands(one));
+        });
+        let more = counted.iter().map(|one| one.count.max(1)).sum();
+        let part = |(_, subject)| Part { link: self.link_to(to, &subject, letters), subject };
+        let parts: Vec<_> = quoted.into_iter().map(part).collect();
         if parts.is_empty() && more == 0 {
             return None;
         }
@@ -196,8 +206,13 @@ impl Digests {
     }
 
     /// What this person may be told of it now; `None`: nothing.
-    async fn subject(&self, to: &Recipient, notification: &v1::Notification) -> Option<Subject> {
-        let mut subject = outbox::look_up((&self.log, &self.windows), to.site, notification).await?;
+    async fn subject(
+        &self,
+        to: &Recipient,
+        notification: &v1::Notification,
+        until: Instant,
+    ) -> Option<Subject> {
+        let mut subject = outbox::look_up((&self.log, &self.windows), to.site, notification, until).await?;
         if subject.topic == Topic::Private && subject.conversation.as_ref().is_some_and(|one| one.is_done) {
             return None;
         }
@@ -217,7 +232,7 @@ impl Digests {
         let is_for_others =
             subject.message.as_ref().is_some_and(|one| one.private && one.to != Some(to.user));
         // Whoever has unsubscribed from a forum has asked for no more mail about it.
-        let has_unsubscribed = self.windows.read(Some(forum), Instant::now() + WINDOW_WITHIN, |view| {
+        let has_unsubscribed = self.windows.read(Some(forum), until, |view| {
             Ok(view.window.is_some_and(|window| {
                 window.subscriptions().any(|row| row.user_id == to.user && !row.active)
             }))
@@ -245,7 +260,8 @@ impl Digests {
         // Any name leads a desk's visitor to their own forum, so the widget keeps the one that it has.
         let forum = if is_desk { format!("{}/", to.site.site_id()) } else { subject.forum.clone() };
         let link = outbox::chat_link(base_url, page.as_deref(), &forum, subject.message_id);
-        if !is_guest {
+        // Only calls that name the site are led to a resumed session.
+        if !is_guest || Scope::of_prefix(forum.as_bytes()).is_none() {
             return link;
         }
         // Behind the `#`, the token is in no server's log.

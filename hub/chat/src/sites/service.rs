@@ -21,6 +21,7 @@ use super::{
     retention, staff, takedown, visitors, webhooks,
 };
 use crate::{
+    accounts::resumed_session,
     calls::{Calls, own_forum},
     screening,
 };
@@ -46,10 +47,7 @@ impl Sites {
             if self.0.log.read(HubState::level) < level_of(&action) {
                 return Err(CallError::Upgrading.into());
             }
-            let named = Scope::of_prefix(call.request.forum.as_bytes()).zip(call.visitor.as_ref());
-            let own = named
-                .and_then(|(site, who)| self.0.log.read(|state| own_forum(state, site, &who.session_id)));
-            call.request.forum = own.unwrap_or(call.request.forum);
+            self.0.log.read(|state| route(state, &mut call, &action))?;
             dispatch(&Context::new(&self.0, &call, deadline), action).await
         })
     }
@@ -81,6 +79,37 @@ impl Sites {
     pub fn run_duties(self, raft: HubRaftNode) -> BoxFuture<'static, ()> {
         Box::pin(async move { duties::run(&self.0, &raft).await })
     }
+}
+
+/// Changes a visitor's session and forum as [`Calls::route`] does.
+fn route(state: &HubState, call: &mut SiteCall, action: &Action) -> Result<(), SiteError> {
+    let Some((site, visitor)) = Scope::of_prefix(call.request.forum.as_bytes()).zip(call.visitor.as_mut())
+    else {
+        return Ok(());
+    };
+    let resumed = resumed_session(state, site, &visitor.session_id).filter(|_| call.request.site.is_empty());
+    match (resumed, action) {
+        // These cover all sites. Served for the browser's own session, they would seem done.
+        (Some(_), Action::ExportData(_) | Action::EraseSelf(_)) => {
+            return Err(SiteError::Forbidden(
+                "use the device on which you first wrote, or ask the site's team",
+            ));
+        }
+        (
+            Some(resumed),
+            Action::Status(_)
+            | Action::Report(_)
+            | Action::Block(_)
+            | Action::MarkRead(_)
+            | Action::LeaveAddress(_)
+            | Action::SetTopics(_),
+        ) => visitor.session_id = resumed,
+        _ => {}
+    }
+    if let Some(own) = own_forum(state, site, &visitor.session_id) {
+        call.request.forum = own;
+    }
+    Ok(())
 }
 
 /// The feature level that an action needs.

@@ -77,6 +77,8 @@ pub(super) async fn transfer(cx: &Context<'_>, email: &str) -> Reply {
         end_role(cx, scope, before.owner).await?;
     }
     let edit = |site: &mut v1::SiteRecord| {
+        // They would go on sending private messages to whomever the owner before has chosen.
+        site.webhooks.retain(|_| site.owner == account.user);
         site.owner = account.user;
         site.moderators.retain(|user| *user != account.user);
         Ok(account.email)

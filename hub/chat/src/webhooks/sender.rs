@@ -6,11 +6,15 @@ use std::{
     time::Duration,
 };
 
+use bytes::Bytes;
 use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use loop_hub_consensus::{log::PROPOSE_WITHIN, raft::HubRaftNode};
 use loop_net::io::Io;
-use loop_proto::v1::{self, Topic};
-use loop_raft_store::machine::sites::{Destination, Entry, Key, Kind, Queue, Value};
+use loop_proto::{
+    sites::Scope,
+    v1::{self, Topic},
+};
+use loop_raft_store::machine::sites::{Destination, Entry, Key, Kind, Queue, Sites, Value};
 use metrics::counter;
 use tokio::{
     sync::Semaphore,
@@ -22,7 +26,10 @@ use super::{
     deliveries,
     payload::{self, Event},
 };
-use crate::{calls::Calls, outbox};
+use crate::{
+    calls::Calls,
+    outbox::{self, Subject},
+};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after a failure doubles from the first of these to the second.
@@ -34,15 +41,19 @@ const REFUSED_WAITS: Duration = Duration::from_secs(3600);
 const UNAVAILABLE_WAITS: Duration = Duration::from_secs(5);
 /// Events whose outcomes share a command.
 const BATCH: usize = 20;
-/// Requests under way. Receivers that have failed have as many of their own, so that they keep no working one waiting.
+/// Requests under way. Tests, and receivers that are slow or have failed, have as many of their own, so that they keep no working one
+/// waiting.
 const REQUESTS_MAX: usize = 128;
+const SLOW_AFTER: Duration = Duration::from_secs(2);
+/// How long a forum's peers may take to send a message.
+const ROW_WITHIN: Duration = Duration::from_secs(5);
 
 struct Sender {
     calls: Arc<Calls>,
     client: Client,
     base_url: String,
     working: Semaphore,
-    failing: Semaphore,
+    slow: Semaphore,
 }
 
 /// What becomes of one event.
@@ -56,17 +67,17 @@ enum Step {
 pub fn run(calls: Arc<Calls>, raft: HubRaftNode, io: Io, base_url: String) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let client = Client::new(io, calls.webhook_networks.clone());
-        let [working, failing] = [REQUESTS_MAX; 2].map(Semaphore::new);
-        let sender = Sender { calls, client, base_url, working, failing };
+        let [working, slow] = [REQUESTS_MAX; 2].map(Semaphore::new);
+        let sender = Sender { calls, client, base_url, working, slow };
         let (mut served, mut running) = (BTreeSet::new(), FuturesUnordered::new());
         loop {
             tokio::select! {
-                           biased;
-                           Some(queue) = running.next() => {
-            served.remove(&queue);
+                biased;
+                Some(queue) = running.next() => {
+                    served.remove(&queue);
+                }
+                () = sender.calls.log.next_tick(CHECK_INTERVAL) => {}
             }
-                           () = sender.calls.log.next_tick(CHECK_INTERVAL) => {}
-                       }
             if !raft.is_leader() {
                 served.clear();
                 running.clear();
@@ -83,32 +94,61 @@ pub fn run(calls: Arc<Calls>, raft: HubRaftNode, io: Io, base_url: String) -> Bo
     })
 }
 
+/// The progress through one queue.
+#[derive(Default)]
+struct Cursor {
+    /// The last event that this pass has looked at.
+    after: Option<Key>,
+    /// Events that later passes leave out until then.
+    waiting: BTreeMap<Key, Instant>,
+    /// Forums whose peers have not answered in this pass. Each further event would wait as long.
+    silent: BTreeSet<Bytes>,
+    /// Whether the receiver's last answer was late, or a failure.
+    is_slow: bool,
+}
+
+impl Cursor {
+    /// The pass's next events. When there are none, the next pass begins.
+    fn next_batch(&mut self, sites: &Sites, queue: Queue) -> Vec<Arc<Entry>> {
+        let (first, last) = (sites.queued(queue).next(), sites.queued(queue).next_back());
+        let ends = first.zip(last).map(|(first, last)| (self.after.unwrap_or(first.key), last.key));
+        let rest = ends
+            .filter(|(from, last)| from <= last)
+            .into_iter()
+            .flat_map(|(from, last)| sites.between(from, last));
+        let is_due =
+            |entry: &&Arc<Entry>| Some(entry.key) != self.after && !self.waiting.contains_key(&entry.key);
+        let batch: Vec<_> = rest.filter(is_due).take(BATCH).cloned().collect();
+        self.after = batch.last().map(|entry| entry.key);
+        if batch.is_empty() {
+            self.waiting.retain(|_, until| *until > Instant::now());
+            self.silent.clear();
+        }
+        batch
+    }
+}
+
 impl Sender {
     /// Works on a queue until it is empty.
     async fn serve(&self, queue: Queue, id: u32) -> Queue {
         let (log, mut backoff) = (&self.calls.log, None);
-        let mut waiting: BTreeMap<Key, Instant> = BTreeMap::new();
+        let has_failed_before =
+            self.last_attempt(queue.site, id).is_some_and(|(_, is_delivered)| !is_delivered);
+        let is_slow = has_failed_before || matches!(queue.to, Destination::Test(_));
+        let mut cursor = Cursor { is_slow, ..Default::default() };
         while log.read(|state| state.sites().queue_length(queue)) > 0 {
-            waiting.retain(|_, until| *until > Instant::now());
-            let batch: Vec<_> = log.read(|state| {
-                state
-                    .sites()
-                    .queued(queue)
-                    .filter(|entry| !waiting.contains_key(&entry.key))
-                    .take(BATCH)
-                    .cloned()
-                    .collect()
-            });
+            let batch = log.read(|state| cursor.next_batch(state.sites(), queue));
             // A leader that is cut off would not know what has been erased since.
             if batch.is_empty() || log.fresh(log.deadline(PROPOSE_WITHIN)).await.is_err() {
+                cursor.after = None;
                 sleep(CHECK_INTERVAL).await;
                 continue;
             }
             let (mut done, mut attempts, mut has_failed) = (Vec::new(), Vec::new(), false);
             for entry in batch {
-                match self.deliver((queue, id), &entry, backoff.is_some(), &mut attempts).await {
+                match self.deliver((queue, id), &entry, &mut cursor, &mut attempts).await {
                     Step::Done => done.push(entry),
-                    Step::Wait(pause) => _ = waiting.insert(entry.key, Instant::now() + pause),
+                    Step::Wait(pause) => _ = cursor.waiting.insert(entry.key, Instant::now() + pause),
                     Step::ReceiverFailed => {
                         has_failed = true;
                         break;
@@ -118,13 +158,10 @@ impl Sender {
             backoff = backoff.filter(|_| !attempts.iter().any(|attempt| attempt.delivered));
             let (store, old) = log.read(|state| {
                 // A full table must not keep delivered events in the queue.
-                let has_room = state.has_room_in(queue.site, Kind::Delivery, 1 << 16);
-                deliveries::logged(
-                    state.sites(),
-                    (queue.site, id),
-                    if has_room { attempts } else { Vec::new() },
-                    log.now(),
-                )
+                if !state.has_room_in(queue.site, Kind::Delivery, 1 << 16) {
+                    attempts.clear();
+                }
+                deliveries::logged(state.sites(), (queue.site, id), attempts, log.now())
             });
             done.extend(old);
             if let Err(error) = outbox::remove(log, queue.site, &done, store).await {
@@ -134,42 +171,71 @@ impl Sender {
             if has_failed {
                 let pause =
                     *backoff.insert(backoff.map_or(BACKOFF.0, |last: Duration| (last * 2).min(BACKOFF.1)));
-                self.back_off((queue, id), pause).await;
+                self.back_off(queue.site, id, pause).await;
+                cursor.after = None;
             }
         }
         queue
     }
 
+    /// The newest entry of a webhook's log, and whether it is of a delivery.
+    fn last_attempt(&self, site: Scope, id: u32) -> Option<(Key, bool)> {
+        self.calls.log.read(|state| {
+            let entry = deliveries::log_of(state.sites(), site, id).next_back()?;
+            Some((entry.key, matches!(&entry.value, Value::Delivery(attempt) if attempt.delivered)))
+        })
+    }
+
     /// A test that arrives ends the pause, and so does the removal of the webhook.
-    async fn back_off(&self, (queue, id): (Queue, u32), pause: Duration) {
-        let until = Instant::now() + pause;
+    async fn back_off(&self, site: Scope, id: u32, pause: Duration) {
+        let (until, before) = (Instant::now() + pause, self.last_attempt(site, id));
         loop {
             sleep(CHECK_INTERVAL).await;
-            let is_failing = self.calls.log.read(|state| {
-                let newest = deliveries::log_of(state.sites(), queue.site, id).next_back();
-                state
-                    .sites()
-                    .site(queue.site)
-                    .is_some_and(|site| site.webhooks.iter().any(|hook| hook.id == id))
-                    && !newest
-                        .is_some_and(|entry| matches!(&entry.value, Value::Delivery(one) if one.delivered))
+            let exists = self.calls.log.read(|state| {
+                state.sites().site(site).is_some_and(|site| site.webhooks.iter().any(|hook| hook.id == id))
             });
-            if !is_failing || Instant::now() >= until {
+            let since = self.last_attempt(site, id).filter(|newest| Some(*newest) != before);
+            if !exists || since.is_some_and(|(_, is_delivered)| is_delivered) || Instant::now() >= until {
                 return;
             }
         }
+    }
+
+    /// What an event is about, if it is about a message; or what becomes of it without a request.
+    async fn subject(
+        &self,
+        site: Scope,
+        notification: &v1::Notification,
+        cursor: &mut Cursor,
+    ) -> Result<Option<Subject>, Step> {
+        if matches!(notification.topic(), Topic::Unspecified | Topic::Overflow) {
+            return Ok(None);
+        }
+        if cursor.silent.contains(&notification.forum_key) {
+            return Err(Step::Wait(UNAVAILABLE_WAITS));
+        }
+        let until = Instant::now() + ROW_WITHIN;
+        let found = outbox::look_up((&self.calls.log, &self.calls.windows), site, notification, until).await;
+        let subject = found.ok_or(Step::Done)?;
+        if subject.message.is_some() {
+            return Ok(Some(subject));
+        }
+        if Instant::now() >= until {
+            cursor.silent.insert(notification.forum_key.clone());
+        }
+        Err(Step::Wait(UNAVAILABLE_WAITS))
     }
 
     async fn deliver(
         &self,
         (queue, id): (Queue, u32),
         entry: &Entry,
-        is_failing: bool,
+        cursor: &mut Cursor,
         attempts: &mut Vec<v1::WebhookDelivery>,
     ) -> Step {
         let (log, site) = (&self.calls.log, queue.site);
         // Before the look-up, so that no text waits here while it is erased.
-        let _permit = if is_failing { &self.failing } else { &self.working }.acquire().await;
+        let _permit = if cursor.is_slow { &self.slow } else { &self.working }.acquire().await;
         let found = log.read(|state| {
             let record = state.sites().get(&entry.key).and(state.sites().site(site))?;
             let hook = record.webhooks.iter().find(|hook| hook.id == id)?;
@@ -201,25 +267,23 @@ impl Sender {
             note("given_up", "given up after three days".to_owned());
             return Step::Done;
         }
-        let subject = match notification.topic() {
-            Topic::Unspecified | Topic::Overflow => None,
-            _ => match outbox::look_up((log, &self.calls.windows), site, notification).await {
-                Some(subject) if subject.message.is_some() => Some(subject),
-                Some(_) => return Step::Wait(UNAVAILABLE_WAITS),
-                None => return Step::Done,
-            },
+        let subject = match self.subject(site, notification, cursor).await {
+            Ok(subject) => subject,
+            Err(step) => return step,
         };
         let inbox = || format!("{}/sites#{}", self.base_url, site.site_id());
         let link = subject.as_ref().map_or_else(inbox, |subject| subject.link_for_team(&self.base_url, site));
         let event = Event { notification, site: site.site_id(), site_name: &site_name, subject, link };
         let body = if hook.is_text { event.text() } else { event.json() };
         let headers = payload::headers(&hook.secret, &event_id, log.now().seconds(), &body);
+        let sent_at = Instant::now();
         let answer = self.client.post(&hook.url, &headers, body).await;
         let step = match answer.as_ref().map(|status| status.as_u16()) {
             Ok(200..300) => Step::Done,
             Ok(400 | 413 | 422) => Step::Wait(REFUSED_WAITS),
             _ => Step::ReceiverFailed,
         };
+        cursor.is_slow = matches!(step, Step::ReceiverFailed) || sent_at.elapsed() > SLOW_AFTER;
         let result = if let Step::Done = step { "delivered" } else { "failed" };
         note(result, answer.map_or_else(|error| error.to_string(), |status| status.to_string()));
         if let Destination::Test(_) = queue.to { Step::Done } else { step }

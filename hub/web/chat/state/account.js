@@ -41,7 +41,7 @@ function setUser(user) {
   if (account.user && user !== account.user) {
     written.clear();
     // Nothing private of the person before stays while the hub is asked.
-    timeline.replace(timeline.messages.filter((message) => !message.isPrivate));
+    timeline.replace(timeline.messages.filter((message) => !message.isPrivate && !site.status.desk));
     feed.changed.emit([]);
     feed.reload();
   }

@@ -1,7 +1,7 @@
 // What the forum's site says: who its staff are, what is pinned, and whether the visitor may write. Also single sign-on.
 
 import { Signal } from '../core/signal.js';
-import { get, keepVisitor, localRefusal, refusalOf, session, setSession, setSiteSession, write } from './api.js';
+import { get, keepVisitor, localRefusal, refusalOf, session, sessionChanged, setSiteSession, write } from './api.js';
 import { feed } from './feed.js';
 import { page, text } from './page.js';
 import { store } from './storage.js';
@@ -106,16 +106,12 @@ export const site = {
     return outcome;
   },
 
-  /** Goes on as the guest to whom a mail was sent, if its link has led here. Resolves with why that was not possible. */
+  /** Goes on in this site as the guest to whom a mail was sent. Resolves with why that was not possible. */
   async resume() {
-    if (!page.resumeToken) {
-      return '';
-    }
-    window.history.replaceState(null, '', window.location.pathname + window.location.search);
+    keepVisitor();
     const answer = await ask({ resume: { token: page.resumeToken } });
     if (answer.value) {
-      keepVisitor();
-      setSession(answer.value.session);
+      sessionChanged.emit();
     }
     return answer.value ? '' : answer.status === 401 ? text('resume-void') : refusalOf(answer);
   },

@@ -48,6 +48,28 @@ function drawDesk() {
   Object.assign(away, { hidden: !site.isAtDesk() || !desk?.away, textContent: desk?.away_notice || text('desk-away') });
 }
 
+/** A link from a mail asks first, because somebody may pass on their own to read what its next reader writes. */
+function offerResume() {
+  window.history.replaceState(null, '', window.location.pathname + window.location.search);
+  const said = h('p', { role: 'status' });
+  let isSettled = false;
+  const settle = () => {
+    isSettled = true;
+    scroll.keep(() => offer.remove());
+  };
+  const resume = button('', async () => {
+    const error = await site.resume();
+    scroll.keep(() => say(said, error, true));
+    if (!error) {
+      settle();
+      await account.refresh();
+    }
+  }, text('resume-confirm'));
+  const offer = h('div', { id: 'resume', className: 'contact' }, h('p', {}, text('resume-offer')), h('div', { className: 'line' }, resume, button('link', settle, text('close'))), said);
+  // The device on which the guest wrote needs no link.
+  site.changed.on(() => (isSettled || site.status.mail?.confirmed ? settle() : offer.isConnected || scroll.keep(() => byId('contact').before(offer))));
+}
+
 export function startSupport() {
   const dismiss = button('link', () => {
     personStore.set('contact-dismissed', true);
@@ -70,6 +92,9 @@ export function startSupport() {
     });
   }
 
+  if (page.resumeToken) {
+    offerResume();
+  }
   site.changed.on(draw);
   account.changed.on(draw);
 }

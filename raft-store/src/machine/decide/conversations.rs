@@ -13,6 +13,7 @@ use super::super::{
     outbox::Readers,
     sites::{Entry, Kind, Value},
     state::HubState,
+    tombstones::UserTombstone,
 };
 
 /// The messages that a conversation lists. Older ones stay in its forum.
@@ -106,4 +107,15 @@ pub(super) fn is_outdated(state: &HubState, proposed: &Entry) -> bool {
     let Value::Conversation(copy) = &proposed.value else { return false };
     let now = state.sites.get(&proposed.key).map(|entry| &entry.value);
     matches!(now, Some(Value::Conversation(now)) if now.message_ids.last() != copy.message_ids.last())
+}
+
+/// Whether a hub has changed a copy of an address or a conversation whose user has been erased since.
+pub(super) fn is_erased(state: &HubState, proposed: &Entry) -> bool {
+    match &proposed.value {
+        Value::Contact(contact) => state.tombstones().of_user(contact.user_id).is_some(),
+        Value::Conversation(copy) => {
+            state.tombstones().of_user(copy.user_id) == Some(UserTombstone::Everything)
+        }
+        _ => false,
+    }
 }

@@ -121,10 +121,15 @@ fn change(
         if is_new && home.is_some() || conversations::is_outdated(state, &entry) {
             return Err(outdated());
         }
+        if is_new && conversations::is_erased(state, &entry) {
+            continue;
+        }
         if is_new && kind == Kind::Site && state.sites.all().len() as u64 >= state.bounds.sites_max {
             return Err(full(state.bounds.sites_max));
         }
-        if is_new && !state.has_room_in(scope, kind, entry.bytes()) {
+        // Each queue has at most one count of what it had no room for.
+        let is_count = matches!(&entry.value, Value::Notification(one) if one.topic() == v1::Topic::Overflow);
+        if is_new && !is_count && !state.has_room_in(scope, kind, entry.bytes()) {
             // The log keeps its newest events, and no action fails for it.
             let oldest = state.sites.of_kind(scope, kind).next();
             match oldest {
