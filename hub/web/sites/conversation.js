@@ -1,8 +1,9 @@
 // One conversation: its history, its page, and the field for the answer.
 
+import { cleanName, isMadeUp } from '../chat/core/people.js';
 import { h, isolated, isTouch } from '../chat/view/dom.js';
 import { link } from '../chat/view/parts.js';
-import { ask, call, chatAddress, collect } from './api.js';
+import { ask, call, chatAddress, collect, script } from './api.js';
 import { button, hint, line, onSubmit } from './dom.js';
 import { banButton, markRead, nameOf, renderMessage } from './messages.js';
 import { text } from './texts.js';
@@ -25,7 +26,10 @@ export const forgetDrafts = () => drafts.clear();
  */
 function answerForm(id, current, sent) {
   const input = h('textarea', { rows: 2, required: true, dir: 'auto', value: drafts.get(id) ?? '', placeholder: text('write') });
-  const form = h('form', { className: 'answer' }, input, h('button', {}, text('send')));
+  const name = h('input', { hidden: true, maxLength: 100, dir: 'auto', autocomplete: 'name', placeholder: text('your-name'), ariaLabel: text('your-name') });
+  // Without a name, visitors would be answered by "Anon". If the hub does not say, the field stays away.
+  script('session', {}).then(JSON.parse).then((own) => { name.hidden = Boolean(own.name) && !isMadeUp(own.name); }, () => {});
+  const form = h('form', { className: 'answer' }, name, input, h('button', {}, text('send')));
   // The hub recognises by this key an answer that is sent again after an error.
   let key = '';
   input.oninput = () => drafts.set(id, input.value);
@@ -37,9 +41,10 @@ function answerForm(id, current, sent) {
   };
   onSubmit(form, async () => {
     const [{ forum, user_id: to }, typed] = [current(), input.value];
-    await call('POST', 'messages', { forum, to, text: typed, idempotency_key: key ||= `${Date.now()}-${Math.random()}` });
+    await call('POST', 'messages', { forum, to, text: typed, name: cleanName(name.value), idempotency_key: key ||= `${Date.now()}-${Math.random()}` });
     // What was typed meanwhile stays.
     [key, input.value] = ['', input.value.startsWith(typed) ? input.value.slice(typed.length) : input.value];
+    name.hidden ||= Boolean(cleanName(name.value));
     drafts.set(id, input.value);
     await sent();
   });

@@ -63,7 +63,7 @@ function rulesForm(site) {
 
 /** @param {Site} site */
 function deskForm({ id, support }) {
-  const area = (/** @type {string} */ value, /** @type {string} */ builtIn) => h('textarea', { rows: 2, dir: 'auto', value, placeholder: text(builtIn) });
+  const area = (/** @type {string} */ value, /** @type {string} */ builtIn) => h('textarea', { rows: 3, dir: 'auto', value, placeholder: text(builtIn) });
   const [greeting, away] = [area(support.greeting, 'desk-greeting'), area(support.away_notice, 'desk-away')];
   return onSubmit(h('form', {}, field('greeting', greeting), field('away-notice', away), hint(text('away-hint')), submit()), async () => {
     await ask(id, { set_support: { ...support, greeting: greeting.value, away_notice: away.value } });

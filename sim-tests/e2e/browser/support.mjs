@@ -112,6 +112,8 @@ export default async (person) => {
   assert.equal(await page.title(), '(1) Tea <shop>');
   const events = await (await fetch(`${SINK}/hook/shop`, { method: 'PUT', body: secret })).json();
   assert.deepEqual(events.map(({ body }) => [body.type, body.data.message?.text]), [['test', undefined], ['message.private', QUESTION]]);
+  await page.getByLabel('Your name').fill('Olga');
+  await isFine(olga, 'answer');
   await page.getByLabel('Answer to Ann').fill('We **do**, on Mondays.');
   await press('Send');
   await page.locator('.history strong').waitFor();
@@ -121,7 +123,7 @@ export default async (person) => {
   await annAtHome.place.locator('#resume').waitFor();
   await isFine(annAtHome, 'resume', [DESKTOP]);
   await annAtHome.place.getByRole('button', { name: 'Continue my conversation' }).click();
-  await annAtHome.sees('on Mondays');
+  assert.match(await annAtHome.item('on Mondays').innerText(), /Olga/);
   assert.equal(annAtHome.page.url(), shopPage);
   await annAtHome.say('Thank you!');
   await page.locator('.message').filter({ hasText: 'Thank you!' }).filter({ hasText: 'Ann' }).waitFor();

@@ -2,7 +2,7 @@
 
 import { account } from '../state/account.js';
 import { react, remove } from '../state/changes.js';
-import { feed } from '../state/feed.js';
+import { feed, timeline } from '../state/feed.js';
 import { page, text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { composer, recipientOf } from './composer.js';
@@ -184,7 +184,8 @@ export function startActions() {
   let linked = Number(page.options.get('mid'));
   list.drawn.on(() => {
     // After the list has gone to the first unread message.
-    if (linked && feed.isLoaded) {
+    // A guest's conversation is there only once they have taken the link's offer.
+    if (linked && feed.isLoaded && (!page.resumeToken || timeline.byId.has(linked))) {
       setTimeout(followLink, 0, linked);
       linked = 0;
     }
