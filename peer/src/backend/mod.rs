@@ -9,6 +9,7 @@ pub mod php;
 use std::{path::Path, time::Duration};
 
 use bytes::Bytes;
+use loop_atomjump::find::Sought;
 pub use loop_atomjump::{Executed, Given};
 pub use loop_proto::digest::Digest;
 use loop_proto::{
@@ -175,6 +176,17 @@ pub trait Backend: Send + Sync + 'static {
         before: Option<(u64, u32)>,
         limit: usize,
     ) -> Result<ForumPage, BackendError>;
+
+    /// As [`Self::forum_rows`], but it may leave out messages that do not have what is sought.
+    fn search_candidates(
+        &self,
+        forum: ForumId,
+        _sought: &Sought,
+        before: Option<(u64, u32)>,
+        limit: usize,
+    ) -> Result<ForumPage, BackendError> {
+        self.forum_rows(forum, before, limit)
+    }
 
     /// Active messages of a forum from what is applied, of higher ids than `after`, the lowest first; bounded as
     /// [`Self::forum_rows`]. Nothing of the forum's own.

@@ -11,7 +11,7 @@ const LOOKED_AT_MAX: usize = 5000;
 const PAGE: usize = 500;
 
 /// Messages older than `before` that have what is sought, newest first, at most `limit`. Where the search has ended before the forum does,
-/// the last one is the last that was looked at, whatever it says. `page` gives all messages, at most so many at a time.
+/// the last one is the last that was looked at, whatever it says. `page` gives all that may match, at most so many at a time.
 pub fn find(
     sought: &Sought,
     mut before: Option<(u64, u32)>,

@@ -126,7 +126,7 @@ impl Reader {
             }
             Wanted::Found { forum, before, sought, limit } => {
                 let read = move |backend: &dyn Backend| {
-                    let page = |before, limit| backend.forum_rows(forum, before, limit);
+                    let page = |before, limit| backend.search_candidates(forum, &sought, before, limit);
                     find(&sought, before, limit, page).map(page_reply)
                 };
                 self.look(read).await

@@ -14,7 +14,9 @@ mod store;
 
 use std::path::{Path, PathBuf};
 
-use loop_atomjump::{Call, ForumWindow, Session, WriteView, execute, execute_refused, message_of};
+use loop_atomjump::{
+    Call, ForumWindow, Session, WriteView, execute, execute_refused, find::Sought, message_of,
+};
 use loop_proto::{
     ids::{ForumId, MessageId, TaskId},
     v1::{self, fact::Kind},
@@ -153,6 +155,16 @@ impl EmbeddedBackend {
         let view = ForumView { window, forum: work.forum.get(), store: &self.store };
         execute(call, Session::of(work.session.as_ref()), &view)
     }
+
+    fn begin_page(
+        &self,
+        forum: ForumId,
+        before: Option<(u64, u32)>,
+        limit: usize,
+    ) -> Result<page::Begun, BackendError> {
+        self.store.check()?;
+        self.forums.read(&self.store, forum.get(), |window| Ok(page::begin(window, before, limit)))
+    }
 }
 
 /// The task's request; `None`: it is refused.
@@ -228,10 +240,19 @@ impl Backend for EmbeddedBackend {
         before: Option<(u64, u32)>,
         limit: usize,
     ) -> Result<ForumPage, BackendError> {
-        self.store.check()?;
-        let forum = forum.get();
-        let begun = self.forums.read(&self.store, forum, |window| Ok(page::begin(window, before, limit)))?;
-        begun.end(forum, &self.store)
+        self.begin_page(forum, before, limit)?.end(forum.get(), &self.store, None)
+    }
+
+    fn search_candidates(
+        &self,
+        forum: ForumId,
+        sought: &Sought,
+        before: Option<(u64, u32)>,
+        limit: usize,
+    ) -> Result<ForumPage, BackendError> {
+        // The index has only normalised words.
+        let words = sought.is_normalized().then(|| sought.text());
+        self.begin_page(forum, before, limit)?.end(forum.get(), &self.store, words.as_deref())
     }
 
     fn forum_rows_by_id(&self, forum: ForumId, after: u32, limit: usize) -> Result<ForumPage, BackendError> {

@@ -79,10 +79,15 @@ pub fn begin(window: &ForumWindow, before: Option<(u64, u32)>, limit: usize) -> 
 
 impl Begun {
     /// Fills it up from the disk. Whoever applies records to the forum must not wait for that.
-    pub fn end(self, forum: u32, store: &Store) -> Result<ForumPage, BackendError> {
+    ///
+    /// With `words`, it leaves out messages there that cannot have them.
+    pub fn end(self, forum: u32, store: &Store, words: Option<&str>) -> Result<ForumPage, BackendError> {
         let Some((before, through)) = self.rest else { return Ok(self.filling.page) };
         store.wait_durable(through)?;
-        self.filling.take_found(|wanted, visit| store.older(forum, before, wanted, visit))
+        self.filling.take_found(|wanted, visit| match words {
+            Some(words) => store.candidates((forum, before), words, wanted, visit),
+            None => store.older(forum, before, wanted, visit),
+        })
     }
 }
 

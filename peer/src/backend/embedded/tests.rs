@@ -365,7 +365,7 @@ fn records_are_applied_to_a_forum_while_its_old_messages_are_read_from_disk() {
     let begin = |window: &ForumWindow| Ok(page::begin(window, None, 1000));
     let begun = peer.backend.forums.read(&peer.backend.store, FORUM, begin).unwrap();
     peer.say("aaa", "meanwhile");
-    let page = begun.end(FORUM, &peer.backend.store).unwrap();
+    let page = begun.end(FORUM, &peer.backend.store, None).unwrap();
     let expected: Vec<u32> = (2867..=2876).rev().collect();
     assert_eq!((ids(&page), page.complete), (expected, true));
 }

@@ -29,6 +29,7 @@ mod task;
 use std::{path::Path, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use loop_atomjump::find::Sought;
 use loop_proto::{
     ids::{ForumId, TaskId},
     v1::{self, MessageStatus, fact::Kind},
@@ -179,6 +180,16 @@ impl Backend for PhpBackend {
         limit: usize,
     ) -> Result<ForumPage, BackendError> {
         self.store.forum_rows(forum, before, limit)
+    }
+
+    fn search_candidates(
+        &self,
+        forum: ForumId,
+        sought: &Sought,
+        before: Option<(u64, u32)>,
+        limit: usize,
+    ) -> Result<ForumPage, BackendError> {
+        self.store.search_candidates(forum, sought, before, limit)
     }
 
     fn forum_rows_by_id(&self, forum: ForumId, after: u32, limit: usize) -> Result<ForumPage, BackendError> {

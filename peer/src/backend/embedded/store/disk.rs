@@ -18,7 +18,7 @@ use super::{
     changes,
     error::failed,
     free_pages::{Pages, Reclaimer},
-    joining, rows,
+    joining, rows, search_index,
 };
 use crate::{
     backend::{BackendError, ROOM_EVERY},
@@ -110,14 +110,14 @@ pub struct Disk {
 impl Disk {
     /// The thread's life.
     pub fn run(mut self) {
-        let mut is_reclaiming = self.reclaim_some();
+        let mut has_chores = self.index_some() | self.reclaim_some();
         loop {
-            let goes_on = match self.next(!self.has_discards && !is_reclaiming) {
+            let goes_on = match self.next(!self.has_discards && !has_chores) {
                 Ok(message) => self.write_from(message) && self.discard_some(),
                 Err(TryRecvError::Empty) => self.discard_some(),
                 Err(TryRecvError::Disconnected) => false,
             };
-            is_reclaiming = goes_on && self.reclaim_some();
+            has_chores = goes_on && (self.index_some() | self.reclaim_some());
             if !goes_on || !self.pause() {
                 break;
             }
@@ -177,7 +177,20 @@ impl Disk {
             }
         }
         while self.has_discards && self.discard_some() {}
+        while self.index_some() {}
         while self.reclaim_some() {}
+    }
+
+    /// Adds a batch to the search index, unless rows wait for room or the store is closing. True: there may be more.
+    fn index_some(&mut self) -> bool {
+        if self.unwritten.is_some() || !self.may_write() || self.shared.progress.lock().is_closing {
+            return false;
+        }
+        match search_index::step(&mut self.connection).map_err(failed) {
+            Ok(false) => false,
+            // Without room it is tried again after the next write.
+            stepped => stepped.is_ok() & self.tell(stepped.map(drop), 0),
+        }
     }
 
     /// Returns some free pages to the file system, unless rows wait to be written or deleted. True: there are more.

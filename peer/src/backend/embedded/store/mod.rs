@@ -19,6 +19,7 @@ mod rewrite;
 mod rows;
 mod salvage;
 mod schema;
+mod search_index;
 mod snapshot;
 mod wholeness;
 mod writeback;
@@ -153,6 +154,17 @@ impl Store {
         visit: &mut dyn FnMut(v1::MessageStored) -> bool,
     ) -> Result<(), BackendError> {
         self.read(|connection| rows::older(connection, (forum, before), limit, visit))
+    }
+
+    /// The same without messages that the search index rules out for these normalised words.
+    pub fn candidates(
+        &self,
+        place: (u32, (u64, u32)),
+        words: &str,
+        limit: usize,
+        visit: &mut dyn FnMut(v1::MessageStored) -> bool,
+    ) -> Result<(), BackendError> {
+        self.read(|connection| search_index::candidates(connection, place, words, limit, visit))
     }
 
     /// Shows active messages of higher ids than `after`, the lowest first, at most `limit`, while `visit` says so.
@@ -319,6 +331,7 @@ impl Store {
                 if joining::has_discards(connection).map_err(failed)? {
                     return Err(BackendError::Unavailable("rows are still being deleted"));
                 }
+                search_index::purge(connection).map_err(failed)?;
                 rewrite::rewrite(connection, &dir, &readers, mode)?;
                 rows::cursor(connection).map_err(failed)
             };

@@ -122,7 +122,7 @@ pub fn above(
     show(statement.query(params![forum, after, limit])?, visit)
 }
 
-fn show(
+pub fn show(
     mut found: rusqlite::Rows<'_>,
     visit: &mut dyn FnMut(v1::MessageStored) -> bool,
 ) -> rusqlite::Result<()> {

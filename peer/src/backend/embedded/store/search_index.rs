@@ -1,0 +1,296 @@
+//! Narrows a search down to the messages that may match, with SQLite's FTS5.
+//!
+//! Triggers queue each message that changes, and the writer indexes the queue between its transactions. Queued messages count as
+//! candidates, so a search is complete while the index lags or is being built. The triggers also fire under an earlier release.
+
+use std::collections::BTreeSet;
+
+use loop_atomjump::normalize;
+use loop_proto::v1;
+use rusqlite::{Connection, TransactionBehavior, params};
+
+use super::rows::{self, MESSAGE_COLUMNS};
+
+/// A smaller database gets no index: hubs search so many messages themselves.
+const MESSAGES_MIN: u32 = 4096;
+/// Fewer messages stay in the queue, because each transaction makes a segment that has to be merged later.
+const BATCH_MIN: u32 = 256;
+/// Writes wait for a batch.
+const BATCH_MAX: u32 = 1024;
+const BATCH_BYTES_MAX: usize = 2 << 20;
+/// So many candidates are fetched by id and sorted. With more, it is cheaper to walk the forum in its order.
+const SORTED_MAX: u32 = 5000;
+/// Characters of a token. Shorter words are looked up as prefixes.
+const GRAM: usize = 3;
+/// Each prefix merges many lists of the index. Further short words are only checked in the candidates.
+const PREFIXES_MAX: usize = 2;
+
+/// The index stores neither texts nor positions. A release that changes [`normalize::for_search`] must build it anew.
+const TABLES: &str = "
+CREATE VIRTUAL TABLE search_index USING fts5(tokens, content = '', contentless_delete = 1, detail = none, tokenize = 'ascii');
+CREATE TABLE search_queue (id INTEGER PRIMARY KEY) STRICT;
+CREATE TRIGGER search_insert AFTER INSERT ON tbl_ssshout BEGIN
+    INSERT INTO search_queue VALUES (new.int_ssshout_id) ON CONFLICT DO NOTHING;
+END;
+CREATE TRIGGER search_update AFTER UPDATE OF var_shouted, int_layer_id ON tbl_ssshout BEGIN
+    INSERT INTO search_queue VALUES (new.int_ssshout_id) ON CONFLICT DO NOTHING;
+END;
+CREATE TRIGGER search_delete AFTER DELETE ON tbl_ssshout BEGIN
+    INSERT INTO search_queue VALUES (old.int_ssshout_id) ON CONFLICT DO NOTHING;
+END;
+INSERT INTO search_queue SELECT int_ssshout_id FROM tbl_ssshout ORDER BY int_ssshout_id;
+";
+
+fn exists(connection: &Connection) -> rusqlite::Result<bool> {
+    connection.prepare_cached("SELECT 1 FROM sqlite_schema WHERE name = 'search_index'")?.exists([])
+}
+
+fn has_rows(connection: &Connection, table: &str, count: u32) -> rusqlite::Result<bool> {
+    connection.prepare_cached(&format!("SELECT 1 FROM {table} LIMIT 1 OFFSET ?1"))?.exists([count - 1])
+}
+
+/// Makes the index or adds one batch to it, in a transaction. Whether there was anything to do.
+pub fn step(connection: &mut Connection) -> rusqlite::Result<bool> {
+    let exists = exists(connection)?;
+    let (table, count) = if exists { ("search_queue", BATCH_MIN) } else { ("tbl_ssshout", MESSAGES_MIN) };
+    if !has_rows(connection, table, count)? {
+        return Ok(false);
+    }
+    let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
+    if exists { index_batch(&transaction) } else { transaction.execute_batch(TABLES) }?;
+    transaction.commit().map(|()| true)
+}
+
+fn index_batch(connection: &Connection) -> rusqlite::Result<()> {
+    let mut statement = connection.prepare_cached(
+        "SELECT id, int_layer_id, var_shouted FROM search_queue LEFT JOIN tbl_ssshout ON int_ssshout_id = id \
+         ORDER BY id LIMIT ?1",
+    )?;
+    let (mut queued, mut batch, mut bytes) = (statement.query([BATCH_MAX])?, Vec::new(), 0);
+    while bytes < BATCH_BYTES_MAX
+        && let Some(row) = queued.next()?
+    {
+        let message: Option<(u32, String)> = Option::zip(row.get(1)?, row.get(2)?);
+        let tokens = message.map(|(forum, text)| tokens_of(forum, &text));
+        bytes += tokens.as_ref().map_or(0, String::len);
+        batch.push((row.get::<_, u32>(0)?, tokens));
+    }
+    drop(queued);
+    // All deletions come first, because FTS5 ends its segment when it is given an id a second time.
+    let mut delete = connection.prepare_cached("DELETE FROM search_index WHERE rowid = ?1")?;
+    batch.iter().try_for_each(|(id, _)| delete.execute([id]).map(drop))?;
+    let mut insert = connection.prepare_cached("INSERT INTO search_index (rowid, tokens) VALUES (?1, ?2)")?;
+    for (id, tokens) in batch.iter().filter(|(_, tokens)| tokens.is_some()) {
+        insert.execute(params![id, tokens])?;
+    }
+    connection.execute("DELETE FROM search_queue WHERE id <= ?1", [batch.last().map(|(id, _)| id)]).map(drop)
+}
+
+/// Takes the tokens of changed and deleted messages out of the index. FTS5 only marks them until it merges their segments.
+pub fn purge(connection: &Connection) -> rusqlite::Result<()> {
+    if !exists(connection)? {
+        return Ok(());
+    }
+    // The first run may only finish a merge that had begun before the deletion.
+    let optimize = "INSERT INTO search_index (search_index) VALUES ('optimize')";
+    connection.execute_batch(&format!(
+        "DELETE FROM search_index WHERE rowid IN search_queue; {optimize}; {optimize}"
+    ))
+}
+
+/// As [`rows::older`], without messages that cannot have all words of `normalized`.
+pub fn candidates(
+    connection: &Connection,
+    (forum, before): (u32, (u64, u32)),
+    normalized: &str,
+    limit: usize,
+    visit: &mut dyn FnMut(v1::MessageStored) -> bool,
+) -> rusqlite::Result<()> {
+    if !exists(connection)? {
+        return rows::older(connection, (forum, before), limit, visit);
+    }
+    let (query, hits) = (query_of(forum, normalized), "SELECT rowid FROM search_index(:query)");
+    let all = format!("SELECT id FROM search_queue UNION ALL {hits}");
+    let mut nth = connection.prepare_cached(&format!("{all} LIMIT 1 OFFSET {SORTED_MAX}"))?;
+    // A plus keeps SQLite from going by that column.
+    let filter = if nth.exists([&query])? {
+        format!("int_layer_id = :forum AND (+int_ssshout_id IN search_queue OR +int_ssshout_id IN ({hits}))")
+    } else {
+        format!("+int_layer_id = :forum AND int_ssshout_id IN ({all})")
+    };
+    let mut statement = connection.prepare_cached(&format!(
+        "SELECT {MESSAGE_COLUMNS} FROM tbl_ssshout WHERE {filter} AND enm_active = 'true' \
+         AND (date_when_shouted, int_ssshout_id) < (:at, :id) \
+         ORDER BY date_when_shouted DESC, int_ssshout_id DESC LIMIT :limit"
+    ))?;
+    let limit = i64::try_from(limit).unwrap_or(i64::MAX);
+    rows::show(statement.query(params![forum, query, rows::signed(before.0), before.1, limit])?, visit)
+}
+
+/// The characters of a word as the tokenizer keeps them together. Punctuation moves to a private range, where a clash only adds candidates.
+fn letters(word: &str) -> Vec<char> {
+    let is_separator = |c: &char| c.is_ascii() && !c.is_ascii_alphanumeric();
+    let moved = |c: char| char::from_u32(0xe000 + u32::from(c)).filter(|_| is_separator(&c)).unwrap_or(c);
+    word.chars().map(moved).collect()
+}
+
+/// One token for each place in a word. They begin with the forum, so that a search reads nothing of other forums.
+fn tokens_of(forum: u32, text: &str) -> String {
+    let (mut tokens, prefix) = (String::new(), format!(" {forum}x"));
+    for word in normalize::for_search(text).split_whitespace().map(letters) {
+        for start in 0..word.len() {
+            tokens.push_str(&prefix);
+            tokens.extend(word[start..].iter().take(GRAM));
+        }
+    }
+    tokens
+}
+
+fn query_of(forum: u32, normalized: &str) -> String {
+    let token = |gram: &[char]| format!("\"{forum}x{}\"", String::from_iter(gram));
+    let (short, long): (BTreeSet<_>, _) =
+        normalized.split_whitespace().map(letters).partition(|word| word.len() < GRAM);
+    let grams: BTreeSet<_> = long.iter().flat_map(|word| word.windows(GRAM)).map(token).collect();
+    // Letters beyond ASCII sort last, and tend to be rarer.
+    let prefixes = short.iter().rev().take(PREFIXES_MAX).map(|word| token(word) + "*");
+    grams.into_iter().chain(prefixes).collect::<Vec<_>>().join(" AND ")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use loop_atomjump::find::Sought;
+    use proptest::{prelude::*, test_runner::TestRunner};
+
+    use super::{
+        super::{Change, Store, WriteMode, files::DATABASE, writer},
+        *,
+    };
+
+    const FORUM: u32 = 178;
+    const END: (u64, u32) = (u32::MAX as u64, 0);
+
+    /// Times do not follow ids, as with imported messages.
+    fn message(id: u32, forum_id: u32, text: &str) -> Change {
+        let (text, shouted_at_s) = (text.to_owned(), u64::from(id % 7));
+        Change::Message(v1::MessageStored {
+            id,
+            forum_id,
+            text,
+            shouted_at_s,
+            active: true,
+            ..Default::default()
+        })
+    }
+
+    fn filler(count: u32) -> Vec<Change> {
+        (1000..1000 + count).map(|id| message(id, FORUM, "tea")).collect()
+    }
+
+    fn write(connection: &mut Connection, changes: &[Change]) {
+        super::super::disk::write_group(connection, changes, 1).unwrap();
+    }
+
+    /// The ids that a search finds, and how many messages it has looked at.
+    fn found(connection: &Connection, typed: &str, by_index: bool) -> (Vec<u32>, usize) {
+        let Some(sought) = Sought::read(typed) else { return Default::default() };
+        let (mut ids, mut seen) = (Vec::new(), 0);
+        let visit = &mut |row: v1::MessageStored| {
+            seen += 1;
+            ids.extend(sought.is_in(&row).then_some(row.id));
+            true
+        };
+        match by_index {
+            true => candidates(connection, (FORUM, END), &sought.text(), usize::MAX, visit).unwrap(),
+            false => rows::older(connection, (FORUM, END), usize::MAX, visit).unwrap(),
+        }
+        (ids, seen)
+    }
+
+    fn connect(dir: &Path) -> Connection {
+        writer::connect(&dir.join(DATABASE), WriteMode::WhenTold).unwrap()
+    }
+
+    #[test]
+    fn the_index_finds_what_the_scan_finds() {
+        let text =
+            || prop_oneof!["[abÄéßİ\u{301}茶水ｔﬁ😀\"*:\\-’\u{0}\u{e022} \u{a0}\n]{0,12}", "\\PC{0,12}"];
+        let rows = || prop::collection::vec((1..40_u32, prop::option::weighted(0.8, text())), 0..40);
+        let searches = prop::collection::vec((any::<prop::sample::Index>(), 0..6_usize, 1..6_usize), 20);
+        let agree =
+            |(rounds, searches): (Vec<Vec<(u32, Option<String>)>>, Vec<(prop::sample::Index, _, _)>)| {
+                let mut connection = Connection::open_in_memory().unwrap();
+                super::super::schema::prepare(&mut connection).unwrap();
+                connection.execute_batch(TABLES).unwrap();
+                let mut texts = vec!["ab".to_owned()];
+                for round in rounds {
+                    index_batch(&connection).unwrap();
+                    let change = |(id, text): &(u32, Option<String>)| {
+                        let forum = if id % 5 == 0 { 17 } else { FORUM };
+                        text.as_ref()
+                            .map_or(Change::MessageRemoved(*id, forum), |text| message(*id, forum, text))
+                    };
+                    write(&mut connection, &round.iter().map(change).collect::<Vec<_>>());
+                    texts.extend(round.into_iter().filter_map(|(_, text)| text));
+                }
+                for (which, from, length) in searches {
+                    let typed: String = which.get(&texts).chars().skip(from).take(length).collect();
+                    prop_assert_eq!(
+                        found(&connection, &typed, true).0,
+                        found(&connection, &typed, false).0,
+                        "{:?}",
+                        typed
+                    );
+                }
+                Ok(())
+            };
+        TestRunner::default().run(&(prop::collection::vec(rows(), 1..4), searches), agree).unwrap();
+    }
+
+    #[test]
+    fn a_search_is_complete_at_each_step_of_the_build_and_across_restarts() {
+        let dir = tempfile::tempdir().unwrap();
+        let rare =
+            [message(1, FORUM, "Rhubarb"), message(2, 17, "rhubarb"), message(9000, FORUM, "rhubarbs")];
+        write(&mut connect(dir.path()), &[filler(SORTED_MAX + BATCH_MAX), rare.to_vec()].concat());
+        let mut steps = 0;
+        while step(&mut connect(dir.path())).unwrap() {
+            steps += 1;
+            // What a kill in the next batch leaves.
+            let killed = connect(dir.path());
+            killed.execute_batch("BEGIN").and_then(|()| index_batch(&killed)).unwrap();
+            drop(killed);
+            assert_eq!(found(&connect(dir.path()), "rhubarb", true).0, [9000, 1]);
+        }
+        let connection = connect(dir.path());
+        assert_eq!((steps, found(&connection, "hub", true)), (7, (vec![9000, 1], 2)));
+        assert_eq!(found(&connection, "ea", true), (found(&connection, "ea", false).0, 6024));
+    }
+
+    #[test]
+    fn a_scrub_leaves_no_token_of_a_deleted_message() {
+        let dir = tempfile::tempdir().unwrap();
+        let has = |words| {
+            std::process::Command::new("grep")
+                .args(["-Rqa", words])
+                .arg(dir.path())
+                .status()
+                .unwrap()
+                .success()
+        };
+        let store = Store::open(dir.path(), WriteMode::WhenTold).unwrap();
+        // Normalised, these letters are in the index alone.
+        store
+            .write(
+                [filler(MESSAGES_MIN), vec![message(1, FORUM, "ЖЮЯ"), message(2, FORUM, "ΨΩΦ")]].concat(),
+                1,
+            )
+            .unwrap();
+        store.write(vec![], 2).and_then(|()| store.flush()).unwrap();
+        assert!(has("юя") && has("ωφ"));
+        store.write(vec![Change::MessageRemoved(1, FORUM)], 3).unwrap();
+        store.scrub(3).unwrap();
+        assert!(!has("юя") && has("ωφ"));
+    }
+}
