@@ -1,4 +1,6 @@
-// What a site withstands: `node sites.mjs PROGRAMS`. A flood from 1,000 addresses, and the deletion of 10,000 messages.
+// What a site withstands: `node sites.mjs PROGRAMS`. A flood from 1,000 addresses, the deletion of 10,000 messages, and a
+// desk with 10,000 conversations. `node sites.mjs PROGRAMS desk` measures only the last.
+import assert from 'node:assert/strict';
 import { pbkdf2Sync, randomUUID } from 'node:crypto';
 import { request } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -12,6 +14,8 @@ const ADDRESSES = 1000;
 const FLOOD_PER_S = 200;
 const NEWCOMERS = 20;
 const DELETED = 10_000;
+const CONVERSATIONS = [100, 10_000];
+const ROUNDS = 101;
 
 /**
  * @param {string} url
@@ -147,6 +151,35 @@ async function measureDeletion(hub, forum, act) {
 }
 
 /**
+ * Fills two desks, and asks them in turn.
+ * @param {string} hub
+ * @param {(site: string, action: object) => Promise<any>} act
+ */
+async function measureDesks(hub, act) {
+  const desks = [];
+  for (const size of CONVERSATIONS) {
+    const { id } = (await act('', { create: { name: 'Desk', desk: true } })).sites[0];
+    await act(id, { configure: { name: 'Desk', allow_floods: true } });
+    for (let first = 0; first < size; first += 50) {
+      await Promise.all(Array.from({ length: 50 }, (_, at) => say(hub, { passcode: `${id}/chat`, ses: `${id}${first + at}` }, address(first + at))));
+    }
+    assert.equal((await act(id, { list_conversations: {} })).counts.open, size);
+    desks.push(id);
+  }
+  const history = async (/** @type {string} */ id) => (await (await fetch(`${hub}/api/v1/messages?forum=${id}/chat`, { headers: { 'loop-session': `${id}0` } })).json()).messages;
+  const inbox = async (/** @type {string} */ id) => (await act(id, { list_conversations: {} })).conversations;
+  for (const ask of [inbox, history]) {
+    const waits = desks.map(() => /** @type {number[]} */ ([]));
+    for (let round = 0; round < 2 * ROUNDS; round += 1) {
+      const begun = performance.now();
+      assert.ok((await ask(desks[round % 2])).length);
+      waits[round % 2].push(performance.now() - begun);
+    }
+    console.log(`${ask.name}: median ${waits.map((some, at) => `${quantile(some, 0.5)} ms with ${CONVERSATIONS[at]} conversations`).join(', ')}`);
+  }
+}
+
+/**
  * @param {string} hub
  * @param {Browser} browser
  */
@@ -154,10 +187,13 @@ async function measure(hub, browser) {
   const login = await post(`${hub}/confirm.php`, 'ses=owner&email-opt=owner@example.org&pd=correct+horse');
   const headers = { 'content-type': 'application/json', 'loop-session': String(login.headers['loop-session']) };
   const act = async (/** @type {string} */ site, /** @type {object} */ action) => JSON.parse((await post(`${hub}/site`, JSON.stringify({ site, action }), { headers })).body);
-  const { id } = (await act('', { create: { name: 'Flooded' } })).sites[0];
-  await measureFlood(browser, hub, `${id}/flooded`);
-  await act(id, { configure: { name: 'Open', allow_floods: true } });
-  await measureDeletion(hub, `${id}/trolled`, (action) => act(id, action));
+  if (process.argv[3] !== 'desk') {
+    const { id } = (await act('', { create: { name: 'Flooded' } })).sites[0];
+    await measureFlood(browser, hub, `${id}/flooded`);
+    await act(id, { configure: { name: 'Open', allow_floods: true } });
+    await measureDeletion(hub, `${id}/trolled`, (action) => act(id, action));
+  }
+  await measureDesks(hub, act);
 }
 
 await (isMainThread ? withHubAndBrowser(process.argv[2], measure) : solveForEver(workerData));

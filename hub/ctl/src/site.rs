@@ -47,19 +47,11 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                     .await;
             }
             C::Create { name, owner, origins, confined, members_only, desk } => {
-                // A hub that knows no desks would make a public chat.
-                if *desk && self.admin.status().await?.level < DESKS_LEVEL {
-                    return Err(AdminError::Usage(
-                        "upgrade all hubs before you make a support desk".to_owned(),
-                    ));
-                }
+                self.check_kind(*desk).await?;
                 let confinement = self.new_confinement(*confined, *members_only).await?;
                 let (name, origins, owner_email) = (name.clone(), origins.clone(), owner.clone());
-                (
-                    &String::new(),
-                    "",
-                    Action::Create(v1::CreateSite { name, origins, owner_email, confinement, desk: *desk }),
-                )
+                let site = v1::CreateSite { name, origins, owner_email, confinement, desk: *desk };
+                (&String::new(), "", Action::Create(site))
             }
             C::Show(site) => (&site.id, "", Action::Show(NoArguments {})),
             C::Set(set) => (&set.site, "", Action::Configure(self.site_settings(set.clone()).await?)),
@@ -90,6 +82,14 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         };
         let reply = self.ask_site(site, forum, action).await?;
         self.print(&SiteView::from(reply))
+    }
+
+    /// A hub that knows no desks would make a public chat.
+    async fn check_kind(&self, is_desk: bool) -> Result<(), AdminError> {
+        if is_desk && self.admin.status().await?.level < DESKS_LEVEL {
+            return Err(AdminError::Usage("upgrade all hubs before you make a support desk".to_owned()));
+        }
+        Ok(())
     }
 
     pub(super) async fn ask_site(

@@ -102,7 +102,9 @@ async fn a_guests_address_gets_nothing_before_it_is_confirmed_and_goes_with_them
     assert_eq!((leave(&ann, "ann@").await?, leave(&ann, ADDRESS).await?), (400, 200));
     let conversation = conversations(&owner, &site).await?[0].take();
     assert!(!conversation.to_string().contains(ADDRESS));
-    owner.call("POST messages", json!({"forum": conversation["forum"], "text": "we do"})).await?;
+    owner
+        .call("POST messages", json!({"forum": forum, "to": conversation["user_id"], "text": "we do"}))
+        .await?;
 
     // Meanwhile somebody leaves a stranger's address, again and again.
     for number in 1..=5 {
@@ -121,13 +123,17 @@ async fn a_guests_address_gets_nothing_before_it_is_confirmed_and_goes_with_them
     let phone = Person::new(&hub.url, "Ann", 4)?;
     phone.act("", &forum, json!({"resume": {"token": token}})).await?;
     assert!(phone.read(&forum).await?.concat().contains("we do"));
-    // The site's page can read the token, so it opens nothing but this site.
+    // The site's page can read the token, so it opens nothing but this conversation.
+    assert_eq!(
+        phone.act("", &forum, json!({"status": {}})).await?["status"]["mail"]["email"],
+        format!("{}…@…", &ADDRESS[..1])
+    );
     let other = owner.act("", "", json!({"create": {"name": "Other", "desk": true}})).await?;
     let other = format!("{}/chat", other["sites"][0]["id"].as_str().context("no site")?);
     ann.write(&other, "a secret").await?;
     assert!(!phone.read(&other).await?.concat().contains("a secret"));
     assert_eq!(phone.ask("", &forum, &json!({"erase_self": {}})).await?.status, 403);
-    assert!(!phone.ask("", "", &json!({"export_data": {}})).await?.body.contains(ADDRESS));
+    assert_eq!(phone.ask("", "", &json!({"export_data": {}})).await?.status, 403);
     assert!(ann.act("", "", json!({"export_data": {}})).await?.to_string().contains(ADDRESS));
 
     ann.act("", "", json!({"erase_self": {}})).await?;

@@ -91,6 +91,11 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
                 "dismiss",
                 "dismiss_held",
                 "set_slow_mode",
+                "list_moderation",
+                "list_conversations",
+                "show_conversation",
+                "resolve_conversation",
+                "set_topics",
             ]
             .map(|name| json!({name: {}}))
             .into(),
@@ -116,6 +121,12 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
                 "preview_retention",
                 "show_confinement",
                 "set_confinement",
+                "set_support",
+                "create_webhook",
+                "remove_webhook",
+                "test_webhook",
+                "list_deliveries",
+                "export_site",
             ]
             .map(|name| json!({name: {}}))
             .into(),
@@ -179,6 +190,8 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
         );
         if role == Role::Moderator {
             let shown = person.act(&site, "", json!({"show": {}})).await?.to_string();
+            // The only address is their own, as the one that is mailed.
+            let shown = shown.replacen(&person.email(), "", 1);
             assert!(shown.contains(r#""keys":[]"#) && !shown.contains("@example.org"), "{shown}");
             assert_eq!(
                 person.ask(&site, "", &json!({"ban": {"user_id": owner.user().await?}})).await?.status,

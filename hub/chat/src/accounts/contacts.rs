@@ -84,34 +84,42 @@ impl Accounts {
             let shown = Shown::read(token.trim())?;
             let (Allows::Resume(user), site) = (shown.allows, Scope(shown.account.0)) else { return None };
             let name = state.sites().member(site, user).map(|member| member.name.clone());
+            let key = key_in_site(state.sites().site(site)?, &visitor.session_id);
             // Whoever has made an account since logs in with it.
-            (self.is_valid(state, &shown, user) && can_resume(state, user)).then_some((site, user, name))
+            (self.is_valid(state, &shown, user) && can_resume(state, user)).then_some((key, user, name))
         };
         let (guest, own) = self.log.read(|state| (guest(state), state.user_of(&visitor.session_id)));
-        let (site, user_id, name) =
-            guest.ok_or_else(|| SiteError::Unauthenticated("this link is too old".to_owned()))?;
+        let (next_session_id, user_id, name) = guest
+            .ok_or_else(|| SiteError::Unauthenticated("this link is too old, or not valid".to_owned()))?;
         if own.is_some_and(|own| own == 0 || !self.log.read(|state| can_resume(state, own))) {
             return Err(SiteError::Conflict(
                 "this link is that of a guest: log out, and follow it again".to_owned(),
             ));
         }
-        let (next_session_id, name) = (key_in_site(site, &visitor.session_id), name.unwrap_or_default());
-        let resume = v1::SignInUser { user_id, name, next_session_id, ..Default::default() };
+        let reply = v1::SiteReply { session: visitor.session_id.clone(), ..Default::default() };
+        if own == Some(user_id) {
+            return Ok(reply);
+        }
+        let resume =
+            v1::SignInUser { user_id, name: name.unwrap_or_default(), next_session_id, ..Default::default() };
         let within = deadline.saturating_duration_since(Instant::now());
         self.log.propose(resume, within).await.map_err(|error| not_changed(&error))?;
         // The browser's next call is routed by what this hub has applied.
         self.log.fresh(deadline).await.map_err(CallError::from)?;
-        Ok(v1::SiteReply { session: visitor.session_id.clone(), ..Default::default() })
+        Ok(reply)
     }
 }
 
 /// The key of the session that a link has given a browser.
 ///
-/// The page that a link opens can read its token. No browser's id hashes to this key, so the guest's other sites, and an account that they
-/// make later, stay out of that page's reach.
-fn key_in_site(site: Scope, session_id: &str) -> String {
-    let hash =
-        Sha256::new().chain_update("resumed in ").chain_update(site.0).chain_update(session_id).finalize();
+/// The page that a link opens can read its token. No browser's id hashes to this key, and only hubs can compute it. So the guest's
+/// other sites, and an account that they make later, stay out of that page's reach.
+fn key_in_site(site: &v1::SiteRecord, session_id: &str) -> String {
+    let hash = Sha256::new()
+        .chain_update("resumed in ")
+        .chain_update(&site.secret)
+        .chain_update(session_id)
+        .finalize();
     HEXLOWER.encode(&hash[..16])
 }
 
@@ -120,7 +128,7 @@ pub(crate) fn resumed_session(state: &HubState, site: Scope, session_id: &str) -
     if state.sites().usage(site, Kind::Contact).0 == 0 {
         return None;
     }
-    let key = key_in_site(site, session_id);
+    let key = key_in_site(state.sites().site(site)?, session_id);
     let user = state.session(&key)?.user_id;
     (state.sites().contact(site, user)?.is_confirmed && can_resume(state, user)).then_some(key)
 }

@@ -1,9 +1,10 @@
 //! Leads the visitors of a support desk to their own forums, and guests who have followed a mail's link to their session in that site,
 //! before anything else looks at their calls.
 
+use loop_atomjump::post::{Post, Recipient};
 use loop_hub_gateway::{CallError, ClientCall};
-use loop_proto::{sites::Scope, v1::Endpoint};
-use loop_raft_store::machine::HubState;
+use loop_proto::{ids::ForumKey, sites::Scope, v1::Endpoint};
+use loop_raft_store::machine::{HubState, sites::SiteRole};
 use tokio::time::Instant;
 
 use super::parts::Calls;
@@ -40,7 +41,11 @@ impl Calls {
             // The page keeps the name that it was asked for, because only its script knows the session.
             Some(_) if call.request.endpoint() == Endpoint::ChatPage => call.forum = None,
             Some(name) => call.set_forum(&name),
-            None => {}
+            None => {
+                if let Some(name) = self.log.read(|state| forum_of_recipient(state, site, call)) {
+                    call.set_forum(&name);
+                }
+            }
         }
         Ok(())
     }
@@ -57,4 +62,14 @@ pub(crate) fn own_forum(state: &HubState, site: Scope, session_id: &str) -> Opti
         .or_else(|| state.first_forum(site, session_id))
         // Robots have no session. They get a name that is closed to all visitors.
         .or_else(|| Some(format!("{}/", site.site_id())))
+}
+
+/// Where a message of a desk's team must go for the visitor whom it names. They would see it nowhere else.
+fn forum_of_recipient(state: &HubState, site: Scope, call: &ClientCall) -> Option<String> {
+    let sites = state.sites();
+    let desk = sites.site(site).filter(|site| site.desk && call.request.endpoint() == Endpoint::Shout)?;
+    let Recipient::User(user) = Post::from_form(&call.params).recipient else { return None };
+    let conversation =
+        sites.conversations_of(site, user).find(|_| SiteRole::of(desk, user) == SiteRole::Visitor)?;
+    Some(sites.forum(site, ForumKey::from_bytes(&conversation.forum_key)?)?.name.clone())
 }

@@ -61,6 +61,18 @@ impl<'a> Context<'a> {
         self.calls.log.read(look)
     }
 
+    /// Whether a user is mailed in a site.
+    pub fn mail_status(&self, state: &HubState, site: Scope, user: Option<u32>) -> v1::MailStatus {
+        let (topics, mailbox) =
+            (state.mail_topics(site, user.unwrap_or(0)), user.and_then(|user| state.mailbox(site, user)));
+        v1::MailStatus {
+            available: self.calls.sends_mail && topics.is_some(),
+            email: mailbox.map(|mailbox| mailbox.email.to_owned()).unwrap_or_default(),
+            confirmed: mailbox.is_some_and(|mailbox| mailbox.is_confirmed),
+            topics,
+        }
+    }
+
     pub fn random(&self) -> [u8; 16] {
         self.calls.log.new_request().0
     }

@@ -14,7 +14,6 @@ use tokio::time::Instant;
 use super::{
     context::{Context, Reply, page},
     inbox::{self, TEXTS_AT_ONCE, TEXTS_WITHIN},
-    notifications,
 };
 use crate::calls::Describer;
 
@@ -67,7 +66,7 @@ async fn info(
             ForumKey::from_bytes(&conversation.forum_key).and_then(|key| state.sites().forum(site, key));
         let known =
             || inbox::shown(state.sites().member(site, user_id).map_or("", |member| &member.name), user_id);
-        let mail = notifications::status(cx, state, site, Some(user_id));
+        let mail = cx.mail_status(state, site, Some(user_id));
         v1::ConversationInfo {
             id: conversation_id(&key),
             forum: forum.map(|forum| forum.name.clone()).unwrap_or_default(),

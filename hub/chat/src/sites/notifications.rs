@@ -27,18 +27,6 @@ const NOTICE_CHARS_MAX: usize = 500;
 /// How long an address is kept that nobody confirms.
 const UNCONFIRMED_S: u64 = 7 * 86_400;
 
-/// Whether a user is mailed in a site.
-pub(super) fn status(cx: &Context<'_>, state: &HubState, site: Scope, user: Option<u32>) -> v1::MailStatus {
-    let (topics, mailbox) =
-        (state.mail_topics(site, user.unwrap_or(0)), user.and_then(|user| state.mailbox(site, user)));
-    v1::MailStatus {
-        available: cx.calls.sends_mail && topics.is_some(),
-        email: mailbox.map(|mailbox| mailbox.email.to_owned()).unwrap_or_default(),
-        confirmed: mailbox.is_some_and(|mailbox| mailbox.is_confirmed),
-        topics,
-    }
-}
-
 pub(super) async fn set_support(cx: &Context<'_>, asked: v1::SupportSettings) -> Reply {
     let [greeting, away_notice] = [&asked.greeting, &asked.away_notice].map(|text| text.trim().to_owned());
     let edit = |site: &mut v1::SiteRecord| {

@@ -10,7 +10,7 @@ use loop_raft_store::machine::{
     Account, HubState,
     command::SITE_BATCH_MAX,
     level,
-    sites::{Entry, Key, Kind, SiteRole, Value},
+    sites::{Destination, Entry, Key, Kind, Queue, SiteRole, Value},
 };
 
 use super::{
@@ -18,7 +18,7 @@ use super::{
     context::{Context, NO_SITE, Reply, not_changed, page},
     inbox,
     inventory::Removal,
-    notifications, retention, rows, settings, sweep, webhooks,
+    retention, rows, settings, sweep,
 };
 use crate::screening::{filters, origins};
 
@@ -171,13 +171,8 @@ fn info(cx: &Context<'_>, state: &HubState, scope: Scope, role: SiteRole) -> Opt
         bots: list_bots(state, scope),
         desk: site.desk,
         support: Some(site.support.clone().unwrap_or_default()),
-        mail: Some(notifications::status(
-            cx,
-            state,
-            scope,
-            state.session(cx.session_id()).map(|one| one.user_id),
-        )),
-        webhooks: if role >= SiteRole::Owner { webhooks::list(state, scope, site) } else { Vec::new() },
+        mail: Some(cx.mail_status(state, scope, state.session(cx.session_id()).map(|one| one.user_id))),
+        webhooks: if role >= SiteRole::Owner { list_webhooks(state, scope, site) } else { Vec::new() },
         confinement: Some(state.sites().confinement(scope).unwrap_or_default().into()),
         invitations: state
             .sites()
@@ -189,6 +184,18 @@ fn info(cx: &Context<'_>, state: &HubState, scope: Scope, role: SiteRole) -> Opt
             })
             .collect(),
     })
+}
+
+fn list_webhooks(state: &HubState, site: Scope, record: &v1::SiteRecord) -> Vec<v1::WebhookInfo> {
+    let info = |hook: &v1::Webhook| v1::WebhookInfo {
+        id: hook.id,
+        url: hook.url.clone(),
+        topics: hook.topics,
+        format: if hook.is_text { "text" } else { "json" }.to_owned(),
+        secret: hook.secret.clone(),
+        waiting: state.sites().queue_length(Queue { site, to: Destination::Webhook(hook.id) }),
+    };
+    record.webhooks.iter().map(info).collect()
 }
 
 fn list_bots(state: &HubState, site: Scope) -> Vec<v1::BotInfo> {

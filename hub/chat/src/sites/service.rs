@@ -26,6 +26,8 @@ use crate::{
     screening,
 };
 
+const FOR_VISITORS: SiteError = SiteError::Forbidden("only a visitor can do this");
+
 /// Serves owners, moderators, visitors and operators.
 #[derive(Clone)]
 pub struct Sites(pub Arc<Calls>);
@@ -47,8 +49,14 @@ impl Sites {
             if self.0.log.read(HubState::level) < level_of(&action) {
                 return Err(CallError::Upgrading.into());
             }
-            self.0.log.read(|state| route(state, &mut call, &action))?;
-            dispatch(&Context::new(&self.0, &call, deadline), action).await
+            let is_resumed = self.0.log.read(|state| route(state, &mut call, &action))?;
+            let mut reply = dispatch(&Context::new(&self.0, &call, deadline), action).await?;
+            let of_status = reply.status.iter_mut().flat_map(|status| &mut status.mail);
+            // The team's own page can read a link's token, and the team is not to see the address.
+            for mail in of_status.chain(&mut reply.mail).filter(|_| is_resumed) {
+                mail.email = mail.email.chars().take(1).chain("…@…".chars()).collect();
+            }
+            Ok(reply)
         })
     }
 
@@ -81,35 +89,44 @@ impl Sites {
     }
 }
 
-/// Changes a visitor's session and forum as [`Calls::route`] does.
-fn route(state: &HubState, call: &mut SiteCall, action: &Action) -> Result<(), SiteError> {
-    let Some((site, visitor)) = Scope::of_prefix(call.request.forum.as_bytes()).zip(call.visitor.as_mut())
-    else {
-        return Ok(());
+/// Changes a visitor's session and forum as [`Calls::route`] does. Whether the session is a resumed one.
+fn route(state: &HubState, call: &mut SiteCall, action: &Action) -> Result<bool, SiteError> {
+    let Some(visitor) = call.visitor.as_mut() else { return Ok(false) };
+    let named = Scope::of_prefix(call.request.forum.as_bytes());
+    let site = match call.request.site.as_str() {
+        "" => named,
+        id => {
+            Scope::of_site(id.as_bytes()).filter(|site| call.request.forum.is_empty() || named == Some(*site))
+        }
     };
-    let resumed = resumed_session(state, site, &visitor.session_id).filter(|_| call.request.site.is_empty());
-    match (resumed, action) {
+    let resumed_in = |site| resumed_session(state, site, &visitor.session_id);
+    let is_only_resumed = || {
+        state.session(&visitor.session_id).is_none()
+            && state.sites().all().any(|site| resumed_in(site).is_some())
+    };
+    let resumed = match (site.and_then(resumed_in), action) {
         // These cover all sites. Served for the browser's own session, they would seem done.
-        (Some(_), Action::ExportData(_) | Action::EraseSelf(_)) => {
+        (resumed, Action::ExportData(_) | Action::EraseSelf(_)) if resumed.is_some() || is_only_resumed() => {
             return Err(SiteError::Forbidden(
                 "use the device on which you first wrote, or ask the site's team",
             ));
         }
         (
-            Some(resumed),
+            resumed,
             Action::Status(_)
             | Action::Report(_)
             | Action::Block(_)
             | Action::MarkRead(_)
             | Action::LeaveAddress(_)
             | Action::SetTopics(_),
-        ) => visitor.session_id = resumed,
-        _ => {}
-    }
-    if let Some(own) = own_forum(state, site, &visitor.session_id) {
+        ) => resumed,
+        _ => None,
+    };
+    let is_resumed = resumed.map(|resumed| visitor.session_id = resumed).is_some();
+    if let Some(own) = named.and_then(|site| own_forum(state, site, &visitor.session_id)) {
         call.request.forum = own;
     }
-    Ok(())
+    Ok(is_resumed)
 }
 
 /// The feature level that an action needs.
@@ -204,8 +221,6 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::ListDeliveries(asked) => webhooks::list_deliveries(cx, asked.id),
         Action::ExportSite(from) => export::part(cx, from).await,
         // The accounts answer these for visitors.
-        Action::ChangeAddress(_) | Action::Resume(_) => {
-            Err(SiteError::Forbidden("only a visitor can do this"))
-        }
+        Action::ChangeAddress(_) | Action::Resume(_) => Err(FOR_VISITORS),
     }
 }

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use super::{
     confinement,
     context::{Context, NO_MESSAGE, Reply},
-    inbox, notifications,
+    inbox,
     ownership::staff,
     token,
 };
@@ -104,7 +104,7 @@ pub(super) fn status(cx: &Context<'_>) -> Reply {
         if let Some(settings) = sites.site(scope).and_then(|site| site.settings.as_ref()) {
             (status.site, status.slow_mode_s) = (scope.site_id(), settings.slow_mode_s);
             status.has_origins = !settings.origins.is_empty();
-            status.mail = Some(notifications::status(cx, state, scope, user));
+            status.mail = Some(cx.mail_status(state, scope, user));
             status.has_conversation = user.is_some_and(|user| sites.conversation(scope, user, key).is_some());
             status.desk = site.filter(|site| site.desk).map(|site| desk_status(cx, scope, site));
         }

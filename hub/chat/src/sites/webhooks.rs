@@ -3,10 +3,7 @@
 use data_encoding::BASE64;
 use loop_hub_gateway::SiteError;
 use loop_proto::{sites::Scope, v1};
-use loop_raft_store::machine::{
-    HubState,
-    sites::{Destination, Queue, SiteRole, Value},
-};
+use loop_raft_store::machine::sites::{Destination, Queue, SiteRole, Value};
 
 use super::{
     context::{Context, Reply},
@@ -16,18 +13,6 @@ use crate::webhooks::{self, SECRET_PREFIX};
 
 const WEBHOOKS_MAX: usize = 10;
 const NO_WEBHOOK: SiteError = SiteError::NotFound("the site has no such webhook");
-
-pub(super) fn list(state: &HubState, site: Scope, record: &v1::SiteRecord) -> Vec<v1::WebhookInfo> {
-    let info = |hook: &v1::Webhook| v1::WebhookInfo {
-        id: hook.id,
-        url: hook.url.clone(),
-        topics: hook.topics,
-        format: if hook.is_text { "text" } else { "json" }.to_owned(),
-        secret: hook.secret.clone(),
-        waiting: state.sites().queue_length(Queue { site, to: Destination::Webhook(hook.id) }),
-    };
-    record.webhooks.iter().map(info).collect()
-}
 
 pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateWebhook) -> Reply {
     let edit = |site: &mut v1::SiteRecord| {

@@ -97,6 +97,8 @@ pub fn run(calls: Arc<Calls>, raft: HubRaftNode, io: Io, base_url: String) -> Bo
 /// The progress through one queue.
 #[derive(Default)]
 struct Cursor {
+    /// The first and the last event of this pass. Later ones wait for the next, or a busy queue's pass would never end.
+    ends: Option<(Key, Key)>,
     /// The last event that this pass has looked at.
     after: Option<Key>,
     /// Events that later passes leave out until then.
@@ -110,12 +112,12 @@ struct Cursor {
 impl Cursor {
     /// The pass's next events. When there are none, the next pass begins.
     fn next_batch(&mut self, sites: &Sites, queue: Queue) -> Vec<Arc<Entry>> {
-        let (first, last) = (sites.queued(queue).next(), sites.queued(queue).next_back());
-        let ends = first.zip(last).map(|(first, last)| (self.after.unwrap_or(first.key), last.key));
-        let rest = ends
-            .filter(|(from, last)| from <= last)
-            .into_iter()
-            .flat_map(|(from, last)| sites.between(from, last));
+        if self.after.is_none() {
+            let (first, last) = (sites.queued(queue).next(), sites.queued(queue).next_back());
+            self.ends = first.zip(last).map(|(first, last)| (first.key, last.key));
+        }
+        let rest =
+            self.ends.into_iter().flat_map(|(first, last)| sites.between(self.after.unwrap_or(first), last));
         let is_due =
             |entry: &&Arc<Entry>| Some(entry.key) != self.after && !self.waiting.contains_key(&entry.key);
         let batch: Vec<_> = rest.filter(is_due).take(BATCH).cloned().collect();
