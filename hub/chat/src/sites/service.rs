@@ -51,9 +51,9 @@ impl Sites {
             }
             let is_resumed = self.0.log.read(|state| route(state, &mut call, &action))?;
             let mut reply = dispatch(&Context::new(&self.0, &call, deadline), action).await?;
-            let of_status = reply.status.iter_mut().flat_map(|status| &mut status.mail);
+            let mail = reply.status.as_mut().and_then(|status| status.mail.as_mut());
             // The team's own page can read a link's token, and the team is not to see the address.
-            for mail in of_status.chain(&mut reply.mail).filter(|_| is_resumed) {
+            if let Some(mail) = mail.filter(|_| is_resumed) {
                 mail.email = mail.email.chars().take(1).chain("…@…".chars()).collect();
             }
             Ok(reply)

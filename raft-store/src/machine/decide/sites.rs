@@ -107,7 +107,7 @@ fn change(
     let left = left.filter_map(|key| state.forum_by_key(ForumKey(key.id)).zip(owner));
     changes.extend(left.map(|(forum, owner)| Change::ForumOwned { forum, owner }));
     changes.extend(absorbed(state, scope, &store));
-    for entry in store {
+    for entry in store.into_iter().filter(|entry| !conversations::is_erased(state, entry)) {
         let Key { kind, id, .. } = entry.key;
         let home = match &entry.value {
             Value::Forum(_) if !is_site || state.forum_by_key(ForumKey(id)).is_none() => {
@@ -120,9 +120,6 @@ fn change(
         let is_new = state.sites.get(&entry.key).is_none();
         if is_new && home.is_some() || conversations::is_outdated(state, &entry) {
             return Err(outdated());
-        }
-        if is_new && conversations::is_erased(state, &entry) {
-            continue;
         }
         if is_new && kind == Kind::Site && state.sites.all().len() as u64 >= state.bounds.sites_max {
             return Err(full(state.bounds.sites_max));
