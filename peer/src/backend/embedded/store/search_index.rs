@@ -168,6 +168,9 @@ mod tests {
         *,
     };
 
+    /// A message's id, and its new text; `None` deletes it.
+    type Edit = (u32, Option<String>);
+
     const FORUM: u32 = 178;
     const END: (u64, u32) = (u32::MAX as u64, 0);
 
@@ -218,33 +221,31 @@ mod tests {
             || prop_oneof!["[abÄéßİ\u{301}茶水ｔﬁ😀\"*:\\-’\u{0}\u{e022} \u{a0}\n]{0,12}", "\\PC{0,12}"];
         let rows = || prop::collection::vec((1..40_u32, prop::option::weighted(0.8, text())), 0..40);
         let searches = prop::collection::vec((any::<prop::sample::Index>(), 0..6_usize, 1..6_usize), 20);
-        let agree =
-            |(rounds, searches): (Vec<Vec<(u32, Option<String>)>>, Vec<(prop::sample::Index, _, _)>)| {
-                let mut connection = Connection::open_in_memory().unwrap();
-                super::super::schema::prepare(&mut connection).unwrap();
-                connection.execute_batch(TABLES).unwrap();
-                let mut texts = vec!["ab".to_owned()];
-                for round in rounds {
-                    index_batch(&connection).unwrap();
-                    let change = |(id, text): &(u32, Option<String>)| {
-                        let forum = if id % 5 == 0 { 17 } else { FORUM };
-                        text.as_ref()
-                            .map_or(Change::MessageRemoved(*id, forum), |text| message(*id, forum, text))
-                    };
-                    write(&mut connection, &round.iter().map(change).collect::<Vec<_>>());
-                    texts.extend(round.into_iter().filter_map(|(_, text)| text));
-                }
-                for (which, from, length) in searches {
-                    let typed: String = which.get(&texts).chars().skip(from).take(length).collect();
-                    prop_assert_eq!(
-                        found(&connection, &typed, true).0,
-                        found(&connection, &typed, false).0,
-                        "{:?}",
-                        typed
-                    );
-                }
-                Ok(())
-            };
+        let agree = |(rounds, searches): (Vec<Vec<Edit>>, Vec<(prop::sample::Index, _, _)>)| {
+            let mut connection = Connection::open_in_memory().unwrap();
+            super::super::schema::prepare(&mut connection).unwrap();
+            connection.execute_batch(TABLES).unwrap();
+            let mut texts = vec!["ab".to_owned()];
+            for round in rounds {
+                index_batch(&connection).unwrap();
+                let change = |(id, text): &Edit| {
+                    let forum = if id % 5 == 0 { 17 } else { FORUM };
+                    text.as_ref().map_or(Change::MessageRemoved(*id, forum), |text| message(*id, forum, text))
+                };
+                write(&mut connection, &round.iter().map(change).collect::<Vec<_>>());
+                texts.extend(round.into_iter().filter_map(|(_, text)| text));
+            }
+            for (which, from, length) in searches {
+                let typed: String = which.get(&texts).chars().skip(from).take(length).collect();
+                prop_assert_eq!(
+                    found(&connection, &typed, true).0,
+                    found(&connection, &typed, false).0,
+                    "{:?}",
+                    typed
+                );
+            }
+            Ok(())
+        };
         TestRunner::default().run(&(prop::collection::vec(rows(), 1..4), searches), agree).unwrap();
     }
 
