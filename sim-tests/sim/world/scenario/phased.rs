@@ -27,7 +27,11 @@ pub(super) fn phases(world: &mut World) -> Result<(), Failure> {
         (0..).zip(pairs).filter(|(number, _)| number % PARTS == part).map(|(_, pair)| pair).collect();
     for (kind, phase) in mine {
         quiet(world)?;
-        strike_in(world, kind, phase)?;
+        // A move that was ordered a moment ago begins after the wait for quiet, and may outlast the patience.
+        if !strike_in(world, kind, phase)? && phase == Phase::Calm {
+            quiet(world)?;
+            strike_in(world, kind, phase)?;
+        }
         let pause = millis(world, 200, 600);
         world.run_for(pause)?;
         world.heal();
@@ -46,14 +50,15 @@ fn quiet(world: &mut World) -> Result<(), Failure> {
 }
 
 /// Brings about the phase and strikes in it. It may take a few attempts: a phase passes, and a place may be taken.
-fn strike_in(world: &mut World, kind: Kind, phase: Phase) -> Result<(), Failure> {
+/// Whether it has struck.
+fn strike_in(world: &mut World, kind: Kind, phase: Phase) -> Result<bool, Failure> {
     let time = millis(world, 200, 800);
     bring_about(world, phase);
     let until = world.elapsed() + PATIENCE;
     let mut again = world.elapsed() + AGAIN_AFTER;
     while world.elapsed() < until {
         if world.is_in(phase) && world.strike(kind, time) {
-            return Ok(());
+            return Ok(true);
         }
         if world.elapsed() >= again {
             bring_about(world, phase);
@@ -61,7 +66,7 @@ fn strike_in(world: &mut World, kind: Kind, phase: Phase) -> Result<(), Failure>
         }
         world.run_for(Duration::from_millis(1))?;
     }
-    Ok(())
+    Ok(false)
 }
 
 fn bring_about(world: &mut World, phase: Phase) {
