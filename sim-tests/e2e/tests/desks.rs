@@ -133,7 +133,10 @@ async fn an_export_has_all_messages_but_those_between_others() -> Result<()> {
     owner.invite(id, &mona).await?;
     // More than one part takes.
     let long = "x".repeat(4000);
-    futures::future::try_join_all((0..300).map(|_| lan.write(forum, &long))).await?;
+    // All at once, the last would wait beyond its deadline on a busy machine.
+    for _ in 0..60 {
+        futures::future::try_join_all((0..5).map(|_| lan.write(forum, &long))).await?;
+    }
     ian.write(&format!("{id}/other"), "public").await?;
     ian.call("POST messages", json!({"forum": forum, "text": "question", "to_staff": true})).await?;
     mona.call("POST messages", json!({"forum": forum, "text": "answer", "to": ian.user().await?})).await?;
