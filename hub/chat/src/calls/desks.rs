@@ -22,18 +22,20 @@ impl Calls {
         let Some(site) = call.forum_name().and_then(Scope::of_prefix) else { return Ok(()) };
         let session_id = &call.request.session_id;
         // A conversation stays where it is. Anything else may have changed a moment ago, through another hub.
-        let is_settled = |state: &HubState| {
+        let look = |state: &HubState| {
             let resumed = resumed_session(state, site, session_id);
-            let session_id = resumed.as_ref().unwrap_or(session_id);
-            let record = state.sites().site(site);
-            record.is_some_and(|record| !record.desk || state.conversation_forum(site, session_id).is_some())
+            let has_conversation =
+                || state.conversation_forum(site, resumed.as_ref().unwrap_or(session_id)).is_some();
+            (state.sites().site(site).is_some_and(|record| !record.desk || has_conversation()), resumed)
         };
-        if !self.log.read(is_settled) {
+        let (is_settled, mut resumed) = self.log.read(look);
+        if !is_settled {
             Box::pin(self.log.fresh(deadline)).await?;
+            resumed = self.log.read(|state| resumed_session(state, site, session_id));
         }
         // Accounts and passwords are the business of the browser's own session.
         if !matches!(call.request.endpoint(), Endpoint::Confirm | Endpoint::Logout)
-            && let Some(resumed) = self.log.read(|state| resumed_session(state, site, session_id))
+            && let Some(resumed) = resumed
         {
             call.request.session_id = resumed;
         }

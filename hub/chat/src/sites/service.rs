@@ -122,7 +122,10 @@ fn route(state: &HubState, call: &mut SiteCall, action: &Action) -> Result<bool,
         ) => resumed,
         _ => None,
     };
-    let is_resumed = resumed.map(|resumed| visitor.session_id = resumed).is_some();
+    let is_resumed = resumed.is_some();
+    if let Some(resumed) = resumed {
+        visitor.session_id = resumed;
+    }
     if let Some(own) = named.and_then(|site| own_forum(state, site, &visitor.session_id)) {
         call.request.forum = own;
     }
