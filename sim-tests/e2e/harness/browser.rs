@@ -11,8 +11,8 @@ use tokio::{
 /// How long stories may take: the browser, and each of them on average.
 const BROWSER_WITHIN: Duration = Duration::from_secs(90);
 const STORY_WITHIN: Duration = Duration::from_secs(30);
-/// One that also waits for mails and heartbeats.
-const STANDALONE_WITHIN: Duration = Duration::from_secs(300);
+/// A long story that is told alone has no short ones to make up for it.
+const ALONE_WITHIN: Duration = Duration::from_secs(300);
 
 /// How a line begins in which a story asks for something.
 const WISH: &str = "please ";
@@ -41,14 +41,14 @@ pub async fn tell_with_help(
     help: impl AsyncFnMut(&str) -> Result<()>,
 ) -> Result<()> {
     let stories = u32::try_from(steps.iter().flat_map(|step| step.split(',')).count())?;
-    follow(begin(steps, hubs, operators, forums, &[])?, BROWSER_WITHIN + STORY_WITHIN * stories, help).await
+    let within = ALONE_WITHIN.max(BROWSER_WITHIN + STORY_WITHIN * stories);
+    follow(begin(steps, hubs, operators, forums, &[])?, within, help).await
 }
 
 /// Tells one story about a standalone server, whose script finds these variables in its environment.
 pub async fn tell_standalone(story: &str, hub: &str, variables: &[(&str, &str)]) -> Result<()> {
     let child = begin(&[story], &[(); 3].map(|()| hub.to_owned()), "", "standalone", variables)?;
-    follow(child, STANDALONE_WITHIN, async |wish: &str| -> Result<()> { bail!("nobody here can {wish}") })
-        .await
+    follow(child, ALONE_WITHIN, async |wish: &str| -> Result<()> { bail!("nobody here can {wish}") }).await
 }
 
 async fn follow(mut child: Child, within: Duration, help: impl AsyncFnMut(&str) -> Result<()>) -> Result<()> {

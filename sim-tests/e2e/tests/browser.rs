@@ -1,26 +1,20 @@
 //! The chat in a real browser: people on different hubs of one system, each story in a forum of its own. What a story proves stands at
 //! the head of its script.
 
-use std::{env, fs, time::Duration};
+use std::{env, time::Duration};
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, bail};
 use loop_local::Who;
 use loop_raft_store::machine::level;
 use loop_sim_tests::{
     browser,
-    client::{Commit, Visitor, client},
+    client::client,
     expect::{eventually, unique},
-    hubctl,
-    images::{photo, upload},
     stories::tell,
     system::System,
 };
 
-use crate::{
-    accounts::{becomes, says},
-    sink::Sink,
-    uploads::SOON,
-};
+use crate::{sink::Sink, uploads::SOON};
 
 /// Those that take longest begin first.
 /// Alone are told where it is measured how soon a message is seen, and where hubs are killed.
@@ -90,38 +84,4 @@ async fn a_question_reaches_the_owner_and_the_answer_reaches_the_guest() -> Resu
     let sink = Sink::start().await?;
     let hub = sink.hub().await?;
     browser::tell_standalone("support", &hub.url, &[("LOOP_SINK", &sink.url)]).await
-}
-
-/// Twenty minutes with a byte for each sample: so long that it is published in pieces, no two of which are alike.
-fn sound() -> Vec<u8> {
-    let samples = (0..1200_u32).map(|second| [second as u8; 8000]).collect::<Vec<_>>().concat();
-    let size = samples.len() as u32;
-    let bytes = |fields: &[u32]| fields.iter().flat_map(|field| field.to_le_bytes()).collect::<Vec<u8>>();
-    let format = bytes(&[16, 1 | (1 << 16), 8000, 8000, 1 | (8 << 16)]);
-    let head = [&b"RIFF"[..], &bytes(&[size + 36]), b"WAVEfmt ", &format, b"data", &bytes(&[size])].concat();
-    [head, samples].concat()
-}
-
-/// In a forum whose owner wants that.
-pub async fn pictures_come_from_other_pages(system: &System) -> Result<()> {
-    // As large as messages show it: hubs have little to do for it.
-    let (hub, forums, file) = (system.hub(0), unique("ajps_browser_"), photo(800, 450)?);
-    let forum = browser::forum_of("assist", &forums);
-    let (stranger, address) =
-        (Visitor::arrive(&hub, &forum).await?, format!("{}@example.org", unique("ann")));
-    let log_in = [("email-opt", address.as_str()), ("pd", "correct horse")];
-    let (_, ann) = eventually("an account", SOON, || becomes(&hub, &stranger, &log_in)).await;
-    // More than a search shows at once.
-    for number in 1..=21 {
-        ann.commit(&hub, &Commit::new(number, &format!("tea number {number}."))).await?;
-    }
-    let told = says(&hub, &ann, &[log_in[0], ("setforumassist", "on")]).await?;
-    ensure!(told.starts_with("LOGGED_IN,"), "{told}");
-    let site = system.folder().join("sounds");
-    fs::create_dir_all(&site)?;
-    fs::write(site.join("talk.wav"), sound())?;
-    hubctl::done(system, 0, &format!("static publish {}", site.display())).await?;
-    let address = eventually("uploaded", SOON, || upload(&hub, ann.session(), &file)).await;
-    ann.commit(&hub, &Commit::new(22, &format!("look at this {address}"))).await?;
-    browser::tell(&["assist"], &system.hubs(), &system.ops(0), &forums).await
 }

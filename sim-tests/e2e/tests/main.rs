@@ -55,6 +55,7 @@ mod recovery;
 mod releases;
 mod restores;
 mod secrets;
+mod sharing;
 mod sink;
 mod site_roles;
 mod sites;

@@ -4,9 +4,9 @@
 use anyhow::{Result, ensure};
 use loop_sim_tests::{drill::restore_elsewhere, stories::tell, system::System};
 
-use crate::{accounts, all_peers_away, anonymous, browser, closing, membership, operator, uploads, watching};
+use crate::{accounts, all_peers_away, anonymous, closing, membership, operator, uploads, watching};
 
-// Shows fugitive 01, 14, 17, 18, 23, 24, 27, 28, 32, 33, 35, 45, 53, 56, 61, 67.
+// Shows fugitive 53, 56.
 #[tokio::test(flavor = "multi_thread")]
 async fn visitors_and_operators_are_served_whoever_is_lost_meanwhile() -> Result<()> {
     let mut system = System::start().await?;
@@ -48,10 +48,6 @@ async fn while_all_is_well(system: &System) {
             accounts::a_deleted_account_leaves_its_messages(system)
         ),
         tell("no name is lost to a poll", accounts::no_name_is_lost_to_a_poll(system)),
-        tell(
-            "a picture comes from another page of the forum, and one that lies is not believed",
-            browser::pictures_come_from_other_pages(system)
-        ),
     );
     let restored = async {
         let told = restore_elsewhere(system).await?;
