@@ -13,7 +13,7 @@ use anyhow::Context;
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use loop_hub::{
     SECONDS,
-    config::{Connections, HubConfig, Options, data_dir, memory_limit},
+    config::{Connections, HubConfig, MemoryBudget, Options, data_dir},
     doctor,
     environment::Environment,
     helper, recovery, run,
@@ -247,7 +247,8 @@ fn read(
     let stored = group_file::load(&options, is_dry_run)?;
     let is_self_contained = stored.is_some();
     options = options.or(stored.unwrap_or_default());
-    let browsers = options.connections_max.unwrap_or_else(|| Connections::browsers_for(memory_limit()));
+    let memory = options.memory_mib.get_or_insert_with(MemoryBudget::default_mib).saturating_mul(1 << 20);
+    let browsers = options.connections_max.unwrap_or_else(|| Connections::browsers_for(memory));
     let connections = Connections::within(raise_open_files(), Some(browsers))?;
     // Not an error, because release e4db57e accepts any number, and prints its default into configuration files.
     if let Some(asked) = options.connections_max.filter(|asked| *asked > connections.browsers) {

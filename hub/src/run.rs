@@ -351,8 +351,13 @@ impl Parts {
         gateway: Arc<HubGateway>,
         metrics: MetricsEndpoint,
     ) -> Serving {
-        let connections_max = self.config.connections.browsers;
+        let (connections_max, memory) = (self.config.connections.browsers, self.config.memory);
+        let usual = HttpConfig::default();
         let config = HttpConfig {
+            untaken_bytes_max: memory.untaken_answers(),
+            form_bytes_total_max: memory.cache(),
+            uploads_max: (memory.cache() / usual.upload_bytes_max).max(1),
+            static_cache_bytes_max: memory.cache(),
             connections_max,
             lasting_max: lasting_max(connections_max),
             trusted_proxies: self.config.trusted_proxies.clone(),
@@ -362,7 +367,7 @@ impl Parts {
             mails: self.config.scripts.mail.is_some(),
             drain_timeout: DRAIN_WITHIN,
             hsts: self.config.https.hsts,
-            ..HttpConfig::default()
+            ..usual
         };
         let mounts = mounts::mounts(
             &self.config,

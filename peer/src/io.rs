@@ -126,7 +126,7 @@ impl Io {
             window_bytes: 4 << 20,
             seed: rand::random(),
             blocking: Blocking::Thread,
-            memory_bytes: Arc::new(resident_bytes),
+            memory_bytes: Arc::new(|| loop_net::sizes::resident_bytes().unwrap_or(0)),
             disk_space: Arc::new(disk_space),
             sizes: log_the_large(),
         }
@@ -165,14 +165,6 @@ pub fn disk_space(folder: &Path) -> Option<DiskSpace> {
     let disk = rustix::fs::statvfs(folder).ok()?;
     let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
     Some(DiskSpace { total: bytes(disk.f_blocks), free: bytes(disk.f_bavail) })
-}
-
-/// Linux tells it in pages, 4 KiB each on the machines this runs on; elsewhere it is unknown.
-fn resident_bytes() -> u64 {
-    const PAGE_BYTES: u64 = 4096;
-    let statm = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    let resident = statm.split_ascii_whitespace().nth(1).and_then(|pages| pages.parse::<u64>().ok());
-    resident.map_or(0, |pages| pages.saturating_mul(PAGE_BYTES))
 }
 
 #[cfg(test)]

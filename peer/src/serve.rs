@@ -98,7 +98,7 @@ async fn opened(
 ) -> Result<Option<EmbeddedBackend>, BackendError> {
     let mut is_told = false;
     loop {
-        match EmbeddedBackend::open(EmbeddedConfig::new(&config.data_dir)) {
+        match EmbeddedBackend::open(EmbeddedConfig::new(&config.data_dir).within(config.cache_bytes)) {
             Err(BackendError::Unavailable(why)) => {
                 if !std::mem::replace(&mut is_told, true) {
                     tracing::warn!("{why}: this peer begins as soon as there is room");

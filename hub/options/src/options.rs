@@ -252,7 +252,12 @@ pub struct Options {
     /// 100000]
     #[arg(long, env = "LOOP_HUB_SNAPSHOT_ENTRIES", help_heading = RAFT)]
     pub snapshot_entries: Option<u64>,
-    /// Memory for the newest messages of forums that people are reading, MiB [default: 256]
+    /// Memory that this hub may take, MiB, at least 128. Caches, buffers and connections are sized from it, and
+    /// status warns when the replicated state needs more [default: the limit of its control group, or the machine's memory]
+    #[arg(long, env = "LOOP_HUB_MEMORY_MIB", help_heading = RAFT)]
+    pub memory_mib: Option<u64>,
+    /// Memory for the newest messages of forums that people are reading, MiB [default: an eighth of
+    /// --memory-mib, at most 256]
     #[arg(long, env = "LOOP_HUB_WINDOW_MIB", help_heading = RAFT)]
     pub window_mib: Option<u64>,
     /// Threads that serve requests, 1 to 1024. On a machine that the hub shares with other busy programs, fewer
@@ -276,7 +281,7 @@ pub struct Options {
     /// 65536]
     #[arg(long, env = "LOOP_HUB_PROJECTION_RECORDS", help_heading = SQL)]
     pub projection_records: Option<u64>,
-    /// Maximum number of connections from browsers [default: 8192 for each GiB of memory, as far as the
+    /// Maximum number of connections from browsers [default: 8192 for each GiB of --memory-mib, as far as the
     /// limit of open files allows]
     #[arg(long, env = "LOOP_HUB_CONNECTIONS_MAX", help_heading = BROWSERS)]
     pub connections_max: Option<usize>,
@@ -428,7 +433,7 @@ impl Options {
             session_reads_per_min address_reads_per_min forum_reads_per_min replicas replicas_max balance
             peer_grace_s peer_probation_s copy_grace_s private_forums invitation_timeout_s heartbeat_ms
             election_min_ms election_max_ms takeover_ms peer_heartbeat_ms retained_records snapshot_entries
-            window_mib threads min_free_mib projection_url projection_engine projection_records
+            memory_mib window_mib threads min_free_mib projection_url projection_engine projection_records
             connections_max realtime realtime_ports mesh_peer mesh_listen storm assist assist_ice_servers
             assist_addresses geo_database assist_fugitive devices devices_fail_ratio devices_ping_s
             otlp_endpoint otlp_one_in insecure_plaintext log log_json public_metrics standalone domain

@@ -49,6 +49,7 @@ impl HubConfig {
             takeover_ms: Some(millis(self.takeover)),
             peer_heartbeat_ms: Some(millis(self.peer_heartbeat)),
             retained_records: Some(self.retained_records),
+            memory_mib: Some(self.memory.bytes() / MIB),
             window_mib: Some(self.window_bytes_max as u64 / MIB),
             threads: self.threads,
             min_free_mib: Some(self.min_free_bytes / MIB),

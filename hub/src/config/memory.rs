@@ -1,6 +1,59 @@
-//! How much memory this process may take.
+//! How much memory this process may take, and the share of each cache and buffer.
 
 use std::{fs, path::Path};
+
+use super::{ConfigError, MIB, error::invalid};
+
+/// With less, the program and the smallest caches leave no room for the state.
+const BUDGET_MIB_MIN: u64 = 128;
+/// From here on every share is at its maximum.
+const BUDGET_MIB_AMPLE: u64 = 4096;
+
+/// The memory that a hub may take. Each share is a limit of its own, which is seldom reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MemoryBudget {
+    mib: u64,
+}
+
+impl MemoryBudget {
+    pub(super) fn read(mib: Option<u64>) -> Result<Self, ConfigError> {
+        match mib.unwrap_or(BUDGET_MIB_AMPLE) {
+            mib @ BUDGET_MIB_MIN.. => Ok(Self { mib }),
+            mib => {
+                invalid(format!("--memory-mib {mib} is too little: a hub needs at least {BUDGET_MIB_MIN}"))
+            }
+        }
+    }
+
+    /// The MiB that this process may take, or the least that a hub starts with.
+    pub fn default_mib() -> u64 {
+        (memory_limit() / MIB).max(BUDGET_MIB_MIN)
+    }
+
+    /// All of it.
+    pub const fn bytes(self) -> u64 {
+        self.mib.saturating_mul(MIB)
+    }
+
+    /// One in `parts` of it, but no more than is useful.
+    fn share(self, parts: u64, useful_mib: u64) -> usize {
+        usize::try_from((self.mib / parts).min(useful_mib) * MIB).unwrap_or(usize::MAX)
+    }
+
+    pub(super) fn windows(self) -> usize {
+        self.share(8, 256)
+    }
+
+    /// For each of: published files, form bodies, uploads, relayed messages of devices, and the anchor's forums.
+    pub(crate) fn cache(self) -> usize {
+        self.share(16, 64)
+    }
+
+    /// For answers that slow browsers have not taken yet.
+    pub(crate) fn untaken_answers(self) -> usize {
+        self.share(4, 512)
+    }
+}
 
 /// The machine's memory in bytes, or the lowest limit of the process's control groups.
 pub fn memory_limit() -> u64 {
@@ -31,6 +84,17 @@ fn cgroup_limits(root: &Path, groups: &str) -> Vec<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn shares_follow_the_budget_until_more_is_of_no_use() {
+        let shares = |mib| {
+            let budget = MemoryBudget::read(mib).unwrap();
+            [budget.windows(), budget.cache(), budget.untaken_answers()].map(|bytes| bytes >> 20)
+        };
+        assert_eq!([shares(Some(128)), shares(Some(512))], [[16, 8, 32], [64, 32, 128]]);
+        assert_eq!([shares(None), shares(Some(u64::MAX))], [[256, 64, 512]; 2]);
+        assert!(MemoryBudget::read(Some(127)).unwrap_err().to_string().contains("at least 128"));
+    }
 
     #[test]
     fn the_limits_of_a_group_and_of_those_above_it_count_in_both_versions() {

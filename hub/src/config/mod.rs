@@ -39,7 +39,7 @@ pub use loop_hub_chat::config::{
 pub use loop_hub_consensus::config::{HubAddrs, has_addrs};
 pub use loop_hub_ops::acme::AcmeConfig;
 pub use loop_hub_projection::config::{ProjectionConfig, ProjectionEngine};
-pub use memory::memory_limit;
+pub use memory::{MemoryBudget, memory_limit};
 pub use options::{AssistAddresses, LogEngineKind, Options};
 pub use realtime::RealtimeConfig;
 pub use scripts::ScriptsConfig;
@@ -140,6 +140,8 @@ pub struct HubConfig {
     pub peer_heartbeat: Duration,
     /// Retention budget of the task log in a group that is founded now, records.
     pub retained_records: u64,
+    /// The memory that this hub may take.
+    pub memory: MemoryBudget,
     /// Memory for windows, bytes.
     pub window_bytes_max: usize,
     /// Threads of the runtime; `None`: one for each processor.
@@ -202,9 +204,8 @@ impl AnchorConfig {
 
 const MIB: u64 = 1 << 20;
 
-/// So many MiB, or as many as usual.
-fn bytes(mib: Option<u64>, usual: u64) -> u64 {
-    mib.unwrap_or(usual).saturating_mul(MIB)
+fn window_bytes(mib: Option<u64>, memory: MemoryBudget) -> usize {
+    mib.map_or(memory.windows(), |mib| usize::try_from(mib.saturating_mul(MIB)).unwrap_or(usize::MAX))
 }
 
 /// What a hub is told of its group goes together.
@@ -303,8 +304,10 @@ impl TryFrom<Options> for HubConfig {
         let options = presets::expand(options)?;
         let insecure = options.insecure_plaintext.unwrap_or(false);
         let (hub_id, Listen { http, grpc, hubs, operators }, cluster) = read_group(&options, insecure)?;
+        let memory = MemoryBudget::read(options.memory_mib)?;
         let config = Self {
             hub_id,
+            memory,
             anchor: AnchorConfig::read(&options)?,
             shared_options: options.shared().to_toml().or_else(|error| invalid(error.to_string()))?.into(),
             is_self_contained: false,
@@ -356,9 +359,9 @@ impl TryFrom<Options> for HubConfig {
             open_message_age_ms: Bounds::STANDARD.open_message_age_ms,
             empty_forum_age_ms: Bounds::STANDARD.empty_forum_age_ms,
             retained_records: options.retained_records.unwrap_or(1_000_000),
-            window_bytes_max: usize::try_from(bytes(options.window_mib, 256)).unwrap_or(usize::MAX),
+            window_bytes_max: window_bytes(options.window_mib, memory),
             threads: options.threads,
-            min_free_bytes: bytes(options.min_free_mib, 512),
+            min_free_bytes: options.min_free_mib.unwrap_or(512).saturating_mul(MIB),
             snapshot_entries: options.snapshot_entries.unwrap_or(100_000),
             connections: Connections::usual_but(options.connections_max),
             insecure_plaintext: insecure,

@@ -67,6 +67,7 @@ impl Acceptor for Pipes {
 pub struct Anchor {
     hub: HubId,
     flags: Flags,
+    cache_bytes: u64,
     env: Environment,
     log: AgreedLog,
     health: Arc<Health>,
@@ -101,8 +102,19 @@ impl Anchor {
             ),
             ..Flags::default()
         };
+        let cache_bytes = hub.memory.cache() as u64;
         (
-            Self { hub: hub.hub_id, flags, env, log, health, is_alone: is_alone(hub), pipes, shutdown },
+            Self {
+                hub: hub.hub_id,
+                flags,
+                cache_bytes,
+                env,
+                log,
+                health,
+                is_alone: is_alone(hub),
+                pipes,
+                shutdown,
+            },
             Pipes(accepted),
         )
     }
@@ -127,7 +139,7 @@ impl Anchor {
     }
 
     async fn start(&self) -> anyhow::Result<()> {
-        let config = Config::read(self.flags.clone(), "anchor")?;
+        let config = Config { cache_bytes: self.cache_bytes, ..Config::read(self.flags.clone(), "anchor")? };
         let dir = &config.data_dir;
         loop {
             let Some(prepared) = self.shutdown.run_until_cancelled(self.prepare(dir)).await else {

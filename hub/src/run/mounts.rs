@@ -78,7 +78,8 @@ pub fn mounts(
 /// The directory of academics' devices.
 fn directory(config: &HubConfig, io: Io, group: Group, shutdown: &CancellationToken) -> DirectoryDoor {
     let random = Arc::new(move |bytes: &mut [u8]| io.fill_random(bytes));
-    let mut settings = DirectorySettings { group, ..DirectorySettings::new(random) };
+    let mut settings =
+        DirectorySettings { group, relay_bytes_max: config.memory.cache(), ..DirectorySettings::new(random) };
     settings.limits.fail_ratio = config.devices.fail_ratio;
     let ping_every = config.devices.ping_every;
     (settings.ping_every, settings.ping_timeout) = (ping_every, ping_every / 2);

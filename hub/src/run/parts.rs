@@ -33,11 +33,11 @@ use loop_hub_ops::{
     sizes::Held,
 };
 use loop_hub_projection::{BestIndex, Projection};
-use loop_net::{group_secret::AttachSecret, io::Io, tls::Https, traces::Traces};
+use loop_net::{group_secret::AttachSecret, io::Io, sizes::resident_bytes, tls::Https, traces::Traces};
 use loop_proto::v1;
 use loop_raft_store::{
     adapter::{ApplySink, SnapshotInbox},
-    log_store::disk::Dir,
+    log_store::{Sink, disk::Dir},
 };
 use tokio_util::sync::CancellationToken;
 
@@ -120,6 +120,7 @@ pub(super) async fn open(
     let beside = beside(io, https, config.https.acme.is_some(), people.mailer.clone(), projection.clone());
     let health =
         Health::new(consensus.clone(), fleet.clone(), log.clone(), mesh.clone(), raft.clone(), beside);
+    watch_memory(&health, &config, &env, windows.clone());
     Ok(Parts {
         placement: Arc::new(Placement::new(fleet.policy.clone(), log.clone(), mesh.presence.clone())),
         assist: mounts::hall(&config, &mesh, &log, &windows),
@@ -150,6 +151,16 @@ pub(super) async fn open(
         traces,
         shutdown,
     })
+}
+
+fn watch_memory(health: &Health, config: &HubConfig, env: &Environment, windows: Arc<Windows>) {
+    // The hubs of a simulation share one process.
+    let is_alone = env.sink() == Sink::Thread;
+    health.watch_memory(
+        config.memory.bytes(),
+        move || windows.bytes() as u64,
+        move || is_alone.then(resident_bytes)?,
+    );
 }
 
 fn transfer(log: &AgreedLog, mesh: &Mesh, shutdown: &CancellationToken) -> Transfer {
@@ -280,6 +291,7 @@ impl Parts {
                 version: env!("CARGO_PKG_VERSION").into(),
                 level: self.config.known_level,
                 introduces: self.assist.is_some(),
+                memory_bytes: self.config.memory.bytes(),
             },
             shutdown: shutdown.clone(),
         };

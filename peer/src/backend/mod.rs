@@ -40,6 +40,16 @@ pub struct Work {
     pub now: HubTime,
 }
 
+/// Which names of a forum are asked for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Names {
+    /// All, unless that would take long.
+    AllIfFew,
+    /// Those that look like this one.
+    Like(String),
+}
+
 /// Some of a forum's messages, for whoever renders them. It is not looked at who may see which.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ForumPage {
@@ -199,6 +209,16 @@ pub trait Backend: Send + Sync + 'static {
         _before: (u64, u32),
     ) -> Result<Vec<v1::NameHolder>, BackendError> {
         Err(BackendError::Unavailable("this backend does not list names"))
+    }
+
+    /// The same at a cost that does not grow with the forum. `None`: there are too many for [`Names::AllIfFew`].
+    fn older_names(
+        &self,
+        forum: ForumId,
+        before: (u64, u32),
+        _which: &Names,
+    ) -> Result<Option<Vec<v1::NameHolder>>, BackendError> {
+        self.names_before(forum, before).map(Some)
     }
 
     /// A user's row from what is applied.

@@ -52,6 +52,8 @@ pub struct Config {
     pub static_dir: Option<PathBuf>,
     /// Most bytes of published files to keep; 0: none.
     pub content_bytes: u64,
+    /// Memory for the newest messages of forums, about. It follows `--max-memory`.
+    pub cache_bytes: u64,
     /// What this machine gives.
     pub limits: Limits,
     /// What executes.
@@ -121,6 +123,7 @@ impl Config {
         let collector = flags.otlp_endpoint.or(file.otlp_endpoint);
         let one_in = flags.otlp_one_in.or(file.otlp_one_in);
         let config = Self {
+            cache_bytes: if limits.memory_bytes == 0 { u64::MAX } else { limits.memory_bytes / 4 },
             limits,
             backend: flags.backend.or(file.backend).unwrap_or_default(),
             php_place: php_place(fpm, php_url, server_dir.as_deref())?,

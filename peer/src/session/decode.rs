@@ -13,7 +13,7 @@ use loop_proto::{
 use prost::Message;
 
 use crate::{
-    backend::{Given, Work},
+    backend::{Given, Names, Work},
     replica::{
         Assignment, Entry, EntryBody, Facts, ForumSnapshot, Joining, OPEN_TASK_BYTES_MAX, OPEN_TASKS_MAX,
         OpenTask, Refusal, Stage,
@@ -81,6 +81,8 @@ pub enum Wanted {
         forum: ForumId,
         /// Only in those older than this time and id.
         before: (u64, u32),
+        /// Which of them; `None`: as many as fit.
+        which: Option<Names>,
     },
     /// A user.
     User(u32),
@@ -239,7 +241,8 @@ pub fn read(asked: v1::RowsRequest) -> Result<Read, Malformed> {
         Some(v1::rows_request::Kind::Names(asked)) => {
             let forum = ForumId::new(asked.forum_id).ok_or(Malformed("names of no forum are asked for"))?;
             let before = asked.before.unwrap_or_default();
-            Wanted::Names { forum, before: (before.shouted_at_s, before.id) }
+            let which = asked.name.map(Names::Like).or(asked.only_if_few.then_some(Names::AllIfFew));
+            Wanted::Names { forum, before: (before.shouted_at_s, before.id), which }
         }
         Some(v1::rows_request::Kind::Plugin(call)) if is_plugin_call(&call) => Wanted::Plugin(call),
         Some(v1::rows_request::Kind::Plugin(_)) | None => Wanted::Unknown,

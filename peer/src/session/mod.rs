@@ -80,9 +80,9 @@ use work::{Ended, Worker};
 
 /// Work streams that break before a single record, in a row, after which records are polled instead.
 const EARLY_BREAKS_MAX: u32 = 3;
-const CAPABILITIES: [v1::Capability; 5] = {
-    use v1::Capability::{CompleteText, DraftedWrites, KeptInPages, NormalizedSearch, Scrub};
-    [KeptInPages, NormalizedSearch, CompleteText, DraftedWrites, Scrub]
+const CAPABILITIES: [v1::Capability; 6] = {
+    use v1::Capability::{CompleteText, DraftedWrites, KeptInPages, NormalizedSearch, Scrub, SearchIndex};
+    [KeptInPages, NormalizedSearch, CompleteText, DraftedWrites, Scrub, SearchIndex]
 };
 /// Refusals in a row that only a person can end, after which it asks seldom. One may be a hub's error, for a moment.
 const REFUSED_MAX: u32 = 3;

@@ -30,7 +30,7 @@ use super::{
     space::Space,
 };
 use crate::{
-    backend::{Backend, BackendError, ForumPage},
+    backend::{Backend, BackendError, ForumPage, Names},
     io::Blocking,
     replica::Replica,
 };
@@ -107,6 +107,8 @@ impl Reader {
         }
         let turns = match read.wanted {
             Wanted::Forum { .. } | Wanted::ById { .. } | Wanted::User(_) => &self.page_turns,
+            // A write waits for it, and it is short.
+            Wanted::Names { which: Some(Names::Like(_)), .. } => &self.page_turns,
             Wanted::Found { .. } | Wanted::Names { .. } => &self.search_turns,
             _ => &self.file_turns,
         };
@@ -131,9 +133,12 @@ impl Reader {
                 };
                 self.look(read).await
             }
-            Wanted::Names { forum, before } => {
-                let reply = |names| v1::RowsReply { names, ..Default::default() };
-                self.look(move |backend| backend.names_before(forum, before).map(reply)).await
+            Wanted::Names { forum, before, which } => {
+                let read = move |backend: &dyn Backend| match which {
+                    Some(which) => backend.older_names(forum, before, &which),
+                    None => backend.names_before(forum, before).map(Some),
+                };
+                self.look(|backend| read(backend).map(names_reply)).await
             }
             Wanted::User(id) => {
                 let reply = |user| v1::RowsReply { user, ..Default::default() };
@@ -221,6 +226,10 @@ impl Reader {
 fn page_reply(page: ForumPage) -> v1::RowsReply {
     let ForumPage { forum, subscriptions, messages, complete } = page;
     v1::RowsReply { forum, subscriptions, messages, complete, ..Default::default() }
+}
+
+fn names_reply(names: Option<Vec<v1::NameHolder>>) -> v1::RowsReply {
+    v1::RowsReply { too_many_names: names.is_none(), names: names.unwrap_or_default(), ..Default::default() }
 }
 
 /// "Ask another."

@@ -116,6 +116,13 @@ pub fn draft(call: &Call, writer: &Writer, rows: &DraftRows<'_>) -> Result<v1::D
     Ok(v1::DraftTask { task: None, draft: Some(draft), receipt: Some(receipt), session })
 }
 
+/// The name for whose holders [`draft`] gives [`Fallback::NoNames`].
+pub fn name_to_load(call: &Call, writer: &Writer, rows: &DraftRows<'_>) -> Option<String> {
+    let view = RecordingView::new(writer, rows);
+    view.execute(call, 1, 0).err()?;
+    view.unknown_name.into_inner()
+}
+
 /// The message of a repeated execution. Neither a mark nor a new user's id decides whether one is stored.
 fn stored(mut executed: Executed) -> Result<v1::MessageStored, Fallback> {
     match executed.facts.pop().and_then(|fact| fact.kind) {
@@ -132,11 +139,13 @@ struct RecordingView<'a> {
     later: Cell<usize>,
     message_read: Cell<u32>,
     name: OnceCell<(u64, NameHolders)>,
+    unknown_name: OnceCell<String>,
 }
 
 impl<'a> RecordingView<'a> {
     fn new(writer: &'a Writer, rows: &'a DraftRows<'a>) -> Self {
-        Self { writer, rows, later: Cell::new(0), message_read: Cell::new(0), name: OnceCell::new() }
+        let (later, message_read, name, unknown_name) = Default::default();
+        Self { writer, rows, later, message_read, name, unknown_name }
     }
 
     /// A new user stands in with an id that repeats `digit`.
@@ -239,7 +248,8 @@ impl WriteView for RecordingView<'_> {
 
     /// Only the writer's rank matters, so this lists as many strangers as precede the writer. No user has the id 0.
     fn authors_named(&self, name: &str) -> Result<Vec<Option<u32>>, Fallback> {
-        if !self.rows.window.knows_names() {
+        if self.name.get().is_none() && !self.rows.window.knows_name(name) {
+            self.unknown_name.get_or_init(|| name.to_owned());
             return Err(Fallback::NoNames);
         }
         let (_, holders) = self.name.get_or_init(|| {

@@ -43,7 +43,7 @@ mod window;
 pub use call::{Call, Given};
 pub use completion::{Repetition, complete};
 pub use conform::{Claim, Extent, Going, Known, Rule, conform, drafts, going, removal};
-pub use drafting::{DraftRows, Fallback, RANK_MAX, Writer, draft};
+pub use drafting::{DraftRows, Fallback, RANK_MAX, Writer, draft, name_to_load};
 pub use email::{EMAIL_BYTES_MAX, email};
 pub use endpoints::{
     Answer, download, find,
@@ -81,4 +81,4 @@ pub use text::{Rules as TextRules, has_link};
 pub use view::ROW_BYTES_MAX;
 pub use view::{ReadView, Row, Viewer, WriteView};
 pub use whole::Whole;
-pub use window::{ForumWindow, Rows, SUBSCRIPTIONS_MAX};
+pub use window::{ForumWindow, NameQuery, Rows, SUBSCRIPTIONS_MAX};

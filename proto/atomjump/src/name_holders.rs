@@ -64,37 +64,86 @@ impl NameHolders {
     }
 }
 
+/// How much is known of the names in messages that a window no longer has.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Coverage {
+    /// All of them.
+    #[default]
+    All,
+    /// As many as there is room for, from a peer that cannot be asked for the rest. Later names count as unused.
+    Earliest,
+    /// Only what left the window lately is here; the rest is on its way.
+    Loading,
+    /// There are too many, so each is loaded when somebody uses it.
+    ByName,
+}
+
+/// The holders of one name.
+#[derive(Default)]
+struct Entry {
+    holders: NameHolders,
+    /// It was loaded by itself.
+    is_loaded: bool,
+}
+
 /// The holders of the names in messages that a window no longer has.
 #[derive(Default)]
 pub(crate) struct OlderNames {
-    by_look: BTreeMap<String, NameHolders>,
+    by_look: BTreeMap<String, Entry>,
     /// Every message that is, or once was, listed as somebody's first.
     firsts: BTreeSet<u32>,
     bytes: usize,
-    /// Only what left the window lately is here; the rest is on its way.
-    pub is_partial: bool,
+    pub coverage: Coverage,
 }
 
 impl OlderNames {
-    /// Notes that `author` uses `name` in `message`.
-    pub fn add(&mut self, name: &str, author: Option<u32>, message: u32) {
-        let look = names::look(name);
-        if !self.by_look.contains_key(&look) {
-            if self.by_look.len() >= OLDER_NAMES_MAX {
-                return;
-            }
-            self.bytes += NAME_BYTES + look.len();
-        }
-        let holders = self.by_look.entry(look).or_default();
+    /// Notes that `author` uses `name` in `message`. Whether there is room for that name.
+    pub fn add(&mut self, name: &str, author: Option<u32>, message: u32) -> bool {
+        let Some(Entry { holders, .. }) = self.entry(names::look(name)) else { return false };
         holders.add(author, message);
         if holders.rank_by_first(message).is_some() && self.firsts.insert(message) {
             self.bytes += HOLDER_BYTES;
+        }
+        true
+    }
+
+    /// Takes all names, the earliest first.
+    pub fn take_all<'a>(&mut self, loaded: impl Iterator<Item = (&'a str, Option<u32>, u32)>) {
+        let left_out = loaded.filter(|(name, author, first)| !self.add(name, *author, *first)).count();
+        self.coverage = if left_out == 0 { Coverage::All } else { Coverage::Earliest };
+    }
+
+    /// Takes the holders of one name. Whether there is room for it.
+    pub fn take_one(&mut self, name: &str, loaded: &[v1::NameHolder]) -> bool {
+        let look = names::look(name);
+        for (_, author, first) in loaded.iter().map(parts).filter(|(name, ..)| names::look(name) == look) {
+            self.add(name, author, first);
+        }
+        self.entry(look).map(|entry| entry.is_loaded = true).is_some()
+    }
+
+    fn entry(&mut self, look: String) -> Option<&mut Entry> {
+        if !self.by_look.contains_key(&look) {
+            if self.by_look.len() >= OLDER_NAMES_MAX {
+                return None;
+            }
+            self.bytes += NAME_BYTES + look.len();
+        }
+        Some(self.by_look.entry(look).or_default())
+    }
+
+    /// Whether the holders of this name are complete.
+    pub fn knows(&self, name: &str) -> bool {
+        match self.coverage {
+            Coverage::All | Coverage::Earliest => true,
+            Coverage::Loading => false,
+            Coverage::ByName => self.by_look.get(&names::look(name)).is_some_and(|entry| entry.is_loaded),
         }
     }
 
     /// The holders of a name, by its look.
     pub fn of(&self, look: &str) -> NameHolders {
-        self.by_look.get(look).cloned().unwrap_or_default()
+        self.by_look.get(look).map(|entry| entry.holders.clone()).unwrap_or_default()
     }
 
     /// Whether some author's rank may rest on this message.
@@ -106,4 +155,9 @@ impl OlderNames {
     pub const fn bytes(&self) -> usize {
         self.bytes
     }
+}
+
+/// The name, the author and the first message.
+pub(crate) fn parts(holder: &v1::NameHolder) -> (&str, Option<u32>, u32) {
+    (&holder.name, (holder.author_id != 0).then_some(holder.author_id), holder.first_message)
 }

@@ -4,6 +4,8 @@
 //! execution sees both and a read only the first. Rows older than the window are on disk; below the `floor` this
 //! module knows nothing but through which record the disk must have come. Never touches the disk itself.
 
+mod older_names;
+
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     ops::Bound,
@@ -12,8 +14,9 @@ use std::{
 
 use loop_proto::v1::{self, fact::Kind};
 
+pub use self::older_names::NameQuery;
 use crate::{
-    name_holders::{NameHolders, OlderNames},
+    name_holders::{Coverage, NameHolders, OlderNames},
     names, new_rows,
     view::{Row, Viewer},
 };
@@ -66,6 +69,8 @@ pub struct ForumWindow {
     overlay: BTreeMap<u32, (u64, Overlaid)>,
     /// Authors of names below the floor, once asked for.
     old_names: OnceLock<OlderNames>,
+    /// Counts the events that make a name on its way outdated.
+    names_epoch: u64,
 }
 
 /// A forum's newest rows, to begin a window with.
@@ -241,13 +246,15 @@ impl ForumWindow {
     ) -> Result<Vec<Option<u32>>, E> {
         if let Some((floor, through)) = self.below().filter(|_| self.old_names.get().is_none()) {
             let mut older = OlderNames::default();
-            load(floor, through)?.iter().for_each(|(name, author, first)| older.add(name, *author, *first));
+            older.take_all(
+                load(floor, through)?.iter().map(|(name, author, first)| (&**name, *author, *first)),
+            );
             self.old_names.get_or_init(|| older);
         }
         Ok(self.holders_of(&names::look(name)).authors())
     }
 
-    /// The holders of a name by its look. They are complete only if [`Self::knows_names`].
+    /// The holders of a name by its look. They are complete only if [`Self::knows_name`].
     pub(crate) fn holders_of(&self, look: &str) -> NameHolders {
         let mut holders = self.old_names.get().map(|older| older.of(look)).unwrap_or_default();
         let names = self.names.get_or_init(|| {
@@ -264,36 +271,6 @@ impl ForumWindow {
             holders.add(row.message.author_id, row.message.id);
         }
         holders
-    }
-
-    /// Whether [`Self::authors_named`] needs to load nothing.
-    pub fn knows_names(&self) -> bool {
-        self.floor.is_none() || self.old_names.get().is_some_and(|older| !older.is_partial)
-    }
-
-    /// Begins to load the names below the floor while records keep coming. Returns that floor, or `None` if they are known.
-    pub fn expect_older_names(&mut self) -> Option<Key> {
-        let floor = self.floor.filter(|_| !self.knows_names())?;
-        let mut older = OlderNames::default();
-        older.is_partial = true;
-        self.old_names = older.into();
-        Some(floor)
-    }
-
-    /// Ends what [`Self::expect_older_names`] began. The names stay unknown if their messages have changed meanwhile.
-    pub fn take_older_names(&mut self, loaded: &[v1::NameHolder]) {
-        let has_moved_up = loaded.iter().any(|holder| self.times.contains_key(&holder.first_message));
-        let Some(older) = self.old_names.get_mut().filter(|older| older.is_partial && !has_moved_up) else {
-            return;
-        };
-        for holder in loaded {
-            older.add(
-                &holder.name,
-                (holder.author_id != 0).then_some(holder.author_id),
-                holder.first_message,
-            );
-        }
-        older.is_partial = false;
     }
 
     /// Adds an execution of a task later than all that are pending.
@@ -392,14 +369,13 @@ impl ForumWindow {
         let key = (message.shouted_at_s, message.id);
         if self.floor.is_some_and(|floor| key < floor) {
             self.below_through = self.below_through.max(record);
-            self.old_names.take();
-            return;
+            return self.forget_older_names();
         }
         if !was_here && self.floor.is_some() {
             // It may have been below until now.
             self.below_through = self.below_through.max(record);
             if self.old_names.get().is_some_and(|older| older.lists(message.id)) {
-                self.old_names.take();
+                self.forget_older_names();
             }
         }
         // Who executed it has it already.
@@ -419,8 +395,11 @@ impl ForumWindow {
         self.below_through = self.below_through.max(record);
         self.floor = self.messages.first_key_value().map(|(key, _)| *key);
         let message = &row.message;
-        if let Some(names) = self.old_names.get_mut().filter(|_| message.active) {
-            names.add(&message.author_name, message.author_id, message.id);
+        if let Some(older) = self.old_names.get_mut().filter(|_| message.active)
+            && !older.add(&message.author_name, message.author_id, message.id)
+            && older.coverage != Coverage::Earliest
+        {
+            self.forget_older_names();
         }
     }
 
@@ -428,8 +407,13 @@ impl ForumWindow {
     fn touch_below(&mut self, message: u32, record: u64) {
         if self.floor.is_some() {
             self.below_through = self.below_through.max(record);
-            if self.old_names.get().is_some_and(|older| older.is_partial || older.lists(message)) {
-                self.old_names.take();
+            self.names_epoch += 1;
+            if self
+                .old_names
+                .get()
+                .is_some_and(|older| older.coverage == Coverage::Loading || older.lists(message))
+            {
+                self.forget_older_names();
             }
         }
     }

@@ -20,3 +20,10 @@ impl ResourceUsage {
 
 /// Hears how much a machine keeps.
 pub type TellSizes = dyn Fn(&[ResourceUsage]) + Send + Sync;
+
+/// The memory of this process. Linux tells it in pages, 4 KiB each on the machines this runs on; elsewhere it is unknown.
+pub fn resident_bytes() -> Option<u64> {
+    const PAGE_BYTES: u64 = 4096;
+    let statm = std::fs::read_to_string("/proc/self/statm").ok()?;
+    Some(statm.split_ascii_whitespace().nth(1)?.parse::<u64>().ok()?.saturating_mul(PAGE_BYTES))
+}

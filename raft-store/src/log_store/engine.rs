@@ -59,6 +59,10 @@ pub(crate) trait LogEngine: Send {
     fn release(&mut self) -> Result<(), LogError>;
     /// Lets `release` delete every file that has been written so far, once the entries below `next` are purged.
     fn rotate(&mut self, next: u64) -> Result<(), LogError>;
+    /// Does a short step of giving back what `release` cannot. Whether there are more.
+    fn compact(&mut self) -> Result<bool, LogError> {
+        Ok(false)
+    }
 
     /// The reading half.
     fn reader(&self) -> Arc<dyn EngineReader>;

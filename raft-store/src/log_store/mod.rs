@@ -140,6 +140,7 @@ impl WeakLogStore {
 
 struct Inner {
     dir: PathBuf,
+    engine: Engine,
     sink: SinkState,
     state: Arc<Mutex<State>>,
     reader: Arc<dyn EngineReader>,
@@ -250,7 +251,8 @@ impl LogStore {
                 SinkState::Thread { requests: Some(requests), thread: Some(thread) }
             }
         };
-        let inner = Inner { dir: config.dir, sink, state, reader, room, room_total, counters, _disk: disk };
+        let LogStoreConfig { dir, engine, .. } = config;
+        let inner = Inner { dir, engine, sink, state, reader, room, room_total, counters, _disk: disk };
         Ok(Self { inner: Arc::new(inner) })
     }
 
@@ -288,6 +290,18 @@ impl LogStore {
     /// Waits until the files of what has been purged are deleted.
     pub async fn release(&self) -> Result<(), LogError> {
         self.submit_and_wait(|_, done| Ok(Op::Release(done))).await
+    }
+
+    /// Does a short step of shrinking files that mostly have purged entries. Whether there are more.
+    ///
+    /// This takes room for a copy of the log, and releases without scrubs cannot read the log afterwards.
+    pub async fn compact(&self) -> bool {
+        // The files of the segment engine go whole.
+        if self.inner.engine == Engine::Segment {
+            return false;
+        }
+        let (has_more, told) = oneshot::channel();
+        self.submit(|_| Ok(Op::Compact(has_more))).is_ok() && told.await == Ok(true)
     }
 
     /// The directory it lives in.

@@ -61,6 +61,8 @@ pub(crate) enum Op {
     Rotate(Done),
     /// Done when the space of what has been purged is given back.
     Release(Done),
+    /// See [`LogEngine::compact`].
+    Compact(oneshot::Sender<bool>),
 }
 
 enum Waiter {
@@ -237,6 +239,8 @@ impl Wal {
                 group.waiters.push(Waiter::Other(done));
                 (group.purged, group.sync) = (true, true);
             }
+            // Whoever asked may have given up.
+            Op::Compact(has_more) => drop(has_more.send(healthy && self.engine.compact()?)),
             Op::Purge(id) => {
                 self.next = self.next.max(id.index() + 1);
                 self.meta.purged = Some(log_id_to_proto(&id));

@@ -3,44 +3,69 @@
 //! An erasure or an export reads only these. A forum that is older than the index, or for which it had no room, is *unindexed*: it is
 //! read for everybody who may have been there.
 
-use imbl::{OrdMap, OrdSet};
 use loop_atomjump::traces;
 use loop_proto::{
     ids::ForumId,
     v1::{self, fact::Kind},
 };
 
-/// Its entry marks a forum as unindexed. Its value is the first user who cannot be missing there.
+use super::packed::PackedMap;
+
+/// The user by which commands and snapshots name a forum's mark as unindexed.
 const ANYBODY: u32 = 0;
-/// That value where the index had no room.
-const NO_ROOM: u32 = u32::MAX;
 /// The first message of somebody who has only subscribed.
 const NO_MESSAGE: u32 = u32::MAX;
 
-/// The index. A clone costs two pointers.
+/// Why a forum is unindexed.
+#[derive(Clone, Copy, PartialEq)]
+enum Unindexed {
+    /// It is older than the index. Users below this one may be missing.
+    Backlog { next_user: u32 },
+    /// Anybody may be missing.
+    NoRoom,
+}
+
+impl Unindexed {
+    /// The first user who cannot be missing, which is also its form in snapshots.
+    const fn next_user(self) -> u32 {
+        match self {
+            Self::Backlog { next_user } => next_user,
+            Self::NoRoom => u32::MAX,
+        }
+    }
+}
+
+/// The index. A clone costs some pointers.
 #[derive(Clone, Default, PartialEq)]
 pub struct Authors {
-    /// With the first message that concerns the user.
-    by_user: OrdMap<(u32, u32), u32>,
-    by_forum: OrdSet<(u32, u32)>,
+    /// By user and forum, the first message that concerns the user.
+    by_user: PackedMap<(u32, u32), u32>,
+    /// The same by forum and user.
+    by_forum: PackedMap<(u32, u32), ()>,
+    /// By forum.
+    unindexed: PackedMap<u32, Unindexed>,
 }
 
 impl Authors {
     /// The number of entries.
     pub fn len(&self) -> usize {
-        self.by_user.len()
+        self.by_user.len() + self.unindexed.len()
     }
 
     /// Whether there is none.
     pub fn is_empty(&self) -> bool {
-        self.by_user.is_empty()
+        self.len() == 0
     }
 
     /// The forums that may have something of a user, ascending, each with the id above which such messages are.
     pub fn forums_of(&self, user: u32) -> Vec<(ForumId, u32)> {
-        let unindexed = self.entries(ANYBODY, 0).filter(|(_, first_user)| user < *first_user);
-        let mut forums: Vec<_> = unindexed.map(|(forum, _)| (forum, 0)).collect();
-        forums.extend(self.entries(user, 0).map(|(forum, first)| (forum, first.saturating_sub(1))));
+        let unindexed = self.unindexed.iter().filter(|(_, why)| user < why.next_user());
+        let indexed = self.by_user.iter_from((user, 0)).take_while(|((other, _), _)| *other == user);
+        let all = unindexed
+            .map(|&(forum, _)| (forum, 0))
+            .chain(indexed.map(|&((_, forum), first)| (forum, first.saturating_sub(1))));
+        let mut forums: Vec<_> =
+            all.filter_map(|(forum, above)| Some((ForumId::new(forum)?, above))).collect();
         forums.sort_unstable();
         forums.dedup_by_key(|(forum, _)| *forum);
         forums
@@ -48,14 +73,8 @@ impl Authors {
 
     /// The forums that are older than the index and have not been read for it yet, ascending from behind `after`.
     pub fn backlog(&self, after: Option<ForumId>) -> impl Iterator<Item = ForumId> {
-        self.entries(ANYBODY, after.map_or(0, ForumId::get))
-            .filter(|(_, first_user)| *first_user != NO_ROOM)
-            .map(|(forum, _)| forum)
-    }
-
-    fn entries(&self, user: u32, after: u32) -> impl Iterator<Item = (ForumId, u32)> {
-        let entries = self.by_user.range((user, after.saturating_add(1))..=(user, u32::MAX));
-        entries.filter_map(|((_, forum), value)| Some((ForumId::new(*forum)?, *value)))
+        let later = self.unindexed.iter_from(after.map_or(0, ForumId::get).saturating_add(1));
+        later.filter(|(_, why)| *why != Unindexed::NoRoom).filter_map(|(forum, _)| ForumId::new(*forum))
     }
 
     pub(super) fn follow(&mut self, forum: ForumId, facts: &[v1::Fact], most: u64) {
@@ -76,49 +95,58 @@ impl Authors {
         match self.by_user.get(&(user, forum.get())) {
             _ if user == ANYBODY => {}
             Some(first) if *first <= message => {}
-            None if self.len() as u64 >= most => self.put(ANYBODY, forum.get(), NO_ROOM),
+            None if self.len() as u64 >= most => self.mark(forum.get(), Unindexed::NoRoom),
             _ => self.put(user, forum.get(), message),
         }
     }
 
     /// Users below `next_user` may be missing for this forum.
     pub(super) fn mark_unindexed(&mut self, forum: ForumId, next_user: u64) {
-        self.put(ANYBODY, forum.get(), next_user.min(u64::from(NO_ROOM - 1)) as u32);
+        let next_user = next_user.min(u64::from(u32::MAX - 1)) as u32;
+        self.mark(forum.get(), Unindexed::Backlog { next_user });
     }
 
     /// For user 0, the forum counts as indexed from here on, if all its authors have fitted.
     pub(super) fn remove(&mut self, forum: ForumId, user: u32) {
-        if user != ANYBODY || self.by_user.get(&(user, forum.get())) != Some(&NO_ROOM) {
-            self.take(user, forum.get());
+        let forum = forum.get();
+        if user != ANYBODY {
+            self.by_user.remove(&(user, forum));
+            self.by_forum.remove(&(forum, user));
+        } else if self.unindexed.get(&forum) != Some(&Unindexed::NoRoom) {
+            self.unindexed.remove(&forum);
         }
     }
 
     pub(super) fn close_forum(&mut self, forum: ForumId) {
-        let entries: Vec<_> =
-            self.by_forum.range((forum.get(), 0)..=(forum.get(), u32::MAX)).copied().collect();
-        entries.into_iter().for_each(|(forum, user)| self.take(user, forum));
+        let entries = self.by_forum.iter_from((forum.get(), 0)).map(|(key, ())| *key);
+        let entries: Vec<_> = entries.take_while(|(other, _)| *other == forum.get()).collect();
+        entries.into_iter().for_each(|(_, user)| self.remove(forum, user));
+        self.unindexed.remove(&forum.get());
     }
 
-    fn put(&mut self, user: u32, forum: u32, value: u32) {
-        if self.by_user.insert((user, forum), value).is_none() {
-            self.by_forum.insert((forum, user));
-        }
+    fn mark(&mut self, forum: u32, why: Unindexed) {
+        self.unindexed.insert(forum, why);
     }
 
-    fn take(&mut self, user: u32, forum: u32) {
-        self.by_user.remove(&(user, forum));
-        self.by_forum.remove(&(forum, user));
+    fn put(&mut self, user: u32, forum: u32, message: u32) {
+        self.by_user.insert((user, forum), message);
+        self.by_forum.insert((forum, user), ());
     }
 
     /// As snapshots have it.
     pub(super) fn words(&self) -> impl Iterator<Item = [u64; 2]> {
-        self.by_user
-            .iter()
-            .map(|((user, forum), value)| [u64::from(*user) << 32 | u64::from(*forum), (*value).into()])
+        let unindexed = self.unindexed.iter().map(|&(forum, why)| ((ANYBODY, forum), why.next_user()));
+        let all = unindexed.chain(self.by_user.iter().copied());
+        all.map(|((user, forum), value)| [u64::from(user) << 32 | u64::from(forum), value.into()])
     }
 
     pub(super) fn put_words(&mut self, [key, value]: [u64; 2]) {
-        self.put((key >> 32) as u32, key as u32, value as u32);
+        let forum = key as u32;
+        match ((key >> 32) as u32, value as u32) {
+            (ANYBODY, u32::MAX) => self.mark(forum, Unindexed::NoRoom),
+            (ANYBODY, next_user) => self.mark(forum, Unindexed::Backlog { next_user }),
+            (user, message) => self.put(user, forum, message),
+        }
     }
 }
 

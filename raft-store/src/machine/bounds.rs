@@ -169,9 +169,14 @@ impl Bounds {
     };
 
     /// What a new group is founded with where nobody says anything else. A message that was answered must be recognised for as long as
-    /// browsers send it again, at the rate that hubs can take: so many in ten minutes are 1,600 a second.
-    pub const FOUNDING: Self =
-        Self { receipts_max: 1_000_000, receipts_bytes_max: 256 * MIB, ..Self::STANDARD };
+    /// browsers send it again, at the rate that hubs can take: so many in ten minutes are 1,600 a second. A message without a
+    /// fingerprint cannot be edited, and fingerprints take memory only as messages come: 384 MB at this limit.
+    pub const FOUNDING: Self = Self {
+        receipts_max: 1_000_000,
+        receipts_bytes_max: 256 * MIB,
+        fingerprints_max: 32_000_000,
+        ..Self::STANDARD
+    };
 }
 
 const _: () = assert!(

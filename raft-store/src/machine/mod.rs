@@ -36,6 +36,7 @@ pub mod mail;
 pub mod occupancy;
 mod open_messages;
 mod outbox;
+mod packed;
 pub mod peers;
 mod proposals;
 mod queue;

@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use imbl::OrdMap;
 use loop_proto::{
     ids::{ForumId, HubTime, MessageId, PeerId, RequestId, TaskId},
     v1,
@@ -13,6 +12,7 @@ use loop_proto::{
 
 use super::{
     bounds::Bounds,
+    packed::PackedMap,
     proposals::{Proposal, ProposalOutcome, Proposals},
     queue::SharedQueue,
     shared::SharedMap,
@@ -56,7 +56,7 @@ pub struct Receipts {
     // Answered requests, in the order of their answers; the next to be forgotten first.
     answered: SharedQueue<(HubTime, RequestId)>,
     // The same by task, for late answers.
-    by_task: OrdMap<TaskId, RequestId>,
+    by_task: PackedMap<TaskId, RequestId>,
     answered_bytes: u64,
     proposals: Proposals,
 }

@@ -4,7 +4,6 @@
 
 use std::sync::Arc;
 
-use imbl::OrdSet;
 use loop_atomjump::Role;
 use loop_proto::{
     ids::{ForumId, HubTime, TaskId},
@@ -13,6 +12,7 @@ use loop_proto::{
 
 use super::{
     bounds::Bounds,
+    packed::PackedMap,
     shared::{Keyed, PARTS, SharedMap, fold},
 };
 
@@ -64,7 +64,7 @@ impl Visitor {
 #[derive(Clone, Default, PartialEq)]
 pub struct Sessions {
     by_id: SharedMap<SessionKey, Session>,
-    by_age: OrdSet<(HubTime, SessionKey)>,
+    by_age: PackedMap<(HubTime, SessionKey), ()>,
     bytes: u64,
 }
 
@@ -106,13 +106,13 @@ impl Sessions {
     pub(super) fn store(&mut self, id: SessionKey, session: Session) {
         self.remove(&id);
         self.bytes += bytes(&session.record);
-        self.by_age.insert((session.stored_at, id));
+        self.by_age.insert((session.stored_at, id), ());
         self.by_id.insert(id, session);
     }
 
     /// Counts all of them as used so much earlier.
     pub(super) fn make_older(&mut self, by_ms: u64) {
-        let all: Vec<(HubTime, SessionKey)> = self.by_age.iter().copied().collect();
+        let all: Vec<(HubTime, SessionKey)> = self.by_age.iter().map(|(key, ())| *key).collect();
         for (stored_at, id) in all {
             let Some(session) = self.by_id.get(&id).cloned() else { continue };
             self.store(id, Session { stored_at: HubTime(stored_at.0.saturating_sub(by_ms)), ..session });
@@ -122,9 +122,8 @@ impl Sessions {
     /// Forgets the `count` sessions that lapse first.
     pub(super) fn forget(&mut self, count: usize) {
         for _ in 0..count {
-            let Some((_, id)) = self.by_age.remove_min() else { return };
-            let Some(session) = self.by_id.remove(&id) else { continue };
-            self.bytes -= bytes(&session.record);
+            let Some(&((_, id), ())) = self.by_age.iter().next() else { return };
+            self.remove(&id);
         }
     }
 
@@ -132,7 +131,7 @@ impl Sessions {
     pub(super) fn due(&self, now: HubTime, bounds: &Bounds, lapsed_max: usize) -> usize {
         let (mut kept, mut bytes_kept) = (self.by_id.len() as u64, self.bytes);
         let mut due = 0;
-        for (stored_at, id) in self.by_age.iter() {
+        for ((stored_at, id), ()) in self.by_age.iter() {
             let lapsed = stored_at.0.saturating_add(bounds.session_age_ms) <= now.0;
             let over = kept > bounds.sessions_max || bytes_kept > bounds.sessions_bytes_max;
             if !over && (!lapsed || due >= lapsed_max) {
@@ -155,7 +154,7 @@ impl Sessions {
 
     pub(super) fn check(&self) -> Result<(), &'static str> {
         let indexed = |(id, session): (&SessionKey, &Session)| {
-            session.record.id == id.as_str() && self.by_age.contains(&(session.stored_at, *id))
+            session.record.id == id.as_str() && self.by_age.get(&(session.stored_at, *id)).is_some()
         };
         if self.by_id.len() != self.by_age.len() || !self.by_id.iter().all(indexed) {
             return Err("the index of sessions by age is wrong");

@@ -6,8 +6,9 @@
 
 use std::sync::Arc;
 
-use imbl::OrdMap;
 use loop_proto::ids::{ForumKey, MessageId, RequestId};
+
+use super::packed::PackedMap;
 
 /// Parts of a map, all maps alike. Part of the format: hubs of different versions compare what they sample.
 pub(super) const PARTS: usize = 1024;
@@ -32,7 +33,7 @@ pub(super) struct SharedMap<K: Ord, V> {
     len: usize,
 }
 
-type Shelf<K, V> = Arc<[OrdMap<K, V>; SHELF]>;
+type Shelf<K, V> = Arc<[PackedMap<K, V>; SHELF]>;
 
 /// A shelf that has become empty is as good as none.
 impl<K: Keyed, V: Clone + PartialEq> PartialEq for SharedMap<K, V> {
@@ -79,27 +80,27 @@ impl<K: Keyed, V: Clone> SharedMap<K, V> {
     /// had its turn.
     pub fn sample(&self, round: u64) -> impl Iterator<Item = (&K, &V)> {
         let (part, turn) = ((round % PARTS as u64) as usize, (round / PARTS as u64) as usize);
-        let len = self.part(part).map_or(0, OrdMap::len);
+        let len = self.part(part).map_or(0, PackedMap::len);
         let first = turn.wrapping_mul(SAMPLE_MAX) % len.max(1);
         self.of_part(part).skip(first).take(SAMPLE_MAX)
     }
 
     /// The entries of one part, of [`PARTS`].
     pub fn of_part(&self, part: usize) -> impl Iterator<Item = (&K, &V)> {
-        self.part(part).into_iter().flat_map(|part| part.iter())
+        self.part(part).into_iter().flat_map(PackedMap::iter).map(|(key, value)| (key, value))
     }
 
     /// All entries, part by part.
     pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         let parts = self.shelves.iter().flatten().flat_map(|shelf| shelf.iter());
-        parts.filter(|part| !part.is_empty()).flat_map(|part| part.iter())
+        parts.filter(|part| part.len() > 0).flat_map(PackedMap::iter).map(|(key, value)| (key, value))
     }
 
-    fn part(&self, part: usize) -> Option<&OrdMap<K, V>> {
+    fn part(&self, part: usize) -> Option<&PackedMap<K, V>> {
         Some(&self.shelves.get(part / SHELF)?.as_ref()?[part % SHELF])
     }
 
-    fn part_mut(&mut self, part: usize) -> &mut OrdMap<K, V> {
+    fn part_mut(&mut self, part: usize) -> &mut PackedMap<K, V> {
         &mut Arc::make_mut(self.shelves[part / SHELF].get_or_insert_default())[part % SHELF]
     }
 }

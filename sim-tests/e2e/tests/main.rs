@@ -43,6 +43,7 @@ mod model;
 mod moderation;
 mod notifications;
 mod nowhere;
+mod old_age;
 mod operator;
 mod ordinary_text;
 mod own_server;

@@ -30,7 +30,7 @@ fn sound() -> Vec<u8> {
 // Shows fugitive 01, 14, 17, 18, 23, 24, 27, 28, 32, 33, 35, 45, 61, 67.
 #[tokio::test(flavor = "multi_thread")]
 async fn pictures_come_from_other_pages_and_a_liar_is_not_believed() -> Result<()> {
-    let system = &System::start().await?;
+    let system = &mut System::start().await?;
     // As large as messages show it: hubs have little to do for it.
     let (hub, forums, file) = (system.hub(0), unique("ajps_browser_"), photo(800, 450)?);
     let forum = browser::forum_of("assist", &forums);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loop_atomjump::{Call, DraftRows, Fallback, draft};
+use loop_atomjump::{Call, DraftRows, Fallback, draft, name_to_load};
 use loop_hub_consensus::log::ProposeError;
 use loop_proto::{
     ids::{ForumId, HubTime, RequestId},
@@ -71,10 +71,10 @@ impl Calls {
         deadline: Instant,
     ) -> Result<v1::DraftTask, Fallback> {
         let (state, mut until) = (self.log.state(), None);
-        let (mut has_loaded, mut has_caught_up) = (false, false);
+        let (mut has_loaded, mut has_loaded_name, mut has_caught_up) = (false, false, false);
         loop {
-            let applied = state.applied_index();
-            let fallback = match self.draft(forum, task, request) {
+            let (applied, mut name) = (state.applied_index(), None);
+            let fallback = match self.draft(forum, task, request, &mut name) {
                 Ok(drafted) => return Ok(drafted),
                 Err(fallback) => fallback,
             };
@@ -85,6 +85,11 @@ impl Calls {
                 _ if Instant::now() >= until => false,
                 Fallback::OpenTasks => {
                     matches!(timeout_at(until, state.wait_applied(applied + 1)).await, Ok(Ok(())))
+                }
+                Fallback::NoNames if name.is_some() && !has_loaded_name => {
+                    Box::pin(self.windows.load_name(forum, &name.unwrap_or_default(), until)).await;
+                    has_loaded_name = true;
+                    true
                 }
                 Fallback::NoWindow | Fallback::NoNames if !has_loaded => {
                     Box::pin(self.windows.prepare_drafts(forum, until)).await;
@@ -103,11 +108,13 @@ impl Calls {
         }
     }
 
+    /// Sets `unknown_name` where only the holders of that name are missing.
     fn draft(
         &self,
         forum: ForumId,
         task: &v1::AppendTask,
         request: &v1::ClientRequest,
+        unknown_name: &mut Option<String>,
     ) -> Result<v1::DraftTask, Fallback> {
         let as_of = self.windows.applied_through();
         let basis = self.log.read(|state| state.draft_basis(task));
@@ -128,7 +135,11 @@ impl Calls {
         let access =
             self.log.read(|state| Some(state.forum(forum)?.access.clone())).ok_or(Fallback::NoRow)?;
         self.windows.draft(forum, as_of, |rows, is_from_peer| {
-            let drafted = draft(&call, &basis.writer, rows)?;
+            let drafted = draft(&call, &basis.writer, rows).inspect_err(|fallback| {
+                if *fallback == Fallback::NoNames && rows.window.knows_names() {
+                    *unknown_name = name_to_load(&call, &basis.writer, rows);
+                }
+            })?;
             let is_doubtful = is_message && is_from_peer && !is_vouched_for(&access, request, rows, &drafted);
             if is_doubtful { Err(Fallback::Refused) } else { Ok(drafted) }
         })

@@ -1,6 +1,6 @@
 //! Searches: in a forum's window, then in messages that replicas send, and further back among what these find. Never write.
 //!
-//! A page says that older messages may be missing, unless the hubs know that it lacks none.
+//! A page says that older messages may be missing, unless the hubs know that it lacks none, or a trusted peer has searched.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -13,11 +13,11 @@ use loop_atomjump::{
 use loop_hub_gateway::{CallError, ClientCall, ForumError, MessageError};
 use loop_net::turns::Turns;
 use loop_proto::{
-    ids::ForumId,
+    ids::{ForumId, PeerId},
     uploads::{UploadName, Variant},
     v1,
 };
-use loop_raft_store::machine::ContentFile;
+use loop_raft_store::machine::{ContentFile, HubState};
 use prost::Message;
 use sha2::{Digest, Sha224, Sha256};
 use tokio::time::Instant;
@@ -45,6 +45,15 @@ const QUESTIONS_MAX: usize = 20;
 /// The turns of searches that keep replicas busy.
 pub fn search_turns() -> Turns {
     Turns::new(SEARCHES_MAX, OF_ONE_ADDRESS_MAX)
+}
+
+/// The trusted peers of a forum that is too long to be looked through, or of which the hubs do not know all messages.
+fn trusted_for_search(state: &HubState, forum: ForumId) -> Vec<PeerId> {
+    let is_short = state
+        .known_messages(forum)
+        .is_some_and(|known| known.count() <= LOOKED_THROUGH_MIN && known.is_complete());
+    let forum = state.forum(forum).filter(|forum| !is_short && forum.gap.is_none());
+    forum.into_iter().flat_map(|forum| forum.serving()).filter(|peer| state.is_trusted(*peer)).collect()
 }
 
 /// What a search has looked through below a window.
@@ -176,7 +185,16 @@ impl Calls {
     ) {
         let until = deadline.min(Instant::now() + TURN_WITHIN);
         let Some(_turn) = self.searches.wait(from, until).await else { return search.give_up() };
-        let Some(mut place) = self.look_through(search, (forum, place), (from, deadline)).await else {
+        // Nothing needs to be seen that a trusted peer leaves out, and its index is much faster.
+        let trusted = self.log.read(|state| trusted_for_search(state, forum));
+        let mut place = place;
+        if let Some(trusted) = Some(self.windows.indexed(trusted)).filter(|peers| !peers.is_empty()) {
+            match self.ask_replicas(search, wanted, (forum, place), Some(trusted), deadline).await {
+                Some(reached) => place = reached,
+                None => return,
+            }
+        }
+        let Some(place) = self.look_through(search, (forum, place), (from, deadline)).await else {
             return;
         };
         // Hubs do not see what a replica leaves out of what it finds, unless they know that there is nothing.
@@ -187,15 +205,29 @@ impl Calls {
         if !is_end {
             search.give_up();
         }
+        self.ask_replicas(search, wanted, (forum, place), None, deadline).await;
+    }
+
+    /// Lets replicas search below a message: only these, if some are named. Returns how far they came, unless that is far enough.
+    async fn ask_replicas(
+        &self,
+        search: &mut Search<'_>,
+        wanted: &Wanted,
+        (forum, mut place): (ForumId, (u64, u32)),
+        only: Option<Vec<PeerId>>,
+        deadline: Instant,
+    ) -> Option<(u64, u32)> {
         for _ in 0..QUESTIONS_MAX {
-            let found = self.windows.found_below(forum, place, &wanted.sought, deadline).await;
-            let Ok((messages, is_complete)) = found else { return };
-            messages.iter().for_each(|message| search.take(message));
-            match messages.last() {
-                Some(last) if !is_complete && !search.is_over() => place = (last.shouted_at_s, last.id),
-                _ => return,
+            let found = self.windows.found_by(forum, place, &wanted.sought, only.as_deref(), deadline).await;
+            let Ok(page) = found else { break };
+            if page.is_refuted {
+                search.give_up();
             }
+            page.messages.iter().for_each(|message| search.take(message));
+            let last = page.messages.last().filter(|_| !page.is_complete && !search.is_over())?;
+            place = (last.shouted_at_s, last.id);
         }
+        Some(place)
     }
 
     /// Looks through whole pages below a message, as far as hubs know what stands there, and there is time and room. Returns the message

@@ -76,32 +76,70 @@ impl Windows {
         slot.loading_names.lock().get_or_insert_with(|| in_background(load)).clone()
     }
 
-    /// A liar's names can only get somebody the wrong mark, as its answers could.
     async fn load_names(&self, forum: ForumId, slot: &SharedSlot) -> Result<Installed, CallError> {
         let _place = self.loads.acquire().await.map_err(|_| CallError::Timeout)?;
         let Some(floor) = slot.change_names(ForumWindow::expect_older_names).flatten() else {
             return Ok(Installed::Lost);
         };
-        let (request, holders) =
-            self.cache.state.read(|state| names_request(state, forum, floor)).ok_or(CallError::NoPeer)?;
+        let reply = self.ask_for_names(forum, floor, None).await?;
+        slot.change_names(|window| match reply.too_many_names {
+            true => window.load_names_singly(),
+            false => window.take_older_names(&reply.names),
+        });
+        self.cache.resize(forum, slot, slot.bytes());
+        Ok(Installed::Ready)
+    }
+
+    /// Loads the older holders of one name, in a forum that has too many names for all. It goes on after the deadline, for the next write.
+    pub(crate) async fn load_name(self: &Arc<Self>, forum: ForumId, name: &str, deadline: Instant) {
+        let Some(slot) = self.cache.table.lock().get(forum) else { return };
+        let Some(query) = slot.read(|window| window.query_name(name)).flatten() else { return };
+        let Ok(Ok(place)) = timeout_at(deadline, self.loads.clone().acquire_owned()).await else { return };
+        let windows = self.clone();
+        let load = async move {
+            let _place = place;
+            let reply = windows.ask_for_names(forum, query.before, Some(query.name.clone())).await?;
+            slot.change_names(|window| window.take_name(&query, &reply.names));
+            windows.cache.resize(forum, &slot, slot.bytes());
+            Ok(())
+        };
+        // Without them, a peer executes the write.
+        let _ = timeout_at(deadline, in_background(load)).await;
+    }
+
+    /// A liar's names can only get somebody the wrong mark, as its answers could.
+    async fn ask_for_names(
+        &self,
+        forum: ForumId,
+        floor: Position,
+        name: Option<String>,
+    ) -> Result<v1::RowsReply, CallError> {
+        let (request, holders) = self
+            .cache
+            .state
+            .read(|state| names_request(state, forum, floor, name))
+            .ok_or(CallError::NoPeer)?;
         let take = |reply: v1::RowsReply| match reply {
             _ if reply.as_of < request.fence => Err("names from before the fence"),
             _ if reply.names.iter().any(|holder| holder.name.len() > NAME_BYTES_MAX) => {
                 Err("too long a name")
             }
-            _ => Ok(reply.names),
+            _ => Ok(reply),
         };
-        let (_, names) = self.rows.ask(&request, holders, Instant::now() + LOADED_WITHIN, take).await?;
-        slot.change_names(|window| window.take_older_names(&names));
-        self.cache.resize(forum, slot, slot.bytes());
-        Ok(Installed::Ready)
+        Ok(self.rows.ask(&request, holders, Instant::now() + LOADED_WITHIN, take).await?.1)
     }
 }
 
-fn names_request(state: &HubState, forum: ForumId, floor: Position) -> Option<(v1::RowsRequest, Holders)> {
+fn names_request(
+    state: &HubState,
+    forum: ForumId,
+    floor: Position,
+    name: Option<String>,
+) -> Option<(v1::RowsRequest, Holders)> {
     let forum = state.forum(forum).filter(|_| state.is_drafting())?;
     let before = Some(v1::MessagePosition { shouted_at_s: floor.0, id: floor.1 });
-    let kind = Some(Kind::Names(v1::OlderNames { forum_id: forum.id.get(), before }));
+    let kind =
+        Some(Kind::Names(v1::OlderNames { forum_id: forum.id.get(), before, only_if_few: true, name }));
     let holders = forum.serving().filter(|peer| state.suspended_ms(*peer) == 0).collect();
     Some((v1::RowsRequest { id: 0, fence: forum.newest_record, kind }, Holders::Of(holders)))
 }

@@ -44,7 +44,7 @@ use loop_proto::{
     ids::{ForumId, PeerId},
     v1::{self, rows_request::Kind},
 };
-use loop_raft_store::machine::HubState;
+use loop_raft_store::machine::{Forum, HubState};
 use lru::LruCache;
 use metrics::counter;
 use parking_lot::Mutex;
@@ -60,7 +60,7 @@ pub use self::{
 };
 use self::{
     cache::{MESSAGES_MAX, WINDOWS_MAX, discard},
-    check::Which,
+    check::{Page, Which},
     question::{Question, Sent},
     slot::{Installed, SharedSlot, in_background},
     view::Position,
@@ -83,8 +83,9 @@ const OF_ONE_ADDRESS_MAX: usize = 8;
 const CATCH_UP_WITHIN: Duration = Duration::from_millis(200);
 /// Longest wait for the rows of a window, and for a page of older ones. No reader waits for so long, but the next one has them.
 const LOADED_WITHIN: Duration = Duration::from_secs(10);
-/// Windows that are loaded at once. Usually their rows take some 160 MB together.
-const LOADS_AT_ONCE_MAX: usize = 1024;
+/// Of the memory for windows, so much allows one more to be loaded at once. Its rows usually take some 160 kB on their way.
+const BYTES_FOR_A_LOAD: usize = 256 << 10;
+const LOADS_AT_ONCE: (usize, usize) = (64, 1024);
 /// Titles that are kept for operators.
 const TITLES_MAX: NonZeroUsize = NonZeroUsize::new(4096).unwrap();
 /// How often rows are asked for again because too much had happened meanwhile.
@@ -107,7 +108,7 @@ impl Windows {
     /// Fills `cache` with rows from peers. Without `opinions`, these are not compared with anything.
     pub fn new(cache: Arc<WindowCache>, rows: PeerRows, opinions: Option<Opinions>) -> Arc<Self> {
         let long_answers = Turns::new(LONG_ANSWERS_MAX, OF_ONE_ADDRESS_MAX);
-        let loads = Arc::new(Semaphore::new(LOADS_AT_ONCE_MAX));
+        let loads = Arc::new(Semaphore::new(loads_max(&cache)));
         Arc::new(Self {
             cache,
             rows,
@@ -118,14 +119,19 @@ impl Windows {
         })
     }
 
+    /// What they cost in memory.
+    pub fn bytes(&self) -> usize {
+        self.cache.table.lock().held().1
+    }
+
     /// How many windows there are, their bytes, and how many are being loaded, each with the most there may be.
     pub fn held(&self) -> [(&'static str, (usize, usize)); 3] {
         let (slots, bytes) = self.cache.table.lock().held();
-        let loads = LOADS_AT_ONCE_MAX - self.loads.available_permits();
+        let loads_max = loads_max(&self.cache);
         [
             ("windows", (slots, WINDOWS_MAX)),
             ("window_bytes", (bytes, self.cache.bytes_max)),
-            ("window_loads", (loads, LOADS_AT_ONCE_MAX)),
+            ("window_loads", (loads_max - self.loads.available_permits(), loads_max)),
         ]
     }
 
@@ -328,20 +334,47 @@ impl Windows {
         sought: &Sought,
         deadline: Instant,
     ) -> Result<(Vec<v1::MessageStored>, bool), CallError> {
-        let which = Which::Newest(Some(place));
-        let ask = async |sought: &Sought| {
-            self.ask(
-                |state| Some(Question::new(state, forum, which, FOUND_MESSAGES)?.about(sought)),
-                deadline,
-            )
-            .await
-        };
-        // Where only older peers have the forum, they find what is written as it was typed.
-        let (_, page) = match (ask(sought).await, sought.without_normalizing()) {
-            (Err(CallError::NoPeer), Some(as_typed)) => ask(&as_typed).await?,
-            (found, _) => found?,
-        };
+        let page = self.found_by(forum, place, sought, None, deadline).await?;
         Ok((page.messages, page.is_complete))
+    }
+
+    /// The same from one of `only`, if it names peers. Otherwise those with an index are asked first.
+    pub(crate) async fn found_by(
+        &self,
+        forum: ForumId,
+        place: Position,
+        sought: &Sought,
+        only: Option<&[PeerId]>,
+        deadline: Instant,
+    ) -> Result<Page, CallError> {
+        let which = Which::Newest(Some(place));
+        let ask = async |sought: &Sought, only| {
+            let question =
+                |state: &HubState| Some(Question::new(state, forum, which, FOUND_MESSAGES)?.about(sought));
+            Ok(self.ask(question, only, deadline).await?.1)
+        };
+        if only.is_some() {
+            return ask(sought, only).await;
+        }
+        let serving: Vec<_> =
+            self.cache.state.read(|state| state.forum(forum).into_iter().flat_map(Forum::serving).collect());
+        let (count, indexed) = (serving.len(), self.indexed(serving));
+        if (1..count).contains(&indexed.len()) {
+            match ask(sought, Some(&indexed)).await {
+                Err(CallError::NoPeer) => {}
+                found => return found,
+            }
+        }
+        // Where only older peers have the forum, they find what is written as it was typed.
+        match (ask(sought, None).await, sought.without_normalizing()) {
+            (Err(CallError::NoPeer), Some(as_typed)) => ask(&as_typed, None).await,
+            (found, _) => found,
+        }
+    }
+
+    /// Those of these peers that are connected and have a search index.
+    pub(crate) fn indexed(&self, peers: Vec<PeerId>) -> Vec<PeerId> {
+        self.rows.capable(peers, v1::Capability::SearchIndex)
     }
 
     /// Where a message stands. Of one that is gone, where it would stand if it were as new as the next one that was begun; `None`: it
@@ -366,12 +399,13 @@ impl Windows {
         limit: usize,
         deadline: Instant,
     ) -> Result<Sent, CallError> {
-        self.ask(|state: &HubState| Question::new(state, forum, which, limit), deadline).await
+        self.ask(|state: &HubState| Question::new(state, forum, which, limit), None, deadline).await
     }
 
     async fn ask(
         &self,
         question: impl Fn(&HubState) -> Option<Question>,
+        only: Option<&[PeerId]>,
         deadline: Instant,
     ) -> Result<Sent, CallError> {
         let ask = |state: &HubState| {
@@ -379,7 +413,8 @@ impl Windows {
             // One that is suspended may still be on its way out.
             let holders =
                 state.forum(question.forum)?.serving().filter(|peer| state.suspended_ms(*peer) == 0);
-            let holders = holders.collect::<Vec<_>>();
+            let holders =
+                holders.filter(|peer| only.is_none_or(|only| only.contains(peer))).collect::<Vec<_>>();
             Some((question, holders))
         };
         let (question, holders) = self.cache.state.read(ask).ok_or(CallError::NoPeer)?;
@@ -399,6 +434,10 @@ impl Windows {
         };
         Ok((peer, page.harmless().without(is_deleted)))
     }
+}
+
+fn loads_max(cache: &WindowCache) -> usize {
+    (cache.bytes_max / BYTES_FOR_A_LOAD).clamp(LOADS_AT_ONCE.0, LOADS_AT_ONCE.1)
 }
 
 impl ForumRows for Windows {

@@ -145,8 +145,9 @@ async fn so_many_windows_are_loaded_at_once_and_whoever_waits_for_a_place_asks_n
     connect(&mesh, 1, empty_forum(asked.clone()));
     let (windows, _state) = of_one_forum(mesh);
     let look = || windows.read(ForumId::new(liars::FORUM), soon(), |view| Ok(view.window.is_some()));
-    let others = windows.loads.clone().acquire_many_owned(LOADS_AT_ONCE_MAX as u32).await.unwrap();
-    assert_eq!(windows.held()[2], ("window_loads", (LOADS_AT_ONCE_MAX, LOADS_AT_ONCE_MAX)));
+    let most = loads_max(&windows.cache);
+    let others = windows.loads.clone().acquire_many_owned(most as u32).await.unwrap();
+    assert_eq!(windows.held()[2], ("window_loads", (most, most)));
     assert_eq!((look().await, asked.load(Ordering::Relaxed)), (Err(CallError::Timeout), 0));
     drop(others);
     assert_eq!((look().await, asked.load(Ordering::Relaxed)), (Ok(true), 1));

@@ -35,6 +35,8 @@ pub struct Other {
     pub level: u32,
     /// How much room it has.
     pub disk: Disk,
+    /// Its budget of memory; 0: not known.
+    pub memory_bytes: u64,
     /// What time it was by its clock, and when it said so.
     clock: Option<(u64, Instant)>,
 }
@@ -43,7 +45,7 @@ impl Other {
     /// A hub of which no more is known than what it runs.
     pub fn running(version: &str, level: u32) -> Self {
         let version = version.chars().take(VERSION_CHARS_MAX).collect();
-        Self { version, level, disk: Disk::default(), clock: None }
+        Self { version, level, disk: Disk::default(), memory_bytes: 0, clock: None }
     }
 
     /// How well it would lead.
@@ -94,7 +96,12 @@ impl Others {
         self.strangers.lock().remove(&hub);
         let mut others = self.known.lock();
         let other = others.entry(hub).or_default();
-        *other = Other { disk: other.disk, clock: other.clock, ..Other::running(&said.version, said.level) };
+        *other = Other {
+            disk: other.disk,
+            memory_bytes: said.memory_bytes,
+            clock: other.clock,
+            ..Other::running(&said.version, said.level)
+        };
     }
 
     /// A hub has said what time it is.
@@ -111,6 +118,12 @@ impl Others {
     /// How much room each of them has.
     pub fn disks(&self) -> Vec<(u64, Disk)> {
         self.known.lock().iter().map(|(hub, other)| (*hub, other.disk)).collect()
+    }
+
+    /// The budgets of memory that are known, bytes.
+    pub fn memory_budgets(&self) -> Vec<(u64, u64)> {
+        let known = self.known.lock();
+        known.iter().map(|(hub, other)| (*hub, other.memory_bytes)).filter(|(_, bytes)| *bytes > 0).collect()
     }
 
     /// The link to a hub is broken. It may come back as another version.

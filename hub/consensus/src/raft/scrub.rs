@@ -1,7 +1,8 @@
 //! Rids this hub's files of what was deleted, once the leader has had the state's records redacted.
 //!
 //! The Raft log begins new files. A new snapshot takes the place of the old one and of all entries in the old files, which are then
-//! deleted. The hub confirms that in the log, so after a crash it knows whether to begin again.
+//! deleted. The hub confirms that in the log, so after a crash it knows whether to begin again. Between scrubs, the log is
+//! compacted.
 
 use std::{
     sync::{
@@ -12,7 +13,12 @@ use std::{
 };
 
 use loop_proto::v1::{self, erasure_step::Step};
-use loop_raft_store::{adapter::SnapshotInbox, log_store::WeakLogStore, raft_types::HubRaft};
+use loop_raft_store::{
+    adapter::SnapshotInbox,
+    log_store::WeakLogStore,
+    machine::{HubState, level},
+    raft_types::HubRaft,
+};
 use openraft::RaftMetrics;
 use tokio::time::timeout;
 
@@ -38,6 +44,7 @@ impl Scrubber {
     pub async fn run(self, hub_id: u64, raft: HubRaftNode, log: AgreedLog) {
         loop {
             log.next_tick(CHECK_INTERVAL).await;
+            self.compact(&log).await;
             let due = log.read(|state| {
                 let scrub = state.scrub().filter(|scrub| scrub.redacted)?;
                 let is_done =
@@ -56,6 +63,15 @@ impl Scrubber {
                 }
             }
         }
+    }
+
+    /// Below that level, a hub may go back to a release that would not find the log's new files.
+    async fn compact(&self, log: &AgreedLog) {
+        while log.read(HubState::level) >= level::ERASURE
+            && log.has_disk_space()
+            && let Some(log_store) = self.log_store.upgrade()
+            && log_store.compact().await
+        {}
     }
 
     /// `None`: Raft or its log has stopped.

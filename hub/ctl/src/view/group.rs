@@ -8,6 +8,7 @@ use super::{
     super::table::{Table, Width},
     View,
     health::HealthView,
+    memory::MemoryView,
     size,
 };
 
@@ -34,6 +35,8 @@ view! {
         hubs: Vec<HubView> = reply.hubs.iter().map(|info| HubView::new(info.clone(), &reply)).collect(),
         /// Nothing from a hub of a version that does not tell.
         health: Option<HealthView> = reply.health.map(HealthView::from),
+        /// The same.
+        memory: Option<MemoryView> = reply.memory.map(MemoryView::from),
     }
 }
 
@@ -193,7 +196,7 @@ impl View for StatusView {
             "answered by h{} (version {}, applied through {})\n{}\n{health}\n{}\n\
              {}\
              peers     {} of {} connected\nforums    {}\nsessions  {}\n\
-             tasks     newest t{}, {} open, trimmed through t{}\n{}{}",
+             tasks     newest t{}, {} open, trimmed through t{}\n{}{}{}",
             self.answered_by,
             self.version,
             self.applied_index,
@@ -207,6 +210,7 @@ impl View for StatusView {
             self.newest_task,
             self.open_tasks,
             self.trimmed_through,
+            self.memory.as_ref().map(|memory| width.wrap(&memory.line(), 10)).unwrap_or_default(),
             backup
                 .map(|age_ms| format!("backup    last verified {} ago\n", super::shape::long(age_ms)))
                 .unwrap_or_default(),

@@ -27,6 +27,7 @@ mod imported;
 mod invitations;
 mod join_codes;
 mod limits;
+mod memory;
 mod migrations;
 mod named;
 mod peers;

@@ -54,6 +54,12 @@ impl PeerRows {
         self.mesh.group.rtt()
     }
 
+    /// Those of these peers that are connected and have this capability.
+    pub fn capable(&self, peers: Vec<PeerId>, capability: v1::Capability) -> Vec<PeerId> {
+        let present = self.mesh.presence.find_all(peers).into_iter();
+        present.filter(|(_, at)| at.can(capability)).map(|(peer, _)| peer).collect()
+    }
+
     /// Asks the better of two holders chosen by chance, and a further one whenever an answer is overdue, lost or not taken.
     /// `take` says why it does not take one. Returns who has answered, too.
     pub async fn ask<T>(
@@ -140,6 +146,9 @@ fn needed_for(request: &v1::RowsRequest) -> Option<v1::Capability> {
     match &request.kind {
         Some(v1::rows_request::Kind::Forum(rows)) if rows.normalized => {
             Some(v1::Capability::NormalizedSearch)
+        }
+        Some(v1::rows_request::Kind::Names(names)) if names.name.is_some() => {
+            Some(v1::Capability::SearchIndex)
         }
         Some(v1::rows_request::Kind::Names(_)) => Some(v1::Capability::DraftedWrites),
         _ => None,

@@ -67,6 +67,7 @@ pub(super) fn status(cx: &AdminContext) -> v1::StatusReply {
         });
     let hubs = hubs.collect();
     let (connected, report) = (cx.mesh.presence.count() as u64, cx.health.report());
+    let memory = cx.health.memory();
     cx.log.read(|state| {
         let counts = state.counts();
         v1::StatusReply {
@@ -87,6 +88,7 @@ pub(super) fn status(cx: &AdminContext) -> v1::StatusReply {
             level: state.level(),
             moved: moved(cx),
             outbox: Some(super::sites::outbox(cx, state)),
+            memory,
         }
     })
 }

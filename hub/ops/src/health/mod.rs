@@ -13,6 +13,7 @@ mod duties;
 mod files;
 mod gauges;
 mod grpc;
+mod memory;
 mod problems;
 mod progress;
 mod replication;

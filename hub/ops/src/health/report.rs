@@ -72,6 +72,7 @@ impl Health {
             report.not_urgent += 1;
         }
         let mut warnings = self.log.read(usage::warnings);
+        warnings.extend(self.memory_warning());
         warnings.extend(report.quorum.then(|| self.overdue_erasures()).flatten());
         report.not_urgent += warnings.len() as u64;
         report.problems.extend(warnings);

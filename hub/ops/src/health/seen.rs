@@ -1,6 +1,10 @@
 //! What one hub has seen of how well the group serves.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use loop_hub_consensus::{
     config::ConsensusConfig,
@@ -12,7 +16,7 @@ use loop_proto::{ids::ForumId, v1};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::{below::Below, census::Census, damage::Damage, files::FileCensus};
+use super::{below::Below, census::Census, damage::Damage, files::FileCensus, memory::Memory};
 
 /// Forums named that have been short of copies for too long.
 const OVERDUE_NAMED: usize = 3;
@@ -44,6 +48,7 @@ pub struct Health {
     pub(crate) damage: Mutex<Damage>,
     /// What is wrong with this hub's anchor.
     pub(super) anchor_problem: Mutex<Option<String>>,
+    pub(super) memory: OnceLock<Memory>,
     walked: Mutex<Option<Arc<Walked>>>,
 }
 
@@ -82,6 +87,7 @@ impl Health {
             files,
             damage,
             anchor_problem: Mutex::default(),
+            memory: OnceLock::new(),
             walked,
         })
     }

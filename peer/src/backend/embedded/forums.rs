@@ -3,7 +3,7 @@
 //! Owns loading and forgetting. A forum is read from disk only when the disk has everything that was applied to it
 //! while it was not in memory.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
 
 use loop_atomjump::{ForumWindow, Row, WriteView};
 use loop_proto::v1;
@@ -194,6 +194,15 @@ pub struct ForumView<'a> {
     pub forum: u32,
     /// Where the rest is.
     pub store: &'a Store,
+    /// The name whose older holders the window lacks, if the execution has failed for that.
+    pub unknown_name: OnceCell<String>,
+}
+
+impl<'a> ForumView<'a> {
+    /// For one execution.
+    pub const fn new(window: &'a ForumWindow, forum: u32, store: &'a Store) -> Self {
+        Self { window, forum, store, unknown_name: OnceCell::new() }
+    }
 }
 
 impl WriteView for ForumView<'_> {
@@ -218,10 +227,11 @@ impl WriteView for ForumView<'_> {
     }
 
     fn authors_named(&self, name: &str) -> Result<Vec<Option<u32>>, BackendError> {
-        self.window.authors_named(name, |floor, through| {
-            self.store.wait_durable(through)?;
-            self.store.names_before(self.forum, floor)
-        })
+        if !self.window.knows_name(name) {
+            self.unknown_name.get_or_init(|| name.to_owned());
+            return Err(BackendError::Unavailable("the older holders of a name are not loaded"));
+        }
+        self.window.authors_named(name, |_, _| Ok(Vec::new()))
     }
 
     fn was_said(&self, ip: &str, text: &str, since_s: u64, except: u32) -> bool {

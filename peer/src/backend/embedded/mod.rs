@@ -7,6 +7,7 @@ mod checkpoint;
 mod directory;
 mod forums;
 mod joining;
+mod names;
 mod page;
 mod recent;
 mod record;
@@ -25,8 +26,8 @@ use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
 use super::{
-    AppliedRecord, Backend, BackendError, Digest, Executed, ForumPage, InstallError, Joining, Progress,
-    Scope, Work,
+    AppliedRecord, Backend, BackendError, Digest, Executed, ForumPage, InstallError, Joining, Names,
+    Progress, Scope, Work,
 };
 pub use checkpoint::{
     ForHubs, ImportFailure, ImportOptions, ImportOutcome, ImportReport, Imported, LeftOut, People,
@@ -43,6 +44,9 @@ pub use store::{
     Rebuild, Salvage, Wholeness, WriteMode, is_format_1, is_in_use, look_over, remove_set_aside, set_aside,
     was_any_set_aside,
 };
+
+/// What a message of the usual length takes in a window.
+const ROW_BYTES: u64 = 1000;
 
 /// How an [`EmbeddedBackend`] works.
 #[derive(Clone, Debug)]
@@ -61,6 +65,12 @@ impl EmbeddedConfig {
     /// The usual sizes: about 3 MB for each forum whose window is full.
     pub fn new(dir: impl Into<PathBuf>) -> Self {
         Self { dir: dir.into(), window_messages: 1000, resident_forums_max: 128, writes: WriteMode::Thread }
+    }
+
+    /// The same with no more forums in memory than usually fit into so many bytes.
+    pub(crate) fn within(self, bytes: u64) -> Self {
+        let forums = usize::try_from(bytes / ROW_BYTES).unwrap_or(usize::MAX) / self.window_messages.max(1);
+        Self { resident_forums_max: forums.min(self.resident_forums_max), ..self }
     }
 }
 
@@ -129,7 +139,7 @@ impl EmbeddedBackend {
             let changed = executed.facts.first().and_then(message_of);
             let is_new = changed == work.given.message_id.map(MessageId::get);
             let before = match changed.filter(|_| !is_new) {
-                Some(id) => ForumView { window, forum, store: &self.store }.message(id)?,
+                Some(id) => ForumView::new(window, forum, &self.store).message(id)?,
                 None => None,
             };
             let before = before.map(|row| row.message.clone());
@@ -147,13 +157,17 @@ impl EmbeddedBackend {
 
     fn executed(
         &self,
-        window: &ForumWindow,
+        window: &mut ForumWindow,
         work: &Work,
         call: Option<&Call>,
     ) -> Result<Executed, BackendError> {
         let Some(call) = call else { return Ok(execute_refused()) };
-        let view = ForumView { window, forum: work.forum.get(), store: &self.store };
-        execute(call, Session::of(work.session.as_ref()), &view)
+        let (forum, session) = (work.forum.get(), Session::of(work.session.as_ref()));
+        let view = ForumView::new(window, forum, &self.store);
+        let executed = execute(call, session, &view);
+        let Some(name) = view.unknown_name.into_inner() else { return executed };
+        names::load(&self.store, forum, window, Some(&name))?;
+        execute(call, session, &ForumView::new(window, forum, &self.store))
     }
 
     fn begin_page(
@@ -263,7 +277,20 @@ impl Backend for EmbeddedBackend {
 
     fn names_before(&self, forum: ForumId, before: (u64, u32)) -> Result<Vec<v1::NameHolder>, BackendError> {
         self.store.wait_durable(self.forums.applied_through())?;
-        page::names(forum.get(), &self.store, before)
+        Ok(names::earliest(&self.store, forum.get(), before)?.0)
+    }
+
+    fn older_names(
+        &self,
+        forum: ForumId,
+        before: (u64, u32),
+        which: &Names,
+    ) -> Result<Option<Vec<v1::NameHolder>>, BackendError> {
+        self.store.wait_durable(self.forums.applied_through())?;
+        match which {
+            Names::AllIfFew => names::all_if_few(&self.store, forum.get(), before),
+            Names::Like(name) => self.store.holders_of((forum.get(), before), name).map(Some),
+        }
     }
 
     fn user(&self, id: u32) -> Result<Option<v1::UserStored>, BackendError> {
@@ -344,9 +371,7 @@ impl Backend for EmbeddedBackend {
     fn warm_up(&self, forum: ForumId) -> Result<(), BackendError> {
         let forum = forum.get();
         // Its newest messages, and the names used in all older ones.
-        self.forums.read(&self.store, forum, |window| {
-            ForumView { window, forum, store: &self.store }.authors_named("").map(drop)
-        })
+        self.forums.write(&self.store, forum, |window| names::load(&self.store, forum, window, None))
     }
 
     fn audit(&self, forum: ForumId) -> Result<oneshot::Receiver<Digest>, BackendError> {

@@ -96,25 +96,3 @@ pub fn by_id(forum: u32, store: &Store, after: u32, limit: usize) -> Result<Foru
     let filling = Filling { page: ForumPage::default(), limit, bytes: 0 };
     filling.take_found(|wanted, visit| store.above(forum, after, wanted, visit))
 }
-
-/// Who uses which name on disk before a position: the earliest, as many as fit into a page.
-pub fn names(forum: u32, store: &Store, before: (u64, u32)) -> Result<Vec<v1::NameHolder>, BackendError> {
-    let mut names = store.names_before(forum, before)?;
-    names.sort_unstable_by_key(|(.., first)| *first);
-    let mut counts = std::collections::BTreeMap::new();
-    names.retain(|(name, ..)| {
-        *counts.entry(name.clone()).and_modify(|count| *count += 1).or_insert(1)
-            <= loop_atomjump::NAME_HOLDERS_MAX
-    });
-    let holders = names.into_iter().map(|(name, author, first_message)| v1::NameHolder {
-        first_message,
-        author_id: author.unwrap_or(0),
-        name,
-    });
-    let mut bytes = 0;
-    let fits = |holder: &v1::NameHolder| {
-        bytes += holder.encoded_len() + 2;
-        bytes <= PAGE_BYTES_MAX
-    };
-    Ok(holders.take_while(fits).collect())
-}

@@ -37,8 +37,8 @@ use loop_proto::{
 use tokio::sync::{oneshot, watch};
 
 use super::{
-    AppliedRecord, Backend, BackendError, Digest, Executed, ForumPage, InstallError, Joining, Progress,
-    Scope, Work, embedded::EmbeddedBackend,
+    AppliedRecord, Backend, BackendError, Digest, Executed, ForumPage, InstallError, Joining, Names,
+    Progress, Scope, Work, embedded::EmbeddedBackend,
 };
 use crate::php_place::{DatabaseUrl, PhpPlace};
 use answered::Answered;
@@ -198,6 +198,15 @@ impl Backend for PhpBackend {
 
     fn names_before(&self, forum: ForumId, before: (u64, u32)) -> Result<Vec<v1::NameHolder>, BackendError> {
         self.store.names_before(forum, before)
+    }
+
+    fn older_names(
+        &self,
+        forum: ForumId,
+        before: (u64, u32),
+        which: &Names,
+    ) -> Result<Option<Vec<v1::NameHolder>>, BackendError> {
+        self.store.older_names(forum, before, which)
     }
 
     fn user(&self, id: u32) -> Result<Option<v1::UserStored>, BackendError> {

@@ -165,3 +165,49 @@ fn whoever_subscribes_no_more_still_takes_up_room_and_has_a_row_to_use_again() {
     }
     assert!(!window.has_room_for(0) && window.has_room_for(7));
 }
+
+fn holder(name: &str, id: u32) -> v1::NameHolder {
+    v1::NameHolder { name: name.into(), author_id: id, first_message: id }
+}
+
+/// It has message 100 of a longer forum, and has been told that the names are too many.
+fn with_names_singly() -> ForumWindow {
+    let mut window = ForumWindow::new(Rows { messages: vec![message(100, 100)], ..Rows::default() }, 1);
+    assert!(window.query_name("Jane").is_none() && window.expect_older_names().is_some());
+    window.load_names_singly();
+    window
+}
+
+#[test]
+fn a_name_that_is_loaded_singly_includes_what_has_left_the_window_meanwhile() {
+    let mut window = with_names_singly();
+    let query = window.query_name("jane").unwrap();
+    window.apply(&stored(message(101, 101)), 1);
+    window.take_name(&query, &[holder("JANE", 7), holder("Joe", 8)]);
+    assert!(window.knows_name("Jane") && !window.knows_name("Joe") && window.query_name("Jane").is_none());
+    assert_eq!(window.holders_of("jane").authors(), [Some(7), Some(100), Some(101)]);
+
+    window.apply(&removed(7), 2);
+    assert!(window.query_name("Jane").is_some(), "its first holder may be gone");
+}
+
+#[test]
+fn an_answer_is_not_taken_if_an_older_message_was_deleted_on_its_way() {
+    let mut window = with_names_singly();
+    let query = window.query_name("Jane").unwrap();
+    window.apply(&removed(7), 1);
+    window.take_name(&query, &[holder("Jane", 7)]);
+    assert!(!window.knows_name("Jane"));
+}
+
+#[test]
+fn names_beyond_the_room_for_them_are_unknown_unless_the_peer_has_listed_as_many() {
+    let mut window = window(1);
+    let named = |id| v1::MessageStored { author_name: format!("n{id}"), ..message(id, id.into()) };
+    (1..=20_002).for_each(|id| window.apply(&stored(named(id)), id.into()));
+    assert!(!window.knows_name("n20001") && window.expect_older_names().is_some());
+
+    window.take_older_names(&Vec::from_iter((1..=20_001).map(|id| holder(&format!("n{id}"), id))));
+    window.apply(&stored(named(20_003)), 20_003);
+    assert!(window.knows_names(), "such a peer would send the same again");
+}

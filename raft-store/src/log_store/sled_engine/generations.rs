@@ -1,6 +1,6 @@
 //! The folders of sled's databases: `sled`, then `sled-1`, `sled-2` and so on.
 //!
-//! sled keeps the bytes of removed keys for as long as it likes, so a scrub moves the log into a new database. That one counts from the
+//! sled keeps the bytes of removed keys for as long as it likes, so a scrub or a compaction moves the log into a new database. That one counts from the
 //! moment when the file `sled-N.unfinished` beside it is gone.
 
 use std::{

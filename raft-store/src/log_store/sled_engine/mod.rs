@@ -10,6 +10,7 @@ mod damage;
 mod frame;
 mod generations;
 mod guard;
+mod successor;
 
 use std::{
     collections::BTreeMap,
@@ -26,6 +27,7 @@ use self::{
     damage::corrupt,
     frame::{Damage, Decoder, Key, frame_key, last_key},
     guard::guarded,
+    successor::Successor,
 };
 use super::{
     disk::{make_dirs, sync_dir},
@@ -64,17 +66,14 @@ pub(super) struct SledEngine {
     meta_tree: Tree,
     trees: Trees,
     first_kept: u64,
+    /// Where the next entry goes.
+    next: u64,
+    /// The file may still have the purged entries from this index on.
+    first_stored: u64,
     dirty: bool,
     generation: u64,
     cache_bytes: u64,
     successor: Option<Box<Successor>>,
-}
-
-/// The next generation. It gets the same appends and truncations, so no write has to wait for a copy when it takes over.
-struct Successor {
-    engine: SledEngine,
-    /// It takes over once the entries below this index are purged.
-    first: u64,
 }
 
 impl SledEngine {
@@ -112,6 +111,8 @@ impl SledEngine {
             meta_tree,
             trees,
             first_kept: 0,
+            next: 0,
+            first_stored: 0,
             dirty: true,
             generation,
             cache_bytes,
@@ -141,6 +142,7 @@ impl SledEngine {
             next = record.index + 1;
             true
         })?;
+        self.next = next;
         self.do_release()?;
         Ok(Recovered { meta, first, next })
     }
@@ -227,7 +229,8 @@ impl SledEngine {
             }
             put.map_err(|error| self.sled(error))?;
         }
-        self.successor.as_mut().map_or(Ok(()), |successor| successor.engine.do_append(records))
+        self.next = records.last().map_or(self.next, |last| last.index + 1);
+        self.successor.as_mut().map_or(Ok(()), |successor| successor.append(records))
     }
 
     fn do_truncate(&mut self, next: u64) -> Result<(), LogError> {
@@ -245,7 +248,8 @@ impl SledEngine {
             self.truncate_tree(&tree, next)?;
         }
         self.meta_tree.remove(TRUNCATE_KEY).map_err(sled)?;
-        self.successor.as_mut().map_or(Ok(()), |successor| successor.engine.do_truncate(next))
+        self.next = self.next.min(next);
+        self.successor.as_mut().map_or(Ok(()), |successor| successor.truncate(next))
     }
 
     fn do_save_meta(&mut self, meta: &Meta) -> Result<(), LogError> {
@@ -264,48 +268,8 @@ impl SledEngine {
         Ok(())
     }
 
-    fn do_rotate(&mut self, first: u64) -> Result<(), LogError> {
-        let io = LogError::io(&self.dir, "begin a new database");
-        // An earlier successor has entries that must go too. It may still write to its folder, so the number is not used again.
-        let abandoned = self.successor.take().map(|successor| successor.engine);
-        let generation = abandoned.as_ref().map_or(self.generation, |engine| engine.generation) + 1;
-        generations::recover(&self.dir)
-            .and_then(|_| generations::begin(&self.dir, generation))
-            .map_err(io)?;
-        abandoned.into_iter().for_each(Self::close_in_background);
-        let db = open_db(&self.dir, generation, self.cache_bytes)?;
-        let (engine, _) = Self::load(&self.dir, (generation, self.cache_bytes), db)?;
-        self.successor = Some(Box::new(Successor { engine, first }));
-        Ok(())
-    }
-
-    /// Goes on in the next generation, and deletes this one.
-    fn switch_to(&mut self, mut next: Self) -> Result<(), LogError> {
-        if let Some(meta) = self.meta_tree.get(META_KEY).map_err(|error| self.sled(error))? {
-            next.do_save_meta(&read_meta(&meta).ok_or_else(|| self.damaged_meta())?)?;
-        }
-        next.do_sync()?;
-        generations::commit(&self.dir, next.generation)
-            .map_err(LogError::io(&self.dir, "switch to the new database"))?;
-
-        // Readers share the map of trees, so the new engine keeps that one.
-        std::mem::swap(&mut *self.trees.write(), &mut *next.trees.write());
-        std::mem::swap(&mut self.trees, &mut next.trees);
-        std::mem::replace(self, next).close_in_background();
-        Ok(())
-    }
-
-    /// Closes a deleted generation, which no write should wait for.
-    fn close_in_background(self) {
-        // sled holds a lock on its file for as long as it uses it.
-        loop_proto::unlinked::free_in_background(&self.file, &self.dir);
-        drop(std::thread::Builder::new().name("raft-log-close".into()).spawn(move || drop(self)));
-    }
-
     fn do_release(&mut self) -> Result<(), LogError> {
-        if let Some(successor) = self.successor.take_if(|successor| successor.first <= self.first_kept) {
-            self.switch_to(successor.engine)?;
-        }
+        self.switch_if_due()?;
         // Writes would wait while trees are dropped one by one, and the switch deletes this whole database anyway.
         if self.successor.is_some() {
             return Ok(());
@@ -348,6 +312,10 @@ impl LogEngine for SledEngine {
 
     fn rotate(&mut self, next: u64) -> Result<(), LogError> {
         guarded(&self.dir.clone(), || self.do_rotate(next))
+    }
+
+    fn compact(&mut self) -> Result<bool, LogError> {
+        guarded(&self.dir.clone(), || self.do_compact())
     }
 
     fn reader(&self) -> Arc<dyn EngineReader> {
@@ -512,41 +480,13 @@ fn sled_error(dir: &Path, index: Option<u64>, error: sled::Error) -> LogError {
 
 #[cfg(test)]
 mod tests {
-    use loop_proto::v1::LogId;
-
     use super::*;
-
-    const CACHE_BYTES: u64 = 1 << 20;
-
-    fn purge_below(engine: &mut SledEngine, first: u64) {
-        let purged = Some(LogId { index: first - 1, ..LogId::default() });
-        engine.save_meta(&Meta { purged, ..Meta::default() }).unwrap();
-        engine.sync().unwrap();
-        engine.release().unwrap();
-    }
 
     #[test]
     fn open_makes_a_missing_directory() {
         let temp = tempfile::tempdir().unwrap();
         let dir = temp.path().join("hub/log");
-        SledEngine::open(&dir, CACHE_BYTES).unwrap();
+        SledEngine::open(&dir, 1 << 20).unwrap();
         assert!(exists(&dir));
-    }
-
-    #[test]
-    fn purge_during_a_scrub_leaves_old_trees_to_the_switch() {
-        let temp = tempfile::tempdir().unwrap();
-        let (mut engine, _) = SledEngine::open(temp.path(), CACHE_BYTES).unwrap();
-        let record = |index| Record { index, bytes: "entry".into() };
-        let trees = |engine: &SledEngine| engine.trees.read().keys().copied().collect::<Vec<_>>();
-        engine.append(&[record(TREE_INDEXES - 1), record(TREE_INDEXES)]).unwrap();
-        engine.rotate(TREE_INDEXES + 1).unwrap();
-        engine.append(&[record(TREE_INDEXES + 1)]).unwrap();
-
-        purge_below(&mut engine, TREE_INDEXES);
-        assert_eq!(trees(&engine), [0, 1]);
-
-        purge_below(&mut engine, TREE_INDEXES + 1);
-        assert_eq!((trees(&engine), generations::list(temp.path()).unwrap()), (vec![1], vec![1]));
     }
 }

@@ -187,6 +187,25 @@ impl Store {
         self.read(|connection| rows::names_before(connection, forum, before))
     }
 
+    /// The first holders of names that look like this one, in a forum's active messages below a position.
+    pub fn holders_of(
+        &self,
+        place: (u32, (u64, u32)),
+        name: &str,
+    ) -> Result<Vec<v1::NameHolder>, BackendError> {
+        self.read(|connection| search_index::holders_of(connection, place, name))
+    }
+
+    /// Whether the search index has all messages but the newest.
+    pub fn is_indexed(&self) -> Result<bool, BackendError> {
+        self.read(search_index::is_built)
+    }
+
+    /// Whether a forum has more than so many messages.
+    pub fn has_more_than(&self, forum: u32, count: u32) -> Result<bool, BackendError> {
+        self.read(|connection| rows::has_more_than(connection, forum, count))
+    }
+
     /// A user.
     pub fn user(&self, id: u32) -> Result<Option<v1::UserStored>, BackendError> {
         self.read(|connection| rows::user(connection, id))

@@ -134,6 +134,11 @@ pub fn show(
     Ok(())
 }
 
+pub fn has_more_than(connection: &Connection, forum: u32, count: u32) -> rusqlite::Result<bool> {
+    let sql = "SELECT 1 FROM tbl_ssshout WHERE int_layer_id = ?1 LIMIT 1 OFFSET ?2";
+    connection.prepare_cached(sql)?.exists([forum, count])
+}
+
 pub fn names_before(
     connection: &Connection,
     forum: u32,

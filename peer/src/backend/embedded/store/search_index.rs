@@ -1,13 +1,14 @@
-//! Narrows a search down to the messages that may match, with SQLite's FTS5.
+//! Narrows a search for words or for an author's name down to the messages that may match, with SQLite's FTS5.
 //!
 //! Triggers queue each message that changes, and the writer indexes the queue between its transactions. Queued messages count as
-//! candidates, so a search is complete while the index lags or is being built. The triggers also fire under an earlier release.
+//! candidates, so an index that lags or is being built is slow, but misses nothing. The triggers also fire under an earlier release.
 
 use std::collections::BTreeSet;
 
-use loop_atomjump::normalize;
+use loop_atomjump::{NAME_HOLDERS_MAX, look_of_name, normalize};
 use loop_proto::v1;
 use rusqlite::{Connection, TransactionBehavior, params};
+use sha2::{Digest, Sha256};
 
 use super::rows::{self, MESSAGE_COLUMNS};
 
@@ -25,14 +26,14 @@ const GRAM: usize = 3;
 /// Each prefix merges many lists of the index. Further short words are only checked in the candidates.
 const PREFIXES_MAX: usize = 2;
 
-/// The index stores neither texts nor positions. A release that changes [`normalize::for_search`] must build it anew.
+/// The index stores neither texts nor positions. A release that changes [`normalize::for_search`] or [`look_of_name`] must build it anew.
 const TABLES: &str = "
 CREATE VIRTUAL TABLE search_index USING fts5(tokens, content = '', contentless_delete = 1, detail = none, tokenize = 'ascii');
 CREATE TABLE search_queue (id INTEGER PRIMARY KEY) STRICT;
 CREATE TRIGGER search_insert AFTER INSERT ON tbl_ssshout BEGIN
     INSERT INTO search_queue VALUES (new.int_ssshout_id) ON CONFLICT DO NOTHING;
 END;
-CREATE TRIGGER search_update AFTER UPDATE OF var_shouted, int_layer_id ON tbl_ssshout BEGIN
+CREATE TRIGGER search_update AFTER UPDATE OF var_shouted, var_username, int_layer_id ON tbl_ssshout BEGIN
     INSERT INTO search_queue VALUES (new.int_ssshout_id) ON CONFLICT DO NOTHING;
 END;
 CREATE TRIGGER search_delete AFTER DELETE ON tbl_ssshout BEGIN
@@ -41,12 +42,23 @@ END;
 INSERT INTO search_queue SELECT int_ssshout_id FROM tbl_ssshout ORDER BY int_ssshout_id;
 ";
 
+// Conditions on messages. The parameters are the query, the forum, a time and an id. A plus keeps SQLite from going by that column.
+const BY_ID: &str = "+int_layer_id = ?2 AND int_ssshout_id IN (SELECT id FROM search_queue UNION ALL SELECT rowid FROM search_index(?1))";
+const IN_ORDER: &str = "int_layer_id = ?2 AND (+int_ssshout_id IN search_queue OR +int_ssshout_id IN (SELECT rowid FROM search_index(?1)))";
+const ALL: &str = "int_layer_id = ?2";
+const BELOW: &str = "enm_active = 'true' AND (date_when_shouted, int_ssshout_id) < (?3, ?4)";
+
 fn exists(connection: &Connection) -> rusqlite::Result<bool> {
     connection.prepare_cached("SELECT 1 FROM sqlite_schema WHERE name = 'search_index'")?.exists([])
 }
 
 fn has_rows(connection: &Connection, table: &str, count: u32) -> rusqlite::Result<bool> {
     connection.prepare_cached(&format!("SELECT 1 FROM {table} LIMIT 1 OFFSET ?1"))?.exists([count - 1])
+}
+
+/// Whether so few messages are queued that a look-up is quick.
+pub fn is_built(connection: &Connection) -> rusqlite::Result<bool> {
+    Ok(exists(connection)? && !has_rows(connection, "search_queue", SORTED_MAX)?)
 }
 
 /// Makes the index or adds one batch to it, in a transaction. Whether there was anything to do.
@@ -63,15 +75,20 @@ pub fn step(connection: &mut Connection) -> rusqlite::Result<bool> {
 
 fn index_batch(connection: &Connection) -> rusqlite::Result<()> {
     let mut statement = connection.prepare_cached(
-        "SELECT id, int_layer_id, var_shouted FROM search_queue LEFT JOIN tbl_ssshout ON int_ssshout_id = id \
+        "SELECT id, int_layer_id, var_shouted, var_username FROM search_queue LEFT JOIN tbl_ssshout ON int_ssshout_id = id \
          ORDER BY id LIMIT ?1",
     )?;
     let (mut queued, mut batch, mut bytes) = (statement.query([BATCH_MAX])?, Vec::new(), 0);
     while bytes < BATCH_BYTES_MAX
         && let Some(row) = queued.next()?
     {
-        let message: Option<(u32, String)> = Option::zip(row.get(1)?, row.get(2)?);
-        let tokens = message.map(|(forum, text)| tokens_of(forum, &text));
+        let tokens = match row.get(1)? {
+            Some(forum) => {
+                let name = name_token(forum, &look_of_name(row.get_ref(3)?.as_str()?));
+                Some(name + &tokens_of(forum, row.get_ref(2)?.as_str()?))
+            }
+            None => None,
+        };
         bytes += tokens.as_ref().map_or(0, String::len);
         batch.push((row.get::<_, u32>(0)?, tokens));
     }
@@ -109,22 +126,54 @@ pub fn candidates(
     if !exists(connection)? {
         return rows::older(connection, (forum, before), limit, visit);
     }
-    let (query, hits) = (query_of(forum, normalized), "SELECT rowid FROM search_index(:query)");
-    let all = format!("SELECT id FROM search_queue UNION ALL {hits}");
-    let mut nth = connection.prepare_cached(&format!("{all} LIMIT 1 OFFSET {SORTED_MAX}"))?;
-    // A plus keeps SQLite from going by that column.
-    let filter = if nth.exists([&query])? {
-        format!("int_layer_id = :forum AND (+int_ssshout_id IN search_queue OR +int_ssshout_id IN ({hits}))")
-    } else {
-        format!("+int_layer_id = :forum AND int_ssshout_id IN ({all})")
-    };
+    let query = query_of(forum, normalized);
     let mut statement = connection.prepare_cached(&format!(
-        "SELECT {MESSAGE_COLUMNS} FROM tbl_ssshout WHERE {filter} AND enm_active = 'true' \
-         AND (date_when_shouted, int_ssshout_id) < (:at, :id) \
-         ORDER BY date_when_shouted DESC, int_ssshout_id DESC LIMIT :limit"
+        "SELECT {MESSAGE_COLUMNS} FROM tbl_ssshout WHERE {} ORDER BY date_when_shouted DESC, int_ssshout_id DESC LIMIT ?5",
+        filter(connection, &query)?
     ))?;
     let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-    rows::show(statement.query(params![forum, query, rows::signed(before.0), before.1, limit])?, visit)
+    rows::show(statement.query(params![query, forum, rows::signed(before.0), before.1, limit])?, visit)
+}
+
+/// The first authors of names that look like this one, in a forum's active messages below a position.
+pub fn holders_of(
+    connection: &Connection,
+    (forum, before): (u32, (u64, u32)),
+    name: &str,
+) -> rusqlite::Result<Vec<v1::NameHolder>> {
+    let look = look_of_name(name);
+    let query = name_token(forum, &look);
+    let filter = if exists(connection)? { BY_ID } else { ALL };
+    let mut statement = connection.prepare_cached(&format!(
+        "SELECT var_username, int_author_id, MIN(int_ssshout_id) AS first FROM tbl_ssshout WHERE {filter} AND {BELOW} \
+         GROUP BY var_username, int_author_id ORDER BY first"
+    ))?;
+    let mut found = statement.query(params![query, forum, rows::signed(before.0), before.1])?;
+    let mut holders: Vec<v1::NameHolder> = Vec::new();
+    while holders.len() < NAME_HOLDERS_MAX
+        && let Some(row) = found.next()?
+    {
+        let (name, author_id): (String, _) = (row.get(0)?, row.get::<_, Option<u32>>(1)?.unwrap_or(0));
+        if look_of_name(&name) == look && holders.iter().all(|holder| holder.author_id != author_id) {
+            holders.push(v1::NameHolder { first_message: row.get(2)?, author_id, name });
+        }
+    }
+    Ok(holders)
+}
+
+/// The condition that suits the number of candidates.
+fn filter(connection: &Connection, query: &str) -> rusqlite::Result<String> {
+    let nth = format!(
+        "SELECT id FROM search_queue UNION ALL SELECT rowid FROM search_index(?1) LIMIT 1 OFFSET {SORTED_MAX}"
+    );
+    let are_many = connection.prepare_cached(&nth)?.exists([query])?;
+    Ok(format!("{} AND {BELOW}", if are_many { IN_ORDER } else { BY_ID }))
+}
+
+/// A hash, because a name may have any characters. Names with the same one are told apart in the candidates.
+fn name_token(forum: u32, look: &str) -> String {
+    let [a, b, c, d, ..]: [u8; 32] = Sha256::digest(look).into();
+    format!("{forum}n{:x}", u32::from_be_bytes([a, b, c, d]))
 }
 
 /// The characters of a word as the tokenizer keeps them together. Punctuation moves to a private range, where a clash only adds candidates.
@@ -267,6 +316,40 @@ mod tests {
         let connection = connect(dir.path());
         assert_eq!((steps, found(&connection, "hub", true)), (7, (vec![9000, 1], 2)));
         assert_eq!(found(&connection, "ea", true), (found(&connection, "ea", false).0, 6024));
+    }
+
+    #[test]
+    fn the_holders_of_a_name_are_the_same_without_the_index_from_its_queue_and_from_it() {
+        let by = |id, forum_id, name: &str, author, active| {
+            let (author_name, author_id) = (name.to_owned(), Some(author));
+            Change::Message(v1::MessageStored {
+                id,
+                forum_id,
+                author_name,
+                author_id,
+                active,
+                ..Default::default()
+            })
+        };
+        let mut rows =
+            vec![by(1, 17, "Ann", 1, true), by(2, FORUM, "Ann", 2, false), by(3, FORUM, "Anne", 3, true)];
+        rows.extend([
+            by(4, FORUM, "Аnn", 4, true),
+            by(5, FORUM, "ANN", 4, true),
+            by(6, FORUM, "Ann", 2, true),
+        ]);
+        rows.extend((7..30).map(|id| by(id, FORUM, "ann", id, true)));
+        let dir = tempfile::tempdir().unwrap();
+        let mut connection = connect(dir.path());
+        write(&mut connection, &[rows, filler(MESSAGES_MIN)].concat());
+        for _ in 0..3 {
+            let below = |id| {
+                let holders = holders_of(&connection, (FORUM, (0, id)), "Ann").unwrap();
+                Vec::from_iter(holders.iter().map(|holder| (holder.first_message, holder.author_id)))
+            };
+            assert_eq!((below(8), below(100).len()), (vec![(4, 4), (6, 2), (7, 7)], NAME_HOLDERS_MAX));
+            assert!(step(&mut connection).unwrap());
+        }
     }
 
     #[test]

@@ -1,0 +1,133 @@
+//! What takes a hub's memory, and when the replicated state is about to outgrow a hub's budget.
+//!
+//! The state is the same on every hub, so no budget can limit it. Its size is estimated from the number of entries in each table.
+
+use loop_proto::v1;
+use loop_raft_store::machine::HubState;
+use metrics::gauge;
+
+use super::seen::Health;
+
+const MIB: u64 = 1 << 20;
+
+/// Says how many bytes something takes now.
+type Gauge<T> = Box<dyn Fn() -> T + Send + Sync>;
+
+/// What a hub knows of its memory beside the state.
+pub(super) struct Memory {
+    budget_bytes: u64,
+    windows: Gauge<u64>,
+    resident: Gauge<Option<u64>>,
+}
+
+/// The bytes of each table. `docs/scaling.md` has the same figures.
+fn tables(state: &HubState) -> [(&'static str, u64); 14] {
+    let counts = state.counts();
+    let each = |count: usize, bytes: u64| count as u64 * bytes;
+    [
+        ("records", counts.records_bytes),
+        ("open tasks", counts.open_tasks_bytes),
+        ("records aside", counts.aside_bytes),
+        ("receipts", counts.receipts_bytes + each(counts.receipts, 30) + each(counts.proposals, 50)),
+        ("sessions", counts.sessions_bytes + each(counts.sessions, 100)),
+        ("fingerprints", each(counts.known_messages, 12)),
+        ("tombstones", each(state.tombstones().len(), 13)),
+        ("authors", each(state.authors().len(), 22)),
+        ("forums", each(counts.forums, 1000)),
+        ("accounts", each(counts.accounts, 500)),
+        ("images", each(counts.uploads + counts.content_files, 765)),
+        ("sites", state.sites().bytes()),
+        ("unfinished messages", each(counts.open_messages, 300)),
+        ("peers", each(counts.peers, 1000)),
+    ]
+}
+
+impl Health {
+    /// Reports the hub's memory from now on. The two functions give the bytes of its windows and of its process.
+    pub fn watch_memory(
+        &self,
+        budget_bytes: u64,
+        windows: impl Fn() -> u64 + Send + Sync + 'static,
+        resident: impl Fn() -> Option<u64> + Send + Sync + 'static,
+    ) {
+        self.memory.get_or_init(|| Memory {
+            budget_bytes,
+            windows: Box::new(windows),
+            resident: Box::new(resident),
+        });
+    }
+
+    pub(crate) fn memory(&self) -> Option<v1::MemoryStatus> {
+        let Memory { budget_bytes, windows, resident } = self.memory.get()?;
+        let tables = self.log.read(tables);
+        let parts = tables.into_iter().chain([("windows", windows())]);
+        let mut parts: Vec<_> =
+            parts.map(|(name, bytes)| v1::MemoryPart { name: name.to_owned(), bytes }).collect();
+        parts.sort_by_key(|part| std::cmp::Reverse(part.bytes));
+        let state_bytes = tables.iter().map(|(_, bytes)| bytes).sum();
+        Some(v1::MemoryStatus { budget_bytes: *budget_bytes, resident_bytes: resident(), state_bytes, parts })
+    }
+
+    /// Sets the gauges too.
+    pub(super) fn memory_warning(&self) -> Option<String> {
+        let memory = self.memory()?;
+        gauge!("loop_memory_budget_bytes").set(memory.budget_bytes as f64);
+        gauge!("loop_memory_state_bytes").set(memory.state_bytes as f64);
+        gauge!("loop_memory_resident_bytes")
+            .set(memory.resident_bytes.map_or(f64::NAN, |bytes| bytes as f64));
+        warning(self.mesh.group.own_id(), &memory, &self.mesh.group.others.memory_budgets())
+    }
+}
+
+/// The other half of a budget is for the program, its caches and buffers, and the copies that a snapshot holds on to.
+fn warning(own: u64, memory: &v1::MemoryStatus, others: &[(u64, u64)]) -> Option<String> {
+    let budgets = others.iter().copied().chain([(own, memory.budget_bytes)]);
+    let (hub, smallest) = budgets.min_by_key(|(_, budget)| *budget)?;
+    if memory.state_bytes > smallest / 2 {
+        let tables = memory.parts.iter().filter(|part| part.name != "windows").take(2);
+        let largest: Vec<_> = tables.map(|part| format!("{} {} MiB", part.name, part.bytes / MIB)).collect();
+        return Some(format!(
+            "the replicated state takes about {} MiB ({}), more than half of the {} MiB of h{hub}: give that hub more memory and a \
+             higher --memory-mib before it runs out. Nothing is dropped to make room",
+            memory.state_bytes / MIB,
+            largest.join(", "),
+            smallest / MIB
+        ));
+    }
+    memory.resident_bytes.filter(|resident| *resident > memory.budget_bytes).map(|resident| {
+        format!(
+            "h{own} takes {} MiB of memory, more than its budget of {} MiB: raise --memory-mib if the machine has more, or lower \
+             --connections-max and --window-mib",
+            resident / MIB,
+            memory.budget_bytes / MIB
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hub_with_the_smallest_budget_is_named_before_the_state_fills_it() {
+        let warned = |state_mib, resident_mib, other_mib| {
+            let parts = [("windows", 90), ("sessions", 70), ("receipts", 9), ("sites", 1)];
+            let memory = v1::MemoryStatus {
+                budget_bytes: 512 * MIB,
+                resident_bytes: Some(resident_mib * MIB),
+                state_bytes: state_mib * MIB,
+                parts: parts
+                    .map(|(name, mib)| v1::MemoryPart { name: name.into(), bytes: mib * MIB })
+                    .to_vec(),
+            };
+            warning(1, &memory, &[(2, other_mib * MIB)]).unwrap_or_default()
+        };
+        assert_eq!([warned(128, 512, 256), warned(256, 400, 1024)], ["", ""]);
+        assert!(
+            warned(129, 200, 256)
+                .contains("129 MiB (sessions 70 MiB, receipts 9 MiB), more than half of the 256 MiB of h2")
+        );
+        assert!(warned(257, 400, 1024).contains("512 MiB of h1"));
+        assert!(warned(100, 513, 256).starts_with("h1 takes 513 MiB"));
+    }
+}

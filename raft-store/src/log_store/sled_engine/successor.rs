@@ -1,0 +1,211 @@
+//! Moves the log into the next generation, which is the only way to make sled give up bytes: its file never shrinks.
+//!
+//! For a scrub, the successor gets the new entries, and takes over once the older ones are purged. For a compaction, it gets copies of the
+//! entries that are left after a purge, a few between two writes, and takes over when it has all. So no write waits for a long copy.
+
+use super::{META_KEY, SledEngine, generations, open_db, read_meta};
+use crate::log_store::{
+    engine::{EngineReader, Record},
+    error::LogError,
+};
+
+/// A smaller file is not worth a compaction.
+const COMPACTED_BYTES_MIN: u64 = 16 << 20;
+/// What one step of a compaction copies, beyond what was appended since the last one.
+const STEP_BYTES: usize = 1 << 20;
+
+/// The next generation.
+pub(super) struct Successor {
+    engine: SledEngine,
+    /// It takes over once the entries below this index are purged.
+    first: u64,
+    /// `None`: it has all entries from `first` on, and gets each new one.
+    backlog: Option<Backlog>,
+}
+
+/// What a compaction has yet to copy.
+struct Backlog {
+    from: u64,
+    /// Bytes that were appended since its last step.
+    appended: usize,
+}
+
+impl Successor {
+    pub(super) fn append(&mut self, records: &[Record]) -> Result<(), LogError> {
+        match &mut self.backlog {
+            Some(backlog) => {
+                backlog.appended += records.iter().map(|record| record.bytes.len()).sum::<usize>()
+            }
+            None => self.engine.do_append(records)?,
+        }
+        Ok(())
+    }
+
+    pub(super) fn truncate(&mut self, next: u64) -> Result<(), LogError> {
+        if let Some(backlog) = &mut self.backlog {
+            backlog.from = backlog.from.min(next);
+        }
+        self.engine.do_truncate(next)
+    }
+}
+
+impl SledEngine {
+    pub(super) fn do_rotate(&mut self, first: u64) -> Result<(), LogError> {
+        self.begin_successor(first, None)
+    }
+
+    /// Begins a compaction if at least half of the file's entries are purged, or does its next step. Whether there are more steps.
+    pub(super) fn do_compact(&mut self) -> Result<bool, LogError> {
+        let (first, end, reader) = (self.first_kept, self.next, self.sled_reader());
+        let Some(successor) = &mut self.successor else {
+            let bytes = self.file.metadata().map_err(LogError::io(&self.dir, "measure sled's file"))?.len();
+            let is_due = bytes >= COMPACTED_BYTES_MIN
+                && first.saturating_sub(self.first_stored) > end.saturating_sub(first);
+            if is_due {
+                self.begin_successor(first, Some(Backlog { from: first, appended: 0 }))?;
+            }
+            return Ok(is_due);
+        };
+        let Some(backlog) = successor.backlog.take() else { return Ok(false) };
+        let records = reader.read(backlog.from.max(first)..end, STEP_BYTES + backlog.appended)?;
+        successor.engine.do_append(&records)?;
+        if let Some(from) = records.last().map(|last| last.index + 1).filter(|from| *from < end) {
+            successor.backlog = Some(Backlog { from, appended: 0 });
+            return successor.engine.do_sync().map(|()| true);
+        }
+        self.switch_if_due().map(|()| false)
+    }
+
+    fn begin_successor(&mut self, first: u64, backlog: Option<Backlog>) -> Result<(), LogError> {
+        let io = LogError::io(&self.dir, "begin a new database");
+        // An earlier successor has entries that must go too. It may still write to its folder, so the number is not used again.
+        let abandoned = self.successor.take().map(|successor| successor.engine);
+        let generation = abandoned.as_ref().map_or(self.generation, |engine| engine.generation) + 1;
+        generations::recover(&self.dir)
+            .and_then(|_| generations::begin(&self.dir, generation))
+            .map_err(io)?;
+        abandoned.into_iter().for_each(Self::close_in_background);
+        let db = open_db(&self.dir, generation, self.cache_bytes)?;
+        let (engine, _) = Self::load(&self.dir, (generation, self.cache_bytes), db)?;
+        self.successor = Some(Box::new(Successor { engine, first, backlog }));
+        Ok(())
+    }
+
+    /// Goes on in the next generation and deletes this one, if that has all entries that are not purged.
+    pub(super) fn switch_if_due(&mut self) -> Result<(), LogError> {
+        let is_due = |next: &mut Box<Successor>| next.backlog.is_none() && next.first <= self.first_kept;
+        let Some(successor) = self.successor.take_if(is_due) else { return Ok(()) };
+        let mut next = successor.engine;
+        (next.first_stored, next.next) = (successor.first, self.next);
+        if let Some(meta) = self.meta_tree.get(META_KEY).map_err(|error| self.sled(error))? {
+            next.do_save_meta(&read_meta(&meta).ok_or_else(|| self.damaged_meta())?)?;
+        }
+        next.do_sync()?;
+        generations::commit(&self.dir, next.generation)
+            .map_err(LogError::io(&self.dir, "switch to the new database"))?;
+
+        // Readers share the map of trees, so the new engine keeps that one.
+        std::mem::swap(&mut *self.trees.write(), &mut *next.trees.write());
+        std::mem::swap(&mut self.trees, &mut next.trees);
+        std::mem::replace(self, next).close_in_background();
+        Ok(())
+    }
+
+    /// Closes a deleted generation, which no write should wait for.
+    fn close_in_background(self) {
+        // sled holds a lock on its file for as long as it uses it.
+        loop_proto::unlinked::free_in_background(&self.file, &self.dir);
+        drop(std::thread::Builder::new().name("raft-log-close".into()).spawn(move || drop(self)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{ops::Range, path::Path};
+
+    use loop_proto::v1::LogId;
+
+    use super::{super::TREE_INDEXES, *};
+    use crate::log_store::engine::{LogEngine, Meta};
+
+    const CACHE_BYTES: u64 = 1 << 20;
+
+    fn purge_below(engine: &mut SledEngine, first: u64) {
+        let purged = Some(LogId { index: first - 1, ..LogId::default() });
+        engine.save_meta(&Meta { purged, ..Meta::default() }).unwrap();
+        engine.sync().unwrap();
+        engine.release().unwrap();
+    }
+
+    fn records(indexes: Range<u64>, term: u8) -> Vec<Record> {
+        indexes.map(|index| Record { index, bytes: [term, index as u8].repeat(5000).into() }).collect()
+    }
+
+    /// 20 MB, of which the entries from 1,600 on are left.
+    fn mostly_purged(dir: &Path) -> SledEngine {
+        let (mut engine, _) = SledEngine::open(dir, CACHE_BYTES).unwrap();
+        engine.append(&records(0..2000, 1)).unwrap();
+        purge_below(&mut engine, 900);
+        assert!(!engine.compact().unwrap(), "less than half is purged");
+        purge_below(&mut engine, 1600);
+        engine
+    }
+
+    fn all(engine: &SledEngine) -> Vec<Record> {
+        engine.reader().read(engine.first_kept..u64::MAX, usize::MAX).unwrap()
+    }
+
+    #[test]
+    fn a_compaction_shrinks_the_file_and_keeps_what_is_written_meanwhile() {
+        let temp = tempfile::tempdir().unwrap();
+        let mut engine = mostly_purged(temp.path());
+        assert!((0..3).all(|_| engine.compact().unwrap()));
+        // Among what has been copied.
+        engine.truncate(1700).unwrap();
+        engine.append(&records(1700..2100, 2)).unwrap();
+        purge_below(&mut engine, 1650);
+        while engine.compact().unwrap() {}
+        engine.append(&records(2100..2101, 2)).and_then(|()| engine.sync()).unwrap();
+
+        let expected = [records(1650..1700, 1), records(1700..2101, 2)].concat();
+        assert!(all(&engine) == expected && !engine.compact().unwrap());
+        assert_eq!(generations::list(temp.path()).unwrap(), [1]);
+        assert!(engine.file.metadata().unwrap().len() < 12 << 20);
+        drop(engine);
+        assert!(all(&SledEngine::open(temp.path(), CACHE_BYTES).unwrap().0) == expected);
+    }
+
+    #[test]
+    fn a_restart_or_a_scrub_in_a_compaction_loses_nothing() {
+        let temp = tempfile::tempdir().unwrap();
+        let mut engine = mostly_purged(temp.path());
+        assert!((0..2).all(|_| engine.compact().unwrap()));
+        drop(engine);
+        let (mut engine, _) = SledEngine::open(temp.path(), CACHE_BYTES).unwrap();
+        assert!(all(&engine) == records(1600..2000, 1));
+
+        assert!((0..2).all(|_| engine.compact().unwrap()));
+        engine.rotate(2000).and_then(|()| engine.append(&records(2000..2001, 1))).unwrap();
+        assert!(!engine.compact().unwrap() && all(&engine) == records(1600..2001, 1));
+        purge_below(&mut engine, 2000);
+        assert!(all(&engine) == records(2000..2001, 1));
+        assert_eq!(generations::list(temp.path()).unwrap(), [2]);
+    }
+
+    #[test]
+    fn purge_during_a_scrub_leaves_old_trees_to_the_switch() {
+        let temp = tempfile::tempdir().unwrap();
+        let (mut engine, _) = SledEngine::open(temp.path(), CACHE_BYTES).unwrap();
+        let record = |index| Record { index, bytes: "entry".into() };
+        let trees = |engine: &SledEngine| engine.trees.read().keys().copied().collect::<Vec<_>>();
+        engine.append(&[record(TREE_INDEXES - 1), record(TREE_INDEXES)]).unwrap();
+        engine.rotate(TREE_INDEXES + 1).unwrap();
+        engine.append(&[record(TREE_INDEXES + 1)]).unwrap();
+
+        purge_below(&mut engine, TREE_INDEXES);
+        assert_eq!(trees(&engine), [0, 1]);
+
+        purge_below(&mut engine, TREE_INDEXES + 1);
+        assert_eq!((trees(&engine), generations::list(temp.path()).unwrap()), (vec![1], vec![1]));
+    }
+}

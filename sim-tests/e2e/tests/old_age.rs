@@ -1,0 +1,103 @@
+//! A standalone server with little memory, and a forum with more names than a window remembers.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use loop_proto::ids::ForumKey;
+use loop_sim_tests::{
+    client::client,
+    expect::eventually,
+    installation::{Installation, PATIENCE},
+    system::binary,
+};
+use rusqlite::Connection;
+use serde_json::{Value, json};
+use tokio::process::Command;
+
+const FORUM: &str = "ajps_old";
+const MESSAGES: u32 = 21_000;
+
+/// Each message has a name of its own, and the first one is about rhubarb.
+async fn import_forum(hub: &Installation) -> Result<()> {
+    let row = |n: u32| {
+        let text = format!("Writer {n}: {}", if n == 0 { "rhubarb" } else { "tea" });
+        format!("({},178,'{text}','{text}','2024-07-01 12:00:00','Writer {n}')", 3000 + n)
+    };
+    let dump = format!(
+        "INSERT INTO tbl_layer (int_layer_id, passcode) VALUES (178,'{}');\n\
+         INSERT INTO tbl_ssshout (int_ssshout_id, int_layer_id, var_shouted, var_shouted_processed, date_when_shouted, var_username) \
+         VALUES {};\n-- Dump completed on 2026-11-21 03:49:23\n",
+        ForumKey::of_name(FORUM.as_bytes()).to_hex(),
+        Vec::from_iter((0..MESSAGES).map(row)).join(",\n")
+    );
+    let folder = tempfile::tempdir()?;
+    std::fs::write(folder.path().join("server.sql"), dump)?;
+    for line in ["import server.sql", "export --for-hubs moving.loop"] {
+        let mut peer = Command::new(binary("loop-peer"));
+        peer.current_dir(folder.path()).args(line.split(' ')).args(["--data-dir", "data"]);
+        let output = peer.output().await?;
+        ensure!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+    }
+    hub.done(&format!("import {}", folder.path().join("moving.loop").display())).await.map(drop)
+}
+
+async fn wait_for_queue_below(database: &Connection, most: u32) {
+    eventually("indexed", PATIENCE, || async {
+        let queued: u32 = database.query_row("SELECT count(*) FROM search_queue", [], |row| row.get(0))?;
+        ensure!(queued < most, "{queued} messages are queued");
+        Ok(())
+    })
+    .await;
+}
+
+/// The name that a newcomer's message is shown under.
+async fn shown_name(hub: &Installation, name: &str) -> Result<Value> {
+    let post = client(PATIENCE).post(format!("{}/api/v1/messages", hub.url));
+    let post = post.header("content-type", "application/json");
+    let post = post.body(json!({"forum": FORUM, "text": "hello", "name": name}).to_string());
+    let posted: Value = serde_json::from_slice(&post.send().await?.error_for_status()?.bytes().await?)?;
+    Ok(get(hub, &format!("messages/{}?forum={FORUM}", posted["id"])).await?["author"]["name"].take())
+}
+
+async fn get(hub: &Installation, path: &str) -> Result<Value> {
+    let answer = client(Duration::from_secs(30)).get(format!("{}/api/v1/{path}", hub.url)).send().await?;
+    Ok(serde_json::from_slice(&answer.error_for_status()?.bytes().await?)?)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_word_and_name_is_found_after_a_kill_while_the_index_was_built() -> Result<()> {
+    let mut hub = Installation::hub()?;
+    hub.start("--standalone --memory-mib 512")?;
+    hub.ready().await;
+    import_forum(&hub).await?;
+    hub.kill().await?;
+
+    // As an earlier release leaves it.
+    let database = Connection::open(hub.data_dir().join("anchor/loop.sqlite3"))?;
+    database.execute_batch(
+        "DROP TRIGGER search_insert; DROP TRIGGER search_update; DROP TRIGGER search_delete; \
+         DROP TABLE search_index; DROP TABLE search_queue",
+    )?;
+    hub.start("")?;
+    wait_for_queue_below(&database, MESSAGES - 2000).await;
+    hub.kill().await?;
+    assert!(hub.starts().await?);
+    wait_for_queue_below(&database, 256).await;
+
+    let found = get(&hub, &format!("search?forum={FORUM}&q=HUBAR")).await?;
+    assert_eq!(
+        (&found["messages"][0]["text"], &found["unsearched"]),
+        (&json!("rhubarb"), &json!(false)),
+        "{found}"
+    );
+    assert_eq!(shown_name(&hub, "writer 20400").await?, "writer 20400 ➁");
+    assert_eq!(shown_name(&hub, "Somebody else").await?, "Somebody else");
+    hub.done("bounds set drafting=0").await?;
+    assert_eq!(shown_name(&hub, "Writer 7").await?, "Writer 7 ➁", "a peer's execution knows them too");
+
+    let memory = hub.done("status").await?["memory"].take();
+    assert_eq!(memory["budget_bytes"], 512 << 20);
+    assert!(memory["parts"]["fingerprints"].as_u64() > Some(12 * u64::from(MESSAGES)), "{memory}");
+    assert!(memory["resident_bytes"].as_u64() > memory["state_bytes"].as_u64(), "{memory}");
+    Ok(())
+}
