@@ -1,5 +1,6 @@
 // A standalone server grows old: `node age.mjs PROGRAMS [MESSAGES,MESSAGES…] [HUB FLAGS…]`. It prints a line of JSON for each size, and
-// one for a scrub, a backup and a restore of the last. Half of the messages are in one forum, and each visitor writes ten.
+// one for a scrub, a backup and a restore of the last. Half of the messages are in one forum, and each visitor writes ten,
+// or as many as `PER_VISITOR` says.
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,6 +15,7 @@ import { promisify } from 'node:util';
 
 const WRITERS = 32;
 const SMALL_FORUMS = 2000;
+const PER_VISITOR = Number(process.env.PER_VISITOR ?? 10);
 /** The rate is that of the last so many posts. */
 const TIMED_POSTS = 100_000;
 /** On a server that grew slowly, few writes would be this young. */
@@ -94,7 +96,7 @@ const post = (forum, visitor, number, text) => `/index.php?action=ssshout&typing
  * @param {number} number
  */
 function nthPost(number) {
-  const visitor = Math.floor(number / 1000) * 100 + (number % 100);
+  const visitor = Math.floor(number / (100 * PER_VISITOR)) * 100 + (number % 100);
   const forum = visitor % 2 ? `small${(visitor >> 1) % SMALL_FORUMS}` : 'big';
   return post(forum, visitor, number, `somebody+says+a+few+words+about+item${number % 4999}+and+then+about+item${number % 69_997}+as+well`);
 }

@@ -60,7 +60,7 @@ pub(crate) trait LogEngine: Send {
     /// Lets `release` delete every file that has been written so far, once the entries below `next` are purged.
     fn rotate(&mut self, next: u64) -> Result<(), LogError>;
     /// Does a short step of giving back what `release` cannot. Whether there are more.
-    fn compact(&mut self) -> Result<bool, LogError> {
+    fn compact(&mut self, _may_begin: bool) -> Result<bool, LogError> {
         Ok(false)
     }
 

@@ -294,14 +294,15 @@ impl LogStore {
 
     /// Does a short step of shrinking files that mostly have purged entries. Whether there are more.
     ///
-    /// This takes room for a copy of the log, and releases without scrubs cannot read the log afterwards.
-    pub async fn compact(&self) -> bool {
+    /// That takes room for a copy of the log, and releases without scrubs cannot read the log afterwards. Without `may_begin`, it only
+    /// goes on with what was begun.
+    pub async fn compact(&self, may_begin: bool) -> bool {
         // The files of the segment engine go whole.
         if self.inner.engine == Engine::Segment {
             return false;
         }
         let (has_more, told) = oneshot::channel();
-        self.submit(|_| Ok(Op::Compact(has_more))).is_ok() && told.await == Ok(true)
+        self.submit(|_| Ok(Op::Compact { may_begin, has_more })).is_ok() && told.await == Ok(true)
     }
 
     /// The directory it lives in.

@@ -62,7 +62,10 @@ pub(crate) enum Op {
     /// Done when the space of what has been purged is given back.
     Release(Done),
     /// See [`LogEngine::compact`].
-    Compact(oneshot::Sender<bool>),
+    Compact {
+        may_begin: bool,
+        has_more: oneshot::Sender<bool>,
+    },
 }
 
 enum Waiter {
@@ -239,8 +242,10 @@ impl Wal {
                 group.waiters.push(Waiter::Other(done));
                 (group.purged, group.sync) = (true, true);
             }
-            // Whoever asked may have given up.
-            Op::Compact(has_more) => drop(has_more.send(healthy && self.engine.compact()?)),
+            Op::Compact { may_begin, has_more } => {
+                // Whoever asked may have given up.
+                let _ = has_more.send(healthy && self.engine.compact(may_begin)?);
+            }
             Op::Purge(id) => {
                 self.next = self.next.max(id.index() + 1);
                 self.meta.purged = Some(log_id_to_proto(&id));

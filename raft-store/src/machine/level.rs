@@ -110,6 +110,8 @@ pub const INVITATIONS: u32 = 22;
 pub const CONFINEMENT: u32 = 23;
 /// From here on sites have conversations and an outbox for mail and webhooks, and can be support desks.
 pub const OUTBOX: u32 = 24;
+/// From here on the leader's ticks clear many lapsed receipts at once.
+pub(super) const TICKS_CLEAR_RECEIPTS: u32 = 24;
 /// The newest level that this version knows.
 pub const KNOWN: u32 = 24;
 

@@ -101,6 +101,7 @@ pub struct Applied {
 pub fn apply(state: &mut HubState, stamped: Stamped) -> Applied {
     let mut events = Vec::new();
     clock::advance(state, stamped.at);
+    let is_tick = matches!(stamped.command, Command::NotePresence(_));
     let kind = match decide::decide(state, stamped) {
         Ok(decision) => {
             for change in decision.changes {
@@ -110,7 +111,7 @@ pub fn apply(state: &mut HubState, stamped: Stamped) -> Applied {
         }
         Err(rejection) => v1::outcome::Kind::Rejection(rejection),
     };
-    if let Some(upkeep) = decide::upkeep(state) {
+    if let Some(upkeep) = decide::upkeep(state, is_tick) {
         evolve::upkeep(state, upkeep, &mut events);
     }
     Applied { outcome: v1::Outcome { kind: Some(kind) }, events }

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use loop_proto::ids::RequestId;
-use loop_raft_store::machine::Bounds;
+use loop_raft_store::machine::{Bounds, level};
 
 use crate::story::{Answer, Story, request_id};
 
@@ -206,4 +206,26 @@ fn time_never_falls_along_the_log() {
     story.write(178, "hello", "");
     assert_eq!(story.state.now(), before);
     assert_eq!(story.state.open_tasks().next().unwrap().at, before);
+}
+
+#[test]
+fn one_tick_clears_the_lapsed_receipts_of_a_burst_from_its_level_on() {
+    for (level, left) in [(level::OUTBOX - 1, 12), (level::OUTBOX, 0)] {
+        let mut story =
+            Story::with_a_forum(Bounds { receipt_age_ms: 1000, ..Bounds::STANDARD }).at_level(level);
+        for number in 0..20 {
+            story.write(178, &format!("hello {number}"), "s1");
+            story.answer(Answer {
+                task: story.state.newest(),
+                forum: 178,
+                peer: 1,
+                epoch: 1,
+                ..Answer::default()
+            });
+        }
+        assert_eq!(story.state.counts().receipts, 20);
+        story.later(1000);
+        story.tick();
+        assert_eq!(story.state.counts().receipts, left);
+    }
 }

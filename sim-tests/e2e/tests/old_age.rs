@@ -95,6 +95,10 @@ async fn every_word_and_name_is_found_after_a_kill_while_the_index_was_built() -
     hub.done("bounds set drafting=0").await?;
     assert_eq!(shown_name(&hub, "Writer 7").await?, "Writer 7 ➁", "a peer's execution knows them too");
 
+    let bounds = hub.done("bounds show").await?;
+    let fingerprints =
+        bounds["bounds"].as_array().into_iter().flatten().find(|bound| bound["name"] == "fingerprints");
+    assert_eq!(fingerprints.map(|bound| &bound["value"]), Some(&json!(32_000_000)));
     let memory = hub.done("status").await?["memory"].take();
     assert_eq!(memory["budget_bytes"], 512 << 20);
     assert!(memory["parts"]["fingerprints"].as_u64() > Some(12 * u64::from(MESSAGES)), "{memory}");

@@ -348,22 +348,24 @@ impl Windows {
         deadline: Instant,
     ) -> Result<Page, CallError> {
         let which = Which::Newest(Some(place));
-        let ask = async |sought: &Sought, only| {
+        let ask = async |sought: &Sought, only: Option<&[PeerId]>| {
             let question =
                 |state: &HubState| Some(Question::new(state, forum, which, FOUND_MESSAGES)?.about(sought));
-            Ok(self.ask(question, only, deadline).await?.1)
+            // If these are slow, time is left to ask the others.
+            let share = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 3;
+            Ok(self.ask(question, only, if only.is_some() { share } else { deadline }).await?.1)
         };
         if only.is_some() {
             return ask(sought, only).await;
         }
         let serving: Vec<_> =
             self.cache.state.read(|state| state.forum(forum).into_iter().flat_map(Forum::serving).collect());
-        let (count, indexed) = (serving.len(), self.indexed(serving));
-        if (1..count).contains(&indexed.len()) {
-            match ask(sought, Some(&indexed)).await {
-                Err(CallError::NoPeer) => {}
-                found => return found,
-            }
+        let present = self.rows.capable(serving, v1::Capability::NormalizedSearch);
+        let (count, indexed) = (present.len(), self.indexed(present));
+        if (1..count).contains(&indexed.len())
+            && let Ok(page) = ask(sought, Some(&indexed)).await
+        {
+            return Ok(page);
         }
         // Where only older peers have the forum, they find what is written as it was typed.
         match (ask(sought, None).await, sought.without_normalizing()) {

@@ -5,7 +5,10 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use loop_proto::v1::{self, RejectionCode, command::Body};
-use loop_raft_store::machine::{HubState, level, settable::SETTABLE};
+use loop_raft_store::machine::{
+    Bounds, HubState, level,
+    settable::{SETTABLE, Settable},
+};
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::sleep;
 
@@ -23,7 +26,7 @@ impl Membership {
             self.keep_secret();
             let (is_founded, current) = self.log.read(|state| (state.is_founded(), state.level()));
             if self.raft.is_leader() {
-                let founding = self.founding();
+                let founding = self.founding(current);
                 if let Some(level) = self.known_by_all().filter(|level| *level > current) {
                     self.raise(level).await;
                 } else if !is_founded && level::needed(&founding) <= current {
@@ -65,15 +68,19 @@ impl Membership {
         }
     }
 
-    fn founding(&self) -> Body {
+    fn founding(&self, current: u32) -> Body {
         let bounds = self.config.founding_bounds;
-        let value = |bound: &loop_raft_store::machine::settable::Settable| v1::BoundValue {
-            bound: bound.number,
-            value: bound.get(&bounds),
+        let value = |bound: &Settable| v1::BoundValue { bound: bound.number, value: bound.get(&bounds) };
+        // A later bound must not keep a group with older hubs from being founded.
+        let is_set = |bound: &&Settable| {
+            bound.number <= level::EARLY_BOUNDS_LAST
+                || bound.get(&bounds) != bound.get(&Bounds::STANDARD)
+                    && level::of_bound(bound.number) <= current
         };
-        // Later bounds have no option, and would keep a group with older hubs from being founded.
-        let early = SETTABLE.iter().filter(|bound| bound.number <= level::EARLY_BOUNDS_LAST);
-        Body::SetBounds(v1::SetBounds { bounds: early.map(value).collect(), founding: true })
+        Body::SetBounds(v1::SetBounds {
+            bounds: SETTABLE.iter().filter(is_set).map(value).collect(),
+            founding: true,
+        })
     }
 
     async fn found(&self, founding: Body) {

@@ -65,12 +65,12 @@ impl Scrubber {
         }
     }
 
-    /// Below that level, a hub may go back to a release that would not find the log's new files.
+    /// One that has begun is finished whatever the disk has left, because that frees space.
     async fn compact(&self, log: &AgreedLog) {
-        while log.read(HubState::level) >= level::ERASURE
-            && log.has_disk_space()
-            && let Some(log_store) = self.log_store.upgrade()
-            && log_store.compact().await
+        // Below that level, a hub may go back to a release that would not find the log's new files.
+        let may_begin = log.read(HubState::level) >= level::ERASURE && log.has_disk_space();
+        while let Some(log_store) = self.log_store.upgrade()
+            && log_store.compact(may_begin).await
         {}
     }
 

@@ -7,7 +7,7 @@ use loop_proto::{
     ids::{ForumId, PeerId},
     v1::{self, command},
 };
-use loop_raft_store::machine::{Forum, HubState, Replica, aside::ENDED_MAX, level};
+use loop_raft_store::machine::{Forum, HubState, Replica, aside::ENDED_MAX, level, state::Counts};
 use tokio::time::Instant;
 
 use super::{
@@ -18,6 +18,8 @@ use super::{
 
 /// Records kept although everybody has them: a peer that reconnects with an older cursor finds them still there.
 const KEEP: u64 = 10_000;
+/// Fewer are kept where they take more than this, as those of an import do.
+const KEEP_BYTES: u64 = 16 << 20;
 /// Not worth a log entry below this.
 const TRIM_MIN: u64 = 1_000;
 /// Nor below this part of what the log may hold, which lets a small log be trimmed in time.
@@ -60,7 +62,7 @@ impl Trimming {
         let kept = self.durable_watermark;
         let (through, durable_watermark) = cx.log.read(|state| {
             let eager = breakage::is_on(Breakage::TrimPastSeeding);
-            let (worth_max, keep) = if eager { (1, 0) } else { (TRIM_MIN, KEEP) };
+            let (worth_max, keep) = if eager { (1, 0) } else { worth_and_keep(&state.counts()) };
             let worth = (state.bounds().records_max / TRIM_PART).clamp(1, worth_max);
             if state.newest() < state.durable_watermark().min(state.trimmed_through()) + worth {
                 return (0, None);
@@ -138,6 +140,12 @@ impl Trimming {
     }
 }
 
+/// How many records are worth a trim at most, and how many it leaves.
+fn worth_and_keep(counts: &Counts) -> (u64, u64) {
+    let keep = KEEP.min(KEEP_BYTES * counts.records.max(1) as u64 / counts.records_bytes.max(1));
+    ((TRIM_MIN * keep / KEEP).max(1), keep)
+}
+
 /// Where a peer is, or was when this leader saw it last.
 fn position(watch: &Watch, present: &Present, peer: PeerId) -> Option<Position> {
     match present.peers.get(&peer) {
@@ -160,6 +168,16 @@ fn slowest(peers: impl Iterator<Item = PeerId>, cursor: impl Fn(PeerId) -> Optio
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn of_large_records_fewer_are_kept() {
+        let none = HubState::new(loop_raft_store::machine::Bounds::STANDARD).counts();
+        let of = |records, each: u64| {
+            worth_and_keep(&Counts { records, records_bytes: records as u64 * each, ..none })
+        };
+        assert_eq!([of(0, 0), of(20_000, 700)], [(TRIM_MIN, KEEP); 2]);
+        assert_eq!([of(2000, 64 << 10), of(3, 32 << 20)], [(25, 256), (1, 0)]);
+    }
 
     #[test]
     fn a_peer_that_is_waited_for_and_was_never_seen_holds_everything_back() {

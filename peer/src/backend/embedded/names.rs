@@ -39,19 +39,17 @@ pub fn earliest(
     Ok((holders.take_while(fits).collect(), bytes <= PAGE_BYTES_MAX))
 }
 
-/// `None`: it is cheaper to look up each name in the index.
+/// `None`: they are too many, or it is cheaper to look up each name in the index.
 pub fn all_if_few(
     store: &Store,
     forum: u32,
     before: (u64, u32),
 ) -> Result<Option<Vec<v1::NameHolder>>, BackendError> {
-    let is_indexed = store.is_indexed()?;
-    if is_indexed && store.has_more_than(forum, FEW_MESSAGES)? {
+    if store.is_indexed()? && store.has_more_than(forum, FEW_MESSAGES)? {
         return Ok(None);
     }
     let (holders, are_all) = earliest(store, forum, before)?;
-    let are_few = are_all && holders.len() <= FEW_NAMES;
-    Ok((are_few || !is_indexed).then_some(holders))
+    Ok((are_all && holders.len() <= FEW_NAMES).then_some(holders))
 }
 
 /// Loads what the window lacks of its older names: all of them, or else this one.

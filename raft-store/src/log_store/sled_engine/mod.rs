@@ -72,6 +72,8 @@ pub(super) struct SledEngine {
     first_stored: u64,
     dirty: bool,
     generation: u64,
+    /// The highest one that was begun.
+    last_generation: u64,
     cache_bytes: u64,
     successor: Option<Box<Successor>>,
 }
@@ -115,6 +117,7 @@ impl SledEngine {
             first_stored: 0,
             dirty: true,
             generation,
+            last_generation: generation,
             cache_bytes,
             successor: None,
         };
@@ -314,8 +317,8 @@ impl LogEngine for SledEngine {
         guarded(&self.dir.clone(), || self.do_rotate(next))
     }
 
-    fn compact(&mut self) -> Result<bool, LogError> {
-        guarded(&self.dir.clone(), || self.do_compact())
+    fn compact(&mut self, may_begin: bool) -> Result<bool, LogError> {
+        guarded(&self.dir.clone(), || self.do_compact(may_begin))
     }
 
     fn reader(&self) -> Arc<dyn EngineReader> {

@@ -3,6 +3,8 @@
 //! For a scrub, the successor gets the new entries, and takes over once the older ones are purged. For a compaction, it gets copies of the
 //! entries that are left after a purge, a few between two writes, and takes over when it has all. So no write waits for a long copy.
 
+use std::io;
+
 use super::{META_KEY, SledEngine, generations, open_db, read_meta};
 use crate::log_store::{
     engine::{EngineReader, Record},
@@ -54,13 +56,28 @@ impl SledEngine {
         self.begin_successor(first, None)
     }
 
-    /// Begins a compaction if at least half of the file's entries are purged, or does its next step. Whether there are more steps.
-    pub(super) fn do_compact(&mut self) -> Result<bool, LogError> {
+    /// Whether there are more steps. The log does not need a compaction, so one that fails is given up until more is purged.
+    pub(super) fn do_compact(&mut self, may_begin: bool) -> Result<bool, LogError> {
+        match self.copy_some(may_begin) {
+            Ok(true) => Ok(true),
+            Ok(false) => self.switch_if_due().map(|()| false),
+            Err(error) => {
+                tracing::warn!(%error, "the log cannot be compacted now");
+                self.first_stored = self.first_kept;
+                // What cannot be deleted now goes with the next attempt, or the next start.
+                let _ = self.abandon_successor();
+                Ok(false)
+            }
+        }
+    }
+
+    /// Begins a compaction if more than half of the file's entries are purged, or copies some. Whether there are more to copy.
+    fn copy_some(&mut self, may_begin: bool) -> Result<bool, LogError> {
         let (first, end, reader) = (self.first_kept, self.next, self.sled_reader());
         let Some(successor) = &mut self.successor else {
-            let bytes = self.file.metadata().map_err(LogError::io(&self.dir, "measure sled's file"))?.len();
-            let is_due = bytes >= COMPACTED_BYTES_MIN
-                && first.saturating_sub(self.first_stored) > end.saturating_sub(first);
+            let is_due = may_begin
+                && first.saturating_sub(self.first_stored) > end.saturating_sub(first)
+                && self.file.metadata().is_ok_and(|file| file.len() >= COMPACTED_BYTES_MIN);
             if is_due {
                 self.begin_successor(first, Some(Backlog { from: first, appended: 0 }))?;
             }
@@ -69,22 +86,26 @@ impl SledEngine {
         let Some(backlog) = successor.backlog.take() else { return Ok(false) };
         let records = reader.read(backlog.from.max(first)..end, STEP_BYTES + backlog.appended)?;
         successor.engine.do_append(&records)?;
-        if let Some(from) = records.last().map(|last| last.index + 1).filter(|from| *from < end) {
-            successor.backlog = Some(Backlog { from, appended: 0 });
-            return successor.engine.do_sync().map(|()| true);
-        }
-        self.switch_if_due().map(|()| false)
+        successor.engine.do_sync()?;
+        let from = records.last().map(|last| last.index + 1).filter(|from| *from < end);
+        successor.backlog = from.map(|from| Backlog { from, appended: 0 });
+        Ok(successor.backlog.is_some())
+    }
+
+    fn abandon_successor(&mut self) -> io::Result<()> {
+        let abandoned = self.successor.take();
+        let deleted = generations::recover(&self.dir).map(drop);
+        abandoned.into_iter().for_each(|successor| successor.engine.close_in_background());
+        deleted
     }
 
     fn begin_successor(&mut self, first: u64, backlog: Option<Backlog>) -> Result<(), LogError> {
-        let io = LogError::io(&self.dir, "begin a new database");
         // An earlier successor has entries that must go too. It may still write to its folder, so the number is not used again.
-        let abandoned = self.successor.take().map(|successor| successor.engine);
-        let generation = abandoned.as_ref().map_or(self.generation, |engine| engine.generation) + 1;
-        generations::recover(&self.dir)
-            .and_then(|_| generations::begin(&self.dir, generation))
-            .map_err(io)?;
-        abandoned.into_iter().for_each(Self::close_in_background);
+        self.last_generation += 1;
+        let generation = self.last_generation;
+        self.abandon_successor()
+            .and_then(|()| generations::begin(&self.dir, generation))
+            .map_err(LogError::io(&self.dir, "begin a new database"))?;
         let db = open_db(&self.dir, generation, self.cache_bytes)?;
         let (engine, _) = Self::load(&self.dir, (generation, self.cache_bytes), db)?;
         self.successor = Some(Box::new(Successor { engine, first, backlog }));
@@ -146,7 +167,7 @@ mod tests {
         let (mut engine, _) = SledEngine::open(dir, CACHE_BYTES).unwrap();
         engine.append(&records(0..2000, 1)).unwrap();
         purge_below(&mut engine, 900);
-        assert!(!engine.compact().unwrap(), "less than half is purged");
+        assert!(!engine.compact(true).unwrap(), "less than half is purged");
         purge_below(&mut engine, 1600);
         engine
     }
@@ -159,16 +180,17 @@ mod tests {
     fn a_compaction_shrinks_the_file_and_keeps_what_is_written_meanwhile() {
         let temp = tempfile::tempdir().unwrap();
         let mut engine = mostly_purged(temp.path());
-        assert!((0..3).all(|_| engine.compact().unwrap()));
+        assert!(!engine.compact(false).unwrap() && engine.compact(true).unwrap());
+        assert!((0..2).all(|_| engine.compact(false).unwrap()), "one that has begun goes on");
         // Among what has been copied.
         engine.truncate(1700).unwrap();
         engine.append(&records(1700..2100, 2)).unwrap();
         purge_below(&mut engine, 1650);
-        while engine.compact().unwrap() {}
+        while engine.compact(true).unwrap() {}
         engine.append(&records(2100..2101, 2)).and_then(|()| engine.sync()).unwrap();
 
         let expected = [records(1650..1700, 1), records(1700..2101, 2)].concat();
-        assert!(all(&engine) == expected && !engine.compact().unwrap());
+        assert!(all(&engine) == expected && !engine.compact(true).unwrap());
         assert_eq!(generations::list(temp.path()).unwrap(), [1]);
         assert!(engine.file.metadata().unwrap().len() < 12 << 20);
         drop(engine);
@@ -176,17 +198,30 @@ mod tests {
     }
 
     #[test]
+    fn a_compaction_that_fails_leaves_the_log_working() {
+        let temp = tempfile::tempdir().unwrap();
+        let mut engine = mostly_purged(temp.path());
+        std::fs::create_dir(temp.path().join("sled-1.unfinished")).unwrap();
+        assert!(!engine.compact(true).unwrap() && !engine.compact(true).unwrap());
+        engine.append(&records(2000..2001, 1)).unwrap();
+        purge_below(&mut engine, 1900);
+        while engine.compact(true).unwrap() {}
+        assert!(all(&engine) == records(1900..2001, 1));
+        assert_eq!(generations::list(temp.path()).unwrap(), [2]);
+    }
+
+    #[test]
     fn a_restart_or_a_scrub_in_a_compaction_loses_nothing() {
         let temp = tempfile::tempdir().unwrap();
         let mut engine = mostly_purged(temp.path());
-        assert!((0..2).all(|_| engine.compact().unwrap()));
+        assert!((0..2).all(|_| engine.compact(true).unwrap()));
         drop(engine);
         let (mut engine, _) = SledEngine::open(temp.path(), CACHE_BYTES).unwrap();
         assert!(all(&engine) == records(1600..2000, 1));
 
-        assert!((0..2).all(|_| engine.compact().unwrap()));
+        assert!((0..2).all(|_| engine.compact(true).unwrap()));
         engine.rotate(2000).and_then(|()| engine.append(&records(2000..2001, 1))).unwrap();
-        assert!(!engine.compact().unwrap() && all(&engine) == records(1600..2001, 1));
+        assert!(!engine.compact(true).unwrap() && all(&engine) == records(1600..2001, 1));
         purge_below(&mut engine, 2000);
         assert!(all(&engine) == records(2000..2001, 1));
         assert_eq!(generations::list(temp.path()).unwrap(), [2]);

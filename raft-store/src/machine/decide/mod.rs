@@ -45,12 +45,15 @@ use super::{
     bounds::LOG_BUDGETS_FOR_STEPS,
     command::{Command, Stamped},
     evolve::Upkeep,
+    level,
     record::{FactsBody, Record, RecordBody},
     state::HubState,
 };
 
 /// How much of what has lapsed one command clears away, so that no command pays for a quiet night before it.
 const LAPSED_PER_APPLY_MAX: usize = 8;
+/// The same of receipts for a tick of the leader, some milliseconds of work. Otherwise a quiet hub would keep those of a burst for days.
+const LAPSED_PER_TICK_MAX: usize = 16_384;
 
 use tasks::trim_tasks;
 
@@ -126,7 +129,9 @@ pub(super) fn decide(state: &HubState, Stamped { request, command, .. }: Stamped
 }
 
 /// What time and bounds make due after a command; `None` for nothing.
-pub(super) fn upkeep(state: &HubState) -> Option<Upkeep> {
+pub(super) fn upkeep(state: &HubState, is_tick: bool) -> Option<Upkeep> {
+    let clears_many = is_tick && state.level >= level::TICKS_CLEAR_RECEIPTS;
+    let receipts_max = if clears_many { LAPSED_PER_TICK_MAX } else { LAPSED_PER_APPLY_MAX };
     let (bounds, elapsed_time) = (&state.bounds, state.elapsed_time());
     let through = state.tasks.trim_point_for(
         bounds.records_max,
@@ -137,7 +142,7 @@ pub(super) fn upkeep(state: &HubState) -> Option<Upkeep> {
     let upkeep = Upkeep {
         trim_through: (through > state.trimmed_through()).then_some(through),
         sessions: state.sessions.due(state.session_time(), bounds, LAPSED_PER_APPLY_MAX),
-        receipts: state.receipts.answered_due(elapsed_time, bounds, LAPSED_PER_APPLY_MAX),
+        receipts: state.receipts.answered_due(elapsed_time, bounds, receipts_max),
         proposals: state.receipts.proposals_due(elapsed_time, bounds, LAPSED_PER_APPLY_MAX),
         uploads: state.uploads.due(elapsed_time, LAPSED_PER_APPLY_MAX),
         messages: abandoned_messages(state),

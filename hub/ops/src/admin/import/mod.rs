@@ -14,13 +14,22 @@ mod rows;
 mod sites;
 mod tombstones;
 
+use std::time::Duration;
+
 use loop_proto::v1::{self, import_part::Kind as Part};
 use loop_raft_store::machine::HubState;
 use prost::Message;
+use tokio::time::sleep;
 use tonic::Status;
 
 use self::piece::{FULL, Import, damaged};
 use super::context::AdminContext;
+
+/// With more bytes of records that peers lack, rows wait a moment: until then, those are in the memory of every hub.
+const BACKLOG_BYTES_MAX: usize = 16 << 20;
+const BACKLOG_PAUSE: Duration = Duration::from_millis(50);
+/// Peers that are away slow an import down, and do not stop it.
+const BACKLOG_PAUSES_MAX: u32 = 10;
 
 /// Takes a piece.
 pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Result<v1::ImportReply, Status> {
@@ -37,7 +46,10 @@ pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Resul
     let mut import = Import { cx, state, opened: None };
     let left_out = match part {
         Part::Head(head) => import.head(head).await?,
-        Part::Rows(rows) => import.rows(rows).await?,
+        Part::Rows(rows) => {
+            let_peers_catch_up(cx).await;
+            import.rows(rows).await?
+        }
         Part::Account(account) => import.account(account).await?,
         Part::Forum(forum) => import.forum(forum).await?,
         Part::Owner(user) => import.owner(user).await?,
@@ -62,6 +74,22 @@ pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Resul
         left_out: left_out.unwrap_or_default(),
         forum: opened,
     })
+}
+
+async fn let_peers_catch_up(cx: &AdminContext) {
+    let has_backlog = |state: &HubState| {
+        let mut bytes = 0;
+        state.records_after(state.durable_watermark()).any(|record| {
+            bytes += record.encoded.len();
+            bytes > BACKLOG_BYTES_MAX
+        })
+    };
+    for _ in 0..BACKLOG_PAUSES_MAX {
+        if !cx.log.read(has_backlog) {
+            break;
+        }
+        sleep(BACKLOG_PAUSE).await;
+    }
 }
 
 /// Whether the log takes no rows of old now. Looked at before anything is done: half of a piece would be done anew with each try.
