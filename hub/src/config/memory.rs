@@ -2,7 +2,9 @@
 
 use std::{fs, path::Path};
 
-use super::{ConfigError, MIB, error::invalid};
+use super::error::{ConfigError, invalid};
+
+pub(super) const MIB: u64 = 1 << 20;
 
 /// With less, the program and the smallest caches leave no room for the state.
 const BUDGET_MIB_MIN: u64 = 128;

@@ -44,7 +44,7 @@ pub use options::{AssistAddresses, LogEngineKind, Options};
 pub use realtime::RealtimeConfig;
 pub use scripts::ScriptsConfig;
 
-use self::error::invalid;
+use self::{error::invalid, memory::MIB};
 use loop_net::{proxies::TrustedProxies, secret::Secret, traces::TracesConfig};
 
 /// Messages that may wait for a peer that reads slowly.
@@ -201,8 +201,6 @@ impl AnchorConfig {
         }
     }
 }
-
-const MIB: u64 = 1 << 20;
 
 fn window_bytes(mib: Option<u64>, memory: MemoryBudget) -> usize {
     mib.map_or(memory.windows(), |mib| usize::try_from(mib.saturating_mul(MIB)).unwrap_or(usize::MAX))

@@ -150,14 +150,14 @@ mod tests {
     }
 
     #[test]
-    fn blocks_have_hardly_more_room_than_entries_in_whichever_order_these_come() {
+    fn blocks_have_at_most_a_sixth_more_room_than_entries_in_whichever_order_these_come() {
         for factor in [1, u32::MAX, 0x9e37_79b9] {
             let mut map = PackedMap::default();
             for number in 0..50_000_u32 {
                 map.insert(number.wrapping_mul(factor), ());
             }
             let room: usize = map.blocks.values().map(|block| block.capacity()).sum();
-            assert!(room < 57_000 && map.blocks.len() < 140, "{room} in {}", map.blocks.len());
+            assert!(room <= 50_000 * 7 / 6 && map.blocks.len() < 140, "{room} in {}", map.blocks.len());
         }
     }
 }

@@ -50,13 +50,13 @@ async fn wait_for_queue_below(database: &Connection, most: u32) {
     .await;
 }
 
-/// The name that a newcomer's message is shown under.
-async fn shown_name(hub: &Installation, name: &str) -> Result<Value> {
+/// The mark that a newcomer gets under this name.
+async fn mark_for(hub: &Installation, name: &str) -> Result<Value> {
     let post = client(PATIENCE).post(format!("{}/api/v1/messages", hub.url));
     let post = post.header("content-type", "application/json");
     let post = post.body(json!({"forum": FORUM, "text": "hello", "name": name}).to_string());
     let posted: Value = serde_json::from_slice(&post.send().await?.error_for_status()?.bytes().await?)?;
-    Ok(get(hub, &format!("messages/{}?forum={FORUM}", posted["id"])).await?["author"]["name"].take())
+    Ok(get(hub, &format!("messages/{}?forum={FORUM}", posted["id"])).await?["author"]["mark"].take())
 }
 
 async fn get(hub: &Installation, path: &str) -> Result<Value> {
@@ -90,10 +90,10 @@ async fn every_word_and_name_is_found_after_a_kill_while_the_index_was_built() -
         (&json!("rhubarb"), &json!(false)),
         "{found}"
     );
-    assert_eq!(shown_name(&hub, "writer 20400").await?, "writer 20400 ➁");
-    assert_eq!(shown_name(&hub, "Somebody else").await?, "Somebody else");
+    assert_eq!(mark_for(&hub, "writer 20400").await?, "➁");
+    assert_eq!(mark_for(&hub, "Somebody else").await?, Value::Null);
     hub.done("bounds set drafting=0").await?;
-    assert_eq!(shown_name(&hub, "Writer 7").await?, "Writer 7 ➁", "a peer's execution knows them too");
+    assert_eq!(mark_for(&hub, "Writer 20500").await?, "➁", "a peer's execution knows them too");
 
     let bounds = hub.done("bounds show").await?;
     let fingerprints =

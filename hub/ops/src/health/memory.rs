@@ -6,19 +6,9 @@ use loop_proto::v1;
 use loop_raft_store::machine::HubState;
 use metrics::gauge;
 
-use super::seen::Health;
+use super::seen::{Health, Memory};
 
 const MIB: u64 = 1 << 20;
-
-/// Says how many bytes something takes now.
-type Gauge<T> = Box<dyn Fn() -> T + Send + Sync>;
-
-/// What a hub knows of its memory beside the state.
-pub(super) struct Memory {
-    budget_bytes: u64,
-    windows: Gauge<u64>,
-    resident: Gauge<Option<u64>>,
-}
 
 /// The bytes of each table. `docs/scaling.md` has the same figures.
 fn tables(state: &HubState) -> [(&'static str, u64); 14] {

@@ -16,7 +16,7 @@ use loop_proto::{ids::ForumId, v1};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::{below::Below, census::Census, damage::Damage, files::FileCensus, memory::Memory};
+use super::{below::Below, census::Census, damage::Damage, files::FileCensus};
 
 /// Forums named that have been short of copies for too long.
 const OVERDUE_NAMED: usize = 3;
@@ -50,6 +50,13 @@ pub struct Health {
     pub(super) anchor_problem: Mutex<Option<String>>,
     pub(super) memory: OnceLock<Memory>,
     walked: Mutex<Option<Arc<Walked>>>,
+}
+
+/// What a hub knows of its memory beside the state, bytes.
+pub(super) struct Memory {
+    pub budget_bytes: u64,
+    pub windows: Box<dyn Fn() -> u64 + Send + Sync>,
+    pub resident: Box<dyn Fn() -> Option<u64> + Send + Sync>,
 }
 
 /// What the last walk over all forums has found.

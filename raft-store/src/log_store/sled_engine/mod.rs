@@ -27,7 +27,6 @@ use self::{
     damage::corrupt,
     frame::{Damage, Decoder, Key, frame_key, last_key},
     guard::guarded,
-    successor::Successor,
 };
 use super::{
     disk::{make_dirs, sync_dir},
@@ -76,6 +75,41 @@ pub(super) struct SledEngine {
     last_generation: u64,
     cache_bytes: u64,
     successor: Option<Box<Successor>>,
+}
+
+/// The next generation.
+struct Successor {
+    engine: SledEngine,
+    /// It takes over once the entries below this index are purged.
+    first: u64,
+    /// `None`: it has all entries from `first` on, and gets each new one.
+    backlog: Option<Backlog>,
+}
+
+/// What a compaction has yet to copy.
+struct Backlog {
+    from: u64,
+    /// Bytes that were appended since its last step.
+    appended: usize,
+}
+
+impl Successor {
+    fn append(&mut self, records: &[Record]) -> Result<(), LogError> {
+        match &mut self.backlog {
+            Some(backlog) => {
+                backlog.appended += records.iter().map(|record| record.bytes.len()).sum::<usize>()
+            }
+            None => self.engine.do_append(records)?,
+        }
+        Ok(())
+    }
+
+    fn truncate(&mut self, next: u64) -> Result<(), LogError> {
+        if let Some(backlog) = &mut self.backlog {
+            backlog.from = backlog.from.min(next);
+        }
+        self.engine.do_truncate(next)
+    }
 }
 
 impl SledEngine {

@@ -5,51 +5,13 @@
 
 use std::io;
 
-use super::{META_KEY, SledEngine, generations, open_db, read_meta};
-use crate::log_store::{
-    engine::{EngineReader, Record},
-    error::LogError,
-};
+use super::{Backlog, META_KEY, SledEngine, Successor, generations, open_db, read_meta};
+use crate::log_store::{engine::EngineReader, error::LogError};
 
 /// A smaller file is not worth a compaction.
 const COMPACTED_BYTES_MIN: u64 = 16 << 20;
 /// What one step of a compaction copies, beyond what was appended since the last one.
 const STEP_BYTES: usize = 1 << 20;
-
-/// The next generation.
-pub(super) struct Successor {
-    engine: SledEngine,
-    /// It takes over once the entries below this index are purged.
-    first: u64,
-    /// `None`: it has all entries from `first` on, and gets each new one.
-    backlog: Option<Backlog>,
-}
-
-/// What a compaction has yet to copy.
-struct Backlog {
-    from: u64,
-    /// Bytes that were appended since its last step.
-    appended: usize,
-}
-
-impl Successor {
-    pub(super) fn append(&mut self, records: &[Record]) -> Result<(), LogError> {
-        match &mut self.backlog {
-            Some(backlog) => {
-                backlog.appended += records.iter().map(|record| record.bytes.len()).sum::<usize>()
-            }
-            None => self.engine.do_append(records)?,
-        }
-        Ok(())
-    }
-
-    pub(super) fn truncate(&mut self, next: u64) -> Result<(), LogError> {
-        if let Some(backlog) = &mut self.backlog {
-            backlog.from = backlog.from.min(next);
-        }
-        self.engine.do_truncate(next)
-    }
-}
 
 impl SledEngine {
     pub(super) fn do_rotate(&mut self, first: u64) -> Result<(), LogError> {
@@ -147,7 +109,7 @@ mod tests {
     use loop_proto::v1::LogId;
 
     use super::{super::TREE_INDEXES, *};
-    use crate::log_store::engine::{LogEngine, Meta};
+    use crate::log_store::engine::{LogEngine, Meta, Record};
 
     const CACHE_BYTES: u64 = 1 << 20;
 
