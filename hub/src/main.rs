@@ -247,7 +247,16 @@ fn read(
     let stored = group_file::load(&options, is_dry_run)?;
     let is_self_contained = stored.is_some();
     options = options.or(stored.unwrap_or_default());
-    let memory = options.memory_mib.get_or_insert_with(MemoryBudget::default_mib).saturating_mul(1 << 20);
+    let available_mib = MemoryBudget::default_mib();
+    // Not an error, because the file may have been printed on a larger machine.
+    if let Some(asked) = options.memory_mib.filter(|asked| *asked > available_mib) {
+        let _ = writeln!(
+            io::stderr(),
+            "loop-hub: --memory-mib {asked} is more than the {available_mib} MiB that this process can have, so it is {available_mib}"
+        );
+    }
+    let mib = options.memory_mib.map_or(available_mib, |asked| asked.min(available_mib));
+    let memory = options.memory_mib.insert(mib).saturating_mul(1 << 20);
     let browsers = options.connections_max.unwrap_or_else(|| Connections::browsers_for(memory));
     let connections = Connections::within(raise_open_files(), Some(browsers))?;
     // Not an error, because release e4db57e accepts any number, and prints its default into configuration files.

@@ -7,8 +7,10 @@ use serde::Serialize;
 
 use super::size;
 
-/// Parts that the text names.
-const NAMED_MAX: usize = 4;
+/// Tables that the text names.
+const NAMED_MAX: usize = 3;
+/// The one part that is no table of the replicated state.
+const WINDOWS: &str = "windows";
 
 view! {
     #[derive(Debug, Serialize)]
@@ -17,19 +19,24 @@ view! {
         resident_bytes: Option<u64>,
         state_bytes: u64,
         #[serde(skip)]
-        largest: Vec<String> =
-            memory.parts.iter().take(NAMED_MAX).map(|part| format!("{} {}", part.name, size(part.bytes))).collect(),
+        largest: Vec<String> = largest_tables(&memory.parts),
         parts: BTreeMap<String, u64> = memory.parts.into_iter().map(|part| (part.name, part.bytes)).collect(),
     }
+}
+
+fn largest_tables(parts: &[v1::MemoryPart]) -> Vec<String> {
+    let tables = parts.iter().filter(|part| part.name != WINDOWS).take(NAMED_MAX);
+    tables.map(|part| format!("{} {}", part.name, size(part.bytes))).collect()
 }
 
 impl MemoryView {
     /// For `status`.
     pub fn line(&self) -> String {
         format!(
-            "memory    {} of {}; replicated state {}; largest: {}",
+            "memory    {} of {}; windows {}; replicated state {} ({})",
             self.resident_bytes.map_or_else(|| "?".to_owned(), size),
             size(self.budget_bytes),
+            size(self.parts.get(WINDOWS).copied().unwrap_or(0)),
             size(self.state_bytes),
             self.largest.join(", ")
         )

@@ -148,13 +148,19 @@ mod tests {
         engine.truncate(1700).unwrap();
         engine.append(&records(1700..2100, 2)).unwrap();
         purge_below(&mut engine, 1650);
+        // How often sled writes a page depends on its threads, so only the two sizes are compared.
+        let stored = |engine: &SledEngine| {
+            (engine.reader().read(0..1, 0).is_ok(), engine.file.metadata().unwrap().len())
+        };
+        let (had_purged, old_bytes) = stored(&engine);
         while engine.compact(true).unwrap() {}
         engine.append(&records(2100..2101, 2)).and_then(|()| engine.sync()).unwrap();
 
         let expected = [records(1650..1700, 1), records(1700..2101, 2)].concat();
         assert!(all(&engine) == expected && !engine.compact(true).unwrap());
         assert_eq!(generations::list(temp.path()).unwrap(), [1]);
-        assert!(engine.file.metadata().unwrap().len() < 12 << 20);
+        let (has_purged, new_bytes) = stored(&engine);
+        assert!(had_purged && !has_purged && new_bytes < old_bytes, "{old_bytes} bytes, then {new_bytes}");
         drop(engine);
         assert!(all(&SledEngine::open(temp.path(), CACHE_BYTES).unwrap().0) == expected);
     }
