@@ -36,6 +36,8 @@ use crate::{
 
 /// Connections of the anchor: its work stream, and copies on their way.
 pub const CONNECTIONS_MAX: usize = 64;
+/// Threads that read for the anchor. The allocator keeps megabytes for each, and more of them would only wait for the same disk.
+const DISK_THREADS: usize = 8;
 /// What one direction of a pipe holds.
 const PIPE_BYTES: usize = 256 << 10;
 /// The address that both ends of a pipe have.
@@ -163,7 +165,8 @@ impl Anchor {
         let (pipes, shutdown) = (self.pipes.clone(), self.shutdown.clone());
         // On a thread of its own, so that SQLite never holds up Raft.
         let serve = move || {
-            let runtime = Builder::new_current_thread().enable_all().build()?;
+            let runtime =
+                Builder::new_current_thread().max_blocking_threads(DISK_THREADS).enable_all().build()?;
             let ended = runtime.block_on(async {
                 loop_peer::serve_until_damaged(&config, piped_io(pipes), &shutdown).await
             });

@@ -47,8 +47,6 @@ const PAGES_MAX: usize = 64;
 const FILES_MAX: usize = 4;
 /// The same of searches: the rest of the processor is for everybody else.
 const SEARCHES_MAX: usize = 2;
-/// Threads that read rows at once. The allocator keeps some megabytes for each, and more of them would only wait for the same disk.
-const THREADS_MAX: usize = 8;
 
 /// What every read needs.
 pub struct Reader {
@@ -58,7 +56,6 @@ pub struct Reader {
     page_turns: Semaphore,
     file_turns: Semaphore,
     search_turns: Semaphore,
-    threads: Semaphore,
     space: Arc<Space>,
     blocking: Blocking,
     signer: Arc<Signer>,
@@ -85,7 +82,6 @@ impl Reader {
             page_turns,
             file_turns,
             search_turns,
-            threads: Semaphore::new(THREADS_MAX),
             space,
             blocking,
             signer,
@@ -176,7 +172,6 @@ impl Reader {
         read: impl FnOnce(&dyn Backend) -> Result<v1::RowsReply, BackendError> + Send + 'static,
     ) -> Result<Option<v1::RowsReply>, BackendError> {
         let backend = Arc::clone(&self.backend);
-        let Ok(_thread) = self.threads.acquire().await else { return Ok(None) };
         self.blocking.run(move || read(&*backend)).await.transpose()
     }
 
