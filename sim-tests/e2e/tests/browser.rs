@@ -63,9 +63,9 @@ async fn people_chat_through_every_hub_and_go_on_when_theirs_is_gone() -> Result
                     for at in 0..system.cluster.peer_count() {
                         system.cluster.kill(Who::Peer(at)).await?;
                     }
-                    for at in 0..hubs.len() {
+                    for (at, hub) in hubs.iter().enumerate() {
                         system.cluster.restart(Who::Hub(at)).await?;
-                        let page = format!("{}/embed.js", hubs[at]);
+                        let page = format!("{hub}/embed.js");
                         eventually("listening", SOON, || client(SOON).get(&page).send()).await;
                     }
                 }
