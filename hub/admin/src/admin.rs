@@ -35,6 +35,8 @@ const ANSWER_BYTES_MAX: usize = 16 << 20;
 
 /// How long each step may take that finds out who listens where no hub answered: a round trip and a lost packet.
 const LOOK_WITHIN: Duration = Duration::from_secs(3);
+/// A hub that vanishes is noticed after twice this time, also in a call that may take many minutes.
+const KEEP_ALIVE: Duration = Duration::from_secs(45);
 
 const NO_KEY: &str = "by TLS hubs are known by their group's key: put the end of a hub's file `join-string`, from `.tls.` on, behind \
                       the admin token; or give host:port without https://, on the hub's own machine";
@@ -261,6 +263,7 @@ fn channel_to(addr: &str, within: Duration, tls: Option<&Io>) -> Result<Channel,
     }
     let endpoint = Endpoint::from_shared(format!("http://{addr}")).map_err(|_| wrong("not host:port"))?;
     let endpoint = endpoint.connect_timeout(within).tcp_nodelay(true);
+    let endpoint = endpoint.http2_keep_alive_interval(KEEP_ALIVE).keep_alive_timeout(KEEP_ALIVE);
     Ok(match tls {
         Some(tls) => channel::connect_lazy_by(tls.clone(), &endpoint),
         None => endpoint.connect_lazy(),

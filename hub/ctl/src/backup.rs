@@ -37,8 +37,6 @@ const AT_ONCE: usize = 3;
 /// How often hubs are asked for something before it is given up, and how long it is waited between.
 const TRIES: u32 = 3;
 const AGAIN_AFTER: Duration = Duration::from_secs(2);
-/// How peers of all releases refuse a copy while they are making others.
-const PEER_IS_BUSY: &str = "as many copies at once";
 
 /// What is to be done.
 pub struct Backup<'a> {
@@ -153,15 +151,7 @@ impl Backup<'_> {
             bar.inc(1);
             made
         });
-        let mut made: Vec<Made> = copies.buffer_unordered(AT_ONCE).try_collect().await?;
-        // A peer makes a long copy at a low priority, so on a busy machine the short ones may have held it up.
-        for one in &mut made {
-            if let Made::Missing(Missing { forum, why }) = one
-                && why.contains(PEER_IS_BUSY)
-            {
-                *one = self.keep(admin, *forum).await?;
-            }
-        }
+        let made: Vec<Made> = copies.buffer_unordered(AT_ONCE).try_collect().await?;
         bar.finish_and_clear();
         let mut view = BackupView {
             folder: self.dir.display().to_string(),

@@ -1,5 +1,7 @@
 //! Copies on their way from one volunteer to another, through a hub as it ships.
 
+use std::{sync::Arc, time::Duration};
+
 use futures::stream;
 use loop_proto::{
     content::HASH_BYTES,
@@ -7,7 +9,10 @@ use loop_proto::{
 };
 use tonic::{Code, Status};
 
-use crate::lone_hub::{LoneHub, Volunteer, eventually};
+use crate::{
+    lone_hub::{LoneHub, Volunteer, eventually},
+    search::with_messages,
+};
 
 /// The giver begins with this header, and is refused.
 async fn begin(
@@ -76,5 +81,23 @@ async fn a_copy_of_more_users_than_there_are_is_refused_and_the_next_peer_is_ask
     }
     let told = fetched.await.unwrap().expect_err("both were refused");
     assert!(told.message().contains("more users than there are"), "{told}");
+    hub.stop().await;
+}
+
+/// A forum of millions of messages is not written down within the 30 s that a small one has.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_waits_longer_for_the_copy_of_a_larger_forum() {
+    let folder = tempfile::tempdir().unwrap();
+    let (hub, mut giver) = with_messages(folder.path(), 3000..24_000, Arc::new(|_| None)).await;
+    let admin = hub.admin();
+    let forum_id = admin.forums(None, 1).await.unwrap().0[0].forum_id;
+    let copy = tokio::spawn(async move { admin.copy_forum(forum_id, false).await.map(|copy| copy.header) });
+    let asked = giver.exports.recv().await.expect("it is asked for the forum");
+    tokio::time::sleep(Duration::from_secs(31)).await;
+    let header =
+        v1::CheckpointHeader { forum_id, cursor: asked.invitation_id, bytes: 7, ..Default::default() };
+    let ended = begin(&hub, &giver, &asked, header).await;
+    assert_eq!(ended.code(), Code::DataLoss, "its bytes were waited for: {ended}");
+    assert_eq!(copy.await.unwrap().unwrap().bytes, 7);
     hub.stop().await;
 }

@@ -159,6 +159,11 @@ fn hiding(page: usize, pages: Arc<AtomicUsize>) -> Answers {
 
 /// A hub with the messages of the older server, and the only peer, which answers so.
 async fn with_old_messages(dir: &Path, answers: Answers) -> (LoneHub, Volunteer) {
+    with_messages(dir, OLD, answers).await
+}
+
+/// The same with messages of these numbers, whose count is a multiple of 300.
+pub async fn with_messages(dir: &Path, ids: Range<u32>, answers: Answers) -> (LoneHub, Volunteer) {
     let hub = LoneHub::start(&dir.join("hub")).await;
     let volunteer = Volunteer::join_with(&hub, "hiding", answers).await;
     eventually(|| async {
@@ -169,12 +174,12 @@ async fn with_old_messages(dir: &Path, answers: Answers) -> (LoneHub, Volunteer)
     let file = dir.join("moving.loop");
     let mut writer = ImportWriter::new(File::create(&file).unwrap()).unwrap();
     let mut write = |kind| writer.part(&v1::ImportPart { kind: Some(kind) }).unwrap();
-    let (message_first, message_last) = (OLD.start, OLD.end - 1);
+    let (message_first, message_last) = (ids.start, ids.end - 1);
     write(import_part::Kind::Head(v1::ImportHead { message_first, message_last, ..Default::default() }));
     let key = ForumKey::of_name(b"ajps_old").0.to_vec();
     let row = Some(v1::ForumStored { id: 7, ..Default::default() });
     write(import_part::Kind::Forum(v1::ImportForum { key: key.clone().into(), row }));
-    for first in OLD.step_by(300) {
+    for first in ids.step_by(300) {
         let stored = |id| v1::Fact { kind: Some(fact::Kind::MessageStored(message(7, id))) };
         let rows = (first..first + 300).map(stored).collect();
         write(import_part::Kind::Rows(v1::ImportRows { forum_key: key.clone().into(), rows }));

@@ -1,6 +1,6 @@
 //! The asking side: a peer that was invited, or that starts again, gets a copy from another peer.
 
-use std::{pin::pin, sync::Arc};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use futures::{Stream, StreamExt, stream::BoxStream};
 use loop_net::channel::MESSAGE_BYTES_MAX;
@@ -16,10 +16,17 @@ use tonic::{Code, Status};
 use super::{
     check::Wanted,
     parts::Transfer,
-    relays::{CHUNKS_WAITING_MAX, IDLE_MAX, OPEN_WITHIN, Place},
+    relays::{CHUNKS_WAITING_MAX, IDLE_MAX, Place},
     source::{self, Source},
 };
 use crate::mesh::{connection::PeerConnection, presence::PeerLocation};
+
+/// How long a peer has to begin to give a copy, which it writes into a file first.
+const OPEN_WITHIN: Duration = Duration::from_secs(30);
+/// On top of that. It is a hundred times what an idle machine takes, because a long copy is written at a low priority.
+const PER_MESSAGE: Duration = Duration::from_millis(1);
+/// With the wait for another hub, a peer that takes a copy waits no longer.
+const OPEN_WITHIN_MAX: Duration = Duration::from_secs(570);
 
 /// A copy, chunk by chunk.
 pub type CopyStream = BoxStream<'static, Result<v1::CheckpointChunk, Status>>;
@@ -98,12 +105,19 @@ fn wanted(forum_id: u32, invitation_id: u64, offset: u64, sha256: bytes::Bytes) 
     Ok(Wanted { forum_id, invitation_id, offset, sha256 })
 }
 
+fn time_to_open(transfer: &Transfer, wanted: &Wanted) -> Duration {
+    let known = transfer.log.read(|state| state.known_messages(ForumId::new(wanted.forum_id)?));
+    let messages = known.map_or(0, |known| u32::try_from(known.count()).unwrap_or(u32::MAX));
+    (OPEN_WITHIN + PER_MESSAGE * messages).min(OPEN_WITHIN_MAX)
+}
+
 async fn from_here(
     transfer: &Transfer,
     connection: &Arc<PeerConnection>,
     wanted: Wanted,
 ) -> Result<CopyStream, Status> {
     let (tx, rx) = mpsc::channel(CHUNKS_WAITING_MAX);
+    let within = time_to_open(transfer, &wanted);
     let mut ticket = transfer.relays.expect(connection.peer, wanted.clone(), tx);
     let ask = v1::ExportRequest {
         relay_id: ticket.id,
@@ -119,7 +133,7 @@ async fn from_here(
     let begun = tokio::select! {
         biased;
         () = transfer.shutdown.cancelled() => return Err(Status::unavailable("this hub is shutting down")),
-        begun = timeout(OPEN_WITHIN, &mut ticket.begun) => begun,
+        begun = timeout(within, &mut ticket.begun) => begun,
         _ = ended.wait_for(|ended| *ended) => return Err(gone()),
     };
     match begun {
@@ -127,8 +141,9 @@ async fn from_here(
         Ok(Ok(Err(reason))) => Err(Status::unavailable(format!("{} refused: {reason}", connection.peer))),
         Ok(Err(_)) => Err(gone()),
         Err(_) => Err(Status::deadline_exceeded(format!(
-            "{} has not begun within {OPEN_WITHIN:?}",
-            connection.peer
+            "{} has not begun within {} s",
+            connection.peer,
+            within.as_secs()
         ))),
     }
 }
@@ -150,7 +165,8 @@ async fn from_there(
         sha256: wanted.sha256.clone(),
     };
     // The other hub gives up first; this only guards against its silence.
-    let opened = timeout(OPEN_WITHIN + OPEN_WITHIN / 2, client.relay_checkpoint(request)).await;
+    let opened =
+        timeout(time_to_open(transfer, wanted) + OPEN_WITHIN / 2, client.relay_checkpoint(request)).await;
     let opened = opened.map_err(|_| Status::unavailable("the hub of the giving peer is silent"))??;
     Ok(opened.into_inner().boxed())
 }

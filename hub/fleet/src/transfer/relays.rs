@@ -20,8 +20,6 @@ const RELAYS_MAX: usize = 64;
 const OF_USERS_MAX: usize = RELAYS_MAX / 2;
 /// Chunks that may wait between giver and taker: a quarter of a megabyte each.
 pub(super) const CHUNKS_WAITING_MAX: usize = 4;
-/// How long a peer has to begin to give.
-pub(super) const OPEN_WITHIN: Duration = Duration::from_secs(30);
 /// How long either side may stand still. A taker that is held back by its volunteer's bandwidth takes a chunk now and
 /// then; a giver may have to wait for its disk.
 pub(super) const IDLE_MAX: Duration = Duration::from_secs(60);
