@@ -12,6 +12,9 @@ use parking_lot::{Mutex, RwLock};
 use super::store::Store;
 use crate::backend::BackendError;
 
+/// Messages that a window begins with: a hub's first page, and some unfinished ones. It grows with what is written.
+const LOADED_MESSAGES: usize = 256;
+
 /// A forum's place in memory; `None` until it is loaded.
 type Resident = Arc<RwLock<Option<ForumWindow>>>;
 
@@ -161,7 +164,7 @@ impl Forums {
         if window.is_none() {
             let unloaded_through = self.table.lock().unloaded_through;
             store.wait_durable(unloaded_through)?;
-            let loaded = store.load_forum(forum, self.window_messages)?;
+            let loaded = store.load_forum(forum, self.window_messages.min(LOADED_MESSAGES))?;
             *window = Some(ForumWindow::new(loaded, self.window_messages));
         }
         Ok(window.as_mut().expect("it was loaded just above if it was not before"))

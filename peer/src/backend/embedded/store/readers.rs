@@ -8,8 +8,10 @@ use std::{
 use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 use rusqlite::{Connection, OpenFlags};
 
-/// Connections kept open; more are opened when needed and closed after.
-const IDLE_MAX: usize = 4;
+/// Connections kept open; more are opened when needed and closed after. Opening one costs more than a short query.
+const IDLE_MAX: usize = 8;
+/// The page cache of each. Every commit empties it, so it only has to serve one query.
+const CACHE_KIB: i32 = 256;
 /// How long [`Readers::pause`] waits for running queries. New ones wait meanwhile.
 const PAUSE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -29,13 +31,19 @@ impl Readers {
     pub fn read<T>(&self, query: impl FnOnce(&Connection) -> rusqlite::Result<T>) -> rusqlite::Result<T> {
         let _running = self.gate.read();
         let idle = self.idle.lock().pop();
-        let connection = idle.map_or_else(|| open(&self.path), Ok)?;
+        let connection = idle.map_or_else(|| self.connect(), Ok)?;
         let result = query(&connection);
         let mut idle = self.idle.lock();
         if idle.len() < IDLE_MAX {
             idle.push(connection);
         }
         result
+    }
+
+    fn connect(&self) -> rusqlite::Result<Connection> {
+        let connection = open(&self.path)?;
+        connection.pragma_update(None, "cache_size", -CACHE_KIB)?;
+        Ok(connection)
     }
 
     /// Closes all connections, and lets queries wait until the guard is dropped. `None`: one has not ended in time.
