@@ -1,6 +1,6 @@
 // A standalone server grows old: `node age.mjs PROGRAMS [MESSAGES,MESSAGES…] [HUB FLAGS…]`. It prints a line of JSON for each size, and
 // one for a scrub, a backup and a restore of the last. Half of the messages are in one forum, and each visitor writes ten,
-// or as many as `PER_VISITOR` says.
+// or as many as `PER_VISITOR` says. The first `IMPORTED` messages come by an import, which is much quicker than posting them.
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,15 +11,18 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 
+import { forumOf, textOf, writeImport } from './age_messages.mjs';
+
 /** @import { AddressInfo } from 'node:net' */
 
 const WRITERS = 32;
-const SMALL_FORUMS = 2000;
+const IMPORTED = Number(process.env.IMPORTED ?? 0);
 const PER_VISITOR = Number(process.env.PER_VISITOR ?? 10);
 /** The rate is that of the last so many posts. */
 const TIMED_POSTS = 100_000;
 /** On a server that grew slowly, few writes would be this young. */
 const RECEIPT_AGE_S = 60;
+const INDEXED_WITHIN_MS = 2 * 3600_000;
 
 const [programs, sizes = '100000,1000000', ...flags] = process.argv.slice(2);
 const run = promisify(execFile);
@@ -97,8 +100,7 @@ const post = (forum, visitor, number, text) => `/index.php?action=ssshout&typing
  */
 function nthPost(number) {
   const visitor = Math.floor(number / (100 * PER_VISITOR)) * 100 + (number % 100);
-  const forum = visitor % 2 ? `small${(visitor >> 1) % SMALL_FORUMS}` : 'big';
-  return post(forum, visitor, number, `somebody+says+a+few+words+about+item${number % 4999}+and+then+about+item${number % 69_997}+as+well`);
+  return post(forumOf(visitor), visitor, number, textOf(number).replaceAll(' ', '+'));
 }
 
 /**
@@ -146,12 +148,36 @@ async function visit(hub, size) {
 const folder = await mkdtemp(join(tmpdir(), 'loop-age-'));
 const data = join(folder, 'data');
 let hub = await startHub(data);
+
+/** @param {string[]} words */
+const cost = async (...words) => ({ ms: (await timed(() => hub.ctl(...words)))[0], peak_mb: (await hub.memory())[1] });
+
+/** Waits until the oldest message is found. */
+async function indexing() {
+  const deadline = performance.now() + INDEXED_WITHIN_MS;
+  const [ms] = await timed(async () => {
+    while (!(await hub.get('/api/search?passcode=big&q=rhubarb')).includes('rhubarb')) {
+      assert.ok(performance.now() < deadline, 'the oldest message is not found');
+      await sleep(10_000);
+    }
+  });
+  const [resident_mb, peak_mb] = await hub.memory();
+  return { ms, resident_mb, peak_mb };
+}
+
 try {
   await hub.ctl('bounds', 'set', `receipt-age=${RECEIPT_AGE_S}s`);
-  await hub.get(post('big', 1e9, 1, 'rhubarb'));
-  let stored = 0;
+  if (IMPORTED) {
+    const file = await writeImport(programs, folder, IMPORTED);
+    console.log(JSON.stringify({ import: await cost('import', file), index: await indexing() }));
+    await rm(file);
+  } else {
+    await hub.get(post('big', 1e9, 1, 'rhubarb'));
+  }
+  let stored = IMPORTED;
   for (const messages of sizes.split(',').map(Number)) {
     const first = Math.max(stored, messages - TIMED_POSTS);
+    assert.ok(first < messages, `there are ${stored} messages already`);
     await postAll(hub.port, stored, first);
     const [ms] = await timed(() => postAll(hub.port, first, messages));
     stored = messages;
@@ -166,14 +192,17 @@ try {
     const restart_peak_mb = (await hub.memory())[1];
     console.log(JSON.stringify({ messages, posts_per_s, resident_mb, peak_mb, disk_mb, restart_ms, restart_peak_mb, ...waits }));
   }
-  /** @param {string[]} words */
-  const cost = async (...words) => ({ ms: (await timed(() => hub.ctl(...words)))[0], peak_mb: (await hub.memory())[1] });
   const scrub = await cost('erase', 'wait');
   const backup = await cost('backup', join(folder, 'backup'));
   await hub.kill();
-  hub = await startHub(join(folder, 'restored'), '--await-restore');
+  await rm(data, { recursive: true });
+  hub = await startHub(data, '--await-restore');
   await sleep(2000);
-  console.log(JSON.stringify({ scrub, backup, restore: await cost('restore', join(folder, 'backup')) }));
+  const restore = await cost('restore', join(folder, 'backup'));
+  await hub.kill();
+  hub = await startHub(data);
+  const scrub_after_restore = await cost('erase', 'wait');
+  console.log(JSON.stringify({ scrub, backup, restore, scrub_after_restore, index: await indexing() }));
 } finally {
   await hub.kill();
   await rm(folder, { recursive: true });
