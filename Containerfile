@@ -5,6 +5,7 @@ WORKDIR /source
 COPY . .
 
 FROM source AS built-hub
+RUN apt-get update && apt-get install --yes --no-install-recommends make
 RUN cargo build --locked --release --package loop-hub --package loop-hubctl --package loop-peer --bins \
     && strip target/release/loop-hub target/release/hubctl target/release/loop-peer
 

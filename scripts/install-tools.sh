@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the tests need and is missing, on Debian. Quick when nothing is. Needs root or sudo only to install.
 #   scripts/install-tools.sh         everything `make test` uses
-#   scripts/install-tools.sh build   only what a build needs (a C compiler, for SQLite)
+#   scripts/install-tools.sh build   only what a build needs (a C compiler and make, for SQLite and jemalloc)
 #   scripts/install-tools.sh dist    that and what `make dist` uses
 #   scripts/install-tools.sh dist-test  only what `make dist-test` uses
 #   scripts/install-tools.sh verify  everything and what `make verify` uses
@@ -29,6 +29,7 @@ missing=()
 need() { have "$1" || missing+=("$2"); }
 need cc gcc
 need ar binutils
+need make make
 if [ ! -e /usr/include/stdlib.h ]; then missing+=(libc6-dev); fi
 need_php() {
     need php php-cli

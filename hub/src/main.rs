@@ -25,9 +25,9 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
-/// Many small messages make many small allocations: measured, a tenth less time for a write through the system.
+/// As fast here as mimalloc, which keeps what was freed while the hub is idle. Its settings are in `malloc_conf.c`.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Under which words the help lists what a hub needs only in another server's place.
 const CLASSIC: &str = "Replacing a node-multi-server-chat server";

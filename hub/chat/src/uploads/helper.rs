@@ -61,7 +61,7 @@ pub fn command(program: &Path) -> Command {
         .arg(ARGUMENT)
         // The hub's secrets may be in it.
         .env_clear()
-        // Else the allocator begins by taking a GiB, all of which counts as used.
+        // For programs that run a hub with mimalloc, which else begins by taking a GiB, all of which counts as used.
         .env("MIMALLOC_ARENA_EAGER_COMMIT", "0")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
