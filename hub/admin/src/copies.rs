@@ -12,7 +12,7 @@ use super::{
     error::AdminError,
 };
 
-/// How long it may take until a peer gives its copy, which it has to write down first. A hub waits a little less for one peer, at most.
+/// How long it may take until a peer gives its copy, which it has to write down first. A hub waits a little less, at most.
 const BEGINS_WITHIN: Duration = Duration::from_secs(630);
 /// How long a copy may stand still: a peer may give little of its line.
 const IDLE_MAX: Duration = Duration::from_secs(90);

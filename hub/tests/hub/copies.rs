@@ -84,6 +84,31 @@ async fn a_copy_of_more_users_than_there_are_is_refused_and_the_next_peer_is_ask
     hub.stop().await;
 }
 
+/// Whoever is asked first could keep newcomers out, and a forum out of every backup, by saying nothing.
+#[tokio::test(flavor = "multi_thread")]
+async fn when_a_peer_does_not_begin_its_copy_the_next_one_is_asked() {
+    let folder = tempfile::tempdir().unwrap();
+    let hub = LoneHub::start(folder.path()).await;
+    let mut one = Volunteer::join(&hub, "one").await;
+    let mut another = Volunteer::join(&hub, "another").await;
+    let taker = Volunteer::join(&hub, "taker").await;
+    let fetched = tokio::spawn({
+        let mut client = PeerServiceClient::new(hub.channel());
+        let wanted = taker.calls(v1::FetchCheckpointRequest::default());
+        async move { client.fetch_checkpoint(wanted).await }
+    });
+    let next = tokio::select! {
+        _ = one.exports.recv() => &mut another,
+        _ = another.exports.recv() => &mut one,
+    };
+    let asked = tokio::time::timeout(Duration::from_secs(60), next.exports.recv()).await;
+    let asked = asked.expect("the next peer is asked").unwrap();
+    begin(&hub, next, &asked, v1::CheckpointHeader { bytes: 7, ..Default::default() }).await;
+    let first = fetched.await.unwrap().unwrap().into_inner().message().await.unwrap().unwrap();
+    assert_eq!(first.header.unwrap().bytes, 7);
+    hub.stop().await;
+}
+
 /// A forum of millions of messages is not written down within the 30 s that a small one has.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_waits_longer_for_the_copy_of_a_larger_forum() {

@@ -11,7 +11,7 @@ use loop_proto::{
 };
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::{
     check::Wanted,
@@ -23,9 +23,10 @@ use crate::mesh::{connection::PeerConnection, presence::PeerLocation};
 
 /// How long a peer has to begin to give a copy, which it writes into a file first.
 const OPEN_WITHIN: Duration = Duration::from_secs(30);
-/// On top of that. It is a hundred times what an idle machine takes, because a long copy is written at a low priority.
-const PER_MESSAGE: Duration = Duration::from_millis(1);
-/// With the wait for another hub, a peer that takes a copy waits no longer.
+/// On top of that, for each message or user. It is a hundred times what an idle machine takes, because a long copy is written at a low
+/// priority.
+const PER_ROW: Duration = Duration::from_millis(1);
+/// For all givers together. A peer that takes a copy waits only a little longer.
 const OPEN_WITHIN_MAX: Duration = Duration::from_secs(570);
 
 /// A copy, chunk by chunk.
@@ -66,21 +67,20 @@ impl Transfer {
         place: Place,
     ) -> Result<(PeerId, CopyStream), Status> {
         let mut refusal = Status::unavailable("no peer that could give this copy is connected; ask again");
+        // One that never begins leaves time for the others. One that is only slow goes on, and has its copy when it is asked again.
+        let within = time_to_open(self, wanted).min(OPEN_WITHIN_MAX / sources.len().max(1) as u32);
         for (peer, at) in sources {
-            let opened = match at {
-                PeerLocation::Local(connection) => from_here(self, &connection, wanted.clone()).await,
-                PeerLocation::Remote { hub: other, .. } => from_there(self, other, peer, wanted).await,
+            let opening = async {
+                match at {
+                    PeerLocation::Local(connection) => from_here(self, &connection, wanted.clone()).await,
+                    PeerLocation::Remote { hub: other, .. } => from_there(self, other, peer, wanted).await,
+                }
             };
-            match opened {
+            match timeout(within, opening).await.unwrap_or_else(|_| Err(too_late(peer, within))) {
                 Ok(chunks) => return Ok((peer, watched(self, place, chunks))),
                 Err(status) => {
                     tracing::info!(caller, source = %peer, why = status.message(), "a peer gave no copy");
-                    let still_at_it = status.code() == Code::DeadlineExceeded;
                     refusal = status;
-                    if still_at_it {
-                        // It goes on making its copy and has it when it is asked again; others need not begin one, too.
-                        break;
-                    }
                 }
             }
         }
@@ -94,7 +94,9 @@ impl Transfer {
         let connection =
             connection.ok_or_else(|| Status::unavailable("this peer is connected to another hub"))?;
         let place = self.relays.enter(wanted.forum_id)?;
-        Ok(watched(self, place, from_here(self, &connection, wanted).await?))
+        // The other hub gives up first; this only guards against its silence.
+        let opened = timeout(OPEN_WITHIN_MAX, from_here(self, &connection, wanted)).await;
+        Ok(watched(self, place, opened.map_err(|_| too_late(connection.peer, OPEN_WITHIN_MAX))??))
     }
 }
 
@@ -106,9 +108,17 @@ fn wanted(forum_id: u32, invitation_id: u64, offset: u64, sha256: bytes::Bytes) 
 }
 
 fn time_to_open(transfer: &Transfer, wanted: &Wanted) -> Duration {
-    let known = transfer.log.read(|state| state.known_messages(ForumId::new(wanted.forum_id)?));
-    let messages = known.map_or(0, |known| u32::try_from(known.count()).unwrap_or(u32::MAX));
-    (OPEN_WITHIN + PER_MESSAGE * messages).min(OPEN_WITHIN_MAX)
+    let rows = transfer.log.read(|state| {
+        let Some(id) = ForumId::new(wanted.forum_id) else { return state.ids().user };
+        // Fingerprints can be evicted, and a forum may have had messages before the hubs counted them.
+        let known = state.known_messages(id).map_or(0, |known| known.count() as u64);
+        known.max(state.forum(id).map_or(0, |forum| forum.occupancy.finished_ever))
+    });
+    OPEN_WITHIN + PER_ROW * u32::try_from(rows).unwrap_or(u32::MAX)
+}
+
+fn too_late(peer: PeerId, within: Duration) -> Status {
+    Status::deadline_exceeded(format!("{peer} has not begun within {} s", within.as_secs()))
 }
 
 async fn from_here(
@@ -117,7 +127,6 @@ async fn from_here(
     wanted: Wanted,
 ) -> Result<CopyStream, Status> {
     let (tx, rx) = mpsc::channel(CHUNKS_WAITING_MAX);
-    let within = time_to_open(transfer, &wanted);
     let mut ticket = transfer.relays.expect(connection.peer, wanted.clone(), tx);
     let ask = v1::ExportRequest {
         relay_id: ticket.id,
@@ -133,18 +142,13 @@ async fn from_here(
     let begun = tokio::select! {
         biased;
         () = transfer.shutdown.cancelled() => return Err(Status::unavailable("this hub is shutting down")),
-        begun = timeout(within, &mut ticket.begun) => begun,
+        begun = &mut ticket.begun => begun,
         _ = ended.wait_for(|ended| *ended) => return Err(gone()),
     };
     match begun {
-        Ok(Ok(Ok(()))) => Ok(ReceiverStream::new(rx).boxed()),
-        Ok(Ok(Err(reason))) => Err(Status::unavailable(format!("{} refused: {reason}", connection.peer))),
-        Ok(Err(_)) => Err(gone()),
-        Err(_) => Err(Status::deadline_exceeded(format!(
-            "{} has not begun within {} s",
-            connection.peer,
-            within.as_secs()
-        ))),
+        Ok(Ok(())) => Ok(ReceiverStream::new(rx).boxed()),
+        Ok(Err(reason)) => Err(Status::unavailable(format!("{} refused: {reason}", connection.peer))),
+        Err(_) => Err(gone()),
     }
 }
 
@@ -164,11 +168,7 @@ async fn from_there(
         offset: wanted.offset,
         sha256: wanted.sha256.clone(),
     };
-    // The other hub gives up first; this only guards against its silence.
-    let opened =
-        timeout(time_to_open(transfer, wanted) + OPEN_WITHIN / 2, client.relay_checkpoint(request)).await;
-    let opened = opened.map_err(|_| Status::unavailable("the hub of the giving peer is silent"))??;
-    Ok(opened.into_inner().boxed())
+    Ok(client.relay_checkpoint(request).await?.into_inner().boxed())
 }
 
 /// A copy as it goes out: ends with an error when it stands still or this hub goes down, and gives its place back.
