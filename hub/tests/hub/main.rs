@@ -12,6 +12,7 @@ mod folders;
 mod full_disk;
 mod health;
 mod help;
+mod log_size;
 mod lone_hub;
 mod mail;
 mod pictures;

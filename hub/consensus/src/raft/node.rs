@@ -17,7 +17,7 @@ use loop_raft_store::{
     machine::{Event, HubState, bounds::Bounds},
     raft_node::{self, HubRaftNode},
 };
-use openraft::{Config, SnapshotPolicy};
+use openraft::{Config, SnapshotPolicy, async_runtime::watch::WatchReceiver};
 use tokio::sync::Notify;
 
 use super::{client::HubTransport, timing::RaftTiming, voter_logs::VoterLogs};
@@ -116,6 +116,12 @@ pub async fn start(
 async fn snapshot_when(due: Arc<Notify>, raft: HubRaftNode) {
     loop {
         due.notified().await;
+        // Raft keeps entries behind a snapshot by their number, however large they are, and each start would read them all.
+        let previous = raft.metrics().borrow_watched().snapshot;
+        if let Some(previous) = previous {
+            // A node that has ended fails the next call too.
+            let _ = raft.trigger().purge_log(previous.index()).await;
+        }
         if raft.trigger().snapshot().await.is_err() {
             return;
         }
