@@ -194,10 +194,17 @@ async fn a_later_backup_adds_its_messages_behind_its_password() -> Result<()> {
     assert!(!own(&dirk).await?.contains("tuesday"));
     fetch(&new.url, &image).await?;
 
-    // In the other order, nobody can tell a message that was deleted from one that is missing.
+    // In the other order and without tombstones, as in earlier releases, nobody can tell a message that was deleted from one that is missing.
     let other = Installation::standalone().await?;
     old.done(&format!("erase message {regretted} --name {FORUM} --yes")).await?;
-    other.done(&format!("restore {}", back_up(&old, folder.path(), "wednesday").await?)).await?;
+    let wednesday = back_up(&old, folder.path(), "wednesday").await?;
+    let sums = Path::new(&wednesday).join("SHA256SUMS");
+    let listed = std::fs::read_to_string(&sums)?;
+    let kept: String =
+        listed.split_inclusive('\n').filter(|line| !line.contains("tombstones.loop")).collect();
+    std::fs::write(sums, kept)?;
+    std::fs::remove_file(Path::new(&wednesday).join("tombstones.loop"))?;
+    other.done(&format!("restore {wednesday}")).await?;
     assert_exit(&other, &format!("restore {monday}"), 1, "a later backup").await?;
     assert_eq!(seen(&dirk.at(&other.url), FORUM, ["on monday", "regretted"]).await?, [1, 0]);
     Ok(())
@@ -213,16 +220,19 @@ async fn what_was_erased_between_two_backups_stays_out_in_either_order() -> Resu
     let monday = back_up(&old, folder.path(), "monday").await?;
     ann.call(&format!("DELETE messages/{regretted}?forum={FORUM}"), "").await?;
     old.done(&format!("erase user {} --yes", ben.user().await?)).await?;
+    // No id was given out in between, so nothing but its tombstones says that it is the later one.
+    let night = back_up(&old, folder.path(), "night").await?;
     ann.post(FORUM, "on tuesday").await?;
     let tuesday = back_up(&old, folder.path(), "tuesday").await?;
 
-    for order in [[&monday, &tuesday], [&tuesday, &monday]] {
+    for order in [[&monday, &tuesday], [&tuesday, &monday], [&night, &monday]] {
         let new = Installation::standalone().await?;
         for backup in order {
             new.hubctl(&format!("restore {backup}")).await?;
         }
         let texts = ["kept", "regretted", "by ben", "on tuesday"];
-        assert_eq!(seen(&ann.at(&new.url), FORUM, texts).await?, [1, 0, 0, 1], "{order:?}");
+        let expected = [1, 0, 0, order.contains(&&tuesday).into()];
+        assert_eq!(seen(&ann.at(&new.url), FORUM, texts).await?, expected, "{order:?}");
         eventually("Ben's account to go", PATIENCE, || async {
             let accounts = new.done("accounts list").await?.to_string();
             ensure!(!accounts.contains("@"), "{accounts}");

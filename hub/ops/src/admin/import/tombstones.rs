@@ -1,4 +1,4 @@
-//! Repeats what a backup's group has deleted, for rows that an earlier backup has brought here.
+//! Repeats what a backup's group has deleted, for rows that an earlier backup has brought here or may still bring.
 
 use std::collections::BTreeMap;
 
@@ -78,7 +78,7 @@ impl Import<'_> {
     }
 }
 
-/// The ids here of those deleted messages that a forum may have, by their forum.
+/// The ids here of those deleted messages that a forum still has, or that have no tombstone yet, by their forum.
 fn removals(state: &HubState, erased: &Erased, messages: &[v1::Tombstone]) -> BTreeMap<ForumId, Vec<u32>> {
     let mut ids = BTreeMap::<u64, Vec<u32>>::new();
     for message in messages {
@@ -86,11 +86,9 @@ fn removals(state: &HubState, erased: &Erased, messages: &[v1::Tombstone]) -> BT
     }
     let here = state.forums().filter_map(|forum| {
         let mut ids = ids.remove(&of_forum(forum.key))?;
-        let known = state.known_messages(forum.id).filter(|known| known.is_complete());
-        ids.retain(|id| match &known {
-            Some(known) => known.with_ids(*id..=*id).next().is_some(),
-            None => !state.tombstones().has_message(forum.key, *id),
-        });
+        let known = state.known_messages(forum.id);
+        let is_here = |id| known.as_ref().is_some_and(|known| known.with_ids(id..=id).next().is_some());
+        ids.retain(|id| !state.tombstones().has_message(forum.key, *id) || is_here(*id));
         Some((forum.id, ids))
     });
     here.collect()
