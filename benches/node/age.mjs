@@ -70,8 +70,9 @@ async function startHub(data, ...more) {
     /** @param {string} path */
     async get(path) {
       const answer = await fetch(url + path);
-      assert.ok(answer.ok, `${answer.status} for ${path}`);
-      return answer.text();
+      const text = await answer.text();
+      assert.ok(answer.ok, `${answer.status} for ${path}: ${text}`);
+      return text;
     },
     /** @param {string[]} words */
     ctl: async (...words) => (await run(join(programs, 'hubctl'), [`--data-dir=${data}`, ...words])).stdout,
@@ -156,7 +157,8 @@ const cost = async (...words) => ({ ms: (await timed(() => hub.ctl(...words)))[0
 async function indexing() {
   const deadline = performance.now() + INDEXED_WITHIN_MS;
   const [ms] = await timed(async () => {
-    while (!(await hub.get('/api/search?passcode=big&q=rhubarb')).includes('rhubarb')) {
+    // The answer is 503 while the anchor is behind.
+    while (!(await hub.get('/api/search?passcode=big&q=rhubarb').catch(String)).includes('Visitor')) {
       assert.ok(performance.now() < deadline, 'the oldest message is not found');
       await sleep(10_000);
     }
