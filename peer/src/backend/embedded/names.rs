@@ -40,13 +40,21 @@ pub fn earliest(
 }
 
 /// `None`: they are too many, or it is cheaper to look up each name in the index.
+///
+/// While the index is being built, a large forum gives only its earliest names. The others would take a scan of millions of messages, and
+/// meanwhile the peer would serve no forum.
 pub fn all_if_few(
     store: &Store,
     forum: u32,
     before: (u64, u32),
 ) -> Result<Option<Vec<v1::NameHolder>>, BackendError> {
-    if store.is_indexed()? && store.has_more_than(forum, FEW_MESSAGES)? {
-        return Ok(None);
+    if let Some(end_of_few) = store.nth_position(forum, FEW_MESSAGES)? {
+        if store.is_indexed_but_for(FEW_MESSAGES)? {
+            return Ok(None);
+        }
+        let (mut holders, _) = earliest(store, forum, before.min(end_of_few))?;
+        holders.truncate(FEW_NAMES);
+        return Ok(Some(holders));
     }
     let (holders, are_all) = earliest(store, forum, before)?;
     Ok((are_all && holders.len() <= FEW_NAMES).then_some(holders))

@@ -196,14 +196,14 @@ impl Store {
         self.read(|connection| search_index::holders_of(connection, place, name))
     }
 
-    /// Whether the search index has all messages but the newest.
-    pub fn is_indexed(&self) -> Result<bool, BackendError> {
-        self.read(search_index::is_built)
+    /// Whether the search index lacks no more than so many messages.
+    pub fn is_indexed_but_for(&self, count: u32) -> Result<bool, BackendError> {
+        self.read(|connection| search_index::lacks_at_most(connection, count))
     }
 
-    /// Whether a forum has more than so many messages.
-    pub fn has_more_than(&self, forum: u32, count: u32) -> Result<bool, BackendError> {
-        self.read(|connection| rows::has_more_than(connection, forum, count))
+    /// The time and id of a forum's message that has `n` older ones.
+    pub fn nth_position(&self, forum: u32, n: u32) -> Result<Option<(u64, u32)>, BackendError> {
+        self.read(|connection| rows::nth_position(connection, forum, n))
     }
 
     /// A user.

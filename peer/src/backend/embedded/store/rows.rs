@@ -134,9 +134,12 @@ pub fn show(
     Ok(())
 }
 
-pub fn has_more_than(connection: &Connection, forum: u32, count: u32) -> rusqlite::Result<bool> {
-    let sql = "SELECT 1 FROM tbl_ssshout WHERE int_layer_id = ?1 LIMIT 1 OFFSET ?2";
-    connection.prepare_cached(sql)?.exists([forum, count])
+pub fn nth_position(connection: &Connection, forum: u32, n: u32) -> rusqlite::Result<Option<(u64, u32)>> {
+    let mut statement = connection.prepare_cached(
+        "SELECT date_when_shouted, int_ssshout_id FROM tbl_ssshout WHERE int_layer_id = ?1 \
+         ORDER BY date_when_shouted, int_ssshout_id LIMIT 1 OFFSET ?2",
+    )?;
+    statement.query_row([forum, n], |row| Ok((unsigned(row, 0)?, row.get(1)?))).optional()
 }
 
 pub fn names_before(

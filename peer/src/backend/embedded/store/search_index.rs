@@ -56,9 +56,8 @@ fn has_rows(connection: &Connection, table: &str, count: u32) -> rusqlite::Resul
     connection.prepare_cached(&format!("SELECT 1 FROM {table} LIMIT 1 OFFSET ?1"))?.exists([count - 1])
 }
 
-/// Whether so few messages are queued that a look-up is quick.
-pub fn is_built(connection: &Connection) -> rusqlite::Result<bool> {
-    Ok(exists(connection)? && !has_rows(connection, "search_queue", SORTED_MAX)?)
+pub fn lacks_at_most(connection: &Connection, count: u32) -> rusqlite::Result<bool> {
+    Ok(exists(connection)? && !has_rows(connection, "search_queue", count + 1)?)
 }
 
 /// Makes the index or adds one batch to it, in a transaction. Whether there was anything to do.
@@ -350,6 +349,30 @@ mod tests {
             assert_eq!((below(8), below(100).len()), (vec![(4, 4), (6, 2), (7, 7)], NAME_HOLDERS_MAX));
             assert!(step(&mut connection).unwrap());
         }
+    }
+
+    /// Reading all names, or looking one up in a queue of millions, takes so long that the hub gives the peer up.
+    #[test]
+    fn a_large_forum_gives_only_its_earliest_names_until_the_index_is_nearly_built() {
+        let by = |id, name: &str| {
+            let (author_name, author_id) = (name.to_owned(), Some(id));
+            let row = v1::MessageStored { id, author_name, author_id, active: true, ..Default::default() };
+            Change::Message(v1::MessageStored { forum_id: FORUM, shouted_at_s: id.into(), ..row })
+        };
+        let dir = tempfile::tempdir().unwrap();
+        let mut connection = connect(dir.path());
+        write(&mut connection, &[filler(66_000), vec![by(1, "Early"), by(70_000, "Late")]].concat());
+        let store = Store::open(dir.path(), WriteMode::WhenTold).unwrap();
+        let knows = || {
+            let holders = crate::backend::embedded::names::all_if_few(&store, FORUM, END).unwrap()?;
+            Some(["Early", "Late"].map(|name| holders.iter().any(|holder| holder.name == name)))
+        };
+        // Without the index, and with all messages in its queue.
+        for _ in 0..2 {
+            assert_eq!(knows(), Some([true, false]));
+            assert!(step(&mut connection).unwrap());
+        }
+        assert_eq!(knows(), None, "each name is looked up from now on");
     }
 
     #[test]
