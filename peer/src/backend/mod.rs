@@ -45,7 +45,10 @@ pub struct Work {
 #[non_exhaustive]
 pub enum Names {
     /// All, unless that would take long.
-    AllIfFew,
+    AllIfFew {
+        /// The asker has little room for windows, so fewer count as few.
+        is_crowded: bool,
+    },
     /// Those that look like this one.
     Like(String),
 }

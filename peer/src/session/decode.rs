@@ -241,7 +241,8 @@ pub fn read(asked: v1::RowsRequest) -> Result<Read, Malformed> {
         Some(v1::rows_request::Kind::Names(asked)) => {
             let forum = ForumId::new(asked.forum_id).ok_or(Malformed("names of no forum are asked for"))?;
             let before = asked.before.unwrap_or_default();
-            let which = asked.name.map(Names::Like).or(asked.only_if_few.then_some(Names::AllIfFew));
+            let all = asked.only_if_few.then_some(Names::AllIfFew { is_crowded: asked.is_crowded });
+            let which = asked.name.map(Names::Like).or(all);
             Wanted::Names { forum, before: (before.shouted_at_s, before.id), which }
         }
         Some(v1::rows_request::Kind::Plugin(call)) if is_plugin_call(&call) => Wanted::Plugin(call),

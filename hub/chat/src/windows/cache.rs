@@ -118,6 +118,11 @@ impl WindowCache {
         self.state.read(|state| state.suspended_ms(peer) > 0)
     }
 
+    /// Whether windows are likely to be dropped for lack of room, and loaded again.
+    pub(super) fn is_crowded(&self) -> bool {
+        self.table.lock().held().1 > self.bytes_max / 4 * 3
+    }
+
     pub(super) fn resize(&self, forum: ForumId, slot: &SharedSlot, bytes: usize) {
         let dropped = {
             let mut table = self.table.lock();

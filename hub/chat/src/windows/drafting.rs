@@ -114,11 +114,11 @@ impl Windows {
         floor: Position,
         name: Option<String>,
     ) -> Result<v1::RowsReply, CallError> {
-        let (request, holders) = self
-            .cache
-            .state
-            .read(|state| names_request(state, forum, floor, name))
-            .ok_or(CallError::NoPeer)?;
+        let before = Some(v1::MessagePosition { shouted_at_s: floor.0, id: floor.1 });
+        let is_crowded = self.cache.is_crowded();
+        let asked = v1::OlderNames { forum_id: forum.get(), before, only_if_few: true, name, is_crowded };
+        let (request, holders) =
+            self.cache.state.read(|state| names_request(state, forum, asked)).ok_or(CallError::NoPeer)?;
         let take = |reply: v1::RowsReply| match reply {
             _ if reply.as_of < request.fence => Err("names from before the fence"),
             _ if reply.names.iter().any(|holder| holder.name.len() > NAME_BYTES_MAX) => {
@@ -133,13 +133,36 @@ impl Windows {
 fn names_request(
     state: &HubState,
     forum: ForumId,
-    floor: Position,
-    name: Option<String>,
+    asked: v1::OlderNames,
 ) -> Option<(v1::RowsRequest, Holders)> {
     let forum = state.forum(forum).filter(|_| state.is_drafting())?;
-    let before = Some(v1::MessagePosition { shouted_at_s: floor.0, id: floor.1 });
-    let kind =
-        Some(Kind::Names(v1::OlderNames { forum_id: forum.id.get(), before, only_if_few: true, name }));
+    let kind = Some(Kind::Names(asked));
     let holders = forum.serving().filter(|peer| state.suspended_ms(*peer) == 0).collect();
     Some((v1::RowsRequest { id: 0, fence: forum.newest_record, kind }, Holders::Of(holders)))
+}
+
+#[cfg(test)]
+mod tests {
+    use loop_hub_fleet::mesh::test_util::{connect, lone_mesh};
+
+    use super::{
+        super::{liars, tests::open},
+        *,
+    };
+
+    #[tokio::test]
+    async fn peers_are_told_when_the_windows_are_nearly_full() {
+        let mesh = lone_mesh();
+        connect(&mesh, 1, |request| {
+            let too_many_names = matches!(&request.kind, Some(Kind::Names(asked)) if asked.is_crowded);
+            Some(v1::RowsReply { as_of: request.fence, too_many_names, ..Default::default() })
+        });
+        let (windows, _state) = open(mesh, liars::with_forum([]));
+        let (forum, cache) = (ForumId::new(liars::FORUM).unwrap(), &windows.cache);
+        let slot = cache.table.lock().enter(forum, Instant::now());
+        for (tenths, is_told) in [(7, false), (8, true)] {
+            cache.resize(forum, &slot, cache.bytes_max / 10 * tenths);
+            assert_eq!(windows.ask_for_names(forum, (1, 1), None).await.unwrap().too_many_names, is_told);
+        }
+    }
 }

@@ -40,7 +40,8 @@ pub fn connect_slowly(
     let peer = PeerId::new(number).unwrap();
     let (outgoing, mut sent) = Queue::new(256, 256);
     let serial = mesh.presence.next_serial();
-    let connection = PeerConnection::new(peer, serial, &v1::Hello::default(), 0, None, outgoing);
+    let hello = v1::Hello { capabilities: vec![v1::Capability::DraftedWrites.into()], ..Default::default() };
+    let connection = PeerConnection::new(peer, serial, &hello, 0, None, outgoing);
     connection.was_greeted();
     mesh.presence.register(connection.clone());
     tokio::spawn(async move {

@@ -288,7 +288,9 @@ impl Backend for EmbeddedBackend {
     ) -> Result<Option<Vec<v1::NameHolder>>, BackendError> {
         self.store.wait_durable(self.forums.applied_through())?;
         match which {
-            Names::AllIfFew => names::all_if_few(&self.store, forum.get(), before),
+            Names::AllIfFew { is_crowded } => {
+                names::all_if_few(&self.store, forum.get(), before, *is_crowded)
+            }
             Names::Like(name) => self.store.holders_of((forum.get(), before), name).map(Some),
         }
     }

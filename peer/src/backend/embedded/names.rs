@@ -6,11 +6,11 @@ use loop_atomjump::{ForumWindow, NAME_HOLDERS_MAX};
 use loop_proto::v1;
 use prost::Message;
 
-use super::store::Store;
+use super::store::{FEW_MESSAGES, Store};
 use crate::backend::{BackendError, PAGE_BYTES_MAX};
 
-/// Grouping so many messages by name takes about a tenth of a second.
-const FEW_MESSAGES: u32 = 65_536;
+/// Where windows are loaded again and again, a load must not cost much more than its rows.
+const FEW_MESSAGES_IF_CROWDED: u32 = 1024;
 /// A window has room for so many names, and for some that come later.
 const FEW_NAMES: usize = 16_384;
 
@@ -40,21 +40,15 @@ pub fn earliest(
 }
 
 /// `None`: they are too many, or it is cheaper to look up each name in the index.
-///
-/// While the index is being built, a large forum gives only its earliest names. The others would take a scan of millions of messages, and
-/// meanwhile the peer would serve no forum.
 pub fn all_if_few(
     store: &Store,
     forum: u32,
     before: (u64, u32),
+    is_crowded: bool,
 ) -> Result<Option<Vec<v1::NameHolder>>, BackendError> {
-    if let Some(end_of_few) = store.nth_position(forum, FEW_MESSAGES)? {
-        if store.is_indexed_but_for(FEW_MESSAGES)? {
-            return Ok(None);
-        }
-        let (mut holders, _) = earliest(store, forum, before.min(end_of_few))?;
-        holders.truncate(FEW_NAMES);
-        return Ok(Some(holders));
+    let few = if is_crowded && store.finds_all_names()? { FEW_MESSAGES_IF_CROWDED } else { FEW_MESSAGES };
+    if store.has_more_than(forum, few)? {
+        return Ok(None);
     }
     let (holders, are_all) = earliest(store, forum, before)?;
     Ok((are_all && holders.len() <= FEW_NAMES).then_some(holders))
@@ -73,7 +67,7 @@ pub fn load(
         let Some((_, through)) = window.below().filter(is_missing) else { break };
         store.wait_durable(through)?;
         if let Some(floor) = window.expect_older_names() {
-            match all_if_few(store, forum, floor)? {
+            match all_if_few(store, forum, floor, false)? {
                 Some(holders) => window.take_older_names(&holders),
                 None => window.load_names_singly(),
             }

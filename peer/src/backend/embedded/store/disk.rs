@@ -118,7 +118,7 @@ impl Disk {
                 Err(TryRecvError::Disconnected) => false,
             };
             has_chores = goes_on && (self.index_some() | self.reclaim_some());
-            if !goes_on || !self.pause() {
+            if !goes_on || !self.pause(has_chores) {
                 break;
             }
         }
@@ -144,7 +144,7 @@ impl Disk {
     }
 
     /// Until the next transaction; none is put off while the store is closing. False: there is no room for what is left then.
-    fn pause(&self) -> bool {
+    fn pause(&self, has_chores: bool) -> bool {
         let mut progress = self.shared.progress.lock();
         if progress.is_closing {
             return !progress.is_full;
@@ -155,7 +155,7 @@ impl Disk {
         let (pause, pauses) = if progress.is_full { (ROOM_EVERY, 1) } else { (PAUSE, PAUSES_MAX) };
         for _ in 0..pauses {
             self.shared.hurried.wait_for(&mut progress, pause);
-            if progress.is_hurried || self.has_discards || !self.has_little(progress.durable) {
+            if progress.is_hurried || has_chores || self.has_discards || !self.has_little(progress.durable) {
                 break;
             }
         }

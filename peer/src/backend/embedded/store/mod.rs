@@ -52,7 +52,7 @@ pub use change::Change;
 pub use facts::{changes_of, read_facts};
 pub use joining::StagedFacts;
 pub use passwords::note_for;
-pub use rows::access_word;
+pub use rows::{FEW_MESSAGES, access_word};
 pub use salvage::{Rebuild, Salvage};
 pub use snapshot::{Scratch, Snapshot};
 pub use wholeness::{Wholeness, is_format_1, is_in_use, look_over};
@@ -196,14 +196,14 @@ impl Store {
         self.read(|connection| search_index::holders_of(connection, place, name))
     }
 
-    /// Whether the search index lacks no more than so many messages.
-    pub fn is_indexed_but_for(&self, count: u32) -> Result<bool, BackendError> {
-        self.read(|connection| search_index::lacks_at_most(connection, count))
+    /// Whether [`Self::holders_of`] is both quick and complete.
+    pub fn finds_all_names(&self) -> Result<bool, BackendError> {
+        self.read(search_index::finds_all_names)
     }
 
-    /// The time and id of a forum's message that has `n` older ones.
-    pub fn nth_position(&self, forum: u32, n: u32) -> Result<Option<(u64, u32)>, BackendError> {
-        self.read(|connection| rows::nth_position(connection, forum, n))
+    /// Whether a forum has more than so many messages.
+    pub fn has_more_than(&self, forum: u32, count: u32) -> Result<bool, BackendError> {
+        self.read(|connection| rows::has_more_than(connection, forum, count))
     }
 
     /// A user.

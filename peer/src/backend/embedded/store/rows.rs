@@ -134,12 +134,13 @@ pub fn show(
     Ok(())
 }
 
-pub fn nth_position(connection: &Connection, forum: u32, n: u32) -> rusqlite::Result<Option<(u64, u32)>> {
-    let mut statement = connection.prepare_cached(
-        "SELECT date_when_shouted, int_ssshout_id FROM tbl_ssshout WHERE int_layer_id = ?1 \
-         ORDER BY date_when_shouted, int_ssshout_id LIMIT 1 OFFSET ?2",
-    )?;
-    statement.query_row([forum, n], |row| Ok((unsigned(row, 0)?, row.get(1)?))).optional()
+/// Grouping so many messages by name takes about a tenth of a second.
+pub const FEW_MESSAGES: u32 = 65_536;
+
+pub fn has_more_than(connection: &Connection, forum: u32, count: u32) -> rusqlite::Result<bool> {
+    connection
+        .prepare_cached("SELECT 1 FROM tbl_ssshout WHERE int_layer_id = ?1 LIMIT 1 OFFSET ?2")?
+        .exists([forum, count])
 }
 
 pub fn names_before(

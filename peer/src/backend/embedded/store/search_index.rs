@@ -1,7 +1,7 @@
 //! Narrows a search for words or for an author's name down to the messages that may match, with SQLite's FTS5.
 //!
 //! Triggers queue each message that changes, and the writer indexes the queue between its transactions. Queued messages count as
-//! candidates, so an index that lags or is being built is slow, but misses nothing. The triggers also fire under an earlier release.
+//! candidates, so an index that lags or is being built is slow, but misses no word. The triggers also fire under an earlier release.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use loop_proto::v1;
 use rusqlite::{Connection, TransactionBehavior, params};
 use sha2::{Digest, Sha256};
 
-use super::rows::{self, MESSAGE_COLUMNS};
+use super::rows::{self, FEW_MESSAGES, MESSAGE_COLUMNS};
 
 /// A smaller database gets no index: hubs search so many messages themselves.
 const MESSAGES_MIN: u32 = 4096;
@@ -21,6 +21,8 @@ const BATCH_MAX: u32 = 1024;
 const BATCH_BYTES_MAX: usize = 2 << 20;
 /// So many candidates are fetched by id and sorted. With more, it is cheaper to walk the forum in its order.
 const SORTED_MAX: u32 = 5000;
+/// A name is looked for in so many of the newest queued messages. A queue of millions would stall the peer for each name.
+const QUEUE_SCANNED_MAX: u32 = 8192;
 /// Characters of a token. Shorter words are looked up as prefixes.
 const GRAM: usize = 3;
 /// Each prefix merges many lists of the index. Further short words are only checked in the candidates.
@@ -43,10 +45,15 @@ INSERT INTO search_queue SELECT int_ssshout_id FROM tbl_ssshout ORDER BY int_sss
 ";
 
 // Conditions on messages. The parameters are the query, the forum, a time and an id. A plus keeps SQLite from going by that column.
-const BY_ID: &str = "+int_layer_id = ?2 AND int_ssshout_id IN (SELECT id FROM search_queue UNION ALL SELECT rowid FROM search_index(?1))";
 const IN_ORDER: &str = "int_layer_id = ?2 AND (+int_ssshout_id IN search_queue OR +int_ssshout_id IN (SELECT rowid FROM search_index(?1)))";
 const ALL: &str = "int_layer_id = ?2";
 const BELOW: &str = "enm_active = 'true' AND (date_when_shouted, int_ssshout_id) < (?3, ?4)";
+
+fn by_id(queue: &str) -> String {
+    format!(
+        "+int_layer_id = ?2 AND int_ssshout_id IN (SELECT id FROM {queue} UNION ALL SELECT rowid FROM search_index(?1))"
+    )
+}
 
 fn exists(connection: &Connection) -> rusqlite::Result<bool> {
     connection.prepare_cached("SELECT 1 FROM sqlite_schema WHERE name = 'search_index'")?.exists([])
@@ -56,8 +63,9 @@ fn has_rows(connection: &Connection, table: &str, count: u32) -> rusqlite::Resul
     connection.prepare_cached(&format!("SELECT 1 FROM {table} LIMIT 1 OFFSET ?1"))?.exists([count - 1])
 }
 
-pub fn lacks_at_most(connection: &Connection, count: u32) -> rusqlite::Result<bool> {
-    Ok(exists(connection)? && !has_rows(connection, "search_queue", count + 1)?)
+/// Whether [`holders_of`] is both quick and complete.
+pub fn finds_all_names(connection: &Connection) -> rusqlite::Result<bool> {
+    Ok(exists(connection)? && !has_rows(connection, "search_queue", QUEUE_SCANNED_MAX + 1)?)
 }
 
 /// Makes the index or adds one batch to it, in a transaction. Whether there was anything to do.
@@ -134,7 +142,8 @@ pub fn candidates(
     rows::show(statement.query(params![query, forum, rows::signed(before.0), before.1, limit])?, visit)
 }
 
-/// The first authors of names that look like this one, in a forum's active messages below a position.
+/// The first authors of names that look like this one, in a forum's active messages below a position. While the index is being
+/// built, it misses those in a large forum's older messages that are still queued.
 pub fn holders_of(
     connection: &Connection,
     (forum, before): (u32, (u64, u32)),
@@ -142,7 +151,10 @@ pub fn holders_of(
 ) -> rusqlite::Result<Vec<v1::NameHolder>> {
     let look = look_of_name(name);
     let query = name_token(forum, &look);
-    let filter = if exists(connection)? { BY_ID } else { ALL };
+    let newest = format!("(SELECT id FROM search_queue ORDER BY id DESC LIMIT {QUEUE_SCANNED_MAX})");
+    let is_by_index = finds_all_names(connection)?
+        || exists(connection)? && rows::has_more_than(connection, forum, FEW_MESSAGES)?;
+    let filter = if is_by_index { by_id(&newest) } else { ALL.to_owned() };
     let mut statement = connection.prepare_cached(&format!(
         "SELECT var_username, int_author_id, MIN(int_ssshout_id) AS first FROM tbl_ssshout WHERE {filter} AND {BELOW} \
          GROUP BY var_username, int_author_id ORDER BY first"
@@ -166,7 +178,7 @@ fn filter(connection: &Connection, query: &str) -> rusqlite::Result<String> {
         "SELECT id FROM search_queue UNION ALL SELECT rowid FROM search_index(?1) LIMIT 1 OFFSET {SORTED_MAX}"
     );
     let are_many = connection.prepare_cached(&nth)?.exists([query])?;
-    Ok(format!("{} AND {BELOW}", if are_many { IN_ORDER } else { BY_ID }))
+    Ok(format!("{} AND {BELOW}", if are_many { IN_ORDER.to_owned() } else { by_id("search_queue") }))
 }
 
 /// A hash, because a name may have any characters. Names with the same one are told apart in the candidates.
@@ -215,6 +227,7 @@ mod tests {
         super::{Change, Store, WriteMode, files::DATABASE, writer},
         *,
     };
+    use crate::backend::embedded::names::all_if_few;
 
     /// A message's id, and its new text; `None` deletes it.
     type Edit = (u32, Option<String>);
@@ -351,28 +364,42 @@ mod tests {
         }
     }
 
-    /// Reading all names, or looking one up in a queue of millions, takes so long that the hub gives the peer up.
-    #[test]
-    fn a_large_forum_gives_only_its_earliest_names_until_the_index_is_nearly_built() {
+    /// Messages 1 and 70,000 have these names, and there are so many between them.
+    fn early_and_late(between: u32) -> (tempfile::TempDir, Connection) {
         let by = |id, name: &str| {
             let (author_name, author_id) = (name.to_owned(), Some(id));
             let row = v1::MessageStored { id, author_name, author_id, active: true, ..Default::default() };
-            Change::Message(v1::MessageStored { forum_id: FORUM, shouted_at_s: id.into(), ..row })
+            Change::Message(v1::MessageStored { forum_id: FORUM, ..row })
         };
         let dir = tempfile::tempdir().unwrap();
         let mut connection = connect(dir.path());
-        write(&mut connection, &[filler(66_000), vec![by(1, "Early"), by(70_000, "Late")]].concat());
+        write(&mut connection, &[filler(between), vec![by(1, "Early"), by(70_000, "Late")]].concat());
+        (dir, connection)
+    }
+
+    /// Looking a name up in a queue of millions takes so long that the hub gives the peer up.
+    #[test]
+    fn a_long_queue_is_searched_only_at_its_end_unless_the_forum_is_small() {
+        for (between, early_before_indexing) in [(FEW_MESSAGES, 0), (2 * QUEUE_SCANNED_MAX, 1)] {
+            let (_dir, mut connection) = early_and_late(between);
+            for early in [early_before_indexing, 1] {
+                assert!(step(&mut connection).unwrap() && !finds_all_names(&connection).unwrap());
+                let holders = |name| holders_of(&connection, (FORUM, END), name).unwrap().len();
+                assert_eq!(["Early", "Late"].map(holders), [early, 1], "{between}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_crowded_hub_asks_for_the_names_of_a_middling_forum_singly_once_all_are_found() {
+        let (dir, mut connection) = early_and_late(QUEUE_SCANNED_MAX);
         let store = Store::open(dir.path(), WriteMode::WhenTold).unwrap();
-        let knows = || {
-            let holders = crate::backend::embedded::names::all_if_few(&store, FORUM, END).unwrap()?;
-            Some(["Early", "Late"].map(|name| holders.iter().any(|holder| holder.name == name)))
-        };
-        // Without the index, and with all messages in its queue.
-        for _ in 0..2 {
-            assert_eq!(knows(), Some([true, false]));
+        let lists = |is_crowded| all_if_few(&store, FORUM, END, is_crowded).unwrap().is_some();
+        // Without the index, with too long a queue, and with a shorter one.
+        for if_crowded in [true, true, false] {
+            assert_eq!([lists(false), lists(true)], [true, if_crowded]);
             assert!(step(&mut connection).unwrap());
         }
-        assert_eq!(knows(), None, "each name is looked up from now on");
     }
 
     #[test]
