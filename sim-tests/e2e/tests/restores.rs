@@ -212,12 +212,16 @@ async fn a_later_backup_adds_its_messages_behind_its_password() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_erased_between_two_backups_stays_out_in_either_order() -> Result<()> {
+    const ASIDE: &str = "aside";
     let (old, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
     let (ann, ben) = (Person::new(&old.url, "Ann", 1)?, Person::with_account(&old.url, "Ben", 2).await?);
+    // The lowest id, and the only message of its forum.
+    let alone = ann.post(ASIDE, "alone").await?;
     ann.post(FORUM, "kept").await?;
     let regretted = ann.post(FORUM, "regretted").await?;
     ben.post(FORUM, "by ben").await?;
     let monday = back_up(&old, folder.path(), "monday").await?;
+    ann.call(&format!("DELETE messages/{alone}?forum={ASIDE}"), "").await?;
     ann.call(&format!("DELETE messages/{regretted}?forum={FORUM}"), "").await?;
     old.done(&format!("erase user {} --yes", ben.user().await?)).await?;
     // No id was given out in between, so nothing but its tombstones says that it is the later one.
@@ -239,6 +243,11 @@ async fn what_was_erased_between_two_backups_stays_out_in_either_order() -> Resu
             Ok(())
         })
         .await;
+        // The later backup has no place for that tombstone, so the manual says to restore it last.
+        if order[1] == &monday {
+            new.hubctl(&format!("restore {}", order[0])).await?;
+        }
+        assert_eq!(seen(&ann.at(&new.url), ASIDE, ["alone"]).await?, [0], "{order:?}");
     }
     Ok(())
 }
