@@ -205,7 +205,9 @@ try {
   hub = await startHub(data);
   const scrub_after_restore = await cost('erase', 'wait');
   console.log(JSON.stringify({ scrub, backup, restore, scrub_after_restore, index: await indexing() }));
+} catch (error) {
+  throw new Error(`the data is kept in ${folder}`, { cause: error });
 } finally {
   await hub.kill();
-  await rm(folder, { recursive: true });
 }
+await rm(folder, { recursive: true });
