@@ -21,7 +21,7 @@ const BATCH_MAX: u32 = 1024;
 const BATCH_BYTES_MAX: usize = 2 << 20;
 /// So many candidates are fetched by id and sorted. With more, it is cheaper to walk the forum in its order.
 const SORTED_MAX: u32 = 5000;
-/// A name is looked for in so many of the newest queued messages. A queue of millions would stall the peer for each name.
+/// A longer queue is not searched for a name: that would stall the peer for each new one.
 const QUEUE_SCANNED_MAX: u32 = 8192;
 /// Characters of a token. Shorter words are looked up as prefixes.
 const GRAM: usize = 3;
@@ -45,15 +45,11 @@ INSERT INTO search_queue SELECT int_ssshout_id FROM tbl_ssshout ORDER BY int_sss
 ";
 
 // Conditions on messages. The parameters are the query, the forum, a time and an id. A plus keeps SQLite from going by that column.
+const BY_ID: &str = "+int_layer_id = ?2 AND int_ssshout_id IN (SELECT id FROM search_queue UNION ALL SELECT rowid FROM search_index(?1))";
+const INDEXED: &str = "+int_layer_id = ?2 AND int_ssshout_id IN (SELECT rowid FROM search_index(?1))";
 const IN_ORDER: &str = "int_layer_id = ?2 AND (+int_ssshout_id IN search_queue OR +int_ssshout_id IN (SELECT rowid FROM search_index(?1)))";
 const ALL: &str = "int_layer_id = ?2";
 const BELOW: &str = "enm_active = 'true' AND (date_when_shouted, int_ssshout_id) < (?3, ?4)";
-
-fn by_id(queue: &str) -> String {
-    format!(
-        "+int_layer_id = ?2 AND int_ssshout_id IN (SELECT id FROM {queue} UNION ALL SELECT rowid FROM search_index(?1))"
-    )
-}
 
 fn exists(connection: &Connection) -> rusqlite::Result<bool> {
     connection.prepare_cached("SELECT 1 FROM sqlite_schema WHERE name = 'search_index'")?.exists([])
@@ -143,7 +139,7 @@ pub fn candidates(
 }
 
 /// The first authors of names that look like this one, in a forum's active messages below a position. While the index is being
-/// built, it misses those in a large forum's older messages that are still queued.
+/// built, it misses those in a large forum's queued messages.
 pub fn holders_of(
     connection: &Connection,
     (forum, before): (u32, (u64, u32)),
@@ -151,10 +147,13 @@ pub fn holders_of(
 ) -> rusqlite::Result<Vec<v1::NameHolder>> {
     let look = look_of_name(name);
     let query = name_token(forum, &look);
-    let newest = format!("(SELECT id FROM search_queue ORDER BY id DESC LIMIT {QUEUE_SCANNED_MAX})");
-    let is_by_index = finds_all_names(connection)?
-        || exists(connection)? && rows::has_more_than(connection, forum, FEW_MESSAGES)?;
-    let filter = if is_by_index { by_id(&newest) } else { ALL.to_owned() };
+    let filter = if finds_all_names(connection)? {
+        BY_ID
+    } else if exists(connection)? && rows::has_more_than(connection, forum, FEW_MESSAGES)? {
+        INDEXED
+    } else {
+        ALL
+    };
     let mut statement = connection.prepare_cached(&format!(
         "SELECT var_username, int_author_id, MIN(int_ssshout_id) AS first FROM tbl_ssshout WHERE {filter} AND {BELOW} \
          GROUP BY var_username, int_author_id ORDER BY first"
@@ -178,7 +177,7 @@ fn filter(connection: &Connection, query: &str) -> rusqlite::Result<String> {
         "SELECT id FROM search_queue UNION ALL SELECT rowid FROM search_index(?1) LIMIT 1 OFFSET {SORTED_MAX}"
     );
     let are_many = connection.prepare_cached(&nth)?.exists([query])?;
-    Ok(format!("{} AND {BELOW}", if are_many { IN_ORDER.to_owned() } else { by_id("search_queue") }))
+    Ok(format!("{} AND {BELOW}", if are_many { IN_ORDER } else { BY_ID }))
 }
 
 /// A hash, because a name may have any characters. Names with the same one are told apart in the candidates.
@@ -379,13 +378,13 @@ mod tests {
 
     /// Looking a name up in a queue of millions takes so long that the hub gives the peer up.
     #[test]
-    fn a_long_queue_is_searched_only_at_its_end_unless_the_forum_is_small() {
-        for (between, early_before_indexing) in [(FEW_MESSAGES, 0), (2 * QUEUE_SCANNED_MAX, 1)] {
+    fn a_long_queue_is_searched_for_a_name_only_in_a_small_forum() {
+        for (between, if_queued) in [(FEW_MESSAGES, 0), (2 * QUEUE_SCANNED_MAX, 1)] {
             let (_dir, mut connection) = early_and_late(between);
-            for early in [early_before_indexing, 1] {
+            for early in [if_queued, 1] {
                 assert!(step(&mut connection).unwrap() && !finds_all_names(&connection).unwrap());
                 let holders = |name| holders_of(&connection, (FORUM, END), name).unwrap().len();
-                assert_eq!(["Early", "Late"].map(holders), [early, 1], "{between}");
+                assert_eq!(["Early", "Late"].map(holders), [early, if_queued], "{between}");
             }
         }
     }
