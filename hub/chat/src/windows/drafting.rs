@@ -143,7 +143,9 @@ fn names_request(
 
 #[cfg(test)]
 mod tests {
-    use loop_hub_fleet::mesh::test_util::{connect, lone_mesh};
+    use std::time::Duration;
+
+    use loop_hub_fleet::mesh::test_util::{connect_with, lone_mesh};
 
     use super::{
         super::{liars, tests::open},
@@ -153,7 +155,9 @@ mod tests {
     #[tokio::test]
     async fn peers_are_told_when_the_windows_are_nearly_full() {
         let mesh = lone_mesh();
-        connect(&mesh, 1, |request| {
+        let capabilities = vec![v1::Capability::DraftedWrites.into()];
+        let hello = v1::Hello { capabilities, ..Default::default() };
+        connect_with(&mesh, 1, &hello, Duration::ZERO, |request| {
             let too_many_names = matches!(&request.kind, Some(Kind::Names(asked)) if asked.is_crowded);
             Some(v1::RowsReply { as_of: request.fence, too_many_names, ..Default::default() })
         });

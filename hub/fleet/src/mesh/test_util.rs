@@ -37,11 +37,21 @@ pub fn connect_slowly(
     takes: Duration,
     reply: impl Fn(&v1::RowsRequest) -> Option<v1::RowsReply> + Send + 'static,
 ) -> PeerId {
+    connect_with(mesh, number, &v1::Hello::default(), takes, reply)
+}
+
+/// The same, with the capabilities in `hello`.
+pub fn connect_with(
+    mesh: &Mesh,
+    number: u32,
+    hello: &v1::Hello,
+    takes: Duration,
+    reply: impl Fn(&v1::RowsRequest) -> Option<v1::RowsReply> + Send + 'static,
+) -> PeerId {
     let peer = PeerId::new(number).unwrap();
     let (outgoing, mut sent) = Queue::new(256, 256);
     let serial = mesh.presence.next_serial();
-    let hello = v1::Hello { capabilities: vec![v1::Capability::DraftedWrites.into()], ..Default::default() };
-    let connection = PeerConnection::new(peer, serial, &hello, 0, None, outgoing);
+    let connection = PeerConnection::new(peer, serial, hello, 0, None, outgoing);
     connection.was_greeted();
     mesh.presence.register(connection.clone());
     tokio::spawn(async move {
