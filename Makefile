@@ -54,7 +54,9 @@ AS_ROOT := $(if $(filter 0,$(shell id -u)),,sudo --preserve-env=MIRROR,SECURITY_
 help: ## Show this list
 	@sed -nE 's/^### (.*)/\n\1/p; s/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
 
-run: build ## Build, and start 3 hubs and 4 peers, so that forums can move, with their data in ./data (Ctrl-C stops them)
+run: ## Build, and start 3 hubs and 4 peers, so that forums can move, with their data in ./data (Ctrl-C stops them)
+	@scripts/install-tools.sh build
+	@cargo build --locked --bins $(addprefix --package loop-,hub hubctl local migrate peer)
 	@exec $(TARGET)/debug/loop-local $(if $(findstring --peers,$(ARGS)),,--peers 4) $(ARGS)
 
 build:
@@ -69,7 +71,7 @@ quick: ## Lint and test what has changed; also STORY=name, SCENARIO=name SEED=1,
 test: ## Install missing test tools, then run the tests
 	@scripts/install-tools.sh build; \
 	{ scripts/install-tools.sh test; vm/check; deb/check; proto/check; } & checks=$$!; \
-	cargo build --locked --workspace --bins --tests; \
+	cargo build-tests; \
 	wait $$checks || { echo "make test: the installation of tools, vm/check, deb/check or proto/check has failed" >&2; exit 1; }; \
 	scripts/nextest --workspace; \
 	echo "make test took $$SECONDS s"
@@ -87,7 +89,7 @@ verify: ## Run all that CI runs, and check formatting, clippy, licences and docu
 	promtool test rules hub/tests/alerts.yml
 	deb/check --lintian
 	RUSTDOCFLAGS="-D warnings --cfg tokio_unstable" cargo doc --locked --workspace --no-deps --quiet
-	CARGO_INCREMENTAL=$${CARGO_INCREMENTAL:-1} .ci/run
+	CARGO_TARGET_DIR=$(abspath $(TARGET)) .ci/run
 
 fix: ## Format, apply clippy's fixes, and regenerate the pages of options and promises
 	cargo clippy --workspace --all-targets --features loop-benches/criterion --fix --allow-dirty --allow-staged
@@ -109,12 +111,12 @@ simulations: ## Run all fixed seeds, all deliberate bugs and the coverage check,
 	@SIM_PART=all SIM_FRESH_RUNS=$${SIM_FRESH_RUNS:-12} scripts/nextest --cargo-profile sim --package loop-sim-tests --test simulations
 
 stories: simulations ## The same, and the tests of complete systems at full size
-	@cargo build --locked --workspace --bins --tests
+	@cargo build-tests
 	@SIM_PART=all scripts/nextest --workspace -E 'binary(/^e2e/)'
 
 browsers: ## Tell the browser stories with hubs 150 ms apart, in Chromium and in Firefox
 	@scripts/install-tools.sh browsers
-	@cargo build --locked --workspace --bins --tests
+	@cargo build-tests
 	@for firefox in "" "$$(command -v firefox-esr)"; do \
 	    FIREFOX=$$firefox HUB_RTT_MS=150 cargo nextest run --locked --workspace --no-capture -E 'binary(=e2e) & test(/^browser::/)'; \
 	done
@@ -145,29 +147,26 @@ corpus: ## Check that TEXTS=1000000 hostile messages become harmless markup
 ### Long tests of complete systems
 
 churn: ## Run a system whose volunteers leave after 15 s, except for three: FORUMS=13 GUESTS=5; 8 minutes
-	@cargo build --locked --package loop-sim-tests --bin churn
-	@cargo build --locked --bins
+	@cargo build --locked --profile test --workspace --bins
 	@$(TARGET)/debug/churn --forums $(FORUMS) --guests $(GUESTS) $(ARGS)
 
 anonymous: ## Read GETS=100000 forums that do not exist, and check that nothing grows
-	@cargo build --locked --package loop-sim-tests --bin anonymous
-	@cargo build --locked --bins
+	@cargo build --locked --profile test --workspace --bins
 	@$(TARGET)/debug/anonymous --gets $(GETS)
 
 alerts: ## Test the Prometheus alerts, one fault after another (part of `make test`)
 	@scripts/install-tools.sh test
-	@cargo build --locked --workspace --bins
-	@cargo nextest run --locked --package loop-sim-tests --test e2e --no-capture alerts::
+	@cargo build-tests
+	@cargo nextest run --locked --workspace --test e2e --no-capture alerts::
 
 damage: ## Damage each file of a hub in four ways, alone and in a group, and follow the advice; CASE=words for some
 	@scripts/install-tools.sh test
-	@cargo build --locked --workspace --bins --test e2e
+	@cargo build-tests
 	@SIM_PART=all cargo nextest run --locked --workspace --test e2e --no-capture damage::
 
 drill: FORUMS = 1000
 drill: ## Back up FORUMS=1000 forums while people write, restore them elsewhere, and compare every message
-	@cargo build --locked --package loop-sim-tests --bin drill
-	@cargo build --locked --bins
+	@cargo build --locked --profile test --workspace --bins
 	@$(TARGET)/debug/drill --forums $(FORUMS) $(ARGS)
 
 backup-speed: MESSAGES = 1000000
@@ -177,8 +176,7 @@ backup-speed: ## Time a backup and a restore of MESSAGES=1000000 messages, with 
 
 images: IMAGES = 25000
 images: ## Share IMAGES=25000 images on a standalone server, back it up, restore it, and look at the first one
-	@cargo build --locked --package loop-sim-tests --bin images
-	@cargo build --locked --bins
+	@cargo build --locked --profile test --workspace --bins
 	@$(TARGET)/debug/images --images $(IMAGES)
 
 upgrade: ## Upgrade the newest release, or FROM=commit, one process at a time, while people write
@@ -186,7 +184,7 @@ upgrade: ## Upgrade the newest release, or FROM=commit, one process at a time, w
 
 release: ## Add HEAD, or COMMIT=commit, to the releases that `make test` checks: records its data and interfaces
 	@scripts/install-tools.sh test
-	@cargo build --locked --workspace --bins --tests
+	@cargo build-tests
 	@programs=$$(scripts/build-commit.sh $(COMMIT)); \
 	$(TARGET)/python/bin/python3 sim-tests/e2e/releases/release.py --programs "$$programs" add $(COMMIT)
 
@@ -274,5 +272,5 @@ vm-twice: ## Build the virtual machine twice, and check that the files are ident
 
 vm-test: ## Boot the images of `make vm` in QEMU, with a real hub: STORY=name for one test
 	@scripts/install-tools.sh vm
-	@cargo build --locked --package loop-hub --package loop-hubctl --package loop-peer --bins
+	@cargo build --locked --profile test --package loop-hub --package loop-hubctl --package loop-peer --bins
 	@$(AS_ROOT) vm/test/run --images target/vm --programs $(TARGET)/debug --variant $(VARIANT) $(STORY)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the programs of another commit, and prints the folder that contains them.
-#   scripts/build-commit.sh COMMIT [PACKAGE...]    without packages: all that `make run` builds
+#   scripts/build-commit.sh COMMIT [PACKAGE...]    without packages: all programs
 #   PROFILE=release scripts/build-commit.sh ...    optimised, for measurements
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -8,8 +8,8 @@ cd "$(dirname "$0")/.."
 commit=$(git rev-parse --verify "$1^{commit}")
 shift
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
-profile=${PROFILE:-dev}
-out=${profile/#dev/debug}
+profile=${PROFILE:-test}
+out=${profile/#test/debug}
 programs=$target/commits/$commit-$profile$(printf -- '+%s' "${@:-all}")
 
 if [ ! -d "$programs" ]; then

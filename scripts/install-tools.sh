@@ -166,14 +166,13 @@ npm_packages scripts/linters "ESLint and TypeScript"
 npm_packages sim-tests/e2e/realtime "Socket.IO clients of all generations"
 
 # The example bot's gRPC, a Socket.IO client, a mail server, buf, which looks at proto/, and linters: in an environment of their own.
-# It is there exactly when it was finished after the lists were written.
+# A finished one has a copy of the lists, so that another clone can use it.
 python=${CARGO_TARGET_DIR:-target}/python
 packages=(proto/examples/python/requirements.txt sim-tests/e2e/realtime/requirements.txt proto/requirements.txt scripts/linters/requirements.txt
     sim-tests/e2e/tests/sink/requirements.txt)
-is_ready() { for list in "${packages[@]}"; do [ "$python/ready" -nt "$list" ] || return; done; }
-if ! is_ready; then
+if ! cat "${packages[@]}" | cmp --silent - "$python/ready"; then
     say "fetching gRPC and Socket.IO for Python, a mail server, buf, ruff and mypy"
     python3 -m venv --clear "$python"
     "$python/bin/pip" install --quiet --disable-pip-version-check --no-compile --only-binary :all: "${packages[@]/#/-r}"
-    touch "$python/ready"
+    cat "${packages[@]}" >"$python/ready"
 fi

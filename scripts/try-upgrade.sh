@@ -10,6 +10,6 @@ if ! git rev-parse --quiet --verify "$1^{commit}" >/dev/null; then
 fi
 
 # After `make test`, which builds the same, there is nothing to do.
-cargo build --locked --workspace --bins --tests
+cargo build-tests
 programs=$(scripts/build-commit.sh "$1" loop-hub loop-peer)
 exec "${CARGO_TARGET_DIR:-target}/debug/upgrade" --from "$programs"
