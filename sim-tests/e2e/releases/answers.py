@@ -26,8 +26,21 @@ BROWSERS_PATHS = [
     "/index.php?{}&action=ssshout&remoteapp=true&cs=21633478&typing=off&msg_id=7&message=again",
     *["/api/session?{}", "/api/search?{}&q=hello", "/download.php?{}", "/download.php?{}&format=csv"],
     *["/socket.io/?EIO=4&transport=polling", "/socket.io/?EIO=3&transport=polling", "/assist/client.js", "/devices"],
-    *["/sites", "/embed.d.ts", "/front/popup.js", "/front/popup.css"],
+    *["/sites", "/embed.d.ts", "/front/popup.js", "/front/popup.css", "/chat-privacy"],
 ]
+# In this order, each with the fields of its body. ID stands for the visitor's message.
+API: dict[str, dict[str, object]] = {
+    "POST sessions": {},
+    "POST messages": {"forum": FORUM, "text": "@Ann tea?", "name": "Ann"},
+    "POST typing": {"forum": FORUM},
+    f"PATCH messages/ID?forum={FORUM}": {"text": "hello again"},
+    f"PUT messages/ID/reactions/%F0%9F%91%8D?forum={FORUM}": {},
+    **{f"GET {path}forum={FORUM}": {} for path in ["messages?", "messages/ID?", "search?q=hello&", "counts?", "events/poll?"]},
+    **{f"DELETE messages/ID{path}?forum={FORUM}": {} for path in ["/reactions/%F0%9F%91%8D", ""]},
+    **{line: {} for line in ["GET messages", "GET events", "POST images"]},
+    "POST site": {"forum": FORUM, "action": {"status": {}}},
+    "POST login": {"email": "ann@example.org", "password": "correct horse"},
+}
 OPERATORS_PATHS = ["/", "/healthz", "/readyz", "/api/summary", "/api/forums", "/api/plan", "/api/titles"]
 
 # In this order: later commands use what earlier ones have changed.
@@ -39,7 +52,7 @@ HUBCTL = [
     *[f"forum post {FORUM} hi", f"forum tail {FORUM} --limit 1", "forum read-only f178", "forum read-only f178 --off"],
     *["invite --owner ann", "invite list", "accounts list", "realtime users", "realtime connections", "realtime storm"],
     *["forum close f178", "peer trust p1", "bounds set records=2000000"],
-    *["peer list", "peer show p1", "forum list", "hub list", "site list", "erase log"],
+    *["peer list", "peer show p1", "forum list", "hub list", "site list", "erase log", "clock show", "check"],
 ]
 # Releases contradict one another here, so scripts name theirs with --compat.
 NEED_COMPAT = {"e4db57e", "6f0cca18"}
@@ -121,6 +134,9 @@ def probes(programs: Path, work: Path, hubctl_port: str, compat: list[str]) -> I
     def get(url: str, headers: dict[str, str] | None = None) -> Answer:
         return of_response(fetch(url, headers=headers))
 
+    def api(line: str) -> Answer:
+        return of_response(caller.api(line.replace("ID", str(message)), **API[line]))
+
     def hubctl(*words: str) -> Answer:
         return of_command(system.hubctl("--json", *words, port=hubctl_port))
 
@@ -131,6 +147,10 @@ def probes(programs: Path, work: Path, hubctl_port: str, compat: list[str]) -> I
         Visitor(system.hub(), SESSION).post(FORUM, "hello")
         for path in BROWSERS_PATHS:
             yield f"browsers' port: {path.replace('{}', '…')}", partial(get, system.hub() + path.format(QUERY))
+        caller = Visitor(system.hub(), "api0000000000000000000000b")
+        message = caller.post(FORUM, "hello too")
+        for line in API:
+            yield f"JSON API: {line}", partial(api, line)
         operator = {"authorization": f"Bearer {system.admin_token()}", "accept": "application/json"}
         for hub in system.addresses("ops")[:1]:
             for path in OPERATORS_PATHS:

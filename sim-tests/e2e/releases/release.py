@@ -15,6 +15,7 @@ import answers
 import clients
 import device
 import options
+import standalone
 import stored
 from system import Mismatch, run, succeed
 
@@ -27,6 +28,7 @@ CHECKS: dict[str, tuple[Callable[[Path, Path, Path], None], str | None]] = {
     "data": (stored.check_data, None),
     "backup": (stored.check_backup, None),
     "device": (device.check, "device.tar.xz"),
+    "standalone": (standalone.check, "standalone.tar.xz"),
     "options": (lambda programs, release, _: options.check(programs, release), None),
     "answers": (answers.check, None),
     "clients": (clients.check, "clients.tar.xz"),
@@ -59,6 +61,7 @@ def add(name: str, programs: Path, buf: Path) -> None:
     with tempfile.TemporaryDirectory() as temporary:
         work, out = Path(temporary), Path(temporary, "out")
         out.mkdir()
+        standalone.record(programs, work, out)
         options.record(programs, out)
         answers.record(programs, work, out)
         stored.record(programs, work, out)

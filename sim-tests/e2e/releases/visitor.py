@@ -55,6 +55,12 @@ class Visitor:
 
         return eventually(attempt)
 
+    def api(self, line: str, **fields: object) -> Response:
+        """Sends one request to the JSON API, such as `POST messages`."""
+        method, path = line.split()
+        headers = {"loop-session": self.session, "content-type": "application/json"}
+        return fetch(f"{self.hub}/api/v1/{path}", method, json.dumps(fields).encode() if fields else None, headers)
+
     def read(self, forum: str) -> list[dict[str, Any]]:
         """The messages that this visitor sees, newest first, without what changes as time passes."""
         rows = self.call("search-chat.php", forum, records=200, units="mi").json().get("res") or []

@@ -10,6 +10,8 @@ use crate::programs::python;
 
 #[path = "../releases/eed0c6ca/program.rs"]
 mod eed0c6ca;
+#[path = "../releases/8bdc1553/program.rs"]
+mod v0_2_0;
 
 fn run(script: &str, arguments: &[&str]) {
     let programs = binary("loop-hub").with_file_name("");
@@ -25,7 +27,7 @@ fn run(script: &str, arguments: &[&str]) {
 
 #[test]
 fn stored_data_of_every_release_opens_whole() {
-    run("release.py", &["check", "data", "backup", "device"]);
+    run("release.py", &["check", "data", "backup", "device", "standalone"]);
 }
 
 #[test]
@@ -75,6 +77,7 @@ fn every_row_of_every_release_becomes_a_message_and_the_same_row_again() {
 #[tokio::test]
 async fn rust_program_of_a_release_still_works() {
     eed0c6ca::main(tempfile::tempdir().unwrap().path()).await.unwrap();
+    v0_2_0::main(tempfile::tempdir().unwrap().path()).await.unwrap();
 }
 
 #[test]
