@@ -16,7 +16,9 @@ use loop_proto::{
     ids::{ForumId, ForumKey, HubId, HubTime, PeerId},
     v1::{self, fact::Kind as Row},
 };
-use loop_raft_store::machine::{Fingerprint, Forum, HubState, KnownMessages, Peer, PeerState, Record};
+use loop_raft_store::machine::{
+    Fingerprint, Forum, HubState, KnownMessages, Peer, PeerState, Record, Verification,
+};
 use prost::Message;
 
 use crate::losses::Losses;
@@ -231,9 +233,9 @@ impl<'a> Merge<'a> {
             let held = self.forums.get(source.forums.get(&row.forum_id)?)?;
             let is_deleted = self.state.tombstones().covers(held.forum.key, row.id, row.shouted_at_s)
                 || u64::from(row.id) >= self.state.ids().message;
-            let is_covered =
-                held.known.as_ref().is_some_and(|known| known.reaches((row.shouted_at_s, row.id)));
-            if row.active && (is_covered || is_deleted) {
+            let is_refuted =
+                held.known.as_ref().is_some_and(|known| known.verify(&row, None) == Verification::Refuted);
+            if row.active && (is_refuted || is_deleted) {
                 self.unexpected.insert(row.id);
                 return None;
             }
@@ -249,7 +251,7 @@ impl<'a> Merge<'a> {
     fn find(&mut self, row: &v1::MessageStored) -> Option<ForumId> {
         let expected = self.expected.get_mut(&row.id).filter(|one| row.active && !one.is_found)?;
         let known = self.forums.get(&expected.forum)?.known.as_ref()?;
-        expected.is_found = known.fingerprint(row) == expected.fingerprint;
+        expected.is_found = known.verify(row, Some(&expected.fingerprint)) == Verification::Verified;
         expected.is_found.then_some(expected.forum)
     }
 

@@ -24,6 +24,9 @@ pub const CHALLENGE: &str = "loop-challenge";
 /// See [`CHALLENGE`].
 pub const PROOF: &str = "loop-proof";
 
+/// The id of the site in which a call means its forum to be. It is also a parameter of AtomJump's requests.
+pub const SITE: &str = "loop-site";
+
 /// The header in which an operator addresses a forum by its key, in place of its name. Only the operators' port reads it.
 pub const FORUM_KEY: &str = "loop-forum-key-bin";
 

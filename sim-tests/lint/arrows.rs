@@ -15,7 +15,8 @@ use serde_json::Value;
 use crate::tidy::{report, short};
 
 /// Folders of synchronous functions over values: the same input gives the same output on every machine.
-const PURE: [&str; 9] = [
+const PURE: [&str; 10] = [
+    "hub/chat/src/access",
     "hub/fleet/placement/src",
     "proto/devices/src/core",
     "raft-store/src/machine",
@@ -113,6 +114,30 @@ pub fn no_two_files_use_one_another_in_a_circle() {
     }
     assert!(seen > packages.len(), "no modules were found");
     report("circles; move what both need into a file below both, or to where it belongs", wrong);
+}
+
+pub fn the_chats_folders_import_in_one_direction() {
+    const LOWEST_FIRST: &str = "config inbox_items describe access screening windows watchers calls applied uploads erasure outbox webhooks \
+        sites events accounts mail lib";
+    let root = repository().join("hub/chat/src");
+    let floor = |file: &Path| {
+        let top = Path::new(file.strip_prefix(&root).unwrap().iter().next().unwrap()).file_stem().unwrap();
+        LOWEST_FIRST
+            .split(' ')
+            .position(|name| top == name)
+            .unwrap_or_else(|| panic!("give {top:?} its floor"))
+    };
+    let imports = Imports::read(&root.join("lib.rs")).unwrap();
+    let upwards = imports.all().into_iter().filter(|(from, to, _)| floor(from) < floor(to));
+    let mut wrong: Vec<_> =
+        upwards.map(|(from, _, path)| format!("{} uses {path}", from.display())).collect();
+    for file in imports.files() {
+        let source = Source::read(file).unwrap();
+        let ungranted = ["find_message", "messages_above", "messages_below", "found_below"].into_iter();
+        let called = ungranted.filter(|name| find(source.tokens(), &[".", name]).next().is_some());
+        wrong.extend(called.map(|name| format!("{} calls {name}", file.display())));
+    }
+    report("imports from a higher floor, and reads without a grant", wrong);
 }
 
 pub fn the_pure_cores_know_no_clock_no_chance_and_no_outside() {

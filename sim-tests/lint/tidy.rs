@@ -237,7 +237,7 @@ fn blocks(language: &str) -> Vec<(String, Block)> {
 /// nothing.
 fn misread(program: &str, words: &[String]) -> Option<String> {
     let said = std::process::Command::new(binary(program)).args(words).arg("--help").output();
-    let said = said.expect("programs are built: cargo build --workspace --bins");
+    let said = said.expect("programs are built: cargo build-tests");
     (!said.status.success()).then(|| String::from_utf8_lossy(&said.stderr).into_owned())
 }
 

@@ -19,11 +19,8 @@ use metrics::counter;
 use parking_lot::Mutex;
 
 use crate::{
-    calls::{
-        fan_out::Urgency,
-        waiters::Waiters,
-        watchers::{Watchers, key_of_site},
-    },
+    calls::waiters::Waiters,
+    watchers::{Watchers, fan_out::Urgency, key_of_site},
     windows::WindowCache,
 };
 
@@ -102,6 +99,7 @@ impl OnApplied {
             matches!(
                 key.kind,
                 Kind::Site
+                    | Kind::Confinement
                     | Kind::Forum
                     | Kind::Ban
                     | Kind::Block

@@ -2,14 +2,20 @@
 //!
 //! Takes validated calls, so it knows nothing of HTTP.
 
+mod access;
 pub mod accounts;
 pub mod applied;
 pub mod calls;
 pub mod config;
+mod describe;
+mod erasure;
+mod events;
+mod inbox_items;
 pub mod mail;
 mod outbox;
 pub mod screening;
 pub mod sites;
 pub mod uploads;
+mod watchers;
 pub mod webhooks;
 pub mod windows;

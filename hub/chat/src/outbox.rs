@@ -19,9 +19,10 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::time::Instant;
 
 use crate::{
-    calls::Describer,
+    access::Grant,
+    describe::Describer,
+    inbox_items::{conversation_id, item_id},
     screening::origins,
-    sites::{conversation_id, item_id},
     windows::Windows,
 };
 
@@ -71,13 +72,16 @@ pub(crate) async fn look_up(
         return Some(subject);
     }
     let key = ForumKey::from_bytes(&notification.forum_key)?;
-    let (forum, may_come) = log.read(|state| {
+    let (grant, may_come) = log.read(|state| {
         let forum = state.forum(state.forum_by_key(key)?)?;
-        Some((forum.id, forum.gap.is_some() || state.is_pending(forum.id, notification.message_id)))
+        Some((
+            Grant::of_site(state, site, key)?,
+            forum.gap.is_some() || state.is_pending(forum.id, notification.message_id),
+        ))
     })?;
     // A window has a message a moment after the log.
     let found = match log.state().wait_told().await {
-        Ok(()) => windows.find_message(forum, notification.message_id, until).await.ok(),
+        Ok(()) => windows.row(grant, notification.message_id, until).await.ok(),
         Err(_) => None,
     };
     let is_published = |row: &v1::MessageStored| Message::from_row(row).state == State::Published;

@@ -28,7 +28,7 @@ use super::{
     session::{self, Session},
     shim::{Refusal, ReplyContext},
 };
-use crate::gateway::CallError;
+use crate::gateway::{AccessRefusal, CallError};
 
 /// What hyper sends.
 pub type Answer = Response<AnswerBody>;
@@ -204,6 +204,11 @@ pub fn crowded() -> Answer {
 /// The answer to a call that was not served, with the reason: 503 where nothing was written, which makes AtomJump's browser try
 /// again, and 504 where the outcome is open.
 pub fn unserved(error: &CallError) -> Answer {
+    if let Some(refusal) = AccessRefusal::of(error) {
+        let mut answer = sentence(StatusCode::FORBIDDEN, error.to_string());
+        answer.headers_mut().insert("loop-reason", HeaderValue::from_static(refusal.reason()));
+        return answer;
+    }
     let status = match error {
         CallError::Denied(denial) => return denied(denial),
         CallError::Overloaded

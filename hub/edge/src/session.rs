@@ -21,6 +21,9 @@ use super::environment::Environment;
 /// Length of a minted id, PHP's own: 26 characters of 5 bits.
 const MINTED_LEN: usize = 26;
 
+/// A shorter id is a placeholder, or can be guessed.
+const UNGUESSABLE_LEN_MIN: usize = 16;
+
 /// AtomJump's: three years.
 const COOKIE_SECONDS: u64 = 94_608_000;
 
@@ -83,6 +86,16 @@ impl Session {
             Some(next) => Self::new(next, true, true),
             None => Self::new(id, ses.is_some() || cookie.is_none(), true),
         }
+    }
+
+    /// Whether other clients may have made up the same id, such as `1`, `undefined` or `YOUR-SESSION-ID-HERE`.
+    pub(crate) fn is_weak(&self) -> bool {
+        let id = self.secret().expose().as_bytes();
+        let is_placeholder = || {
+            !id.iter().any(u8::is_ascii_digit)
+                && id.windows(7).any(|word| word.eq_ignore_ascii_case(b"session"))
+        };
+        self.given && (id.len() < UNGUESSABLE_LEN_MIN || is_placeholder())
     }
 
     /// What the session is called by everybody but its browser.

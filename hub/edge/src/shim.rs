@@ -270,6 +270,9 @@ pub fn parse(
     if door == Door::Write {
         call.note_client(sender::foreign_origin(&parts.headers, &head.base_url).as_deref(), !session.given);
     }
+    if session.is_weak() {
+        call.note_weak_session();
+    }
     let named = named_in_answer(endpoint, &session, &cookies);
     let reply = ReplyContext { endpoint, callback, session, named, remote_app, may_go_on, names_pictures };
     let call = Box::new(Call { call, door, reply });

@@ -164,7 +164,10 @@ impl Statics {
         asked: &Parts,
         reader: Reader,
     ) -> Result<Answer, CallError> {
-        let file = published_file(found);
+        let mut file = published_file(found);
+        if UploadName::of_path(&found.path).is_some_and(|(name, _)| self.gateway.is_private(name)) {
+            file.cache_control = HeaderValue::from_static("private, max-age=86400, immutable");
+        }
         if let Some(unchanged) = file.unchanged(&asked.headers) {
             return Ok(unchanged);
         }

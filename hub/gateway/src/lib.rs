@@ -5,12 +5,13 @@ pub mod chat_admin;
 pub mod desk;
 mod errors;
 mod messages;
+mod refusal;
 
 use std::{net::IpAddr, time::Duration};
 
 use bytes::Bytes;
 use futures::{future::BoxFuture, stream::BoxStream};
-use loop_atomjump::{Answer, find::Wanted, options::Outcome};
+use loop_atomjump::{Answer, find::Wanted, options::Outcome, post::Post};
 use loop_proto::{
     bots::BotToken,
     content::ContentHash,
@@ -23,6 +24,7 @@ use loop_proto::{
 pub use self::{
     errors::{CallError, ForumError},
     messages::{Anchor, EventCursor, Events, MessageError, Sent, SharedEvent, Span},
+    refusal::AccessRefusal,
 };
 
 /// How long a client waits for a write by default, before it is told that the write is pending.
@@ -55,6 +57,8 @@ pub struct ClientCall {
 /// The edge sets these two parameters of each write, over whatever the client has sent for them.
 const ORIGIN: &str = "loop-origin";
 const SESSIONLESS: &str = "loop-sessionless";
+/// A client that sets this one by itself only gets refused.
+const WEAK_SESSION: &str = "loop-weak-session";
 
 impl ClientCall {
     /// Notes what only HTTP's headers tell of a write. Parameters are not logged, so it reaches no peer.
@@ -71,6 +75,16 @@ impl ClientCall {
     /// Whether the client has named no session.
     pub fn is_sessionless(&self) -> bool {
         self.params.non_empty(SESSIONLESS).is_some()
+    }
+
+    /// Notes that others could guess the session's id, which only the edge sees.
+    pub fn note_weak_session(&mut self) {
+        self.params.set(WEAK_SESSION, b"1");
+    }
+
+    /// Whether that was noted.
+    pub fn has_weak_session(&self) -> bool {
+        self.params.has(WEAK_SESSION)
     }
 
     /// Leads the call to another forum.
@@ -326,6 +340,11 @@ pub trait Gateway: Send + Sync + 'static {
         false
     }
 
+    /// Whether a picture is in no message that everybody may read, so that shared caches must not keep it.
+    fn is_private(&self, name: UploadName) -> bool {
+        self.is_restricted(name)
+    }
+
     /// What is published at a path, for a picture that somebody may have uploaded a moment ago through another hub.
     fn uploaded<'a>(
         &'a self,
@@ -422,6 +441,16 @@ pub trait Forums: Send + Sync + 'static {
     /// Has a message or a typing notice written, if what it names exists.
     fn send(&self, _call: ClientCall, _within: Duration) -> BoxFuture<'_, Result<Sent, MessageError>> {
         Box::pin(async { Err(CallError::Upgrading.into()) })
+    }
+
+    /// The same for a call whose form was made of `post`, and need not be parsed.
+    fn send_post(
+        &self,
+        call: ClientCall,
+        _post: Post,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Sent, MessageError>> {
+        self.send(call, within)
     }
 
     /// A page of at most `limit` messages.

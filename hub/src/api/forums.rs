@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use loop_atomjump::{Revision, Unread, find::Wanted, options::Outcome};
+use loop_atomjump::{Revision, Unread, find::Wanted, options::Outcome, post::Post};
 use loop_hub_chat::sites::Sites;
 use loop_hub_edge::gateway::{
-    CallError, ClientCall, EventCursor, Events, Followed, ForumError, Forums, Identified, MessageError,
-    ReviseError, Sent, SiteCall, SiteError, Span,
+    AccessRefusal, CallError, ClientCall, EventCursor, Events, Followed, ForumError, Forums, Identified,
+    MessageError, ReviseError, Sent, SiteCall, SiteError, Span,
 };
 use loop_proto::{
     bots::BotToken,
@@ -104,11 +104,21 @@ impl Forums for HubGateway {
         })
     }
 
-    fn send(&self, mut call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Sent, MessageError>> {
+    fn send(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<Sent, MessageError>> {
+        let post = Post::from_form(&call.params);
+        self.send_post(call, post, within)
+    }
+
+    fn send_post(
+        &self,
+        mut call: ClientCall,
+        post: Post,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Sent, MessageError>> {
         Box::pin(async move {
             self.limits.write(&call)?;
             let deadline = self.route(&mut call, within).await?;
-            self.calls.send(call, deadline).await
+            self.calls.send_post(call, post, deadline).await
         })
     }
 
@@ -177,7 +187,11 @@ impl Forums for HubGateway {
             calls.first().map(|call| self.limits.read_of_peers(call)).transpose()?;
             let deadline = Instant::now() + within;
             for call in &mut calls {
-                self.calls.route(call, deadline).await?;
+                match self.calls.route(call, deadline).await {
+                    // One closed forum must not empty a whole index page.
+                    Err(error) if AccessRefusal::of(&error).is_some() => call.forum = None,
+                    routed => routed?,
+                }
             }
             self.calls.count(calls, deadline).await
         })

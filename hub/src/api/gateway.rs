@@ -170,6 +170,15 @@ impl Gateway for HubGateway {
         self.log.read(|state| state.is_restricted_name(name))
     }
 
+    fn is_private(&self, name: UploadName) -> bool {
+        self.log.read(|state| {
+            state.uploads().upload(name).is_none_or(|image| {
+                let mut forums = image.forums.iter().chain(image.messages.values());
+                state.is_restricted(image) || forums.all(|forum| state.is_shut_out(None, *forum))
+            })
+        })
+    }
+
     fn published(&self, path: &str) -> Option<Published> {
         self.log.read(|state| published(state, path))
     }

@@ -8,7 +8,8 @@
  * @typedef {{ id: string, role: string, settings: Settings, staff: StaffMember[], keys: string[], inbox: number, forums: number, embed: string,
  *   bots: { user_id: number, name: string, right: string }[], invitations: { id: string, until_s: number }[], desk: boolean,
  *   support: { mail: boolean, mail_delay_s: number, greeting: string, away_notice: string }, webhooks: Webhook[],
- *   mail: { available: boolean, email: string, confirmed: boolean, topics: Topics | null }, sendsMail: boolean }} Site
+ *   mail: { available: boolean, email: string, confirmed: boolean, topics: Topics | null }, sendsMail: boolean,
+ *   confinement?: { members_only: boolean } }} Site
  * @typedef {Record<string, boolean>} Topics
  * @typedef {{ id: number, url: string, topics: Topics, format: string, secret: string, waiting: number }} Webhook
  * @typedef {(site: Site, redraw: () => Promise<void>) => Promise<HTMLElement[]>} Panel

@@ -1,8 +1,8 @@
-// A site's lists: its forums, bans and log.
+// A site's lists: its forums, members, bans and log.
 
-import { h } from '../chat/view/dom.js';
+import { h, isolated } from '../chat/view/dom.js';
 import { ask } from './api.js';
-import { button, card, hint, line, onSubmit, paged } from './dom.js';
+import { button, card, danger, hint, line, onSubmit, paged } from './dom.js';
 import { forumLink, nameOf } from './messages.js';
 import { text, when } from './texts.js';
 
@@ -20,6 +20,16 @@ export async function forums(site, redraw) {
   const input = h('input', { required: true, ariaLabel: text('move-name') });
   const add = onSubmit(h('form', {}, hint(text('move-hint')), line(input, h('button', {}, text('move')))), () => move('add_forum', input.value.trim()));
   return [card('forums', ...list), ...(isOwner ? [card('move-title', add)] : [])];
+}
+
+/** @type {Panel} */
+export async function members(site, redraw) {
+  const render = (/** @type {{ user_id: number, name: string }} */ member) => [
+    h('b', { dir: 'auto' }, nameOf(member)),
+    line(danger(text('remove'), () => text('remove-member-question', isolated(nameOf(member))),
+      () => ask(site.id, { remove_member: { user_id: member.user_id } }).then(redraw))),
+  ];
+  return [card('members', hint(text('members-hint')), ...await paged(site.id, 'members', text('members-empty'), render))];
 }
 
 /** @type {Panel} */

@@ -6,7 +6,7 @@ import { forgetDrafts } from './conversation.js';
 import { attempt, button, onSubmit } from './dom.js';
 import { embed } from './embed.js';
 import { countsOf, createInbox } from './inbox.js';
-import { bans, forums, log } from './lists.js';
+import { bans, forums, log, members } from './lists.js';
 import { live } from './live.js';
 import { mailWarnings, notifications } from './notifications.js';
 import { settings } from './settings.js';
@@ -17,8 +17,8 @@ import { language, text } from './texts.js';
 
 const NEW = 'new';
 /** @type {Record<string, import('./api.js').Panel>} */
-const PANELS = { forums, bans, embed, notifications, settings, team, bots, log };
-const FOR_OWNERS = ['settings', 'team', 'bots', 'log'];
+const PANELS = { forums, members, bans, embed, notifications, settings, team, bots, log };
+const FOR_OWNERS = ['members', 'settings', 'team', 'bots', 'log'];
 
 let panel = '';
 let draws = 0;
@@ -64,7 +64,8 @@ async function draw() {
   /** @type {Site | undefined} */
   const site = shown && { ...shown.sites[0], sendsMail: listed.sends_mail };
   // A desk's forums are its conversations.
-  const names = ['inbox', ...Object.keys(PANELS)].filter((name) => (site?.role === 'owner' || !FOR_OWNERS.includes(name)) && !(site?.desk && name === 'forums'));
+  const names = ['inbox', ...Object.keys(PANELS)].filter((name) => (site?.role === 'owner' || !FOR_OWNERS.includes(name)) && !(site?.desk && name === 'forums'))
+    .filter((name) => name !== 'members' || site?.confinement?.members_only);
   panel = names.includes(panel) ? panel : site && !site.forums && !site.inbox && !place ? 'embed' : 'inbox';
   const content = site && panel !== 'inbox' ? await PANELS[panel](site, draw) : [];
   if (number !== draws) {

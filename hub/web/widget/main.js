@@ -9,7 +9,7 @@ import { forumOf } from './forum.js';
 const SHARED = Symbol.for('loop-chat');
 /** A router removes the old page before it adds the next, and an open chat outlasts that. */
 const SETTLE_MS = 100;
-const ATTRIBUTES = ['forum', 'title', 'color', 'theme', 'lang', 'position', 'target', 'per-page', 'token'].map((name) => `data-${name}`);
+const ATTRIBUTES = ['forum', 'site', 'title', 'color', 'theme', 'lang', 'position', 'target', 'per-page', 'token'].map((name) => `data-${name}`);
 
 /**
  * One line's mistake must not stop the others, nor throw in the page.

@@ -92,5 +92,5 @@ export function createView(options, target) {
     opener.setAttribute('aria-label', count ? `${label}, ${words.replace('{}', shown)}` : label);
   }
 
-  return { host, shadow, opener, panel, label, showUnread, parameters: { lang, theme, color: color.slice(1), title: options.title ?? '' } };
+  return { host, shadow, opener, panel, label, showUnread, parameters: { lang, theme, color: color.slice(1), title: options.title ?? '', site: options.site ?? '' } };
 }

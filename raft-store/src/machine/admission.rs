@@ -1,7 +1,7 @@
 //! Who may write in a moderated forum. The hub that receives a message asks first, and the log asks again when it applies it, so that a
 //! ban holds on every hub from its commit on.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use loop_atomjump::fake_ip;
 use loop_proto::{
@@ -58,12 +58,8 @@ impl<'a> Applicant<'a> {
             return Ok(());
         }
         let (sites, scope) = (&self.state.sites, self.scope);
-        let own = self.user.and_then(|user| sites.get(&Key::new(scope, Kind::Ban, user.into())));
-        // Few sites have bans, and so few writes pay for the hash.
-        let has_bans = self.state.level >= level::INVENTORY && sites.usage(scope, Kind::Ban).0 > 0;
-        let identity = self.user.filter(|_| has_bans).and_then(|user| self.state.identity_hash(scope, user));
-        let hashes = identity.into_iter().chain([sender.address]);
-        let bans = own.into_iter().chain(hashes.flat_map(|hash| sites.at_address(scope, Kind::Ban, hash)));
+        let own = self.user.into_iter().flat_map(|user| self.state.bans_of(scope, user));
+        let bans = own.chain(sites.at_address(scope, Kind::Ban, sender.address));
         // The strictest one, and of those the longest.
         let strictest = bans
             .filter_map(|entry| self.state.in_force(entry, self.now))
@@ -144,6 +140,21 @@ impl HubState {
     /// Checks a message: also blocks, slow mode, and the newcomers' budget.
     pub fn admit(&self, session_id: &str, sender: &v1::Sender, now: HubTime) -> Result<(), Denial> {
         Applicant::new(self, scope(sender), session_id, now).admit(sender)
+    }
+
+    /// The bans of a person, also those from before an erasure.
+    fn bans_of(&self, scope: Scope, user: u32) -> impl Iterator<Item = &Arc<Entry>> {
+        // Few sites have bans, and so few writes pay for the hash.
+        let has_bans = self.level >= level::INVENTORY && self.sites.usage(scope, Kind::Ban).0 > 0;
+        let identity = has_bans.then(|| self.identity_hash(scope, user)).flatten();
+        let earlier =
+            identity.into_iter().flat_map(move |hash| self.sites.at_address(scope, Kind::Ban, hash));
+        self.sites.get(&Key::new(scope, Kind::Ban, user.into())).into_iter().chain(earlier)
+    }
+
+    /// Whether a person is banned. A mute does not count, and neither does the ban of a neighbour's address.
+    pub fn is_banned(&self, scope: Scope, user: u32, now: HubTime) -> bool {
+        self.bans_of(scope, user).filter_map(|ban| self.in_force(ban, now)).any(|(is_mute, _)| !is_mute)
     }
 
     /// A keyed hash of what a person shows when they come back as a new user: their account's address, or their subject of single sign-on.

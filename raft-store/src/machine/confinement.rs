@@ -78,21 +78,6 @@ impl HubState {
         self.is_trusted(peer) || !self.is_confined(forum) || breakage::is_on(Breakage::ConfinementIgnored)
     }
 
-    /// Whether a forum is for members only, and this session is none. `site` is as in [`Self::confinement_of`].
-    pub fn is_outsider(
-        &self,
-        session: Option<&v1::SessionRecord>,
-        key: ForumKey,
-        site: Option<Scope>,
-    ) -> bool {
-        // Staff have their roles only while they are logged in.
-        let counts = |session: &&v1::SessionRecord| {
-            !session.email.is_empty() || self.sites.of_identity(session.user_id).is_some()
-        };
-        self.confinement_of(key, site).members_only
-            && !session.filter(counts).is_some_and(|session| self.is_member(session.user_id, key, site))
-    }
-
     /// Whether a user is of the staff of a forum's site, or of its single sign-on. Outside sites that is only the forum's owner.
     pub fn is_member(&self, user: u32, key: ForumKey, site: Option<Scope>) -> bool {
         let scope = self.sites.of_forum(key).or(site).unwrap_or(Scope::of_forum(key));

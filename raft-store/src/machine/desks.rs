@@ -49,12 +49,17 @@ impl HubState {
         })
     }
 
+    /// Whether a desk's forum is this visitor's own.
+    pub(super) fn is_conversation_of(&self, desk: Scope, key: ForumKey, user: Option<u32>) -> bool {
+        self.sites.forum(desk, key).is_some_and(|forum| is_open_to(forum, user))
+    }
+
     /// Whether a forum is at a desk, and neither this session's own nor its team's.
     pub(super) fn is_kept_from(&self, session: Option<&v1::SessionRecord>, key: ForumKey) -> bool {
         let site = self.sites.has_desks().then(|| self.sites.of_forum(key)).flatten();
         site.filter(|site| self.sites.is_desk(*site)).is_some_and(|desk| {
             let user = session.map(|session| session.user_id);
-            !self.sites.forum(desk, key).is_some_and(|forum| is_open_to(forum, user))
+            !self.is_conversation_of(desk, key, user)
                 && !session.is_some_and(|session| self.is_of_team(desk, &session.id))
         })
     }

@@ -90,16 +90,18 @@ impl Access {
     pub fn role_of(&self, forum: ForumId, session: Option<&v1::SessionRecord>) -> Role {
         let is_owner =
             |session: &v1::SessionRecord| !session.email.is_empty() && self.owner == Some(session.user_id);
-        let has_given_password = |session: &v1::SessionRecord| {
-            let mut given = session.forums_granted.iter().zip(&session.granted_rounds);
-            given.any(|(of, round)| *of == forum.get() && *round == self.passwords)
-        };
         match session {
             Some(session) if is_owner(session) => Role::Owner,
             _ if self.password.is_none() => Role::Visitor,
-            Some(session) if has_given_password(session) => Role::Reader,
+            Some(session) if self.is_unlocked_by(forum, session) => Role::Reader,
             _ => Role::ShutOut,
         }
+    }
+
+    /// Whether a session has given the present password.
+    pub(super) fn is_unlocked_by(&self, forum: ForumId, session: &v1::SessionRecord) -> bool {
+        let mut given = session.forums_granted.iter().zip(&session.granted_rounds);
+        given.any(|(of, round)| *of == forum.get() && *round == self.passwords)
     }
 }
 

@@ -112,8 +112,10 @@ pub const CONFINEMENT: u32 = 23;
 pub const OUTBOX: u32 = 24;
 /// From here on the leader's ticks clear many lapsed receipts at once.
 pub(super) const TICKS_CLEAR_RECEIPTS: u32 = 24;
+/// From here on no hub lets a banned member read in a site for members.
+pub const MEMBERSHIPS: u32 = 25;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 24;
+pub const KNOWN: u32 = 25;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;

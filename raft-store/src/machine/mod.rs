@@ -4,6 +4,7 @@
 //! opens a socket, logs, or depends on the order of an unordered map: the same commands give the same state and the
 //! same bytes on every hub.
 
+mod access;
 pub mod accounts;
 mod admission;
 pub mod aside;
@@ -26,6 +27,7 @@ mod forum_index;
 pub mod gap;
 pub mod image_counts;
 mod invariants;
+mod inventory;
 pub mod invitations;
 pub mod join_codes;
 mod judge;
@@ -57,10 +59,12 @@ pub mod tasks;
 pub mod tombstones;
 mod unreadable;
 pub mod uploads;
+mod verification;
 
 use bytes::Buf;
 use loop_proto::v1;
 
+pub use access::{Exclusion, Principal};
 pub use accounts::{Account, Accounts};
 pub use aside::Aside;
 pub use attendance::Attendance;
@@ -73,6 +77,7 @@ pub use fingerprints::{Fingerprint, KnownMessages};
 pub use forum::{Access, Forum};
 pub use forum_index::Holdings;
 pub use gap::{Donor, Gap};
+pub use inventory::PersonalData;
 pub use invitations::{Invitation, InvitationStatus};
 pub use join_codes::JoinCodes;
 pub use judge::{completed, judge, repeats};
@@ -87,6 +92,7 @@ pub use replica::{JoinStage, Joining, Replica, ReplicaRole, ReplicaState};
 pub use sessions::{SessionId, SessionKey, Visitor};
 pub use state::{HubState, NextIds};
 pub use uploads::{Upload, Uploads};
+pub use verification::Verification;
 
 /// The result of one command.
 #[derive(Clone, Debug)]

@@ -1,37 +1,15 @@
-//! Who a session is to a forum and to a site.
+//! Who a session is to a site.
 
-use std::sync::Arc;
-
-use loop_atomjump::Role;
-use loop_proto::{
-    bots,
-    ids::{ForumId, ForumKey},
-    sites::Scope,
-    v1,
-};
+use loop_proto::{bots, ids::ForumKey, sites::Scope, v1};
 
 use super::{
     accounts::Accounts,
-    forum::Access,
     level,
-    sessions::{SessionKey, Visitor},
     sites::{Key, Kind, SiteRole, Sites, Value},
     state::HubState,
 };
 
 impl HubState {
-    /// Who shows this session id, and who they are to a forum, if they look at one.
-    pub fn visitor(&self, session_id: &str, forum: Option<ForumId>) -> Visitor {
-        let known = SessionKey::parse(session_id).and_then(|id| self.logged_in_to(&id));
-        let (session, account) = known.unzip();
-        let role = forum.map(|forum| self.role_of(session.map(Arc::as_ref), forum));
-        Visitor {
-            session: session.cloned(),
-            role: role.unwrap_or_default(),
-            is_confirmed: account.flatten().is_some_and(|account| account.is_confirmed),
-        }
-    }
-
     /// The sessions of one portion, of [`super::sessions::PORTIONS`], that are logged in.
     pub fn logged_in(&self, portion: usize) -> impl Iterator<Item = &v1::SessionRecord> {
         self.sessions.of_portion(portion).filter(|session| !session.email.is_empty())
@@ -45,44 +23,6 @@ impl HubState {
     /// The accounts.
     pub fn accounts(&self) -> &Accounts {
         &self.accounts
-    }
-
-    /// Whether a session may not read a forum: it has a password that the session has not given.
-    pub fn is_shut_out(&self, session: Option<&v1::SessionRecord>, forum: ForumId) -> bool {
-        self.role_of(session, forum) == Role::ShutOut
-    }
-
-    /// Who a session is to a forum.
-    pub fn role_of(&self, session: Option<&v1::SessionRecord>, forum: ForumId) -> Role {
-        let Some(forum) = self.forum(forum) else { return Role::default() };
-        if self.is_outsider(session, forum.key, None) || self.is_kept_from(session, forum.key) {
-            return Role::ShutOut;
-        }
-        let role = forum.access.role_of(forum.id, session);
-        let is_bot = || self.bot(self.sites.of_forum(forum.key)?, &session?.id);
-        if forum.is_private() && is_bot().is_some() {
-            return Role::Reader;
-        }
-        let user = session.filter(|session| !session.email.is_empty()).map(|session| session.user_id);
-        let in_site =
-            user.and_then(|user| Some(SiteRole::of(self.sites.site(self.sites.of_forum(forum.key)?)?, user)));
-        match (in_site, role) {
-            (Some(SiteRole::Owner), _) => Role::Owner,
-            (Some(SiteRole::Moderator), _) if forum.is_private() => Role::Reader,
-            // In a site, the forum's own owner is none.
-            (Some(_), Role::Owner) => {
-                Access { owner: None, ..forum.access.clone() }.role_of(forum.id, session)
-            }
-            _ => role,
-        }
-    }
-
-    /// Whether a session may delete others' messages in a forum, and write where others only read.
-    pub fn moderates(&self, session_id: &str, forum: ForumId) -> bool {
-        match self.forum(forum).and_then(|forum| self.sites.of_forum(forum.key)) {
-            Some(site) => self.site_role(site, session_id) > SiteRole::Visitor,
-            None => self.role_of(self.session(session_id).map(Arc::as_ref), forum) == Role::Owner,
-        }
     }
 
     /// The sites.

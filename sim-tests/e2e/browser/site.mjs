@@ -7,7 +7,7 @@ import { hubs } from './people.mjs';
 
 const PASSWORD = 'correct horse';
 
-function token(key, claims) {
+export function token(key, claims) {
   const text = [{ alg: 'HS256' }, { ...claims, exp: Math.floor(Date.now() / 1000) + 600 }].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
   return `${text}.${createHmac('sha256', key).update(text).digest('base64url')}`;
 }

@@ -127,6 +127,11 @@ impl Installation {
         Ok(tokio::time::timeout(PATIENCE, child.wait()).await??.success())
     }
 
+    /// The value of one of its flags.
+    pub fn flag(&self, name: &str) -> Option<&str> {
+        self.arguments.split_whitespace().skip_while(|word| *word != name).nth(1)
+    }
+
     /// Its process id.
     pub fn pid(&self) -> Option<u32> {
         self.child.as_ref()?.id()

@@ -83,5 +83,6 @@ async fn people_chat_through_every_hub_and_go_on_when_theirs_is_gone() -> Result
 async fn a_question_reaches_the_owner_and_the_answer_reaches_the_guest() -> Result<()> {
     let sink = Sink::start().await?;
     let hub = sink.hub().await?;
-    browser::tell_standalone("support", &hub.url, &[("LOOP_SINK", &sink.url)]).await
+    browser::tell_standalone("support", &hub.url, &[("LOOP_SINK", &sink.url)]).await?;
+    browser::tell_standalone("closed", &hub.url, &[]).await
 }

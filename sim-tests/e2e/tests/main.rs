@@ -3,6 +3,7 @@
 //! Starting one costs more than most stories: those that do not disturb one another are told in one system, one after the other.
 
 mod absence;
+mod access;
 mod accounts;
 mod alerts;
 mod all_peers_away;
@@ -69,6 +70,7 @@ mod uploads;
 mod users;
 mod visitors;
 mod watching;
+mod ways_in;
 mod webhooks;
 
 use loop_sim_tests::part;

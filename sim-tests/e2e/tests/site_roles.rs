@@ -127,6 +127,8 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
                 "test_webhook",
                 "list_deliveries",
                 "export_site",
+                "list_members",
+                "remove_member",
             ]
             .map(|name| json!({name: {}}))
             .into(),
@@ -147,6 +149,19 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
             .into(),
         ),
     ];
+    // The first is tried last, below. The others are about the caller alone, and take no role in a site.
+    let others = "remove_site create list_sites block export_data erase_self accept_invitation change_address mark_read leave_address resume";
+    let protocol = include_str!("../../../proto/loop/p2p/v1/sites.proto").lines().map(str::trim);
+    let fields =
+        protocol.skip_while(|line| *line != "oneof action {").skip(1).take_while(|line| *line != "}");
+    for name in fields.filter(|line| !line.starts_with("//")).filter_map(|line| line.split(' ').nth(1)) {
+        let is_listed =
+            table.iter().flat_map(|(_, actions)| actions).any(|action| action.get(name).is_some());
+        assert!(
+            is_listed || others.split(' ').any(|other| other == name),
+            "{name} has no role in this table"
+        );
+    }
     let people = [
         (Role::Visitor, &stranger),
         (Role::Visitor, &member),

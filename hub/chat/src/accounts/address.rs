@@ -19,7 +19,10 @@ use super::{
     service::Accounts,
     tries::Target,
 };
-use crate::sites::{inventory::Removal, not_changed, sweep};
+use crate::{
+    calls::not_changed,
+    erasure::{inventory::Removal, sweep},
+};
 
 /// How long a new address waits for its confirmation.
 const WAITS_S: u64 = 86_400;

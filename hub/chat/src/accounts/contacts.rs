@@ -2,7 +2,6 @@
 
 use std::net::IpAddr;
 
-use data_encoding::HEXLOWER;
 use loop_hub_gateway::{CallError, LinkKind, LinkOutcome, SiteError, SiteVisitor};
 use loop_proto::{
     sites::Scope,
@@ -10,9 +9,8 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     HubState,
-    sites::{Entry, Kind, Value},
+    sites::{Entry, Value},
 };
-use sha2::{Digest, Sha256};
 use tokio::time::Instant;
 
 use super::{
@@ -20,7 +18,10 @@ use super::{
     service::Accounts,
     tries::Target,
 };
-use crate::{calls::not_agreed, sites::not_changed};
+use crate::{
+    access::{can_resume, key_in_site},
+    calls::{not_agreed, not_changed},
+};
 
 impl Accounts {
     /// Counts a mail that somebody has sent to an address of their choice.
@@ -108,32 +109,4 @@ impl Accounts {
         self.log.fresh(deadline).await.map_err(CallError::from)?;
         Ok(reply)
     }
-}
-
-/// The key of the session that a link has given a browser.
-///
-/// The page that a link opens can read its token. No browser's id hashes to this key, and only hubs can compute it. So the guest's
-/// other sites, and an account that they make later, stay out of that page's reach.
-fn key_in_site(site: &v1::SiteRecord, session_id: &str) -> String {
-    let hash = Sha256::new()
-        .chain_update("resumed in ")
-        .chain_update(&site.secret)
-        .chain_update(session_id)
-        .finalize();
-    HEXLOWER.encode(&hash[..16])
-}
-
-/// The session that stands in for a browser's own in a site, for as long as the guest has a confirmed address there.
-pub(crate) fn resumed_session(state: &HubState, site: Scope, session_id: &str) -> Option<String> {
-    if state.sites().usage(site, Kind::Contact).0 == 0 {
-        return None;
-    }
-    let key = key_in_site(state.sites().site(site)?, session_id);
-    let user = state.session(&key)?.user_id;
-    (state.sites().contact(site, user)?.is_confirmed && can_resume(state, user)).then_some(key)
-}
-
-/// A link in a mail must not stand in for a password, or for a site's single sign-on.
-pub(crate) fn can_resume(state: &HubState, user: u32) -> bool {
-    state.accounts().of_user(user).is_none() && state.sites().of_identity(user).is_none()
 }

@@ -14,6 +14,5 @@ mod tries;
 mod visit;
 mod writers;
 
-pub(crate) use contacts::{can_resume, resumed_session};
 pub use links::{Allows, Links};
 pub use service::Accounts;

@@ -1,21 +1,20 @@
 //! Downloads: a forum's messages in pages from its replicas, by their ids, as one answer. Never write.
 
-use std::net::IpAddr;
-
 use futures::future::BoxFuture;
 use loop_atomjump::{
     Answer, Call, ReadView, Session,
     download::{self, Download, Format},
 };
-use loop_hub_gateway::{CallError, ClientCall};
+use loop_hub_gateway::{AccessRefusal, CallError, ClientCall};
 use loop_proto::ids::ForumId;
 use tokio::time::Instant;
 
 use super::{
     parts::{Calls, decoded},
+    read::Entered,
     spreadsheet,
 };
-use crate::windows::{HubView, Missing};
+use crate::windows::{HubView, Missing, Walk};
 
 const CROWDED: &str = "messages are being downloaded already: try again in a few seconds";
 const NOT_IN_ORDER: &str =
@@ -75,9 +74,11 @@ impl Calls {
         let begin = |session: Session<'_>, view: &HubView<'_>| {
             Ok::<_, Missing>(Download::begin(asked, session, view, delay_s))
         };
-        let mut download = self.look(session_id, from, forum, deadline, begin).await?;
-        if let Some(forum) = forum {
-            self.fill(&mut download, from, forum, deadline).await?;
+        let entered = self.enter(session_id, from, forum, deadline, begin).await?;
+        let Entered { found: mut download, grant, .. } = entered.ok_or(AccessRefusal::Closed)?;
+        if let Some(grant) = grant {
+            let walk = Walk::up(&self.windows, grant, download.after()).for_client(from, deadline);
+            fill(&mut download, walk).await?;
         }
         match format {
             Format::Csv => Ok(download.csv()),
@@ -88,27 +89,15 @@ impl Calls {
             _ => Ok(download.json()),
         }
     }
+}
 
-    /// Gets page after page, until the download has enough or there are no more.
-    async fn fill(
-        &self,
-        download: &mut Download<'_>,
-        from: IpAddr,
-        forum: ForumId,
-        deadline: Instant,
-    ) -> Result<(), CallError> {
-        while !download.is_over() {
-            let page = self.windows.messages_above(from, forum, download.after(), deadline).await;
-            let (messages, is_complete) =
-                page.map(|page| (page.messages, page.is_complete)).map_err(|error| match error {
-                    CallError::NoPeer => CallError::NotNow(NOT_IN_ORDER),
-                    error => error,
-                })?;
-            messages.into_iter().for_each(|message| download.take(message));
-            if is_complete {
-                break;
-            }
-        }
-        Ok(())
+/// Gets page after page, until the download has enough or there are no more. A file cannot say that it lacks messages, so it is refused then.
+async fn fill(download: &mut Download<'_>, mut walk: Walk<'_>) -> Result<(), CallError> {
+    let unread = |error| if error == CallError::NoPeer { CallError::NotNow(NOT_IN_ORDER) } else { error };
+    while !download.is_over()
+        && let Some(rows) = walk.next().await.map_err(unread)?
+    {
+        rows.into_iter().for_each(|row| download.take(row.into_inner()));
     }
+    walk.bookmark().map(drop)
 }

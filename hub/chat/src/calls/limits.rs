@@ -107,6 +107,7 @@ impl Limits {
             Some(
                 Action::ListInbox(_)
                 | Action::ListForums(_)
+                | Action::ListMembers(_)
                 | Action::DeleteMessages(_)
                 | Action::ExportData(_)
                 | Action::ExportSite(_)

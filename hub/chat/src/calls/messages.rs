@@ -14,12 +14,14 @@ use loop_proto::{
 use tokio::time::Instant;
 
 use super::{
-    describe::Describer,
     parts::{Calls, decoded},
+    posts::Write,
     programs::Place,
     write::Committed,
 };
 use crate::{
+    access::{Grant, Original},
+    describe::Describer,
     screening,
     windows::{HubView, Missing},
 };
@@ -30,26 +32,27 @@ const COUNTED_AT_ONCE: usize = 4;
 
 impl Calls {
     /// Has a message or a typing notice written.
-    pub fn send(&self, mut call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<Sent, MessageError>> {
+    pub fn send(&self, call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<Sent, MessageError>> {
+        let post = Post::from_form(&call.params);
+        self.send_post(call, post, deadline)
+    }
+
+    /// The same for a call whose form was made of `post`.
+    pub fn send_post(
+        &self,
+        mut call: ClientCall,
+        post: Post,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Sent, MessageError>> {
         Box::pin(async move {
-            let post = Post::from_form(&call.params);
-            if post.is_private() || post.reply_to.or(post.typing_id).is_some() {
-                self.log.fresh(deadline).await.map_err(CallError::from)?;
-                // What a resend names may be gone by now.
-                if self.log.read(|state| state.request(call.request_id).is_none()) {
-                    self.resolve(&mut call, &post, deadline).await?;
-                }
-            }
-            match self.execute(call, deadline).await? {
+            let mut write = self.prepare(&mut call, post, deadline).await?;
+            self.resolve(&mut call, &mut write, deadline).await?;
+            match self.execute(call, &mut write, deadline).await? {
                 Committed::Held => Ok(Sent::Held),
-                Committed::Answered(_, v1::Receipt { sid_json: Some(id), .. }) => {
-                    // The receipt of a message that takes the place of a notice has an empty id.
-                    let id = id.trim_matches('"');
-                    let id =
-                        if id.is_empty() { post.typing_id } else { id.parse().ok().and_then(MessageId::new) };
-                    Ok(Sent::Published(id.ok_or(CallError::Indeterminate)?))
+                Committed::Answered(_, receipt) if receipt.sid_json.is_some() => {
+                    Ok(Sent::Published(write.post.id_in(&receipt).ok_or(CallError::Indeterminate)?))
                 }
-                _ if post.is_typing => Ok(Sent::Ignored),
+                _ if write.post.is_typing => Ok(Sent::Ignored),
                 Committed::Answered(..) => Err(ForumError::ReadOnly.into()),
                 Committed::Nothing(_) => Err(ForumError::ShutOut.into()),
             }
@@ -60,9 +63,30 @@ impl Calls {
     async fn resolve(
         &self,
         call: &mut ClientCall,
-        post: &Post,
+        Write { post, original }: &mut Write,
         deadline: Instant,
     ) -> Result<(), MessageError> {
+        match original {
+            Original::Visible(row) => {
+                post::set_reply_name(&mut call.request, Message::from_row(row).author.shown)
+            }
+            Original::Missing | Original::Hidden(_) => {
+                return Err(MessageError::NotFound("`reply_to` names no message of this forum"));
+            }
+            // AtomJump's pages then show its id.
+            Original::Unneeded | Original::Unreadable(_) => {}
+        }
+        if !post.is_private() && post.typing_id.is_none() {
+            return Ok(());
+        }
+        // A reply has waited for that already.
+        if post.reply_to.is_none() {
+            self.log.fresh(deadline).await.map_err(CallError::from)?;
+        }
+        // What a resend names may be gone by now.
+        if self.log.read(|state| state.request(call.request_id).is_some()) {
+            return Ok(());
+        }
         let forum = self.forum_of(call);
         let is_typing =
             |(forum, id)| self.log.read(|state| state.is_typing(&call.request.session_id, forum, id));
@@ -70,7 +94,7 @@ impl Calls {
         if post.typing_id.is_some() && !forum.zip(post.typing_id).is_some_and(is_typing) {
             post::remove_typing_id(&mut call.request);
             call.params.forget(|name, _| name == b"shout_id");
-            (call.creates_message, call.named_message) = (true, None);
+            (call.creates_message, call.named_message, post.typing_id) = (true, None, None);
         }
         match post.recipient {
             Recipient::User(user) if self.log.read(|state| u64::from(user) >= state.ids().user) => {
@@ -80,15 +104,6 @@ impl Calls {
                 return Err(MessageError::NoStaff);
             }
             _ => {}
-        }
-        let Some(id) = post.reply_to else { return Ok(()) };
-        match self.visible_row(call, &decoded(&mut call.clone()), id, deadline).await {
-            Ok(row) => post::set_reply_name(&mut call.request, Message::from_row(&row).author.shown),
-            Err(MessageError::NotFound(_)) => {
-                return Err(MessageError::NotFound("`reply_to` names no message of this forum"));
-            }
-            // An old original cannot be read while the forum's peers are away. AtomJump's pages then show its id.
-            Err(_) => {}
         }
         Ok(())
     }
@@ -113,30 +128,25 @@ impl Calls {
     async fn visible_row(
         &self,
         call: &ClientCall,
-        asked: &Call,
         id: MessageId,
         deadline: Instant,
     ) -> Result<v1::MessageStored, MessageError> {
-        let forum = self.forum_of(call).ok_or(NO_MESSAGE)?;
-        let look = |session: Session<'_>, view: &HubView<'_>| Ok::<_, Missing>(viewer(asked, session, view));
-        let viewer = self.look(&call.request.session_id, call.from, Some(forum), deadline, look).await?;
-        let viewer = viewer.ok_or(ForumError::ShutOut)?;
-        let row = self.windows.find_message(forum, id.get(), deadline).await?;
-        row.filter(|row| Message::from_row(row).state == State::Published && viewer.sees(row))
-            .ok_or(NO_MESSAGE)
+        match self.look_up(call, id, deadline).await?.ok_or(ForumError::ShutOut)? {
+            Original::Visible(row) => Ok(*row),
+            _ => Err(NO_MESSAGE),
+        }
     }
 
     /// One message.
     pub fn get(
         &self,
-        mut call: ClientCall,
+        call: ClientCall,
         id: MessageId,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<v1::ChatMessage, MessageError>> {
         Box::pin(async move {
-            let asked = decoded(&mut call);
             self.log.fresh(deadline).await.map_err(CallError::from)?;
-            let row = self.visible_row(&call, &asked, id, deadline).await?;
+            let row = self.visible_row(&call, id, deadline).await?;
             self.describe(&call, &[row], deadline).await?.pop().ok_or(NO_MESSAGE)
         })
     }
@@ -156,12 +166,12 @@ impl Calls {
             if moderates {
                 // Moderators also delete private messages that were reported to them.
                 self.windows
-                    .find_message(forum, id.get(), deadline)
+                    .row(Grant::of_hub(forum), id.get(), deadline)
                     .await?
                     .filter(|row| row.active)
                     .ok_or(NO_MESSAGE)?;
             } else {
-                let row = self.visible_row(&call, &decoded(&mut call.clone()), id, deadline).await?;
+                let row = self.visible_row(&call, id, deadline).await?;
                 Message::from_row(&row)
                     .author
                     .id
@@ -210,6 +220,7 @@ impl Calls {
                 older,
                 newer,
                 cursor,
+                incomplete: self.windows.lacks_rows(forum).then_some(true),
             })
         })
     }
@@ -292,7 +303,11 @@ impl Calls {
     async fn count_one(&self, mut call: ClientCall, deadline: Instant) -> Result<v1::ForumCount, CallError> {
         let (forum, asked) = (self.forum_of(&call), decoded(&mut call));
         let Some(id) = forum else {
-            return Ok(v1::ForumCount { count: Some(0), exact: true, ..Default::default() });
+            return Ok(v1::ForumCount {
+                count: call.forum.map(|_| 0),
+                exact: call.forum.is_some(),
+                ..Default::default()
+            });
         };
         let known = self.log.read(|state| state.known_messages(id)).map_or(0, |known| known.count());
         let count = |session: Session<'_>, view: &HubView<'_>| {
@@ -310,6 +325,8 @@ impl Calls {
             let count = u32::try_from(count + older).ok();
             Ok(v1::ForumCount { forum: String::new(), count, exact: window.below().is_none(), last_at })
         };
-        self.look(&call.request.session_id, call.from, forum, deadline, count).await
+        let entered = self.enter(&call.request.session_id, call.from, forum, deadline, count).await?;
+        let count = entered.map(|entered| entered.found).unwrap_or_default();
+        Ok(v1::ForumCount { exact: count.exact && !self.windows.lacks_rows(id), ..count })
     }
 }

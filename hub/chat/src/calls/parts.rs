@@ -13,8 +13,14 @@ use loop_hub_gateway::ClientCall;
 use loop_net::{traces::Traces, turns::Turns};
 use loop_proto::ids::{ForumId, HubTime};
 
-use super::{downloads::Downloads, waiters::Waiters, watchers::Watchers};
-use crate::{config::AssistedForums, screening::Pressure, windows::Windows};
+use super::{downloads::Downloads, waiters::Waiters};
+use crate::{
+    access::Grant,
+    config::AssistedForums,
+    screening::Pressure,
+    watchers::Watchers,
+    windows::{Walk, Windows},
+};
 
 /// Serves clients' calls.
 pub struct Calls {
@@ -50,12 +56,17 @@ pub struct Calls {
 
 impl Calls {
     /// The forum the call is routed by, if somebody has opened it.
-    pub(super) fn forum_of(&self, call: &ClientCall) -> Option<ForumId> {
+    pub(crate) fn forum_of(&self, call: &ClientCall) -> Option<ForumId> {
         call.forum.and_then(|key| self.log.read(|state| state.forum_by_key(key)))
     }
 
+    /// A forum's messages above an id, as far as they can be had while its peers are away.
+    pub(crate) fn walk(&self, grant: Grant, after: u32) -> Walk<'_> {
+        Walk::up(&self.windows, grant, after).deserted(self.placement.is_deserted(grant.forum()))
+    }
+
     /// What is asked is read in this forum as it is now, and counted there.
-    pub(super) fn reads_in(&self, asked: &mut Call, forum: Option<ForumId>) {
+    pub(crate) fn reads_in(&self, asked: &mut Call, forum: Option<ForumId>) {
         asked.set_place(forum, self.log.now());
         if let Some(forum) = forum {
             self.traffic.read(forum);
@@ -65,7 +76,7 @@ impl Calls {
 
 /// The call as rendering reads it, before its forum is looked up. Its time is that of the moment in which it is answered:
 /// [`Call::set_place`] gives it both.
-pub(super) fn decoded(call: &mut ClientCall) -> Call {
+pub(crate) fn decoded(call: &mut ClientCall) -> Call {
     let params = std::mem::take(&mut call.params);
     Call::of(&call.request, params, None, Given::default(), HubTime(0))
 }

@@ -4,12 +4,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use loop_atomjump::Role;
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_fleet::mesh::{
     Mesh,
     presence::{PeerLocation, Presence},
 };
-use loop_hub_gateway::{CallError, ClientCall};
+use loop_hub_gateway::{AccessRefusal, CallError, ClientCall};
 use loop_proto::{
     ids::PeerId,
     plugins::SAID_BYTES_MAX,
@@ -43,6 +44,14 @@ impl Plugins {
         let session_id = if call.is_foreign { String::new() } else { session_id };
         let user = |state: &HubState| state.session(&session_id).map(|session| session.user_id);
         let user_id = if session_id.is_empty() { None } else { self.log.find(deadline, user).await? };
+        // A script reads the forum's tables by itself.
+        let is_shut_out = |state: &HubState| {
+            state.visitor(&session_id, call.forum.and_then(|key| state.forum_by_key(key))).role
+                == Role::ShutOut
+        };
+        if self.log.find(deadline, |state| (!is_shut_out(state)).then_some(())).await?.is_none() {
+            return Err(AccessRefusal::Closed.into());
+        }
         let holders = self.log.read(|state| {
             let forum = state.forum(state.forum_by_key(call.forum?)?)?;
             Some(forum.serving().collect::<Vec<_>>())

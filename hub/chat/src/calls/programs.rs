@@ -1,7 +1,7 @@
 //! What programs ask of a forum: they want to know what became of it, or values, where browsers are shown the forum.
 
 use futures::future::BoxFuture;
-use loop_atomjump::{Call, Page, ReadView, Session};
+use loop_atomjump::{Call, Page, Session};
 use loop_hub_gateway::{CallError, ClientCall, ForumError};
 use loop_proto::{
     ids::{ForumId, MessageId},
@@ -12,23 +12,29 @@ use tokio::time::Instant;
 
 use super::{
     parts::{Calls, decoded},
-    write::{Committed, pictures_in},
+    posts::Write,
+    read::Entered,
+    write::Committed,
 };
-use crate::windows::{HubView, Missing};
+use crate::windows::{DAMAGED, HubView, Walk};
 
 /// Where a message stands in its forum: its second and its id.
 pub(super) type Place = (u64, u32);
 
 impl Calls {
     /// Has a message written, and says which one it is.
-    pub fn post(&self, call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<MessageId, ForumError>> {
+    pub fn post(
+        &self,
+        mut call: ClientCall,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<MessageId, ForumError>> {
         Box::pin(async move {
-            match self.execute(call, deadline).await? {
+            let mut write = self.parse(&mut call, deadline).await?;
+            match self.execute(call, &mut write, deadline).await? {
                 // Nothing is said of a message in a forum in which this session may only read.
                 Committed::Answered(_, v1::Receipt { sid_json: None, .. }) => Err(ForumError::ReadOnly),
-                Committed::Answered(_, v1::Receipt { sid_json: Some(id), .. }) => {
-                    let id = id.parse().ok().and_then(MessageId::new);
-                    Ok(id.ok_or(CallError::Indeterminate)?)
+                Committed::Answered(_, receipt) => {
+                    Ok(write.post.id_in(&receipt).ok_or(CallError::Indeterminate)?)
                 }
                 Committed::Nothing(_) => Err(ForumError::ShutOut),
                 Committed::Held => Err(CallError::from(Denial::Held).into()),
@@ -37,9 +43,10 @@ impl Calls {
     }
 
     /// Has a message deleted, if it is its author who asks, or the forum's owner.
-    pub fn hide(&self, call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<(), ForumError>> {
+    pub fn hide(&self, mut call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<(), ForumError>> {
         Box::pin(async move {
-            match self.execute(call, deadline).await? {
+            let mut write = self.parse(&mut call, deadline).await?;
+            match self.execute(call, &mut write, deadline).await? {
                 Committed::Nothing(Some(_)) => Err(ForumError::ShutOut),
                 Committed::Answered(..) | Committed::Nothing(None) | Committed::Held => Ok(()),
             }
@@ -49,11 +56,12 @@ impl Calls {
     pub(super) async fn execute(
         &self,
         mut call: ClientCall,
+        write: &mut Write,
         deadline: Instant,
     ) -> Result<Committed, CallError> {
         self.check_room(&call)?;
-        let (pictures, span) = (pictures_in(&call), self.traced(&call));
-        let committed = self.commit(&mut call, &pictures, false, deadline).await;
+        let span = self.traced(&call);
+        let committed = self.commit(&mut call, write, false, deadline).await;
         span.end(&committed);
         committed
     }
@@ -112,22 +120,26 @@ impl Calls {
         deadline: Instant,
     ) -> Result<Option<Page<'a>>, CallError> {
         let begin = |session: Session<'_>, view: &HubView<'_>| {
-            if session.is_shut_out_of(view.forum()) {
-                return Ok::<_, Missing>(None);
-            }
             let mut page = Page::begin(asked, session, view, limit).behind(after);
-            let Some(window) = view.window else { return Ok(Some((page, None))) };
-            window.active_before(before).for_each(|message| page.take(message));
-            Ok(Some((page, window.below().map(|(floor, _)| floor))))
+            view.window
+                .into_iter()
+                .flat_map(|window| window.active_before(before))
+                .for_each(|message| page.take(message));
+            Ok(page)
         };
-        let begun = self.look(&call.request.session_id, call.from, Some(forum), deadline, begin).await?;
-        let Some((mut page, floor)) = begun else { return Ok(None) };
-        let mut older_than = floor.map(|floor| before.map_or(floor, |before| before.min(floor)));
-        while let Some(place) = older_than.filter(|_| !page.is_full()) {
-            let older = self.windows.messages_below(call.from, forum, place, deadline).await?;
-            older.messages.iter().for_each(|message| page.take(message));
-            let last = older.messages.last().map(|message| (message.shouted_at_s, message.id));
-            older_than = last.filter(|_| !older.is_complete);
+        let entered = self.enter(&call.request.session_id, call.from, Some(forum), deadline, begin).await?;
+        let Some(Entered { found: mut page, grant, floor }) = entered else { return Ok(None) };
+        let Some((grant, floor)) = grant.zip(floor) else { return Ok(Some(page)) };
+        let mut older = Walk::down(&self.windows, grant, before.map_or(floor, |before| before.min(floor)))
+            .for_client(call.from, deadline);
+        while !page.is_full() {
+            // Boxed, because most pages come from the window alone.
+            match Box::pin(older.next()).await {
+                Ok(Some(rows)) => rows.iter().for_each(|row| page.take(row)),
+                // A list shows the rest, and says that it is incomplete.
+                Ok(None) | Err(DAMAGED) => break,
+                Err(error) => return Err(error),
+            }
         }
         Ok(Some(page))
     }

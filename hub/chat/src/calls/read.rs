@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use futures::future::BoxFuture;
-use loop_atomjump::{Answer, Call, Page, Session, older, render, render_plain};
+use loop_atomjump::{Answer, Call, Page, ReadView, Role, Session, older, render, render_plain};
 use loop_hub_gateway::{CallError, ClientCall};
 use loop_proto::{
     breakage::{self, Breakage},
@@ -13,7 +13,19 @@ use loop_proto::{
 use tokio::time::Instant;
 
 use super::parts::{Calls, decoded};
-use crate::windows::{HubView, Missing};
+use crate::{
+    access::Grant,
+    windows::{HubView, Missing},
+};
+
+/// What somebody has found in a forum that they may read.
+pub(crate) struct Entered<T> {
+    pub found: T,
+    /// `None`: nobody has opened the forum.
+    pub grant: Option<Grant>,
+    /// The place below which messages are only on replicas.
+    pub floor: Option<(u64, u32)>,
+}
 
 impl Calls {
     /// Serves a read, at the latest at `deadline`.
@@ -44,9 +56,21 @@ impl Calls {
                 Err(CallError::NoPeer) if call.request.endpoint() == v1::Endpoint::ChatPage => {
                     self.show(&call, &mut asked, None, None, deadline).await
                 }
-                shown => shown,
+                shown => shown.map(|answer| self.noting_losses(forum, answer)),
             }
         })
+    }
+
+    /// Adds `incomplete` to one of AtomJump's lists if messages of its forum are left out.
+    fn noting_losses(&self, forum: Option<ForumId>, mut answer: Answer) -> Answer {
+        if answer.jsonp
+            && answer.body.ends_with(b"}")
+            && forum.is_some_and(|forum| self.windows.lacks_rows(forum))
+        {
+            answer.body.pop();
+            answer.body.extend_from_slice(br#","incomplete":true}"#);
+        }
+        answer
     }
 
     /// Makes the list of what stands before a message, of so many at most.
@@ -90,8 +114,33 @@ impl Calls {
         self.look(&call.request.session_id, call.from, forum, deadline, render).await
     }
 
-    /// Makes something of what a session may see of a forum, as it is applied here, for somebody who comes `from` there.
-    pub(super) async fn look<T>(
+    /// Makes something of a forum as it is applied here, for somebody who comes `from` there. `None`: they are shut out.
+    pub(crate) async fn enter<T>(
+        &self,
+        session_id: &str,
+        from: IpAddr,
+        forum: Option<ForumId>,
+        deadline: Instant,
+        find: impl Fn(Session<'_>, &HubView<'_>) -> Result<T, Missing>,
+    ) -> Result<Option<Entered<T>>, CallError> {
+        let now = self.log.now();
+        let (visitor, grant) = self.log.read(|state| Grant::of_session(state, session_id, forum, now));
+        if visitor.role == Role::ShutOut {
+            return Ok(None);
+        }
+        let enter = |view: &HubView<'_>| {
+            // A password that was imported from AtomJump is only in the forum's row.
+            if visitor.told().is_shut_out_of(view.forum()) {
+                return Ok(None);
+            }
+            let floor = view.window.and_then(|window| window.below()).map(|(floor, _)| floor);
+            Ok(Some(Entered { found: find(visitor.told(), view)?, grant, floor }))
+        };
+        self.windows.read_for(from, grant.map(Grant::forum), deadline, enter).await
+    }
+
+    /// The same for AtomJump's answers, which show an empty list or a lock to somebody whose role is to be shut out.
+    pub(crate) async fn look<T>(
         &self,
         session_id: &str,
         from: IpAddr,
@@ -99,7 +148,8 @@ impl Calls {
         deadline: Instant,
         render: impl Fn(Session<'_>, &HubView<'_>) -> Result<T, Missing>,
     ) -> Result<T, CallError> {
-        let visitor = self.log.read(|state| state.visitor(session_id, forum));
+        let now = self.log.now();
+        let (visitor, _) = self.log.read(|state| Grant::of_session(state, session_id, forum, now));
         self.windows.read_for(from, forum, deadline, |view| render(visitor.told(), view)).await
     }
 }

@@ -8,7 +8,10 @@ use loop_hub_gateway::CallError;
 use loop_proto::ids::ForumKey;
 use tokio::time::Instant;
 
-use crate::windows::{HubView, Missing, Windows};
+use crate::{
+    access::Grant,
+    windows::{HubView, Missing, Windows},
+};
 
 /// Knows who may read what.
 pub struct Readers {
@@ -22,10 +25,14 @@ impl Readers {
     /// Whether a session may read a forum now. In one that nobody has opened there is nothing to read.
     pub async fn has(&self, session_id: &str, key: ForumKey, deadline: Instant) -> Result<bool, CallError> {
         self.log.fresh(deadline).await?;
-        let (forum, visitor) = self.log.read(|state| {
+        let now = self.log.now();
+        let (forum, (visitor, grant)) = self.log.read(|state| {
             let forum = state.forum_by_key(key);
-            (forum, state.visitor(session_id, forum))
+            (forum, Grant::of_session(state, session_id, forum, now))
         });
+        if grant.is_none() {
+            return Ok(forum.is_none());
+        }
         let has = |view: &HubView<'_>| {
             Ok::<_, Missing>(view.forum().is_none_or(|forum| visitor.told().may_read(forum)))
         };

@@ -5,7 +5,7 @@ use loop_atomjump::{Reviser, Revision, RevisionError, Session, restored};
 use loop_hub_consensus::log::ProposeError;
 use loop_hub_gateway::{CallError, ClientCall, ForumError, ReviseError};
 use loop_proto::{
-    ids::{ForumId, MessageId},
+    ids::MessageId,
     uploads::UploadName,
     v1::{self, RejectionCode, command::Body},
 };
@@ -20,6 +20,7 @@ use super::{
     refused::not_agreed,
 };
 use crate::{
+    access::Grant,
     screening,
     windows::{HubView, Missing},
 };
@@ -54,10 +55,12 @@ impl Calls {
             let reviser = |session: Session<'_>, view: &HubView<'_>| {
                 Ok::<_, Missing>(Reviser::of(&asked, session, view, is_owner))
             };
-            let reviser =
-                self.look(&call.request.session_id, call.from, Some(forum), deadline, reviser).await?;
-            let reviser = reviser.ok_or(ReviseError::Forum(ForumError::ShutOut))?;
-            self.revise_until_agreed((&call, &reviser), (forum, id), &revision, deadline).await
+            let entered =
+                self.enter(&call.request.session_id, call.from, Some(forum), deadline, reviser).await?;
+            let (reviser, grant) = entered
+                .and_then(|entered| entered.found.zip(entered.grant))
+                .ok_or(ReviseError::Forum(ForumError::ShutOut))?;
+            self.revise_until_agreed((&call, &reviser), (grant, id), &revision, deadline).await
         })
     }
 
@@ -90,13 +93,13 @@ impl Calls {
             return Ok(());
         }
         (call.request.query, call.request.form) = Default::default();
-        self.commit(call, &Default::default(), false, deadline).await.map(drop)
+        self.commit(call, &mut Default::default(), false, deadline).await.map(drop)
     }
 
     async fn revise_until_agreed(
         &self,
         (call, reviser): (&ClientCall, &Reviser<'_>),
-        (forum, id): (ForumId, MessageId),
+        (grant, id): (Grant, MessageId),
         revision: &Revision,
         deadline: Instant,
     ) -> Result<(), ReviseError> {
@@ -106,15 +109,16 @@ impl Calls {
         };
         let mut unverified = None;
         while Instant::now() < deadline {
-            let row =
-                self.windows.find_message(forum, id.get(), deadline).await?.ok_or(RevisionError::NotFound)?;
+            let row = self.windows.row(grant, id.get(), deadline).await?.ok_or(RevisionError::NotFound)?;
             let Some(message) = reviser.revise(&row, revision)? else { return Ok(()) };
             self.screen_revision(call, revision, Some(&row))?;
             if matches!(revision, Revision::Edit(_)) {
                 self.unpin(call, id, deadline).await?;
             }
-            let known =
-                self.log.read(|state| state.known_messages(forum)).ok_or(RevisionError::Unverified)?;
+            let known = self
+                .log
+                .read(|state| state.known_messages(grant.forum()))
+                .ok_or(RevisionError::Unverified)?;
             let (read, current) =
                 (known.fingerprint(&row), known.with_ids(id.get()..=id.get()).next().copied());
             if current == Some(read) {

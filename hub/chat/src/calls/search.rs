@@ -10,7 +10,7 @@ use loop_atomjump::{
     Answer, Call, Session,
     find::{FoundPage, Search, Wanted},
 };
-use loop_hub_gateway::{CallError, ClientCall, ForumError, MessageError};
+use loop_hub_gateway::{AccessRefusal, CallError, ClientCall, ForumError, MessageError};
 use loop_net::turns::Turns;
 use loop_proto::{
     ids::{ForumId, PeerId},
@@ -22,8 +22,14 @@ use prost::Message;
 use sha2::{Digest, Sha224, Sha256};
 use tokio::time::Instant;
 
-use super::parts::{Calls, decoded};
-use crate::windows::{HubView, Missing};
+use super::{
+    parts::{Calls, decoded},
+    read::Entered,
+};
+use crate::{
+    access::Grant,
+    windows::{HubView, Source, Walk},
+};
 
 /// Searches that keep replicas busy at once, and those for one address. Others wait for their turn.
 const SEARCHES_MAX: usize = 8;
@@ -65,10 +71,12 @@ struct LookedThrough {
 }
 
 impl LookedThrough {
-    fn add(&mut self, page: &[v1::MessageStored]) {
+    fn add<'a>(&mut self, page: impl IntoIterator<Item = &'a v1::MessageStored>) {
         self.pages += 1;
-        self.messages += page.len();
-        self.bytes += page.iter().map(Message::encoded_len).sum::<usize>();
+        for row in page {
+            self.messages += 1;
+            self.bytes += row.encoded_len();
+        }
     }
 
     /// Whether it may ask for one more page. `is_quiet`: nobody waits for a turn.
@@ -101,6 +109,8 @@ impl Calls {
                 Err(_) if forum.is_some_and(was_closed) => {
                     self.find(&call, (&asked, &wanted), None, deadline).await
                 }
+                // Who may not read the forum finds nothing.
+                Ok(None) => self.find(&call, (&asked, &wanted), None, deadline).await,
                 found => found,
             };
             let picture = |name: UploadName| {
@@ -113,7 +123,7 @@ impl Calls {
                         .map(known)
                 })
             };
-            Ok(found?.answer(picture, |page| match wanted.by_sha224 {
+            Ok(found?.ok_or(AccessRefusal::Closed)?.answer(picture, |page| match wanted.by_sha224 {
                 true => HEXLOWER.encode(&Sha224::digest(page)),
                 false => HEXLOWER.encode(&Sha256::digest(page)),
             }))
@@ -132,10 +142,8 @@ impl Calls {
             self.log.fresh(deadline).await.map_err(CallError::from)?;
             let forum = self.forum_of(&call);
             self.reads_in(&mut asked, forum);
-            let search = self.find(&call, (&asked, &wanted), forum, deadline).await?;
-            if forum.is_some() && search.is_shut_out() {
-                return Err(ForumError::ShutOut.into());
-            }
+            let search =
+                self.find(&call, (&asked, &wanted), forum, deadline).await?.ok_or(ForumError::ShutOut)?;
             let (found, mut pages) = (Vec::from_iter(search.pages()), Vec::new());
             for FoundPage { rows, more, unsearched, .. } in found {
                 pages.push(v1::SearchPage {
@@ -149,30 +157,31 @@ impl Calls {
         })
     }
 
+    /// `None`: the caller is shut out.
     async fn find<'a>(
         &self,
         call: &ClientCall,
         (asked, wanted): (&'a Call, &'a Wanted),
         forum: Option<ForumId>,
         deadline: Instant,
-    ) -> Result<Search<'a>, CallError> {
+    ) -> Result<Option<Search<'a>>, CallError> {
         let begin = |session: Session<'_>, view: &HubView<'_>| {
             let mut search = Search::begin(asked, wanted, session, view);
             if !view.is_verified {
                 search.give_up();
             }
-            let Some(window) = view.window else { return Ok::<_, Missing>((search, None)) };
-            window.active_before(None).for_each(|message| search.take(message));
-            Ok((search, window.below().map(|(floor, _)| floor)))
+            view.window
+                .into_iter()
+                .flat_map(|window| window.active_before(None))
+                .for_each(|message| search.take(message));
+            Ok(search)
         };
-        let (mut search, floor) =
-            self.look(&call.request.session_id, call.from, forum, deadline, begin).await?;
-        if let (Some(forum), Some(floor)) = (forum, floor)
-            && !search.is_over()
-        {
-            self.find_below(&mut search, wanted, (forum, floor), (call.from, deadline)).await;
+        let entered = self.enter(&call.request.session_id, call.from, forum, deadline, begin).await?;
+        let Some(Entered { found: mut search, grant, floor }) = entered else { return Ok(None) };
+        if let Some(below) = grant.zip(floor).filter(|_| !search.is_over()) {
+            self.find_below(&mut search, wanted, below, (call.from, deadline)).await;
         }
-        Ok(search)
+        Ok(Some(search))
     }
 
     /// Goes on below a message. Where that takes too long, or nobody can be asked, what was found is shown all the same.
@@ -180,86 +189,64 @@ impl Calls {
         &self,
         search: &mut Search<'_>,
         wanted: &Wanted,
-        (forum, place): (ForumId, (u64, u32)),
+        (grant, floor): (Grant, (u64, u32)),
         (from, deadline): (IpAddr, Instant),
     ) {
         let until = deadline.min(Instant::now() + TURN_WITHIN);
         let Some(_turn) = self.searches.wait(from, until).await else { return search.give_up() };
+        let (forum, mut walk) =
+            (grant.forum(), Walk::down(&self.windows, grant, floor).for_client(from, deadline));
+
         // Nothing needs to be seen that a trusted peer leaves out, and its index is much faster.
-        let trusted = self.log.read(|state| trusted_for_search(state, forum));
-        let mut place = place;
-        if let Some(trusted) = Some(self.windows.indexed(trusted)).filter(|peers| !peers.is_empty()) {
-            match self.ask_replicas(search, wanted, (forum, place), Some(trusted), deadline).await {
-                Some(reached) => place = reached,
-                None => return,
+        let trusted = self.windows.indexed(self.log.read(|state| trusted_for_search(state, forum)));
+        if !trusted.is_empty() {
+            walk.source = Source::Search(&wanted.sought, Some(trusted));
+            if read_on(search, &mut walk, |_, read| read.pages < QUESTIONS_MAX).await == Ok(true) {
+                return;
             }
         }
-        let Some(place) = self.look_through(search, (forum, place), (from, deadline)).await else {
-            return;
+
+        // Then whole pages, as far as hubs know what stands there, and there is time and room.
+        walk.source = Source::Replicas;
+        let until = Instant::now() + LOOKED_THROUGH_WITHIN;
+        let known = || self.log.read(|state| state.known_messages(forum));
+        let may_go_on = |place, read: &LookedThrough| {
+            known().is_some_and(|known| known.has_before(place))
+                && Instant::now() <= until
+                && read.may_go_on(self.searches.are_left())
         };
+        match read_on(search, &mut walk, may_go_on).await {
+            Ok(true) => return,
+            Ok(false) => {}
+            Err(_) => return search.give_up(),
+        }
+
         // Hubs do not see what a replica leaves out of what it finds, unless they know that there is nothing.
-        let is_end = self.log.read(|state| {
-            let known = state.known_messages(forum);
-            known.is_some_and(|known| known.is_complete() && !known.has_before(place))
-        });
-        if !is_end {
+        if !known().is_some_and(|known| known.is_complete() && !known.has_before(walk.position())) {
             search.give_up();
         }
-        self.ask_replicas(search, wanted, (forum, place), None, deadline).await;
+        walk.source = Source::Search(&wanted.sought, None);
+        _ = read_on(search, &mut walk, |_, read| read.pages < QUESTIONS_MAX).await;
     }
+}
 
-    /// Lets replicas search below a message: only these, if some are named. Returns how far they came, unless that is far enough.
-    async fn ask_replicas(
-        &self,
-        search: &mut Search<'_>,
-        wanted: &Wanted,
-        (forum, mut place): (ForumId, (u64, u32)),
-        only: Option<Vec<PeerId>>,
-        deadline: Instant,
-    ) -> Option<(u64, u32)> {
-        for _ in 0..QUESTIONS_MAX {
-            let found = self.windows.found_by(forum, place, &wanted.sought, only.as_deref(), deadline).await;
-            let Ok(page) = found else { break };
-            if page.is_refuted {
-                search.give_up();
-            }
-            page.messages.iter().for_each(|message| search.take(message));
-            let last = page.messages.last().filter(|_| !page.is_complete && !search.is_over())?;
-            place = (last.shouted_at_s, last.id);
+/// Searches a walk's pages while `may_go_on` allows one more below its position. Returns whether that was far enough.
+async fn read_on(
+    search: &mut Search<'_>,
+    walk: &mut Walk<'_>,
+    may_go_on: impl Fn((u64, u32), &LookedThrough) -> bool,
+) -> Result<bool, CallError> {
+    let mut read = LookedThrough::default();
+    while !search.is_over()
+        && may_go_on(walk.position(), &read)
+        && let Some(rows) = walk.next().await?
+    {
+        if !walk.is_verified() {
+            search.give_up();
         }
-        Some(place)
+        read.add(rows.iter().map(|row| &**row).inspect(|row| search.take(row)));
     }
-
-    /// Looks through whole pages below a message, as far as hubs know what stands there, and there is time and room. Returns the message
-    /// below which replicas are to search; `None`: there is no need.
-    async fn look_through(
-        &self,
-        search: &mut Search<'_>,
-        (forum, mut place): (ForumId, (u64, u32)),
-        (from, deadline): (IpAddr, Instant),
-    ) -> Option<(u64, u32)> {
-        let until = Instant::now() + LOOKED_THROUGH_WITHIN;
-        let is_known = |place| {
-            self.log.read(|state| state.known_messages(forum).is_some_and(|known| known.has_before(place)))
-        };
-        let mut looked_through = LookedThrough::default();
-        while is_known(place) && Instant::now() <= until && looked_through.may_go_on(self.searches.are_left())
-        {
-            // With time left to ask others if it is wrong.
-            let Ok(page) = self.windows.messages_below(from, forum, place, deadline).await else {
-                search.give_up();
-                return None;
-            };
-            if !page.is_verified {
-                search.give_up();
-            }
-            page.messages.iter().for_each(|message| search.take(message));
-            looked_through.add(&page.messages);
-            let last = page.messages.last().filter(|_| !page.is_complete && !search.is_over())?;
-            place = (last.shouted_at_s, last.id);
-        }
-        Some(place)
-    }
+    Ok(search.is_over() || walk.is_over())
 }
 
 #[cfg(test)]

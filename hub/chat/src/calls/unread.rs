@@ -5,8 +5,11 @@ use loop_atomjump::{Session, Unread, UnreadCounter};
 use loop_hub_gateway::{CallError, ClientCall};
 use tokio::time::Instant;
 
-use super::parts::{Calls, decoded};
-use crate::windows::{HubView, Missing};
+use super::{
+    parts::{Calls, decoded},
+    read::Entered,
+};
+use crate::windows::{HubView, Missing, Walk};
 
 impl Calls {
     /// Counts behind the second and id in `marker`. `may_ask` tells before each page whether the reader can pay for it.
@@ -33,24 +36,29 @@ impl Calls {
                             break;
                         }
                     }
-                    (counter, window.below().map(|(floor, _)| floor))
+                    counter
                 }))
             };
-            let begun = self.look(&call.request.session_id, call.from, Some(forum), deadline, begin).await?;
-            let Some((mut counter, mut floor)) = begun else { return Ok(none) };
-            while let Some(place) = floor.filter(|_| !counter.is_over() && may_ask()) {
+            let entered =
+                self.enter(&call.request.session_id, call.from, Some(forum), deadline, begin).await?;
+            let Some(Entered { found: Some(mut counter), grant: Some(grant), floor }) = entered else {
+                return Ok(none);
+            };
+            let mut has_all = true;
+            if let Some(floor) = floor {
+                let mut older = Walk::down(&self.windows, grant, floor).for_client(call.from, deadline);
                 // Without peers, the answer says that there may be more.
-                let Ok(older) = self.windows.messages_below(call.from, forum, place, deadline).await else {
-                    break;
-                };
-                older.messages.iter().for_each(|message| counter.take(message));
-                floor = older
-                    .messages
-                    .last()
-                    .filter(|_| !older.is_complete)
-                    .map(|last| (last.shouted_at_s, last.id));
+                while !counter.is_over()
+                    && !older.is_over()
+                    && may_ask()
+                    && let Ok(Some(rows)) = older.next().await
+                {
+                    rows.iter().for_each(|row| counter.take(row));
+                }
+                has_all = older.is_over();
             }
-            Ok(Unread { is_complete: counter.unread.is_complete || floor.is_none(), ..counter.unread })
+            let is_complete = (counter.unread.is_complete || has_all) && !self.windows.lacks_rows(forum);
+            Ok(Unread { is_complete, ..counter.unread })
         })
     }
 }

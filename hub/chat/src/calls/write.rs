@@ -5,7 +5,7 @@ use std::{borrow::Cow, collections::BTreeSet, sync::Arc, time::Duration};
 use futures::{future::BoxFuture, join};
 use loop_atomjump::{Answer, Call, TextRules, new_rows};
 use loop_hub_consensus::log::ProposeError;
-use loop_hub_gateway::{CallError, ClientCall, Opening};
+use loop_hub_gateway::{AccessRefusal, CallError, ClientCall, Opening};
 use loop_net::traces::Span;
 use loop_proto::{
     ids::{ForumId, RequestId, TaskId},
@@ -14,16 +14,17 @@ use loop_proto::{
     uploads::UploadName,
     v1::{self, Endpoint, RejectionCode, command},
 };
-use loop_raft_store::machine::{HubState, level};
+use loop_raft_store::machine::{Exclusion, HubState, Principal, level};
 use prost::Message;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{
     parts::{Calls, decoded},
+    posts::Write,
     refused::not_agreed,
     waiters::WaitHandle,
 };
-use crate::screening::Verdict;
+use crate::{access::is_mistyped_site, screening::Verdict};
 
 /// How long it is waited until a committed answer that could not be shown is tried again.
 const SHOW_AGAIN: Duration = Duration::from_millis(50);
@@ -65,10 +66,10 @@ impl Calls {
     }
 
     async fn commit_and_show(&self, mut call: ClientCall, deadline: Instant) -> Result<Answer, CallError> {
-        let pictures = pictures_in(&call);
+        let mut write = self.parse(&mut call, deadline).await?;
         let shows_forum =
             call.request.endpoint() == Endpoint::Shout && call.params.get("remoteapp") == Some(b"true");
-        let committed = self.commit(&mut call, &pictures, shows_forum, deadline).await?;
+        let committed = self.commit(&mut call, &mut write, shows_forum, deadline).await?;
         let lid = call.params.text("msg_id");
         let mut asked = decoded(&mut call);
         match committed {
@@ -99,48 +100,25 @@ impl Calls {
         Ok(())
     }
 
-    /// Has a write executed, with the pictures that it names. `shows_forum`: rows are got ready for whoever is shown it then.
+    /// Has a write executed. `shows_forum`: rows are got ready for whoever is shown it then.
     pub(super) async fn commit(
         &self,
         call: &mut ClientCall,
-        pictures: &BTreeSet<UploadName>,
+        write: &mut Write,
         shows_forum: bool,
         deadline: Instant,
     ) -> Result<Committed, CallError> {
-        let committed = self.commit_as(call, None, pictures, shows_forum, deadline).await?;
-        if let (Committed::Answered(forum, _), Endpoint::HideMessage) = (&committed, call.request.endpoint())
-        {
+        self.keep_private(call, write)?;
+        let deletes = call.request.endpoint() == Endpoint::HideMessage && !call.params.has("just_typing");
+        if deletes {
+            Box::pin(self.check_deletable(call, deadline)).await?;
+        }
+        let committed = self.commit_as(call, None, write, shows_forum, deadline).await?;
+        if let (Committed::Answered(forum, _), true) = (&committed, deletes) {
             Box::pin(self.check_deleted(*forum, call, deadline)).await?;
             Box::pin(self.log_deletion(*forum, call, deadline)).await;
         }
         Ok(committed)
-    }
-
-    /// A copy with a gap cannot delete a message that it lacks, and a repair would bring that back. So its author is not told that it is gone.
-    async fn check_deleted(
-        &self,
-        forum: ForumId,
-        call: &ClientCall,
-        deadline: Instant,
-    ) -> Result<(), CallError> {
-        const NOT_NOW: &str = "this message cannot be deleted before the forum is repaired: try again later";
-        let Some(id) = loop_atomjump::message_id(call.params.get("mid")).map(|id| id.get()) else {
-            return Ok(());
-        };
-        let is_left = self.log.read(|state| {
-            let known = state
-                .forum(forum)
-                .and_then(|forum| forum.gap.as_ref())
-                .and_then(|_| state.known_messages(forum));
-            known.is_some_and(|known| known.with_ids(id..=id).next().is_some())
-        });
-        match is_left
-            && !call.params.has("just_typing")
-            && self.windows.find_message(forum, id, deadline).await?.is_none()
-        {
-            true => Err(CallError::NotNow(NOT_NOW)),
-            false => Ok(()),
-        }
     }
 
     /// Publishes a held message.
@@ -150,24 +128,25 @@ impl Calls {
         sender: &v1::Sender,
         deadline: Instant,
     ) -> Result<Committed, CallError> {
-        let pictures = pictures_in(&call);
-        self.commit_as(&mut call, Some(sender), &pictures, false, deadline).await
+        let write = self.parse(&mut call, deadline).await?;
+        self.commit_as(&mut call, Some(sender), &write, false, deadline).await
     }
 
     async fn commit_as(
         &self,
         call: &mut ClientCall,
         approved: Option<&v1::Sender>,
-        pictures: &BTreeSet<UploadName>,
+        write: &Write,
         shows_forum: bool,
         deadline: Instant,
     ) -> Result<Committed, CallError> {
+        let pictures = &UploadName::all_in(&write.post.text);
         let agreed_level = self.log.read(HubState::level);
         // From that level on the log takes them from the message itself.
         let are_kept_apart = agreed_level < level::PICTURES_OF_MESSAGES;
         call.request.text_rules = text_rules(agreed_level, call)?;
         let mut place = self.waiters.register(call.request_id);
-        let (forum, appended) = match self.append_to_forum(call, approved, pictures, deadline).await? {
+        let (forum, appended) = match self.append_to_forum(call, approved, write, pictures, deadline).await? {
             Appending::Appended(forum, appended) => (forum, appended),
             Appending::Nothing(forum) => return Ok(Committed::Nothing(forum)),
             Appending::Held => return Ok(Committed::Held),
@@ -238,6 +217,7 @@ impl Calls {
         &self,
         call: &mut ClientCall,
         approved: Option<&v1::Sender>,
+        write: &Write,
         pictures: &BTreeSet<UploadName>,
         deadline: Instant,
     ) -> Result<Appending, CallError> {
@@ -246,10 +226,10 @@ impl Calls {
                 self.log.fresh(deadline).await?;
             }
             let known = self.forum_of(call);
-            if approved.is_none() && self.is_shut_out(call, known, deadline).await? {
+            if approved.is_none() && self.is_shut_out(call, deadline).await? {
                 return Ok(Appending::Nothing(known));
             }
-            let (site, verdict) = self.screen(call, approved, deadline).await?;
+            let (site, verdict) = self.screen(call, write, approved, deadline).await?;
             let sender = match verdict {
                 Verdict::Publish(sender) => sender,
                 Verdict::Ignore => return Ok(Appending::Nothing(known)),
@@ -270,7 +250,7 @@ impl Calls {
                 return Ok(Appending::Nothing(None));
             };
             // Another hub has opened it before this one knew, so it may have a password or an owner.
-            if known.is_none() && approved.is_none() && self.is_shut_out(call, Some(forum), deadline).await? {
+            if known.is_none() && approved.is_none() && self.is_shut_out(call, deadline).await? {
                 return Ok(Appending::Nothing(Some(forum)));
             }
             if let Some(appended) = self.append(forum, call, sender, pictures, deadline).await? {
@@ -282,28 +262,36 @@ impl Calls {
         Err(CallError::Overloaded)
     }
 
-    async fn is_shut_out(
-        &self,
-        call: &ClientCall,
-        forum: Option<ForumId>,
-        deadline: Instant,
-    ) -> Result<bool, CallError> {
-        let session_id = &call.request.session_id;
-        // A forum that nobody has opened yet may be that of a site for members.
-        let site = call.opens.as_ref().and_then(|opening| Scope::of_prefix(&opening.name));
-        let is_so = |state: &HubState| {
-            let session = state.session(session_id).map(Arc::as_ref);
-            match forum {
-                Some(forum) => state.is_shut_out(session, forum),
-                None => call.forum.is_some_and(|key| state.is_outsider(session, key, site)),
+    /// Whether a write is answered as if nothing was asked, as AtomJump does without a password. Other exclusions are errors.
+    async fn is_shut_out(&self, call: &ClientCall, deadline: Instant) -> Result<bool, CallError> {
+        let Some(key) = call.forum else { return Ok(false) };
+        let (session_id, now) = (&call.request.session_id, self.log.now());
+        let name = call.opens.as_ref().map_or(&[][..], |opening| &opening.name);
+        let named = Scope::of_prefix(name);
+        let is_so = |state: &HubState| match state.access(
+            Principal::Session(state.session(session_id).map(Arc::as_ref)),
+            key,
+            named,
+            now,
+        ) {
+            Ok(_) if state.forum_by_key(key).is_none() && is_mistyped_site(state, name) => {
+                Err(AccessRefusal::MistypedSite.into())
             }
+            Ok(_) => Ok(false),
+            Err(Exclusion::Closed) => Err(AccessRefusal::Closed.into()),
+            Err(Exclusion::Banned) => {
+                let scope = state.sites().of_forum(key).or(named).map(Scope::to_bytes).unwrap_or_default();
+                state.check_standing(session_id, &v1::Sender { scope, ..Default::default() }, now)?;
+                Ok(true)
+            }
+            Err(_) => Ok(true),
         };
-        if !self.log.read(is_so) {
+        if self.log.read(is_so) == Ok(false) {
             return Ok(false);
         }
         // The password may have been given a moment ago, through another hub.
         self.log.fresh(deadline).await?;
-        Ok(self.log.read(is_so))
+        self.log.read(is_so)
     }
 
     /// The call's forum, opened if the call opens one, and entered in its site.
@@ -484,12 +472,6 @@ fn text_rules(agreed_level: u32, call: &ClientCall) -> Result<u32, CallError> {
             "a message and its author's name can have 507 characters until all hubs of this server have been upgraded",
         )),
     }
-}
-
-/// The uploaded pictures whose addresses are in the message.
-pub(super) fn pictures_in(call: &ClientCall) -> BTreeSet<UploadName> {
-    let message = call.params.get("message").unwrap_or_default();
-    UploadName::all_in(&String::from_utf8_lossy(message))
 }
 
 fn not_opened(error: &ProposeError) -> CallError {

@@ -12,7 +12,7 @@ use loop_proto::{
     v1::{self, Topic},
 };
 use loop_raft_store::machine::{
-    HubState,
+    Exclusion, HubState, Principal,
     sites::{Destination, Entry, Key, Queue, SiteRole, Value},
 };
 use tokio::time::Instant;
@@ -22,7 +22,8 @@ use super::{
     letters::Letters,
 };
 use crate::{
-    accounts::{Allows, can_resume},
+    access::can_resume,
+    accounts::Allows,
     outbox::{self, Subject},
     windows::Windows,
 };
@@ -220,14 +221,11 @@ impl Digests {
             return Some(subject);
         }
         let key = ForumKey::of_name(subject.forum.as_bytes());
-        let (forum, has_password) = self.log.read(|state| {
-            let is_closed =
-                state.confinement_of(key, None).members_only && !state.is_member(to.user, key, None);
-            let at_desk = state.sites().forum(to.site, key).filter(|_| state.sites().is_desk(to.site));
-            let is_anothers = !to.is_staff && at_desk.is_some_and(|forum| forum.visitor != to.user);
-            let forum = state.forum(state.forum_by_key(key).filter(|_| !is_closed && !is_anothers)?)?;
-            Some((forum.id, forum.is_private()))
-        })?;
+        let now = self.log.now();
+        let (forum, access) = self
+            .log
+            .read(|state| (state.forum_by_key(key), state.access(Principal::User(to.user), key, None, now)));
+        let forum = forum.filter(|_| matches!(access, Ok(_) | Err(Exclusion::Password)))?;
         // A mention in a private message reaches only its recipient.
         let is_for_others =
             subject.message.as_ref().is_some_and(|one| one.private && one.to != Some(to.user));
@@ -240,7 +238,7 @@ impl Digests {
         if is_for_others || has_unsubscribed.await.unwrap_or(false) {
             return None;
         }
-        subject.message.take_if(|_| has_password && !to.is_staff);
+        subject.message.take_if(|_| access.is_err());
         Some(subject)
     }
 

@@ -11,7 +11,7 @@ use loop_proto::{
     php_params::{Limits, Params},
     v1,
 };
-use loop_raft_store::machine::{HubState, Record, mail::Told};
+use loop_raft_store::machine::{Exclusion, HubState, Principal, Record, mail::Told};
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 use prost::Message;
 use tokio::time::Instant;
@@ -97,11 +97,11 @@ impl Readers {
             Ok(Some((listeners(window, said), row.title.clone(), row.password_hash.is_some(), text)))
         });
         let Some((mut users, title, had_password, text)) = look.await? else { return Ok(None) };
+        let now = self.log.now();
         self.log.read(|state| {
-            let key = state.forum(said.forum).map(|forum| forum.key);
-            if let Some(key) = key.filter(|key| state.confinement_of(*key, None).members_only) {
-                users.retain(|user| state.is_member(*user, key, None));
-            }
+            let access =
+                |user| Some(state.access(Principal::User(user), state.forum(said.forum)?.key, None, now));
+            users.retain(|user| matches!(access(*user), Some(Ok(_) | Err(Exclusion::Password))));
         });
         let is_open = self.log.read(|state| {
             state.forum(said.forum).is_some() && !state.is_shut_out(None, said.forum) && !had_password

@@ -125,10 +125,18 @@ impl<'a> Screening<'a> {
 
     /// Decides. In a site it also fills in the request's recipient and name, which are the hubs' to say.
     pub fn verdict(&self, call: &mut ClientCall, pressure: &Pressure) -> Result<Verdict, Denial> {
+        self.verdict_on(call, &Post::from_form(&call.params), pressure)
+    }
+
+    pub(crate) fn verdict_on(
+        &self,
+        call: &mut ClientCall,
+        post: &Post,
+        pressure: &Pressure,
+    ) -> Result<Verdict, Denial> {
         if call.request.endpoint() != Endpoint::Shout || self.state.request(call.request_id).is_some() {
             return Ok(Verdict::Publish(None));
         }
-        let post = Post::from_form(&call.params);
         if post.says_nothing() {
             return Ok(self.withdrawal(call));
         }
@@ -140,13 +148,13 @@ impl<'a> Screening<'a> {
         {
             return Ok(Verdict::Hold(None));
         }
-        let sender = self.sender(call, &post);
+        let sender = self.sender(call, post);
         self.complete(call, &sender);
         if post.is_typing {
-            let is_shown = self.is_typing_shown(call, &post, &sender, pressure);
+            let is_shown = self.is_typing_shown(call, post, &sender, pressure);
             return Ok(if is_shown { Verdict::Publish(None) } else { Verdict::Ignore });
         }
-        let reason = match self.ruling_on_post(call, &post, &sender, pressure)? {
+        let reason = match self.ruling_on_post(call, post, &sender, pressure)? {
             Ruling::Allow => return Ok(Verdict::Publish(Some(sender))),
             Ruling::Hold(reason) => reason,
             Ruling::Refuse(denial) => return Err(denial),
@@ -314,14 +322,14 @@ impl<'a> Screening<'a> {
     }
 }
 
-fn held_message(call: &ClientCall, post: Post, sender: v1::Sender, reason: &str) -> v1::HeldMessage {
+fn held_message(call: &ClientCall, post: &Post, sender: v1::Sender, reason: &str) -> v1::HeldMessage {
     v1::HeldMessage {
         forum: String::from_utf8_lossy(call.forum_name().unwrap_or_default()).into_owned(),
         session_id: call.request.session_id.clone(),
         name: sender.name,
         address: sender.address,
         sessionless: sender.sessionless,
-        text: post.text,
+        text: post.text.clone(),
         reason: reason.to_owned(),
         to_staff: sender.to_staff,
         recipient: sender.recipient,

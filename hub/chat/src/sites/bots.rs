@@ -14,10 +14,10 @@ use loop_raft_store::machine::sites::SiteRole;
 use tokio::time::Instant;
 
 use super::{
-    context::{Context, Reply, not_changed},
+    context::{Context, Reply},
     ownership::update,
 };
-use crate::calls::{Calls, not_agreed};
+use crate::calls::{Calls, not_agreed, not_changed};
 
 const BOTS_MAX: usize = 50;
 

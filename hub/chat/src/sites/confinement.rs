@@ -14,9 +14,12 @@ use loop_raft_store::machine::{
 use tokio::task::yield_now;
 
 use super::{
-    context::{Context, Reply, not_changed},
-    purge::PORTION,
+    context::{Context, Reply},
     retention,
+};
+use crate::{
+    calls::not_changed,
+    erasure::{expiry::forums_of, purge::PORTION},
 };
 
 /// What a request is about.
@@ -131,7 +134,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Reply {
     let target = Target::of(cx)?;
     let (mut info, state) = cx.read(|state| (setting(state, target, cx.role), state.holders_only()));
     let keys = match target {
-        Target::Site(site) => retention::forums_of(state.sites(), site),
+        Target::Site(site) => forums_of(state.sites(), site),
         Target::Forum(key) => vec![key],
         Target::Passwords => {
             state.forums().filter(|forum| forum.is_private()).map(|forum| forum.key).collect()

@@ -1,11 +1,10 @@
 //! One request about a site: who makes it, where, and how its changes are stored and logged.
 
-use loop_hub_consensus::log::ProposeError;
 use loop_hub_gateway::{CallError, SiteCall, SiteError};
 use loop_proto::{
     ids::{ForumKey, HubTime},
     sites::Scope,
-    v1::{self, RejectionCode, command::Body},
+    v1::{self, command::Body},
 };
 use loop_raft_store::machine::{
     HubState,
@@ -15,7 +14,7 @@ use loop_raft_store::machine::{
 use tokio::time::Instant;
 
 use crate::{
-    calls::{Calls, not_agreed},
+    calls::{Calls, actor, not_changed},
     screening,
 };
 
@@ -164,27 +163,6 @@ impl<'a> Context<'a> {
 
     pub async fn catch_up(&self) -> Result<(), SiteError> {
         Ok(self.calls.log.fresh(self.deadline).await.map_err(CallError::from)?)
-    }
-}
-
-/// Who acts in this session, as a site's log names them.
-pub(crate) fn actor(state: &HubState, site: Scope, session_id: &str) -> String {
-    match state.bot(site, session_id) {
-        Some(bot) => format!("{} (bot)", bot.name),
-        None => state.session(session_id).map_or("operator", |session| &session.email).to_owned(),
-    }
-}
-
-pub(crate) fn not_changed(error: &ProposeError) -> SiteError {
-    match error {
-        ProposeError::Rejected(no) if no.code() == RejectionCode::Full => SiteError::Conflict(format!(
-            "the limit of {} such entries is reached, or the server's room for sites is used up: remove some, or ask the operator",
-            no.current
-        )),
-        ProposeError::Rejected(_) => {
-            SiteError::Conflict("the site has changed meanwhile: try again".to_owned())
-        }
-        _ => not_agreed(error, |_| CallError::Overloaded).into(),
     }
 }
 

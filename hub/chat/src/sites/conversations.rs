@@ -15,14 +15,9 @@ use super::{
     context::{Context, Reply, page},
     inbox::{self, TEXTS_AT_ONCE, TEXTS_WITHIN},
 };
-use crate::calls::Describer;
+use crate::{access::Grant, describe::Describer, inbox_items::conversation_id};
 
 const NO_CONVERSATION: SiteError = SiteError::NotFound("the site has no such conversation");
-
-/// The id by which staff name a conversation.
-pub(crate) fn conversation_id(key: &Key) -> String {
-    HEXLOWER.encode(&key.id)
-}
 
 fn at(sites: &Sites, key: &Key) -> Option<v1::Conversation> {
     let Value::Conversation(conversation) = &sites.get(key)?.value else { return None };
@@ -92,15 +87,12 @@ async fn message(
     until: Instant,
 ) -> Option<v1::SiteMessage> {
     let key = ForumKey::from_bytes(&conversation.forum_key)?;
-    let (forum, is_pending) = cx.read(|state| {
-        let forum = state.sites().forum(site, key).and(state.forum_by_key(key))?;
-        Some((forum, state.is_pending(forum, id)))
+    let (grant, is_pending) = cx.read(|state| {
+        let grant = Grant::of_site(state, site, key)?;
+        Some((grant, state.is_pending(grant.forum(), id)))
     })?;
-    let found = if is_pending {
-        Err(CallError::Pending)
-    } else {
-        cx.calls.windows.find_message(forum, id, until).await
-    };
+    let found =
+        if is_pending { Err(CallError::Pending) } else { cx.calls.windows.row(grant, id, until).await };
     match found {
         Ok(row) => row.and_then(|row| cx.read(|state| site_message(state, key, &row))),
         Err(_) => Some(v1::SiteMessage { id, unavailable: true, ..Default::default() }),

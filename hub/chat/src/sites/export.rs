@@ -1,6 +1,6 @@
 //! Gives an owner the messages of all forums of a site, part by part.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, net::Ipv4Addr, time::Duration};
 
 use loop_proto::{
     ids::{ForumId, ForumKey},
@@ -13,10 +13,8 @@ use tokio::time::Instant;
 use super::{
     context::{Context, Reply},
     conversations::site_message,
-    purge::CLIENT,
-    retention,
-    walk::Walk,
 };
+use crate::{access::Grant, erasure::expiry::forums_of};
 
 /// A part ends after so many bytes of messages, or after so long.
 const PART_BYTES: usize = 1 << 20;
@@ -25,18 +23,20 @@ const PART_WITHIN: Duration = Duration::from_secs(2);
 pub(super) async fn part(cx: &Context<'_>, from: v1::ExportPosition) -> Reply {
     let ((site, _), user) = (cx.require_site(SiteRole::Owner)?, cx.user());
     let state = cx.read(HubState::holders_only);
-    let left: BTreeSet<(ForumId, ForumKey)> = retention::forums_of(state.sites(), site)
+    let left: BTreeSet<(ForumId, ForumKey)> = forums_of(state.sites(), site)
         .into_iter()
         .filter_map(|key| Some((state.forum_by_key(key).filter(|id| id.get() >= from.forum_id)?, key)))
         .collect();
-    let client = cx.call.visitor.as_ref().map_or(CLIENT, |visitor| visitor.from);
+    let client = cx.call.visitor.as_ref().map_or(Ipv4Addr::UNSPECIFIED.into(), |visitor| visitor.from);
     let (mut export, mut bytes, until) = (v1::SiteExport::default(), 0, Instant::now() + PART_WITHIN);
     for (forum, key) in left {
         let name = state.sites().forum(site, key).map(|forum| forum.name.clone()).unwrap_or_default();
-        let mut walk = Walk::new(forum, if forum.get() == from.forum_id { from.after_message_id } else { 0 });
+        let Some(grant) = Grant::of_site(&state, site, key) else { continue };
+        let after = if forum.get() == from.forum_id { from.after_message_id } else { 0 };
+        let mut walk = cx.calls.walk(grant, after).for_client(client, cx.deadline);
         let mut messages = Vec::new();
         let is_full = loop {
-            let rows = walk.next(cx.calls, client).await?.unwrap_or_default();
+            let rows = walk.next().await?.unwrap_or_default();
             bytes += rows.iter().map(|row| row.text.len() + 100).sum::<usize>();
             cx.read(|state| {
                 let own = rows.iter().filter(|row| is_exported(state, (site, key), user, row));
@@ -50,7 +50,7 @@ pub(super) async fn part(cx: &Context<'_>, from: v1::ExportPosition) -> Reply {
         export.forums.push(v1::ExportedForum { name, messages });
         if is_full {
             let (forum_id, after_message_id) =
-                if walk.is_over() { (forum.get() + 1, 0) } else { (forum.get(), walk.after) };
+                if walk.is_over() { (forum.get() + 1, 0) } else { (forum.get(), walk.bookmark()?) };
             export.next = Some(v1::ExportPosition { forum_id, after_message_id });
             break;
         }

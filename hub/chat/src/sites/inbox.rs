@@ -27,29 +27,16 @@ use loop_raft_store::machine::{
 use tokio::time::Instant;
 
 use super::context::{Context, Reply, page};
-use crate::calls::Committed;
+use crate::{
+    access::Grant,
+    calls::Committed,
+    inbox_items::{KINDS, arrival, item_id, item_key},
+};
 
-const KINDS: [(Kind, &str); 3] = [(Kind::Held, "held"), (Kind::Report, "report"), (Kind::Private, "private")];
 /// Texts that have not come by then are listed as unavailable.
 pub(super) const TEXTS_WITHIN: Duration = Duration::from_secs(3);
 pub(super) const TEXTS_AT_ONCE: usize = 8;
 const NO_ITEM: SiteError = SiteError::NotFound("this item is no longer in the inbox");
-
-/// When an item came, if it is for this user. Nobody else sees what is written to one of the staff.
-pub(crate) fn arrival(entry: &Entry, user: Option<u32>) -> Option<u64> {
-    let (at_s, recipient) = match &entry.value {
-        Value::Held(held) => (held.at_s, held.recipient),
-        Value::Report(item) | Value::Private(item) => (item.at_s, item.recipient),
-        _ => return None,
-    };
-    (recipient == 0 || Some(recipient) == user).then_some(at_s)
-}
-
-/// The id by which moderators name an item.
-pub(crate) fn item_id(entry: &Entry) -> String {
-    let kind = KINDS.iter().find(|(kind, _)| *kind == entry.key.kind).map_or("", |(_, name)| name);
-    format!("{kind}-{}", HEXLOWER.encode(&entry.key.id).trim_start_matches('0'))
-}
 
 /// How many items a site's inbox has.
 pub(super) fn count(state: &HubState, site: Scope) -> u32 {
@@ -117,14 +104,16 @@ async fn item(
     };
     let v1::MessageReference { forum_key, message_id, user_id, reason, .. } = *reference;
     let item = v1::InboxItem { message_id, user_id, reason, state: "deleted".to_owned(), ..item };
-    // A forum that has left the site is no longer its moderators' to read.
     let forum = ForumKey::from_bytes(&forum_key).and_then(|key| {
         cx.read(|state| {
-            Some((state.sites().forum(entry.key.scope, key)?.name.clone(), state.forum_by_key(key)?))
+            Some((
+                state.sites().forum(entry.key.scope, key)?.name.clone(),
+                Grant::of_site(state, entry.key.scope, key)?,
+            ))
         })
     });
-    let Some((forum, forum_id)) = forum else { return item };
-    match cx.calls.windows.find_message(forum_id, message_id, until).await {
+    let Some((forum, grant)) = forum else { return item };
+    match cx.calls.windows.row(grant, message_id, until).await {
         Ok(Some(row)) if row.active && row.author_id.unwrap_or(0) == user_id => {
             let message = Message::from_row(&row);
             v1::InboxItem {
@@ -144,12 +133,6 @@ async fn item(
 /// Robots share user 0, which is nobody's number.
 pub(super) fn shown(name: &str, user: u32) -> String {
     display_name(name, Some(user).filter(|user| *user != 0))
-}
-
-/// The reverse of [`item_id`].
-pub(super) fn item_key(scope: Scope, id: &str) -> Option<Key> {
-    let (kind, id) = id.trim().split_once('-')?;
-    Some(Key::new(scope, KINDS.iter().find(|(_, name)| *name == kind)?.0, u128::from_str_radix(id, 16).ok()?))
 }
 
 fn find(cx: &Context<'_>, scope: Scope, id: &str) -> Result<Arc<Entry>, SiteError> {

@@ -10,10 +10,16 @@ use loop_raft_store::machine::{
 };
 
 use super::{
-    context::{Context, NO_MESSAGE, Reply, not_changed, page},
-    inbox,
-    inventory::{self, Removal},
-    purge, rows, sweep, visitors,
+    context::{Context, NO_MESSAGE, Reply, page},
+    inbox, visitors,
+};
+use crate::{
+    access::Grant,
+    calls::not_changed,
+    erasure::{
+        inventory::{self, Removal},
+        purge, rows, sweep,
+    },
 };
 
 /// Names that a moderator is shown of those whom a deletion would cover too.
@@ -215,10 +221,11 @@ pub(super) async fn list_forums(cx: &Context<'_>, asked: v1::ListPage) -> Reply 
 
 pub(super) async fn pin(cx: &Context<'_>, message_id: u32) -> Reply {
     let ((scope, _), key) = (cx.require_site(SiteRole::Moderator)?, cx.forum()?);
-    let found = cx.read(|state| state.sites().forum(scope, key).cloned().zip(state.forum_by_key(key)));
-    let (mut entry, forum) = found.ok_or(NO_MESSAGE)?;
+    let found =
+        cx.read(|state| state.sites().forum(scope, key).cloned().zip(Grant::of_site(state, scope, key)));
+    let (mut entry, grant) = found.ok_or(NO_MESSAGE)?;
     if message_id != 0 {
-        let row = cx.calls.windows.find_message(forum, message_id, cx.deadline).await?;
+        let row = cx.calls.windows.row(grant, message_id, cx.deadline).await?;
         row.filter(|row| {
             row.active && row.status() == v1::MessageStatus::Final && row.whisper_to_address.is_empty()
         })

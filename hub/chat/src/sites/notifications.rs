@@ -17,10 +17,10 @@ use loop_raft_store::machine::{
 };
 
 use super::{
-    context::{Context, Reply, not_changed},
-    inbox, ownership, visitors,
+    context::{Context, Reply},
+    ownership, visitors,
 };
-use crate::outbox;
+use crate::{calls::not_changed, inbox_items::item_key, outbox};
 
 const DELAY_S_MAX: u32 = 3600;
 const NOTICE_CHARS_MAX: usize = 500;
@@ -62,7 +62,7 @@ pub(super) async fn mark_read(cx: &Context<'_>, asked: v1::MarkRead) -> Reply {
         )));
     }
     let messages: BTreeSet<u32> = asked.message_ids.into_iter().collect();
-    let items: BTreeSet<_> = asked.items.iter().filter_map(|id| inbox::item_key(site, id)).collect();
+    let items: BTreeSet<_> = asked.items.iter().filter_map(|id| item_key(site, id)).collect();
     let is_seen = |entry: &Entry| {
         let Value::Notification(one) = &entry.value else { return false };
         // Whoever has read a message has not seen its report.

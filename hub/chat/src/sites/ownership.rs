@@ -15,12 +15,14 @@ use loop_raft_store::machine::{
 
 use super::{
     confinement,
-    context::{Context, NO_SITE, Reply, not_changed, page},
-    inbox,
-    inventory::Removal,
-    retention, rows, settings, sweep,
+    context::{Context, NO_SITE, Reply, page},
+    inbox, retention, settings,
 };
-use crate::screening::{filters, origins};
+use crate::{
+    calls::not_changed,
+    erasure::{expiry::forums_of, inventory::Removal, rows, sweep},
+    screening::{filters, origins},
+};
 
 /// Sites that one account makes for itself.
 const SITES_PER_OWNER_MAX: usize = 20;
@@ -159,7 +161,7 @@ fn info(cx: &Context<'_>, state: &HubState, scope: Scope, role: SiteRole) -> Opt
     let (hub, title) = (attr(&cx.call.base_url), attr(&site.settings.as_ref()?.name));
     Some(v1::SiteInfo {
         embed: format!(
-            r#"<script src="{hub}/embed.js" data-forum="{id}/chat" data-title="{title}" async></script>"#
+            r#"<script src="{hub}/embed.js" data-forum="{id}/chat" data-title="{title}" data-site="{id}" async></script>"#
         ),
         id,
         role: role.name().to_owned(),
@@ -370,7 +372,7 @@ async fn release(
 pub(super) async fn remove_site(cx: &Context<'_>) -> Reply {
     let ((scope, site), log) = (cx.require_site(SiteRole::Owner)?, &cx.calls.log);
     let sites = cx.read(|state| state.sites().clone());
-    let forums = retention::forums_of(&sites, scope);
+    let forums = forums_of(&sites, scope);
     // A bulk deletion that is under way goes on in each forum.
     let purges: Vec<Entry> = sites.of_kind(scope, Kind::Purge).map(|entry| (**entry).clone()).collect();
     for own in forums.iter().copied().map(Scope::of_forum).filter(|_| !purges.is_empty()) {
@@ -393,7 +395,11 @@ pub(super) async fn remove_site(cx: &Context<'_>) -> Reply {
     };
     sweep::log_out(log, sweep::sessions(log, signed_on).await).await.map_err(|error| not_changed(&error))?;
     sweep::entries(log, Removal::Site(scope)).await.map_err(|error| not_changed(&error))?;
-    cx.change(scope, 0, [], vec![Entry::of(scope, Value::Site(Box::new(site))).to_wire()]).await?;
+    // Its widget may stay on a page. With this in place of the site, no forum is opened under its id.
+    let mut closed = sites.confinement(scope).unwrap_or_default();
+    closed.members_only |= site.desk;
+    let closed = closed.members_only.then(|| Entry::of(scope, Value::Confinement(closed)));
+    cx.change(scope, 0, closed, vec![Entry::of(scope, Value::Site(Box::new(site))).to_wire()]).await?;
     // Somebody may have signed on in between.
     sweep::log_out(log, sweep::sessions(log, signed_on).await).await.map_err(|error| not_changed(&error))?;
     cx.catch_up().await?;

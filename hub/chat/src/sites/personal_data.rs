@@ -5,15 +5,16 @@ use std::time::Duration;
 use loop_atomjump::{Message, traces};
 use loop_hub_gateway::SiteError;
 use loop_proto::{ids::EmailKey, uploads::Variant, v1};
+use loop_raft_store::machine::{HubState, PersonalData};
 use tokio::{task::yield_now, time::Instant};
 
 use super::{
     context::{Context, Reply},
-    erasure,
-    inventory::{self, Record},
-    purge::PORTION,
-    sweep,
-    walk::Walk,
+    takedown::begin_erasure,
+};
+use crate::{
+    access::Grant,
+    erasure::{inventory, purge::PORTION, sweep, users},
 };
 
 /// A part of an export ends after so many pages of rows, or after so long.
@@ -23,7 +24,7 @@ const PART_WITHIN: Duration = Duration::from_secs(2);
 pub(super) async fn erase(cx: &Context<'_>, asked: v1::EraseSelf) -> Reply {
     // Robots share user 0, and a session that has never written has no user.
     match cx.user().filter(|user| *user != 0) {
-        Some(user) => erasure::begin(cx, user, asked.keep_messages, None).await,
+        Some(user) => begin_erasure(cx, user, asked.keep_messages, None).await,
         None => Ok(v1::SiteReply::default()),
     }
 }
@@ -45,17 +46,17 @@ async fn profile(cx: &Context<'_>, user_id: u32) -> v1::PersonalData {
     let of_no_site =
         |kind: &str, text| v1::PersonalRecord { site: String::new(), kind: kind.to_owned(), text };
     let account = cx.read(|state| state.accounts().of_user(user_id).cloned());
-    for record in Record::ALL {
+    for record in cx.read(HubState::inventory) {
         match record {
-            Record::Entries => data.sites = entries(cx, user_id).await,
-            Record::Mail => cx.read(|state| {
+            PersonalData::Entries => data.sites = entries(cx, user_id).await,
+            PersonalData::Mail => cx.read(|state| {
                 let key = account.as_ref().map(|account| EmailKey::of(&account.email));
                 let own = state.mail().asked().filter(|(_, asked)| Some(asked.mail.account) == key);
                 data.sites.extend(
                     own.map(|(_, asked)| of_no_site("mail", asked.mail.kind.as_str_name().to_owned())),
                 );
             }),
-            Record::Sessions => {
+            PersonalData::Sessions => {
                 let keys = sweep::sessions_of(&cx.calls.log, user_id).await;
                 cx.read(|state| {
                     let sessions = keys.iter().filter_map(|key| state.session(key));
@@ -66,27 +67,27 @@ async fn profile(cx: &Context<'_>, user_id: u32) -> v1::PersonalData {
                         .unwrap_or_default();
                 });
             }
-            Record::Account => {
+            PersonalData::Account => {
                 let Some(account) = account.clone() else { continue };
                 data.registered_at_s = account.opened_at.seconds();
                 (data.email, data.name, data.language) = (account.email, account.name, account.language);
             }
-            Record::Images => {
+            PersonalData::Images => {
                 let group = cx.calls.log.group_id();
-                let names = cx.read(|state| erasure::images_of(state, group, user_id));
+                let names = cx.read(|state| users::images_of(state, group, user_id));
                 data.images = names
                     .iter()
                     .map(|name| format!("{}{}", cx.call.base_url, name.path(Variant::Large)))
                     .collect();
             }
-            Record::Typing => cx.read(|state| {
+            PersonalData::Typing => cx.read(|state| {
                 data.sites.extend(
                     state.unfinished_of(user_id).map(|(forum, _)| of_no_site("typing", forum.to_string())),
                 );
             }),
-            Record::User => data.user_id = user_id,
+            PersonalData::User => data.user_id = user_id,
             // They follow, part by part.
-            Record::Rows => {}
+            _ => {}
         }
     }
     data
@@ -130,10 +131,8 @@ async fn add_forums(
     let (until, mut pages) = (Instant::now() + PART_WITHIN, 0);
     let listed = cx.read(|state| state.authors().clone()).forums_of(user);
     for (forum, first) in listed.into_iter().filter(|(forum, _)| forum.get() >= from.forum_id) {
-        let mut walk = Walk::new(
-            forum,
-            if forum.get() == from.forum_id { from.after_message_id.max(first) } else { first },
-        );
+        let after = if forum.get() == from.forum_id { from.after_message_id.max(first) } else { first };
+        let mut walk = cx.calls.walk(Grant::of_hub(forum), after).for_client(client, cx.deadline);
         let (row, subscribers) = cx.calls.windows.head(forum, cx.deadline).await?;
         let mut part = v1::PersonalForum {
             forum_id: forum.get(),
@@ -142,11 +141,7 @@ async fn add_forums(
         };
         // Each part reads at least one page, so that the export comes to its end.
         while !walk.is_over() && (pages == 0 || pages < PART_PAGES && Instant::now() < until) {
-            walk.next(cx.calls, client)
-                .await?
-                .iter()
-                .flatten()
-                .for_each(|row| add_message(&mut part, row, user));
+            walk.next().await?.iter().flatten().for_each(|row| add_message(&mut part, row, user));
             pages += 1;
         }
         // An unindexed forum is read for people who may never have been in it.
@@ -154,7 +149,10 @@ async fn add_forums(
             forums.push(v1::PersonalForum { title: row.map(|row| row.title).unwrap_or_default(), ..part });
         }
         if !walk.is_over() {
-            return Ok(Some(v1::ExportPosition { forum_id: forum.get(), after_message_id: walk.after }));
+            return Ok(Some(v1::ExportPosition {
+                forum_id: forum.get(),
+                after_message_id: walk.bookmark()?,
+            }));
         }
     }
     Ok(None)

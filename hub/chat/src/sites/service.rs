@@ -17,16 +17,20 @@ use tokio::time::Instant;
 use super::{
     bots, confinement,
     context::{Context, Reply},
-    conversations, duties, erasure, export, inbox, moderation, notifications, ownership, personal_data,
-    retention, staff, takedown, visitors, webhooks,
+    conversations, export, inbox, members, moderation, notifications, ownership, personal_data, retention,
+    staff, takedown, visitors, webhooks,
 };
 use crate::{
-    accounts::resumed_session,
-    calls::{Calls, own_forum},
+    access::{own_forum, resumed_session},
+    calls::Calls,
+    erasure::{duties, users},
     screening,
 };
 
+/// The accounts answer these for visitors.
 const FOR_VISITORS: SiteError = SiteError::Forbidden("only a visitor can do this");
+/// The operators' service answers a scrub itself, for it knows who is connected.
+const FOR_OPERATORS: SiteError = SiteError::Forbidden("only an operator can do this");
 
 /// Serves owners, moderators, visitors and operators.
 #[derive(Clone)]
@@ -71,7 +75,7 @@ impl Sites {
 
     /// Deletes a user's account, with all that has its address. Their messages stay.
     pub fn remove_account(&self, user: u32) -> BoxFuture<'_, Result<(), SiteError>> {
-        Box::pin(async move { Ok(erasure::remove_account(&self.0, user).await?) })
+        Box::pin(async move { Ok(users::remove_account(&self.0, user).await?) })
     }
 
     /// The origins whose pages may frame a forum's chat; empty: all.
@@ -140,6 +144,7 @@ const fn level_of(action: &Action) -> u32 {
             level::ERASURE
         }
         Action::ExportData(_) | Action::SetRetention(_) => level::ERASURE,
+        Action::RemoveMember(_) => level::MEMBERSHIPS,
         Action::CreateBot(_) | Action::RevokeBot(_) => level::BOTS,
         Action::InviteModerator(_) => level::INVITATIONS,
         Action::SetConfinement(_) | Action::EntrustPeer(_) => level::CONFINEMENT,
@@ -192,8 +197,7 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::EraseImage(asked) => takedown::erase_image(cx, asked).await,
         Action::EraseUser(asked) => takedown::erase_user(cx, asked).await,
         Action::ListErasures(page) => takedown::list(cx, page),
-        // The operators' service answers it itself, for it knows who is connected.
-        Action::Scrub(_) => Err(SiteError::Forbidden("only an operator can do this")),
+        Action::Scrub(_) => Err(FOR_OPERATORS),
         Action::ShowRetention(_) => retention::show(cx).await,
         Action::SetRetention(asked) => retention::set(cx, asked).await,
         Action::ExportData(from) => personal_data::export(cx, from).await,
@@ -223,7 +227,8 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::TestWebhook(asked) => webhooks::test(cx, asked.id).await,
         Action::ListDeliveries(asked) => webhooks::list_deliveries(cx, asked.id),
         Action::ExportSite(from) => export::part(cx, from).await,
-        // The accounts answer these for visitors.
+        Action::ListMembers(page) => members::list(cx, page).await,
+        Action::RemoveMember(asked) => members::remove(cx, asked).await,
         Action::ChangeAddress(_) | Action::Resume(_) => Err(FOR_VISITORS),
     }
 }

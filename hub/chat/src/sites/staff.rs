@@ -10,10 +10,12 @@ use loop_raft_store::machine::{
 use sha2::{Digest, Sha256};
 
 use super::{
-    context::{Context, Reply, not_changed},
-    inventory::Removal,
+    context::{Context, Reply},
     ownership::{account_of, log_in_first, new_version, shown, update},
-    rows, sweep,
+};
+use crate::{
+    calls::not_changed,
+    erasure::{inventory::Removal, rows, sweep},
 };
 
 const MODERATORS_MAX: usize = 50;

@@ -1,6 +1,6 @@
 //! What operators erase: a message, an image, or a user. The log of it has numbers only.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use loop_atomjump::{Message, normalize};
 use loop_hub_consensus::log::PROPOSE_WITHIN;
@@ -14,7 +14,7 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     HubState, Upload,
-    sites::{Entry, Kind, SiteRole, Value},
+    sites::{Entry, Key, Kind, SiteRole, Value},
 };
 use percent_encoding::percent_decode_str;
 use tokio::{
@@ -22,13 +22,11 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use super::{
-    context::{Context, NO_MESSAGE, Reply, not_changed, page},
-    erasure,
-    inventory::Removal,
-    purge::{CLIENT, PORTION},
-    sweep,
-    walk::Walk,
+use super::context::{Context, NO_MESSAGE, Reply, page};
+use crate::{
+    access::Grant,
+    calls::not_changed,
+    erasure::{inventory::Removal, purge::PORTION, rows, sweep, users},
 };
 
 /// For how long a user's messages are counted.
@@ -138,7 +136,7 @@ pub(super) async fn erase_message(cx: &Context<'_>, asked: v1::EraseMessage) -> 
     let row = match cx
         .calls
         .windows
-        .find_message(forum, id, cx.deadline.min(Instant::now() + COUNTED_WITHIN))
+        .row(Grant::of_hub(forum), id, cx.deadline.min(Instant::now() + COUNTED_WITHIN))
         .await
     {
         Ok(Some(row)) => row,
@@ -205,7 +203,7 @@ pub(super) async fn erase_image(cx: &Context<'_>, asked: v1::EraseImage) -> Repl
         }
     }
     if !asked.dry_run {
-        erasure::erase_images(cx.calls, &names, true).await.map_err(|error| not_changed(&error))?;
+        users::erase_images(cx.calls, &names, true).await.map_err(|error| not_changed(&error))?;
         let detail = format!("an image of user {}; uploads of it: {}", name.user, names.len());
         cx.change(Scope::GROUP, 0, [event(cx, "erase_image", detail)], Vec::new()).await?;
     }
@@ -235,10 +233,10 @@ pub(super) async fn erase_user(cx: &Context<'_>, asked: v1::EraseUser) -> Reply 
     let group = cx.calls.log.group_id();
     let (mut erased, authors) = cx.read(|state| {
         let user_id = find_user(state, &asked.user)?;
-        erasure::check(state, user_id).and_then(|()| check_room(state))?;
+        users::check(state, user_id).and_then(|()| check_room(state))?;
         let account =
             state.accounts().of_user(user_id).map(|account| account.email.clone()).unwrap_or_default();
-        let images = erasure::images_of(state, group, user_id).len() as u32;
+        let images = users::images_of(state, group, user_id).len() as u32;
         Ok::<_, SiteError>((
             v1::ErasureReport { user_id, account, images, ..Default::default() },
             state.authors().clone(),
@@ -249,8 +247,8 @@ pub(super) async fn erase_user(cx: &Context<'_>, asked: v1::EraseUser) -> Reply 
     let count = async {
         let mut is_exact = true;
         for (forum, after) in forums {
-            let (mut walk, before) = (Walk::new(forum, after), erased.messages);
-            while let Ok(Some(rows)) = walk.next(cx.calls, CLIENT).await {
+            let (mut walk, before) = (cx.calls.walk(Grant::of_hub(forum), after), erased.messages);
+            while let Ok(Some(rows)) = walk.next().await {
                 erased.messages += rows.iter().filter(|row| row.author_id == Some(user)).count() as u32;
             }
             erased.forums += u32::from(erased.messages > before);
@@ -262,9 +260,36 @@ pub(super) async fn erase_user(cx: &Context<'_>, asked: v1::EraseUser) -> Reply 
     if asked.dry_run {
         return report(erased);
     }
-    let reply =
-        erasure::begin(cx, user, false, Some(event(cx, "erase_user", format!("user {user}")))).await?;
+    let reply = begin_erasure(cx, user, false, Some(event(cx, "erase_user", format!("user {user}")))).await?;
     Ok(v1::SiteReply { erased: Some(erased), ..reply })
+}
+
+/// Stores the erasure of a user, with an entry for the log, and works on it for a while.
+pub(super) async fn begin_erasure(
+    cx: &Context<'_>,
+    user_id: u32,
+    keep_messages: bool,
+    event: Option<Entry>,
+) -> Reply {
+    let (through_record, under_way) = cx.read(|state| {
+        users::check(state, user_id)?;
+        let job = state.sites().get(&Key::new(Scope::GROUP, Kind::Erasure, user_id.into()));
+        Ok::<_, SiteError>((state.newest(), job.map(|entry| entry.value.clone())))
+    })?;
+    if matches!(under_way, Some(Value::Erasure(job)) if job.keep_messages != keep_messages) {
+        return Err(SiteError::Conflict(
+            "another erasure of this user is under way: try again when it is finished".to_owned(),
+        ));
+    }
+    let job = v1::UserErasure { user_id, keep_messages, through_record, at_s: cx.now.seconds() };
+    cx.change(
+        Scope::GROUP,
+        0,
+        [Entry::of(Scope::GROUP, Value::Erasure(job))].into_iter().chain(event),
+        Vec::new(),
+    )
+    .await?;
+    Ok(rows::attempt(cx.deadline, users::run(cx.calls, &job, &mut BTreeSet::new())).await)
 }
 
 pub(super) fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {

@@ -61,8 +61,17 @@ pub(super) fn verify(token: &str, keys: &[String], site: &str, now_s: u64) -> Re
     let name = if name.is_null() { None } else { Some(name.as_str().ok_or("name must be a string")?) };
     let name = name.filter(|name| name.chars().count() <= NAME_CHARS_MAX).map(clean_name);
     let name = name.filter(|name| !name.trim().is_empty()).ok_or("name must have 1 to 100 characters")?;
-    let hash = Sha256::new().chain_update(site).chain_update(sub).finalize();
-    Ok(Identity { subject: *hash.first_chunk().expect("SHA-256 has 32 bytes"), name })
+    Ok(Identity { subject: subject(site, &sub), name })
+}
+
+/// What the hubs keep of a token's `sub`.
+pub(super) fn subject(site: &str, sub: &str) -> [u8; 16] {
+    *Sha256::new()
+        .chain_update(site)
+        .chain_update(sub)
+        .finalize()
+        .first_chunk()
+        .expect("SHA-256 has 32 bytes")
 }
 
 fn decode(token: &str, keys: &[String], site: &str) -> Result<Claims, &'static str> {

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use loop_atomjump::{Role, Viewer, fake_ip};
+use loop_atomjump::{Viewer, fake_ip};
 use loop_hub_gateway::{CallError, SiteCall, SiteError, SiteVisitor};
 use loop_proto::{
     ids::ForumKey,
@@ -10,7 +10,7 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::{
-    HubState, Readers, level,
+    Exclusion, HubState, Principal, Readers, level,
     sites::{Entry, Key, Kind, SiteRole, Value},
 };
 use tokio::time::Instant;
@@ -22,10 +22,7 @@ use super::{
     ownership::staff,
     token,
 };
-use crate::{
-    calls::{Calls, watchers::key_of_site},
-    screening::address_hash,
-};
+use crate::{access::Grant, calls::Calls, screening::address_hash, watchers::key_of_site};
 
 const REASON_CHARS_MAX: usize = 200;
 const BLOCKS_MAX: usize = 200;
@@ -60,10 +57,6 @@ fn blocks(state: &HubState, scope: Scope, user: u32) -> impl Iterator<Item = u32
         .filter_map(|entry| if let Value::Block(block) = &entry.value { Some(block.blocked) } else { None })
 }
 
-fn is_shut_out(cx: &Context<'_>, state: &HubState, key: ForumKey) -> bool {
-    state.visitor(cx.session_id(), state.forum_by_key(key)).role == Role::ShutOut
-}
-
 /// The site of a forum, and a reader's status there.
 pub(crate) fn status_of(
     calls: &Calls,
@@ -92,8 +85,12 @@ pub(super) fn status(cx: &Context<'_>) -> Reply {
         status.privacy_url = urls.find(|url| !url.is_empty()).cloned().unwrap_or_default();
         status.volunteers_can_read = confinement::is_readable_by_volunteers(state, key, cx.scope);
         status.members_only = state.confinement_of(key, cx.scope).members_only;
-        if state.is_outsider(session.map(AsRef::as_ref), key, cx.scope) {
-            return "MEMBERS_ONLY".clone_into(&mut status.refusal);
+        let named = Scope::of_prefix(cx.call.request.forum.as_bytes());
+        let access = state.access(Principal::Session(session.map(AsRef::as_ref)), key, named, cx.now);
+        match access {
+            Err(Exclusion::Closed) => return "CLOSED".clone_into(&mut status.refusal),
+            Err(Exclusion::MembersOnly) => return "MEMBERS_ONLY".clone_into(&mut status.refusal),
+            _ => {}
         }
         let Some(scope) = cx.scope else { return };
         let (sites, user) = (state.sites(), state.session(cx.session_id()).map(|session| session.user_id));
@@ -108,7 +105,7 @@ pub(super) fn status(cx: &Context<'_>) -> Reply {
             status.has_conversation = user.is_some_and(|user| sites.conversation(scope, user, key).is_some());
             status.desk = site.filter(|site| site.desk).map(|site| desk_status(cx, scope, site));
         }
-        if !is_shut_out(cx, state, key) {
+        if access.is_ok() {
             status.staff = staff(state, scope, SiteRole::Visitor);
             status.pinned_message_id = sites.forum(scope, key).map_or(0, |forum| forum.pinned_message_id);
         }
@@ -170,15 +167,15 @@ pub(super) async fn report(cx: &Context<'_>, asked: v1::ReportMessage) -> Reply 
     if asked.reason.chars().count() > REASON_CHARS_MAX {
         return Err(SiteError::Invalid(format!("a reason has at most {REASON_CHARS_MAX} characters")));
     }
-    let (standing, forum) = cx.read(|state| {
-        let is_readable = state.sites().forum(scope, key).is_some() && !is_shut_out(cx, state, key);
-        (standing(cx, state, scope, true), state.forum_by_key(key).filter(|_| is_readable))
+    let (standing, (_, grant)) = cx.read(|state| {
+        let forum = state.sites().forum(scope, key).and(state.forum_by_key(key));
+        (standing(cx, state, scope, true), Grant::of_session(state, cx.session_id(), forum, cx.now))
     });
     if let Err(denial @ (Denial::Banned(_) | Denial::OtherSite)) = standing {
         return Err(CallError::from(denial).into());
     }
     // Moderators read what is reported, so it must be a message that the caller can read.
-    let row = cx.calls.windows.find_message(forum.ok_or(NO_MESSAGE)?, asked.message_id, cx.deadline).await?;
+    let row = cx.calls.windows.row(grant.ok_or(NO_MESSAGE)?, asked.message_id, cx.deadline).await?;
     let viewer = Viewer { user: cx.user(), ip: &fake_ip(cx.session_id().as_bytes()), group: None };
     let row = row
         .filter(|row| row.active && row.status() == v1::MessageStatus::Final && viewer.sees(row))

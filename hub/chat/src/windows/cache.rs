@@ -52,12 +52,22 @@ impl WindowCache {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let now = ticks.tick().await;
+            self.forget_incomplete();
             if let Some(since) = now.checked_sub(IDLE_AFTER) {
                 self.keep_deserted(since, now);
                 let dropped = self.table.lock().drop_idle(since);
                 discard(&dropped);
             }
         }
+    }
+
+    /// Has windows loaded again that lack rows, because a peer with a good copy may be back.
+    fn forget_incomplete(&self) {
+        let mut forums = self.table.lock().lacking_rows();
+        self.state.read(|state| {
+            forums.retain(|id| state.forum(*id).is_some_and(|forum| !state.is_deserted(forum)))
+        });
+        forums.into_iter().for_each(|forum| self.forget(forum));
     }
 
     /// Counts idle windows as used while their forum's peers are away: nobody could load them again.

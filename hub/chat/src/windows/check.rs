@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 pub(super) use loop_atomjump::ROW_BYTES_MAX;
 use loop_atomjump::{Row, escape, is_harmless, new_rows};
+use loop_hub_gateway::CallError;
 use loop_proto::v1;
 use prost::Message;
 
@@ -12,6 +13,11 @@ use super::view::Position;
 /// Most subscriptions of one forum: hubs that take some in the same moment do not know of one another's.
 pub(super) const SUBSCRIPTIONS_MAX: usize = 2 * loop_atomjump::SUBSCRIPTIONS_MAX;
 
+/// What a reader is told who needs a message that was left out.
+pub(crate) const DAMAGED: CallError = CallError::NotNow(
+    "a message is missing or damaged in every reachable copy of this forum: try again later, or ask the operator to run `hubctl check`",
+);
+
 /// Which of a forum's messages, and in which order.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Which {
@@ -19,6 +25,24 @@ pub(super) enum Which {
     Newest(Option<Position>),
     /// Those above this id, the lowest first.
     Above(u32),
+}
+
+impl Which {
+    /// Whether a message at this place is among them.
+    pub fn includes(self, at: Position) -> bool {
+        match self {
+            Self::Newest(before) => before.is_none_or(|before| at < before),
+            Self::Above(after) => at.1 > after,
+        }
+    }
+
+    /// Those that follow this one in the same order.
+    pub const fn behind(self, last: &v1::MessageStored) -> Self {
+        match self {
+            Self::Newest(_) => Self::Newest(Some((last.shouted_at_s, last.id))),
+            Self::Above(_) => Self::Above(last.id),
+        }
+    }
 }
 
 /// What was asked for.
@@ -37,7 +61,7 @@ pub(super) struct Asked {
 }
 
 /// A page of rows that can be what was asked for, as they were sent.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Page {
     pub as_of: u64,
     pub forum: Option<v1::ForumStored>,
@@ -48,6 +72,8 @@ pub struct Page {
     pub is_verified: bool,
     /// Whether the hubs' fingerprints contradict it, and no peer had a better one.
     pub is_refuted: bool,
+    /// The ids of the messages that they contradict.
+    pub(super) refuted: BTreeSet<u32>,
     /// What its sender has said and signed. `None`: it has signed nothing.
     pub said: Option<v1::SignedStatement>,
 }
@@ -59,10 +85,10 @@ impl Page {
         self
     }
 
-    /// Blanks deleted messages, which a copy with a gap or a dishonest peer may still send. They keep their places, by which the next page
+    /// Blanks refuted messages and deleted ones, which a copy with a gap or a dishonest peer may still send. They keep their places, by which the next page
     /// is asked for.
     pub fn without(mut self, is_deleted: impl Fn(&v1::MessageStored) -> bool) -> Self {
-        for row in self.messages.iter_mut().filter(|row| is_deleted(row)) {
+        for row in self.messages.iter_mut().filter(|row| self.refuted.contains(&row.id) || is_deleted(row)) {
             let (id, forum_id, shouted_at_s, status) =
                 (row.id, row.forum_id, row.shouted_at_s, v1::MessageStatus::Typing.into());
             *row = v1::MessageStored { id, forum_id, shouted_at_s, status, ..Default::default() };
@@ -119,16 +145,7 @@ pub(super) fn page(
     // A full page says nothing of what is below it: whoever wants to hide that would say that it is the last.
     let complete = complete && messages.len() < asked.limit;
     let forum = forum.map(with_plain_title);
-    Ok(Page {
-        as_of,
-        forum,
-        subscriptions,
-        messages,
-        is_complete: complete,
-        is_verified: false,
-        is_refuted: false,
-        said,
-    })
+    Ok(Page { as_of, forum, subscriptions, messages, is_complete: complete, said, ..Page::default() })
 }
 
 fn check_newest(asked: Asked, before: Option<Position>, reply: &v1::RowsReply) -> Result<(), &'static str> {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use loop_atomjump::{ForumWindow, Rows, message_of};
 use loop_proto::{shown, v1};
-use loop_raft_store::machine::{Fingerprint, KnownMessages};
+use loop_raft_store::machine::{Fingerprint, KnownMessages, Verification};
 
 use super::{
     check::{Page, Which},
@@ -56,6 +56,11 @@ impl Differences {
     /// Whether there are none.
     pub fn is_none(&self) -> bool {
         *self == Self::default()
+    }
+
+    /// The messages that were sent, and are wrong.
+    pub fn wrong_rows(&self) -> BTreeSet<u32> {
+        self.adds.iter().chain(&self.alters).copied().collect()
     }
 
     /// In how many messages the two differ.
@@ -134,31 +139,32 @@ impl Judged {
         changed: &BTreeSet<u32>,
     ) -> Self {
         let (mut found, mut same, mut outdated) = (Differences::default(), Vec::new(), BTreeSet::new());
-        let mut sent: BTreeMap<u32, &v1::MessageStored> =
-            page.messages.iter().map(|row| (row.id, row)).collect();
         let last = page.messages.last().filter(|_| !page.is_complete).map(place);
         // Of a long forum this leaves out nearly all at once.
         let near: Box<dyn Iterator<Item = &Fingerprint>> = match which {
             Which::Newest(before) => Box::new(known.between(last.unwrap_or_default(), before)),
             Which::Above(after) => Box::new(known.with_ids(after..=last.map_or(u32::MAX, |last| last.1))),
         };
-        for message in near.filter(|message| covers(which, page, message.place())) {
-            let has_changed = changed.contains(&message.id);
-            match sent.remove(&message.id) {
-                Some(row) if known.fingerprint(row) == *message => same.push(message.id),
-                Some(_) if has_changed => drop(outdated.insert(message.id)),
-                Some(_) => found.alters.push(message.id),
-                None if is_whole && !has_changed => found.lacks.push(message.id),
-                None => {}
+        let mut expected: BTreeSet<u32> = match is_whole {
+            true => near
+                .filter(|message| covers(which, page, message.place()))
+                .map(|message| message.id)
+                .collect(),
+            false => BTreeSet::new(),
+        };
+        for (row, verification) in page.messages.iter().zip(known.verify_all(&page.messages)) {
+            let is_expected = expected.remove(&row.id);
+            match verification {
+                Verification::Verified => same.push(row.id),
+                _ if changed.contains(&row.id) => drop(outdated.insert(row.id)),
+                Verification::Unverifiable => {}
+                _ if is_expected || known.with_ids(row.id..=row.id).next().is_some() => {
+                    found.alters.push(row.id)
+                }
+                _ => found.adds.push(row.id),
             }
         }
-        for (id, row) in sent {
-            if changed.contains(&id) {
-                outdated.insert(id);
-            } else if known.reaches(place(row)) {
-                found.adds.push(id);
-            }
-        }
+        found.lacks.extend(expected.difference(changed));
         let is_reached = |last| matches!(which, Which::Newest(_)) && known.reaches(last);
         let is_all_known = is_whole && (known.is_complete() || last.is_some_and(is_reached));
         Self { found, same, outdated, is_all_known }
@@ -180,13 +186,8 @@ impl Judged {
 
 /// Whether a message that stands there would be on the page.
 fn covers(which: Which, page: &Page, at: Position) -> bool {
-    let last = page.messages.last().filter(|_| !page.is_complete).map(place);
-    match which {
-        Which::Newest(before) => {
-            before.is_none_or(|before| at < before) && last.is_none_or(|last| at >= last)
-        }
-        Which::Above(after) => at.1 > after && last.is_none_or(|last| at.1 <= last.1),
-    }
+    let last = page.messages.last().filter(|_| !page.is_complete);
+    which.includes(at) && last.is_none_or(|last| !which.behind(last).includes(at))
 }
 
 fn place(row: &v1::MessageStored) -> Position {
@@ -220,16 +221,7 @@ mod tests {
     fn page(ids: &[u32], is_complete: bool) -> Page {
         let messages = ids.iter().copied().map(message).collect();
         let (forum, subscriptions, said) = Default::default();
-        Page {
-            as_of: 9,
-            forum,
-            subscriptions,
-            messages,
-            is_complete,
-            is_verified: false,
-            is_refuted: false,
-            said,
-        }
+        Page { as_of: 9, forum, subscriptions, messages, is_complete, said, ..Page::default() }
     }
 
     fn facts(kind: Kind) -> v1::Facts {

@@ -73,16 +73,7 @@ fn known_at(level: u32, count: u32) -> KnownMessages {
 
 fn page(messages: Vec<v1::MessageStored>, is_complete: bool) -> Page {
     let (forum, subscriptions, said) = Default::default();
-    Page {
-        as_of: 1,
-        forum,
-        subscriptions,
-        messages,
-        is_complete,
-        is_verified: false,
-        is_refuted: false,
-        said,
-    }
+    Page { as_of: 1, forum, subscriptions, messages, is_complete, said, ..Page::default() }
 }
 
 #[test]

@@ -17,6 +17,7 @@ mod list;
 mod older;
 mod opinions;
 mod question;
+mod released;
 mod slot;
 mod table;
 #[cfg(test)]
@@ -24,6 +25,7 @@ mod tests;
 mod titles;
 mod trust;
 mod view;
+mod walk;
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -64,6 +66,10 @@ use self::{
     question::{Question, Sent},
     slot::{Installed, SharedSlot, in_background},
     view::Position,
+};
+pub(crate) use self::{
+    check::DAMAGED,
+    walk::{CheckedRow, Source, Walk},
 };
 
 /// Messages a window begins with: what AtomJump's own query takes, and as many again for whispers between others.
@@ -325,21 +331,8 @@ impl Windows {
         Ok(())
     }
 
-    /// Of the messages older than the one at this place those that have what is sought, the newest first, from a replica. There may be
-    /// others among them; whoever wants more goes on below the last one. And whether there are no more.
-    pub async fn found_below(
-        &self,
-        forum: ForumId,
-        place: Position,
-        sought: &Sought,
-        deadline: Instant,
-    ) -> Result<(Vec<v1::MessageStored>, bool), CallError> {
-        let page = self.found_by(forum, place, sought, None, deadline).await?;
-        Ok((page.messages, page.is_complete))
-    }
-
-    /// The same from one of `only`, if it names peers. Otherwise those with an index are asked first.
-    pub(crate) async fn found_by(
+    /// What a replica finds below a place: one of `only`, if it names peers. Otherwise those with an index are asked first.
+    async fn found_by(
         &self,
         forum: ForumId,
         place: Position,
@@ -434,7 +427,16 @@ impl Windows {
                 .as_ref()
                 .is_some_and(|(tombstones, key)| tombstones.covers(*key, row.id, row.shouted_at_s))
         };
+        if page.is_refuted {
+            let slot = self.cache.table.lock().get(question.forum);
+            slot.inspect(|slot| slot.lacks_rows.store(true, Ordering::Relaxed));
+        }
         Ok((peer, page.harmless().without(is_deleted)))
+    }
+
+    /// Whether messages of a forum were left out since its window was loaded, because no reachable copy has them as they were written.
+    pub(crate) fn lacks_rows(&self, forum: ForumId) -> bool {
+        self.cache.table.lock().get(forum).is_some_and(|slot| slot.lacks_rows.load(Ordering::Relaxed))
     }
 }
 

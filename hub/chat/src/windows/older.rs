@@ -15,11 +15,12 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{
     LOADED_WITHIN, PAGES_MAX, Windows,
-    check::{self, Page, Which},
+    check::{self, DAMAGED, Which},
     question::Question,
     slot::{SharedSlot, in_background},
     view::{Older, Position},
 };
+use crate::access::Grant;
 
 /// Messages in one page from below a window: usually a hundred and fifty kilobytes, for which others who use the same line wait.
 pub(super) const PAGE_MESSAGES: usize = 500;
@@ -90,32 +91,32 @@ impl Windows {
         Ok(older)
     }
 
-    /// Messages of a forum above an id, the lowest first, from a replica and no window.
-    pub async fn messages_above(
-        &self,
-        from: IpAddr,
-        forum: ForumId,
-        id: u32,
-        deadline: Instant,
-    ) -> Result<Page, CallError> {
-        let _turn = self.turn(from, deadline).await?;
-        let (_, page) = self.page(forum, Which::Above(id), PAGE_MESSAGES, deadline).await?;
-        Ok(page)
-    }
-
     /// One message: from the window, or else from a replica.
-    pub async fn find_message(
+    pub(crate) async fn row(
         &self,
-        forum: ForumId,
+        grant: Grant,
         id: u32,
         deadline: Instant,
     ) -> Result<Option<v1::MessageStored>, CallError> {
+        let forum = grant.forum();
         let slot = self.cache.table.lock().get(forum);
-        if let Some((row, _)) = slot.and_then(|slot| slot.message(id)) {
+        // A hidden row may only keep the place of a refuted one.
+        let cached = slot
+            .and_then(|slot| slot.message(id))
+            .filter(|(row, _)| row.message.active || !self.lacks_rows(forum));
+        if let Some((row, _)) = cached {
             return Ok(Some(row.message.clone()));
         }
         let (_, page) = self.page(forum, Which::Above(id.saturating_sub(1)), 1, deadline).await?;
-        Ok(page.messages.into_iter().find(|message| message.id == id))
+        let found = page.messages.into_iter().find(|message| message.id == id && message.active);
+        let exists = |state: &HubState| {
+            state.known_messages(forum).is_some_and(|known| known.with_ids(id..=id).next().is_some())
+        };
+        if found.is_none() && page.is_refuted && self.cache.state.read(exists) {
+            Err(DAMAGED)
+        } else {
+            Ok(found)
+        }
     }
 
     /// One message without a fingerprint, as an anchor has it or else most of the serving copies, so that it can go into the log.
@@ -165,19 +166,6 @@ impl Windows {
         let question = self.cache.state.read(question).ok_or(CallError::NoPeer)?;
         let (_, page) = question.even_if_outdated().ask(&self.rows, vec![peer], deadline).await?;
         Ok((page.messages, page.is_complete))
-    }
-
-    /// Messages of a forum older than the one at this place, the newest first, from a replica and no window.
-    pub async fn messages_below(
-        &self,
-        from: IpAddr,
-        forum: ForumId,
-        place: Position,
-        deadline: Instant,
-    ) -> Result<Page, CallError> {
-        let _turn = self.turn(from, deadline).await?;
-        let (_, page) = self.page(forum, Which::Newest(Some(place)), PAGE_MESSAGES, deadline).await?;
-        Ok(page)
     }
 }
 

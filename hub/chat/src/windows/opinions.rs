@@ -1,8 +1,7 @@
 //! Whether rows that a peer sends are what was written, and all of it. Checks see what a page holds, this sees what it lacks.
 //!
 //! The hubs know messages by their fingerprints, as far as there is room. Where a page differs, the forum's other peers are asked, and one
-//! that has it right is shown in its place. If none has, readers are shown what there is: fingerprints help to choose, and never keep
-//! anybody from reading.
+//! that has it right is shown in its place. If none has, readers get the nearest page without its refuted rows.
 //!
 //! Where they do not know all of it, some pages are compared with what another owner's peer has, and where the two differ a third one is
 //! asked. What two of them say counts, unless the hubs' own log still has it otherwise. A peer whose page was wrong is suspended at the
@@ -87,7 +86,7 @@ impl Opinions {
         Self { rows, mesh, log, io, policy, trust, disbelieved, said, since }
     }
 
-    /// What was sent, or what is right in its place, as far as others can be asked in time. Something is always shown.
+    /// What was sent, or what is right in its place, as far as others can be asked in time.
     pub(super) async fn check(&self, question: &Question, sent: Sent, deadline: Instant) -> Sent {
         if breakage::is_on(Breakage::OneOpinion) {
             return sent;
@@ -115,19 +114,31 @@ impl Opinions {
             };
         }
         let Some(Judged { found, outdated, is_all_known, .. }) = judged else {
-            return ((peer, page), Word::Nothing);
+            return (self.marked(question, (peer, page)), Word::Nothing);
         };
         // One with nothing left on it would look like the last one.
         if page.is_complete || outdated.len() < page.messages.len() {
             page.messages.retain(|row| !outdated.contains(&row.id));
         }
         if !found.is_none() {
-            page.is_refuted = true;
+            (page.is_refuted, page.refuted) = (true, found.wrong_rows());
             return ((peer, page), Word::Wrong(found));
         }
-        page.is_verified = is_all_known;
+        page.is_verified = is_all_known && !page.messages.iter().any(|row| outdated.contains(&row.id));
         self.trust.lock().was_known(peer);
         ((peer, page), if is_all_known { Word::Right } else { Word::RightInPart })
+    }
+
+    /// Marks what the fingerprints contradict in a page for which nobody can be blamed now.
+    fn marked(&self, question: &Question, (peer, mut page): Sent) -> Sent {
+        let as_of_now = || {
+            let known = self.log.read(|state| state.known_messages(question.forum))?;
+            Some(Judged::of(question.asked.which, question.is_whole(), &page, &known, &BTreeSet::new()))
+        };
+        if let Some(Judged { found, .. }) = self.judge(question, &page).or_else(as_of_now) {
+            (page.is_refuted, page.refuted) = (!found.is_none(), found.wrong_rows());
+        }
+        (peer, page)
     }
 
     /// `None`: nothing is known of the forum, or too much has happened in it.
@@ -172,7 +183,7 @@ impl Opinions {
                 self.blame(question, &wrong, &right, are_all && agreed.is_none(), until).await;
                 right
             }
-            None => self.show_all_the_same(question, wrong, agreed, are_all),
+            None => self.nearest(question, wrong, agreed, are_all),
         }
     }
 
@@ -237,10 +248,9 @@ impl Opinions {
         matches!(self.by_log(&again, sent, until).await, (_, Word::Wrong(_)))
     }
 
-    /// Nobody who can be asked has what the hubs know. Readers are shown what two say who have nothing in common, else what comes nearest,
-    /// and nobody is blamed. If two say the same, or `are_all`, the forum's fingerprints are not believed for a while: all copies may
-    /// have lost something, or it is the hubs that are wrong.
-    fn show_all_the_same(
+    /// Nobody who can be asked has what the hubs know. Readers get the right rows of what two say who have nothing in common, else what comes nearest,
+    /// and nobody is blamed. If two say the same, or `are_all`, not all are asked again for a while.
+    fn nearest(
         &self,
         question: &Question,
         mut wrong: Vec<(Sent, Differences)>,
@@ -258,7 +268,7 @@ impl Opinions {
         let mut is_new = false;
         for (sent, found) in wrong.iter().filter(|_| !has_gap) {
             let details = format!(
-                "{}; no peer that can be asked has what the hubs know, so it is shown",
+                "{}; no peer that can be asked has what the hubs know, so that is left out",
                 found.in_words()
             );
             let case = Case { details, is_proven: false, ..case_of(question, sent, found, &[]) };
@@ -270,7 +280,7 @@ impl Opinions {
                 ?peers,
                 forum = %question.forum,
                 are_disbelieved,
-                "no peer that can be asked has the messages that the hubs know: what there is is shown"
+                "no peer that can be asked has the messages that the hubs know: these are left out"
             );
         }
         let nearest = (0..wrong.len()).min_by_key(|at| wrong[*at].1.count());
@@ -300,7 +310,9 @@ impl Opinions {
                 [sent.0, second.0].into_iter().for_each(|peer| trust.was_right(peer));
                 sent
             }
-            Some(found) => self.ask_a_third(question, (sent, second), found, until).await,
+            Some(found) => {
+                self.marked(question, self.ask_a_third(question, (sent, second), found, until).await)
+            }
             None => sent,
         }
     }

@@ -45,6 +45,8 @@ pub(super) struct Slot {
     pub sent_by: Mutex<Option<PeerId>>,
     /// Whether these rows may not be all that was written, as far as the hubs know.
     pub is_doubtful: AtomicBool,
+    /// Whether a page of the forum was refuted, and no peer had a better one.
+    pub lacks_rows: AtomicBool,
     /// The load that is under way: one at a time, however many browsers ask.
     pub loading: Mutex<Option<Loading>>,
     /// The same for the names used below the window.

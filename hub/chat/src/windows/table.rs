@@ -1,7 +1,10 @@
 //! Which windows are in memory, and which of them was used longest ago. Owns the order of use and the sum of bytes; never
 //! looks into a window.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use loop_proto::ids::{ForumId, PeerId};
 use lru::LruCache;
@@ -67,6 +70,12 @@ impl Table {
     pub fn idle(&self, since: Instant) -> Vec<ForumId> {
         let idle = self.slots.iter().rev().take_while(|(_, entry)| entry.used_at < since);
         idle.map(|(forum, _)| *forum).collect()
+    }
+
+    /// The forums of which rows were left out.
+    pub fn lacking_rows(&self) -> Vec<ForumId> {
+        let lacking = self.slots.iter().filter(|(_, entry)| entry.slot.lacks_rows.load(Ordering::Relaxed));
+        lacking.map(|(forum, _)| *forum).collect()
     }
 
     /// Drops what was not used since `since`.

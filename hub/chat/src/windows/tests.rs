@@ -57,9 +57,8 @@ fn the_longest_rows_of_a_forum_fit_into_the_least_memory_for_windows() {
         subscriptions: Vec::new(),
         messages: (1..=LOADED_MESSAGES).map(message).collect(),
         is_complete: true,
-        is_verified: false,
-        is_refuted: false,
         said: None,
+        ..Page::default()
     };
     page.keep_within(LOADED_BYTES_MAX);
     assert!(!page.is_complete);

@@ -115,7 +115,7 @@ impl ReadView for HubView<'_> {
         }
         // One that was written anew since its page was fetched has moved up into the window.
         let is_above = |row: &Row| window.message(row.message.id, false).flatten().is_some();
-        let visible = |row: &&Arc<Row>| viewer.sees(&row.message) && !is_above(row);
+        let visible = |row: &&Arc<Row>| row.message.active && viewer.sees(&row.message) && !is_above(row);
         for row in older.rows.iter().filter(visible) {
             if left == 0 {
                 return Ok(());

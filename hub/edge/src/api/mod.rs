@@ -48,7 +48,7 @@ use crate::{
 
 /// What pages of other sites may send, and read.
 const REQUEST_HEADERS: &str =
-    "authorization, content-type, idempotency-key, last-event-id, loop-proof, loop-session";
+    "authorization, content-type, idempotency-key, last-event-id, loop-proof, loop-session, loop-site";
 const RESPONSE_HEADERS: HeaderValue = HeaderValue::from_static("loop-challenge, retry-after");
 const METHODS: HeaderValue = HeaderValue::from_static("DELETE, GET, HEAD, OPTIONS, PATCH, POST, PUT");
 /// What scripts print for a value that they do not have.

@@ -13,6 +13,7 @@ use super::{
 use crate::route::API_ROOT;
 
 const ABOUT: &str = "Messages, events and sites. Send a session in the header loop-session, or a bot's token as a bearer token. \
+    With a site's id in the header loop-site, a call is refused unless its forum is in that site. \
     Without either, a call reads what everybody may see, and a post begins a session. Cookies do not count. Times are seconds of Unix time. \
     Replies and events may gain fields and types.";
 

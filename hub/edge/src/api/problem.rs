@@ -27,7 +27,7 @@ pub const STATUSES: [(StatusCode, &str); 12] = [
     ),
     (
         StatusCode::FORBIDDEN,
-        "The caller may not do this: PERMISSION_DENIED, FORUM_PASSWORD, READ_ONLY, NOT_AUTHOR, TOKEN_RIGHT, BANNED, and other rules of a site.",
+        "The caller may not do this: PERMISSION_DENIED, FORUM_PASSWORD, READ_ONLY, NOT_AUTHOR, TOKEN_RIGHT, BANNED, CLOSED, and other rules of a site.",
     ),
     (StatusCode::NOT_FOUND, "What it names does not exist for the caller: NOT_FOUND."),
     (StatusCode::REQUEST_TIMEOUT, "The body did not arrive in time: TOO_SLOW."),

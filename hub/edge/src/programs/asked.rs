@@ -11,7 +11,7 @@ use loop_atomjump::post::{Post, Recipient};
 use loop_net::callers::CameFrom;
 use loop_proto::{
     bots::BotToken,
-    credentials::{FORUM_KEY, PROOF, SESSION},
+    credentials::{FORUM_KEY, PROOF, SESSION, SITE},
     ids::{ForumKey, MessageId, is_session_id},
     php_params,
     session::SessionSecret,
@@ -64,6 +64,8 @@ pub struct Caller {
     origin: Option<HeaderValue>,
     /// As the parameter `proof`.
     proof: Vec<u8>,
+    /// The site in which it means its forums to be.
+    site: Option<Vec<u8>>,
     /// The token of a bot, which takes the place of a session.
     pub token: Option<BotToken>,
 }
@@ -100,7 +102,8 @@ impl Caller {
         };
         let origin = value("origin").and_then(|origin| HeaderValue::from_bytes(origin).ok());
         let proof = value(PROOF).unwrap_or_default().to_vec();
-        Ok(Self { way, session, forum_key: request.extensions().get().copied(), origin, proof, token })
+        let site = value(SITE).map(<[u8]>::to_vec);
+        Ok(Self { way, session, forum_key: request.extensions().get().copied(), origin, proof, site, token })
     }
 
     /// The same caller, for a request about a site.
@@ -161,7 +164,11 @@ impl Caller {
     }
 
     /// A call to write a message that must come back as it was typed.
-    pub fn sends(&self, asked: &v1::SendMessageRequest, env: &dyn Environment) -> Result<Call, Status> {
+    pub fn sends(
+        &self,
+        asked: &v1::SendMessageRequest,
+        env: &dyn Environment,
+    ) -> Result<(Call, Post), Status> {
         let v1::SendMessageRequest { forum, text, name, idempotency_key: key, page_url, general, .. } = asked;
         if key.chars().count() > REQUEST_ID_CHARS_MAX {
             return Err(status::too_long(format!(
@@ -193,7 +200,7 @@ impl Caller {
             };
             sent.call.request_id = request_id::of_commit(&commit);
         }
-        Ok(sent)
+        Ok((sent, post))
     }
 
     /// A call to show that it types.
@@ -292,7 +299,8 @@ impl Caller {
         let head =
             Head { place: RequestPath::of(SCRIPT), route: Route::Peer(endpoint), base_url, pays, from };
         let session = Some(("ses", self.session.as_bytes())).filter(|(_, id)| !id.is_empty());
-        let form = php_params::form(asked.iter().copied().chain(session));
+        let site = self.site.as_deref().map(|site| (SITE, site));
+        let form = php_params::form(asked.iter().copied().chain(session).chain(site));
         let mut parsed = match shim::parse(&parts, &head, endpoint, form.into(), env) {
             Ok(Parsed::Call(call)) => *call,
             Ok(Parsed::Nothing(_) | Parsed::Running) => {

@@ -38,9 +38,10 @@ impl ForumRpc {
     ) -> Result<v1::SendMessageReply, Status> {
         let within = asked::within(request.metadata(), self.write_within);
         let caller = self.caller(request, Some(BotRight::Write)).await?;
-        let call = caller.sends(request.get_ref(), &*self.env)?;
+        let (call, post) = caller.sends(request.get_ref(), &*self.env)?;
         let session = (!caller.has_session()).then(|| call.reply.session.secret().expose().to_owned());
-        Ok(match answered(within, CallError::Indeterminate, self.forums.send(call.call, within)).await? {
+        let sent = self.forums.send_post(call.call, post, within);
+        Ok(match answered(within, CallError::Indeterminate, sent).await? {
             Sent::Published(id) => v1::SendMessageReply { id: id.get(), held: false, session },
             _ => v1::SendMessageReply { id: 0, held: true, session },
         })

@@ -5,7 +5,7 @@ use loop_atomjump::{FieldError, RevisionError};
 use loop_proto::{credentials::CHALLENGE, refusal, sites::Denial};
 use tonic::{Code, Status, metadata::MetadataMap};
 
-use crate::gateway::{CallError, ForumError, MessageError, ReviseError, SiteError};
+use crate::gateway::{AccessRefusal, CallError, ForumError, MessageError, ReviseError, SiteError};
 
 /// When to try again, milliseconds. Clients that retry by themselves keep to it.
 pub const RETRY: &str = "grpc-retry-pushback-ms";
@@ -65,6 +65,9 @@ pub fn too_long(why: impl ToString) -> Status {
 pub fn unserved(error: &CallError) -> Status {
     if let CallError::Denied(denial) = error {
         return denied(denial);
+    }
+    if let Some(refusal) = AccessRefusal::of(error) {
+        return told(Code::PermissionDenied, error.to_string(), refusal.reason(), None);
     }
     let is_bound = matches!(error, CallError::Full(_) | CallError::TooManyTries(_) | CallError::TooFast(_));
     let code = if is_bound { Code::ResourceExhausted } else { Code::Unavailable };

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use loop_proto::v1;
-use loop_raft_store::machine::{Fingerprint, KnownMessages};
+use loop_raft_store::machine::{Fingerprint, KnownMessages, Verification};
 
 /// Messages by id, with what they must be.
 pub(super) type Missing = BTreeMap<u32, Fingerprint>;
@@ -35,16 +35,17 @@ pub(super) fn difference(
     let in_range =
         |known: &KnownMessages| known.with_ids(after + 1..=last).map(|one| (one.id, *one)).collect();
     let [before, mut missing]: [Missing; 2] = known.map(in_range);
-    let unknown =
-        rows.iter().map(|row| row.id).filter(|id| !missing.contains_key(id) && !before.contains_key(id));
-    let (deleted, unverified) =
-        if known[1].is_complete() { (unknown.collect(), 0) } else { (Vec::new(), unknown.count() as u64) };
-    missing.retain(|id, now| before.get(id) == Some(now));
+    let (mut deleted, mut unverified) = (Vec::new(), 0);
     for row in rows {
-        if missing.get(&row.id) == Some(&known[1].fingerprint(row)) {
-            missing.remove(&row.id);
+        match known[1].verify(row, missing.get(&row.id)) {
+            Verification::Verified => drop(missing.remove(&row.id)),
+            _ if missing.contains_key(&row.id) || before.contains_key(&row.id) => {}
+            // A repair hides these on every copy. With fewer fingerprints, it may be an old message with a damaged date.
+            Verification::Refuted if known[1].is_complete() => deleted.push(row.id),
+            _ => unverified += 1,
         }
     }
+    missing.retain(|id, now| before.get(id) == Some(now));
     Difference { missing, deleted, unverified }
 }
 

@@ -19,7 +19,7 @@ import { keepStored, store, uniqueNumber } from './storage.js';
 const TIMEOUT_MS = 20_000;
 const COOKIE_SECONDS = 3 * 365 * 86_400;
 /** The reasons for which the page has texts. */
-const DENIALS = ['BANNED', 'MUTED', 'ACCOUNTS_ONLY', 'BLOCKED', 'NAME', 'NEEDS_APPROVAL', 'INBOX_FULL'];
+const DENIALS = ['CLOSED', 'BANNED', 'MUTED', 'ACCOUNTS_ONLY', 'BLOCKED', 'NAME', 'NEEDS_APPROVAL', 'INBOX_FULL'];
 const API = 'api/v1/';
 const SESSION = /^[A-Za-z0-9,-]{1,32}$/;
 
@@ -169,11 +169,14 @@ async function request(url, options) {
  */
 export const apiUrl = (route, query) => `${API}${route}?${new URLSearchParams({ forum: page.forum, ...query })}`;
 
+/** @returns {Record<string, string>} */
+const callerHeaders = () => ({ 'loop-session': session(), ...(page.statedSite && { 'loop-site': page.statedSite }) });
+
 /**
  * Reads from the API, in this forum.
  * @param {Parameters<typeof apiUrl>} target
  */
-export const read = (...target) => request(apiUrl(...target), { headers: { 'loop-session': session() } });
+export const read = (...target) => request(apiUrl(...target), { headers: callerHeaders() });
 
 /**
  * Changes something through the API, in this forum. The request goes on when the page is left.
@@ -192,7 +195,7 @@ export function write(method, route, body, headers) {
   }
   return request(apiUrl(route), {
     method,
-    headers: Object.entries({ 'content-type': 'application/json', 'loop-session': session(), ...headers }).filter(([, value]) => value),
+    headers: Object.entries({ 'content-type': 'application/json', ...callerHeaders(), ...headers }).filter(([, value]) => value),
     body: body && JSON.stringify(body),
     keepalive: true,
   });

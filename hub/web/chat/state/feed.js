@@ -11,7 +11,7 @@ import { stream } from './stream.js';
  * @typedef {import('../core/timeline.js').Message} Message
  * @typedef {import('../core/timeline.js').Changes} Changes
  * @typedef {import('./stream.js').ForumEvent} ForumEvent
- * @typedef {{ messages?: import('../core/timeline.js').Sent[], older?: string, cursor: string }} MessagePage
+ * @typedef {{ messages?: import('../core/timeline.js').Sent[], older?: string, incomplete?: boolean, cursor: string }} MessagePage
  */
 
 const POLL_VISIBLE_MS = 1000;
@@ -59,7 +59,8 @@ function announce(arrived) {
  * @param {MessagePage} page
  * @param {Place} to
  */
-function takePage({ messages = [], older = '' }, to) {
+function takePage({ messages = [], older = '', incomplete = false }, to) {
+  feed.isIncomplete = incomplete || (feed.isIncomplete && to !== END);
   const given = messages.map(messageOf);
   floor = { place: older ? given[given.length - 1] : START, older };
   return timeline.merge(given, floor.place, to);
@@ -180,7 +181,7 @@ function watch() {
 
 /** @param {import('./api.js').Answer} answer To the list or the poll after `cursor`. */
 function takeAnswer({ value, reason }) {
-  if (reason === 'FORUM_PASSWORD') {
+  if (reason === 'FORUM_PASSWORD' || reason === 'CLOSED') {
     [cursor, floor, feed.gap] = ['', { place: START, older: '' }, null];
     timeline.replace([]);
     announce([]);
@@ -204,10 +205,12 @@ export const feed = {
   relisted: new Signal(),
   /** @type {Signal<ForumEvent>} An event that is about no message. */
   told: new Signal(),
-  /** The forum has a password that this session has not given. */
+  /** The forum is closed to this session, or has a password that it has not given. */
   shutOut: new Signal(),
   isLoaded: false,
   hasOlder: false,
+  /** The hub has left out messages of which it finds no good copy. */
+  isIncomplete: false,
   /** Messages behind this place are still being loaded. */
   gap: /** @type {Place | null} */ (null),
 

@@ -41,6 +41,8 @@ export const page = {
   isFramed: window.parent !== window,
   language: variables.texts.code,
   options: new URLSearchParams(window.location.search),
+  /** The site in which the embed line means its forum to be; empty: it states none. */
+  statedSite: new URLSearchParams(window.location.search).get('site')?.replace(/[^!-~]/g, '?') ?? '',
   token,
   resumeToken,
   /** Whom the page's token names; empty: nobody. */

@@ -75,12 +75,14 @@ export const site = {
     const status = (await ask({ status: {} })).value?.status;
     if (status && number === requests) {
       site.status = { ...NO_SITE, ...status };
+      site.status.refusal ||= page.statedSite && status.site !== page.statedSite ? 'CLOSED' : '';
       site.changed.emit();
     }
   },
 
   follow() {
     feed.told.on(({ type }) => type === 'status' && refreshSoon());
+    feed.shutOut.on(() => site.status.refusal || refreshSoon());
     stream.changed.on(() => stream.isLive && refreshSoon());
     setInterval(() => !stream.isLive && site.status.staff.length && document.visibilityState === 'visible' && site.refresh(), REFRESH_MS);
   },

@@ -207,14 +207,20 @@ async function showPinned() {
   }
 }
 
-function showStatus() {
-  const { refusal, until_s: until, held, inbox, site: id } = site.status;
+function showNotice() {
+  const { refusal, until_s: until, held } = site.status;
   const signIn = site.signInError && `${text('sign-in-failed')} ${site.signInError}`;
-  const sentence = refusal ? denialOf(refusal, until) : signIn || (held && !byId('waiting').childElementCount ? text('held-count', held) : '');
+  const standing = refusal ? denialOf(refusal, until) : signIn || (held && !byId('waiting').childElementCount ? text('held-count', held) : '');
+  const sentence = [standing, feed.isIncomplete && text('incomplete')].filter(Boolean).join(' ');
   if (byId('site-said').textContent !== sentence) {
     byId('site-said').textContent = sentence;
   }
-  document.body.classList.toggle('outsider', refusal === 'MEMBERS_ONLY');
+}
+
+function showStatus() {
+  const { refusal, inbox, site: id, members_only: isForMembers } = site.status;
+  showNotice();
+  document.body.classList.toggle('outsider', ['MEMBERS_ONLY', 'CLOSED'].includes(refusal) || (refusal === 'BANNED' && Boolean(isForMembers)));
   document.querySelectorAll('a.privacy').forEach((link) => link.setAttribute('href', site.status.privacy_url || 'chat-privacy'));
   byId('staff').hidden = !site.isStaff();
   Object.assign(byId('manage-site'), { hidden: !id, href: site.managePage() });
@@ -237,6 +243,7 @@ export function startModeration() {
   // The bars above the list come and go.
   site.changed.on(() => scroll.keep(showStatus));
   feed.applied.on((changes) => changes.has(site.status.pinned_message_id) && showPinned());
+  feed.changed.on(showNotice);
   feed.relisted.on(showPinned);
   deleted.on(feed.read);
 }

@@ -128,6 +128,22 @@ impl Post {
         std::iter::once(("cs", CHECKSUM.to_vec())).chain(given).collect()
     }
 
+    /// The message that it has become, by the receipt of its write.
+    pub fn id_in(&self, receipt: &v1::Receipt) -> Option<MessageId> {
+        // AtomJump answers with a string where a post takes the place of a notice, and else with a number or `false`.
+        let sid = receipt.sid_json.as_ref()?;
+        if sid.starts_with('"') { self.typing_id } else { MessageId::new(sid.parse().ok()?) }
+    }
+
+    /// Gives it another recipient, also in its request.
+    pub fn readdress(&mut self, request: &mut v1::ClientRequest, recipient: Recipient) {
+        self.recipient = recipient;
+        remove_recipient(request);
+        for (name, value) in self.to_form().into_iter().filter(|(name, _)| name.starts_with("whisper_")) {
+            add_field(request, name, &String::from_utf8_lossy(&value));
+        }
+    }
+
     /// Whether not all readers of the forum would see it.
     pub fn is_private(&self) -> bool {
         self.recipient != Recipient::Everybody

@@ -4,6 +4,7 @@
 //! `MODEL_STEPS=1000` run other and longer sequences.
 
 mod actions;
+mod continuity;
 mod reference;
 mod world;
 
@@ -47,13 +48,22 @@ async fn run(seed: u64, steps: usize) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn everybody_sees_what_the_model_says_and_nothing_deleted_stays() -> Result<()> {
-    let steps = env::var("MODEL_STEPS").map_or(Ok(STEPS), |steps| steps.parse())?;
+async fn with_each_seed(steps: usize, run: impl AsyncFn(u64, usize) -> Result<()>) -> Result<()> {
+    let steps = env::var("MODEL_STEPS").map_or(Ok(steps), |steps| steps.parse())?;
     let seeds = env::var("MODEL_SEEDS").unwrap_or_else(|_| "1,2,3".to_owned());
     // Most of the time is spent waiting for the leader's next pass.
     let run = async |seed: &str| {
         run(seed.parse()?, steps).await.with_context(|| format!("with MODEL_SEEDS={seed}"))
     };
     try_join_all(seeds.split(',').map(run)).await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn everybody_sees_what_the_model_says_and_nothing_deleted_stays() -> Result<()> {
+    with_each_seed(STEPS, run).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn private_sites_stay_private_and_whole_through_restores_and_recoveries() -> Result<()> {
+    with_each_seed(STEPS / 5, continuity::run).await
 }

@@ -1,6 +1,6 @@
 //! A hub with a site, its people, and the model beside it; and the comparison of the two.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, fs};
 
 use anyhow::{Result, ensure};
 use loop_sim_tests::{
@@ -28,7 +28,7 @@ pub struct World {
     markers: Vec<String>,
 }
 
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
+pub fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
@@ -242,6 +242,15 @@ impl World {
     pub async fn search_files(&self) -> Result<()> {
         self.hub.done("erase wait").await?;
         let folder = self.hub.data_dir();
+        let inventory = include_str!("../../../../docs/design/erasure.md");
+        for store in fs::read_dir(&folder)?.chain(fs::read_dir(folder.join("anchor"))?) {
+            let name = store?.file_name().to_string_lossy().into_owned();
+            let stem = name.split('.').find(|part| !part.is_empty()).unwrap_or_default();
+            ensure!(
+                inventory.contains(&format!("`{stem}")),
+                "docs/design/erasure.md does not say how an erasure reaches {name}"
+            );
+        }
         let images = self.model.images.iter().zip(&self.image_bytes);
         let images = images.map(|(image, bytes)| (&image.url, &bytes[..], self.model.is_served(image)));
         for (what, bytes, is_kept) in

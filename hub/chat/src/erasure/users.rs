@@ -10,34 +10,32 @@ use loop_atomjump::{Message, traces};
 use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError};
 use loop_hub_gateway::SiteError;
 use loop_proto::{
-    ids::{EmailKey, ForumKey},
+    ids::{EmailKey, ForumId, ForumKey},
     sites::Scope,
     uploads::UploadName,
     v1::{self, command::Body, erasure_step::Step},
 };
 use loop_raft_store::machine::{
-    HubState,
+    HubState, PersonalData,
     command::ERASED_IMAGES_MAX,
-    sites::{Entry, Key, Kind, Value},
+    sites::{Entry, Kind, Value},
 };
 use tokio::task::yield_now;
 
 use super::{
-    context::{Context, Reply},
-    inventory::{Record, Removal},
-    purge::{CLIENT, PORTION},
+    inventory::Removal,
+    purge::PORTION,
     rows::{self, DeletionError, catch_up},
     sweep,
-    walk::Walk,
 };
-use crate::calls::Calls;
+use crate::{access::Grant, calls::Calls, windows::CheckedRow};
 
 const FORUMS_AT_ONCE: usize = 8;
 /// Stands for the hubs' own state among the forums that are done.
 const HUBS: ForumKey = ForumKey([0; 16]);
 
 /// Refuses an erasure that cannot be done as things are.
-pub(super) fn check(state: &HubState, user: u32) -> Result<(), SiteError> {
+pub(crate) fn check(state: &HubState, user: u32) -> Result<(), SiteError> {
     match state.sites_owned_by(user).next() {
         Some(site) => Err(SiteError::Conflict(format!(
             "this account owns the site {}: remove the site first, or transfer it (for operators: `hubctl site transfer`)",
@@ -47,43 +45,15 @@ pub(super) fn check(state: &HubState, user: u32) -> Result<(), SiteError> {
     }
 }
 
-/// Stores the job, with an entry for the log, and works on it for a while.
-pub(super) async fn begin(
-    cx: &Context<'_>,
-    user_id: u32,
-    keep_messages: bool,
-    event: Option<Entry>,
-) -> Reply {
-    let (through_record, under_way) = cx.read(|state| {
-        check(state, user_id)?;
-        let job = state.sites().get(&Key::new(Scope::GROUP, Kind::Erasure, user_id.into()));
-        Ok::<_, SiteError>((state.newest(), job.map(|entry| entry.value.clone())))
-    })?;
-    if matches!(under_way, Some(Value::Erasure(job)) if job.keep_messages != keep_messages) {
-        return Err(SiteError::Conflict(
-            "another erasure of this user is under way: try again when it is finished".to_owned(),
-        ));
-    }
-    let job = v1::UserErasure { user_id, keep_messages, through_record, at_s: cx.now.seconds() };
-    cx.change(
-        Scope::GROUP,
-        0,
-        [Entry::of(Scope::GROUP, Value::Erasure(job))].into_iter().chain(event),
-        Vec::new(),
-    )
-    .await?;
-    Ok(rows::attempt(cx.deadline, run(cx.calls, &job, &mut BTreeSet::new())).await)
-}
-
 /// Goes through what is not `done`. A forum that fails does not keep the others waiting.
-pub(super) async fn run(
+pub(crate) async fn run(
     calls: &Calls,
     job: &v1::UserErasure,
     done: &mut BTreeSet<ForumKey>,
 ) -> Result<(), DeletionError> {
     if !done.contains(&HUBS) {
         let removal = Removal::User { user: job.user_id, keeps_messages: job.keep_messages };
-        for record in Record::ALL {
+        for record in calls.log.read(HubState::inventory) {
             erase(calls, job.user_id, removal, record).await?;
         }
         done.insert(HUBS);
@@ -91,16 +61,15 @@ pub(super) async fn run(
     let mut left = Vec::new();
     for portion in calls.log.read(|state| state.authors().clone()).forums_of(job.user_id).chunks(PORTION) {
         calls.log.read(|state| {
-            let keyed = portion
-                .iter()
-                .filter_map(|(forum, after)| Some((state.forum(*forum)?.key, Walk::new(*forum, *after))));
-            left.extend(keyed.filter(|(key, _)| !done.contains(key)));
+            let keyed =
+                portion.iter().filter_map(|(forum, after)| Some((state.forum(*forum)?.key, *forum, *after)));
+            left.extend(keyed.filter(|(key, ..)| !done.contains(key)));
         });
         yield_now().await;
     }
     let mut result = Ok(());
     let mut passes = stream::iter(left)
-        .map(|(key, walk)| erase_from_forum(calls, *job, key, walk))
+        .map(|(key, forum, after)| erase_from_forum(calls, *job, key, forum, after))
         .buffer_unordered(FORUMS_AT_ONCE);
     while let Some(passed) = passes.next().await {
         result = result.and(passed.map(|key| _ = done.insert(key)));
@@ -121,7 +90,7 @@ async fn propose(calls: &Calls, command: Body) -> Result<(), ProposeError> {
 
 /// The images that are certainly a user's. Those of another group's backup keep their names, and so that group's user ids. Where these
 /// overlap with ours, an image goes only with its messages.
-pub(super) fn images_of(state: &HubState, group: u64, user: u32) -> Vec<UploadName> {
+pub(crate) fn images_of(state: &HubState, group: u64, user: u32) -> Vec<UploadName> {
     let overlaps = |entry: &Arc<Entry>| {
         matches!(&entry.value, Value::Restoration(of) if of.users_raised != 0
             && (of.user_first..=of.user_last).contains(&user)
@@ -132,7 +101,7 @@ pub(super) fn images_of(state: &HubState, group: u64, user: u32) -> Vec<UploadNa
 }
 
 /// Removes images from every message that shows them. `block`: their bytes are refused from then on.
-pub(super) async fn erase_images(
+pub(crate) async fn erase_images(
     calls: &Calls,
     names: &[UploadName],
     block: bool,
@@ -145,9 +114,11 @@ pub(super) async fn erase_images(
 }
 
 /// Deletes an account, with all that has its address.
-pub(super) async fn remove_account(calls: &Calls, user: u32) -> Result<(), DeletionError> {
+pub(crate) async fn remove_account(calls: &Calls, user: u32) -> Result<(), DeletionError> {
     // The account goes last, so that a removal that breaks off can be asked for again.
-    for record in Record::ALL.into_iter().filter(|record| *record != Record::Account).chain([Record::Account])
+    let inventory = calls.log.read(HubState::inventory);
+    for record in
+        inventory.into_iter().filter(|record| *record != PersonalData::Account).chain([PersonalData::Account])
     {
         erase(calls, user, Removal::Account { user }, record).await?;
     }
@@ -155,52 +126,48 @@ pub(super) async fn remove_account(calls: &Calls, user: u32) -> Result<(), Delet
 }
 
 /// Removes one kind of a user's records, as far as that needs no peer.
-async fn erase(calls: &Calls, user: u32, removal: Removal<'_>, record: Record) -> Result<(), DeletionError> {
+async fn erase(
+    calls: &Calls,
+    user: u32,
+    removal: Removal<'_>,
+    record: PersonalData,
+) -> Result<(), DeletionError> {
     catch_up(calls).await?;
     let log = &calls.log;
     let email = log.read(|state| state.accounts().of_user(user).map(|account| account.email.clone()));
     match (record, removal, email) {
-        (Record::Entries, ..) => sweep::entries(log, removal).await?,
-        (Record::Mail, _, Some(email)) => sweep::mail(log, &email).await?,
-        (Record::Sessions, Removal::User { .. }, _) => {
+        (PersonalData::Entries, ..) => sweep::entries(log, removal).await?,
+        (PersonalData::Mail, _, Some(email)) => sweep::mail(log, &email).await?,
+        (PersonalData::Sessions, Removal::User { .. }, _) => {
             sweep::log_out(log, sweep::sessions_of(log, user).await).await?
         }
-        (Record::Sessions, _, Some(email)) => {
+        (PersonalData::Sessions, _, Some(email)) => {
             sweep::log_out(log, sweep::logged_in_as(log, &email).await).await?
         }
-        (Record::Account, _, Some(email)) => {
+        (PersonalData::Account, _, Some(email)) => {
             let account = EmailKey::of(&email).0.to_vec().into();
             propose(calls, Body::RemoveAccount(v1::RemoveAccount { account })).await?;
         }
-        (Record::Images, Removal::User { keeps_messages: false, .. }, _) => {
+        (PersonalData::Images, Removal::User { keeps_messages: false, .. }, _) => {
             let group = log.group_id();
             erase_images(calls, &log.read(|state| images_of(state, group, user)), false).await?;
         }
-        (Record::Typing, Removal::User { .. }, _) => {
+        (PersonalData::Typing, Removal::User { .. }, _) => {
             for (forum, message) in log.read(|state| state.unfinished_of(user).collect::<Vec<_>>()) {
                 rows::remove(calls, forum, vec![message.get()], 0).await?;
             }
         }
         // The row of an imported user has the address from which they came.
-        (Record::User, Removal::User { .. }, _) => {
+        (PersonalData::User, Removal::User { .. }, _) => {
             let row = v1::UserStored { id: user, balance: "0.000".to_owned(), ..Default::default() };
             let rows = vec![v1::Fact { kind: Some(v1::fact::Kind::UserStored(row)) }];
             propose(calls, Body::StoreRows(v1::StoreRows { forum_id: 0, rows, newest_record: 0 })).await?;
         }
-        (
-            Record::Mail
-            | Record::Sessions
-            | Record::Account
-            | Record::Images
-            | Record::Typing
-            | Record::User,
-            ..,
-        ) => {}
-        (Record::Rows, Removal::Account { .. }, _) => {
+        (PersonalData::Rows, Removal::Account { .. }, _) => {
             rows::end_subscriptions(calls, user, |_, _| true).await?;
         }
-        // An erasure does these forum by forum, so that one whose peers are away keeps nothing else waiting.
-        (Record::Rows, ..) => {}
+        // An erasure does the rows forum by forum, so that one whose peers are away keeps nothing else waiting.
+        _ => {}
     }
     Ok(())
 }
@@ -210,9 +177,10 @@ async fn erase_from_forum(
     calls: &Calls,
     job: v1::UserErasure,
     key: ForumKey,
-    mut walk: Walk,
+    forum: ForumId,
+    mut after: u32,
 ) -> Result<ForumKey, DeletionError> {
-    let (forum, user) = (walk.forum, job.user_id);
+    let user = job.user_id;
     // A message that waits for a peer is in no row yet, and neither is one in a gap.
     let is_whole = calls.log.read(|state| {
         state.forum(forum).is_some_and(|forum| {
@@ -222,23 +190,23 @@ async fn erase_from_forum(
     // A message gets its id with its typing notice, so a reply can have a lower one than its original.
     let known = calls.log.read(|state| state.known_messages(forum));
     if let Some(known) = known.filter(|_| !job.keep_messages) {
-        let first =
-            known.with_ids(walk.after.saturating_add(1)..=u32::MAX).map(|message| message.place().0).min();
+        let first = known.with_ids(after.saturating_add(1)..=u32::MAX).map(|message| message.place().0).min();
         let later = first.into_iter().flat_map(|at_s| known.between((at_s, 0), None));
-        walk.after = later.map(|message| message.id - 1).fold(walk.after, u32::min);
+        after = later.map(|message| message.id - 1).fold(after, u32::min);
     }
     // A message that cannot be revised must not keep the user's later ones.
     let (mut removed, mut deferred, mut revised) = (BTreeSet::new(), Vec::new(), Ok(()));
+    let mut walk = calls.walk(Grant::of_hub(forum), after);
     while !job.keep_messages
-        && let Some(page) = walk.next(calls, CLIENT).await?
+        && let Some(page) = walk.next().await?
     {
         let (own, mut others): (Vec<_>, Vec<_>) =
             page.into_iter().partition(|row| row.author_id == Some(user));
         removed.extend(own.iter().map(|row| row.id));
-        rows::remove(calls, forum, own.iter().map(|row| row.id).collect(), 0).await?;
+        rows::remove_rows(calls, forum, own, 0).await?;
         others.append(&mut deferred);
-        let is_original_unread = |row: &mut v1::MessageStored| {
-            !walk.is_over() && Message::from_row(row).reply_to() > Some(walk.after)
+        let is_original_unread = |row: &mut CheckedRow| {
+            !walk.is_over() && Message::from_row(row).reply_to() > Some(walk.position().1)
         };
         deferred.extend(others.extract_if(.., is_original_unread));
         let tombstones = calls.log.read(|state| state.tombstones().clone());
@@ -246,7 +214,7 @@ async fn erase_from_forum(
         for row in others {
             let change =
                 |row: &v1::MessageStored| traces::without_traces(row, |other| other == user, is_deleted);
-            revised = revised.and(rows::revise(calls, forum, row, change).await);
+            revised = revised.and(rows::revise(calls, forum, row.into_inner(), change).await);
         }
     }
     if calls.windows.head(forum, calls.log.deadline(PROPOSE_WITHIN)).await?.1.contains(&user) {

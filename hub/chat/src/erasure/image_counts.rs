@@ -10,14 +10,14 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{HubState, command::ERASED_IMAGES_MAX, image_counts::FOUND_MAX};
 
-use super::{purge::CLIENT, rows::DeletionError, walk::Walk};
-use crate::calls::Calls;
+use super::rows::DeletionError;
+use crate::{access::Grant, calls::Calls};
 
 /// Images that are looked for in one pass through their forums.
 const IMAGES_AT_ONCE: usize = 16_384;
 
 /// Counts the images that are due. One whose forum cannot be read waits for the next pass.
-pub(super) async fn pass(calls: &Calls) -> Result<(), DeletionError> {
+pub(crate) async fn pass(calls: &Calls) -> Result<(), DeletionError> {
     let (due, forums) = calls.log.read(due);
     let mut found: BTreeMap<UploadName, Vec<v1::NamingMessage>> =
         due.keys().map(|name| (*name, Vec::new())).collect();
@@ -58,8 +58,8 @@ async fn search(
     if calls.log.read(|state| state.forum(forum).is_some_and(|forum| forum.oldest_open_task().is_some())) {
         return Err(DeletionError::Incomplete(forum));
     }
-    let mut walk = Walk::new(forum, 0);
-    while let Some(rows) = walk.next(calls, CLIENT).await? {
+    let mut walk = calls.walk(Grant::of_hub(forum), 0);
+    while let Some(rows) = walk.next().await? {
         for row in rows {
             let names: BTreeSet<_> = UploadName::each_in(&row.text)
                 .chain(UploadName::each_in(&row.html))

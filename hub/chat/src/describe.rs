@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use loop_atomjump::{Message, People};
+use loop_atomjump::{ForumWindow, Message, People};
 use loop_proto::{
     ids::ForumKey,
     sites::Scope,
@@ -52,4 +52,11 @@ impl<'a> Describer<'a> {
             role => Some(role.name()),
         }
     }
+}
+
+/// The recent authors of a forum.
+pub(crate) fn people_of(window: Option<&ForumWindow>) -> People {
+    let mut people = People::default();
+    people.learn(window.into_iter().flat_map(|window| window.active_before(None)));
+    people
 }

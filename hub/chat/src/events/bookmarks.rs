@@ -2,21 +2,26 @@
 
 use std::sync::Arc;
 
-use futures::{StreamExt, future::BoxFuture, stream};
-use loop_atomjump::{Followed, Page, ReadView, Session, follow};
+use futures::{
+    StreamExt,
+    future::{BoxFuture, ready},
+    stream,
+};
+use loop_atomjump::{Followed, Page, Session, follow};
+use loop_hub_consensus::log::AgreedLog;
 use loop_hub_gateway::{self as gateway, CallError, ClientCall, EventCursor, ForumError};
-use loop_proto::{ids::ForumId, v1};
+use loop_proto::v1;
 use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
 
 use super::{
-    events::{Batch, Follower, LOOK_WITHIN},
-    parts::Calls,
+    follow::{self, Batch, Follower, Wake},
+    forum::ForumFollower,
 };
-use crate::windows::{HubView, Missing};
+use crate::{access::Grant, calls::Calls, windows::HubView};
 
 struct Program {
-    follower: Box<Follower>,
+    follower: Box<ForumFollower>,
     followed: Followed,
     /// That of the last event.
     bookmark: v1::Bookmark,
@@ -40,16 +45,13 @@ impl Calls {
             self.log.fresh(deadline).await.map_err(CallError::from)?;
             let cursor = self.cursor_of(after.as_ref());
             self.forum_of(&call).inspect(|forum| self.traffic.read(*forum));
-            let (follower, followed) = (Follower::new(self, key, call, cursor), Followed::after(after));
+            let (follower, followed) = (ForumFollower::new(self, key, call, cursor), Followed::after(after));
             let mut program = Program { follower, followed, bookmark: v1::Bookmark::default() };
             let batch = program.follower.look(deadline).await?;
             let first = program.event(&batch, deadline).await?;
-            let following =
-                stream::try_unfold(program, async |mut program: Program| match program.next().await {
-                    // The edge tells the program to go on at another hub.
-                    Err(ForumError::Unserved(_)) => Ok(None),
-                    event => Ok(Some((event?, program))),
-                });
+            // The edge tells the program to go on at another hub.
+            let following = follow::follow(Box::new(program))
+                .filter(|event| ready(!matches!(event, Err(ForumError::Unserved(_)))));
             Ok(stream::iter([Ok(first)]).chain(following).boxed())
         })
     }
@@ -73,36 +75,49 @@ fn cursor_of(state: &HubState, after: &v1::Bookmark) -> Option<EventCursor> {
     after.cursor.parse().ok().or_else(|| (after.second > 0).then(by_time))
 }
 
-impl Program {
-    async fn next(&mut self) -> Result<v1::WatchEvent, ForumError> {
-        loop {
-            let batch = if self.followed.is_behind() { Vec::new() } else { self.follower.next().await? };
-            let event = Box::pin(self.event(&batch, Instant::now() + LOOK_WITHIN)).await?;
-            let is_empty = event.messages.is_empty() && event.hidden.is_empty() && event.changed.is_empty();
-            // A heartbeat keeps the bookmark within the retained log.
-            if !is_empty || event.gap || has(&batch, |event| event.r#type == "heartbeat") {
-                return Ok(event);
-            }
-        }
+impl Follower for Program {
+    type Item = v1::WatchEvent;
+    type Error = ForumError;
+
+    fn log(&self) -> &AgreedLog {
+        self.follower.log()
     }
 
+    async fn woken(&mut self) -> Wake {
+        if self.followed.is_behind() { Wake::Change } else { self.follower.woken().await }
+    }
+
+    async fn poll(&mut self, wake: Wake, deadline: Instant) -> Result<Option<Self::Item>, Self::Error> {
+        let batch = if self.followed.is_behind() {
+            Some(Vec::new())
+        } else {
+            self.follower.poll(wake, deadline).await?
+        };
+        let Some(batch) = batch else { return Ok(None) };
+        let event = self.event(&batch, deadline).await?;
+        let is_empty = event.messages.is_empty() && event.hidden.is_empty() && event.changed.is_empty();
+        // A heartbeat keeps the bookmark within the retained log.
+        Ok((!is_empty || event.gap || wake == Wake::Silence).then_some(event))
+    }
+}
+
+impl Program {
     /// The next new messages, and the changes in `batch`.
     async fn event(&mut self, batch: &Batch, deadline: Instant) -> Result<v1::WatchEvent, ForumError> {
-        let Follower { calls, key, session_id, from, asked, cursor, .. } = &mut *self.follower;
+        let ForumFollower { calls, key, session_id, from, asked, cursor, .. } = &mut *self.follower;
         let forum = calls.log.read(|state| state.forum_by_key(*key));
-        asked.set_place(forum, calls.log.now());
-        let (rows, is_whole) = changed_rows(calls, forum, batch, deadline).await;
+        let now = calls.log.now();
+        asked.set_place(forum, now);
+        let (_, grant) = calls.log.read(|state| Grant::of_session(state, session_id, forum, now));
+        let (rows, is_whole) = changed_rows(calls, grant, batch, deadline).await;
         let (asked, before) = (&*asked, &self.followed);
         let look = |session: Session<'_>, view: &HubView<'_>| {
-            if session.is_shut_out_of(view.forum()) {
-                return Ok::<_, Missing>(None);
-            }
             let mut changed = Page::begin(asked, session, view, rows.len());
             rows.iter().for_each(|row| changed.take(row));
-            Ok(Some((follow(asked, session, view, before)?, changed.values())))
+            Ok((follow(asked, session, view, before)?, changed.values()))
         };
-        let found = calls.look(session_id, *from, forum, deadline, look).await?;
-        let ((followed, news), mut changed) = found.ok_or(ForumError::ShutOut)?;
+        let entered = calls.enter(session_id, *from, forum, deadline, look).await?;
+        let ((followed, news), mut changed) = entered.ok_or(ForumError::ShutOut)?.found;
         let v1::WatchEvent { mut messages, bookmark, gap, changed: seen, .. } = news.unwrap_or_default();
         changed.retain(|one| messages.iter().all(|new| new.id != one.id));
         // The program may have got a message with a reaction that was taken back before the events were read.
@@ -132,16 +147,16 @@ fn has(batch: &Batch, is_wanted: impl Fn(&v1::ForumEvent) -> bool) -> bool {
 /// The rows of the messages that `batch` has changed, and whether all could be read.
 async fn changed_rows(
     calls: &Calls,
-    forum: Option<ForumId>,
+    grant: Option<Grant>,
     batch: &Batch,
     deadline: Instant,
 ) -> (Vec<v1::MessageStored>, bool) {
     let mut rows = Vec::new();
     for event in batch.iter().map(|one| &one.event) {
-        let Some((forum, message)) = forum.zip(event.message.as_ref()) else { continue };
+        let Some((grant, message)) = grant.zip(event.message.as_ref()) else { continue };
         // The program may have had the first version of a message that is new to the events.
         if event.r#type == "changed" || message.edited || !message.reactions.is_empty() {
-            match calls.windows.find_message(forum, message.id, deadline).await {
+            match calls.windows.row(grant, message.id, deadline).await {
                 Ok(row) => rows.extend(row),
                 Err(_) => return (rows, false),
             }

@@ -3,25 +3,22 @@
 use std::{net::IpAddr, sync::Arc};
 
 use futures::{
-    future::BoxFuture,
+    future::{BoxFuture, ready},
     stream::{self, BoxStream, StreamExt},
 };
 use loop_atomjump::{Call, ReadView, Session, Shown, render_change};
-use loop_hub_consensus::log::Stale;
+use loop_hub_consensus::log::{AgreedLog, Stale};
 use loop_hub_fleet::mesh::company::Seat;
 use loop_hub_gateway::{CallError, Change, ClientCall};
 use loop_proto::ids::{ForumId, ForumKey};
-use tokio::{
-    sync::watch,
-    time::{Instant, timeout},
-};
+use tokio::{sync::watch, time::Instant};
 
-use super::{
-    events::{HEARTBEAT_EVERY, LOOK_WITHIN},
-    parts::{Calls, decoded},
+use super::follow::{Follower, Wake, follow};
+use crate::{
+    calls::{Calls, decoded},
     watchers::Place,
+    windows::{HubView, Missing},
 };
-use crate::windows::{HubView, Missing};
 
 /// A browser that watches.
 struct Watching {
@@ -33,8 +30,8 @@ struct Watching {
     place: Place,
     /// Where it is counted.
     seat: Seat,
-    /// Which forum it was, the last time it was looked at.
-    forum: Option<ForumId>,
+    /// The forum and its newest record at the last look.
+    looked_at: (Option<ForumId>, u64),
     /// The list that it shows; `None` before the first look.
     shown: Option<Shown>,
 }
@@ -56,34 +53,49 @@ impl Calls {
             let (asked, place) = (decoded(&mut call), self.watchers.enter(key));
             self.log.fresh(deadline).await?;
             let (session_id, from) = (call.request.session_id, call.from);
-            let mut watching =
-                Watching { calls: self, key, session_id, from, asked, place, seat, forum: None, shown: None };
+            let mut watching = Watching {
+                calls: self,
+                key,
+                session_id,
+                from,
+                asked,
+                place,
+                seat,
+                looked_at: (None, 0),
+                shown: None,
+            };
             let mut first = watching.look(deadline).await?;
             first.take_if(|list| matches!(list, Change::List { through: now, .. } if through == Some(*now)));
-            let following =
-                stream::unfold(watching, |mut watching| async { Some((watching.next().await?, watching)) });
+            let following = follow(Box::new(watching)).filter_map(|change| ready(change.ok()));
             Ok(with_company(stream::iter(first).chain(following).boxed(), company))
         })
     }
 }
 
-impl Watching {
-    /// Waits for the next change that there is to tell.
-    async fn next(&mut self) -> Option<Change> {
-        loop {
-            // Silence must not be that of a hub which is cut off, or of a forum that was closed.
-            if timeout(HEARTBEAT_EVERY, self.place.changed()).await.is_err() {
-                self.calls.log.fresh(Instant::now() + LOOK_WITHIN).await.ok()?;
-                if self.find().0 == self.forum {
-                    continue;
-                }
-            }
-            if let Some(change) = self.look(Instant::now() + LOOK_WITHIN).await.ok()? {
-                return Some(change);
-            }
-        }
+impl Follower for Watching {
+    type Item = Change;
+    type Error = CallError;
+
+    fn log(&self) -> &AgreedLog {
+        &self.calls.log
     }
 
+    async fn woken(&mut self) -> Wake {
+        self.place.changed().await;
+        Wake::Change
+    }
+
+    async fn poll(&mut self, wake: Wake, deadline: Instant) -> Result<Option<Self::Item>, Self::Error> {
+        // A forum is closed without a sign.
+        if wake == Wake::Silence && self.find() == self.looked_at {
+            Ok(None)
+        } else {
+            self.look(deadline).await
+        }
+    }
+}
+
+impl Watching {
     /// What is new. What has happened before this call is in it, and may be in it what happens meanwhile.
     async fn look(&mut self, deadline: Instant) -> Result<Option<Change>, CallError> {
         self.place.looks();
@@ -102,7 +114,7 @@ impl Watching {
         if let Some(forum) = forum.filter(|_| self.shown.is_none()) {
             calls.traffic.read(forum);
         }
-        (self.forum, self.shown) = (forum, Some(shown));
+        (self.looked_at, self.shown) = ((forum, through), Some(shown));
         Ok(json.map(|json| Change::List { through, json }))
     }
 

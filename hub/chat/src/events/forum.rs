@@ -6,7 +6,8 @@
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use futures::{StreamExt, future::BoxFuture, stream};
-use loop_atomjump::{Call, ForumWindow, ReadView, Session, Viewer, viewer};
+use loop_atomjump::{Call, ForumWindow, Session, Viewer, viewer};
+use loop_hub_consensus::log::AgreedLog;
 use loop_hub_fleet::mesh::company::Seat;
 use loop_hub_gateway::{CallError, ClientCall, EventCursor, Events, ForumError, MessageError, SharedEvent};
 use loop_proto::{
@@ -19,33 +20,27 @@ use parking_lot::MutexGuard;
 use prost::Message as _;
 use tokio::{
     sync::watch,
-    time::{Instant, timeout_at},
+    time::{Instant, sleep_until},
 };
 
-use super::{
-    journal::{Journal, event, people_of},
-    parts::{Calls, decoded},
-    watchers::Place,
-};
+use super::follow::{Batch, Follower, HEARTBEAT_EVERY, REPLAYED_MAX, Wake, follow};
 use crate::{
+    calls::{Calls, decoded},
+    describe::people_of,
     sites::status_of,
-    windows::{HubView, Missing},
+    watchers::{
+        Place,
+        journal::{Journal, event},
+    },
+    windows::HubView,
 };
 
-/// Less than the minute after which proxies drop what is silent.
-pub(super) const HEARTBEAT_EVERY: Duration = Duration::from_secs(10);
 const TYPING_EVERY: Duration = Duration::from_secs(1);
 /// For so long, a typing event that is due waits for a message with which it can share a write.
 const TYPING_LINGER: Duration = Duration::from_millis(200);
-/// The window may have to be loaded again.
-pub(super) const LOOK_WITHIN: Duration = Duration::from_secs(5);
-/// Records of all forums that one reader may go through. Nothing is applied meanwhile.
-pub(super) const REPLAYED_MAX: u64 = 200_000;
 const CHEAP_REPLAY_MAX: u64 = 200;
 
-pub(super) type Batch = Vec<Arc<SharedEvent>>;
-
-pub(super) struct Follower {
+pub(super) struct ForumFollower {
     pub calls: Arc<Calls>,
     pub key: ForumKey,
     pub session_id: String,
@@ -56,9 +51,7 @@ pub(super) struct Follower {
     group_id: u64,
     name: String,
     place: Place,
-    /// What it was last told of who types, and from when on it may be told again.
-    typing: (Option<Arc<SharedEvent>>, Instant),
-    is_typing_due: bool,
+    typing: TypingThrottle,
     /// The version at which its status was last worked out, and that status, encoded.
     status: Option<(u64, Vec<u8>)>,
     /// The version of the rows that its list has; `None`: they were replaced while it was away.
@@ -66,6 +59,28 @@ pub(super) struct Follower {
     /// When it next looks for what changes without a sign: bans lapse, sessions log in, and crowds grow.
     check_at: Instant,
     people: Option<People>,
+}
+
+/// Tells a reader who types at most once in [`TYPING_EVERY`].
+struct TypingThrottle {
+    told: Option<Arc<SharedEvent>>,
+    next_at: Instant,
+    /// A change has been held back.
+    is_waiting: bool,
+}
+
+impl TypingThrottle {
+    /// The event, if it is news and its time has come.
+    fn pass(&mut self, typing: Arc<SharedEvent>) -> Option<Arc<SharedEvent>> {
+        let is_new =
+            self.told.as_ref().map_or(typing.event.count != Some(0), |told| told.event != typing.event);
+        self.is_waiting = is_new && Instant::now() < self.next_at;
+        if !is_new || self.is_waiting {
+            return None;
+        }
+        self.next_at = Instant::now() + TYPING_EVERY;
+        Some(self.told.insert(typing).clone())
+    }
 }
 
 /// Counts a reader among the people who show the forum, until it is dropped.
@@ -101,7 +116,7 @@ impl Calls {
         Box::pin(async move {
             let key = call.forum.ok_or(MessageError::NotFound("forum must name a forum"))?;
             self.log.fresh(deadline).await.map_err(CallError::from)?;
-            let mut follower = Follower::new(self, key, call, cursor);
+            let mut follower = ForumFollower::new(self, key, call, cursor);
             let mut first = follower.look(deadline).await?;
             follower.status_change(true);
             first.push(follower.heartbeat());
@@ -111,16 +126,49 @@ impl Calls {
                 seat.shows(true);
                 People { seat, changes, told: 0 }
             });
-            let following = stream::try_unfold(follower, async |mut follower: Box<Follower>| {
-                Ok(Some((follower.next().await?, follower)))
-            });
-            Ok(stream::iter([Ok(first)]).chain(following).boxed())
+            Ok(stream::iter([Ok(first)]).chain(follow(follower)).boxed())
         })
     }
 }
 
-impl Follower {
-    /// It is boxed, because a stream would keep several copies of it.
+impl Follower for ForumFollower {
+    type Item = Batch;
+    type Error = ForumError;
+
+    fn log(&self) -> &AgreedLog {
+        &self.calls.log
+    }
+
+    async fn woken(&mut self) -> Wake {
+        let recounted = async { self.people.as_mut()?.changes.changed().await.ok() };
+        tokio::select! {
+            biased;
+            () = self.place.changed() => Wake::Change,
+            () = sleep_until(self.typing.next_at + TYPING_LINGER), if self.typing.is_waiting => Wake::Change,
+            Some(()) = recounted => Wake::Recount,
+        }
+    }
+
+    async fn poll(&mut self, wake: Wake, deadline: Instant) -> Result<Option<Batch>, ForumError> {
+        if wake == Wake::Recount {
+            return Ok(self.people_change().map(|event| vec![event]));
+        }
+        let mut batch = self.look(deadline).await?;
+        let is_check_due = wake == Wake::Silence || Instant::now() >= self.check_at;
+        batch.extend(self.status_change(is_check_due));
+        if is_check_due {
+            self.check_at = Instant::now() + HEARTBEAT_EVERY;
+            batch.extend(self.people_change());
+        }
+        if batch.is_empty() && wake == Wake::Silence {
+            self.place.shared().journal.shrink();
+            batch.push(self.heartbeat());
+        }
+        Ok(Some(batch).filter(|batch| !batch.is_empty()))
+    }
+}
+
+impl ForumFollower {
     pub fn new(
         calls: Arc<Calls>,
         key: ForumKey,
@@ -140,8 +188,7 @@ impl Follower {
             group_id: calls.log.group_id(),
             calls,
             place,
-            typing: (None, now),
-            is_typing_due: false,
+            typing: TypingThrottle { told: None, next_at: now, is_waiting: false },
             status: None,
             rows_version,
             check_at: now + HEARTBEAT_EVERY,
@@ -151,46 +198,6 @@ impl Follower {
 
     fn heartbeat(&self) -> Arc<SharedEvent> {
         SharedEvent::new(event("heartbeat", self.cursor))
-    }
-
-    /// Waits for events. The large futures are boxed, so that an idle reader keeps little.
-    pub async fn next(&mut self) -> Result<Batch, ForumError> {
-        let quiet_until = Instant::now() + HEARTBEAT_EVERY;
-        loop {
-            let until = if self.is_typing_due { self.typing.1 + TYPING_LINGER } else { quiet_until };
-            let recounted = async { self.people.as_mut()?.changes.changed().await.ok() };
-            let is_recounted = tokio::select! {
-                biased;
-                _ = timeout_at(until, self.place.changed()) => false,
-                Some(()) = recounted => true,
-            };
-            if is_recounted {
-                match self.people_change() {
-                    Some(event) => return Ok(vec![event]),
-                    None => continue,
-                }
-            }
-            let now = Instant::now();
-            let (is_quiet, deadline) = (now >= quiet_until, now + LOOK_WITHIN);
-            if is_quiet {
-                // Silence must not be that of a hub which is cut off.
-                Box::pin(self.calls.log.fresh_soon(deadline)).await.map_err(CallError::from)?;
-            }
-            let mut batch = Box::pin(self.look(deadline)).await?;
-            let is_check_due = is_quiet || now >= self.check_at;
-            batch.extend(self.status_change(is_check_due));
-            if is_check_due {
-                self.check_at = now + HEARTBEAT_EVERY;
-                batch.extend(self.people_change());
-            }
-            if !batch.is_empty() {
-                return Ok(batch);
-            }
-            if is_quiet {
-                self.place.shared().journal.shrink();
-                return Ok(vec![self.heartbeat()]);
-            }
-        }
     }
 
     /// The event that says how many people show the forum, if that has changed.
@@ -236,9 +243,6 @@ impl Follower {
         let cursor = self.cursor.unwrap_or(now);
         let is_valid = are_rows_kept && cursor.leads_to(now);
         let look = |session: Session<'_>, view: &HubView<'_>| {
-            if session.is_shut_out_of(view.forum()) {
-                return Ok::<_, Missing>(None);
-            }
             let mut journal = MutexGuard::map(self.place.shared(), |shared| &mut shared.journal);
             log.read(|state| journal.update(state, (group_id, key), || people_of(view.window)));
             let typing = journal.typing(view.window);
@@ -255,20 +259,14 @@ impl Follower {
                 }
                 _ => Some((Vec::new(), newest)),
             };
-            Ok(Some(Found { changes, typing }))
+            Ok(Found { changes, typing })
         };
-        let found = self.calls.look(&self.session_id, self.from, forum, deadline, look).await?;
-        let Found { changes, typing } = found.ok_or(ForumError::ShutOut)?;
+        let entered = self.calls.enter(&self.session_id, self.from, forum, deadline, look).await?;
+        let Found { changes, typing } = entered.ok_or(ForumError::ShutOut)?.found;
         let (mut batch, record) =
             changes.unwrap_or_else(|| (vec![SharedEvent::new(event("reset", Some(now)))], newest));
         self.cursor = Some(EventCursor::new(record, forum, group_id));
-        let is_new =
-            self.typing.0.as_ref().map_or(typing.event.count != Some(0), |told| told.event != typing.event);
-        self.is_typing_due = is_new && Instant::now() < self.typing.1;
-        if is_new && !self.is_typing_due {
-            batch.push(typing.clone());
-            self.typing = (Some(typing), Instant::now() + TYPING_EVERY);
-        }
+        batch.extend(self.typing.pass(typing));
         Ok(batch)
     }
 }

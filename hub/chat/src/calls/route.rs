@@ -1,25 +1,39 @@
 //! Leads the visitors of a support desk to their own forums, and guests who have followed a mail's link to their session in that site,
 //! before anything else looks at their calls.
 
-use loop_atomjump::post::{Post, Recipient};
 use loop_hub_gateway::{CallError, ClientCall};
-use loop_proto::{ids::ForumKey, sites::Scope, v1::Endpoint};
-use loop_raft_store::machine::{HubState, sites::SiteRole};
+use loop_proto::{credentials::SITE, sites::Scope, v1::Endpoint};
+use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
 
 use super::parts::Calls;
-use crate::accounts::resumed_session;
+use crate::access::{check_route, own_forum, resumed_session};
 
 impl Calls {
-    /// Changes the session and the forum of a call where its site has others for this visitor.
+    /// Changes the session and the forum of a call where its site has others for this visitor, and refuses it where its chat is closed.
     pub async fn route(&self, call: &mut ClientCall, deadline: Instant) -> Result<(), CallError> {
         let named =
             ["passcode", "uniqueFeedbackId"].into_iter().filter_map(|field| call.params.non_empty(field));
         // Most names are of no site, and then none is hashed again.
-        if !named.into_iter().any(|name| Scope::of_prefix(name).is_some()) {
-            return Ok(());
+        let has_prefix = named.into_iter().any(|name| Scope::of_prefix(name).is_some());
+        let named = has_prefix.then(|| call.forum_name().and_then(Scope::of_prefix)).flatten();
+        match named {
+            Some(site) => self.lead(call, site, deadline).await?,
+            None if !call.params.has(SITE) => return Ok(()),
+            None => {}
         }
-        let Some(site) = call.forum_name().and_then(Scope::of_prefix) else { return Ok(()) };
+
+        let now = self.log.now();
+        let check = || self.log.read(|state| check_route(state, call, named, now));
+        if check().is_err() {
+            // The site may have changed a moment ago, through another hub.
+            Box::pin(self.log.fresh(deadline)).await?;
+            check()?;
+        }
+        Ok(())
+    }
+
+    async fn lead(&self, call: &mut ClientCall, site: Scope, deadline: Instant) -> Result<(), CallError> {
         let session_id = &call.request.session_id;
         // A conversation stays where it is. Anything else may have changed a moment ago, through another hub.
         let look = |state: &HubState| {
@@ -43,35 +57,8 @@ impl Calls {
             // The page keeps the name that it was asked for, because only its script knows the session.
             Some(_) if call.request.endpoint() == Endpoint::ChatPage => call.forum = None,
             Some(name) => call.set_forum(&name),
-            None => {
-                if let Some(name) = self.log.read(|state| forum_of_recipient(state, site, call)) {
-                    call.set_forum(&name);
-                }
-            }
+            None => {}
         }
         Ok(())
     }
-}
-
-/// The name of a session's forum; `None`: the site is no desk, or the session is of its team.
-pub(crate) fn own_forum(state: &HubState, site: Scope, session_id: &str) -> Option<String> {
-    if !state.sites().is_desk(site) || state.is_of_team(site, session_id) {
-        return None;
-    }
-    state
-        .conversation_forum(site, session_id)
-        .map(str::to_owned)
-        .or_else(|| state.first_forum(site, session_id))
-        // Robots have no session. They get a name that is closed to all visitors.
-        .or_else(|| Some(format!("{}/", site.site_id())))
-}
-
-/// Where a message of a desk's team must go for the visitor whom it names. They would see it nowhere else.
-fn forum_of_recipient(state: &HubState, site: Scope, call: &ClientCall) -> Option<String> {
-    let sites = state.sites();
-    let desk = sites.site(site).filter(|site| site.desk && call.request.endpoint() == Endpoint::Shout)?;
-    let Recipient::User(user) = Post::from_form(&call.params).recipient else { return None };
-    let conversation =
-        sites.conversations_of(site, user).find(|_| SiteRole::of(desk, user) == SiteRole::Visitor)?;
-    Some(sites.forum(site, ForumKey::from_bytes(&conversation.forum_key)?)?.name.clone())
 }

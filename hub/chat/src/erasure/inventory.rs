@@ -1,7 +1,7 @@
 //! All that is stored about a person or a message, and what each kind of removal leaves of it.
 //!
 //! [`describe`] and [`fate`] name every kind of entry, so a new one does not compile until exports and removals know it. A test compares
-//! [`Record`] with the table in `docs/privacy.md`.
+//! [`HubState::inventory`] with the table in `docs/privacy.md`.
 
 use std::collections::BTreeSet;
 
@@ -14,35 +14,6 @@ use loop_raft_store::machine::{
 
 /// Stands for an address in a site's log whose account is gone, if its user is not known.
 const REMOVED_ACCOUNT: &str = "(removed account)";
-
-/// The kinds of what is stored about a person.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Record {
-    /// Those of the table of sites.
-    Entries,
-    Mail,
-    Sessions,
-    Account,
-    Images,
-    Typing,
-    User,
-    /// Messages, reactions, names in replies, and subscriptions.
-    Rows,
-}
-
-impl Record {
-    /// In the order of their erasure: the account goes after all that is found by its address.
-    pub const ALL: [Self; 8] = [
-        Self::Entries,
-        Self::Mail,
-        Self::Sessions,
-        Self::Account,
-        Self::Images,
-        Self::Typing,
-        Self::User,
-        Self::Rows,
-    ];
-}
 
 /// What goes.
 #[derive(Clone, Copy)]
@@ -232,7 +203,7 @@ fn of_ban(state: &HubState, scope: Scope, ban: &v1::SiteBan, removal: Removal<'_
 }
 
 /// The hash that a user's ban keeps: the first that it has got, so that no change of address sheds it. 0: there is none.
-pub(super) fn banned_identity(state: &HubState, scope: Scope, user: u32) -> u64 {
+pub(crate) fn banned_identity(state: &HubState, scope: Scope, user: u32) -> u64 {
     match state.sites().get(&Key::new(scope, Kind::Ban, user.into())).map(|entry| &entry.value) {
         Some(Value::Ban(ban)) if ban.identity != 0 => ban.identity,
         _ => state.identity_hash(scope, user).filter(|_| state.level() >= level::INVENTORY).unwrap_or(0),
@@ -285,7 +256,7 @@ fn label(user: u32) -> String {
 }
 
 /// For an export: the kind and the text of an entry that is about a user.
-pub(super) fn describe(state: &HubState, entry: &Entry, user: u32) -> Option<(&'static str, String)> {
+pub(crate) fn describe(state: &HubState, entry: &Entry, user: u32) -> Option<(&'static str, String)> {
     let (kind, is_theirs, text) = match &entry.value {
         Value::Site(site) => {
             (SiteRole::of(site, user).name(), SiteRole::of(site, user) > SiteRole::Visitor, "")
@@ -339,7 +310,7 @@ pub(super) fn describe(state: &HubState, entry: &Entry, user: u32) -> Option<(&'
 
 #[cfg(test)]
 mod tests {
-    use loop_raft_store::machine::{Bounds, apply_command};
+    use loop_raft_store::machine::{Bounds, PersonalData, apply_command};
 
     use super::*;
 
@@ -446,18 +417,19 @@ mod tests {
     fn the_privacy_page_lists_the_inventory() {
         let (state, ann) = state();
         let names = |record| match record {
-            Record::Entries => entries_of(ann)
+            PersonalData::Entries => entries_of(ann)
                 .iter()
                 .map(|entry| describe(&state, entry, ann).unwrap().0)
                 .chain(["owner"])
                 .collect(),
-            Record::Mail => vec!["mail"],
-            Record::Sessions => vec!["session"],
-            Record::Account => vec!["email"],
-            Record::Images => vec!["images"],
-            Record::Typing => vec!["typing"],
-            Record::User => vec!["user_id"],
-            Record::Rows => vec!["messages", "reactions", "subscribed"],
+            PersonalData::Mail => vec!["mail"],
+            PersonalData::Sessions => vec!["session"],
+            PersonalData::Account => vec!["email"],
+            PersonalData::Images => vec!["images"],
+            PersonalData::Typing => vec!["typing"],
+            PersonalData::User => vec!["user_id"],
+            PersonalData::Rows => vec!["messages", "reactions", "subscribed"],
+            _ => panic!("{record:?} needs a row in the page, and a step in erasures and exports"),
         };
         let rows =
             include_str!("../../../../docs/privacy.md").lines().filter_map(|line| line.strip_prefix("| "));
@@ -465,6 +437,6 @@ mod tests {
             .flat_map(|row| row.split('|').nth(3))
             .flat_map(|cell| cell.split('`').skip(1).step_by(2))
             .collect();
-        assert_eq!(listed, Record::ALL.into_iter().flat_map(names).collect());
+        assert_eq!(listed, state.inventory().into_iter().flat_map(names).collect());
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::future::try_join_all;
 use loop_atomjump::restored;
 use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError, Stale};
 use loop_hub_gateway::{CallError, SiteError};
@@ -12,27 +13,29 @@ use loop_proto::{
 use loop_raft_store::machine::{HubState, level};
 use tokio::time::{Instant, timeout_at};
 
-use super::context::not_changed;
-use crate::calls::Calls;
+use crate::{
+    access::Grant,
+    calls::{Calls, not_changed},
+    windows::CheckedRow,
+};
 
 /// So long a request waits for its deletion; the leader does the rest.
 const WAIT: Duration = Duration::from_secs(4);
 const REMOVALS_AT_ONCE: usize = 100;
+const CONFIRMATIONS_AT_ONCE: usize = 16;
 /// How often a reply or a reaction is read again because somebody else has changed its message first.
 const REVISION_TRIES: usize = 5;
 
 /// Why a deletion is not finished.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum DeletionError {
+pub(crate) enum DeletionError {
     #[error("the hubs have not agreed on a step: {0}")]
     Propose(#[from] ProposeError),
     #[error("messages cannot be read: {0}")]
     Read(#[from] CallError),
     #[error("{0} has a gap, or messages that wait for a peer")]
     Incomplete(ForumId),
-    #[error(
-        "message {1} of {0} keeps changing or cannot be verified, and has a reaction or a name that is to go"
-    )]
+    #[error("message {1} of {0} keeps changing or cannot be verified, and may have something that is to go")]
     Unverified(ForumId, u32),
 }
 
@@ -53,7 +56,7 @@ impl From<DeletionError> for SiteError {
 }
 
 /// Works on a stored deletion for a while. The reply says whether something is left for the leader, and why.
-pub(super) async fn attempt(
+pub(crate) async fn attempt(
     deadline: Instant,
     job: impl Future<Output = Result<(), DeletionError>>,
 ) -> v1::SiteReply {
@@ -65,13 +68,13 @@ pub(super) async fn attempt(
     v1::SiteReply { pending: true, pending_reason, ..Default::default() }
 }
 
-pub(super) async fn unsubscribe(calls: &Calls, forum: ForumId, user_id: u32) -> Result<(), ProposeError> {
+pub(crate) async fn unsubscribe(calls: &Calls, forum: ForumId, user_id: u32) -> Result<(), ProposeError> {
     let end = v1::Subscribe { forum_id: forum.get(), user_id, active: false, ..Default::default() };
     calls.log.propose(Body::Subscribe(end), PROPOSE_WITHIN).await
 }
 
 /// Unsubscribes a user from those forums that `is_meant` picks, also while their peers are away.
-pub(super) async fn end_subscriptions(
+pub(crate) async fn end_subscriptions(
     calls: &Calls,
     user: u32,
     is_meant: impl Fn(&HubState, ForumKey) -> bool,
@@ -90,12 +93,39 @@ pub(super) async fn end_subscriptions(
     Ok(())
 }
 
-pub(super) async fn catch_up(calls: &Calls) -> Result<(), Stale> {
+pub(crate) async fn catch_up(calls: &Calls) -> Result<(), Stale> {
     calls.log.fresh(calls.log.deadline(PROPOSE_WITHIN)).await
 }
 
-/// `expired_before_s`: as in `RemoveMessages`.
-pub(super) async fn remove(
+/// Deletes rows that were chosen by their author or their date. One volunteer's word is not enough for that.
+pub(crate) async fn remove_rows(
+    calls: &Calls,
+    forum: ForumId,
+    rows: Vec<CheckedRow>,
+    expired_before_s: u64,
+) -> Result<(), DeletionError> {
+    let (certain, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(CheckedRow::is_certain);
+    remove(calls, forum, certain.iter().map(|row| row.id).collect(), expired_before_s).await?;
+    for rows in others.chunks(CONFIRMATIONS_AT_ONCE) {
+        let confirmed = try_join_all(rows.iter().map(|row| confirm(calls, forum, row))).await?;
+        remove(calls, forum, confirmed, expired_before_s).await?;
+    }
+    Ok(())
+}
+
+/// The id of a row whose author and date an anchor or most copies confirm.
+async fn confirm(calls: &Calls, forum: ForumId, row: &CheckedRow) -> Result<u32, DeletionError> {
+    let origin =
+        |row: &v1::MessageStored| (row.author_id.unwrap_or(0), row.author_address.clone(), row.shouted_at_s);
+    let agreed = calls.windows.agreed_message(forum, row.id, calls.log.deadline(PROPOSE_WITHIN)).await?;
+    agreed
+        .filter(|agreed| origin(agreed) == origin(row))
+        .map(|row| row.id)
+        .ok_or(DeletionError::Unverified(forum, row.id))
+}
+
+/// Deletes messages that the hubs' own state names. `expired_before_s`: as in `RemoveMessages`.
+pub(crate) async fn remove(
     calls: &Calls,
     forum: ForumId,
     ids: Vec<u32>,
@@ -110,7 +140,7 @@ pub(super) async fn remove(
 }
 
 /// Replaces somebody else's message by what `change` makes of it.
-pub(super) async fn revise(
+pub(crate) async fn revise(
     calls: &Calls,
     forum: ForumId,
     row: v1::MessageStored,
@@ -135,7 +165,7 @@ pub(super) async fn revise(
         let deadline = calls.log.deadline(PROPOSE_WITHIN);
         let (row, read_at) = match (&known, read.take(), read_at) {
             (Some(_), Some(row), _) => (Some(row), 0),
-            (Some(_), None, _) => (calls.windows.find_message(forum, id, deadline).await?, 0),
+            (Some(_), None, _) => (calls.windows.row(Grant::of_hub(forum), id, deadline).await?, 0),
             (None, _, Some(read_at)) => (calls.windows.agreed_message(forum, id, deadline).await?, read_at),
             (None, _, None) => break,
         };

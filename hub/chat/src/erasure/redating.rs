@@ -13,15 +13,12 @@ use loop_proto::{
 use loop_raft_store::machine::{Forum, HubState};
 use tokio::task::yield_now;
 
-use super::{
-    purge::{CLIENT, PORTION},
-    walk::Walk,
-};
-use crate::calls::Calls;
+use super::purge::PORTION;
+use crate::{access::Grant, calls::Calls};
 
 /// What a leader remembers between two passes.
 #[derive(Default)]
-pub(super) struct Redating {
+pub(crate) struct Redating {
     /// The log had been set back by so much when a pass last found no message in the future.
     done_ms: u64,
 }
@@ -79,15 +76,18 @@ fn first_in_future(state: &HubState, forum: &Forum) -> Option<u32> {
 }
 
 async fn redate(calls: &Calls, forum: ForumId, first: u32) -> Result<(), RedateError> {
-    let mut walk = Walk::new(forum, first - 1);
-    while let Some(rows) = walk.next(calls, CLIENT).await? {
+    let mut walk = calls.walk(Grant::of_hub(forum), first - 1);
+    while let Some(rows) = walk.next().await? {
         // An unfinished message gets a new date when it is finished.
         for row in rows.into_iter().filter(|row| row.status() == v1::MessageStatus::Final) {
             let revision = calls.log.read(|state| {
                 let known =
                     state.known_messages(forum).filter(|_| row.shouted_at_s > state.now().seconds())?;
                 let fingerprint = known.fingerprint(&row).hash;
-                let row = v1::MessageStored { shouted_at_s: state.clock().set_back_to().seconds(), ..row };
+                let row = v1::MessageStored {
+                    shouted_at_s: state.clock().set_back_to().seconds(),
+                    ..row.into_inner()
+                };
                 Some(v1::ReviseMessage { message: Some(restored(row)), fingerprint, ..Default::default() })
             });
             if let Some(revision) = revision {

@@ -3,15 +3,10 @@
 //! The job is an entry in the replicated state, and each step can be repeated, so any hub can begin it and any leader finish it. It reads
 //! one page and proposes one small command at a time, so other forums wait for no more than that.
 
-use std::{
-    cmp::Reverse,
-    collections::BTreeSet,
-    net::{IpAddr, Ipv4Addr},
-};
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use loop_atomjump::{Message, traces};
 use loop_hub_consensus::log::PROPOSE_WITHIN;
-use loop_hub_gateway::CallError;
 use loop_proto::{
     ids::{ForumId, ForumKey},
     sites::Scope,
@@ -21,23 +16,24 @@ use loop_raft_store::machine::{
     HubState,
     sites::{Entry, Kind, Value},
 };
-use tokio::{task::yield_now, time::Instant};
+use tokio::task::yield_now;
 
 use super::{
     inventory::Removal,
     rows::{self, DeletionError, catch_up},
     sweep,
-    walk::{PAGE_WITHIN, in_window},
 };
-use crate::calls::Calls;
+use crate::{
+    access::Grant,
+    calls::Calls,
+    windows::{CheckedRow, Walk},
+};
 
 /// Forums that are looked up while the state is locked.
-pub(super) const PORTION: usize = 1024;
-/// Purges take their turns for pages like one more client.
-pub(super) const CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+pub(crate) const PORTION: usize = 1024;
 
 /// Goes through the forums that are not `done`. One that fails does not keep the others waiting.
-pub(super) async fn run(
+pub(crate) async fn run(
     calls: &Calls,
     entry: &Entry,
     done: &mut BTreeSet<ForumKey>,
@@ -62,7 +58,7 @@ pub(super) async fn run(
 }
 
 /// A site's forums with the time of their newest messages, the latest first.
-pub(super) async fn forums_by_activity(calls: &Calls, site: Scope) -> Vec<(u64, ForumKey)> {
+pub(crate) async fn forums_by_activity(calls: &Calls, site: Scope) -> Vec<(u64, ForumKey)> {
     let sites = calls.log.read(|state| state.sites().clone());
     let mut forums: Vec<_> =
         sites.of_kind(site, Kind::Forum).map(|entry| (0, ForumKey(entry.key.id))).collect();
@@ -89,25 +85,17 @@ async fn purge_forum(calls: &Calls, key: ForumKey, purge: &v1::Purge) -> Result<
     };
     let Some((forum, is_whole)) = calls.log.read(look) else { return Ok(()) };
     let mut left = Left { quotes: Vec::new(), revised: Ok(()) };
-    if calls.placement.is_deserted(forum) {
-        let (rows, has_all) = in_window(calls, forum, Instant::now() + PAGE_WITHIN).await?;
+    let grant = Grant::of_hub(forum);
+    let mut walk = Walk::down(&calls.windows, grant, (u32::MAX.into(), u32::MAX))
+        .deserted(calls.placement.is_deserted(forum));
+    while let Some(rows) = walk.next().await? {
         purge_rows(calls, forum, rows, purge, &mut left).await?;
-        has_all.then_some(()).ok_or(CallError::NoPeer)?;
-    } else {
-        let mut below = Some((u64::from(u32::MAX), u32::MAX));
-        while let Some(place) = below {
-            let page =
-                calls.windows.messages_below(CLIENT, forum, place, Instant::now() + PAGE_WITHIN).await?;
-            below =
-                page.messages.last().filter(|_| !page.is_complete).map(|last| (last.shouted_at_s, last.id));
-            purge_rows(calls, forum, page.messages, purge, &mut left).await?;
-        }
     }
     // A reply is read before its original, so only now is it known which names have to go.
     catch_up(calls).await?;
     let tombstones = calls.log.read(|state| state.tombstones().clone());
     for (reply, _) in left.quotes.into_iter().filter(|(_, original)| tombstones.has_message(key, *original)) {
-        if let Some(row) = calls.windows.find_message(forum, reply, Instant::now() + PAGE_WITHIN).await? {
+        if let Some(row) = calls.windows.row(grant, reply, calls.log.deadline(PROPOSE_WITHIN)).await? {
             let without_name = |row: &_| traces::without_traces(row, |_| false, |_| true);
             left.revised = left.revised.and(rows::revise(calls, forum, row, without_name).await);
         }
@@ -127,7 +115,7 @@ struct Left {
 async fn purge_rows(
     calls: &Calls,
     forum: ForumId,
-    all: Vec<v1::MessageStored>,
+    all: Vec<CheckedRow>,
     purge: &v1::Purge,
     left: &mut Left,
 ) -> Result<(), DeletionError> {
@@ -137,8 +125,8 @@ async fn purge_rows(
         let author = row.author_id.filter(|user| *user != 0).or((row.author_address == robots).then_some(0));
         row.id < purge.before_message_id && author.is_some_and(is_purged)
     });
-    rows::remove(calls, forum, own.iter().map(|row| row.id).collect(), 0).await?;
-    for row in others {
+    rows::remove_rows(calls, forum, own, 0).await?;
+    for row in others.into_iter().map(CheckedRow::into_inner) {
         let is_named = traces::without_traces(&row, |_| false, |_| true).is_some();
         left.quotes.extend(
             Message::from_row(&row).reply_to().filter(|_| is_named).map(|original| (row.id, original)),

@@ -14,7 +14,7 @@ use loop_proto::{
 use loop_raft_store::machine::{HubState, Record};
 use prost::Message as _;
 
-use super::describe::Describer;
+use crate::describe::Describer;
 
 /// Events that a reader may be behind before it gets a reset.
 const ENTRIES_MAX: usize = 1000;
@@ -46,7 +46,7 @@ impl Entry {
 
 /// See the module.
 #[derive(Default)]
-pub(super) struct Journal {
+pub(crate) struct Journal {
     /// It has every change after this record; `None`: nobody follows it yet.
     from: Option<u64>,
     /// Whose records it has. A name that is closed and opened again is another forum.
@@ -62,7 +62,7 @@ pub(super) struct Journal {
 }
 
 /// An event of a type without fields.
-pub(super) fn event(kind: &str, cursor: Option<EventCursor>) -> v1::ForumEvent {
+pub(crate) fn event(kind: &str, cursor: Option<EventCursor>) -> v1::ForumEvent {
     v1::ForumEvent {
         r#type: kind.to_owned(),
         cursor: cursor.map(|cursor| cursor.to_string()),
@@ -70,15 +70,8 @@ pub(super) fn event(kind: &str, cursor: Option<EventCursor>) -> v1::ForumEvent {
     }
 }
 
-/// The recent authors of a forum.
-pub(super) fn people_of(window: Option<&ForumWindow>) -> People {
-    let mut people = People::default();
-    people.learn(window.into_iter().flat_map(|window| window.active_before(None)));
-    people
-}
-
 /// Whether a record's facts only begin or end typing notices.
-pub(super) fn is_only_typing(record: &Record) -> bool {
+pub(crate) fn is_only_typing(record: &Record) -> bool {
     let is_notice = |fact: &v1::Fact| match &fact.kind {
         Some(Kind::MessageStored(row)) => row.status() == v1::MessageStatus::Typing,
         Some(Kind::MessageHidden(_)) => true,

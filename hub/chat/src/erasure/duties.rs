@@ -19,14 +19,8 @@ use loop_raft_store::machine::{
 };
 use tokio::time::{Instant, sleep};
 
-use super::{
-    erasure, image_counts,
-    purge::{self, CLIENT},
-    redating::Redating,
-    retention::Expiry,
-    walk::Walk,
-};
-use crate::calls::Calls;
+use super::{expiry::Expiry, image_counts, purge, redating::Redating, users};
+use crate::{access::Grant, calls::Calls};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Until then, the hub that has begun a deletion is still at it.
@@ -39,7 +33,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 const INDEXED_AT_ONCE: usize = 64;
 
 /// Runs for as long as the hub does.
-pub(super) async fn run(calls: &Calls, raft: &HubRaftNode) {
+pub(crate) async fn run(calls: &Calls, raft: &HubRaftNode) {
     tokio::join!(resume(calls, raft), maintain(calls, raft));
 }
 
@@ -67,7 +61,7 @@ async fn resume(calls: &Calls, raft: &HubRaftNode) {
         for entry in due {
             let done = progress.entry(entry.key).or_default();
             let result = match &entry.value {
-                Value::Erasure(job) => erasure::run(calls, job, done).await,
+                Value::Erasure(job) => users::run(calls, job, done).await,
                 _ => purge::run(calls, &entry, done).await,
             };
             if let Err(error) = result
@@ -110,8 +104,8 @@ async fn index_authors(calls: &Calls, forum: ForumId) -> Option<()> {
     (is_whole && !calls.placement.is_deserted(forum)).then_some(())?;
     let (_, subscribers) = calls.windows.head(forum, calls.log.deadline(PROPOSE_WITHIN)).await.ok()?;
     let mut first: BTreeMap<u32, u32> = subscribers.into_iter().map(|user| (user, u32::MAX)).collect();
-    let mut walk = Walk::new(forum, 0);
-    while let Some(rows) = walk.next(calls, CLIENT).await.ok()? {
+    let mut walk = calls.walk(Grant::of_hub(forum), 0);
+    while let Some(rows) = walk.next().await.ok()? {
         for row in &rows {
             for user in traces::participants(row) {
                 first.entry(user).and_modify(|id| *id = row.id.min(*id)).or_insert(row.id);

@@ -7,8 +7,13 @@ use std::{
     sync::Arc,
 };
 
-use futures::{StreamExt, future::BoxFuture, stream};
-use loop_atomjump::{Audience, Message, People};
+use futures::{
+    StreamExt,
+    future::{BoxFuture, ready},
+    stream,
+};
+use loop_atomjump::{People, Viewer, fake_ip};
+use loop_hub_consensus::log::AgreedLog;
 use loop_hub_fleet::mesh::company::Seat;
 use loop_hub_gateway::{CallError, EventCursor, Events, SharedEvent, SiteError};
 use loop_proto::{
@@ -20,15 +25,20 @@ use loop_raft_store::machine::{
     HubState, Record,
     sites::{Entry, Key, Kind, SiteRole, Sites, Value},
 };
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
-use super::{
-    events::{Batch, HEARTBEAT_EVERY, LOOK_WITHIN, REPLAYED_MAX},
-    journal::{Journal, event, people_of},
-    parts::Calls,
-    watchers::{Place, key_of_site},
+use super::follow::{Batch, Follower, REPLAYED_MAX, Wake, follow};
+use crate::{
+    calls::Calls,
+    describe::people_of,
+    inbox_items::{arrival, conversation_id, item_id},
+    sites::NO_SITE,
+    watchers::{
+        Place,
+        journal::{Journal, event},
+        key_of_site,
+    },
 };
-use crate::sites::{NO_SITE, arrival, conversation_id, item_id};
 
 /// A position beyond the log, which gets a reset.
 const LOST: u64 = u64::MAX;
@@ -94,11 +104,28 @@ impl Calls {
             };
             let mut first = follower.look(deadline).await?;
             first.push(follower.heartbeat());
-            let following = stream::unfold(follower, async |mut follower| {
-                Some((Ok(follower.next().await.ok()?), follower))
-            });
+            let following = follow(Box::new(follower)).filter_map(|batch| ready(batch.ok().map(Ok)));
             Ok(stream::iter([Ok(first)]).chain(following).boxed())
         })
+    }
+}
+
+impl Follower for SiteFollower {
+    type Item = Batch;
+    type Error = SiteError;
+
+    fn log(&self) -> &AgreedLog {
+        &self.calls.log
+    }
+
+    async fn woken(&mut self) -> Wake {
+        self.place.changed().await;
+        Wake::Change
+    }
+
+    async fn poll(&mut self, wake: Wake, deadline: Instant) -> Result<Option<Self::Item>, Self::Error> {
+        let batch = Some(self.look(deadline).await?).filter(|batch| !batch.is_empty());
+        Ok(batch.or_else(|| (wake == Wake::Silence).then(|| vec![self.heartbeat()])))
     }
 }
 
@@ -109,23 +136,6 @@ impl SiteFollower {
 
     fn heartbeat(&self) -> Arc<SharedEvent> {
         SharedEvent::new(event("heartbeat", Some(self.cursor())))
-    }
-
-    async fn next(&mut self) -> Result<Batch, SiteError> {
-        let quiet_until = Instant::now() + HEARTBEAT_EVERY;
-        loop {
-            let is_quiet = timeout(quiet_until - Instant::now(), self.place.changed()).await.is_err();
-            let deadline = Instant::now() + LOOK_WITHIN;
-            if is_quiet {
-                // Silence must not be that of a hub which is cut off.
-                self.calls.log.fresh_soon(deadline).await.map_err(CallError::from)?;
-            }
-            match self.look(deadline).await? {
-                batch if !batch.is_empty() => return Ok(batch),
-                _ if is_quiet => return Ok(vec![self.heartbeat()]),
-                _ => {}
-            }
-        }
     }
 
     async fn look(&mut self, deadline: Instant) -> Result<Batch, SiteError> {
@@ -182,7 +192,7 @@ impl SiteFollower {
 
     fn role(&self, state: &HubState) -> Result<SiteRole, SiteError> {
         let role = state.site_role(self.site, &self.session_id);
-        let is_allowed = role >= SiteRole::Moderator || state.bot(self.site, &self.session_id).is_some();
+        let is_allowed = state.is_of_team(self.site, &self.session_id);
         state.sites().site(self.site).filter(|_| is_allowed).map(|_| role).ok_or(NO_SITE)
     }
 
@@ -208,11 +218,8 @@ impl SiteFollower {
         state: &HubState,
         mut people: BTreeMap<ForumId, People>,
     ) -> Option<Vec<v1::ForumEvent>> {
-        let (user, mut events) = (state.user_of(&self.session_id), Vec::new());
-        let sees = |row: &v1::MessageStored| {
-            let Message { author, audience, .. } = Message::from_row(row);
-            user.is_some_and(|user| author.id == Some(user) || audience == Audience::User(user))
-        };
+        let (address, mut events) = (fake_ip(self.session_id.as_bytes()), Vec::new());
+        let viewer = Viewer { user: state.user_of(&self.session_id), ip: &address, group: None };
         for (forum, records) in self.records(state)? {
             let (key, mut journal) =
                 (state.forum(forum)?.key, Journal::replayed(self.record, records.into_iter()));
@@ -222,7 +229,7 @@ impl SiteFollower {
                 cursor: None,
                 ..one.event.clone()
             };
-            events.extend(journal.since(self.record, sees)?.0.into_iter().map(named));
+            events.extend(journal.since(self.record, |row| viewer.sees(row))?.0.into_iter().map(named));
         }
         Some(events)
     }

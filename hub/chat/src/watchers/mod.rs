@@ -3,6 +3,9 @@
 //! Soft state of the hub that holds the connections. Says that there is something new; what it is, is read when it is shown, from the
 //! forum's window or its journal.
 
+pub(crate) mod fan_out;
+pub(crate) mod journal;
+
 use std::{
     collections::HashMap,
     sync::{
@@ -16,7 +19,7 @@ use loop_raft_store::machine::Record;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
-use super::{
+use self::{
     fan_out::{FanOut, Urgency},
     journal::{Journal, is_only_typing},
 };
@@ -32,7 +35,7 @@ pub struct Watchers {
 
 /// What the watchers of one forum share.
 #[derive(Default)]
-pub(super) struct Shared {
+pub(crate) struct Shared {
     pub journal: Journal,
     /// Its site, as the last of them has found it.
     pub scope: Option<Scope>,
@@ -101,7 +104,7 @@ impl Watchers {
     }
 
     /// Whether a reader who was away since this record may have missed rows that came without records.
-    pub(super) fn were_rows_replaced_after(&self, record: u64) -> bool {
+    pub(crate) fn were_rows_replaced_after(&self, record: u64) -> bool {
         record < self.rows_replaced_at.load(Ordering::Relaxed)
     }
 
@@ -136,7 +139,7 @@ impl Watchers {
 }
 
 impl Place {
-    pub(super) fn shared(&self) -> MutexGuard<'_, Shared> {
+    pub(crate) fn shared(&self) -> MutexGuard<'_, Shared> {
         self.shared.lock()
     }
 

@@ -70,8 +70,8 @@ fn plan(
     (changes, end)
 }
 
-/// The keys of the sessions that `list` finds in each portion. Applying the log goes on between these.
-pub(super) async fn sessions(log: &AgreedLog, list: impl Fn(&HubState, usize) -> Vec<String>) -> Vec<String> {
+/// What `list` finds in each portion of the sessions. Applying the log goes on between these.
+pub(crate) async fn sessions<T>(log: &AgreedLog, list: impl Fn(&HubState, usize) -> Vec<T>) -> Vec<T> {
     let mut sessions = Vec::new();
     for portion in 0..PORTIONS {
         sessions.extend(log.read(|state| list(state, portion)));
@@ -81,7 +81,7 @@ pub(super) async fn sessions(log: &AgreedLog, list: impl Fn(&HubState, usize) ->
 }
 
 /// A user's sessions, also those that have ended with a password, and still have the account's address.
-pub(super) async fn sessions_of(log: &AgreedLog, user: u32) -> Vec<String> {
+pub(crate) async fn sessions_of(log: &AgreedLog, user: u32) -> Vec<String> {
     sessions(log, |state, portion| {
         state.sessions_of(user, portion).map(|key| key.as_str().to_owned()).collect()
     })

@@ -1,0 +1,52 @@
+//! Keeps a reply as private as the message that it answers.
+
+use loop_atomjump::{Audience, Message, post::Recipient};
+use loop_hub_gateway::{AccessRefusal, CallError};
+use loop_proto::{ids::ForumKey, v1};
+use loop_raft_store::machine::HubState;
+
+/// The message that a post answers.
+#[derive(Default)]
+pub(crate) enum Original {
+    /// The post is no reply, is in the log already, or will be refused.
+    #[default]
+    Unneeded,
+    /// The forum has no such message.
+    Missing,
+    /// No copy of it can be read now.
+    Unreadable(CallError),
+    /// The post's author may read it.
+    Visible(Box<v1::MessageStored>),
+    /// It is private to others.
+    Hidden(Box<v1::MessageStored>),
+}
+
+/// Whom a reply is for that names no recipient.
+pub(crate) fn recipient_of_reply(
+    state: &HubState,
+    session_id: &str,
+    forum: ForumKey,
+    original: &Original,
+) -> Result<Recipient, CallError> {
+    let (site, user) = (state.sites().of_forum(forum), state.user_of(session_id));
+    let row = match original {
+        Original::Unneeded | Original::Missing => return Ok(Recipient::Everybody),
+        Original::Unreadable(error) => return Err(error.clone()),
+        Original::Visible(row) => row,
+        // The team reads visitors' questions in its inbox.
+        Original::Hidden(row) if site.is_some_and(|site| state.is_of_team(site, session_id)) => row,
+        Original::Hidden(_) => return Err(AccessRefusal::PrivateReply.into()),
+    };
+
+    let Message { author, audience, .. } = Message::from_row(row);
+    let conversation = site.zip(user).and_then(|(site, user)| state.sites().conversation(site, user, forum));
+    let recipient = match audience {
+        Audience::Everybody => Some(Recipient::Everybody),
+        _ if conversation.is_some_and(|own| own.message_ids.contains(&row.id)) => Some(Recipient::Staff),
+        _ if author.id != user => author.id.map(Recipient::User),
+        Audience::Subscribers => Some(Recipient::Staff),
+        Audience::User(other) => Some(Recipient::User(other)),
+        _ => None,
+    };
+    Ok(recipient.ok_or(AccessRefusal::PrivateReply)?)
+}

@@ -1,0 +1,111 @@
+//! Which forum and which session stand in for those that a call names, and which calls lead nowhere.
+
+use std::sync::Arc;
+
+use data_encoding::HEXLOWER;
+use loop_atomjump::post::Recipient;
+use loop_hub_gateway::{AccessRefusal, ClientCall};
+use loop_proto::{
+    credentials::SITE,
+    ids::{ForumKey, HubTime},
+    sites::Scope,
+    v1::{self, Endpoint},
+};
+use loop_raft_store::machine::{
+    Exclusion, HubState, Principal,
+    sites::{Kind, SiteRole},
+};
+use sha2::{Digest, Sha256};
+
+/// Refuses what only the name of a call's forum, or the site that it states, can tell. `named` is the site whose id begins that name.
+pub(crate) fn check_route(
+    state: &HubState,
+    call: &ClientCall,
+    named: Option<Scope>,
+    now: HubTime,
+) -> Result<(), AccessRefusal> {
+    use Endpoint::{ChatPage, ClearPass, ClearPassPhone, Confirm, LoggedStatus, Logout, Session};
+    // These have no messages. The page must load to say that it is closed, and its owner must be able to log in.
+    let is_exempt = matches!(
+        call.request.endpoint(),
+        ChatPage | ClearPass | ClearPassPhone | Confirm | LoggedStatus | Logout | Session
+    );
+    let Some(key) = call.forum.filter(|_| !is_exempt) else { return Ok(()) };
+    let (sites, session_id) = (state.sites(), &call.request.session_id);
+    let joined = sites.of_forum(key);
+    let site = joined.or_else(|| named.filter(|site| sites.site(*site).is_some()));
+
+    if call.params.non_empty(SITE).is_some_and(|stated| site.is_none_or(|site| site.0 != stated)) {
+        return Err(AccessRefusal::UnknownSite);
+    }
+    if site.is_some_and(|site| {
+        sites.is_desk(site) && call.has_weak_session() && !state.is_of_team(site, session_id)
+    }) {
+        return Err(AccessRefusal::WeakSession);
+    }
+    if joined.is_some() {
+        return Ok(());
+    }
+    match state.access(Principal::Session(state.session(session_id).map(Arc::as_ref)), key, named, now) {
+        Ok(_) | Err(Exclusion::Password) => Ok(()),
+        // Nobody has opened it, so it has nothing to hide, and a write asks again.
+        Err(_) if site.is_some() && state.forum_by_key(key).is_none() => Ok(()),
+        Err(_) => Err(AccessRefusal::Closed),
+    }
+}
+
+/// The name of a session's forum; `None`: the site is no desk, or the session is of its team.
+pub(crate) fn own_forum(state: &HubState, site: Scope, session_id: &str) -> Option<String> {
+    if !state.sites().is_desk(site) || state.is_of_team(site, session_id) {
+        return None;
+    }
+    state
+        .conversation_forum(site, session_id)
+        .map(str::to_owned)
+        .or_else(|| state.first_forum(site, session_id))
+        // Robots have no session. They get a name that is closed to all visitors.
+        .or_else(|| Some(format!("{}/", site.site_id())))
+}
+
+/// Where a message of a desk's team must go for the visitor whom it names. They would see it nowhere else.
+pub(crate) fn forum_of_recipient(
+    state: &HubState,
+    call: &ClientCall,
+    recipient: Recipient,
+) -> Option<String> {
+    let (sites, site) = (state.sites(), Scope::of_prefix(call.forum_name()?)?);
+    let desk =
+        sites.site(site).filter(|desk| desk.desk && state.is_of_team(site, &call.request.session_id))?;
+    let Recipient::User(user) = recipient else { return None };
+    let conversation =
+        sites.conversations_of(site, user).find(|_| SiteRole::of(desk, user) == SiteRole::Visitor)?;
+    Some(sites.forum(site, ForumKey::from_bytes(&conversation.forum_key)?)?.name.clone())
+}
+
+/// The key of the session that a link has given a browser.
+///
+/// The page that a link opens can read its token. No browser's id hashes to this key, and only hubs can compute it. So the guest's
+/// other sites, and an account that they make later, stay out of that page's reach.
+pub(crate) fn key_in_site(site: &v1::SiteRecord, session_id: &str) -> String {
+    let hash = Sha256::new()
+        .chain_update("resumed in ")
+        .chain_update(&site.secret)
+        .chain_update(session_id)
+        .finalize();
+    HEXLOWER.encode(&hash[..16])
+}
+
+/// The session that stands in for a browser's own in a site, for as long as the guest has a confirmed address there.
+pub(crate) fn resumed_session(state: &HubState, site: Scope, session_id: &str) -> Option<String> {
+    if state.sites().usage(site, Kind::Contact).0 == 0 {
+        return None;
+    }
+    let key = key_in_site(state.sites().site(site)?, session_id);
+    let user = state.session(&key)?.user_id;
+    (state.sites().contact(site, user)?.is_confirmed && can_resume(state, user)).then_some(key)
+}
+
+/// A link in a mail must not stand in for a password, or for a site's single sign-on.
+pub(crate) fn can_resume(state: &HubState, user: u32) -> bool {
+    state.accounts().of_user(user).is_none() && state.sites().of_identity(user).is_none()
+}

@@ -1,0 +1,88 @@
+//! A post on its way into the log: parsed once, led to its recipient's forum, and with the message that it answers.
+
+use loop_atomjump::{Message, State, post::Post, viewer};
+use loop_hub_gateway::{CallError, ClientCall};
+use loop_proto::{ids::MessageId, v1::Endpoint};
+use tokio::time::Instant;
+
+use super::parts::{Calls, decoded};
+use crate::access::{Original, forum_of_recipient, recipient_of_reply};
+
+/// What a write says. That of a deletion is empty.
+#[derive(Default)]
+pub(super) struct Write {
+    pub post: Post,
+    pub original: Original,
+}
+
+impl Calls {
+    /// Reads one of AtomJump's requests.
+    pub(super) async fn parse(&self, call: &mut ClientCall, deadline: Instant) -> Result<Write, CallError> {
+        if call.request.endpoint() != Endpoint::Shout {
+            return Ok(Write::default());
+        }
+        let post = Post::from_form(&call.params);
+        self.prepare(call, post, deadline).await
+    }
+
+    pub(super) async fn prepare(
+        &self,
+        call: &mut ClientCall,
+        post: Post,
+        deadline: Instant,
+    ) -> Result<Write, CallError> {
+        if post.is_private()
+            && let Some(name) = self.log.read(|state| forum_of_recipient(state, call, post.recipient))
+        {
+            call.set_forum(&name);
+        }
+        let mut original = Original::Unneeded;
+        if let Some(id) = post.reply_to.filter(|_| !post.is_typing) {
+            self.log.fresh(deadline).await?;
+            // What a resend names may be gone by now.
+            if self.log.read(|state| state.request(call.request_id).is_none()) {
+                let found = Box::pin(self.look_up(call, id, deadline)).await;
+                original = found.map_or_else(Original::Unreadable, Option::unwrap_or_default);
+            }
+        }
+        Ok(Write { post, original })
+    }
+
+    /// A finished message of the call's forum; `None`: the caller is shut out.
+    pub(super) async fn look_up(
+        &self,
+        call: &ClientCall,
+        id: MessageId,
+        deadline: Instant,
+    ) -> Result<Option<Original>, CallError> {
+        let (asked, forum) = (decoded(&mut call.clone()), self.forum_of(call));
+        let entered = self.enter(&call.request.session_id, call.from, forum, deadline, |session, view| {
+            Ok(viewer(&asked, session, view))
+        });
+        let Some(entered) = entered.await? else { return Ok(None) };
+        let Some((grant, viewer)) = entered.grant.zip(entered.found) else {
+            return Ok(Some(Original::Missing));
+        };
+        let row = self.windows.row(grant, id.get(), deadline).await?;
+        Ok(Some(match row.filter(|row| Message::from_row(row).state == State::Published) {
+            Some(row) if viewer.sees(&row) => Original::Visible(Box::new(row)),
+            Some(row) => Original::Hidden(Box::new(row)),
+            None => Original::Missing,
+        }))
+    }
+
+    /// Makes a reply without a recipient as private as its original.
+    pub(super) fn keep_private(
+        &self,
+        call: &mut ClientCall,
+        Write { post, original }: &mut Write,
+    ) -> Result<(), CallError> {
+        let Some(forum) = call.forum.filter(|_| post.reply_to.is_some() && !post.is_private()) else {
+            return Ok(());
+        };
+        let recipient =
+            self.log.read(|state| recipient_of_reply(state, &call.request.session_id, forum, original))?;
+        post.readdress(&mut call.request, recipient);
+        Ok(())
+    }
+}

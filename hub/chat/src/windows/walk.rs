@@ -1,0 +1,198 @@
+//! The one reader of a forum's history: page after page, in either direction, and compared with the fingerprints.
+//!
+//! A refuted row is never handed out. The walk goes on behind it, and then ends with [`DAMAGED`].
+
+use std::{
+    net::{IpAddr, Ipv4Addr},
+    ops::Deref,
+    sync::Arc,
+};
+
+use loop_atomjump::find::Sought;
+use loop_hub_gateway::CallError;
+use loop_proto::{
+    ids::{ForumId, PeerId},
+    v1,
+};
+use loop_raft_store::machine::Verification;
+use tokio::time::Instant;
+
+use super::{
+    LOADED_WITHIN, Windows,
+    check::{DAMAGED, Page, Which},
+    older::PAGE_MESSAGES,
+    view::Position,
+};
+use crate::access::Grant;
+
+/// A row that the fingerprints did not refute when it was read.
+pub(crate) struct CheckedRow {
+    row: v1::MessageStored,
+    verification: Verification,
+    is_from_trusted_peer: bool,
+}
+
+impl CheckedRow {
+    /// Whether it is more than one volunteer's word.
+    pub fn is_certain(&self) -> bool {
+        self.verification == Verification::Verified || self.is_from_trusted_peer
+    }
+
+    pub fn into_inner(self) -> v1::MessageStored {
+        self.row
+    }
+}
+
+impl Deref for CheckedRow {
+    type Target = v1::MessageStored;
+
+    fn deref(&self) -> &Self::Target {
+        &self.row
+    }
+}
+
+/// Where the rows come from.
+pub(crate) enum Source<'a> {
+    Replicas,
+    /// What replicas find; only these peers, if some are named.
+    Search(&'a Sought, Option<Vec<PeerId>>),
+    /// The hubs keep the window of a forum whose peers are all away, and it is all that readers see until one returns.
+    Window,
+}
+
+/// A position in a forum.
+pub(crate) struct Walk<'a> {
+    windows: &'a Arc<Windows>,
+    forum: ForumId,
+    next: Which,
+    pub source: Source<'a>,
+    /// In whose turns the pages are read. The hub's own jobs count as one more client.
+    client: IpAddr,
+    /// `None`: each page has a time of its own.
+    deadline: Option<Instant>,
+    is_exhausted: bool,
+    /// Why rows are missing among those that were handed out.
+    loss: Option<CallError>,
+    is_verified: bool,
+}
+
+impl<'a> Walk<'a> {
+    /// The messages above an id, the lowest first.
+    pub fn up(windows: &'a Arc<Windows>, grant: Grant, after: u32) -> Self {
+        Self {
+            windows,
+            forum: grant.forum(),
+            next: Which::Above(after),
+            source: Source::Replicas,
+            client: Ipv4Addr::UNSPECIFIED.into(),
+            deadline: None,
+            is_exhausted: false,
+            loss: None,
+            is_verified: true,
+        }
+    }
+
+    /// The messages before a place, the newest first.
+    pub fn down(windows: &'a Arc<Windows>, grant: Grant, before: Position) -> Self {
+        Self { next: Which::Newest(Some(before)), ..Self::up(windows, grant, 0) }
+    }
+
+    /// The same walk for somebody who waits for it.
+    pub fn for_client(self, client: IpAddr, deadline: Instant) -> Self {
+        Self { client, deadline: Some(deadline), ..self }
+    }
+
+    /// The same walk through the window alone, if the forum's peers are all away.
+    pub fn deserted(self, is_deserted: bool) -> Self {
+        if is_deserted { Self { source: Source::Window, ..self } } else { self }
+    }
+
+    /// Whether all messages have been handed out.
+    pub const fn is_over(&self) -> bool {
+        self.is_exhausted && self.loss.is_none()
+    }
+
+    /// Whether the fingerprints vouch that nothing is missing so far, apart from what a search leaves out.
+    pub const fn is_verified(&self) -> bool {
+        self.is_verified && self.loss.is_none()
+    }
+
+    /// The last message that was read. A walk by id knows no date.
+    pub fn position(&self) -> Position {
+        match self.next {
+            Which::Newest(before) => before.unwrap_or_default(),
+            Which::Above(id) => (0, id),
+        }
+    }
+
+    /// The id behind which a later walk can go on without having missed anything.
+    pub fn bookmark(&self) -> Result<u32, CallError> {
+        self.loss.clone().map_or(Ok(self.position().1), Err)
+    }
+
+    /// The next messages; `None`: there are no more.
+    pub async fn next(&mut self) -> Result<Option<Vec<CheckedRow>>, CallError> {
+        if self.is_exhausted {
+            return self.loss.clone().map_or(Ok(None), Err);
+        }
+        let (sender, mut page) = self.fetch().await?;
+        self.is_exhausted = page.is_complete || page.messages.is_empty();
+        self.is_verified &= page.is_verified || matches!(self.source, Source::Search(..));
+        if page.is_refuted {
+            self.loss = Some(DAMAGED);
+        }
+        if let Some(last) = page.messages.last() {
+            self.next = self.next.behind(last);
+        }
+
+        // Refuted and deleted rows have kept only their places.
+        page.messages.retain(|row| row.active);
+        let (known, is_from_trusted_peer) = self.windows.cache.state.read(|state| {
+            (state.known_messages(self.forum), sender.is_some_and(|peer| state.is_trusted(peer)))
+        });
+        let verifications = match known {
+            _ if page.is_verified => vec![Verification::Verified; page.messages.len()],
+            Some(known) => known.verify_all(&page.messages),
+            None => vec![Verification::Unverifiable; page.messages.len()],
+        };
+        let rows = page.messages.into_iter().zip(verifications);
+        Ok(Some(
+            rows.map(|(row, verification)| CheckedRow { row, verification, is_from_trusted_peer }).collect(),
+        ))
+    }
+
+    async fn fetch(&mut self) -> Result<(Option<PeerId>, Page), CallError> {
+        let Self { windows, forum, next, .. } = *self;
+        let deadline = self.deadline.unwrap_or_else(|| Instant::now() + LOADED_WITHIN);
+        match &self.source {
+            Source::Replicas => {
+                let _turn = windows.turn(self.client, deadline).await?;
+                windows
+                    .page(forum, next, PAGE_MESSAGES, deadline)
+                    .await
+                    .map(|(peer, page)| (Some(peer), page))
+            }
+            Source::Search(sought, only) => {
+                Ok((None, windows.found_by(forum, self.position(), sought, only.as_deref(), deadline).await?))
+            }
+            Source::Window => {
+                let read = windows.read(Some(forum), deadline, |view| {
+                    let rows = view.window.into_iter().flat_map(|window| window.active_before(None));
+                    let rows = rows.filter(|row| next.includes((row.shouted_at_s, row.id)));
+                    Ok((rows.cloned().collect(), view.window.is_some_and(|window| window.below().is_none())))
+                });
+                let (messages, has_all) = read.await?;
+                self.loss = (!has_all).then_some(CallError::NoPeer);
+                Ok((
+                    None,
+                    Page {
+                        messages,
+                        is_complete: true,
+                        is_refuted: windows.lacks_rows(forum),
+                        ..Page::default()
+                    },
+                ))
+            }
+        }
+    }
+}

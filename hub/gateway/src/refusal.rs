@@ -1,0 +1,55 @@
+//! Final refusals that keep something private from becoming public.
+
+use crate::errors::CallError;
+
+/// Why a call is refused for good. Programs match on all variants of [`CallError`], so it travels as the text of [`CallError::NotNow`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum AccessRefusal {
+    /// The forum's private site is gone.
+    Closed,
+    /// The call states a site that is unknown, or that the forum is not in.
+    UnknownSite,
+    /// The forum's name nearly begins with the id of a private site.
+    MistypedSite,
+    /// Others would have the same session, and so the same conversation.
+    WeakSession,
+    /// It answers a private message, and the hubs cannot tell whom the answer is for.
+    PrivateReply,
+}
+
+impl AccessRefusal {
+    /// The refusal that an error carries.
+    pub fn of(error: &CallError) -> Option<Self> {
+        let all =
+            [Self::Closed, Self::UnknownSite, Self::MistypedSite, Self::WeakSession, Self::PrivateReply];
+        all.into_iter().find(|refusal| CallError::from(*refusal) == *error)
+    }
+
+    /// One word for programs, as `forum.proto` lists them.
+    pub const fn reason(self) -> &'static str {
+        match self {
+            Self::Closed | Self::UnknownSite | Self::MistypedSite => "CLOSED",
+            Self::WeakSession => "WEAK_SESSION",
+            Self::PrivateReply => "PRIVATE_REPLY",
+        }
+    }
+}
+
+impl From<AccessRefusal> for CallError {
+    fn from(refusal: AccessRefusal) -> Self {
+        Self::NotNow(match refusal {
+            AccessRefusal::Closed => "this chat is closed",
+            AccessRefusal::UnknownSite => {
+                "this chat is closed: the server has no such site, or the forum is not in it"
+            }
+            AccessRefusal::MistypedSite => {
+                "this chat is closed: a forum of a site is named by the site's exact id, a slash, and any name"
+            }
+            AccessRefusal::WeakSession => {
+                "others could guess this session, and read your conversation: get one from POST /api/v1/sessions"
+            }
+            AccessRefusal::PrivateReply => "a reply to this private message must name its recipient",
+        })
+    }
+}
