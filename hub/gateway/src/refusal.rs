@@ -49,7 +49,9 @@ impl From<AccessRefusal> for CallError {
             AccessRefusal::WeakSession => {
                 "others could guess this session, and read your conversation: get one from POST /api/v1/sessions"
             }
-            AccessRefusal::PrivateReply => "a reply to this private message must name its recipient",
+            AccessRefusal::PrivateReply => {
+                "a reply to this private or deleted message must name its recipient"
+            }
         })
     }
 }

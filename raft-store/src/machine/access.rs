@@ -122,6 +122,11 @@ impl HubState {
         now: HubTime,
     ) -> Result<Role, Exclusion> {
         let forum = self.forum_by_key(key).and_then(|id| self.forum(id));
+        // The forums that a removed site has left to its owner are as open as the owner makes them.
+        let is_released = |site: &Scope| {
+            self.sites.site(*site).is_none() && self.sites.confinement(Scope::of_forum(key)).is_some()
+        };
+        let named = named.filter(|site| !is_released(site));
         let is_for_members = self.confinement_of(key, named).members_only;
         let site =
             self.sites.of_forum(key).or(named).and_then(|scope| Some((scope, self.sites.site(scope)?)));

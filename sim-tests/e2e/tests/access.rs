@@ -88,6 +88,8 @@ async fn a_site_that_is_missing_or_mistyped_is_closed() -> Result<()> {
     owner.act(&public, "", json!({"set_confinement": {"members_only": true}})).await?;
     ann.write(&public, "after").await?;
 
+    let kept = format!("{club}/chat");
+    owner.write(&kept, "minutes").await?;
     for site in [&desk, &club] {
         owner.act(site, "", json!({"remove_site": {}})).await?;
     }
@@ -100,6 +102,9 @@ async fn a_site_that_is_missing_or_mistyped_is_closed() -> Result<()> {
             ann.call(&format!("GET counts?forum={forum}&forum={public}"), "").await?["counts"].take();
         assert_eq!([&counts[0]["count"], &counts[1]["count"]], [&Value::Null, &json!(2)]);
     }
+    assert!(texts(&ann, &kept).await?.is_empty());
+    owner.act("", &kept, json!({"set_confinement": {}})).await?;
+    assert_eq!(texts(&ann, &kept).await?, ["minutes"]);
     Ok(())
 }
 
@@ -126,6 +131,9 @@ async fn a_member_who_is_put_out_gets_no_more_events_or_mail_and_cannot_come_bac
 
     // Sam is at the same address.
     owner.act(site, "", json!({"ban": {"user_id": user_id, "address": true}})).await?;
+    for weaker in [json!({"user_id": user_id, "mute": true}), json!({"user_id": user_id, "seconds": 1})] {
+        assert_eq!(owner.ask(site, "", &json!({"ban": weaker})).await?.status, 403);
+    }
     owner.write(&forum, "@Bob @Sam the new plan").await?;
     assert!(events.next(&["added"]).await.is_err());
     assert_refused(&bob, &forum, "BANNED").await?;
@@ -169,6 +177,11 @@ async fn replies_and_images_are_as_private_as_their_message() -> Result<()> {
         .await?;
     assert_eq!(shown["messages"].as_array().map(Vec::len), Some(6));
     assert_eq!((texts(ian, forum).await?.len(), texts(lan, forum).await?.len()), (6, 0));
+    owner.call(&format!("DELETE messages/{answer}?forum={forum}"), "").await?;
+    assert_eq!(
+        ian.say(forum, "thanks", &[("reply_to", &answer.to_string())]).await?.verdict(),
+        "PRIVATE_REPLY"
+    );
 
     let cached = async || {
         anyhow::Ok(client(PATIENCE).get(&url).send().await?.headers()["cache-control"].to_str()?.to_owned())

@@ -13,7 +13,7 @@ pub(crate) enum Original {
     Unneeded,
     /// The forum has no such message.
     Missing,
-    /// No copy of it can be read now.
+    /// Its audience cannot be learnt.
     Unreadable(CallError),
     /// The post's author may read it.
     Visible(Box<v1::MessageStored>),
@@ -31,6 +31,10 @@ pub(crate) fn recipient_of_reply(
     let (site, user) = (state.sites().of_forum(forum), state.user_of(session_id));
     let row = match original {
         Original::Unneeded | Original::Missing => return Ok(Recipient::Everybody),
+        // All that a desk's visitor writes stays in their conversation.
+        _ if site.is_some_and(|site| state.sites().is_desk(site) && !state.is_of_team(site, session_id)) => {
+            return Ok(Recipient::Everybody);
+        }
         Original::Unreadable(error) => return Err(error.clone()),
         Original::Visible(row) => row,
         // The team reads visitors' questions in its inbox.

@@ -45,7 +45,8 @@ impl Calls {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Sent, MessageError>> {
         Box::pin(async move {
-            let mut write = self.prepare(&mut call, post, deadline).await?;
+            let answered = post.reply_to;
+            let mut write = self.prepare(&mut call, post, answered, deadline).await?;
             self.resolve(&mut call, &mut write, deadline).await?;
             match self.execute(call, &mut write, deadline).await? {
                 Committed::Held => Ok(Sent::Held),

@@ -1,7 +1,7 @@
 //! A post on its way into the log: parsed once, led to its recipient's forum, and with the message that it answers.
 
 use loop_atomjump::{Message, State, post::Post, viewer};
-use loop_hub_gateway::{CallError, ClientCall};
+use loop_hub_gateway::{AccessRefusal, CallError, ClientCall};
 use loop_proto::{ids::MessageId, v1::Endpoint};
 use tokio::time::Instant;
 
@@ -22,13 +22,28 @@ impl Calls {
             return Ok(Write::default());
         }
         let post = Post::from_form(&call.params);
-        self.prepare(call, post, deadline).await
+        let answered = post.reply_to.filter(|_| !post.is_private());
+        let mut write = self.prepare(call, post, answered, deadline).await?;
+
+        // A deleted message may have been private. A page that showed it knows, and says so even where `whisper_to` is empty.
+        let is_deleted = |(forum, id): (_, MessageId)| {
+            self.log.read(|state| state.tombstones().has_message(forum, id.get()))
+        };
+        if matches!(write.original, Original::Missing)
+            && !call.params.has("whisper_to")
+            && call.forum.zip(answered).is_some_and(is_deleted)
+        {
+            write.original = Original::Unreadable(AccessRefusal::PrivateReply.into());
+        }
+        Ok(write)
     }
 
+    /// `answered` is the message to look up.
     pub(super) async fn prepare(
         &self,
         call: &mut ClientCall,
         post: Post,
+        answered: Option<MessageId>,
         deadline: Instant,
     ) -> Result<Write, CallError> {
         if post.is_private()
@@ -37,7 +52,7 @@ impl Calls {
             call.set_forum(&name);
         }
         let mut original = Original::Unneeded;
-        if let Some(id) = post.reply_to.filter(|_| !post.is_typing) {
+        if let Some(id) = answered.filter(|_| !post.is_typing) {
             self.log.fresh(deadline).await?;
             // What a resend names may be gone by now.
             if self.log.read(|state| state.request(call.request_id).is_none()) {

@@ -88,9 +88,13 @@ async fn purge_forum(calls: &Calls, key: ForumKey, purge: &v1::Purge) -> Result<
     let grant = Grant::of_hub(forum);
     let mut walk = Walk::down(&calls.windows, grant, (u32::MAX.into(), u32::MAX))
         .deserted(calls.placement.is_deserted(forum));
-    while let Some(rows) = walk.next().await? {
-        purge_rows(calls, forum, rows, purge, &mut left).await?;
-    }
+    // Rows that cannot be read must not keep the names in those that can.
+    let walked = loop {
+        match walk.next().await {
+            Ok(Some(rows)) => purge_rows(calls, forum, rows, purge, &mut left).await?,
+            end => break end,
+        }
+    };
     // A reply is read before its original, so only now is it known which names have to go.
     catch_up(calls).await?;
     let tombstones = calls.log.read(|state| state.tombstones().clone());
@@ -100,6 +104,7 @@ async fn purge_forum(calls: &Calls, key: ForumKey, purge: &v1::Purge) -> Result<
             left.revised = left.revised.and(rows::revise(calls, forum, row, without_name).await);
         }
     }
+    walked?;
     left.revised?;
     is_whole.then_some(()).ok_or(DeletionError::Incomplete(forum))
 }

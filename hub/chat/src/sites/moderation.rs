@@ -120,9 +120,24 @@ pub(super) fn show_user(cx: &Context<'_>, user: u32) -> Reply {
     })
 }
 
+/// Whether a ban without an end keeps a user out of a site for members.
+fn is_removed_member(cx: &Context<'_>, scope: Scope, user: u32) -> bool {
+    cx.read(|state| {
+        let ban =
+            state.sites().get(&Key::new(scope, Kind::Ban, user.into())).and_then(|entry| ban_info(entry));
+        ban.is_some_and(|ban| !ban.mute && ban.until_s == 0)
+            && state.sites().confinement(scope).is_some_and(|site| site.members_only)
+    })
+}
+
 pub(super) async fn ban(cx: &Context<'_>, asked: v1::BanUser) -> Reply {
     let scope = cx.require(SiteRole::Moderator)?;
     let person = cx.read(|state| Person::find(state, scope, asked.user_id))?;
+    if (asked.mute || asked.seconds > 0) && is_removed_member(cx, scope, person.user) {
+        return Err(SiteError::Forbidden(
+            "this member was removed, and a mute or a shorter ban would let them in again",
+        ));
+    }
     let (at_s, address) = (cx.now.seconds(), if asked.address { person.address } else { 0 });
     let identity = cx.read(|state| inventory::banned_identity(state, scope, person.user));
     let ban =

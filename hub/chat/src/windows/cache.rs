@@ -61,13 +61,16 @@ impl WindowCache {
         }
     }
 
-    /// Has windows loaded again that lack rows, because a peer with a good copy may be back.
+    /// Has what lacks rows read again, because a peer with a good copy may be back.
     fn forget_incomplete(&self) {
-        let mut forums = self.table.lock().lacking_rows();
+        let mut slots = self.table.lock().lacking_rows();
         self.state.read(|state| {
-            forums.retain(|id| state.forum(*id).is_some_and(|forum| !state.is_deserted(forum)))
+            slots.retain(|(id, _)| state.forum(*id).is_some_and(|forum| !state.is_deserted(forum)));
         });
-        forums.into_iter().for_each(|forum| self.forget(forum));
+        for (forum, slot) in slots {
+            // A sound window may be the last good copy of its rows.
+            if slot.is_doubtful.load(Ordering::Relaxed) { self.forget(forum) } else { slot.forget_older() }
+        }
     }
 
     /// Counts idle windows as used while their forum's peers are away: nobody could load them again.

@@ -5,7 +5,10 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, atomic::AtomicBool},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use bytes::Bytes;
@@ -125,6 +128,12 @@ impl Slot {
         self.list.clear();
         *self.older.lock() = Arc::default();
         contents
+    }
+
+    /// Drops what was fetched from below the window, and the finding that it lacks rows.
+    pub fn forget_older(&self) {
+        let _contents = self.change();
+        self.lacks_rows.store(false, Ordering::Relaxed);
     }
 
     /// What was fetched from below the window since it changed last.

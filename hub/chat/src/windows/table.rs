@@ -73,9 +73,9 @@ impl Table {
     }
 
     /// The forums of which rows were left out.
-    pub fn lacking_rows(&self) -> Vec<ForumId> {
+    pub fn lacking_rows(&self) -> Vec<(ForumId, Arc<Slot>)> {
         let lacking = self.slots.iter().filter(|(_, entry)| entry.slot.lacks_rows.load(Ordering::Relaxed));
-        lacking.map(|(forum, _)| *forum).collect()
+        lacking.map(|(forum, entry)| (*forum, entry.slot.clone())).collect()
     }
 
     /// Drops what was not used since `since`.

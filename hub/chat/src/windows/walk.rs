@@ -181,7 +181,10 @@ impl<'a> Walk<'a> {
                     let rows = rows.filter(|row| next.includes((row.shouted_at_s, row.id)));
                     Ok((rows.cloned().collect(), view.window.is_some_and(|window| window.below().is_none())))
                 });
-                let (messages, has_all) = read.await?;
+                let (mut messages, has_all): (Vec<_>, _) = read.await?;
+                if matches!(next, Which::Above(_)) {
+                    messages.sort_by_key(|row| row.id);
+                }
                 self.loss = (!has_all).then_some(CallError::NoPeer);
                 Ok((
                     None,
