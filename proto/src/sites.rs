@@ -193,6 +193,29 @@ impl v1::SiteEntry {
     }
 }
 
+impl v1::Conversation {
+    /// The most messages that one lists. Older ones stay in its forum.
+    pub const MESSAGES_MAX: usize = 1000;
+
+    /// With the messages of both. The one with the newer question says whether it is done; of equals, `other` does.
+    #[must_use]
+    pub fn merged(self, other: Self) -> Self {
+        let (older, mut all) =
+            if other.question_id < self.question_id { (other, self) } else { (self, other) };
+        all.message_ids.extend(older.message_ids);
+        all.message_ids.sort_unstable();
+        all.message_ids.dedup();
+        let excess = all.message_ids.len().saturating_sub(Self::MESSAGES_MAX);
+        all.message_ids.drain(..excess);
+        all.is_truncated |= older.is_truncated || excess > 0;
+        all.at_s = all.at_s.max(older.at_s);
+        if all.page.is_empty() {
+            all.page = older.page;
+        }
+        all
+    }
+}
+
 impl v1::Topics {
     /// Those of staff who have not chosen.
     pub const DEFAULT: Self = Self { private: true, held: true, reports: true, public: false, replies: true };

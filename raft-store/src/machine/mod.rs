@@ -16,6 +16,7 @@ pub mod command;
 mod confinement;
 pub mod content;
 mod decide;
+mod derived_conversations;
 mod desks;
 mod drafts;
 mod erasure;

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use loop_atomjump::{
     Message, Revision, clean_name,
-    post::{Post, Recipient, remove_name, remove_recipient, set_recipient},
+    post::{Post, Recipient, remove_name, remove_recipient, set_team_as_recipient},
 };
 use loop_hub_gateway::ClientCall;
 use loop_net::callers::network;
@@ -237,7 +237,7 @@ impl<'a> Screening<'a> {
         // Not to the forum's subscribers, who need not be of the staff. Moderators read it in the inbox.
         match sender.recipient {
             0 if site.desk => remove_recipient(&mut call.request),
-            0 if sender.to_staff => set_recipient(&mut call.request, site.owner),
+            0 if sender.to_staff => set_team_as_recipient(&mut call.request, site.owner),
             _ => {}
         }
     }

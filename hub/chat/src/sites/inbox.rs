@@ -11,7 +11,7 @@ use data_encoding::HEXLOWER;
 use futures::{StreamExt, stream};
 use loop_atomjump::{
     Message, display_name,
-    post::{Post, set_recipient},
+    post::{Post, set_recipient, set_team_as_recipient},
 };
 use loop_hub_gateway::{CallError, ClientCall, Opening, SiteError};
 use loop_proto::{
@@ -171,7 +171,10 @@ pub(super) async fn approve(cx: &Context<'_>, id: &str) -> Reply {
         cx.sign_in(resume).await?;
     }
     if held.to_staff && !site.desk {
-        set_recipient(&mut call.request, if held.recipient == 0 { site.owner } else { held.recipient });
+        match held.recipient {
+            0 => set_team_as_recipient(&mut call.request, site.owner),
+            one => set_recipient(&mut call.request, one),
+        }
     }
     let key = ForumKey::of_name(held.forum.as_bytes());
     if cx.read(|state| crate::screening::scope_of(state, key, Some(held.forum.as_bytes()))) != Some(scope) {

@@ -14,6 +14,8 @@ use crate::{
 
 /// Stands for a site's staff in a form. No session has this address.
 const STAFF: &str = "0.0.0.0";
+/// Marks a row to a site's owner as one for the whole team. No session has this address either.
+const TEAM: &str = "0.0.0.1";
 
 /// Whom a post is for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -183,6 +185,17 @@ impl Post {
 pub fn set_recipient(request: &mut v1::ClientRequest, user: u32) {
     remove_recipient(request);
     add_field(request, "whisper_to", &format!(":{user}"));
+}
+
+/// Makes a request private to a site's owner, on behalf of the team.
+pub fn set_team_as_recipient(request: &mut v1::ClientRequest, owner: u32) {
+    remove_recipient(request);
+    add_field(request, "whisper_to", &format!("{TEAM}:{owner}"));
+}
+
+/// Whether a row comes from such a request, so that its conversation can be derived again.
+pub fn is_to_team(row: &v1::MessageStored) -> bool {
+    row.whisper_to_address == TEAM
 }
 
 /// Makes a request public in its forum.

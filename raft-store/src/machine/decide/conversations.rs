@@ -16,9 +16,6 @@ use super::super::{
     tombstones::UserTombstone,
 };
 
-/// The messages that a conversation lists. Older ones stay in its forum.
-const MESSAGES_MAX: usize = 1000;
-
 /// A message that a site has admitted.
 pub(super) struct Arrival<'a> {
     pub site: Scope,
@@ -82,7 +79,7 @@ impl Arrival<'_> {
         if !conversation.message_ids.contains(&self.message_id) {
             conversation.message_ids.push(self.message_id);
         }
-        if conversation.message_ids.len() > MESSAGES_MAX {
+        if conversation.message_ids.len() > v1::Conversation::MESSAGES_MAX {
             conversation.message_ids.remove(0);
             conversation.is_truncated = true;
         }
