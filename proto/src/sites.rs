@@ -181,12 +181,13 @@ impl v1::SiteEntry {
             Some(Value::Purge(purge)) => purge.users.iter_mut().collect(),
             Some(Value::Erasure(erasure)) => vec![&mut erasure.user_id],
             Some(Value::Forum(forum)) => vec![&mut forum.visitor],
+            Some(Value::FormerSite(forum)) => vec![&mut forum.visitor],
             Some(Value::Conversation(conversation)) => vec![&mut conversation.user_id],
             Some(Value::Contact(contact)) => vec![&mut contact.user_id],
             // No backup has these.
             Some(Value::Notification(_) | Value::Delivery(_))
             | Some(Value::Policy(_) | Value::Event(_) | Value::Budget(_))
-            | Some(Value::Backups(_) | Value::Confinement(_))
+            | Some(Value::Backups(_) | Value::Confinement(_) | Value::LinkKey(_))
             | Some(Value::Retention(_) | Value::Scrub(_) | Value::DeletedFile(_) | Value::Restoration(_))
             | None => Vec::new(),
         }

@@ -269,7 +269,7 @@ pub enum Command {
         #[arg(value_name = "DIR")]
         dir: PathBuf,
         /// Afterwards compare everything with the backup, message by message. For a new group that exists
-        /// only for this test. Exit code 1: something differs
+        /// only for this test: it then sends no mail and calls no webhook. Exit code 1: something differs
         #[arg(long)]
         drill: bool,
     },

@@ -31,6 +31,7 @@ pub const TOMBSTONES: &str = "tombstones.loop";
 pub struct Contents {
     /// The id of the group that it is of.
     pub group: Option<u64>,
+    pub begun_at_ms: u64,
     forums: Vec<Kept>,
     /// What the backup said that it lacks.
     pub lacks: Vec<String>,

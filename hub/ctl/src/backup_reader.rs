@@ -27,6 +27,7 @@ use super::{
     folder,
     import::open,
     progress,
+    restore_later::{ForumAccess, Side},
 };
 
 /// What a row takes in a piece besides its own bytes, and what it may grow by when its ids get more digits; at most.
@@ -78,6 +79,8 @@ pub struct BackupReader {
     pub head: v1::ImportHead,
     /// The id of the group that it is of.
     pub group: Option<u64>,
+    /// When it was made; 0: it has no tombstones, so it does not say what was deleted until then.
+    pub made_at_ms: u64,
     /// The bounds that differ from a new group's.
     pub bounds: BTreeMap<String, u64>,
     /// What it lacks, or has and no hub can take.
@@ -89,7 +92,9 @@ pub struct BackupReader {
     /// By scope, and the site of each forum that is in one.
     confinements: BTreeMap<Bytes, v1::ConfinementRecord>,
     sites: BTreeMap<Bytes, Bytes>,
-    has_desks: bool,
+    desks: BTreeSet<Bytes>,
+    /// Of all forums, also of those with nothing in them.
+    access: BTreeMap<Bytes, ForumAccess>,
     users: BTreeMap<u32, v1::UserStored>,
     /// Their ids need a place too, or an earlier backup could bring them back under others.
     erased_users: Vec<u32>,
@@ -103,7 +108,8 @@ impl BackupReader {
     pub fn open(dir: &Path, watched: bool) -> Result<Self, AdminError> {
         let (contents, names) = verify(dir, watched)?;
         let (group, bounds, lacks) = (contents.group, contents.bounds, contents.lacks);
-        let mut backup = Self { group, bounds, lacks, ..Self::default() };
+        let made_at_ms = if names.contains(TOMBSTONES) { contents.begun_at_ms } else { 0 };
+        let mut backup = Self { group, made_at_ms, bounds, lacks, ..Self::default() };
         for file in [PEOPLE, SESSIONS, TOMBSTONES].into_iter().filter(|file| names.contains(*file)) {
             let file = dir.join(file);
             backup.read_people(&file).map_err(|error| folder::unreadable(&file, &error))?;
@@ -173,7 +179,7 @@ impl BackupReader {
     fn note_confinement(&mut self, entry: &v1::SiteEntry) {
         match &entry.value {
             Some(Value::Confinement(record)) => _ = self.confinements.insert(entry.scope.clone(), *record),
-            Some(Value::Site(site)) => self.has_desks |= site.desk,
+            Some(Value::Site(site)) if site.desk => _ = self.desks.insert(entry.scope.clone()),
             Some(Value::Forum(_)) => _ = self.sites.insert(entry.id.clone(), entry.scope.clone()),
             _ => {}
         }
@@ -230,6 +236,9 @@ impl BackupReader {
             .chain(row.group_user_id)
             .for_each(|user| self.add_user(user));
         row.password_hash = self.passwords.remove(&key).or(row.password_hash);
+        let (owner, has_password) =
+            (self.owners.get(&key).copied().unwrap_or(0), row.password_hash.is_some());
+        self.access.insert(key.clone(), ForumAccess { id: row.id, owner, has_password });
         let messages = ids.len() as u64;
         all.extend(ids);
         // Whoever writes in any other forum opens it anew.
@@ -248,14 +257,19 @@ impl BackupReader {
     pub fn summary(&self, forum: &v1::ImportForum) -> v1::BackupForum {
         let found = forum.row.as_ref().and_then(|row| self.forums.get(&row.id));
         let owner = self.owners.get(&forum.key).copied().unwrap_or(0);
-        // Sites come after their forums, whose rows must not go to volunteers meanwhile.
-        let scopes = [Some(&forum.key), self.sites.get(&forum.key)].into_iter().flatten();
+        // Sites come after their forums, whose rows must reach neither volunteers nor strangers meanwhile.
+        let site = self.sites.get(&forum.key);
+        let scopes = [Some(&forum.key), site].into_iter().flatten();
+        let closed = v1::ConfinementRecord { members_only: true, ..Default::default() };
+        let at_desk = site.filter(|site| self.desks.contains(*site)).map(|_| closed);
         v1::BackupForum {
             owner,
             is_empty: found.is_some_and(|forum| forum.messages == 0),
             is_intact: false,
+            site: site.cloned().unwrap_or_default(),
             confinement: scopes
                 .filter_map(|scope| self.confinements.get(scope).copied())
+                .chain(at_desk)
                 .reduce(v1::ConfinementRecord::or),
             passwords_confine: self
                 .confinements
@@ -264,9 +278,34 @@ impl BackupReader {
         }
     }
 
+    /// What is compared with a server that has had an earlier backup.
+    pub fn side(&self) -> Side {
+        let mut side =
+            Side { forums: self.access.clone(), erased: self.erased_users.clone(), ..Side::default() };
+        for part in self.people.iter().cloned() {
+            match part {
+                Part::Account(account) => _ = side.accounts.insert(account.email, account.user_id),
+                Part::Sites(sites) => side.entries.extend(sites.entries),
+                Part::Visitors(part) => {
+                    side.sessions.extend(part.sessions.into_iter().map(|one| (one.id, one.user_id)))
+                }
+                _ => {}
+            }
+        }
+        side
+    }
+
+    /// Whether it has such an entry of the table of sites.
+    pub fn has_entry(&self, is_wanted: impl Fn(&Value) -> bool) -> bool {
+        let has = |sites: &v1::SiteEntries| {
+            sites.entries.iter().filter_map(|entry| entry.value.as_ref()).any(&is_wanted)
+        };
+        self.people.iter().any(|part| matches!(part, Part::Sites(sites) if has(sites)))
+    }
+
     /// Whether it has a support desk, or says of anything that it is confined, or that it is not.
     pub fn has_confinement(&self) -> bool {
-        self.has_desks || !self.confinements.is_empty()
+        !self.desks.is_empty() || !self.confinements.is_empty()
     }
 
     /// All pieces after the head, in the order in which hubs take them. Returns how many messages are too long for that.

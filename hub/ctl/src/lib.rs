@@ -33,6 +33,7 @@ mod restore;
 mod restore_bounds;
 mod restore_drill;
 mod restore_files;
+mod restore_later;
 mod restore_sender;
 mod run;
 mod site;

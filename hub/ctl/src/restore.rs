@@ -14,9 +14,13 @@ use super::{
     import::group,
     restore_bounds, restore_drill,
     restore_files::FileRestore,
+    restore_later::{self, ForumAccess, Side},
     restore_sender::Sender,
     view::{CheckView, RestoredView},
 };
+
+/// How many of the differences a refusal names.
+const CONFLICTS_SHOWN: usize = 10;
 
 /// What is to be done.
 pub struct Restore<'a> {
@@ -47,10 +51,12 @@ impl Restore<'_> {
         }
         let (index, is_own) = (read_index(self.dir)?, backup.group == Some(own));
         let (has_files, index) = (index.is_some(), index.unwrap_or_default());
+        let mut sender = Sender::new(admin, &backup, self.drill)?;
+        let withdrawal = self.follow(admin, &backup, sender.survey(backup.head).await?).await?;
         let (damage, intact) = self.find_damage(admin).await?;
         let files = FileRestore::new(admin, self.dir, &index, &damage.lost_files, self.watched).await?;
 
-        let mut sender = Sender::begin(admin, &backup).await?;
+        sender.begin(&backup, withdrawal).await?;
         let (first, is_repeated) = (sender.first_state(), sender.is_repeated());
         // Bounds that the group has had before were changed on purpose.
         let here = if is_own || is_repeated { Vec::new() } else { admin.bounds().await? };
@@ -83,6 +89,44 @@ impl Restore<'_> {
         };
         let lacks = backup.lacks.clone();
         Ok(RestoredView { imported, images, published, lacks, refused, still_damaged, took_s, compared })
+    }
+
+    /// Refuses a later backup that cannot be merged with an earlier one. Returns what the group must give up for it.
+    async fn follow(
+        &self,
+        admin: &Admin,
+        backup: &BackupReader,
+        survey: v1::ImportReply,
+    ) -> Result<v1::Withdrawal, AdminError> {
+        if survey.earlier.is_empty() {
+            return Ok(v1::Withdrawal::default());
+        }
+        let ((accounts, forums), restored) =
+            (admin.for_backup().await?, BTreeSet::from_iter(survey.restored_forums));
+        let forums = forums.into_iter().filter(|forum| restored.contains(&forum.forum_id)).map(|forum| {
+            let v1::ForumPeople { owner, has_password, .. } = forum.people.unwrap_or_default();
+            (forum.key, ForumAccess { id: forum.forum_id, owner, has_password })
+        });
+        let here = Side {
+            forums: forums.collect(),
+            entries: admin.site_entries().await?.into_iter().flat_map(|page| page.entries).collect(),
+            accounts: accounts.into_iter().map(|account| (account.email, account.user_id)).collect(),
+            sessions: admin
+                .sessions()
+                .await?
+                .into_iter()
+                .flatten()
+                .map(|one| (one.id, one.user_id))
+                .collect(),
+            erased: Vec::new(),
+        };
+        restore_later::compare(&here, &backup.side(), &survey.earlier, self.now_ms / 1000).map_err(|conflicts| {
+            AdminError::Unequal(format!(
+                "an earlier backup was restored here, and this one cannot be merged with it. They differ in: {}. Nothing was \
+                 restored. Start anew: restore only this backup, into a new server with an empty data folder and --await-restore",
+                Vec::from_iter(conflicts.into_iter().take(CONFLICTS_SHOWN)).join("; ")
+            ))
+        })
     }
 
     /// Checks what the group has, which costs nothing in a new one. Also returns the keys of the forums that need no repair.

@@ -11,7 +11,7 @@ use std::{
 use bytes::Bytes;
 use loop_admin::{Admin, AdminError};
 use loop_atomjump::import::why_useless;
-use loop_proto::v1::{self, fact::Kind as Row, import_part::Kind as Part};
+use loop_proto::v1::{self, fact::Kind as Row, import_part::Kind as Part, site_entry::Value};
 use prost::Message;
 use tokio::{sync::mpsc, task::JoinSet};
 
@@ -25,6 +25,13 @@ use super::{
 
 /// Pieces on their way at once, each of at most 64 KiB. More would make visitors wait behind them.
 const AT_ONCE: usize = 8;
+
+const KEPT: &str = "an earlier backup was restored here. Its people's later logins and subscriptions are not restored. The policy \
+                    for sites, the settings of its forums, and passwords that have changed here stay. A new server gets them all";
+const LINKS: &str = "links in mails that were sent before may be refused: they need a backup and hubs of version 0.3.0 or later, and a \
+                     server that no visitor has reached before the restore";
+const LOUD: &str =
+    "hubs of an earlier release know no drills: whatever is written here is mailed, and sent to webhooks";
 
 /// The hubs' state of the import. Changes are appended to its bytes, which protobuf merges, so fields of newer hubs survive.
 #[derive(Clone, Default)]
@@ -58,6 +65,8 @@ struct Taken {
 pub struct Sender<'a> {
     admin: &'a Admin,
     state: State,
+    /// Hubs of an earlier release drop this from the state.
+    is_drill: bool,
     in_flight: JoinSet<Result<Taken, AdminError>>,
     totals: v1::ImportTotals,
     view: ImportedView,
@@ -69,25 +78,74 @@ pub struct Sender<'a> {
 }
 
 impl<'a> Sender<'a> {
-    /// Has the hubs find a place for the backup's ids.
-    pub async fn begin(admin: &'a Admin, backup: &BackupReader) -> Result<Self, AdminError> {
+    /// Sends nothing yet.
+    pub fn new(admin: &'a Admin, backup: &BackupReader, is_drill: bool) -> Result<Self, AdminError> {
         let first = v1::ImportState {
             backup_of: Some(backup.group.unwrap_or(0)),
             has_end: true,
+            made_at_ms: backup.made_at_ms,
+            is_drill,
             ..Default::default()
         };
-        let mut sender = Self {
+        Ok(Self {
             admin,
             state: State::default().with(&first)?,
+            is_drill,
             in_flight: JoinSet::new(),
             totals: v1::ImportTotals::default(),
             view: ImportedView::default(),
             without_images: BTreeMap::new(),
             sessions_left_out: 0,
             whispers_left_out: 0,
-        };
-        sender.send(Part::Head(backup.head)).await?;
-        Ok(sender)
+        })
+    }
+
+    /// Asks what earlier backups of the same group have brought, and changes nothing.
+    pub async fn survey(&self, head: v1::ImportHead) -> Result<v1::ImportReply, AdminError> {
+        let part = v1::ImportPart { kind: Some(Part::Survey(head)) }.encode_to_vec().into();
+        match hand_over(self.admin, part, self.state.bytes.clone(), true).await {
+            // Hubs of an earlier release do not know this piece.
+            Err(AdminError::Refused { code, .. }) if code == "InvalidArgument" => Ok(Default::default()),
+            reply => reply,
+        }
+    }
+
+    /// Has the hubs find a place for the backup's ids, and give up what it has withdrawn.
+    pub async fn begin(
+        &mut self,
+        backup: &BackupReader,
+        withdrawal: v1::Withdrawal,
+    ) -> Result<(), AdminError> {
+        self.send(Part::Head(backup.head)).await?;
+        let v1::Withdrawal { entries, sessions } = withdrawal;
+        self.note_limits(backup, entries.len(), sessions.len());
+        let entries =
+            entries.into_iter().map(|one| v1::Withdrawal { entries: vec![one], sessions: Vec::new() });
+        let sessions =
+            sessions.into_iter().map(|one| v1::Withdrawal { entries: Vec::new(), sessions: vec![one] });
+        for part in entries.chain(sessions) {
+            self.start(Part::Withdrawal(part), Bytes::new()).await?;
+        }
+        self.settle(0).await
+    }
+
+    /// Says what this restore cannot do.
+    fn note_limits(&mut self, backup: &BackupReader, entries: usize, sessions: usize) {
+        let v1::ImportState { is_later, is_repeated, is_faithful, users_raised, .. } = self.state.read;
+        let has_key = backup.has_entry(|value| matches!(value, Value::LinkKey(_)));
+        let has_mailed = has_key || backup.has_entry(|value| matches!(value, Value::Contact(_)));
+        let loses_links = has_mailed && !is_repeated && !(has_key && is_faithful && users_raised == 0);
+        let withdrawn = format!(
+            "{entries} guests' addresses, invitations or items of inboxes and {sessions} sessions have ended, because this later backup lacks them"
+        );
+        let notes = [
+            (entries + sessions > 0, &*withdrawn),
+            (is_later, KEPT),
+            (loses_links, LINKS),
+            (self.is_drill && !is_faithful, LOUD),
+        ];
+        self.view
+            .add_notes(notes.into_iter().filter(|(applies, _)| *applies).map(|(_, note)| note.to_owned()));
     }
 
     /// Whether the group has had this backup, or a later one, before.
@@ -154,6 +212,11 @@ impl<'a> Sender<'a> {
 
     /// Lets visitors in. Returns what the hubs have taken, and how many sessions they could not.
     pub async fn end(mut self) -> Result<(ImportedView, usize), AdminError> {
+        let mut after = self.state.read.is_faithful.then_some(0);
+        while let Some(forum) = after {
+            self.send(Part::Rejoin(forum)).await?;
+            after = Some(self.state.read.rejoined_through).filter(|next| *next != 0);
+        }
         if self.state.read.has_end {
             self.send(Part::End(v1::ImportEnd {})).await?;
         }
@@ -241,6 +304,8 @@ impl<'a> Sender<'a> {
             ($($count:ident)+) => { $(self.totals.$count += after.$count.saturating_sub(before.$count);)+ };
         }
         add!(forums messages users accounts sessions forums_left_out accounts_left_out messages_left_out);
+        add!(sites conversations);
+        self.view.add_notes(reply.notes.iter().cloned());
         self.view.add(self.totals, reply.left_out.clone(), REMARKS_MAX);
         after.messages.saturating_sub(before.messages)
     }

@@ -41,6 +41,11 @@ pub trait ChatAdmin: Send + Sync {
         false
     }
 
+    /// The public keys that recognise the links in this group's mails.
+    fn link_keys(&self) -> Vec<Vec<u8>> {
+        Vec::new()
+    }
+
     /// The clients that are rate-limited now, most often refused first.
     fn held_back(&self) -> Vec<HeldBack>;
 }

@@ -61,6 +61,10 @@ impl ChatAdmin for HubChatAdmin {
         self.accounts.sends_mail()
     }
 
+    fn link_keys(&self) -> Vec<Vec<u8>> {
+        self.accounts.link_keys()
+    }
+
     fn held_back(&self) -> Vec<HeldBack> {
         self.limits.held_back()
     }

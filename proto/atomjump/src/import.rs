@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, ops::RangeInclusive, slice};
 
 use loop_proto::{
     ids::ForumId,
-    v1::{self, MessageStatus, fact::Kind},
+    v1::{self, MessageStatus, fact::Kind, site_entry::Value},
 };
 
 use crate::{
@@ -137,6 +137,15 @@ impl Raised {
     }
 }
 
+impl From<&v1::Restoration> for Raised {
+    fn from(of: &v1::Restoration) -> Self {
+        let v1::Restoration { message_first, message_last, user_first, user_last, .. } = *of;
+        let had = v1::ImportHead { message_first, message_last, user_first, user_last };
+        let (messages, users, users_below) = (of.messages_raised, of.users_raised, of.users_raised_below);
+        Self { messages, users, users_below, had, ..Self::default() }
+    }
+}
+
 /// Several ranges of ids, as when each of a group's backups has brought the ids since the one before.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
@@ -183,6 +192,35 @@ impl<'a> Renumbering<'a> {
             }
             _ => return None,
         })
+    }
+
+    /// A site's entry with the ids that users and messages have here. `last` is the backup's highest message id.
+    pub fn site_entry(self, mut entry: v1::SiteEntry, last: u32) -> Option<v1::SiteEntry> {
+        for user in entry.users_mut().into_iter().filter(|user| **user != 0) {
+            *user = self.user(*user)?;
+        }
+        match entry.value.as_mut()? {
+            Value::Forum(forum) => {
+                forum.pinned_message_id = self.message(forum.pinned_message_id).unwrap_or(0)
+            }
+            Value::FormerSite(forum) => {
+                forum.pinned_message_id = self.message(forum.pinned_message_id).unwrap_or(0)
+            }
+            Value::Held(held) => held.reply_to = self.message(held.reply_to).unwrap_or(0),
+            Value::Report(item) | Value::Private(item) => item.message_id = self.message(item.message_id)?,
+            Value::Conversation(conversation) => {
+                conversation.message_ids =
+                    conversation.message_ids.iter().filter_map(|id| self.message(*id)).collect();
+                conversation.question_id = self.message(conversation.question_id).unwrap_or(0);
+            }
+            Value::Erasure(erasure) => erasure.through_record = 0,
+            Value::Purge(purge) => {
+                let through = self.message(purge.before_message_id.saturating_sub(1).min(last))?;
+                (purge.before_message_id, purge.through_record) = (through.saturating_add(1), 0);
+            }
+            _ => {}
+        }
+        Some(entry)
     }
 
     /// A message's number here.

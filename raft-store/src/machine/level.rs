@@ -114,6 +114,8 @@ pub const OUTBOX: u32 = 24;
 pub(super) const TICKS_CLEAR_RECEIPTS: u32 = 24;
 /// From here on no hub lets a banned member read in a site for members.
 pub const MEMBERSHIPS: u32 = 25;
+/// From here on a forum remembers a site that is removed, and a restore brings tombstones and the keys of links, and can be a drill.
+pub const FAITHFUL_RESTORES: u32 = 25;
 /// The newest level that this version knows.
 pub const KNOWN: u32 = 25;
 
@@ -249,8 +251,32 @@ const fn has_entry_of_outbox(mut entries: &[v1::SiteEntry]) -> bool {
     false
 }
 
+const fn has_entry_of_faithful_restores(mut entries: &[v1::SiteEntry]) -> bool {
+    use v1::site_entry::Value::{FormerSite, LinkKey};
+    while let [entry, rest @ ..] = entries {
+        if let Some(FormerSite(_) | LinkKey(_)) = &entry.value {
+            return true;
+        }
+        entries = rest;
+    }
+    false
+}
+
+const fn of_backup_step(step: &v1::BackupStep) -> u32 {
+    use v1::backup_step::Step::{Drill, End, Tombstones};
+    match &step.step {
+        Some(Drill(_) | Tombstones(_)) => FAITHFUL_RESTORES,
+        // A hub dates all of them, or none.
+        Some(End(end)) if matches!(end.finished.as_slice(), [first, ..] if first.made_at_ms != 0) => {
+            FAITHFUL_RESTORES
+        }
+        _ => RESTORES,
+    }
+}
+
 const fn of_change(store: &[v1::SiteEntry]) -> u32 {
     match store {
+        _ if has_entry_of_faithful_restores(store) => FAITHFUL_RESTORES,
         _ if has_entry_of_outbox(store) => OUTBOX,
         _ if has_entry_of_confinement(store) => CONFINEMENT,
         _ if has_entry_of_inventory(store) => INVENTORY,
@@ -287,7 +313,7 @@ pub const fn needed(body: &Body) -> u32 {
     match body {
         Body::SetBounds(set) => of_bounds(set.bounds.as_slice()),
         Body::SetClock(_) => CLOCK_JUMPS,
-        Body::BackupStep(_) => RESTORES,
+        Body::BackupStep(step) => of_backup_step(step),
         Body::ChangeSites(change) => of_change(change.store.as_slice()),
         Body::OpenForum(open) if open.confinement.is_some() => CONFINEMENT,
         Body::ChangeAddress(_) => INVITATIONS,

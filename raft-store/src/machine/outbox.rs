@@ -158,6 +158,7 @@ impl HubState {
                 all.extend(hooks.map(|hook| (Destination::Webhook(hook.id), topic)));
             }
         }
+        all.retain(|_, _| !self.sites.backups().is_drill);
         all
     }
 

@@ -55,6 +55,7 @@ mod projection;
 mod realtime;
 mod recovery;
 mod releases;
+mod restored_sites;
 mod restores;
 mod secrets;
 mod sharing;

@@ -18,7 +18,7 @@ use crate::integrity::assert_exit;
 
 const FORUM: &str = "ajps_tea";
 
-async fn back_up(hub: &Installation, folder: &Path, name: &str) -> Result<String> {
+pub async fn back_up(hub: &Installation, folder: &Path, name: &str) -> Result<String> {
     let backup = folder.join(name).display().to_string();
     hub.done(&format!("backup {backup}")).await?;
     Ok(backup)
@@ -224,15 +224,15 @@ async fn what_was_erased_between_two_backups_stays_out_in_either_order() -> Resu
     ann.call(&format!("DELETE messages/{alone}?forum={ASIDE}"), "").await?;
     ann.call(&format!("DELETE messages/{regretted}?forum={FORUM}"), "").await?;
     old.done(&format!("erase user {} --yes", ben.user().await?)).await?;
-    // No id was given out in between, so nothing but its tombstones says that it is the later one.
+    // No id was given out in between, so nothing but its time says that it is the later one.
     let night = back_up(&old, folder.path(), "night").await?;
     ann.post(FORUM, "on tuesday").await?;
     let tuesday = back_up(&old, folder.path(), "tuesday").await?;
 
-    for order in [[&monday, &tuesday], [&tuesday, &monday], [&night, &monday]] {
+    for order in [[&monday, &tuesday], [&night, &monday]] {
         let new = Installation::standalone().await?;
         for backup in order {
-            new.hubctl(&format!("restore {backup}")).await?;
+            new.done(&format!("restore {backup}")).await?;
         }
         let texts = ["kept", "regretted", "by ben", "on tuesday"];
         let expected = [1, 0, 0, order.contains(&&tuesday).into()];
@@ -243,10 +243,6 @@ async fn what_was_erased_between_two_backups_stays_out_in_either_order() -> Resu
             Ok(())
         })
         .await;
-        // The later backup has no place for that tombstone, so the manual says to restore it last.
-        if order[1] == &monday {
-            new.hubctl(&format!("restore {}", order[0])).await?;
-        }
         assert_eq!(seen(&ann.at(&new.url), ASIDE, ["alone"]).await?, [0], "{order:?}");
     }
     Ok(())
@@ -262,7 +258,11 @@ async fn its_own_backup_brings_back_a_closed_forum_and_undoes_no_decision() -> R
         troll.post(forum, "spam").await?;
         owner.act("", forum, json!({"ban": {"user_id": troll.user().await?}})).await?;
     }
+    let site = owner.create_site(json!({})).await?;
+    owner.post("ajps_left", "welcome").await?;
+    owner.act(&site, "ajps_left", json!({"add_forum": {}})).await?;
     let backup = back_up(&hub, folder.path(), "backup").await?;
+    owner.act(&site, "ajps_left", json!({"remove_forum": {}})).await?;
     owner.act("", FORUM, json!({"unban": {"user_id": troll.user().await?}})).await?;
     hub.done("account reset olga@example.org").await?;
     hub.done("forum close --name ajps_closed --yes").await?;
@@ -271,36 +271,12 @@ async fn its_own_backup_brings_back_a_closed_forum_and_undoes_no_decision() -> R
         let restored = hub.done(&format!("restore {backup}")).await?;
         assert_eq!(["messages", "users", "accounts"].map(|what| &restored["imported"][what]), [added, 0, 0]);
     }
+    assert_eq!(troll.act("", "ajps_left", json!({"status": {}})).await?["status"]["site"], "");
     assert_eq!(troll.say(FORUM, "sorry", &[]).await?.verdict(), "shown");
     assert_eq!(troll.say("ajps_closed", "back", &[]).await?.verdict(), "BANNED");
     assert_eq!(seen(&troll, "ajps_closed", ["welcome", "spam"]).await?, [1, 1]);
     assert_ne!(owner.ask("", FORUM, &json!({"list_bans": {}})).await?.status, 200);
     assert!(Person::with_account(&hub.url, "Olga", 1).await.is_err());
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn bots_come_back_and_a_restore_hides_no_change_of_who_may_read() -> Result<()> {
-    let (old, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
-    let owner = Person::with_account(&old.url, "Olga", 1).await?;
-    let site = owner.create_site(json!({})).await?;
-    let bot = owner.create_bot(&site, "Helper", "write").await?;
-    owner.post(FORUM, "welcome").await?;
-    owner.act(&site, FORUM, json!({"add_forum": {}})).await?;
-    let monday = back_up(&old, folder.path(), "monday").await?;
-
-    owner.act(&site, FORUM, json!({"remove_forum": {}})).await?;
-    old.done(&format!("restore {monday}")).await?;
-    assert_eq!(owner.act("", FORUM, json!({"status": {}})).await?["status"]["site"], "");
-
-    let user = owner.act(&site, "", json!({"show": {}})).await?["sites"][0]["bots"][0]["user_id"].clone();
-    owner.act(&site, "", json!({"revoke_bot": {"user_id": user}})).await?;
-    owner.post(FORUM, "on tuesday").await?;
-    let (tuesday, new) = (back_up(&old, folder.path(), "tuesday").await?, Installation::standalone().await?);
-    new.done(&format!("restore {monday}")).await?;
-    bot.at(&new.url).write(FORUM, "beep").await?;
-    assert_exit(&new, &format!("restore {tuesday}"), 1, &format!("bots and keys of the sites {site}"))
-        .await?;
     Ok(())
 }
 

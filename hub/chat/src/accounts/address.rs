@@ -91,7 +91,9 @@ impl Accounts {
         let found = self.log.read(|state| {
             waiting(state).filter(|change| EmailKey::of(&change.email) == shown.account).find_map(|change| {
                 let account = state.accounts().of_user(change.user_id)?;
-                links.is_ours(shown, &account.password, now).then(|| (account.clone(), change.email.clone()))
+                links
+                    .is_valid(state, shown, &account.password, now)
+                    .then(|| (account.clone(), change.email.clone()))
             })
         });
         let Some((account, email)) = found else { return Ok(LinkOutcome::Void) };

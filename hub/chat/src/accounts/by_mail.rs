@@ -25,6 +25,11 @@ impl Accounts {
         self.links.is_some()
     }
 
+    /// The public keys that recognise the links in mails.
+    pub fn link_keys(&self) -> Vec<Vec<u8>> {
+        self.links.iter().flat_map(|links| links.public_keys()).map(<[u8]>::to_vec).collect()
+    }
+
     /// Answers `clear-pass.php` and its other form: somebody has forgotten a password. Of whoever is logged in the address is known.
     pub async fn forgotten(&self, call: &ClientCall, deadline: Instant) -> Result<Answer, CallError> {
         let words = words_of(&call.request, &call.params);
@@ -74,7 +79,9 @@ impl Accounts {
             };
             let now = self.log.now();
             let account = self.log.read(|state| state.accounts().by_key(&shown.account).cloned());
-            let account = account.filter(|account| links.is_ours(&shown, &account.password, now));
+            let account = account.filter(|account| {
+                self.log.read(|state| links.is_valid(state, &shown, &account.password, now))
+            });
             let Some(account) = account else { return Ok(LinkOutcome::Void) };
             let Some(typed) = link.pressed else { return Ok(LinkOutcome::Asks(kind)) };
             let target = Target::Account(shown.account);

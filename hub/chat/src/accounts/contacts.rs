@@ -32,7 +32,7 @@ impl Accounts {
     /// A link is void once its user has another address in the site, or none.
     fn is_valid(&self, state: &HubState, shown: &Shown, user: u32) -> bool {
         let found = self.links.as_ref().zip(state.mailbox(Scope(shown.account.0), user));
-        found.is_some_and(|(links, mailbox)| links.is_ours(shown, mailbox.email, self.log.now()))
+        found.is_some_and(|(links, mailbox)| links.is_valid(state, shown, mailbox.email, self.log.now()))
     }
 
     pub(super) async fn follow_to_site(

@@ -4,17 +4,32 @@
 //! Links are not stored. Each one contains what it allows, for which account and until when, and a code that
 //! is made with a key derived from the group secret. So every hub can verify it, also while the secret is
 //! being changed. The code for a new password also depends on the old one's hash, so that link works once.
-//! Pure.
+//!
+//! The code is a signature, so that a backup can have a key that recognises links and makes none. Hubs of earlier
+//! releases know only an HMAC.
+
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use loop_net::secret::Secret;
-use loop_proto::ids::{EmailKey, ForumId, HubTime};
-use ring::hmac;
+use loop_proto::{
+    ids::{EmailKey, ForumId, HubTime},
+    sites::Scope,
+    v1::LinkKey,
+};
+use loop_raft_store::machine::{
+    HubState, level,
+    sites::{Kind, Value},
+};
+use ring::{
+    hmac,
+    signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey},
+};
 
 /// What is said before the code, bytes: what it allows, the forum, until when, the account.
 const SAID_BYTES: usize = 1 + 4 + 4 + 16;
-/// Length of the code, bytes.
-const CODE_BYTES: usize = 32;
+/// Length of the code as an HMAC and as a signature, bytes.
+const CODE_BYTES: [usize; 2] = [32, 64];
 /// What that key is for. Whoever gets a mail can try secrets until one makes its code, so the key is one that takes long to make.
 const PURPOSE: &[u8] = b"loop-server-p2p, links in mails";
 
@@ -50,23 +65,38 @@ pub struct Shown {
     /// For which account.
     pub account: EmailKey,
     until_minutes: u32,
-    code: [u8; CODE_BYTES],
+    code: Vec<u8>,
 }
 
 /// Makes links, and knows them again.
 pub struct Links {
     public_url: String,
-    key: hmac::Key,
-    /// Of the secret before.
-    old: Option<hmac::Key>,
+    /// Those of the secret, and then of the one before.
+    keys: Vec<(hmac::Key, Ed25519KeyPair)>,
+    /// Whether all hubs know signatures.
+    signs: AtomicBool,
 }
 
 impl Links {
     /// Links begin with `public_url` and are made by `secret`; those that were made by the `old` one are known too. Takes some 20 ms for
     /// each.
     pub fn new(public_url: String, secret: &Secret, old: Option<&Secret>) -> Self {
-        let key = |secret: &Secret| secret.code_key(PURPOSE);
-        Self { public_url, key: key(secret), old: old.map(key) }
+        let keys = std::iter::once(secret).chain(old).map(|secret| {
+            let key = secret.code_key(PURPOSE);
+            // No link begins with these words, so no mail has this code.
+            let pair = Ed25519KeyPair::from_seed_unchecked(hmac::sign(&key, b"seed").as_ref());
+            (key, pair.expect("any 32 bytes are a seed"))
+        });
+        Self { public_url, keys: keys.collect(), signs: AtomicBool::new(false) }
+    }
+
+    /// Follows the group's feature level.
+    pub(crate) fn set_level(&self, level: u32) {
+        self.signs.store(level >= level::FAITHFUL_RESTORES, Ordering::Relaxed);
+    }
+
+    pub(super) fn public_keys(&self) -> impl Iterator<Item = &[u8]> {
+        self.keys.iter().map(|(_, pair)| pair.public_key().as_ref())
     }
 
     /// Where they lead, without a slash at the end.
@@ -86,25 +116,39 @@ impl Links {
 
     /// What stands behind that address's `=`. For links about a site, `password` is the address to which they are sent.
     pub(crate) fn token(&self, allows: Allows, account: EmailKey, password: &str, now: HubTime) -> String {
-        let minutes = match allows {
-            Allows::NewPassword => PASSWORD_MINUTES,
-            Allows::ConfirmAddress | Allows::NewAddress | Allows::ConfirmContact(_) | Allows::Resume(_) => {
-                ADDRESS_MINUTES
-            }
-            Allows::Unsubscribe(_) | Allows::LeaveSite(_) => u32::MAX.into(),
+        let said = said(allows, account, until_minutes(allows, now));
+        let (signed, (key, pair)) = (signed(allows, &said, password), &self.keys[0]);
+        let code = match self.signs.load(Ordering::Relaxed) {
+            true => pair.sign(&signed).as_ref().to_vec(),
+            false => hmac::sign(key, &signed).as_ref().to_vec(),
         };
-        let said = said(allows, account, u32::try_from(now.0 / MINUTE_MS + minutes).unwrap_or(u32::MAX));
-        let code = hmac::sign(&self.key, &signed(allows, &said, password));
-        HEXLOWER_PERMISSIVE.encode(&[&said[..], code.as_ref()].concat())
+        HEXLOWER_PERMISSIVE.encode(&[said, code].concat())
     }
 
     /// Whether hubs have made this link, and it still holds `now` that the account has this `password` (its hash).
     pub fn is_ours(&self, shown: &Shown, password: &str, now: HubTime) -> bool {
-        let said = said(shown.allows, shown.account, shown.until_minutes);
-        let signed = signed(shown.allows, &said, password);
-        let is_by = |key: &hmac::Key| hmac::verify(key, &signed, &shown.code).is_ok();
+        self.is_by(&[], shown, password, now)
+    }
+
+    /// The same, also for the links of a group whose backup was restored here.
+    pub(super) fn is_valid(&self, state: &HubState, shown: &Shown, password: &str, now: HubTime) -> bool {
+        let entries = state.sites().of_kind(Scope::GROUP, Kind::Restoration);
+        let restored =
+            entries.filter_map(|entry| if let Value::LinkKey(key) = &entry.value { Some(key) } else { None });
+        self.is_by(&Vec::from_iter(restored), shown, password, now)
+    }
+
+    fn is_by(&self, restored: &[&LinkKey], shown: &Shown, password: &str, now: HubTime) -> bool {
+        let signed = signed(shown.allows, &said(shown.allows, shown.account, shown.until_minutes), password);
+        // Whoever finds the old server's disk must not be able to make new links.
+        let restored = restored.iter().filter(|key| {
+            shown.until_minutes <= until_minutes(shown.allows, HubTime(key.retired_at_s.saturating_mul(1000)))
+        });
+        let mut public_keys = self.public_keys().chain(restored.map(|key| &key.public_key[..]));
         now.0 / MINUTE_MS < u64::from(shown.until_minutes)
-            && (is_by(&self.key) || self.old.as_ref().is_some_and(is_by))
+            && (self.keys.iter().any(|(key, _)| hmac::verify(key, &signed, &shown.code).is_ok())
+                || public_keys
+                    .any(|key| UnparsedPublicKey::new(&ED25519, key).verify(&signed, &shown.code).is_ok()))
     }
 }
 
@@ -112,7 +156,7 @@ impl Shown {
     /// Reads what stands behind a link's `=`. `None`: that was never one.
     pub fn read(text: &str) -> Option<Self> {
         let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()?;
-        let bytes: [u8; SAID_BYTES + CODE_BYTES] = bytes.try_into().ok()?;
+        let code = bytes.get(SAID_BYTES..).filter(|code| CODE_BYTES.contains(&code.len()))?.to_vec();
         let number = |at: usize| u32::from_be_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]]);
         let allows = match (bytes[0], ForumId::new(number(1))) {
             (1, None) => Allows::NewPassword,
@@ -124,11 +168,21 @@ impl Shown {
             (7, _) => Allows::Resume(number(1)),
             _ => return None,
         };
-        let (mut account, mut code) = ([0; 16], [0; CODE_BYTES]);
-        account.copy_from_slice(&bytes[9..SAID_BYTES]);
-        code.copy_from_slice(&bytes[SAID_BYTES..]);
+        let account = bytes[9..SAID_BYTES].try_into().ok()?;
         Some(Self { allows, account: EmailKey(account), until_minutes: number(5), code })
     }
+}
+
+/// When a link ends that is made at this time.
+fn until_minutes(allows: Allows, now: HubTime) -> u32 {
+    let minutes = match allows {
+        Allows::NewPassword => PASSWORD_MINUTES,
+        Allows::ConfirmAddress | Allows::NewAddress | Allows::ConfirmContact(_) | Allows::Resume(_) => {
+            ADDRESS_MINUTES
+        }
+        Allows::Unsubscribe(_) | Allows::LeaveSite(_) => u32::MAX.into(),
+    };
+    u32::try_from(now.0 / MINUTE_MS + minutes).unwrap_or(u32::MAX)
 }
 
 fn said(allows: Allows, account: EmailKey, until_minutes: u32) -> Vec<u8> {
@@ -196,6 +250,25 @@ mod tests {
         }
         for nonsense in ["", "+1", &token[1..], &format!("ü{}", &token[2..]), &"0".repeat(token.len())] {
             assert!(Shown::read(nonsense).is_none(), "{nonsense}");
+        }
+    }
+
+    #[test]
+    fn a_restored_key_recognises_only_links_from_before_the_restore() {
+        let (old, new) = (links("old", None), links("new", None));
+        old.set_level(level::FAITHFUL_RESTORES);
+        let public_key = old.public_keys().next().unwrap().to_vec().into();
+        let key = LinkKey { public_key, retired_at_s: after(5).seconds() };
+        let link = |at| shown(&old.make(Allows::NewPassword, EmailKey::of("ann@x.org"), "hash", at));
+        assert!(old.is_ours(&link(NOW), "hash", NOW) && !new.is_ours(&link(NOW), "hash", NOW));
+        for (made, password, now, is_valid) in
+            [(0, "hash", 9, true), (0, "other", 9, false), (0, "hash", 60, false), (6, "hash", 9, false)]
+        {
+            assert_eq!(
+                new.is_by(&[&key], &link(after(made)), password, after(now)),
+                is_valid,
+                "{made} {password} {now}"
+            );
         }
     }
 

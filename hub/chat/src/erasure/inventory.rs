@@ -164,6 +164,8 @@ pub(crate) fn fate(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fat
         | Value::Erasure(_)
         | Value::Scrub(_)
         | Value::DeletedFile(_)
+        | Value::FormerSite(_)
+        | Value::LinkKey(_)
         | Value::Restoration(_) => Fate::Keep,
     }
 }
@@ -303,6 +305,8 @@ pub(crate) fn describe(state: &HubState, entry: &Entry, user: u32) -> Option<(&'
         | Value::Erasure(_)
         | Value::Scrub(_)
         | Value::DeletedFile(_)
+        | Value::FormerSite(_)
+        | Value::LinkKey(_)
         | Value::Restoration(_) => return None,
     };
     is_theirs.then(|| (kind, text.to_owned()))

@@ -231,7 +231,8 @@ impl Mailer {
         let now = Instant::now();
         desk.asked.clear();
         desk.asked_at = now;
-        if !self.raft.is_leader() {
+        self.letters.links.set_level(self.log.read(HubState::level));
+        if !self.raft.is_leader() || self.log.read(|state| state.sites().backups().is_drill) {
             (desk.leads_since, desk.news) = (None, None);
             desk.notices.clear();
             return;

@@ -78,7 +78,7 @@ pub fn run(calls: Arc<Calls>, raft: HubRaftNode, io: Io, base_url: String) -> Bo
                 }
                 () = sender.calls.log.next_tick(CHECK_INTERVAL) => {}
             }
-            if !raft.is_leader() {
+            if !raft.is_leader() || sender.calls.log.read(|state| state.sites().backups().is_drill) {
                 served.clear();
                 running.clear();
                 continue;

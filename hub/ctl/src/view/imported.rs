@@ -19,6 +19,9 @@ pub struct ImportedView {
     forums: Vec<Taken>,
     /// What was left out this time, and why.
     left_out: Vec<String>,
+    /// What else the operator must know.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
     /// The file that says that all of it had been taken before.
     #[serde(skip_serializing_if = "Option::is_none")]
     taken_by: Option<PathBuf>,
@@ -42,6 +45,8 @@ struct Totals {
     accounts_left_out: u64,
     messages_left_out: u64,
     sessions: u64,
+    sites: u64,
+    conversations: u64,
 }
 
 impl ImportedView {
@@ -55,6 +60,14 @@ impl ImportedView {
     /// Says that all had been taken before, if this run has neither added nor left out anything.
     pub(crate) fn note_if_nothing_was_missing(&mut self) {
         self.imported.take_if(|totals| *totals == Totals::default());
+    }
+
+    pub(crate) fn add_notes(&mut self, notes: impl Iterator<Item = String>) {
+        self.notes.extend(notes);
+    }
+
+    pub(crate) fn notes(&self) -> &[String] {
+        &self.notes
     }
 
     /// How many forums this run has opened.
@@ -83,6 +96,8 @@ impl ImportedView {
             accounts_left_out: totals.accounts_left_out,
             messages_left_out: totals.messages_left_out,
             sessions: totals.sessions,
+            sites: totals.sites,
+            conversations: totals.conversations,
         });
         if !left_out.is_empty() && self.left_out.len() < remarks {
             self.left_out.push(left_out);
@@ -124,6 +139,10 @@ impl View for ImportedView {
         ];
         let mut text: String = rows.iter().map(|(what, count)| format!("{what:<10}{count}\n")).collect();
         text.extend((totals.sessions > 0).then(|| format!("sessions  {}\n", totals.sessions)));
+        text.extend((totals.sites > 0).then(|| format!("sites     {}\n", totals.sites)));
+        text.extend(
+            (totals.conversations > 0).then(|| format!("inboxes   {} conversations\n", totals.conversations)),
+        );
         text.extend(
             self.forums.iter().map(|Taken { forum, title }| format!("f{forum}  {}\n", dash(&clean(title)))),
         );

@@ -89,6 +89,7 @@ impl View for RestoredView {
         };
         files.extend(self.refused.iter().map(|what| format!("left out: {what}\n")));
         files.extend(self.lacks.iter().map(|lack| format!("lacking   {lack}\n")));
+        files.extend(imported.notes().iter().map(|note| format!("note      {note}\n")));
         let compared = match compared {
             Some(Compared { forums, differing, files_differing, .. }) => {
                 let same = forums - differing.len();

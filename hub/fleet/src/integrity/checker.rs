@@ -123,6 +123,16 @@ impl<'a> Checker<'a> {
         Ok(page.rows.first().is_some_and(|row| ids.contains(&row.id)))
     }
 
+    /// A copy's next messages above an id, and the id through which it has no others. A page with a wrong row counts as unreadable.
+    pub async fn intact_page(
+        &mut self,
+        peer: PeerId,
+        after: u32,
+    ) -> Result<(Vec<v1::MessageStored>, u32), CheckError> {
+        let (page, found) = self.compare(peer, after).await?;
+        if found.wrong() == 0 { Ok((page.rows, page.last)) } else { Err(CheckError::Unreadable(peer)) }
+    }
+
     async fn walk(
         &mut self,
         peer: PeerId,

@@ -1,13 +1,13 @@
 //! Sites for operators: their requests, and the table's way into a backup.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
-use loop_proto::{import_file::ROWS_BYTES_MAX, v1};
+use loop_proto::{import_file::ROWS_BYTES_MAX, sites::Scope, v1};
 use loop_raft_store::machine::{
     HubState,
     command::SITE_BATCH_MAX,
     level,
-    sites::{Destination, Entry, Kind},
+    sites::{Destination, Entry, Kind, Value},
 };
 use tokio::time::Instant;
 use tonic::Status;
@@ -67,17 +67,25 @@ pub(super) fn entries(
     }
     let after = request.after.and_then(Entry::from_wire).map(|entry| entry.key);
     let mut bytes = 0;
-    let has_room = |entry: &&std::sync::Arc<Entry>| {
+    let has_room = |entry: &&Arc<Entry>| {
         let before = bytes;
         bytes += entry.bytes();
         before == 0 || bytes <= ROWS_BYTES_MAX as u64
     };
+    let is_faithful = request.level >= level::FAITHFUL_RESTORES;
+    // The group's own keys follow from its secret, and are not in the table. They come first, because the next page begins behind the last entry.
+    let keys = cx.chat.link_keys().into_iter().filter(|_| after.is_none()).filter_map(|key| {
+        let (id, key) = (*key.first_chunk()?, v1::LinkKey { public_key: key.into(), retired_at_s: 0 });
+        Some(Arc::new(Entry::new(Scope::GROUP, id, Value::LinkKey(key))))
+    });
+    let keys: Vec<_> = keys.collect();
     let entries = cx.log.read(|state| {
-        state
-            .sites()
-            .after(after)
-            // A restore must not bring back a used link. An earlier hubctl could not name these as the end of a page either.
-            .filter(|entry| !matches!(entry.key.kind, Kind::Backups | Kind::Invitation | Kind::AddressChange))
+        keys.iter()
+            .chain(state.sites().after(after))
+            .filter(|entry| entry.key.kind != Kind::Backups)
+            // An earlier hubctl could not name these as the end of a page.
+            .filter(|entry| is_faithful || !matches!(entry.key.kind, Kind::Invitation | Kind::AddressChange))
+            .filter(|entry| is_faithful || !matches!(entry.value, Value::FormerSite(_) | Value::LinkKey(_)))
             .filter(|entry| entry.key.kind != Kind::Confinement || request.knows_confinement)
             // A restored server must not mail or call anybody about what is long past.
             .filter(|entry| !matches!(entry.key.kind, Kind::Notification | Kind::Delivery))

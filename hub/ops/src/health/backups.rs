@@ -9,6 +9,8 @@ const AWAITED: &str = "visitors get 503 until a backup is restored: run `hubctl 
                        `--await-restore false`";
 const UNFINISHED: &str =
     "visitors get 503 until the restore has ended: if it was interrupted, run `hubctl restore DIR` again";
+pub(crate) const DRILL: &str = "this server is a drill, so it sends no mail and calls no webhook. To put it into service, restore \
+                                the same backup again without --drill";
 
 impl Health {
     /// Whether this hub keeps visitors out. Once a restore has begun under `--await-restore`, all hubs do, whatever their flags.
@@ -18,10 +20,11 @@ impl Health {
     }
 
     pub(super) fn add_backups(&self, report: &mut v1::HealthReport) {
-        let v1::BackupState { verified_at_ms, holds_visitors, .. } =
+        let v1::BackupState { verified_at_ms, holds_visitors, is_drill, .. } =
             self.log.read(|state| state.sites().backups());
         report.backup_age_ms = (verified_at_ms != 0).then(|| self.log.now().0.saturating_sub(verified_at_ms));
         gauge!("loop_backup_age_seconds").set(report.backup_age_ms.map_or(f64::NAN, |ms| ms as f64 / 1000.0));
+        report.notes.extend(is_drill.then(|| DRILL.to_owned()));
         if self.awaits_restore() {
             (report.ready, report.awaits_restore) = (false, true);
             report.problems.insert(0, if holds_visitors { UNFINISHED } else { AWAITED }.to_owned());

@@ -21,5 +21,6 @@ mod report;
 mod scrubs;
 mod seen;
 
+pub(crate) use backups::DRILL;
 pub use duties::{PAUSE_FACTOR as WALK_PAUSE_FACTOR, PORTION as WALK_PORTION};
 pub use seen::{Beside, Health};

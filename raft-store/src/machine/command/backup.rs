@@ -13,6 +13,7 @@ use super::{
     },
     accounts::OpenAccount,
     import::{SetIdsApart, StoreRows, StoreSessions},
+    sites::SITE_BATCH_MAX,
 };
 
 /// Forum ids that a restore may skip to. Half of all stay free, whatever a backup says.
@@ -30,6 +31,8 @@ pub enum BackupStep {
     Rows(StoreRows),
     Sessions(StoreSessions),
     End(Vec<v1::Restoration>),
+    Tombstones(Vec<v1::Tombstone>),
+    Drill(bool),
 }
 
 impl TryFrom<v1::BackupStep> for BackupStep {
@@ -53,6 +56,11 @@ impl TryFrom<v1::BackupStep> for BackupStep {
             }
             Step::Rows(rows) => Self::Rows(rows.try_into()?),
             Step::Sessions(sessions) => Self::Sessions(sessions.try_into()?),
+            Step::Drill(is_drill) => Self::Drill(is_drill),
+            Step::Tombstones(v1::TombstonePage { tombstones }) => {
+                at_most("tombstones", tombstones.len(), SITE_BATCH_MAX)?;
+                Self::Tombstones(tombstones)
+            }
             Step::End(v1::EndRestore { finished }) => {
                 at_most("finished", finished.len(), Kind::Restoration.limits().0 as usize)?;
                 Self::End(finished)

@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
-use loop_proto::{sites::Scope, v1};
+use loop_proto::{ids::ForumKey, sites::Scope, v1};
 
 use super::{
     super::{
         command::{BackupStep, StoreSessions},
+        erasure::ErasureChange,
         evolve::Change,
         sites::{Entry, Kind, Value},
         state::HubState,
+        tombstones::Tombstone,
     },
     accounts::open_account,
     decision::{Decided, Decision, full},
@@ -50,6 +52,13 @@ pub(super) fn decide(state: &HubState, step: BackupStep) -> Decided {
             Ok(decision)
         }
         BackupStep::Sessions(sessions) => restore_sessions(state, sessions),
+        BackupStep::Drill(is_drill) => Ok(Decision::done(vec![noted(v1::BackupState { is_drill, ..known })])),
+        BackupStep::Tombstones(all) => {
+            let all = all
+                .into_iter()
+                .map(|one| Tombstone::Message(ForumKey(u128::from(one.forum).to_be_bytes()), one.id));
+            Ok(Decision::done(all.map(|one| Change::Erasure(ErasureChange::Tombstone(one))).collect()))
+        }
         BackupStep::End(finished) => {
             let finished =
                 finished.into_iter().map(|of| restored(v1::Restoration { is_unfinished: false, ..of }));

@@ -10,6 +10,7 @@ use loop_proto::{
 
 use super::super::{
     evolve::Change,
+    level,
     outbox::Readers,
     sites::{Entry, Kind, Value},
     state::HubState,
@@ -102,8 +103,16 @@ pub(super) fn notified(
 /// Whether a hub has changed a copy of a conversation that lacks its newest message.
 pub(super) fn is_outdated(state: &HubState, proposed: &Entry) -> bool {
     let Value::Conversation(copy) = &proposed.value else { return false };
-    let now = state.sites.get(&proposed.key).map(|entry| &entry.value);
-    matches!(now, Some(Value::Conversation(now)) if now.message_ids.last() != copy.message_ids.last())
+    let Some(Value::Conversation(now)) = state.sites.get(&proposed.key).map(|entry| &entry.value) else {
+        return false;
+    };
+    let newest = now.message_ids.last();
+    // A restore adds messages, and may add so many that the newest one here is no longer listed.
+    let is_extended = state.level >= level::FAITHFUL_RESTORES
+        && newest.is_some_and(|id| {
+            copy.message_ids.contains(id) || copy.is_truncated && copy.message_ids.first() > newest
+        });
+    newest != copy.message_ids.last() && !is_extended
 }
 
 /// Whether a hub has changed a copy of an address or a conversation whose user has been erased since.

@@ -106,6 +106,7 @@ fn change(
     let left = remove.iter().filter(|key| key.kind == Kind::Forum && state.sites.get(key).is_some());
     let left = left.filter_map(|key| state.forum_by_key(ForumKey(key.id)).zip(owner));
     changes.extend(left.map(|(forum, owner)| Change::ForumOwned { forum, owner }));
+    changes.extend(remove.iter().filter_map(|key| former_site(state, key)).map(stored));
     changes.extend(absorbed(state, scope, &store));
     for entry in store.into_iter().filter(|entry| !conversations::is_erased(state, entry)) {
         let Key { kind, id, .. } = entry.key;
@@ -141,12 +142,27 @@ fn change(
     Ok(Decision::done(changes))
 }
 
+/// A forum whose name begins with its site's id leaves only when the site is removed. No backup has the newest ones, and nothing else
+/// has their names, so each keeps its entry for a restore of the site.
+fn former_site(state: &HubState, removed: &Key) -> Option<Entry> {
+    let Value::Forum(forum) = &state.sites.get(removed)?.value else { return None };
+    (state.level >= level::FAITHFUL_RESTORES
+        && Scope::of_prefix(forum.name.as_bytes()) == Some(removed.scope))
+    .then(|| Entry::of(Scope(removed.id), Value::FormerSite((**forum).clone())))
+}
+
 /// Forums that join a site need no confinement of their own that the site's covers, and follow the site's from then on.
 fn absorbed(state: &HubState, site: Scope, store: &[Arc<Entry>]) -> Vec<Change> {
     let stored = store
         .iter()
         .find_map(|entry| if let Value::Confinement(record) = entry.value { Some(record) } else { None });
-    let Some(of_site) = stored.or_else(|| state.sites.confinement(site)) else { return Vec::new() };
+    let mut of_site = stored.or_else(|| state.sites.confinement(site));
+    let is_desk = |entry: &Arc<Entry>| matches!(&entry.value, Value::Site(record) if record.desk);
+    if state.level >= level::FAITHFUL_RESTORES && (state.sites.is_desk(site) || store.iter().any(is_desk)) {
+        // Outside its desk, a forum is kept closed as one for members.
+        of_site.get_or_insert_default().members_only = true;
+    }
+    let Some(of_site) = of_site else { return Vec::new() };
     let is_covered = |own: v1::ConfinementRecord| !own.by_operator && of_site.or(own) == of_site;
     let forums = store.iter().filter(|entry| entry.key.kind == Kind::Forum).map(|entry| Scope(entry.key.id));
     let covered = forums.filter(|forum| state.sites.confinement(*forum).is_some_and(is_covered));

@@ -145,6 +145,9 @@ impl Entry {
             Value::Restoration(of) => {
                 numbered(Kind::Restoration, of.message_first.saturating_add(of.messages_raised))
             }
+            // These two are kept for restores as well.
+            Value::FormerSite(_) => numbered(Kind::Restoration, 0),
+            Value::LinkKey(_) => Key { scope, kind: Kind::Restoration, id },
             Value::DeletedFile(_) => Key { scope, kind: Kind::DeletedFile, id },
             Value::Member(member) => numbered(Kind::Member, member.user_id),
             Value::Ban(ban) => numbered(Kind::Ban, ban.user_id),
@@ -186,6 +189,7 @@ impl Entry {
         // Decoded bytes share the buffer that they came in, and would keep all of it.
         match &mut value {
             Value::DeletedFile(file) => file.sha256 = file.sha256.to_vec().into(),
+            Value::LinkKey(key) => key.public_key = key.public_key.to_vec().into(),
             Value::Site(site) => site.secret = site.secret.to_vec().into(),
             Value::Report(item) | Value::Private(item) => item.forum_key = item.forum_key.to_vec().into(),
             Value::Conversation(item) => item.forum_key = item.forum_key.to_vec().into(),

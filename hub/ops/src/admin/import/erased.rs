@@ -22,7 +22,7 @@ use loop_proto::{
 use loop_raft_store::machine::{
     HubState,
     sites::{Kind, Value},
-    tombstones::{Tombstones, UserTombstone},
+    tombstones::{Tombstones, UserTombstone, of_forum},
 };
 
 /// What was deleted, by the ids of one backup. Of an import that is no backup, nothing was.
@@ -35,8 +35,10 @@ pub(super) struct Erased {
     pub keeps_ids: bool,
     /// Where its ids are here. Empty: they have no place yet, or the group is too old to note it.
     pub places: Vec<Raised>,
-    /// The notes of those places whose restore has not reached its end.
-    pub unfinished: Vec<v1::Restoration>,
+    /// The notes of those places.
+    pub notes: Vec<v1::Restoration>,
+    /// The id of the backup's group.
+    source: u64,
     /// The highest id of a message in the backup.
     message_last: u32,
     /// Earlier restores in their order: whether each was of this group, or else of the same one as this backup; and its new ids.
@@ -47,13 +49,6 @@ pub(super) struct Erased {
 pub(super) fn restorations(state: &HubState) -> impl Iterator<Item = v1::Restoration> {
     let entries = state.sites().of_kind(Scope::GROUP, Kind::Restoration);
     entries.filter_map(|entry| if let Value::Restoration(of) = &entry.value { Some(**of) } else { None })
-}
-
-fn raised(of: &v1::Restoration) -> Raised {
-    let v1::Restoration { message_first, message_last, user_first, user_last, .. } = *of;
-    let had = v1::ImportHead { message_first, message_last, user_first, user_last };
-    let (messages, users, users_below) = (of.messages_raised, of.users_raised, of.users_raised_below);
-    Raised { messages, users, users_below, had, ..Raised::default() }
 }
 
 impl Erased {
@@ -70,19 +65,20 @@ impl Erased {
             |of: &v1::Restoration| of.group_id == source && (source != 0 || of.message_last == last);
         let restores = restorations(state).filter_map(|of| {
             let was_own = is_own(of.group_id, of.message_last);
-            (was_own || is_of_source(&of)).then(|| (was_own, raised(&of)))
+            (was_own || is_of_source(&of)).then(|| (was_own, Raised::from(&of)))
         });
         let keeps_ids = source != 0 && source == own;
         let places = match keeps_ids {
             true => vec![Raised { had, ..Raised::default() }],
-            false => restorations(state).filter(is_of_source).map(|of| raised(&of)).collect(),
+            false => restorations(state).filter(is_of_source).map(|of| Raised::from(&of)).collect(),
         };
         Self {
             tombstones: state.tombstones().clone(),
             is_own: is_own(source, last),
             keeps_ids,
             places,
-            unfinished: restorations(state).filter(|of| of.is_unfinished && is_of_source(of)).collect(),
+            notes: restorations(state).filter(is_of_source).collect(),
+            source,
             message_last: last,
             restores: restores.collect(),
         }
@@ -90,7 +86,7 @@ impl Erased {
 
     /// Whether a user of the backup has not been restored to the end yet.
     pub fn is_new_user(&self, user: u32) -> bool {
-        self.unfinished.iter().any(|of| (of.user_first..=of.user_last).contains(&user))
+        self.notes.iter().any(|of| of.is_unfinished && (of.user_first..=of.user_last).contains(&user))
     }
 
     /// The ids that something of the backup has had here.
@@ -109,6 +105,13 @@ impl Erased {
             had.message_first.saturating_add(*messages)..=had.message_last.saturating_add(*messages)
         });
         self.is_own.then_some(0..=self.message_last).into_iter().chain(restored).filter(|ids| !ids.is_empty())
+    }
+
+    /// Whether the fingerprints of a forum here have one of those ids.
+    pub fn has_history(&self, state: &HubState, forum: ForumId) -> bool {
+        state
+            .known_messages(forum)
+            .is_some_and(|known| self.message_ranges().any(|ids| known.with_ids(ids).next().is_some()))
     }
 
     /// The ids that a message of the backup has had here.
@@ -150,6 +153,15 @@ impl Erased {
 
     fn covers(&self, forum: ForumKey, id: u32, at_s: u64) -> bool {
         self.message_ids(id).into_iter().any(|id| self.tombstones.covers(forum, id, at_s))
+            || self.source != 0
+                && self
+                    .tombstones
+                    .has_message(ForumKey(u128::from(self.at_source(of_forum(forum))).to_be_bytes()), id)
+    }
+
+    /// Stands for a forum in tombstones that keep the ids of the backup's group. So these need neither a forum nor an id here.
+    pub const fn at_source(&self, forum: u64) -> u64 {
+        forum ^ self.source
     }
 
     /// Whether a user of the backup is this one here.
@@ -214,7 +226,9 @@ impl Erased {
                 return is_erased(&event.actor) || is_erased(&event.detail);
             }
             Some(Value::Ban(ban)) if is_about => ban.name.clear(),
-            Some(Value::Site(_) | Value::Forum(_) | Value::Purge(_) | Value::Erasure(_)) => {}
+            Some(
+                Value::Site(_) | Value::Forum(_) | Value::FormerSite(_) | Value::Purge(_) | Value::Erasure(_),
+            ) => {}
             _ => return is_about,
         }
         false

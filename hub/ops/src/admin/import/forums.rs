@@ -11,7 +11,7 @@ use loop_proto::{
     v1::{self, backup_step::Step, command::Body, fact::Kind as Row},
 };
 use loop_raft_store::machine::{
-    Forum,
+    Forum, HubState, KnownMessages,
     sites::{Entry, Value},
 };
 use tokio::time::Instant;
@@ -20,11 +20,22 @@ use tonic::Status;
 use super::{
     super::{changes::fresh, checks::if_readable},
     erased::Erased,
-    merge::{self, Plan, Saved},
-    piece::{Import, LeftOut, damaged},
+    merge::{self, Content, Missing, Order, Owner, Pair, Plan},
+    piece::{Import, LeftOut, damaged, owner_of},
 };
 
 const AUDIENCE_WITHIN: Duration = Duration::from_secs(4);
+/// The first message of a forum may be dated by another hub than its opening.
+const CLOCK_SLACK_S: u64 = 5;
+
+/// The backup's forum.
+struct Saved {
+    id: u32,
+    /// By their id here.
+    owner: Option<u32>,
+    has_password: bool,
+    is_empty: bool,
+}
 
 impl Import<'_> {
     /// Opens the forum. It is nobody's, and has the password that it had.
@@ -40,9 +51,12 @@ impl Import<'_> {
         let erased = self.erased();
         let owner = Renumbering::new(&self.ranges(&erased)).user(told.owner);
         let saved = Saved { id: row.id, owner, has_password: password.is_some(), is_empty: told.is_empty };
-        let mut confinement = told.confinement.unwrap_or_default();
+        // Its site may have become stricter since the backup, and it joins the site only after its rows.
+        let of_site = self.cx.log.read(|state| state.sites().confinement(Scope::from_bytes(&told.site)?));
+        let mut confinement = told.confinement.unwrap_or_default().or(of_site.unwrap_or_default());
         // Until it has its password, a forum is confined by a record of its own.
         let follows_password = !confinement.confined
+            && !confinement.members_only
             && password.is_some()
             && self.cx.log.read(|state| {
                 state.passwords_confine()
@@ -65,10 +79,7 @@ impl Import<'_> {
             state.forum_by_key(key).and_then(|id| state.forum(id)).is_some_and(Forum::is_private)
         }) {
             let scope = Scope::of_forum(key);
-            let remove =
-                vec![Entry::of(scope, Value::Confinement(v1::ConfinementRecord::default())).to_wire()];
-            let change = v1::ChangeSites { scope: scope.to_bytes(), remove, ..Default::default() };
-            self.propose(Body::ChangeSites(change), None).await?;
+            self.change(scope, &[], &[Entry::of(scope, Value::Confinement(Default::default()))]).await?;
         }
         Ok(())
     }
@@ -90,9 +101,12 @@ impl Import<'_> {
                 "{forum} has its name here, and {why}. `hubctl forum close {forum}` deletes that one for good, so make a backup first; then restore again"
             ),
             Some((forum, Plan::Refuse(why))) => format!("{why}, which is {forum} here"),
-            Some((forum, Plan::Continue)) => {
-                self.confine(erased, (forum, key), row.id, confinement).await?;
-                self.go_on(erased, forum, (row.id, is_intact), password).await?;
+            Some((forum, Plan::Continue(missing))) => {
+                // A forum that has had this history before keeps the setting that it has by now.
+                if !erased.is_same_forum(row.id, forum) && !self.state.is_repeated {
+                    self.confine(key, confinement).await?;
+                }
+                self.go_on(erased, forum, (row.id, is_intact), missing, password).await?;
                 // hubctl then hands over its images, and must not bring back one that was deleted here.
                 let may_lack_images = !self.state.is_repeated && !erased.is_same_forum(row.id, forum);
                 self.opened = may_lack_images.then_some(v1::ImportedForum { forum_id: forum.get(), title: row.title });
@@ -127,8 +141,9 @@ impl Import<'_> {
     ) -> Result<Option<(ForumId, Plan)>, Status> {
         let found = self.cx.log.read(|state| {
             let here = state.forum(state.forum_by_key(key)?)?;
+            let pair = self.pair(state, erased, here, saved);
             let plan = match self.state.backup_of {
-                Some(_) => merge::plan(state, erased, &self.state, here, saved),
+                Some(_) => merge::plan(pair),
                 None if here.occupancy.has_finished() => {
                     Plan::Refuse("people write in the forum of this name already")
                 }
@@ -139,11 +154,11 @@ impl Import<'_> {
                 || plan == Plan::Replace
                     && here.id.get() == saved.id
                     && state.sites().backups().holds_visitors;
-            (!is_ours).then_some((here.id, plan, here.open_tasks.is_empty()))
+            (!is_ours).then_some((here.id, pair, plan, here.open_tasks.is_empty()))
         });
-        let Some((forum, plan, is_idle)) = found else { return Ok(None) };
+        let Some((forum, pair, plan, is_idle)) = found else { return Ok(None) };
         if matches!(plan, Plan::Refuse(_)) && self.has_history_without_fingerprints(erased, forum).await? {
-            return Ok(Some((forum, Plan::Continue)));
+            return Ok(Some((forum, merge::plan(Pair { content: Content::Shared, ..pair }))));
         }
         if plan == Plan::Replace && !is_idle {
             return Err(Status::resource_exhausted(format!(
@@ -158,6 +173,50 @@ impl Import<'_> {
             }
         }
         Ok(Some((forum, plan)))
+    }
+
+    /// What the rules must know of a forum here and of the backup's.
+    fn pair(&self, state: &HubState, erased: &Erased, here: &Forum, saved: &Saved) -> Pair {
+        let (is_original, opened_at_s) = (erased.is_same_forum(saved.id, here.id), here.opened_at.seconds());
+        // A message that is older than its forum came by an import.
+        let is_all_new = |known: KnownMessages| {
+            known.is_complete() && !known.has_before((opened_at_s.saturating_sub(CLOCK_SLACK_S), 0))
+        };
+        // A group from before scrubs has no notes of its restores, so it recognises none of a backup's messages or users.
+        let has_notes = state.scrub().is_some();
+        let content = match state.known_messages(here.id).is_some_and(is_all_new) {
+            _ if is_original || erased.has_history(state, here.id) => Content::Shared,
+            _ if !here.occupancy.has_finished() => Content::Empty,
+            true if has_notes => Content::New,
+            _ => Content::Unknown,
+        };
+        let owner = match owner_of(state, here) {
+            None => Owner::Nobody,
+            owner if has_notes && owner == saved.owner => Owner::Same,
+            Some(_) => Owner::Other,
+        };
+        let order = match self.state {
+            _ if erased.keeps_ids => Order::Own,
+            v1::ImportState { is_older: true, .. } => Order::Earlier,
+            v1::ImportState { is_later: true, .. } => Order::Later,
+            v1::ImportState { is_repeated: true, .. } => Order::Same,
+            _ => Order::First,
+        };
+        let site = state.sites().of_forum(here.key);
+        let named =
+            site.and_then(|site| Scope::of_prefix(state.sites().forum(site, here.key)?.name.as_bytes()));
+        Pair {
+            order,
+            content,
+            owner,
+            is_original,
+            age_s: state.now().seconds().saturating_sub(opened_at_s),
+            is_locked: here.access.password.is_some(),
+            passwords: here.access.passwords,
+            is_adopted: site != named,
+            saved_is_locked: saved.has_password,
+            saved_is_empty: saved.is_empty,
+        }
     }
 
     /// Whether a peer says that the forum has one of the backup's messages, where the hubs lack the fingerprints to know.
@@ -190,6 +249,7 @@ impl Import<'_> {
         password: Option<String>,
         confinement: v1::ConfinementRecord,
     ) -> Result<(), Status> {
+        self.confine(key, confinement).await?;
         let forum = self.open(key, &row, confinement).await?;
         let (forum_id, title) = (forum.get(), row.title.clone());
         let change = v1::ChangeForum { forum_id, owner: Some(0), password, ..Default::default() };
@@ -211,33 +271,30 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// Before a forum that was opened here gets a confined one's history, volunteers must have lost it. The very forum of the backup
-    /// keeps the setting that it has by now.
-    async fn confine(
-        &self,
-        erased: &Erased,
-        (forum, key): (ForumId, ForumKey),
-        id_in_backup: u32,
-        saved: v1::ConfinementRecord,
-    ) -> Result<(), Status> {
-        if !saved.confined || erased.is_same_forum(id_in_backup, forum) || self.state.is_repeated {
-            return Ok(());
+    /// Makes a forum as closed as the backup's before it gets any history. Volunteers must have lost a confined one by then.
+    async fn confine(&self, key: ForumKey, saved: v1::ConfinementRecord) -> Result<(), Status> {
+        let (forum, mut here, is_at_desk) = self.cx.log.read(|state| {
+            let is_at_desk = state.sites().of_forum(key).is_some_and(|site| state.sites().is_desk(site));
+            (state.forum_by_key(key), state.confinement_of(key, None), is_at_desk)
+        });
+        here.members_only |= is_at_desk;
+        if saved.confined {
+            self.check_trusted()?;
         }
-        self.check_trusted()?;
-        let (scope, record) =
-            (Scope::of_forum(key), self.cx.log.read(|state| state.confinement_of(key, None)).or(saved));
-        let store = vec![Entry::of(scope, Value::Confinement(record)).to_wire()];
-        self.propose(
-            Body::ChangeSites(v1::ChangeSites { scope: scope.to_bytes(), store, ..Default::default() }),
-            None,
-        )
-        .await?;
-        match self.cx.log.read(|state| state.forum(forum).is_some_and(|forum| state.is_exposed(forum))) {
+        // The command that opens a confined forum stores its record.
+        if here.or(saved) != here && (forum.is_some() || !saved.confined) {
+            let scope = Scope::of_forum(key);
+            self.change(scope, &[Entry::of(scope, Value::Confinement(here.or(saved)))], &[]).await?;
+        }
+        let is_exposed = |id: &ForumId| {
+            self.cx.log.read(|state| state.forum(*id).is_some_and(|forum| state.is_exposed(forum)))
+        };
+        match forum.filter(|_| saved.confined).filter(is_exposed) {
             // hubctl asks again.
-            true => Err(Status::resource_exhausted(format!(
+            Some(forum) => Err(Status::resource_exhausted(format!(
                 "{forum} is confined, and has still to leave untrusted peers"
             ))),
-            false => Ok(()),
+            None => Ok(()),
         }
     }
 
@@ -257,34 +314,18 @@ impl Import<'_> {
         erased: &Erased,
         forum: ForumId,
         (id_in_backup, is_intact): (u32, bool),
+        missing: Missing,
         password: Option<String>,
     ) -> Result<(), Status> {
-        let access = self.cx.log.read(|state| {
-            let here = state.forum(forum)?;
-            Some((here.access.clone(), merge::owner_of(state, here)))
-        });
-        let (access, owner) =
-            access.ok_or_else(|| Status::unavailable(format!("{forum} has just been closed")))?;
-        let v1::ImportState { is_repeated, is_older, .. } = self.state;
+        let owner = self.cx.log.read(|state| Some(owner_of(state, state.forum(forum)?)));
+        let owner = owner.ok_or_else(|| Status::unavailable(format!("{forum} has just been closed")))?;
+        if missing == Missing::AddBehindPassword {
+            let change = v1::ChangeForum { forum_id: forum.get(), password, ..Default::default() };
+            self.propose(Body::ChangeForum(change), Some(forum)).await?;
+        }
+        let obstacle = if let Missing::Withhold(why) = missing { why } else { "" };
         let is_original = erased.is_same_forum(id_in_backup, forum);
-        // The first password came with an earlier backup, so that of a later one replaces it. Any further one was chosen here.
-        let takes_password = !is_original && !is_older && access.passwords <= u32::from(!is_repeated);
-        let obstacle = match password {
-            _ if is_older => {
-                "a later backup that was restored here lacks them, so they may have been deleted"
-            }
-            Some(password) if takes_password => {
-                let change =
-                    v1::ChangeForum { forum_id: forum.get(), password: Some(password), ..Default::default() };
-                self.propose(Body::ChangeForum(change), Some(forum)).await?;
-                ""
-            }
-            Some(_) if access.password.is_none() => {
-                "they were behind a password, which has been removed here"
-            }
-            _ => "",
-        };
-        let takes_owner = owner.is_none() && !is_original && (!is_repeated || erased.keeps_ids);
+        let takes_owner = owner.is_none() && !is_original && (!self.state.is_repeated || erased.keeps_ids);
         self.state.forum_id = forum.get();
         self.state.merge =
             Some(v1::ImportMerge { is_original, is_intact, takes_owner, obstacle: obstacle.to_owned() });
@@ -313,7 +354,8 @@ impl Import<'_> {
     /// the old one.
     async fn close(&self, forum: ForumId) -> Result<(), Status> {
         let close = v1::CloseForum { forum_id: forum.get(), forced: true };
-        self.propose(Body::CloseForum(close), Some(forum)).await
+        self.propose(Body::CloseForum(close), Some(forum)).await?;
+        fresh(self.cx).await
     }
 
     async fn open(

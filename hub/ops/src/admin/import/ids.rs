@@ -14,8 +14,10 @@ use super::{
     super::changes::fresh,
     erased::restorations,
     id_ranges::{SPARE, first_uncovered, raised, users_raised},
+    merge::{self, Order, is_within, knows_deletions},
     piece::{Import, LeftOut, damaged, too_high},
 };
+use crate::health::DRILL;
 
 /// How often it is tried to set numbers apart before people have taken some of them.
 const TRIES: u32 = 5;
@@ -23,6 +25,9 @@ const TRIES: u32 = 5;
 const NOT_NEW: &str = "this group is in use, so the old ids cannot be kept. If `hubctl forums` lists the old forums, it is \
                        migrated already. Otherwise start new hubs with empty data folders, and let no visitor write and no new \
                        peer join before `loop-migrate` asks for a peer";
+const DELETIONS_UNKNOWN: &str = "a later backup was restored here, and the hubs do not know what was deleted between the two. \
+                                 Nothing was restored. Restore the later one once more, and then this one. If this is still \
+                                 refused, the later one lists no deletions: restore this one into a new server";
 
 impl Import<'_> {
     /// Finds a place for the file's ids. Those of a backup that have a place here already keep it.
@@ -34,11 +39,17 @@ impl Import<'_> {
         if self.state.backup_of.is_none() || level < level::ERASURE {
             return self.set_ids_apart(head, None).await.map(|()| None);
         }
-        let own = self.cx.log.group_id();
-        if self.state.backup_of == Some(own) && self.cx.log.read(|state| has_diverged(state, own, head)) {
-            self.state.backup_of = Some(diverged_from(own));
+        let order = self.order(head);
+        self.state.is_faithful = self.state.has_end && level >= level::FAITHFUL_RESTORES;
+        self.state.is_repeated = order.is_repeated();
+        (self.state.is_older, self.state.is_later) = (order == Order::Earlier, order == Order::Later);
+        if order == Order::Earlier && !knows_deletions(head, &self.erased().notes) {
+            return Err(Status::failed_precondition(DELETIONS_UNKNOWN));
         }
-        let mut is_new = false;
+        // A server that has had the backup before may be in service, and a comparison must not silence it.
+        if self.state.is_drill && self.state.is_faithful && !order.is_repeated() {
+            self.propose(Step::Drill(true), None).await?;
+        }
         loop {
             let erased = self.erased();
             let had = || erased.places.iter().map(|range| range.had);
@@ -48,16 +59,43 @@ impl Import<'_> {
             let users = had().map(|had| (had.user_first, had.user_last));
             let (user_first, user_last) = first_uncovered((head.user_first, head.user_last), users);
             if message_first == 0 && user_first == 0 && !erased.places.is_empty() {
-                self.state.is_older =
-                    had().any(|had| had.message_last > head.message_last || had.user_last > head.user_last);
-                self.state.is_repeated = self.state.is_older || !is_new && erased.unfinished.is_empty();
                 return Ok(None);
             }
             let uncovered = v1::ImportHead { message_first, message_last, user_first, user_last };
             self.set_ids_apart(uncovered, self.state.backup_of).await?;
-            is_new = true;
             fresh(self.cx).await?;
         }
+    }
+
+    /// Tells hubctl what earlier backups have brought, if this is a later one.
+    pub async fn survey(&mut self, head: v1::ImportHead) -> Result<v1::ImportReply, Status> {
+        fresh(self.cx).await?;
+        self.state.had = Some(head);
+        if self.order(head) != Order::Later {
+            return Ok(v1::ImportReply::default());
+        }
+        let erased = self.erased();
+        let restored_forums = self.cx.log.read(|state| {
+            state
+                .forums()
+                .filter(|forum| erased.has_history(state, forum.id))
+                .map(|forum| forum.id.get())
+                .collect()
+        });
+        let (unfinished, finished): (Vec<_>, Vec<_>) =
+            erased.notes.into_iter().partition(|of| of.is_unfinished);
+        let earlier = if finished.is_empty() { unfinished } else { finished };
+        Ok(v1::ImportReply { earlier, restored_forums, ..Default::default() })
+    }
+
+    /// Settles whose backup it is, and how it relates to those before.
+    fn order(&mut self, head: v1::ImportHead) -> Order {
+        let own = self.cx.log.group_id();
+        if self.state.backup_of == Some(own) && self.cx.log.read(|state| has_diverged(state, own, head)) {
+            self.state.backup_of = Some(diverged_from(own));
+        }
+        let erased = self.erased();
+        if erased.keeps_ids { Order::Own } else { merge::order(head, self.state.made_at_ms, &erased.notes) }
     }
 
     /// The numbers stay as they are where the group has given out none of them yet. `noted_for`: the group of a backup.
@@ -111,21 +149,38 @@ impl Import<'_> {
             return self.propose(Step::Begin(begin), None).await;
         }
         self.propose(Body::SetIdsApart(apart), None).await?;
-        let store = vec![Entry::of(Scope::GROUP, Value::Restoration(Box::new(restoration))).to_wire()];
-        let note = v1::ChangeSites { scope: Scope::GROUP.to_bytes(), store, ..Default::default() };
-        self.propose(Body::ChangeSites(note), None).await
+        self.change(Scope::GROUP, &[Entry::of(Scope::GROUP, Value::Restoration(Box::new(restoration)))], &[])
+            .await
     }
 
     /// Lets visitors in. From here on, the same backup brings back no session.
-    pub async fn end(&self) -> Result<LeftOut, Status> {
+    pub async fn end(&mut self) -> Result<LeftOut, Status> {
         fresh(self.cx).await?;
         let head = self.state.had.ok_or_else(damaged)?;
-        let mut finished = self.erased().unfinished;
-        finished.retain(|of| of.message_last <= head.message_last && of.user_last <= head.user_last);
+        let mut finished = self.erased().notes;
+        finished.retain(|of| !of.is_unfinished || is_within(of, head));
+        for of in finished.iter_mut().filter(|_| self.state.is_faithful && !self.state.is_older) {
+            of.made_at_ms = self.state.made_at_ms;
+        }
+        self.end_revivals().await?;
         self.propose(Step::End(v1::EndRestore { finished }), None).await?;
+        self.end_drill().await?;
         fresh(self.cx).await?;
         tracing::info!("an operator has restored a backup");
         Ok(None)
+    }
+
+    /// The same backup without `--drill` puts a drill into service.
+    async fn end_drill(&mut self) -> Result<(), Status> {
+        if !self.cx.log.read(|state| state.sites().backups().is_drill) {
+            return Ok(());
+        }
+        if self.state.is_drill || !self.state.is_repeated || self.state.is_older {
+            self.notes.push(DRILL.to_owned());
+            return Ok(());
+        }
+        self.notes.push("this server is no drill any more: it sends mail and calls webhooks".to_owned());
+        self.propose(Step::Drill(false), None).await
     }
 
     /// Registers a peer of the replaced group under the id that it has on its disk.

@@ -10,6 +10,7 @@ mod ids;
 mod merge;
 mod people;
 mod piece;
+mod rejoin;
 mod rows;
 mod sites;
 mod tombstones;
@@ -43,8 +44,9 @@ pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Resul
     }
     let part = v1::ImportPart::decode(asked.part).ok().and_then(|part| part.kind).ok_or_else(damaged)?;
     let state = v1::ImportState::decode(asked.state).map_err(|_| damaged())?;
-    let mut import = Import { cx, state, opened: None };
+    let mut import = Import { cx, state, opened: None, notes: Vec::new() };
     let left_out = match part {
+        Part::Survey(head) => return import.survey(head).await,
         Part::Head(head) => import.head(head).await?,
         Part::Rows(rows) => {
             let_peers_catch_up(cx).await;
@@ -60,6 +62,8 @@ pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Resul
         Part::Images(images) => import.images(images).await?,
         Part::Visitors(sessions) => import.visitors(sessions).await?,
         Part::Tombstones(page) => import.tombstones(page).await?,
+        Part::Withdrawal(part) => import.withdraw(part).await?,
+        Part::Rejoin(after) => import.rejoin(after).await?,
         Part::End(_) => import.end().await?,
         Part::HasConfined(_) => {
             return Err(Status::failed_precondition(
@@ -67,12 +71,14 @@ pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Resul
             ));
         }
     };
-    let Import { state, opened, .. } = import;
+    let Import { state, opened, notes, .. } = import;
     Ok(v1::ImportReply {
         state: state.encode_to_vec().into(),
         totals: state.totals,
         left_out: left_out.unwrap_or_default(),
         forum: opened,
+        notes,
+        ..Default::default()
     })
 }
 

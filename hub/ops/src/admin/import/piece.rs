@@ -4,14 +4,15 @@ use loop_atomjump::import::{Raised, Renumbering};
 use loop_hub_consensus::log::{Change, ProposeError};
 use loop_proto::{
     ids::ForumId,
-    v1::{self, RejectionCode},
+    sites::Scope,
+    v1::{self, RejectionCode, command::Body},
 };
-use loop_raft_store::machine::HubState;
-use tonic::Status;
+use loop_raft_store::machine::{Forum, HubState, command::SITE_BATCH_MAX, sites::Entry};
+use tonic::{Code, Status};
 
 use super::{
     super::{
-        changes::{TRIED_FOR, not_made},
+        changes::{TRIED_FOR, fresh, not_made},
         context::AdminContext,
         refusal::Asked,
     },
@@ -20,6 +21,8 @@ use super::{
 
 pub(super) const FULL: &str = "the hubs hold as much as they may, see `hubctl bounds`; the rest is taken once volunteers' machines have \
                     caught up";
+const NO_ROOM: &str = "the backup's sites need more room than these hubs give them: raise `sites` or `sites-bytes` with `hubctl \
+                       bounds set`, and run this again";
 const TOO_HIGH: &str = "messages or users in it have numbers so high that few would be left for what people write from now on: look \
                         for a row with a wrong number in the old database";
 
@@ -29,6 +32,8 @@ pub(super) struct Import<'a> {
     pub state: v1::ImportState,
     /// The forum whose rows come from this piece on.
     pub opened: Option<v1::ImportedForum>,
+    /// What the operator must know, beside what is left out.
+    pub notes: Vec<String>,
 }
 
 /// What was left out, and why.
@@ -81,6 +86,26 @@ impl Import<'_> {
         sealed.map_err(|error| Status::unavailable(error.to_string()))
     }
 
+    /// Changes entries of one scope, and waits until this hub has applied that.
+    pub async fn change(&self, scope: Scope, store: &[Entry], remove: &[Entry]) -> Result<(), Status> {
+        if store.is_empty() && remove.is_empty() {
+            return Ok(());
+        }
+        let (mut batches, mut remove) = (store.chunks(SITE_BATCH_MAX), remove);
+        while let Some(store) = batches.next().or((!remove.is_empty()).then_some(&[])) {
+            let [store, remove] =
+                [store, std::mem::take(&mut remove)].map(|all| all.iter().map(Entry::to_wire).collect());
+            let change = v1::ChangeSites { scope: scope.to_bytes(), expected_version: 0, store, remove };
+            match self.propose(Body::ChangeSites(change), None).await {
+                Err(no) if no.code() == Code::ResourceExhausted => {
+                    return Err(Status::failed_precondition(NO_ROOM));
+                }
+                changed => changed?,
+            }
+        }
+        fresh(self.cx).await
+    }
+
     pub async fn propose<C: Change>(&self, change: C, forum: Option<ForumId>) -> Result<C::Outcome, Status> {
         let proposed = self.cx.log.propose(change, TRIED_FOR).await;
         proposed.map_err(|error| match &error {
@@ -88,12 +113,21 @@ impl Import<'_> {
                 RejectionCode::BadBound => Status::aborted("some of these numbers have just been given out"),
                 RejectionCode::Password => Status::already_exists("there is an account of that address"),
                 RejectionCode::Full => Status::resource_exhausted(FULL),
+                // hubctl asks again.
+                RejectionCode::NotCaughtUp => {
+                    Status::unavailable("somebody has changed the same thing at this moment")
+                }
                 RejectionCode::IdsExhausted => too_high(),
                 _ => not_made(self.cx, &error, Asked::Account, forum),
             },
             _ => not_made(self.cx, &error, Asked::Account, forum),
         })
     }
+}
+
+/// The user who owns a forum, if they have an account.
+pub(super) fn owner_of(state: &HubState, forum: &Forum) -> Option<u32> {
+    forum.access.owner.filter(|owner| state.accounts().of_user(*owner).is_some())
 }
 
 pub(super) fn too_high() -> Status {

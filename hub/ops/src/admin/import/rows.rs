@@ -16,8 +16,7 @@ use tonic::{Code, Status};
 use super::{
     super::{changes::fresh, checks::if_readable},
     erased::Erased,
-    merge,
-    piece::{Import, LeftOut},
+    piece::{Import, LeftOut, owner_of},
 };
 
 /// The longest row that hubs show below [`level::COMPLETE_TEXT`].
@@ -25,6 +24,8 @@ const EARLY_ROW_BYTES_MAX: usize = 16 << 10;
 
 const NO_PEER: &str = "no peer that holds it answers, so nobody can tell whether it has them. Start one; or, if they are lost, close \
                        the forum and restore again";
+const REVISED: &str = "they stay as they are here, without the backup's edits and reactions. To get those, restore this backup into \
+                       a new server";
 
 /// A forum here, as far as a merge looks at it.
 struct Target {
@@ -125,8 +126,7 @@ impl Import<'_> {
         let found = self.cx.log.read(|state| {
             let here = state.forum(forum)?;
             let (serving, known) = (here.serving().collect(), state.known_messages(forum));
-            let target =
-                Target { id: forum, serving, known, has_owner: merge::owner_of(state, here).is_some() };
+            let target = Target { id: forum, serving, known, has_owner: owner_of(state, here).is_some() };
             Some((target, state.scrub().map_or(0, |scrub| scrub.first_message_id)))
         });
         let (target, first_with_tombstones) =
@@ -152,16 +152,42 @@ impl Import<'_> {
             }
             obstacle => obstacle,
         };
-        // Whoever was here before may have unsubscribed since.
-        rows.retain(
-            |row| matches!(&row.kind, Some(Row::SubscriptionStored(row)) if erased.is_new_user(row.user_id)),
-        );
+        // Whoever was here before may have unsubscribed since, here or before a later backup.
+        let is_due = |row: &v1::SubscriptionStored| {
+            erased.is_new_user(row.user_id) || self.state.is_later && !row.active
+        };
+        rows.retain(|row| matches!(&row.kind, Some(Row::SubscriptionStored(row)) if is_due(row)));
         let left_out = if obstacle.is_empty() { 0 } else { missing.len() };
         let added = missing.into_iter().skip(left_out);
         rows.extend(added.map(|row| v1::Fact { kind: Some(Row::MessageStored(row)) }));
         self.store(erased, Some(forum), rows).await?;
         let why = format!("{obstacle}. To get them back, close the forum and restore again");
-        Ok(self.leave_out(forum, left_out, &why))
+        let revised = if self.state.is_later { self.count_revised(erased, &target, present)? } else { 0 };
+        let both = [self.leave_out(forum, left_out, &why), self.leave_out(forum, revised, REVISED)];
+        Ok(both.into_iter().flatten().reduce(|one, next| format!("{one}; {next}")))
+    }
+
+    /// How many of these messages have edits or reactions that the forum lacks.
+    fn count_revised(
+        &self,
+        erased: &Erased,
+        target: &Target,
+        rows: Vec<v1::MessageStored>,
+    ) -> Result<usize, Status> {
+        let is_revised = |row: &v1::MessageStored| {
+            let message = loop_atomjump::Message::from_row(row);
+            message.is_edited || !message.reactions.is_empty()
+        };
+        let rows =
+            rows.into_iter().filter(is_revised).map(|row| v1::Fact { kind: Some(Row::MessageStored(row)) });
+        let rows =
+            self.renumbered(erased, Some(target.id), rows.collect())?.into_iter().filter_map(into_message);
+        let is_same = |row: &v1::MessageStored| {
+            target.known.as_ref().is_some_and(|known| {
+                known.with_ids(row.id..=row.id).any(|one| *one == known.fingerprint(row))
+            })
+        };
+        Ok(rows.filter(|row| !is_same(row)).count())
     }
 
     fn leave_out(&mut self, forum: ForumId, messages: usize, why: &str) -> LeftOut {

@@ -8,40 +8,37 @@ use loop_proto::{
     sites::Scope,
     v1::{self, command::Body, site_entry::Value},
 };
-use loop_raft_store::machine::{HubState, sites::Entry};
-use tonic::{Code, Status};
+use loop_raft_store::machine::{
+    Forum, HubState, level,
+    sites::{Entry, Kind},
+};
+use tonic::Status;
 
 use super::{
     super::changes::fresh,
+    merge::{self, Standing},
     piece::{Import, LeftOut},
+    rejoin::new_conversations,
 };
 
 impl Import<'_> {
     pub async fn sites(&mut self, mut part: v1::SiteEntries) -> Result<LeftOut, Status> {
         fresh(self.cx).await?;
-        let (cx, erased) = (self.cx, self.erased());
+        let (log, erased) = (&self.cx.log, self.erased());
         let (ranges, last) = (self.ranges(&erased), self.state.had.unwrap_or_default().message_last);
-        let (changes, outdated) = cx.log.read(|state| {
-            part.entries.retain_mut(|entry| !erased.has_entry(state, entry));
-            let entries = part
-                .entries
-                .into_iter()
-                .filter_map(|entry| renumbered(entry, Renumbering::new(&ranges), last));
-            let entries: Vec<_> = entries.filter_map(Entry::from_wire).collect();
-            let is_later = !self.state.is_repeated && !self.state.is_older;
-            let outdated = entries.iter().filter(|entry| is_later && has_other_access(state, entry));
-            let outdated: Vec<String> = outdated.map(|entry| entry.key.scope.site_id()).collect();
-            (changes(state, &mut self.state, entries), outdated)
-        });
-        for change in changes {
-            match self.propose(Body::ChangeSites(change), None).await {
-                Err(no) if no.code() == Code::ResourceExhausted => {
-                    return Err(Status::failed_precondition(
-                        "the backup's sites need more room than these hubs give them: raise `sites` or `sites-bytes` with `hubctl bounds set`, and run this again",
-                    ));
-                }
-                restored => restored?,
+        log.read(|state| part.entries.retain_mut(|entry| !erased.has_entry(state, entry)));
+        let entries =
+            part.entries.into_iter().filter_map(|entry| Renumbering::new(&ranges).site_entry(entry, last));
+        let entries: Vec<_> = entries.filter_map(Entry::from_wire).collect();
+
+        let mut outdated = Vec::new();
+        for entries in entries.chunk_by(|one, next| one.key.scope == next.key.scope) {
+            let scope = entries[0].key.scope;
+            if !self.state.is_repeated && log.read(|state| has_other_access(state, &entries[0])) {
+                outdated.push(scope.site_id());
             }
+            let (store, remove) = log.read(|state| self.merge_scope(state, entries));
+            self.change(scope, &store, &remove).await?;
         }
         self.totals().accounts_left_out += outdated.len() as u64;
         Ok((!outdated.is_empty()).then(|| {
@@ -51,6 +48,143 @@ impl Import<'_> {
             )
         }))
     }
+
+    /// What to store and to remove for some entries of one scope. A site's own record is the first of its entries.
+    fn merge_scope(&mut self, state: &HubState, entries: &[Arc<Entry>]) -> (Vec<Entry>, Vec<Entry>) {
+        let (sites, scope) = (state.sites(), entries[0].key.scope);
+        let (mut store, mut remove) = (Vec::new(), Vec::new());
+        let added = match &entries[0].value {
+            Value::Site(site) if sites.site(scope).is_none() => Some(site),
+            _ => None,
+        };
+        if let Some(site) = added {
+            self.totals().sites += 1;
+            store.extend(self.state.is_repeated.then(|| revival(scope)));
+            // The record that has kept a removed desk's names closed would shut its visitors out. Any other site has one only if it was
+            // for members at the end, and stays so.
+            remove.extend(site.desk.then(|| Entry::of(scope, Value::Confinement(Default::default()))));
+        }
+        if added.is_some() || self.is_reopened(state, scope.0) || sites.of_scope(scope).next().is_none() {
+            self.state.added_scope = scope.to_bytes();
+        }
+        let standing = match self.state.is_repeated {
+            false => Standing::New,
+            true if self.state.added_scope == scope.0[..] || is_revived(state, scope) => Standing::Revived,
+            true => Standing::Settled,
+        };
+
+        let has_site = added.is_some() || sites.site(scope).is_some();
+        for entry in entries.iter().filter(|entry| self.has_place(state, entry, has_site)) {
+            let here = sites.get(&entry.key).filter(|_| remove.iter().all(|gone| gone.key != entry.key));
+            let value = match &entry.value {
+                // Neither of these can have left its site on purpose.
+                Value::Forum(forum)
+                    if Scope::of_prefix(forum.name.as_bytes()) == Some(scope)
+                        || self.is_reopened(state, entry.key.id) =>
+                {
+                    Some(entry.value.clone())
+                }
+                // The backup's replace a new group's defaults.
+                Value::Policy(_) | Value::Confinement(_) if scope == Scope::GROUP => {
+                    merge::entry(&entry.value, None, standing)
+                }
+                saved => merge::entry(saved, here.map(|here| &here.value), standing),
+            };
+            store.extend(value.map(|value| Entry { value, ..**entry }));
+        }
+        for entry in &mut store {
+            if let Value::LinkKey(key @ v1::LinkKey { retired_at_s: 0, .. }) = &mut entry.value {
+                key.retired_at_s = state.now().seconds();
+            }
+        }
+        self.totals().conversations += new_conversations(state, &store);
+        (store, remove)
+    }
+
+    /// Whether the group has what an entry belongs to.
+    fn has_place(&self, state: &HubState, entry: &Entry, has_site: bool) -> bool {
+        let (sites, scope) = (state.sites(), entry.key.scope);
+        // The forum of that name here is somebody else's.
+        let is_refused = |id: [u8; 16]| self.state.refused.iter().any(|key| *key == id[..]);
+        // A backup leaves out forums with nothing in them.
+        let is_open = |id| state.forum_by_key(ForumKey(id)).is_some();
+        let is_free = |id| is_open(id) && !is_refused(id) && sites.of_forum(ForumKey(id)).is_none();
+        match &entry.value {
+            _ if is_refused(scope.0) => false,
+            Value::FormerSite(_) | Value::LinkKey(_) if state.level() < level::FAITHFUL_RESTORES => false,
+            Value::Forum(_) => has_site && is_free(entry.key.id),
+            Value::FormerSite(_) => is_free(scope.0),
+            Value::Policy(_) => sites.all().len() == 0,
+            Value::Confinement(record) if scope == Scope::GROUP => record.confined || sites.all().len() == 0,
+            Value::Site(_) | Value::Erasure(_) | Value::Confinement(_) | Value::LinkKey(_) => true,
+            Value::AddressChange(change) => state.accounts().of_user(change.user_id).is_some(),
+            Value::DeletedFile(_) => entry.expires_at_s == 0,
+            Value::Identity(identity) => has_site && sites.of_identity(identity.user_id).is_none(),
+            _ => has_site || is_open(scope.0),
+        }
+    }
+
+    /// Whether the forum with this key was opened since the restore began.
+    fn is_reopened(&self, state: &HubState, key: [u8; 16]) -> bool {
+        state
+            .forum_by_key(ForumKey(key))
+            .is_some_and(|forum| u64::from(forum.get()) >= self.state.first_new_forum_id)
+    }
+
+    /// Removes what an earlier backup has brought, and a later one no longer has.
+    pub async fn withdraw(&self, part: v1::Withdrawal) -> Result<LeftOut, Status> {
+        for entry in part.entries.into_iter().filter_map(Entry::from_wire) {
+            self.change(entry.key.scope, &[], &[Arc::unwrap_or_clone(entry)]).await?;
+        }
+        for session_id in part.sessions {
+            self.propose(Body::LogOut(v1::LogOut { session_id }), None).await?;
+        }
+        Ok(None)
+    }
+
+    /// Says which removed sites are back, and what of them is not.
+    pub async fn end_revivals(&mut self) -> Result<(), Status> {
+        let log = &self.cx.log;
+        for site in
+            log.read(|state| Vec::from_iter(state.sites().all().filter(|site| is_revived(state, *site))))
+        {
+            self.notes.push(format!(
+                "the site {} is back as it was at the backup. Its invitations are lost, and so are later changes to its settings, \
+                 staff, bots, keys, bans, held messages and addresses: let its owner check them on /sites. People of its single \
+                 sign-on sign on again, and those who first came after the backup are new users",
+                site.site_id()
+            ));
+            let strays = log.read(|state| strays(state, site));
+            self.notes.extend((!strays.is_empty()).then(|| {
+                format!(
+                    "{} may have been in that site. They stay outside it, closed to all but its owner",
+                    strays.join(", ")
+                )
+            }));
+            self.change(site, &[], &[revival(site)]).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Marks a site until all of its entries are back. Otherwise an interrupted restore would take the rest for removed on purpose.
+fn revival(site: Scope) -> Entry {
+    Entry::of(site, Value::Restoration(Default::default()))
+}
+
+fn is_revived(state: &HubState, scope: Scope) -> bool {
+    state.sites().site(scope).is_some() && state.sites().get(&revival(scope).key).is_some()
+}
+
+/// The closed forums of a site's owner that do not say which site they have left, as after a removal by an earlier release.
+fn strays(state: &HubState, site: Scope) -> Vec<String> {
+    let is_stray = |forum: &&Forum| {
+        forum.access.owner == state.owner_of(site)
+            && state.sites().of_forum(forum.key).is_none()
+            && state.sites().usage(Scope::of_forum(forum.key), Kind::Restoration).0 == 0
+            && state.confinement_of(forum.key, None).members_only
+    };
+    state.forums().filter(is_stray).map(|forum| forum.id.to_string()).collect()
 }
 
 /// Whether the site exists here, and lets in somebody else than the backup's does.
@@ -59,79 +193,4 @@ fn has_other_access(state: &HubState, entry: &Entry) -> bool {
         return false;
     };
     (&saved.moderators, &saved.bots, &saved.keys) != (&here.moderators, &here.bots, &here.keys)
-}
-
-/// The commands that restore entries. They come in the order of their scopes.
-fn changes(state: &HubState, import: &mut v1::ImportState, entries: Vec<Arc<Entry>>) -> Vec<v1::ChangeSites> {
-    let mut changes: Vec<v1::ChangeSites> = Vec::new();
-    for entry in entries {
-        let (sites, scope) = (state.sites(), entry.key.scope);
-        let forum = |id| state.forum_by_key(ForumKey(id));
-        let is_reopened =
-            |id| forum(id).is_some_and(|forum| u64::from(forum.get()) >= import.first_new_forum_id);
-        // The forum of that name here is somebody else's.
-        let is_refused = |id: [u8; 16]| import.refused.iter().any(|key| *key == id[..]);
-        if is_refused(scope.0) || matches!(entry.value, Value::Forum(_)) && is_refused(entry.key.id) {
-            continue;
-        }
-        let is_forum_reopened = is_reopened(entry.key.id);
-        if is_reopened(scope.0) || sites.of_scope(scope).next().is_none() {
-            import.added_scope = scope.to_bytes();
-        }
-        let has_site =
-            sites.site(scope).is_some() || changes.last().is_some_and(|change| change.scope == scope.0[..]);
-        let is_settled = import.is_repeated && import.added_scope != scope.0[..];
-        let is_wanted = match &entry.value {
-            // It has left the site since.
-            Value::Forum(_) if is_settled && !is_forum_reopened => false,
-            // A backup leaves out forums with nothing in them.
-            Value::Forum(_) => {
-                has_site && forum(entry.key.id).is_some() && sites.of_forum(ForumKey(entry.key.id)).is_none()
-            }
-            // A ban that is gone was lifted, and a held message was decided on.
-            _ if is_settled => false,
-            // A new group has a default one.
-            Value::Policy(_) => sites.all().len() == 0,
-            Value::Confinement(record) if scope == Scope::GROUP => record.confined || sites.all().len() == 0,
-            _ if sites.get(&entry.key).is_some() => false,
-            Value::Site(_) | Value::Erasure(_) | Value::Confinement(_) => true,
-            Value::DeletedFile(_) => entry.expires_at_s == 0,
-            Value::Identity(identity) => has_site && sites.of_identity(identity.user_id).is_none(),
-            _ => has_site || forum(scope.0).is_some(),
-        };
-        match changes.last_mut().filter(|change| change.scope == scope.0[..]) {
-            _ if !is_wanted => {}
-            Some(change) => change.store.push(entry.to_wire()),
-            None => changes.push(v1::ChangeSites {
-                scope: scope.to_bytes(),
-                store: vec![entry.to_wire()],
-                ..Default::default()
-            }),
-        }
-    }
-    changes
-}
-
-/// The entry with the ids that users and messages have here. `last` is the backup's highest message id.
-fn renumbered(mut entry: v1::SiteEntry, ids: Renumbering<'_>, last: u32) -> Option<v1::SiteEntry> {
-    for user in entry.users_mut().into_iter().filter(|user| **user != 0) {
-        *user = ids.user(*user)?;
-    }
-    match entry.value.as_mut()? {
-        Value::Forum(forum) => forum.pinned_message_id = ids.message(forum.pinned_message_id).unwrap_or(0),
-        Value::Held(held) => held.reply_to = ids.message(held.reply_to).unwrap_or(0),
-        Value::Report(item) | Value::Private(item) => item.message_id = ids.message(item.message_id)?,
-        Value::Conversation(conversation) => {
-            conversation.message_ids =
-                conversation.message_ids.iter().filter_map(|id| ids.message(*id)).collect();
-            conversation.question_id = ids.message(conversation.question_id).unwrap_or(0);
-        }
-        Value::Erasure(erasure) => erasure.through_record = 0,
-        Value::Purge(purge) => {
-            let through = ids.message(purge.before_message_id.saturating_sub(1).min(last))?;
-            (purge.before_message_id, purge.through_record) = (through.saturating_add(1), 0);
-        }
-        _ => {}
-    }
-    Some(entry)
 }

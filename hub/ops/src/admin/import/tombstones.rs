@@ -1,12 +1,12 @@
 //! Repeats what a backup's group has deleted, for rows that an earlier backup has brought here or may still bring.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use loop_atomjump::import::Renumbering;
 use loop_proto::{
     ids::ForumId,
     sites::Scope,
-    v1::{self, command::Body},
+    v1::{self, backup_step::Step, command::Body},
 };
 use loop_raft_store::machine::{
     HubState,
@@ -40,6 +40,11 @@ impl Import<'_> {
                 self.propose(Body::RemoveMessages(removal), Some(forum)).await?;
             }
         }
+        if self.state.is_faithful {
+            for page in self.cx.log.read(|state| homeless(state, &erased, &messages)).chunks(SITE_BATCH_MAX) {
+                self.propose(Step::Tombstones(v1::TombstonePage { tombstones: page.to_vec() }), None).await?;
+            }
+        }
         self.erase(&erased, &users).await
     }
 
@@ -61,13 +66,10 @@ impl Import<'_> {
                     through_record: 0,
                     at_s: state.now().seconds(),
                 };
-                jobs.push(Entry::of(Scope::GROUP, Value::Erasure(job)).to_wire());
+                jobs.push(Entry::of(Scope::GROUP, Value::Erasure(job)));
             });
         }
-        for store in jobs.chunks(SITE_BATCH_MAX).map(<[_]>::to_vec) {
-            let jobs = v1::ChangeSites { scope: Scope::GROUP.to_bytes(), store, ..Default::default() };
-            self.propose(Body::ChangeSites(jobs), None).await?;
-        }
+        self.change(Scope::GROUP, &jobs, &[]).await?;
         self.totals().accounts_left_out += owners.len() as u64;
         Ok((!owners.is_empty()).then(|| {
             format!(
@@ -92,4 +94,12 @@ fn removals(state: &HubState, erased: &Erased, messages: &[v1::Tombstone]) -> BT
         Some((forum.id, ids))
     });
     here.collect()
+}
+
+/// The tombstones that the group still lacks, because it has not their forum or no id for their message. An earlier backup may bring both.
+fn homeless(state: &HubState, erased: &Erased, messages: &[v1::Tombstone]) -> Vec<v1::Tombstone> {
+    let forums: BTreeSet<u64> = state.forums().map(|forum| of_forum(forum.key)).collect();
+    let lacking =
+        messages.iter().filter(|one| !forums.contains(&one.forum) || erased.message_ids(one.id).is_empty());
+    lacking.map(|one| v1::Tombstone { forum: erased.at_source(one.forum), ..*one }).collect()
 }

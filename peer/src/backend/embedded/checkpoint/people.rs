@@ -57,6 +57,9 @@ impl People {
                 | Part::Visitors(_)
                 | Part::Tombstones(_)
                 | Part::HasConfined(_)
+                | Part::Survey(_)
+                | Part::Withdrawal(_)
+                | Part::Rejoin(_)
                 | Part::End(_) => {}
             }
         }
