@@ -10,11 +10,11 @@ use loop_sim_tests::{
 use serde_json::{Value, json};
 
 use crate::{
+    access::{create_club, sign_on},
     desks::{conversations, create_desk},
     integrity::assert_exit,
     restores::back_up,
     sink::{Sink, link_in},
-    sites::token,
 };
 
 /// The texts of a site's open conversations, the oldest first.
@@ -36,18 +36,11 @@ async fn sees(person: &Person, forum: &str, text: &str) -> Result<bool> {
 async fn removed_sites_come_back_with_what_was_written_since_the_backup() -> Result<()> {
     let (hub, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
     let owner = Person::with_account(&hub.url, "Olga", 1).await?;
-    let (desk, club) = (create_desk(&owner).await?, owner.create_site(json!({})).await?);
-    owner.act(&club, "", json!({"set_confinement": {"members_only": true}})).await?;
+    let (desk, keyed) = (create_desk(&owner).await?, create_club(&owner).await?);
+    let club = keyed.0.clone();
     owner.act(&club, "", json!({"set_retention": {"seconds": 86_400}})).await?;
     let bot = owner.create_bot(&club, "Helper", "write").await?;
-    let key = owner.act(&club, "", json!({"show": {}})).await?["sites"][0]["keys"][0].take();
-    let sign_in = token(&key, json!({"sub": "42", "name": "Sam"}), 600)?;
-    let sign_on = async |hub: &Installation| {
-        let mut person = Person::new(&hub.url, "Sam", 4)?;
-        let reply = person.act(&club, "", sign_in.clone()).await?;
-        reply["session"].as_str().context("no session")?.clone_into(&mut person.session);
-        anyhow::Ok(person)
-    };
+    let sign_on = async |hub: &Installation| sign_on(&hub.url, &keyed, "Sam").await;
     let (ann, ben, sam) =
         (Person::new(&hub.url, "Ann", 2)?, Person::new(&hub.url, "Ben", 3)?, sign_on(&hub).await?);
     let (chat, page) = (format!("{desk}/chat"), format!("{club}/new"));
@@ -91,7 +84,8 @@ async fn removed_sites_come_back_with_what_was_written_since_the_backup() -> Res
         assert!(sees(&sign_on(hub).await?, &page, "for members").await? && !leaks().await?);
         bot.write(&page, "beep").await?;
 
-        // The forum follows its site again, and keeps no settings of its own.
+        // The forum follows its site again, and keeps no settings from its time outside.
+        hub.done(&format!("restore {after}")).await?;
         assert_eq!(
             owner.act("", &page, json!({"show_retention": {}})).await?["retention"]["retention"]["seconds"],
             0
@@ -196,7 +190,7 @@ async fn a_drill_sends_nothing_until_it_is_put_into_service() -> Result<()> {
     assert!(new.hubctl("status").await?.out.contains("drill"));
     let (chat, tester) = (format!("{desk}/chat"), Person::with_account(&new.url, "Tess", 2).await?);
     tester.write(&chat, "only a test").await?;
-    // A mail that is due later, and has a delay, shows that the drill has had time to send.
+    // The other server's mail is due later than Tess's, so the drill has had time to send hers.
     Person::new(&old.url, "Ann", 3)?.write(&chat, "meanwhile").await?;
     sink.mail_with(&owner.email(), "meanwhile").await;
     assert!(sink.mails_to(&tester.email()).await?.is_empty());

@@ -36,6 +36,7 @@ struct Site {
 
 #[derive(Clone)]
 struct Backup {
+    step: usize,
     folder: PathBuf,
     sites: [Site; 2],
 }
@@ -125,17 +126,22 @@ impl World {
     async fn back_up(&mut self, number: usize) -> Result<String> {
         let folder = self.folder.path().join(number.to_string());
         self.hub.done(&format!("backup {}", folder.display())).await?;
-        self.backups.push(Backup { folder, sites: self.sites.clone() });
+        self.backups.push(Backup { step: number, folder, sites: self.sites.clone() });
         Ok("a backup is made".to_owned())
     }
 
-    /// A restore that is refused must change nothing.
-    async fn restore(&mut self, backup: &Backup, may_be_refused: bool) -> Result<String> {
+    /// Only a backup that follows an earlier one may be refused, and then nothing must change.
+    async fn restore(&mut self, backup: &Backup, is_later: bool) -> Result<String> {
         let said = self.hub.hubctl(&format!("restore {}", backup.folder.display())).await?;
-        ensure!(said.code == Some(0) || may_be_refused && said.err.contains("new server"), "{said:?}");
-        for (here, saved) in self.sites.iter_mut().zip(&backup.sites).filter(|_| said.code == Some(0)) {
-            if here.is_removed && !saved.is_removed {
-                (here.is_removed, here.former_members) = (false, saved.former_members.clone());
+        ensure!(said.code == Some(0) || is_later && said.err.contains("--await-restore"), "{said:?}");
+        for site in [DESK, CLUB].into_iter().filter(|_| said.code == Some(0)) {
+            let is_named = said.out.contains(&format!("the site {} is back as it was", self.id(site)));
+            let (here, saved) = (&mut self.sites[site], &backup.sites[site]);
+            let comes_back = here.is_removed && !saved.is_removed;
+            // Its bans since the backup went with the site.
+            ensure!(is_named == (comes_back && !is_later), "{said:?}");
+            if comes_back || is_later {
+                (here.is_removed, here.former_members) = (saved.is_removed, saved.former_members.clone());
             }
             here.messages
                 .iter_mut()
@@ -150,8 +156,8 @@ impl World {
         (self.owner, self.sites, self.backups) =
             (self.owner.at(&self.hub.url), backups[0].sites.clone(), Vec::new());
         let mut done = "on a new server".to_owned();
-        for (at, backup) in backups.iter().enumerate() {
-            done = format!("{done}, {}", self.restore(backup, at > 0).await?);
+        for backup in backups {
+            done = format!("{done}, {}", self.restore(backup, backup.step > backups[0].step).await?);
         }
         Ok(done)
     }

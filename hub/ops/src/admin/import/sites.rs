@@ -64,7 +64,9 @@ impl Import<'_> {
             // for members at the end, and stays so.
             remove.extend(site.desk.then(|| Entry::of(scope, Value::Confinement(Default::default()))));
         }
-        if added.is_some() || self.is_reopened(state, scope.0) || sites.of_scope(scope).next().is_none() {
+        let is_unknown =
+            sites.of_scope(scope).next().is_none() && sites.of_forum(ForumKey(scope.0)).is_none();
+        if added.is_some() || is_unknown || self.is_reopened(state, scope.0) {
             self.state.added_scope = scope.to_bytes();
         }
         let standing = match self.state.is_repeated {
