@@ -133,11 +133,16 @@ class Shell(ExitStack):
         """Provides `target/debug` as `make run` would have built it, except that systems take free ports."""
         built = self.folder / "target/debug"
         built.mkdir(parents=True)
-        (built / "loop-device").symlink_to(self.programs / "loop-device")
         launcher = shlex.quote(str(self.programs / "loop-local"))
         # Written by a child: a file that this process had open while another thread forked could not be executed.
         script = f'#!/bin/sh\nexec {launcher} --http-port 0 --grpc-port 0 "$@"\n'
         subprocess.run(["install", "/dev/stdin", built / "loop-local"], input=script, text=True, check=True)
+
+    def provide(self, build: str) -> None:
+        """Puts the program that a `cargo build` command would make into `target/debug`, without compiling."""
+        name = build.removeprefix("cargo build --locked --package ")
+        require((self.programs / name).is_file(), f"`{build}` builds none of the programs")
+        (self.folder / "target/debug" / name).symlink_to(self.programs / name)
 
     def second_terminal(self, name: str) -> "Shell":
         return self.enter_context(Shell(self.programs, self.folder / name))

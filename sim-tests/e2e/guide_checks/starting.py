@@ -23,7 +23,8 @@ def start_at_a_distance(guides: Guides, shell: Shell) -> None:
 
 
 def share_papers(guides: Guides, shell: Shell) -> None:
-    make_run, *devices = guides.commands("docs/volunteers/device.md", "LOOP_HUB_DEVICES")
+    build, make_run, *devices = guides.commands("docs/volunteers/device.md", "LOOP_HUB_DEVICES")
+    shell.provide(build)
     system = LocalSystem(shell, make_run)
     # The hub's port is not the default one here.
     shell.env["LOOP_DEVICE_HUB"] = system.address
