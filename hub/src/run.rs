@@ -53,7 +53,7 @@ use self::{
 
 use crate::{
     advice,
-    api::{HubGateway, MetricsEndpoint, RealtimeDoor},
+    api::{HubGateway, MetricsEndpoint, RealtimeAdmission, RealtimeDoor},
     config::{HttpsConfig, HubConfig},
     environment::Environment,
     telemetry,
@@ -89,7 +89,8 @@ async fn live(
     let https = ports.https.clone();
     let hub = parts::open(Arc::new(config), env, https.clone(), hub_down.clone()).await?;
     hub.membership().recall().await.map_err(|fatal| HubError::Fatal(fatal.to_string()))?;
-    let welcome = welcome::welcome(&hub.config, &ports, hub.health.clone());
+    hub.mesh.realtime.admit_by(Arc::new(hub.realtime_admission()));
+    let welcome = welcome::welcome(&hub.config, &ports, hub.health.clone(), hub.mesh.realtime.clone());
     let welcome = welcome.map_err(|error| HubError::data(&hub.config.data_dir, error))?;
     let mut servers = hub.serve(ports, metrics.clone());
     let mut duties = hub.start_duties(metrics, https);
@@ -100,6 +101,7 @@ async fn live(
         Ok(()) => {
             let HubConfig { hub_id, http_listen, grpc_listen, .. } = &*hub.config;
             tracing::info!(hub = %hub_id, http = %http_listen, grpc = %grpc_listen, "serving");
+            tracing::info!("Socket.IO is {}", welcome::socket_io(&hub.mesh.realtime));
             tokio::select! {
                 () = shutdown.cancelled() => Ok(()),
                 fatal = watch_raft(&hub.raft) => Err(fatal),
@@ -276,6 +278,11 @@ impl Parts {
         Some(tokio::spawn(
             futures::future::try_join(served.map(Ok), anchor.run()).map(|ended| ended.map(drop)).boxed(),
         ))
+    }
+
+    fn realtime_admission(&self) -> RealtimeAdmission {
+        let (state, limits) = (self.log.state().clone(), self.limits.clone());
+        RealtimeAdmission { choice: self.config.realtime_choice(), state, limits }
     }
 
     fn enrolment(&self) -> Enrolment {

@@ -160,14 +160,15 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     ) -> Result<(), AdminError> {
         let before =
             self.ask_site("", "", Action::ListSites(ListPage::default())).await?.policy.unwrap_or_default();
-        let policy = v1::SitePolicy {
+        let mut policy = v1::SitePolicy {
             enabled: enabled.unwrap_or(before.enabled),
             creators: creators.unwrap_or_else(|| before.creators.clone()),
             sites_only: sites_only.unwrap_or(before.sites_only),
             privacy_url: privacy_url.unwrap_or_else(|| before.privacy_url.clone()),
+            closes_realtime: before.closes_realtime,
         };
         if policy != before {
-            self.ask_site("", "", Action::SetPolicy(policy.clone())).await?;
+            policy = self.ask_site("", "", Action::SetPolicy(policy.clone())).await?.policy.unwrap_or(policy);
         }
         self.print(&SiteView::Policy(policy))
     }

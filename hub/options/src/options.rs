@@ -288,7 +288,8 @@ pub struct Options {
     /// Let anybody read /metrics on --http-listen. Otherwise it needs the admin token there [default: false]
     #[arg(long, env = "LOOP_HUB_PUBLIC_METRICS", num_args = 0..=1, default_missing_value = "true", help_heading = BROWSERS)]
     pub public_metrics: Option<bool>,
-    /// Serve Socket.IO clients at /socket.io/ on --http-listen: presence and direct messages [default: true]
+    /// Serve Socket.IO clients at /socket.io/ on --http-listen: presence and direct messages, for anybody
+    /// [default: true, until the server is switched to sites-only]
     #[arg(long, env = "LOOP_HUB_REALTIME", num_args = 0..=1, default_missing_value = "true", help_heading = SOCKET_IO)]
     pub realtime: Option<bool>,
     /// More ports for browsers, at the address of --http-listen, for pages with built-in port numbers:
@@ -449,7 +450,7 @@ impl Options {
         only!(
             join_token admin_token group_secret group_secret_old feed_delay_s payment_url plugin_peers smtp_url
             mail_from public_url replicas replicas_max balance peer_grace_s peer_probation_s copy_grace_s
-            private_forums invitation_timeout_s assist await_restore webhook_networks
+            private_forums invitation_timeout_s assist await_restore webhook_networks realtime
         )
     }
 }

@@ -63,6 +63,9 @@ impl EngineIoHandler for Clients {
 
     fn on_message(self: &Arc<Self>, text: Str, client: Arc<Socket<Tag>>) {
         let Some(id) = client.data.0.get().copied() else { return };
+        if !self.are_servers && !self.realtime.is_open() {
+            return sessions::close(&client);
+        }
         if let Some(namespace @ (DEFAULT | storm::NAMESPACE)) = binary_event_namespace(&text) {
             return self.realtime.reject(id, namespace, Rejection::Binary);
         }
@@ -96,7 +99,9 @@ impl Clients {
                 self.realtime.tell(id, &no_such_namespace(namespace, sessions::engine3(client)));
             }
             Packet::Disconnect => self.realtime.leaves(id),
-            Packet::Event(name, argument) if self.realtime.has_entered(id) => self.event(id, &name, argument),
+            Packet::Event(name, argument) if self.realtime.has_entered(id) => {
+                self.event(id, client, &name, argument)
+            }
             Packet::Event(..) | Packet::Other => measure::dropped(Dropped::Malformed),
         }
     }
@@ -125,7 +130,7 @@ impl Clients {
     }
 
     /// `update_peer` is no event of clients: anybody could say who is there.
-    fn event(&self, id: ConnectionId, name: &str, argument: Option<&RawValue>) {
+    fn event(&self, id: ConnectionId, client: &Client, name: &str, argument: Option<&RawValue>) {
         match (name, argument) {
             ("update_peer", Some(update)) if self.are_servers => {
                 self.realtime.heard_server(id, update.get());
@@ -138,7 +143,9 @@ impl Clients {
                 Some(name) => self.realtime.identify(id, name),
                 None => self.realtime.reject(id, DEFAULT, Rejection::of_name(name)),
             },
-            ("im", message) => self.realtime.send(id, message.map_or("null", RawValue::get)),
+            ("im", message) => {
+                self.realtime.send(id, sessions::address(client), message.map_or("null", RawValue::get))
+            }
             ("follow_users", _) => self.realtime.follows_users(id),
             _ => measure::dropped(Dropped::Malformed),
         }

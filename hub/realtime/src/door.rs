@@ -103,6 +103,9 @@ impl Door {
         let (parts, body) = request.into_parts();
         let mut answer = match parts.method {
             Method::OPTIONS => preflight(&parts.headers),
+            _ if from.is_some() && !self.realtime.is_open() => {
+                explained(StatusCode::FORBIDDEN, "Socket.IO is closed on this server".to_owned())
+            }
             Method::GET | Method::POST => self.pass_on(&parts, body, from).await,
             _ => refusal(StatusCode::METHOD_NOT_ALLOWED),
         };
@@ -181,9 +184,10 @@ impl Door {
             false => Packets::default(),
         };
         let Ok(mut request) = bare(parts, query, packets) else { return refusal(StatusCode::BAD_REQUEST) };
-        if let Some(seat) = seat {
+        if let Some((seat, from)) = seat.zip(from) {
             // Engine.IO keeps the first request for as long as its session.
             request.extensions_mut().insert(seat);
+            request.extensions_mut().insert(from);
         }
         // Neither this service nor the one inside of it fails.
         let Ok(answer) = self.engine.call(request).await;
@@ -214,13 +218,10 @@ impl Door {
 
     /// The answer to a body that was not read. Socket.IO clients pass its text on with their transport error.
     fn body_refusal(&self, status: StatusCode) -> Answer {
-        let mut answer = refusal(status);
-        if status == StatusCode::PAYLOAD_TOO_LARGE {
-            *answer.body_mut() =
-                Full::from(format!("the limit is {} bytes in a request", self.body_bytes_max));
-            answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(TEXT));
+        if status != StatusCode::PAYLOAD_TOO_LARGE {
+            return refusal(status);
         }
-        answer
+        explained(status, format!("the limit is {} bytes in a request", self.body_bytes_max))
     }
 
     /// A body, if it is short enough and comes in time.
@@ -275,6 +276,12 @@ fn as_told(packet: &[u8], hub: u64, bytes_max: usize) -> Option<String> {
 fn refusal(status: StatusCode) -> Answer {
     let mut answer = Response::new(Full::new(Bytes::new()));
     *answer.status_mut() = status;
+    answer
+}
+
+fn explained(status: StatusCode, why: String) -> Answer {
+    let mut answer = refusal(status).map(|_| Full::from(why));
+    answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(TEXT));
     answer
 }
 

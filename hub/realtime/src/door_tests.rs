@@ -360,3 +360,29 @@ async fn a_message_at_the_limits_is_accepted_from_another_hub() {
     door.realtime.heard_message(v1::RealtimeMessage { json: json.clone() });
     assert_eq!(billy.next("42[\"im\",").await, json + "]");
 }
+
+#[tokio::test(start_paused = true)]
+async fn closing_disconnects_clients_and_leaves_the_servers_of_the_mesh() {
+    struct Closed;
+    impl crate::Admission for Closed {
+        fn is_open(&self) -> bool {
+            false
+        }
+
+        fn takes_message(&self, _: IpAddr) -> bool {
+            true
+        }
+    }
+    let door = door(16);
+    let anna = Polling::named(&door, "Anna").await;
+    door.realtime.admit_by(Arc::new(Closed));
+    assert_eq!(anna.hear().await.0, StatusCode::FORBIDDEN);
+    let request = Request::get("/socket.io/?transport=polling&EIO=4").body(Full::<Bytes>::default()).unwrap();
+    let for_servers = Door::for_servers(door.realtime.clone());
+    assert_eq!(for_servers.answer(request, None).await.status(), StatusCode::OK);
+
+    tokio::spawn(door.realtime.clone().take_care(CancellationToken::new()));
+    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    let names: Vec<_> = door.realtime.connections(0, 10).0.into_iter().map(|one| one.name).collect();
+    assert_eq!(names, [None]);
+}

@@ -8,7 +8,8 @@ mod servers;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    net::IpAddr,
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -22,9 +23,10 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    admission::Admission,
     core::{
         classic::place,
-        error_event::error_event,
+        error_event::{error_event, too_fast_event},
         message::Message,
         name::UserName,
         pace::MANY_USERS,
@@ -51,6 +53,7 @@ const COUNT: Duration = Duration::from_secs(1);
 /// One hub's gateway.
 pub struct Realtime {
     settings: Settings,
+    admission: OnceLock<Arc<dyn Admission>>,
     began: Instant,
     forward: Arc<dyn Forward>,
     classic: Ways,
@@ -87,6 +90,7 @@ impl Realtime {
             .map(|clock| Storms::new(settings.own_hub, settings.boot, clock, forward.clone()));
         Arc::new(Self {
             settings,
+            admission: OnceLock::new(),
             began: Instant::now(),
             forward,
             classic: Ways::default(),
@@ -96,6 +100,16 @@ impl Realtime {
             list_due: Notify::new(),
             care: Notify::new(),
         })
+    }
+
+    /// Puts clients under these rules; until then there are none. Only the first call counts.
+    pub fn admit_by(&self, admission: Arc<dyn Admission>) {
+        let _ = self.admission.set(admission);
+    }
+
+    /// Whether clients are served now.
+    pub fn is_open(&self) -> bool {
+        self.admission.get().is_none_or(|admission| admission.is_open())
     }
 
     /// How it is set.
@@ -224,7 +238,11 @@ impl Realtime {
     }
 
     /// A client sends a message.
-    pub(crate) fn send(&self, id: ConnectionId, json: &str) {
+    pub(crate) fn send(&self, id: ConnectionId, from: Option<IpAddr>, json: &str) {
+        if self.admission.get().zip(from).is_some_and(|(admission, from)| !admission.takes_message(from)) {
+            measure::dropped(Dropped::TooFast);
+            return self.tell(id, &too_fast_event(DEFAULT));
+        }
         match Message::parse(json) {
             Ok(message) => {
                 measure::message(Way::FromClient, 1);
@@ -451,7 +469,7 @@ impl Realtime {
     }
 
     fn look(&self) {
-        let now = self.now();
+        let (now, is_open) = (self.now(), self.is_open());
         let mut state = self.state.lock();
         let change = state.users.expire(now);
         if change != Change::Nothing {
@@ -464,6 +482,10 @@ impl Realtime {
         if state.sessions.count() > self.settings.sessions_max / 4 * 3 {
             let stale = state.unread.stale(now);
             overdue.extend(stale.into_iter().filter_map(|id| self.part(&mut state, id)));
+        }
+        if !is_open {
+            let all = state.sessions.iter().map(|(_, session)| &session.client);
+            overdue.extend(all.filter(|client| sessions::address(client).is_some()).cloned());
         }
         drop(state);
         overdue.iter().for_each(sessions::close);

@@ -3,6 +3,7 @@
 //! Owns what clients are told (`core`, purely), their sessions, and the door at `/socket.io/`. Never knows how hubs reach one
 //! another: what they are to be told is asked for, and what they say is handed in. Nothing here is kept.
 
+mod admission;
 mod classic;
 mod clients;
 pub mod core;
@@ -17,6 +18,7 @@ mod settings;
 mod storms;
 mod ways;
 
+pub use admission::Admission;
 pub use classic::keep as keep_classic_link;
 pub use door::Door;
 pub use forward::{Forward, Passed};

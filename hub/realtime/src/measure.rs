@@ -15,6 +15,8 @@ pub enum Dropped {
     TooLong,
     /// The name has as many connections as it may have.
     Crowded,
+    /// Its sender's address is above the rate limit.
+    TooFast,
 }
 
 impl Dropped {
@@ -25,6 +27,7 @@ impl Dropped {
             Self::Malformed => "malformed",
             Self::TooLong => "too_long",
             Self::Crowded => "crowded",
+            Self::TooFast => "too_fast",
         }
     }
 }

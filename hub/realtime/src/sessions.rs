@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
+    net::IpAddr,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -142,6 +143,11 @@ pub fn engine3(client: &Client) -> bool {
 /// Whether a client has a WebSocket by now.
 pub fn is_websocket(client: &Client) -> bool {
     client.transport_type() == TransportType::Websocket
+}
+
+/// The address from which a client began its session. Servers of the mesh have none.
+pub fn address(client: &Client) -> Option<IpAddr> {
+    client.req_parts.extensions.get().copied()
 }
 
 /// Ends a session.

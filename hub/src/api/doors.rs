@@ -10,6 +10,8 @@ use hyper::body::Incoming;
 use loop_devices::Door;
 use loop_hub_chat::calls::limits::Limits;
 use loop_hub_edge::{Mount, gateway::CallError};
+use loop_raft_store::adapter::StateReader;
+use loop_realtime::Admission;
 
 /// The door at `/devices`, and how much anybody may ask there.
 pub struct DevicesDoor(pub Door, pub Arc<Limits>);
@@ -34,5 +36,25 @@ pub struct RealtimeDoor {
 impl Mount for RealtimeDoor {
     fn answer(&self, request: Request<Incoming>, from: IpAddr) -> BoxFuture<'_, Response<Full<Bytes>>> {
         Box::pin(self.door.answer(request, self.counts.then_some(from)))
+    }
+}
+
+/// The operator's policy and rate limits, as they apply to Socket.IO clients.
+pub struct RealtimeAdmission {
+    /// `--realtime`, if it is set. It outranks the policy.
+    pub choice: Option<bool>,
+    pub state: StateReader,
+    pub limits: Arc<Limits>,
+}
+
+impl Admission for RealtimeAdmission {
+    fn is_open(&self) -> bool {
+        self.choice.unwrap_or_else(|| {
+            self.state.read(|state| !state.sites().policy().is_some_and(|policy| policy.closes_realtime))
+        })
+    }
+
+    fn takes_message(&self, from: IpAddr) -> bool {
+        self.limits.direct_message(from).is_ok()
     }
 }

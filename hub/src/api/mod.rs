@@ -9,6 +9,6 @@ mod metrics;
 
 pub use assist_door::{AssistDoor, AssistGate, FugitiveDoor};
 pub use chat_admin::HubChatAdmin;
-pub use doors::{DevicesDoor, RealtimeDoor};
+pub use doors::{DevicesDoor, RealtimeAdmission, RealtimeDoor};
 pub use gateway::HubGateway;
 pub use metrics::MetricsEndpoint;

@@ -58,6 +58,7 @@ impl HubConfig {
             projection_records: self.projection.as_ref().map(|projection| projection.records),
             snapshot_entries: Some(self.snapshot_entries),
             connections_max: Some(self.connections.browsers),
+            realtime: self.realtime_choice(),
             assist: super::assist::given(self.assisted_forums()),
             assist_ice_servers: self.assist.as_ref().and_then(|assist| assist.given.clone()),
             assist_addresses: self.assist.as_ref().map(|assist| assist.addresses),
@@ -73,6 +74,15 @@ impl HubConfig {
             log_json: Some(self.log_json),
             ..self.placement_options().or(self.https.to_options(self.realtime.to_options()))
         }
+    }
+
+    /// `--realtime` as the operator has set it; `None`: the policy for sites decides.
+    pub(crate) fn realtime_choice(&self) -> Option<bool> {
+        if !self.realtime.is_on {
+            return Some(false);
+        }
+        // Only the shared options tell a given `true` from the default.
+        toml::from_str::<Options>(self.shared_options.expose()).ok()?.realtime.filter(|is_on| *is_on)
     }
 
     fn placement_options(&self) -> Options {

@@ -53,11 +53,10 @@ impl RealtimeConfig {
         Ok(Self { is_on: options.realtime.unwrap_or(true), ports, storm, servers, mesh_listen })
     }
 
-    /// The options that lead to it.
+    /// The options that lead to it, except `realtime`, whose default differs from both its values.
     pub(super) fn to_options(&self) -> Options {
         let server = |server: &ClassicServer| format!("{}=http://{}", server.id, server.at);
         Options {
-            realtime: Some(self.is_on),
             realtime_ports: listed(&self.ports),
             mesh_peer: listed(self.servers.iter().map(server)),
             mesh_listen: self.mesh_listen,

@@ -10,6 +10,7 @@ use std::{
 use loop_hub_ops::health::Health;
 use loop_net::private_file;
 use loop_proto::hub_folder::{ADMIN_TOKEN_FILE, OPS_ADDRESS_FILE};
+use loop_realtime::Realtime;
 use tokio::time::sleep;
 
 use super::ports::Ports;
@@ -23,6 +24,7 @@ pub fn welcome(
     config: &HubConfig,
     ports: &Ports,
     health: Arc<Health>,
+    realtime: Arc<Realtime>,
 ) -> io::Result<Option<impl Future<Output = ()> + use<>>> {
     if !config.is_self_contained {
         return Ok(None);
@@ -62,9 +64,18 @@ pub fn welcome(
             }
             sleep(CHECK_EVERY).await;
         }
+        let text = format!("{text}Socket.IO  {}\n", socket_io(&realtime));
         // A hub whose output is closed serves all the same.
         let _ = io::stdout().write_all(text.as_bytes());
     }))
+}
+
+/// Socket.IO is on by default and asks for no login, so every start says whether it is open.
+pub fn socket_io(realtime: &Realtime) -> &'static str {
+    match realtime.is_open() {
+        true => "open to anybody at /socket.io/, for direct messages (--realtime false turns it off)",
+        false => "closed (--realtime true opens it)",
+    }
 }
 
 /// The address at which this machine reaches a socket of its own.

@@ -79,6 +79,8 @@
         showUsers(others.concat(event[1].came).sort());
       } else if (event[0] === 'im') {
         showMessage(event[1]);
+      } else if (event[0] === 'error') {
+        say('Refused: ' + event[1].message, true);
       }
     }
   }
@@ -138,6 +140,7 @@
   byId('send-form').addEventListener('submit', function (event) {
     event.preventDefault();
     emit('im', { from: nameField.value, to: toField.value, text: textField.value, forwarded: false });
+    say('Connected as ' + nameField.value, true);
     textField.value = '';
     textField.focus();
   });
@@ -145,10 +148,7 @@
   // What `multi.html` fills in: realtime.html?name=Anna&hub=2
   var given = new URLSearchParams(location.search);
   hubField.selectedIndex = Math.max(0, Math.min(Number(given.get('hub')) || 1, hubField.options.length) - 1);
-  if (given.get('name')) {
-    nameField.value = given.get('name');
-    open();
-  } else {
-    say('Not connected', false);
-  }
+  // Only a click connects: otherwise a link would show a stranger's words under this server's name.
+  nameField.value = given.get('name') || nameField.value;
+  say('Not connected', false);
 })();

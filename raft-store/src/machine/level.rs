@@ -116,6 +116,8 @@ pub(super) const TICKS_CLEAR_RECEIPTS: u32 = 24;
 pub const MEMBERSHIPS: u32 = 25;
 /// From here on a forum remembers a site that is removed, and a restore brings tombstones and the keys of links, and can be a drill.
 pub const FAITHFUL_RESTORES: u32 = 25;
+/// From here on a switch to sites-only also closes Socket.IO.
+pub const CLOSED_REALTIME: u32 = 25;
 /// The newest level that this version knows.
 pub const KNOWN: u32 = 25;
 
@@ -274,8 +276,19 @@ const fn of_backup_step(step: &v1::BackupStep) -> u32 {
     }
 }
 
+const fn closes_realtime(mut entries: &[v1::SiteEntry]) -> bool {
+    while let [entry, rest @ ..] = entries {
+        match &entry.value {
+            Some(v1::site_entry::Value::Policy(policy)) if policy.closes_realtime => return true,
+            _ => entries = rest,
+        }
+    }
+    false
+}
+
 const fn of_change(store: &[v1::SiteEntry]) -> u32 {
     match store {
+        _ if closes_realtime(store) => CLOSED_REALTIME,
         _ if has_entry_of_faithful_restores(store) => FAITHFUL_RESTORES,
         _ if has_entry_of_outbox(store) => OUTBOX,
         _ if has_entry_of_confinement(store) => CONFINEMENT,

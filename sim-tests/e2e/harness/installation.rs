@@ -54,6 +54,12 @@ impl Installation {
         self
     }
 
+    /// The same without these of its usual flags.
+    pub fn without(mut self, flags: &str) -> Self {
+        self.arguments = self.arguments.replace(flags, "");
+        self
+    }
+
     /// The same with a library in `LD_PRELOAD`.
     pub fn preloading(mut self, library: PathBuf) -> Self {
         self.preload = Some(library);

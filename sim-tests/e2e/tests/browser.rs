@@ -19,7 +19,7 @@ use crate::{sink::Sink, uploads::SOON};
 /// Those that take longest begin first.
 /// Alone are told where it is measured how soon a message is seen, and where hubs are killed.
 const STORIES: [&str; 5] = [
-    "unread,long_chat,site,busy,staff,as_typed,accessible,widget,erasure,account,conversation,input,front_page,owners,embed,typing,whisper,drafts,forum_password,picture,reading,policy",
+    "unread,long_chat,site,busy,staff,as_typed,accessible,widget,erasure,account,conversation,input,front_page,owners,embed,typing,whisper,drafts,forum_password,picture,reading,policy,direct_messages",
     "post_and_read",
     "all_hubs_away",
     "deserted",

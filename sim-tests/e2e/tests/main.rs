@@ -53,6 +53,7 @@ mod plugin_peers;
 mod programs;
 mod projection;
 mod realtime;
+mod realtime_rules;
 mod recovery;
 mod releases;
 mod restored_sites;

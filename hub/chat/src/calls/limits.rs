@@ -91,6 +91,11 @@ impl Limits {
         self.reads.take_of(OF_PEERS, self.reads.payers("", counted(from), None))
     }
 
+    /// Whether somebody from this address may send a message that is in no forum.
+    pub fn direct_message(&self, from: IpAddr) -> Result<(), CallError> {
+        self.messages.take_of(MESSAGE, self.messages.payers("", counted(from), None))
+    }
+
     /// Whether a request about a site may be served. Those that store something for a visitor cost as much as a message.
     pub fn site(&self, request: &v1::SiteRequest, visitor: &SiteVisitor) -> Result<(), CallError> {
         let (limited, tokens) = match request.action {

@@ -423,7 +423,40 @@ pub(super) async fn set_policy(cx: &Context<'_>, policy: v1::SitePolicy) -> Repl
     if !CREATORS.contains(&policy.creators.as_str()) {
         return Err(SiteError::Invalid(format!("creators is one of {}", CREATORS.join(", "))));
     }
-    let policy = v1::SitePolicy { privacy_url: settings::privacy_url(&policy.privacy_url)?, ..policy };
+    let closes_realtime = cx.read(|state| closes_realtime(&self::policy(state), &policy, state.level()));
+    let privacy_url = settings::privacy_url(&policy.privacy_url)?;
+    let policy = v1::SitePolicy { privacy_url, closes_realtime, ..policy };
     cx.change(Scope::GROUP, 0, [Entry::of(Scope::GROUP, Value::Policy(policy.clone()))], Vec::new()).await?;
     Ok(v1::SiteReply { policy: Some(policy), ..Default::default() })
+}
+
+/// Only the switch to sites-only closes Socket.IO, so a server that was sites-only under an earlier release keeps its clients.
+const fn closes_realtime(before: &v1::SitePolicy, asked: &v1::SitePolicy, level: u32) -> bool {
+    match (before.sites_only, asked.sites_only) {
+        (_, false) => false,
+        (false, true) => level >= level::CLOSED_REALTIME,
+        (true, true) => before.closes_realtime,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_switch_to_sites_only_closes_socket_io() {
+        let open = v1::SitePolicy::default();
+        let sites_only = v1::SitePolicy { sites_only: true, ..open.clone() };
+        let closed = v1::SitePolicy { closes_realtime: true, ..sites_only.clone() };
+        let reopened = v1::SitePolicy { sites_only: false, ..closed.clone() };
+        for (case, before, asked, level, expected) in [
+            ("the switch", &open, &sites_only, level::KNOWN, true),
+            ("beside an earlier hub", &open, &closed, level::OUTBOX, false),
+            ("another change after an upgrade", &sites_only, &sites_only, level::KNOWN, false),
+            ("another change by an earlier hubctl", &closed, &sites_only, level::KNOWN, true),
+            ("the switch back", &closed, &reopened, level::KNOWN, false),
+        ] {
+            assert_eq!(closes_realtime(before, asked, level), expected, "{case}");
+        }
+    }
 }

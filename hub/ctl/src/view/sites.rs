@@ -50,6 +50,10 @@ impl View for SiteView {
                 ("creators", policy.creators.clone()),
                 ("sites-only", policy.sites_only.to_string()),
                 ("privacy-url", policy.privacy_url.clone()),
+                match policy.closes_realtime {
+                    true => ("socket.io", "closed, except on hubs with --realtime true".to_owned()),
+                    false => ("socket.io", "open, except on hubs with --realtime false".to_owned()),
+                },
             ],
             Self::Site(site) => site_lines(site),
         };

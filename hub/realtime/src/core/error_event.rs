@@ -38,3 +38,10 @@ pub fn error_event(rejection: Rejection, namespace: &str) -> String {
     };
     event_in(namespace, "error", &error.to_string())
 }
+
+/// The packet for a client whose address is above the rate limit.
+pub(crate) fn too_fast_event(namespace: &str) -> String {
+    let error =
+        json!({"code": "too_fast", "message": "too many messages from this address: try again later"});
+    event_in(namespace, "error", &error.to_string())
+}
