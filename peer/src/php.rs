@@ -45,7 +45,10 @@ pub fn run(config: &Config, command: &PhpCommand) -> anyhow::Result<String> {
                 Ok(format!("{place} is ready. `loop-peer php check` says whether the PHP is\n"))
             }
             PhpCommand::Uninstall => {
-                php::uninstall(&database).await?;
+                let uninstalled = php::uninstall(&database).await;
+                // Also if the tables were gone before.
+                let noted = php::note_whether_filled(&config.data_dir, &database).await;
+                uninstalled.and(noted)?;
                 Ok(format!("nothing of loop-peer is left in {place}\n"))
             }
             PhpCommand::Check => {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use anyhow::Context;
 use futures::future::LocalBoxFuture;
 use tokio_util::sync::CancellationToken;
 
@@ -9,7 +10,7 @@ use crate::{
     backend::{
         BackendError, ROOM_EVERY,
         embedded::{EmbeddedBackend, EmbeddedConfig, is_format_1, set_aside},
-        php::{PATIENCE, PhpBackend, outdated},
+        php::{Database, PATIENCE, PhpBackend, note_filled, note_whether_filled, outdated},
     },
     config::Config,
     io::Io,
@@ -70,13 +71,21 @@ async fn live(config: &Config, io: Io, shutdown: &CancellationToken) -> anyhow::
         Err(error) => return Err(error.into()),
     };
     let ended = match config.php() {
-        None => run(config.clone(), io, backend.clone(), shutdown.clone()).await,
+        None => {
+            if let Some(url) = config.mysql_url.clone()
+                && let Err(trouble) = note_whether_filled(&config.data_dir, &Database::new(url)).await
+            {
+                tracing::warn!(%trouble, "cannot tell whether AtomJump's tables still have messages");
+            }
+            run(config.clone(), io, backend.clone(), shutdown.clone()).await
+        }
         Some((server, database)) => {
             if let Some(said) = config.server_dir.as_deref().and_then(outdated) {
                 tracing::warn!("{said}");
             }
             let (dir, plugins) = (&config.data_dir, config.serve_plugins);
             let php = PhpBackend::start(dir, backend.clone(), server, database, PATIENCE, plugins).await?;
+            note_filled(dir, database).with_context(|| format!("data folder {}", dir.display()))?;
             let ended = run(config.clone(), io, php.clone(), shutdown.clone()).await;
             php.finish().await;
             ended

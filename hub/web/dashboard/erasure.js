@@ -5,7 +5,7 @@
  * @typedef {{ user_id: number, account: string, sessions: number, forums: number, messages: number, images: number, at_least: boolean,
  *   excerpt: string }} Report
  * @typedef {{ as_of_ms: number, deletions: number, hubs: string[], peers: string[], away: string[], too_old: string[],
- *   with_leftovers: string[], uncountable_images?: number }} Progress
+ *   stores?: string[], uncountable_images?: number }} Progress
  * @typedef {{ erased: Report, pending: boolean, scrub: Progress, log: { at_s: number, action: string, detail: string }[] }} Reply
  */
 
@@ -68,13 +68,15 @@ function describeScrub(progress) {
   const late = [...progress.hubs, ...progress.peers, ...progress.deletions ? ['deletions that are under way'] : []];
   const lists = {
     'Away; they erase when they return': progress.away, 'Their version leaves the bytes in its files': progress.too_old,
-    'They keep an old database or forum': progress.with_leftovers,
   };
   const notes = Object.entries(lists).filter(([, peers]) => peers.length).map(([meaning, peers]) => `${meaning}: ${peers.join(', ')}.`);
   if (progress.uncountable_images) {
     notes.push(`Images that stay although their last message may be gone: ${progress.uncountable_images}.`);
   }
-  const state = late.length ? `Waiting for ${late.join(', ')}.` : 'Every hub and every connected peer that can has erased what was deleted.';
+  const outcome = progress.stores?.length
+    ? `What was deleted may remain where no scrub reaches: ${progress.stores.join('; ')}.`
+    : 'Every hub and every connected peer that can has erased what was deleted.';
+  const state = late.length ? `Waiting for ${late.join(', ')}.` : outcome;
   return { isOver: !late.length, sentence: [state, ...notes].join(' ') };
 }
 

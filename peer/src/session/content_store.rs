@@ -186,15 +186,24 @@ impl ContentStore {
         self.remove(others, now_ms)
     }
 
-    /// Removes each of these files unless it has come, or been asked for, within so many milliseconds. How many.
+    /// Removes each of these files, whole or begun, unless it has come, or been asked for, within so many milliseconds. How many.
     pub fn remove(&self, files: Vec<(ContentHash, u64)>, now_ms: u64) -> io::Result<usize> {
         let mut removed = 0;
         for (hash, spared_ms) in files {
             let mut inside = self.inside.lock();
-            let modified = fs::metadata(self.path(hash)).and_then(|meta| meta.modified()).ok();
-            let since = modified.and_then(|at| at.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
-            let age_ms = u128::from(now_ms).saturating_sub(since.as_millis());
-            if inside.whole.contains_key(&hash) && (spared_ms == 0 || age_ms > u128::from(spared_ms)) {
+            let is_old = |path: PathBuf| {
+                let modified = fs::metadata(path).and_then(|meta| meta.modified()).ok();
+                let since = modified.and_then(|at| at.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
+                spared_ms == 0 || u128::from(now_ms).saturating_sub(since.as_millis()) > u128::from(spared_ms)
+            };
+            if let Some(at) =
+                inside.parts.iter().position(|(begun, _)| *begun == hash && is_old(self.part(hash)))
+            {
+                loop_net::private_file::remove(&self.part(hash))?;
+                inside.parts.remove(at);
+                self.count(&inside);
+            }
+            if inside.whole.contains_key(&hash) && is_old(self.path(hash)) {
                 self.drop_whole(&mut inside, hash)?;
                 removed += 1;
             }
@@ -318,6 +327,16 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let store = ContentStore::open(dir.path(), bytes_max).unwrap();
         (dir, store)
+    }
+
+    #[test]
+    fn an_erased_file_goes_although_only_its_beginning_had_come() {
+        let ((_dir, store), hash) = (store(100), hash_of(b"whole"));
+        store.keep(&piece(b"whole", 0, b"who")).unwrap();
+        store.remove(vec![(hash, 1000)], 0).unwrap();
+        assert!(store.part(hash).exists(), "it is being uploaded again");
+        store.remove(vec![(hash, 0)], 0).unwrap();
+        assert_eq!((store.part(hash).exists(), store.bytes()), (false, 0));
     }
 
     #[test]

@@ -13,6 +13,7 @@ mod finding;
 mod gauge;
 mod giving;
 mod hubs;
+mod leftovers;
 pub(crate) mod link;
 mod mark;
 mod outbox;
@@ -214,7 +215,7 @@ impl Session {
             backend,
             driver: driver.map_err(|error| PeerError::Backend(error.to_string()))?,
             reader: Arc::new(reader),
-            scrubbing: scrubbing::Scrubbing::start(self.config.data_dir.clone(), &transfer, giving.clone()),
+            scrubbing: scrubbing::Scrubbing::start(&self.config, &transfer, giving.clone()),
             giving,
             renewal: Renewal::new(self.config.data_dir.clone(), identity.joined_at_ms),
             signer,

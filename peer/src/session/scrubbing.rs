@@ -1,23 +1,26 @@
 //! Carries out the hubs' orders to rid this peer's files of what was deleted, beside all else, and remembers the newest one.
 
 use std::{
+    collections::BTreeSet,
     fs,
     path::PathBuf,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
 use loop_proto::v1;
+use parking_lot::Mutex;
 use tokio::{sync::watch, time::sleep};
 use tokio_util::task::TaskTracker;
 
-use super::{download::CheckpointTransfer, giving::CheckpointExport};
-use crate::backend::{
-    BackendError,
-    embedded::{remove_set_aside, was_any_set_aside},
+use super::{download::CheckpointTransfer, giving::CheckpointExport, leftovers};
+use crate::{
+    backend::{BackendError, embedded::remove_set_aside},
+    config::Config,
+    php_place::DatabaseUrl,
 };
 
 /// Has the time of the newest scrub, so that a restart does not rewrite the database again.
@@ -32,23 +35,27 @@ pub struct Scrubbing {
     /// The jobs that delete published files.
     pub deletions: TaskTracker,
     as_of_ms: AtomicU64,
-    has_leftovers: AtomicBool,
+    /// The MySQL database that follows the log.
+    following: Option<DatabaseUrl>,
+    leftovers: Mutex<BTreeSet<v1::Leftover>>,
 }
 
 impl Scrubbing {
     /// Waits for orders until `transfer` ends.
     pub fn start(
-        data_dir: PathBuf,
+        config: &Config,
         transfer: &Arc<CheckpointTransfer>,
         giving: Arc<CheckpointExport>,
     ) -> Arc<Self> {
+        let data_dir = config.data_dir.clone();
         let as_of_ms = fs::read_to_string(data_dir.join(FILE)).ok().and_then(|text| text.trim().parse().ok());
         let scrubbing = Arc::new(Self {
             data_dir,
             order: watch::Sender::default(),
             deletions: TaskTracker::new(),
             as_of_ms: AtomicU64::new(as_of_ms.unwrap_or(0)),
-            has_leftovers: AtomicBool::default(),
+            following: config.php().map(|(_, database)| database.clone()),
+            leftovers: Mutex::default(),
         });
         scrubbing.look_for_leftovers(transfer);
         let run = scrubbing.clone().run(transfer.clone(), giving);
@@ -66,9 +73,9 @@ impl Scrubbing {
         self.as_of_ms.load(Ordering::Relaxed)
     }
 
-    /// Whether it keeps rows that no deletion reaches. Only the volunteer can tell whether they are still needed.
-    pub fn has_leftovers(&self) -> bool {
-        self.has_leftovers.load(Ordering::Relaxed)
+    /// The kinds of its stores that no deletion reaches.
+    pub fn leftovers(&self) -> BTreeSet<v1::Leftover> {
+        self.leftovers.lock().clone()
     }
 
     async fn run(self: Arc<Self>, transfer: Arc<CheckpointTransfer>, giving: Arc<CheckpointExport>) {
@@ -125,7 +132,6 @@ impl Scrubbing {
     }
 
     fn look_for_leftovers(&self, transfer: &CheckpointTransfer) {
-        let has_kept = transfer.backend.forums_kept().is_ok_and(|kept| !kept.is_empty());
-        self.has_leftovers.store(has_kept || was_any_set_aside(&self.data_dir), Ordering::Relaxed);
+        *self.leftovers.lock() = leftovers::find(&self.data_dir, &*transfer.backend, self.following.as_ref());
     }
 }

@@ -438,6 +438,9 @@ impl<'a> Worker<'a> {
     async fn send_status(&mut self) -> Step {
         let replica = self.peer.driver.replica();
         let count = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
+        // In this order, so that a scrub is never reported with the leftovers from before it.
+        let (scrubbed_as_of_ms, leftovers) =
+            (self.peer.scrubbing.as_of_ms(), self.peer.scrubbing.leftovers());
         let status = v1::PeerStatus {
             cursor: self.peer.backend.durable_cursor(),
             executing: count(replica.unexecuted() + self.reads.count()),
@@ -450,8 +453,9 @@ impl<'a> Worker<'a> {
             disk_short: self.peer.transfer.space.is_short(),
             image_room: Some(self.peer.reader.content().store.image_room()),
             plugins: self.peer.backend.has_plugins(),
-            scrubbed_as_of_ms: self.peer.scrubbing.as_of_ms(),
-            has_leftovers: self.peer.scrubbing.has_leftovers(),
+            scrubbed_as_of_ms,
+            has_leftovers: !leftovers.is_empty(),
+            leftovers: leftovers.into_iter().map(i32::from).collect(),
             echo_us: self.timers.take_echo(Instant::now()),
         };
         self.send(peer_to_hub::Kind::Status(status)).await

@@ -17,6 +17,7 @@ use loop_sim_tests::{
     client::{Commit, Visitor, client},
     conversation::Speaker,
     expect::{self, eventually, unique},
+    installation::Installation,
     operator, oracle,
     source::repository,
     stories::tell,
@@ -81,6 +82,13 @@ impl OwnServer {
         fs::write(&peer, script)?;
         fs::set_permissions(&peer, Permissions::from_mode(0o755))?;
         Ok(folder)
+    }
+
+    /// Whether a text is in the files of AtomJump's tables.
+    fn has_bytes(&self, text: &str) -> bool {
+        self.database.query(DATABASE, "FLUSH TABLES tbl_ssshout FOR EXPORT; UNLOCK TABLES");
+        let folder = PathBuf::from(self.database.query("", "SELECT @@datadir").trim()).join(DATABASE);
+        !crate::erasure::files_with(&folder, text.as_bytes()).is_empty()
     }
 
     /// Scripts that its PHP has executed.
@@ -160,20 +168,52 @@ async fn a_forum_comes_to_a_volunteers_own_server_and_goes_and_nothing_is_lost_w
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn erase_wait_fails_and_names_each_store_that_no_scrub_reaches() -> Result<()> {
+    let (server, hub) = (OwnServer::start().await?, Installation::standalone().await?);
+    let mut peer = hub.add_volunteer("bob").await?;
+    let is_connected = |said: &serde_json::Value| said["peers"][1]["connected_to_hub"] == 1;
+    hub.until("the volunteer", "peers", is_connected).await;
+    let id = Speaker::arrive(&hub.url, "ajps_tea").await?.post("Ann", "erased-4c1e", 0).await?;
+    peer.kill().await?;
+    let with_php = format!("--backend php --mysql-url {} --php-url http://{}", server.url, server.address);
+    peer.start(&with_php)?;
+    eventually("in the tables", SOON, || async {
+        expect::ensure(server.has_bytes("erased-4c1e"), || peer.log())
+    })
+    .await;
+
+    peer.kill().await?;
+    hub.until("the volunteer away", "peers", |said| !is_connected(said)).await;
+    let mut peer = peer.without(&with_php);
+    peer.start("")?;
+    hub.until("the volunteer back", "peers", is_connected).await;
+    let (copy, of_recovery) = (peer.data_dir().join("was-p9.sqlite3"), hub.data_dir().join("damaged-2026"));
+    fs::write(&copy, "").and_then(|()| fs::create_dir(&of_recovery))?;
+    hub.done(&format!("erase message --name ajps_tea {id} --yes")).await?;
+    let said = hub.hubctl("erase wait").await?;
+    let words = Vec::from_iter(said.err.split_whitespace()).join(" ");
+    for store in ["p2 (bob) keeps AtomJump's tables", "p2 (bob) keeps an old SQLite database", "damaged-2026"]
+    {
+        assert!(said.code == Some(6) && words.contains(store), "{store}: {said:?}");
+    }
+
+    assert_eq!(peer.run(&format!("--mysql-url {} php uninstall", server.url)).await?.code, Some(0));
+    fs::remove_file(copy).and_then(|()| fs::remove_dir(of_recovery))?;
+    hub.done("erase wait").await?;
+    assert!(!server.has_bytes("erased-4c1e"));
+    Ok(())
+}
+
 async fn its_tables_are_scrubbed(system: &System, server: &OwnServer, forum: &str) -> Result<()> {
     let ann = Speaker::arrive(&system.hub(0), forum).await?;
     let id = ann.post("Ann", "erased-4c1e", 0).await?;
     ann.post("Ann", "kept-4c1e", 0).await?;
     server.follows(system, forum).await;
-    let is_in_tables = |text: &str| {
-        server.database.query(DATABASE, "FLUSH TABLES tbl_ssshout FOR EXPORT; UNLOCK TABLES");
-        let folder = PathBuf::from(server.database.query("", "SELECT @@datadir").trim()).join(DATABASE);
-        !crate::erasure::files_with(&folder, text.as_bytes()).is_empty()
-    };
-    assert!(is_in_tables("erased-4c1e"));
+    assert!(server.has_bytes("erased-4c1e"));
     loop_sim_tests::hubctl::done(system, 0, &format!("erase message --name {forum} {id} --yes")).await?;
     loop_sim_tests::hubctl::done(system, 0, "erase wait").await?;
-    assert_eq!([is_in_tables("erased-4c1e"), is_in_tables("kept-4c1e")], [false, true]);
+    assert_eq!([server.has_bytes("erased-4c1e"), server.has_bytes("kept-4c1e")], [false, true]);
     Ok(())
 }
 

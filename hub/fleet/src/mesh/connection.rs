@@ -29,6 +29,8 @@ use super::{aside::Aside, news::News, process::Process};
 /// it is, and holds on to nothing that the log has let go.
 pub const OUTGOING_KILOBYTES_MAX: u32 = 16 * 1024;
 
+/// More than there are kinds of leftovers.
+const LEFTOVERS_MAX: usize = 8;
 /// Requests for rows one peer may have been sent and not answered: every browser of every hub waits for one at a time.
 pub(super) const UNANSWERED_MAX: usize = 8192 * 5;
 
@@ -162,6 +164,7 @@ impl PeerConnection {
         self.rtt.lock().record_echo(std::mem::take(&mut status.echo_us));
         status.cursor = self.cursor();
         status.seeding.truncate(SEEDING_MAX);
+        status.leftovers.truncate(LEFTOVERS_MAX);
         *self.status.lock() = Some(status);
     }
 

@@ -38,6 +38,7 @@ async fn scrub(cx: &AdminContext, asked: v1::ScrubRequest) -> Result<v1::ScrubPr
     let newest_ms = newest_ms
         .ok_or_else(|| Status::failed_precondition("files are scrubbed once all hubs run this version"))?;
     let mut progress = cx.health.scrub_progress(if asked.as_of_ms == 0 { newest_ms } else { asked.as_of_ms });
+    progress.stores.extend(cx.health.stores_of_recoveries());
     cx.log.read(|state| {
         progress.deletions += state.uncounted_images().count() as u32;
         progress.uncountable_images = state.uncountable_images() as u32;

@@ -36,10 +36,25 @@ impl Health {
             } else if status.scrubbed_as_of_ms.max(registered_ms) < as_of_ms {
                 progress.peers.push(label);
             } else if status.has_leftovers {
+                let unnamed = status.leftovers().next().is_none().then_some(v1::Leftover::Unspecified);
+                let kinds = status.leftovers().chain(unnamed);
+                progress.stores.extend(kinds.map(|kind| format!("{label} keeps {}", store_and_remedy(kind))));
                 progress.with_leftovers.push(label);
             }
         }
         progress
+    }
+
+    /// Names the folders in which `loop-hub recover` has left the old files of this hub and its anchor.
+    pub(crate) fn stores_of_recoveries(&self) -> impl Iterator<Item = String> {
+        let entries = std::fs::read_dir(&self.config.data_dir).into_iter().flatten().flatten();
+        entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("damaged-")).map(|entry| {
+            format!(
+                "{} keeps the files from before a recovery: delete {}",
+                self.config.hub_id,
+                entry.path().display()
+            )
+        })
     }
 
     /// Says what should have been erased by now.
@@ -68,6 +83,21 @@ impl Health {
         (!causes.is_empty()).then(|| {
             format!("erasures are overdue: {}. `hubctl erase wait` tries now", causes.join(", and "))
         })
+    }
+}
+
+const fn store_and_remedy(kind: v1::Leftover) -> &'static str {
+    match kind {
+        v1::Leftover::Unspecified => "an old database or forum: a newer version of loop-peer says which",
+        v1::Leftover::Database => {
+            "an old SQLite database in its data folder: delete the files that its log names"
+        }
+        v1::Leftover::Forum => {
+            "a forum that it no longer serves: drain and remove the peer, and delete its data folder"
+        }
+        v1::Leftover::AtomjumpTables => {
+            "AtomJump's tables in MySQL or MariaDB: start it with --backend php again, or run `loop-peer php uninstall` with its settings"
+        }
     }
 }
 

@@ -39,6 +39,7 @@ use joining::JoiningForums;
 pub(super) use record::Decoded;
 use record::Disposition;
 pub(super) use store::access_word;
+pub(crate) use store::is_other_database;
 use store::{Change, Store};
 pub use store::{
     Rebuild, Salvage, Wholeness, WriteMode, is_format_1, is_in_use, look_over, remove_set_aside, set_aside,

@@ -13,7 +13,7 @@ use std::{
 
 use loop_proto::ids::TaskId;
 
-const FILE: &str = "answered";
+pub(super) const FILE: &str = "answered";
 /// Places for tasks, which follow from their numbers: more than are decided on while AtomJump's tables are written once.
 const PLACES: u64 = 512;
 const PLACE_BYTES: u64 = 8;

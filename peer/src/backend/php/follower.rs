@@ -45,7 +45,6 @@ const AGAIN_AFTER: Duration = Duration::from_secs(1);
 const END_WITHIN: Duration = Duration::from_secs(1);
 /// How long the rebuilding of the tables is waited for.
 const SCRUB_WITHIN: Duration = Duration::from_secs(3600);
-const REBUILD: &str = "OPTIMIZE TABLE tbl_ssshout, tbl_user, tbl_layer, tbl_layer_subscription, php_session";
 /// Messages copied at once.
 const MESSAGES: usize = 500;
 /// Sessions of tasks that nobody has ended. PHP's own have no such sign in their ids.
@@ -287,10 +286,24 @@ impl Following {
         let is_gone = |id: &u32| !here.contains(id);
         let gone = there.into_iter().filter(is_gone).flat_map(rows::remove_forum).collect();
         write(conn, gone).await?;
+        self.renew_users(conn).await?;
         for forum in forums {
             self.copy(conn, forum).await?;
         }
         write(conn, vec![rows::cursor(through)]).await
+    }
+
+    /// Replaces every user that came from the hubs. One who was erased meanwhile is in no forum, so no forum's copy would.
+    async fn renew_users(&self, conn: &mut Conn) -> Result<(), Trouble> {
+        let there: Vec<u32> = conn.query("SELECT int_user_id FROM tbl_user WHERE int_user_id >= 414").await?;
+        for ids in there.chunks(MESSAGES) {
+            let removed = ids
+                .iter()
+                .map(|id| rows::statement("DELETE FROM tbl_user WHERE int_user_id = ?", vec![id.into()]));
+            let statements = removed.chain(self.users(ids.iter().copied())?).collect();
+            write(conn, statements).await?;
+        }
+        Ok(())
     }
 
     /// Makes the forum what is to be seen of it in the peer's own rows, with the users it concerns.
@@ -332,7 +345,7 @@ impl Following {
 /// A table that cannot be rebuilt must not keep the tables from following the log, so only `done` goes without its answer.
 async fn rebuild(conn: &mut Conn, done: &std::sync::mpsc::Sender<()>) -> Result<(), Trouble> {
     conn.query_drop(GIVEN_UP).await?;
-    let reports: Vec<(String, String, String, String)> = conn.query(REBUILD).await?;
+    let reports: Vec<(String, String, String, String)> = conn.query(setup::REBUILD).await?;
     match reports.iter().find(|(_, _, kind, _)| kind.eq_ignore_ascii_case("error")) {
         Some((table, _, _, error)) => {
             tracing::warn!(table, error, "a table of AtomJump keeps the bytes of deleted rows")

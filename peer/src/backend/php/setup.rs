@@ -83,8 +83,12 @@ const INSTALL: [&str; 10] = [
     END",
 ];
 
+/// Rids the tables' files of deleted rows.
+pub(super) const REBUILD: &str =
+    "OPTIMIZE TABLE tbl_ssshout, tbl_user, tbl_layer, tbl_layer_subscription, php_session";
+
 /// Numbers begin again where those of a new AtomJump do; so do the hubs'. Users below are the volunteer's own.
-const UNINSTALL: [&str; 13] = [
+const UNINSTALL: [&str; 14] = [
     "DROP TRIGGER IF EXISTS loop_peer_insert",
     "DROP TRIGGER IF EXISTS loop_peer_update",
     "DROP TRIGGER IF EXISTS loop_peer_delete",
@@ -93,6 +97,7 @@ const UNINSTALL: [&str; 13] = [
     "DELETE FROM tbl_layer",
     "DELETE FROM php_session WHERE user_id + 0 >= 414",
     "DELETE FROM tbl_user WHERE int_user_id >= 414",
+    REBUILD,
     "ALTER TABLE tbl_ssshout AUTO_INCREMENT = 2867",
     "ALTER TABLE tbl_layer_subscription AUTO_INCREMENT = 1",
     "ALTER TABLE tbl_layer AUTO_INCREMENT = 178",

@@ -445,12 +445,14 @@ async fn a_peer_that_was_killed_lets_the_mails_go_that_may(
     mariadb.kill();
     let (task, _) = peers.task(Endpoint::Shout, "message=Hello", new(2877));
     peers.apply(Some(forum()), Some(task), Vec::new());
+    peers.apply(None, None, vec![fact(Kind::UserStored(v1::UserStored { id: 416, ..Default::default() }))]);
     peers.php.store.flush().unwrap();
     peers.php.close();
     // There is no database: what is still to be written is given up.
     peers.php.finish().await;
     drop(peers);
     mariadb.start_again();
+    mariadb.query("atomjump", "INSERT INTO tbl_user (int_user_id, var_phone) VALUES (416, '555')");
     let (folder, until) = (dir.join("php"), Instant::now() + Duration::from_secs(20));
     let store = loop {
         match EmbeddedBackend::open(EmbeddedConfig::new(&folder)) {
@@ -465,6 +467,15 @@ async fn a_peer_that_was_killed_lets_the_mails_go_that_may(
         sleep(Duration::from_millis(20)).await;
     }
     assert_eq!(mariadb.number("atomjump", &sql), 1, "its mails wait for that");
+    let erased = "SELECT COUNT(*) FROM tbl_user WHERE int_user_id = 416 AND var_phone = ''";
+    while mariadb.number("atomjump", erased) == 0 && Instant::now() < until {
+        sleep(Duration::from_millis(20)).await;
+    }
+    assert_eq!(
+        mariadb.number("atomjump", erased),
+        1,
+        "an erasure that the tables have missed is made up for"
+    );
     again.close();
     again.finish().await;
 }

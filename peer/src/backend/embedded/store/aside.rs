@@ -10,7 +10,10 @@ use std::{
 
 use loop_atomjump::dates;
 
-use super::files::{DATABASE, lock, open_private, refused};
+use super::{
+    files::{DATABASE, WAL, lock, open_private, refused},
+    snapshot::SCRATCH,
+};
 use crate::backend::BackendError;
 
 /// Databases that may lie aside for the same reason: a disk that damages one after the other must not be filled with them.
@@ -53,6 +56,12 @@ pub fn was_any_set_aside(dir: &Path) -> bool {
     ["damaged-", "format-1-", "was-"]
         .iter()
         .any(|prefix| list(dir, prefix).is_ok_and(|found| !found.is_empty()))
+}
+
+/// Whether a file of the data folder has rows of another database than the one in use, whoever has put it there.
+pub fn is_other_database(name: &str) -> bool {
+    let is_own = name == DATABASE || name == WAL || name.contains(SCRATCH);
+    name.contains(".sqlite3") && !is_own && !name.ends_with("-shm")
 }
 
 fn rename(dir: &Path, database: &Path, reason: &str) -> io::Result<PathBuf> {

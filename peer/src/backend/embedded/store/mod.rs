@@ -47,7 +47,7 @@ use files::{DATABASE, WAL, WAL_INDEX};
 use readers::Readers;
 use writer::{Alarm, Writer};
 
-pub use aside::{remove_set_aside, set_aside, was_any_set_aside};
+pub use aside::{is_other_database, remove_set_aside, set_aside, was_any_set_aside};
 pub use change::Change;
 pub use facts::{changes_of, read_facts};
 pub use joining::StagedFacts;
