@@ -309,6 +309,11 @@ pub trait Backend: Send + Sync + 'static {
         Err(BackendError::Unavailable("this backend cannot scrub its files"))
     }
 
+    /// Compares its search index, if it has one, with a forum's messages. Returns whether the index was damaged, and is built anew.
+    fn repair_index(&self, _forum: ForumId) -> Result<bool, BackendError> {
+        Ok(false)
+    }
+
     /// Flushes and closes. Nothing may be called after it.
     fn close(&self);
 }

@@ -64,6 +64,8 @@ pub enum Wanted {
         /// Also from a copy that is outdated.
         even_if_outdated: bool,
     },
+    /// A check of the search index against a forum's messages.
+    IndexCheck(ForumId),
     /// Those of a forum's messages that somebody searches for.
     Found {
         /// Which forum.
@@ -244,6 +246,9 @@ pub fn read(asked: v1::RowsRequest) -> Result<Read, Malformed> {
             let all = asked.only_if_few.then_some(Names::AllIfFew { is_crowded: asked.is_crowded });
             let which = asked.name.map(Names::Like).or(all);
             Wanted::Names { forum, before: (before.shouted_at_s, before.id), which }
+        }
+        Some(v1::rows_request::Kind::IndexCheck(check)) => {
+            Wanted::IndexCheck(ForumId::new(check.forum_id).ok_or(Malformed("no forum is to be checked"))?)
         }
         Some(v1::rows_request::Kind::Plugin(call)) if is_plugin_call(&call) => Wanted::Plugin(call),
         Some(v1::rows_request::Kind::Plugin(_)) | None => Wanted::Unknown,

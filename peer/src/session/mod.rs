@@ -81,9 +81,11 @@ use work::{Ended, Worker};
 
 /// Work streams that break before a single record, in a row, after which records are polled instead.
 const EARLY_BREAKS_MAX: u32 = 3;
-const CAPABILITIES: [v1::Capability; 6] = {
-    use v1::Capability::{CompleteText, DraftedWrites, KeptInPages, NormalizedSearch, Scrub, SearchIndex};
-    [KeptInPages, NormalizedSearch, CompleteText, DraftedWrites, Scrub, SearchIndex]
+const CAPABILITIES: [v1::Capability; 7] = {
+    use v1::Capability::{
+        CompleteText, DraftedWrites, IndexCheck, KeptInPages, NormalizedSearch, Scrub, SearchIndex,
+    };
+    [KeptInPages, NormalizedSearch, CompleteText, DraftedWrites, Scrub, SearchIndex, IndexCheck]
 };
 /// Refusals in a row that only a person can end, after which it asks seldom. One may be a hub's error, for a moment.
 const REFUSED_MAX: u32 = 3;

@@ -105,6 +105,13 @@ impl Reader {
         if let Wanted::Plugin(call) = read.wanted {
             return self.answer_plugin(read.id, call, outbox).await;
         }
+        if let Wanted::IndexCheck(forum) = read.wanted {
+            // It takes no turn, because it may last for minutes, and reads must not wait for it.
+            let id = read.id;
+            let reply = move |index_damaged| v1::RowsReply { id, index_damaged, ..Default::default() };
+            let found = self.look(move |backend| backend.repair_index(forum).map(reply)).await;
+            return self.reply(id, self.unless_broken(found), outbox).await;
+        }
         let turns = match read.wanted {
             Wanted::Forum { .. } | Wanted::ById { .. } | Wanted::User(_) => &self.page_turns,
             // A write waits for it, and it is short.

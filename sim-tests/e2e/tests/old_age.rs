@@ -95,6 +95,12 @@ async fn every_word_and_name_is_found_after_a_kill_while_the_index_was_built() -
     hub.done("bounds set drafting=0").await?;
     assert_eq!(mark_for(&hub, "Writer 20500").await?, "➁", "a peer's execution knows them too");
 
+    assert_eq!(hub.done("check").await?["indexes_rebuilt"], json!([]));
+    database.execute("DELETE FROM search_index WHERE rowid = ?1", [found["messages"][0]["id"].as_i64()])?;
+    let checked = hub.done("check").await?;
+    assert_eq!((&checked["indexes_rebuilt"], &checked["bad_copies"]), (&json!([1]), &json!([])));
+    assert_eq!(get(&hub, &format!("search?forum={FORUM}&q=HUBAR")).await?["messages"][0]["text"], "rhubarb");
+
     let bounds = hub.done("bounds show").await?;
     let fingerprints =
         bounds["bounds"].as_array().into_iter().flatten().find(|bound| bound["name"] == "fingerprints");

@@ -16,6 +16,8 @@ pub struct CheckView {
     files: u64,
     /// Copies of forums that were wrong when the check began.
     bad_copies: Vec<BadCopy>,
+    /// Peers whose search index was damaged.
+    indexes_rebuilt: BTreeSet<u32>,
     files_repaired: u64,
     lost_messages: Vec<LostMessages>,
     pub lost_files: Vec<String>,
@@ -53,8 +55,10 @@ impl CheckView {
         self.intact
             .extend((check.lost == 0 && check.replicas.iter().any(|copy| copy.answered)).then_some(forum));
         self.unverified_messages += check.replicas.iter().map(|copy| copy.unverified).max().unwrap_or(0);
-        for v1::ReplicaCheck { peer_id: peer, answered, wrong, replaced, .. } in check.replicas {
-            self.unfinished_copies += u64::from(!answered);
+        for copy in check.replicas {
+            let v1::ReplicaCheck { peer_id: peer, answered, wrong, replaced, .. } = copy;
+            self.unfinished_copies += u64::from(!answered || copy.index_unanswered);
+            self.indexes_rebuilt.extend(copy.index_rebuilt.then_some(peer));
             self.bad_copies.extend((wrong > 0 || replaced).then_some(BadCopy {
                 forum,
                 peer,
@@ -109,6 +113,9 @@ impl View for CheckView {
             let outcome = if *replaced { "; the copy is being replaced" } else { "" };
             lines.push(format!("found      f{forum} on p{peer}, wrong messages: {wrong_messages}{outcome}"));
         }
+        for peer in &self.indexes_rebuilt {
+            lines.push(format!("found      a damaged search index on p{peer}; it is being rebuilt"));
+        }
         for LostMessages { forum, count, first_ids } in &self.lost_messages {
             lines.push(format!("lost       {count} of the messages of f{forum}: {first_ids:?}"));
         }
@@ -130,7 +137,8 @@ impl View for CheckView {
                 .map(|(label, count, what)| format!("{label:<11}{count} {what}")),
         );
         if self.problem().is_none() {
-            let is_clean = self.bad_copies.is_empty() && self.files_repaired == 0;
+            let is_clean =
+                self.bad_copies.is_empty() && self.indexes_rebuilt.is_empty() && self.files_repaired == 0;
             lines.push(
                 if is_clean { "No damage was found." } else { "All damage that was found is repaired." }
                     .to_owned(),

@@ -160,7 +160,13 @@ async fn tell_presence(mesh: Mesh, heartbeat: Duration, version: v1::HubVersion,
 async fn answer(presence: Arc<Presence>, request: v1::LinkRows, tx: Outgoing) {
     let reply = match (PeerId::new(request.peer_id).and_then(|peer| presence.here(peer)), request.request) {
         (Some(connection), Some(rows)) => {
-            tokio::time::timeout(ROWS_WITHIN, connection.rows(rows)).await.ok().and_then(Result::ok)
+            let within = match &rows.kind {
+                Some(v1::rows_request::Kind::IndexCheck(check)) => {
+                    Duration::from_millis(check.within_ms.into())
+                }
+                _ => ROWS_WITHIN,
+            };
+            tokio::time::timeout(within, connection.rows(rows)).await.ok().and_then(Result::ok)
         }
         _ => None,
     };

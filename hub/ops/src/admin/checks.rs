@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::future::join_all;
 use loop_hub_fleet::{
     integrity::{CheckError, Checker},
     leader::take_away,
@@ -13,7 +14,7 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::{ContentFile, HubState, Manifest, Peer, Replica, Uploads};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tonic::Status;
 
 use super::{
@@ -27,6 +28,8 @@ const REPAIRED_IN_PLACE_MAX: u64 = 512;
 /// A reply about files is sent after this time or number, so that its caller can show progress.
 const FILES_PAGE: (Duration, u64) = (Duration::from_secs(2), 1000);
 const DIGESTS_WITHIN_MS: u32 = 60_000;
+/// A peer gets this long to check its search index, and a millisecond more for each message of the forum.
+const INDEX_WITHIN_MS: u64 = 30_000;
 
 pub(super) async fn forum(
     cx: &AdminContext,
@@ -47,7 +50,7 @@ pub(super) async fn forum(
         let report = if_readable(checker.inspect(*peer).await)?;
         let (answered, report) = (report.is_some(), report.unwrap_or_default());
         let (peer_id, wrong, unverified) = (peer.get(), report.wrong, report.unverified);
-        check.replicas.push(v1::ReplicaCheck { peer_id, answered, wrong, unverified, replaced: false });
+        check.replicas.push(v1::ReplicaCheck { peer_id, answered, wrong, unverified, ..Default::default() });
     }
     if repairs && check.replicas.iter().any(|copy| copy.answered) {
         repair(cx, forum, &serving, &mut check).await?;
@@ -55,6 +58,10 @@ pub(super) async fn forum(
         {
             compare_digests(cx, forum, &mut check).await?;
         }
+        // After the repairs, because a damaged row also differs from an intact index.
+        let kept =
+            serving.iter().zip(&mut check.replicas).filter(|(_, copy)| copy.answered && !copy.replaced);
+        join_all(kept.map(|(peer, copy)| check_index(cx, forum, *peer, copy))).await;
         cx.health.damage.lock().note_forum(forum, &check);
     }
     Ok(check)
@@ -97,6 +104,23 @@ async fn repair(
         }
     }
     Ok(())
+}
+
+/// Only the peer can read its search index, so it checks that itself. Those up to release 0.2.0 cannot.
+async fn check_index(cx: &AdminContext, forum: ForumId, peer: PeerId, copy: &mut v1::ReplicaCheck) {
+    let at = cx.mesh.presence.find(peer);
+    if at.as_ref().is_some_and(|at| !at.can(v1::Capability::IndexCheck)) {
+        return;
+    }
+    let messages = cx.log.read(|state| state.forum(forum).map_or(0, |forum| forum.occupancy.finished_ever));
+    let within_ms = u32::try_from(INDEX_WITHIN_MS + messages).unwrap_or(u32::MAX);
+    let kind = Some(v1::rows_request::Kind::IndexCheck(v1::IndexCheck { forum_id: forum.get(), within_ms }));
+    let asked =
+        async { cx.mesh.ask_rows(peer, at.as_ref()?, v1::RowsRequest { id: 0, fence: 0, kind }).await };
+    match timeout(Duration::from_millis(within_ms.into()), asked).await {
+        Ok(Some(reply)) if !reply.refused => copy.index_rebuilt = reply.index_damaged,
+        _ => copy.index_unanswered = true,
+    }
 }
 
 /// Digests also cover what has no fingerprint: the forum's own row, its subscriptions, and its oldest messages.

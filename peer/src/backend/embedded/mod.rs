@@ -389,6 +389,10 @@ impl Backend for EmbeddedBackend {
         self.store.disk_bytes()
     }
 
+    fn repair_index(&self, forum: ForumId) -> Result<bool, BackendError> {
+        self.store.repair_index(forum.get())
+    }
+
     fn scrub(&self, through: u64) -> Result<(), BackendError> {
         self.store.scrub(through)
     }

@@ -216,6 +216,10 @@ impl Backend for PhpBackend {
         self.store.user(id)
     }
 
+    fn repair_index(&self, forum: ForumId) -> Result<bool, BackendError> {
+        self.store.repair_index(forum)
+    }
+
     fn scrub(&self, through: u64) -> Result<(), BackendError> {
         self.store.scrub(through)?;
         self.follower.scrub()

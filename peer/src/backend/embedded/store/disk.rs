@@ -18,7 +18,7 @@ use super::{
     changes,
     error::failed,
     free_pages::{Pages, Reclaimer},
-    joining, rows, search_index,
+    index_damage, joining, rows, search_index,
 };
 use crate::{
     backend::{BackendError, ROOM_EVERY},
@@ -102,6 +102,8 @@ pub struct Disk {
     pub has_discards: bool,
     /// The same, but there was no room for that: it is tried again once something was written.
     pub owes_discards: bool,
+    /// Indexing has failed, and begun anew. If it fails again before it is done, the index was not the cause.
+    pub rebuilds_index: bool,
     pub reclaimer: Reclaimer,
     pub shared: Arc<Shared>,
     pub moved: watch::Sender<u64>,
@@ -187,7 +189,15 @@ impl Disk {
             return false;
         }
         match search_index::step(&mut self.connection).map_err(failed) {
-            Ok(false) => false,
+            Ok(false) => {
+                self.rebuilds_index = false;
+                false
+            }
+            Err(error) if index_damage::may_explain(&error) && !self.rebuilds_index => {
+                let discarded = index_damage::discard(&mut self.connection);
+                self.rebuilds_index = discarded.is_ok();
+                self.tell(discarded, 0) && self.rebuilds_index
+            }
             // Without room it is tried again after the next write.
             stepped => stepped.is_ok() & self.tell(stepped.map(drop), 0),
         }

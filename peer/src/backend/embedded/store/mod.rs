@@ -11,6 +11,7 @@ mod error;
 mod facts;
 mod files;
 mod free_pages;
+mod index_damage;
 mod joining;
 mod pages;
 mod passwords;
@@ -164,7 +165,23 @@ impl Store {
         limit: usize,
         visit: &mut dyn FnMut(v1::MessageStored) -> bool,
     ) -> Result<(), BackendError> {
-        self.read(|connection| search_index::candidates(connection, place, words, limit, visit))
+        // A second attempt goes on below what the first one has shown.
+        let ((forum, mut before), mut left) = (place, limit);
+        self.read_index(|connection| {
+            search_index::candidates(connection, (forum, before), words, left, &mut |row| {
+                (before, left) = ((row.shouted_at_s, row.id), left - 1);
+                visit(row)
+            })
+        })
+    }
+
+    /// Compares the search index with a forum's messages. Returns whether it was damaged, and is built anew.
+    pub fn repair_index(&self, forum: u32) -> Result<bool, BackendError> {
+        match self.read_at_once(|connection| index_damage::agrees(connection, forum)) {
+            Ok(true) => Ok(false),
+            Err(error) if !index_damage::may_explain(&error) => Err(error),
+            _ => self.writer.run_alone(index_damage::discard, &|| {}).map(|()| true),
+        }
     }
 
     /// Shows active messages of higher ids than `after`, the lowest first, at most `limit`, while `visit` says so.
@@ -193,12 +210,12 @@ impl Store {
         place: (u32, (u64, u32)),
         name: &str,
     ) -> Result<Vec<v1::NameHolder>, BackendError> {
-        self.read(|connection| search_index::holders_of(connection, place, name))
+        self.read_index(|connection| search_index::holders_of(connection, place, name))
     }
 
     /// Whether [`Self::holders_of`] is both quick and complete.
     pub fn finds_all_names(&self) -> Result<bool, BackendError> {
-        self.read(search_index::finds_all_names)
+        self.read_index(search_index::finds_all_names)
     }
 
     /// Whether a forum has more than so many messages.
@@ -350,8 +367,16 @@ impl Store {
                 if joining::has_discards(connection).map_err(failed)? {
                     return Err(BackendError::Unavailable("rows are still being deleted"));
                 }
-                search_index::purge(connection).map_err(failed)?;
-                rewrite::rewrite(connection, &dir, &readers, mode)?;
+                let rewrite = |connection: &mut Connection| {
+                    search_index::purge(connection).map_err(failed)?;
+                    rewrite::rewrite(connection, &dir, &readers, mode)
+                };
+                match rewrite(connection) {
+                    Err(BackendError::Damaged(_)) => {
+                        index_damage::discard(connection).and_then(|()| rewrite(connection))?
+                    }
+                    rewritten => rewritten?,
+                }
                 rows::cursor(connection).map_err(failed)
             };
             *rewritten_at = Some(self.writer.run_alone(work, &|| {})?);
@@ -371,6 +396,28 @@ impl Store {
         self.readers.close_idle();
         self.writer.close();
         drop(self.lock.lock().take());
+    }
+
+    /// Reads with the search index. If that fails, the index is given up, and the database only if it fails again.
+    fn read_index<T>(
+        &self,
+        mut query: impl FnMut(&Connection) -> rusqlite::Result<T>,
+    ) -> Result<T, BackendError> {
+        match self.read_at_once(&mut query) {
+            Err(error) if index_damage::may_explain(&error) => {
+                self.writer.run_alone(index_damage::discard, &|| {})?;
+                self.noticed(self.read_at_once(query))
+            }
+            read => read,
+        }
+    }
+
+    /// Reads in one transaction, so that the index cannot go between two statements.
+    fn read_at_once<T>(
+        &self,
+        query: impl FnOnce(&Connection) -> rusqlite::Result<T>,
+    ) -> Result<T, BackendError> {
+        self.readers.read(|connection| query(&*connection.unchecked_transaction()?)).map_err(failed)
     }
 
     fn read<T>(&self, query: impl FnOnce(&Connection) -> rusqlite::Result<T>) -> Result<T, BackendError> {

@@ -51,7 +51,7 @@ const IN_ORDER: &str = "int_layer_id = ?2 AND (+int_ssshout_id IN search_queue O
 const ALL: &str = "int_layer_id = ?2";
 const BELOW: &str = "enm_active = 'true' AND (date_when_shouted, int_ssshout_id) < (?3, ?4)";
 
-fn exists(connection: &Connection) -> rusqlite::Result<bool> {
+pub fn exists(connection: &Connection) -> rusqlite::Result<bool> {
     connection.prepare_cached("SELECT 1 FROM sqlite_schema WHERE name = 'search_index'")?.exists([])
 }
 
@@ -86,10 +86,7 @@ fn index_batch(connection: &Connection) -> rusqlite::Result<()> {
         && let Some(row) = queued.next()?
     {
         let tokens = match row.get(1)? {
-            Some(forum) => {
-                let name = name_token(forum, &look_of_name(row.get_ref(3)?.as_str()?));
-                Some(name + &tokens_of(forum, row.get_ref(2)?.as_str()?))
-            }
+            Some(forum) => Some(entry(forum, row.get_ref(3)?.as_str()?, row.get_ref(2)?.as_str()?)),
             None => None,
         };
         bytes += tokens.as_ref().map_or(0, String::len);
@@ -180,6 +177,11 @@ fn filter(connection: &Connection, query: &str) -> rusqlite::Result<String> {
     Ok(format!("{} AND {BELOW}", if are_many { IN_ORDER } else { BY_ID }))
 }
 
+/// The tokens of a message, separated by blanks.
+pub fn entry(forum: u32, name: &str, text: &str) -> String {
+    name_token(forum, &look_of_name(name)) + &tokens_of(forum, text)
+}
+
 /// A hash, because a name may have any characters. Names with the same one are told apart in the candidates.
 fn name_token(forum: u32, look: &str) -> String {
     let [a, b, c, d, ..]: [u8; 32] = Sha256::digest(look).into();
@@ -223,7 +225,7 @@ mod tests {
     use proptest::{prelude::*, test_runner::TestRunner};
 
     use super::{
-        super::{Change, Store, WriteMode, files::DATABASE, writer},
+        super::{Change, Store, WriteMode, files::DATABASE, index_damage, writer},
         *,
     };
     use crate::backend::embedded::names::all_if_few;
@@ -295,6 +297,9 @@ mod tests {
                 write(&mut connection, &round.iter().map(change).collect::<Vec<_>>());
                 texts.extend(round.into_iter().filter_map(|(_, text)| text));
             }
+            prop_assert!(
+                [17, FORUM].map(|forum| index_damage::agrees(&connection, forum)) == [Ok(true), Ok(true)]
+            );
             for (which, from, length) in searches {
                 let typed: String = which.get(&texts).chars().skip(from).take(length).collect();
                 prop_assert_eq!(

@@ -92,6 +92,7 @@ impl Writer {
             held: None,
             has_discards,
             owes_discards: false,
+            rebuilds_index: false,
             reclaimer: Reclaimer::default(),
             shared: Arc::clone(&shared),
             moved,
