@@ -13,6 +13,7 @@ pub mod placement;
 mod rebuild;
 pub mod recovery;
 pub mod run;
+mod site_notes;
 mod telemetry;
 
 pub use compat::{Projection, wing_log_filter};

@@ -207,7 +207,8 @@ fn recover(
     let has_new_secret = group_file::replace_if_damaged(&options)?;
     let recovered =
         recovery::recover(&read(options, None, None, true)?, request, Path::new(OWN_PROGRAM), &lock)?;
-    print!("{}", recovered.report);
+    let nothing = if has_new_secret { "Only the group secret is lost" } else { "Nothing is lost" };
+    print!("{}", recovered.report.replace("Nothing is lost", nothing));
     Ok(ExitCode::from(if recovered.has_losses || has_new_secret { RECOVERED_WITH_LOSSES } else { 0 }))
 }
 

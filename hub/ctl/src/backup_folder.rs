@@ -32,7 +32,7 @@ pub struct Contents {
     /// The id of the group that it is of.
     pub group: Option<u64>,
     pub begun_at_ms: u64,
-    forums: Vec<Kept>,
+    pub forums: Vec<Kept>,
     /// What the backup said that it lacks.
     pub lacks: Vec<String>,
     /// The ids that its group would have given out next.
@@ -47,6 +47,7 @@ pub struct Contents {
 pub struct NextIds {
     pub next_message: u64,
     pub next_user: u64,
+    pub next_task: u64,
 }
 
 impl Contents {
@@ -99,6 +100,15 @@ impl Previous {
 
 /// Fails unless the backup is finished, and every file in it is as it was written. Returns its contents and the names of its files.
 pub fn verify(backup: &Path, watched: bool) -> Result<(Contents, BTreeSet<String>), AdminError> {
+    verify_only(backup, watched, |_| true)
+}
+
+/// The same, but reads only [`CONTENTS`] and the files that are `wanted`.
+pub fn verify_only(
+    backup: &Path,
+    watched: bool,
+    wanted: fn(&str) -> bool,
+) -> Result<(Contents, BTreeSet<String>), AdminError> {
     let shown = backup.display();
     let sums = fs::read_to_string(backup.join(SUMS)).map_err(|error| {
         if error.kind() == io::ErrorKind::PermissionDenied {
@@ -121,11 +131,13 @@ pub fn verify(backup: &Path, watched: bool) -> Result<(Contents, BTreeSet<String
     let mut names = BTreeSet::new();
     for line in bar.wrap_iter(sums.lines()) {
         let (sha256, name) = line.split_once("  ").ok_or_else(|| damaged(SUMS, "a line names no file"))?;
-        match hash_of(&backup.join(name)) {
-            Ok(hash) if hash == sha256 => names.insert(name.to_owned()),
-            Ok(_) => return Err(damaged(name, "its checksum is wrong")),
-            Err(error) => return Err(damaged(name, &error.to_string())),
-        };
+        if name == CONTENTS || wanted(name) {
+            let hash = hash_of(&backup.join(name)).map_err(|error| damaged(name, &error.to_string()))?;
+            if hash != sha256 {
+                return Err(damaged(name, "its checksum is wrong"));
+            }
+        }
+        names.insert(name.to_owned());
     }
     bar.finish_and_clear();
     let unlisted = |name: &str| damaged(SUMS, &format!("it does not list {name}"));
@@ -140,7 +152,8 @@ pub fn verify(backup: &Path, watched: bool) -> Result<(Contents, BTreeSet<String
     }
 }
 
-fn hash_of(path: &Path) -> io::Result<String> {
+/// The SHA-256 of a file, in hexadecimal digits.
+pub fn hash_of(path: &Path) -> io::Result<String> {
     let (mut file, mut hash, mut buffer) = (File::open(path)?, Sha256::new(), [0; 16 << 10]);
     loop {
         match file.read(&mut buffer)? {

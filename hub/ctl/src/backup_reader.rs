@@ -128,7 +128,7 @@ impl BackupReader {
         }
         bar.finish_and_clear();
         // Visitors can whisper to any number, and a high one must not use up the ids here.
-        let NextIds { next_message, next_user } = contents.ids;
+        let NextIds { next_message, next_user, .. } = contents.ids;
         recipients.retain(|user| *user != 0 && (next_user == 0 || u64::from(*user) < next_user));
         // The id of a deleted message or of a user without rows is not given out again. Only a group's id tells whose ids they are.
         let span = |first: Option<&u32>, last: Option<&u32>, next: u64| {

@@ -9,6 +9,7 @@ mod backup;
 mod backup_files;
 mod backup_folder;
 mod backup_reader;
+pub mod backups;
 mod check;
 mod compat;
 mod confine;

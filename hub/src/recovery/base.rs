@@ -6,6 +6,7 @@ use std::{cmp::Reverse, path::Path};
 
 use anyhow::{Context, Result, ensure};
 use loop_atomjump::dates;
+use loop_hubctl::backups::Backup;
 use loop_peer::backend::embedded::Salvage;
 use loop_proto::{hub_folder::ANCHOR_FOLDER, ids::PeerId, sites::Scope};
 use loop_raft_store::machine::{
@@ -15,16 +16,24 @@ use loop_raft_store::machine::{
 use tokio::runtime::Builder;
 
 use super::{
-    backup::{self, Backup},
-    files,
-    forward::{Forward, set_ids_apart},
+    backup, files,
+    forward::{Changes, Forward},
+    plan::{Log, Plan},
     report::{Report, listed},
+    sites,
     stored::Stored,
 };
-use crate::{config::HubConfig, rebuild::anchor_of};
+use crate::{
+    config::HubConfig,
+    rebuild::anchor_of,
+    site_notes::{Moment, SiteNotes},
+};
 
 const NO_DATABASE: &str = "messages since then that no intact database has, and any password that their forums have \
                            got since: tell the owners of forums to check theirs";
+
+const ONLY_IN_LOG: &str =
+    "accounts, logins, forums' owners, held messages, reports, mail settings and published files";
 
 /// What is at hand to replace lost entries.
 pub struct Sources<'a> {
@@ -36,6 +45,8 @@ pub struct Sources<'a> {
     /// The anchor's database, and those of other peers.
     pub database: &'a Salvage,
     pub peers: &'a [Salvage],
+    /// The notes beside these databases, the newest first.
+    pub notes: &'a [SiteNotes],
 }
 
 /// The state to continue from.
@@ -59,52 +70,70 @@ impl<'a> Sources<'a> {
         let (mut later, older): (Vec<_>, Vec<_>) =
             all.partition(|one| one.cursor.is_none_or(|cursor| cursor >= record));
         older.iter().for_each(|one| report.note(format!("{} ends before that", one.path.display())));
-        later.sort_by_key(|database| Reverse(database.cursor));
+        later.sort_by_key(|database| (Reverse(database.cursor), database.damage.is_some()));
         later
     }
 
-    pub fn base(&self, stored: &Stored, report: &mut Report) -> Result<Base<'a>> {
-        let (state, group) = (&stored.state, stored.identity.group);
+    pub fn base(&self, plan: Plan, stored: &Stored, report: &mut Report) -> Result<Base<'a>> {
+        let state = &stored.state;
         let anchor = anchor_of(state, self.config.hub_id).map(|anchor| anchor.id);
-        let own = anchor.map(|anchor| Base {
-            state: state.clone(),
-            anchor,
-            group,
-            later: Vec::new(),
-            restored: None,
-            must_skip_records: false,
-        });
-        // A backup may have been made while the clock was ahead.
-        let is_newer = |backup: &Backup| {
-            backup.begun_at_ms > state.monotonic_time().0 || backup.newest_record() > state.newest()
-        };
-        let (mut base, record, since_ms) = match own {
-            Some(own) if stored.is_complete => return Ok(own),
-            Some(own) if !self.backup.is_some_and(is_newer) => (own, state.newest(), Some(state.now().0)),
-            _ => {
-                // A hub whose log was lost altogether has founded a new group by now.
-                let group = if anchor.is_none() && stored.state.is_founded() { 0 } else { group };
-                let record = self.backup.map_or(0, Backup::newest_record);
-                (self.restore(group, report)?, record, self.backup.map(|backup| backup.begun_at_ms))
+        // A hub whose log was lost altogether has founded a new group by now.
+        let own_group = Some(stored.identity.group).filter(|_| anchor.is_some() || !state.is_founded());
+        let mut groups = own_group
+            .into_iter()
+            .chain(self.notes.iter().map(|notes| notes.group))
+            .filter(|group| *group != 0);
+        let group = groups.next().unwrap_or(0);
+        ensure!(
+            plan == Plan::Keep || groups.all(|other| other == group),
+            "a peer's folder is of another server: leave it out"
+        );
+
+        let (mut base, saved, since_ms) = match anchor.filter(|_| plan != Plan::Restore) {
+            Some(anchor) => {
+                let own = Base {
+                    state: state.clone(),
+                    anchor,
+                    group,
+                    later: Vec::new(),
+                    restored: None,
+                    must_skip_records: false,
+                };
+                (own, Moment::of(state), Some(state.now().0))
+            }
+            None => {
+                let saved = self
+                    .backup
+                    .map(|backup| Moment { record: backup.forums_record, at_ms: backup.begun_at_ms });
+                (self.restore(group, report)?, saved.unwrap_or_default(), saved.map(|saved| saved.at_ms))
             }
         };
-        report.lost(match since_ms {
-            Some(ms) => format!(
-                "changes to accounts, logins, forums' owners, sites, bans and published files after {} UTC",
-                dates::sql(ms / 1000)
-            ),
-            None => "all accounts, logins, forums' owners, sites, bans and published files, because no backup was given".to_owned(),
-        });
-        base.later = self.later_than(record, report);
-        if !base.later.is_empty() || base.restored.is_some() {
-            self.roll_forward(&mut base, record, stored, report)?;
-        } else {
-            // The anchor is behind, and still needs the state's records.
-            set_ids_apart(&mut base.state, 0, 0)?;
-            base.must_skip_records = true;
-            report.lost(NO_DATABASE.to_owned());
+        if plan == Plan::Keep {
+            return Ok(base);
         }
+        report.lost(match since_ms {
+            Some(ms) => format!("changes to {ONLY_IN_LOG} after {} UTC", dates::sql(ms / 1000)),
+            None => format!("all {ONLY_IN_LOG}, because no backup was given"),
+        });
+        base.later = self.later_than(saved.record, report);
+        let notes = self.newest_notes(&base, saved, report);
+        self.roll_forward(&mut base, saved.record, &notes, stored, report)?;
         Ok(base)
+    }
+
+    /// What all sources together know of sites. The base's own were saved at `saved`, or soon after it.
+    fn newest_notes(&self, base: &Base<'_>, saved: Moment, report: &mut Report) -> SiteNotes {
+        let last_record =
+            self.backup.filter(|_| base.restored.is_some()).map_or(saved.record, |backup| backup.last_record);
+        let (newer, older): (Vec<_>, Vec<_>) =
+            self.notes.iter().cloned().partition(|SiteNotes { moment, .. }| {
+                moment.record > last_record || moment.record >= saved.record && moment.at_ms > saved.at_ms
+            });
+        let since =
+            newer.first().map_or("that".to_owned(), |notes| dates::sql(notes.moment.at_ms / 1000) + " UTC");
+        report.lost(format!("any change to sites, bans and confinement after {since}: tell the owners of sites to check theirs"));
+        let all = newer.into_iter().chain([SiteNotes::of(&base.state, base.group)]).chain(older);
+        all.reduce(sites::combined).unwrap_or_default()
     }
 
     fn restore(&self, group: u64, report: &mut Report) -> Result<Base<'a>> {
@@ -119,12 +148,15 @@ impl<'a> Sources<'a> {
         // This ends the temporary hub's tasks, which closes its files.
         drop(runtime);
         left_out.into_iter().for_each(|said| report.lost(said));
-        let Stored { state, identity, is_complete, .. } =
+        let Stored { state, identity, log, .. } =
             Stored::read(&config.consensus(), self.program, &self.scratch.join("restored-copy"))?;
         let has_new_ids = state.sites().of_kind(Scope::GROUP, Kind::Restoration).any(
             |entry| matches!(&entry.value, Value::Restoration(ids) if ids.message_first != 0 && ids.messages_raised != 0 || ids.users_raised != 0),
         );
-        ensure!(is_complete && !has_new_ids, "the restore has not kept the backup's ids: run this again");
+        ensure!(
+            log == Log::Whole && !has_new_ids,
+            "the restore has not kept the backup's ids: run this again"
+        );
         report.note(
             "volunteers' peers, if there are any, must join again with new codes from `hubctl invite`"
                 .to_owned(),
@@ -143,23 +175,47 @@ impl<'a> Sources<'a> {
         &self,
         base: &mut Base<'a>,
         base_record: u64,
+        notes: &SiteNotes,
         stored: &Stored,
         report: &mut Report,
     ) -> Result<()> {
-        let Base { state, anchor, restored, later, .. } = base;
+        let Base { state, anchor, restored, later, must_skip_records, .. } = base;
         let (anchor, is_own) = (*anchor, restored.is_none());
         // A restored state gives all forums to the anchor, also those for which the old one had no room.
         let has_all = self.database.damage.is_none()
             && self.database.cursor > Some(base_record)
             && self.peers.is_empty()
             && (is_own || self.config.anchor.is_some_and(|anchor| anchor.disk_bytes.is_none()));
-        let changes = Forward { state, anchor, base_record, closes_absent: has_all }.run(later)?;
+        // An anchor that is behind still needs the state's records.
+        *must_skip_records = is_own && later.is_empty();
+        let has_anchor = later.iter().any(|one| one.path == self.database.path && one.damage.is_none());
+        let forward = Forward {
+            first_new_message: state.ids().message,
+            state,
+            anchor,
+            base_record,
+            closes_absent: has_all,
+            keeps_records: *must_skip_records,
+            changes: Changes::default(),
+        };
+        let changes = forward.run(later, notes, report)?;
         let unknown_images = files::name_images(state, anchor, &changes.images, &stored.later_images)?;
         if has_all {
             files::drop_erased_images(state, anchor, &self.config.data_dir.join(ANCHOR_FOLDER))?;
         }
-        if later.is_empty() || later.iter().any(|database| database.damage.is_some()) {
+        if !has_anchor || later.iter().any(|database| database.damage.is_some()) {
             report.lost(NO_DATABASE.to_owned());
+        }
+        if !changes.unaddressed.is_empty() {
+            report.lost(format!(
+                "private messages to users who never existed: {}",
+                listed(&changes.unaddressed)
+            ));
+        }
+        if changes.is_inbox_full {
+            report.lost(
+                "conversations, for which sites have no room. Their messages are in their forums".to_owned(),
+            );
         }
         if unknown_images > 0 {
             report.lost(format!("{unknown_images} images that were shared since then"));
@@ -167,7 +223,7 @@ impl<'a> Sources<'a> {
         if !changes.locked.is_empty() {
             report.lost(format!(
                 "the passwords of {}, if they had any. These forums are closed until their owners set new ones. `hubctl forum owner` \
-                 names an owner, and `recover --open FORUM` opens a forum to all",
+                 names an owner, and `recover --open FORUM` removes the password",
                 listed(&changes.locked)
             ));
         }
@@ -177,7 +233,9 @@ impl<'a> Sources<'a> {
                 changes.closed, changes.erased
             ));
         }
-        if state.peers().any(|peer| peer.id != anchor && peer.state != PeerState::Removed) {
+        if !later.is_empty()
+            && state.peers().any(|peer| peer.id != anchor && peer.state != PeerState::Removed)
+        {
             report.note("volunteers' peers get their copies from the anchor again".to_owned());
         }
         Ok(())

@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use loop_hub_consensus::membership::check_format;
 use loop_net::doctor::{Line, is_locked};
 use loop_peer::backend::{BackendError, embedded::look_over};
-use loop_proto::hub_folder::{ANCHOR_FOLDER, LOG_FOLDER};
+use loop_proto::hub_folder::{ANCHOR_FOLDER, LOG_FOLDER, SNAPSHOT_FOLDER};
 use loop_raft_store::log_store::disk::LOCK;
 
 use super::{examine::Examined, exchange::check_finished, stored::read_snapshot};
@@ -23,7 +23,7 @@ const DATABASE_WITHIN: Duration = Duration::from_secs(10);
 /// `program` is this program. Nothing is said about a folder that has no data, or another format.
 pub fn check(config: &HubConfig, program: &Path) -> Vec<Line> {
     let dir = &config.data_dir;
-    let has_data = [LOG_FOLDER, ANCHOR_FOLDER].iter().any(|name| dir.join(name).exists());
+    let has_data = [LOG_FOLDER, SNAPSHOT_FOLDER, ANCHOR_FOLDER].iter().any(|name| dir.join(name).exists());
     let found = check_finished(dir).and_then(|()| {
         if !has_data || check_format(dir).is_err() {
             return Ok(Vec::new());
@@ -38,7 +38,7 @@ pub fn check(config: &HubConfig, program: &Path) -> Vec<Line> {
 }
 
 fn of_stopped(config: &HubConfig, program: &Path, scratch: &Path) -> Result<Vec<Line>> {
-    let Examined { stored, anchor_damage, .. } = Examined::read(config, program, scratch)?;
+    let Examined { stored, anchor_damage, .. } = Examined::read(config, program, scratch, None, &[])?;
     let of_log = stored.damage.into_iter().map(|damage| Line::wrong(WHAT, damage, remedy(is_alone(config))));
     let lines: Vec<Line> =
         of_log.chain(anchor_damage.into_iter().map(|damage| of_anchor(config, damage))).collect();

@@ -10,6 +10,7 @@ use loop_proto::{
 use loop_raft_store::machine::{
     self, HubState,
     command::{ERASED_IMAGES_MAX, SITE_BATCH_MAX},
+    sites::Entry,
 };
 
 /// Applies a command at the state's own time.
@@ -22,6 +23,18 @@ pub fn apply(state: &mut HubState, body: Body) -> Result<()> {
         }
         _ => Ok(()),
     }
+}
+
+/// Stores an entry in the table of sites.
+pub fn store_entry(state: &mut HubState, entry: &Entry) -> Result<()> {
+    let (scope, store) = (entry.key.scope.to_bytes(), vec![entry.to_wire()]);
+    apply(state, Body::ChangeSites(v1::ChangeSites { scope, store, ..Default::default() }))
+}
+
+/// Removes one, if it is there.
+pub fn remove_entry(state: &mut HubState, entry: &Entry) -> Result<()> {
+    let (scope, remove) = (entry.key.scope.to_bytes(), vec![entry.to_wire()]);
+    apply(state, Body::ChangeSites(v1::ChangeSites { scope, remove, ..Default::default() }))
 }
 
 /// Sets a forum's password hash; an empty one opens the forum.

@@ -1,16 +1,22 @@
 //! Finds the damage in a stopped hub's data folder, for `loop-hub doctor` and `loop-hub recover`. Changes nothing there.
 
-use std::path::Path;
+use std::{cmp::Reverse, path::Path};
 
 use anyhow::Result;
+use loop_hubctl::backups::Backup;
 use loop_peer::{backend::embedded::Salvage, identity::Identity};
 use loop_proto::hub_folder::ANCHOR_FOLDER;
 use loop_raft_store::machine::{HubState, Peer};
 
-use super::{files, stored::Stored};
+use super::{
+    files,
+    plan::{Evidence, Log, Plan},
+    stored::Stored,
+};
 use crate::{
     config::HubConfig,
     rebuild::{Merge, anchor_of},
+    site_notes::{Moment, SiteNotes},
 };
 
 /// A data folder as it was found.
@@ -18,28 +24,50 @@ pub struct Examined {
     pub stored: Stored,
     /// The anchor's database.
     pub database: Salvage,
+    /// The notes in all peers' folders, the newest first.
+    pub notes: Vec<SiteNotes>,
+    pub plan: Plan,
     /// What is wrong with the anchor's folder, each in a sentence.
     pub anchor_damage: Vec<String>,
 }
 
 impl Examined {
     /// `program` is this program, and `scratch` an empty folder.
-    pub fn read(config: &HubConfig, program: &Path, scratch: &Path) -> Result<Self> {
+    pub fn read(
+        config: &HubConfig,
+        program: &Path,
+        scratch: &Path,
+        backup: Option<&Backup>,
+        peers: &[Salvage],
+    ) -> Result<Self> {
         let mut stored = Stored::read(&config.consensus(), program, scratch)?;
         let dir = config.data_dir.join(ANCHOR_FOLDER);
         let database = Salvage::of_folder(&dir);
-        let newest = stored.state.newest();
-        if let Some(cursor) = database.cursor.filter(|cursor| stored.is_complete && *cursor > newest) {
-            stored.is_complete = false;
-            stored.damage.push(format!(
-                "the anchor has records up to {cursor}, and the Raft log ends at record {newest}"
-            ));
+        let databases = || peers.iter().chain([&database]);
+        let mut notes: Vec<_> = databases().filter_map(|one| SiteNotes::load(one.path.parent()?)).collect();
+        notes.sort_by_key(|notes| Reverse(notes.moment));
+
+        let (anchor, own) = (anchor_of(&stored.state, config.hub_id), Moment::of(&stored.state));
+        let cursors = databases().filter_map(|one| Some(Moment { record: one.cursor?, at_ms: 0 }));
+        let evidence = Evidence {
+            log: stored.log,
+            own: anchor.map(|_| own),
+            peers: cursors.chain(notes.first().map(|notes| notes.moment)).max().unwrap_or_default(),
+            backup: backup.map(|backup| Moment { record: backup.last_record, at_ms: backup.begun_at_ms }),
+            is_own_backup: backup.is_some_and(|backup| backup.group == Some(stored.identity.group)),
+        };
+        let plan = evidence.plan();
+        if stored.log == Log::Whole && (evidence.peers > own || anchor.is_some() && plan != Plan::Keep) {
+            let source = if evidence.peers > own { "the anchor or another peer" } else { "the backup" };
+            stored
+                .damage
+                .push(format!("{source} is newer than the Raft log, which ends at record {}", own.record));
         }
-        let anchor =
-            anchor_of(&stored.state, config.hub_id).filter(|_| stored.is_complete && config.anchor.is_some());
+
+        let anchor = anchor.filter(|_| plan == Plan::Keep && config.anchor.is_some());
         let anchor_damage =
             anchor.map(|anchor| check_anchor(&stored.state, anchor, &database, &dir)).transpose()?;
-        Ok(Self { stored, database, anchor_damage: anchor_damage.unwrap_or_default() })
+        Ok(Self { stored, database, notes, plan, anchor_damage: anchor_damage.unwrap_or_default() })
     }
 }
 

@@ -8,6 +8,7 @@ use std::{
 };
 
 use anyhow::{Context, Result};
+use loop_hubctl::backups::hash_of;
 use loop_proto::{
     content::FILES_PER_COMMAND_MAX,
     ids::PeerId,
@@ -16,10 +17,7 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{ContentFile, HubState};
 
-use super::{
-    backup::hash_of,
-    commands::{apply, remove_images},
-};
+use super::commands::{apply, remove_images};
 
 /// The folder in which peers and backups keep each file under its hash.
 pub const CONTENT: &str = "content";

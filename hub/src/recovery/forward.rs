@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use loop_atomjump::import::is_shown;
 use loop_peer::backend::embedded::Salvage;
 use loop_proto::{
@@ -17,15 +17,22 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     Access, Fingerprint, HubState, KnownMessages, level,
-    sites::{Entry, Value},
+    sites::{Entry, Kind, Value},
 };
 
-use super::commands::{apply, remove_messages, set_password};
-use crate::rebuild::key_of;
+use super::{
+    commands::{apply, remove_entry, remove_messages, set_password, store_entry},
+    report::Report,
+    sites,
+};
+use crate::{rebuild::key_of, site_notes::SiteNotes};
 
 /// The lost entries may have given out more ids than the databases show. Browsers and volunteers' peers remember those.
 const SPARE_IDS: u32 = 1000;
-pub const SPARE_RECORDS: u64 = 1 << 20;
+/// The same where no database shows how far the ids went. Days may be missing then.
+const SPARE_IDS_UNSEEN: u32 = 1_000_000;
+/// A message takes several records.
+pub const SPARE_RECORDS: u64 = 1 << 24;
 /// What a row takes in a command besides its own bytes, at most.
 const ROW_HEAD_BYTES: usize = 16;
 
@@ -35,8 +42,13 @@ pub struct Forward<'a> {
     pub anchor: PeerId,
     /// The last of the databases' records whose effects the state has.
     pub base_record: u64,
+    /// The state's inboxes have had all messages before this one, and the teams may have dealt with them.
+    pub first_new_message: u64,
     /// The first database had every forum that the state gives to the anchor.
     pub closes_absent: bool,
+    /// There is no database, and the anchor's new one is made from the state's records.
+    pub keeps_records: bool,
+    pub changes: Changes,
 }
 
 /// What has changed, beyond messages.
@@ -48,6 +60,9 @@ pub struct Changes {
     pub closed: usize,
     /// How many accounts it had that were erased since.
     pub erased: usize,
+    /// Messages that the state refuses, because a later user would get the id of their recipient.
+    pub unaddressed: Vec<u32>,
+    pub is_inbox_full: bool,
     /// The images that added messages show.
     pub images: Vec<(UploadName, v1::NamingMessage)>,
 }
@@ -90,74 +105,111 @@ impl Survey {
     }
 }
 
-/// Skips these ids, and some more that the lost entries may have given out.
-pub fn set_ids_apart(state: &mut HubState, last_message: u32, last_user: u32) -> Result<()> {
-    let next = state.ids();
-    let (message_first, user_first) = (u32::try_from(next.message)?, u32::try_from(next.user)?);
-    let message_last = last_message.max(message_first).saturating_add(SPARE_IDS);
-    let user_last = last_user.max(user_first).saturating_add(SPARE_IDS);
-    apply(state, Body::SetIdsApart(v1::SetIdsApart { message_first, message_last, user_first, user_last }))
-        .context("cannot keep the ids of messages and users")
-}
-
 impl Forward<'_> {
-    /// Each forum comes from the first of the databases that has it.
-    pub fn run(mut self, databases: &[&Salvage]) -> Result<Changes> {
-        let cursors = databases.iter().filter_map(|database| database.cursor);
-        self.state.skip_records(cursors.fold(self.base_record, u64::max) + SPARE_RECORDS);
-        let (mut changes, mut done) = (Changes::default(), BTreeSet::new());
-        let sites = self.state.sites();
-        let has_members = sites.has_desks()
-            || sites.all().any(|site| sites.confinement(site).is_some_and(|record| record.members_only));
-        for database in databases {
-            let Survey { mut forums, erased_users, last_message, last_user } = Survey::of(database)?;
-            set_ids_apart(self.state, last_message, last_user)?;
-            self.state.skip_records(0);
-            forums.retain(|key, _| done.insert(*key));
-            let is_known = |(key, row): &(&ForumKey, &v1::ForumStored)| {
-                self.state.forum_by_key(**key).is_some_and(|forum| forum.get() == row.id)
-            };
-            let known: BTreeSet<u32> = forums.iter().filter(is_known).map(|(_, row)| row.id).collect();
-            let mut rows: Vec<_> = forums.into_iter().collect();
-            // Ids of forums only increase, so in this order new ones get those that they had.
-            rows.sort_unstable_by_key(|(_, row)| row.id);
-            let ids: BTreeMap<u32, ForumId> = rows
-                .into_iter()
-                .map(|(key, row)| Ok((row.id, self.forum(key, row)?)))
-                .collect::<Result<_>>()?;
-            self.messages(database, &ids, &mut changes)?;
-            for (there, forum) in ids {
-                // A backup may lack a forum that is older than it.
-                let known_through = if known.contains(&there) { self.base_record } else { 0 };
-                let may_be_for_members = has_members && !known.contains(&there);
-                if may_be_for_members
-                    || database.passwords_changed.get(&there).is_none_or(|record| *record > known_through)
-                {
-                    changes.locked.push(forum);
-                }
-            }
-            for user in erased_users {
-                changes.erased += usize::from(self.erase(user)?);
+    /// Each forum comes from the databases that have it, up to the first intact one.
+    pub fn run(mut self, databases: &[&Salvage], notes: &SiteNotes, report: &mut Report) -> Result<Changes> {
+        let surveys: Vec<Survey> = databases.iter().map(|one| Survey::of(one)).collect::<Result<_>>()?;
+        if !self.keeps_records {
+            let cursors = databases.iter().filter_map(|database| database.cursor);
+            self.state.skip_records(cursors.fold(self.base_record, u64::max) + SPARE_RECORDS);
+        }
+        let spare = if self.closes_absent { SPARE_IDS } else { SPARE_IDS_UNSEEN };
+        self.skip_ids(&surveys, notes, spare)?;
+        let outside = self.forums(databases, &surveys)?;
+        self.skip_forum_ids(u32::try_from(self.state.ids().forum)?.saturating_add(spare))?;
+
+        // Sites come first, for they decide about the images and conversations of messages.
+        sites::align(self.state, notes, &outside, report)?;
+        let (mut settled, mut seen) = (BTreeSet::new(), BTreeSet::new());
+        for (database, survey) in databases.iter().zip(&surveys) {
+            let wanted = survey.forums.iter().filter(|(key, _)| !settled.contains(*key));
+            let ids =
+                wanted.filter_map(|(key, row)| Some((row.id, self.state.forum_by_key(*key)?))).collect();
+            self.messages(database, &ids, &mut seen)?;
+            settled.extend(survey.forums.keys().copied().filter(|_| database.damage.is_none()));
+        }
+        for user in surveys.iter().flat_map(|survey| &survey.erased_users) {
+            self.changes.erased += usize::from(self.erase(*user)?);
+        }
+
+        // A desk lets only the visitor and the team in, so a password would keep no stranger out.
+        let (state, sites) = (&*self.state, self.state.sites());
+        let site_of = |forum| sites.of_forum(state.forum(forum)?.key);
+        self.changes.locked.retain(|forum| !site_of(*forum).is_some_and(|site| sites.is_desk(site)));
+        self.changes.locked.sort_unstable();
+        for forum in &self.changes.locked {
+            set_password(self.state, *forum, LOST_PASSWORD)?;
+            if !self.keeps_records {
+                self.state.skip_records(0);
             }
         }
-        let absent = self.state.forums().filter(|forum| !done.contains(&forum.key));
+        Ok(self.changes)
+    }
+
+    /// Skips the ids of messages and users that any source shows, and `spare` more.
+    fn skip_ids(&mut self, surveys: &[Survey], notes: &SiteNotes, spare: u32) -> Result<()> {
+        let next = self.state.ids();
+        let (message_first, user_first) = (u32::try_from(next.message)?, u32::try_from(next.user)?);
+        // The state refuses to skip more than half of what is left.
+        let spare = spare.min(u32::try_from(next.message_max.saturating_sub(next.message) / 4)?);
+        let users = surveys.iter().map(|survey| survey.last_user).chain([u32::try_from(notes.next_user)?]);
+        let messages = surveys.iter().map(|survey| survey.last_message);
+        let message_last = messages.fold(message_first, u32::max).saturating_add(spare);
+        let user_last = users.fold(user_first, u32::max).saturating_add(spare);
+        let ids = v1::SetIdsApart { message_first, message_last, user_first, user_last };
+        apply(self.state, Body::SetIdsApart(ids)).context("cannot keep the ids of messages and users")
+    }
+
+    fn skip_forum_ids(&mut self, next: u32) -> Result<()> {
+        if self.state.level() < level::RESTORES || self.state.ids().forum >= next.into() {
+            return Ok(());
+        }
+        let step = Some(v1::backup_step::Step::NextForumId(next));
+        apply(self.state, Body::BackupStep(Box::new(v1::BackupStep { step })))
+    }
+
+    /// Opens and closes forums, and returns those that are known to have begun outside sites.
+    fn forums(&mut self, databases: &[&Salvage], surveys: &[Survey]) -> Result<BTreeSet<ForumKey>> {
+        let (mut found, mut rows, mut outside) = (BTreeSet::new(), Vec::new(), BTreeSet::new());
+        for (database, survey) in databases.iter().zip(surveys) {
+            let same_id = |row: &v1::ForumStored| self.state.forum(ForumId::new(row.id)?);
+            let agree: Vec<bool> =
+                survey.forums.iter().filter_map(|(key, row)| Some(same_id(row)?.key == *key)).collect();
+            ensure!(
+                database.damage.is_some() || agree.is_empty() || agree.contains(&true),
+                "{} is of another server, whose forums have other ids: leave it out",
+                database.path.display()
+            );
+            let new = survey.forums.iter().filter(|(key, _)| found.insert(**key));
+            rows.extend(new.map(|(key, row)| (*key, row, database)));
+        }
+
+        // Ids of forums only increase, so in this order new ones get those that they had.
+        rows.sort_unstable_by_key(|(_, row, _)| row.id);
+        for (key, row, database) in rows {
+            // A backup may lack a forum that is older than it.
+            let is_known = self.state.forum_by_key(key).is_some_and(|forum| forum.get() == row.id);
+            let known_through = if is_known { self.base_record } else { 0 };
+            let forum = self.forum(key, row.clone())?;
+            if database.passwords_changed.get(&row.id).is_none_or(|record| *record > known_through) {
+                self.changes.locked.push(forum);
+            }
+            outside.extend(sites::began_outside_sites(key, &row.title).then_some(key));
+        }
+
+        let absent = self.state.forums().filter(|forum| !found.contains(&forum.key));
         for (forum, was_here) in
             absent.map(|forum| (forum.id, forum.is_served_by(self.anchor))).collect::<Vec<_>>()
         {
             if was_here && self.closes_absent {
-                changes.closed += 1;
+                self.changes.closed += 1;
                 self.apply(Body::CloseForum(v1::CloseForum { forum_id: forum.get(), forced: true }))?;
             } else if !was_here || !databases.is_empty() {
                 // Its row is unreadable or elsewhere, so nobody can tell whether it has got a password.
-                changes.locked.push(forum);
+                self.changes.locked.push(forum);
             }
         }
-        changes.locked.sort_unstable();
-        for forum in &changes.locked {
-            set_password(self.state, *forum, LOST_PASSWORD)?;
-            self.state.skip_records(0);
-        }
-        Ok(changes)
+        Ok(outside)
     }
 
     /// The anchor's database is made from the same rows, so nobody needs the records.
@@ -169,14 +221,6 @@ impl Forward<'_> {
     fn forum(&mut self, key: ForumKey, row: v1::ForumStored) -> Result<ForumId> {
         let known = self.state.forum_by_key(key).and_then(|id| self.state.forum(id)).cloned();
         let mut access = Access::default();
-        let sites = self.state.sites();
-        let site = sites
-            .of_forum(key)
-            .and_then(|site| Some((site.to_bytes(), sites.forum(site, key)?.name.clone())));
-        let (site, name) = site.unwrap_or_default();
-        // Nobody can tell any more whether a forum that the state lacks was one of a confined site.
-        let confinement = (known.is_none() && sites.has_confined())
-            .then(|| v1::ConfinementRecord { confined: true, ..Default::default() });
         if let Some(known) = known {
             let is_same = known.id.get() == row.id;
             if !is_same || !known.is_served_by(self.anchor) {
@@ -184,20 +228,14 @@ impl Forward<'_> {
                 access = if is_same { known.access } else { access };
             }
         }
-        if self.state.level() >= level::RESTORES && self.state.ids().forum < row.id.into() {
-            self.apply(Body::BackupStep(Box::new(v1::BackupStep {
-                step: Some(v1::backup_step::Step::NextForumId(row.id)),
-            })))?;
-        }
+        self.skip_forum_ids(row.id)?;
         let (title, replicas) = (row.title.clone(), vec![self.anchor.get()]);
         self.apply(Body::OpenForum(v1::OpenForum {
             key: key.0.to_vec().into(),
             replicas,
             title,
             decays_at_s: row.decays_at_s,
-            site,
-            name,
-            confinement,
+            ..Default::default()
         }))?;
         let forum = self.state.forum_by_key(key).context("a forum that was opened is missing")?;
         let (forum_id, password) = (forum.get(), access.password.as_deref().map(str::to_owned));
@@ -220,19 +258,38 @@ impl Forward<'_> {
         self.apply(Body::ChangeForum(v1::ChangeForum { forum_id, owner, ..Default::default() }))
     }
 
+    /// Stores messages, and enters the new ones in their site's inbox.
+    fn store_messages(&mut self, forum: ForumId, mut rows: Vec<v1::MessageStored>) -> Result<()> {
+        self.store(forum, rows.iter().cloned().map(Row::MessageStored).collect())?;
+        let (key, sites) = (self.state.forum(forum).context("a forum is missing")?.key, self.state.sites());
+        let is_at_desk = sites.of_forum(key).is_some_and(|site| sites.is_desk(site));
+        rows.retain(|row| is_at_desk || u64::from(row.id) >= self.first_new_message);
+        rows.sort_unstable_by_key(|row| row.id);
+        for entry in self.state.derive_conversations(key, &rows) {
+            // At earlier feature levels, a conversation cannot be replaced by a longer one.
+            if entry.key.kind == Kind::Conversation {
+                remove_entry(self.state, &entry)?;
+            }
+            self.changes.is_inbox_full |= store_entry(self.state, &entry).is_err();
+        }
+        Ok(())
+    }
+
+    /// `seen` are the messages that more advanced databases had.
     fn messages(
         &mut self,
         database: &Salvage,
         ids: &BTreeMap<u32, ForumId>,
-        changes: &mut Changes,
+        seen: &mut BTreeSet<u32>,
     ) -> Result<()> {
         let known: BTreeMap<ForumId, KnownMessages> =
             ids.values().filter_map(|forum| Some((*forum, self.state.known_messages(*forum)?))).collect();
         let of_forum = |(forum, known): (&ForumId, &KnownMessages)| {
             known.messages().map(|message| (message.id, (*forum, *message))).collect::<Vec<_>>()
         };
-        let mut unseen: BTreeMap<u32, (ForumId, Fingerprint)> = known.iter().flat_map(of_forum).collect();
-        let (mut seen, mut batch, mut bytes) = (BTreeSet::new(), BTreeMap::<ForumId, Vec<Row>>::new(), 0);
+        let mut unseen: BTreeMap<u32, (ForumId, Fingerprint)> =
+            known.iter().flat_map(of_forum).filter(|(id, _)| !seen.contains(id)).collect();
+        let (mut batch, mut bytes) = (BTreeMap::<ForumId, Vec<_>>::new(), 0);
         database.each_row(|row| {
             let Row::MessageStored(row) = row else { return Ok(()) };
             let Some(&forum) = ids.get(&row.forum_id).filter(|_| row.active && seen.insert(row.id)) else {
@@ -246,23 +303,24 @@ impl Forward<'_> {
             if is_unchanged || !is_shown(&row) {
                 return Ok(());
             }
+            if row.whisper_to_id.is_some_and(|user| u64::from(user) >= self.state.ids().user) {
+                self.changes.unaddressed.push(row.id);
+                return Ok(());
+            }
             let naming = v1::NamingMessage { message_id: row.id, forum_id: forum.get() };
-            changes.images.extend(UploadName::all_in(&row.text).into_iter().map(|name| (name, naming)));
+            self.changes.images.extend(UploadName::all_in(&row.text).into_iter().map(|name| (name, naming)));
             let size = prost::Message::encoded_len(&row) + ROW_HEAD_BYTES;
             if bytes + size > ROWS_BYTES_MAX {
                 bytes = 0;
                 std::mem::take(&mut batch)
                     .into_iter()
-                    .try_for_each(|(forum, rows)| self.store(forum, rows))?;
+                    .try_for_each(|(forum, rows)| self.store_messages(forum, rows))?;
             }
             bytes += size;
-            batch
-                .entry(forum)
-                .or_default()
-                .push(Row::MessageStored(v1::MessageStored { forum_id: forum.get(), ..row }));
+            batch.entry(forum).or_default().push(v1::MessageStored { forum_id: forum.get(), ..row });
             anyhow::Ok(())
         })?;
-        batch.into_iter().try_for_each(|(forum, rows)| self.store(forum, rows))?;
+        batch.into_iter().try_for_each(|(forum, rows)| self.store_messages(forum, rows))?;
         // What a damaged database lacks may only be unreadable.
         let mut deleted: BTreeMap<ForumId, Vec<u32>> = BTreeMap::new();
         for (id, (forum, _)) in unseen.into_iter().filter(|_| database.damage.is_none()) {
@@ -285,12 +343,7 @@ impl Forward<'_> {
             through_record: 0,
             at_s: self.state.now().seconds(),
         };
-        let store = vec![Entry::of(Scope::GROUP, Value::Erasure(job)).to_wire()];
-        self.apply(Body::ChangeSites(v1::ChangeSites {
-            scope: Scope::GROUP.to_bytes(),
-            store,
-            ..Default::default()
-        }))?;
+        store_entry(self.state, &Entry::of(Scope::GROUP, Value::Erasure(job)))?;
         Ok(self.state.accounts().of_user(user_id).is_some())
     }
 }

@@ -11,7 +11,9 @@ mod exchange;
 mod files;
 mod forward;
 pub mod log_reader;
+mod plan;
 mod report;
+mod sites;
 mod stored;
 
 use std::{
@@ -23,13 +25,14 @@ use std::{
 use anyhow::{Context, Result, bail, ensure};
 use loop_atomjump::dates;
 use loop_hub_consensus::{config::ConsensusConfig, membership::check_format};
+use loop_hubctl::backups::Backup;
 use loop_net::io::Io;
 use loop_peer::{
     backend::embedded::{Rebuild, Salvage, is_in_use},
     identity::{Identity, PeerSecret},
 };
 use loop_proto::{
-    hub_folder::{ANCHOR_FOLDER, LOG_FOLDER},
+    hub_folder::{ANCHOR_FOLDER, FORMAT_FILE, LOG_FOLDER},
     ids::{ForumId, typed},
     import_file::LOST_PASSWORD,
     v1,
@@ -37,7 +40,6 @@ use loop_proto::{
 use loop_raft_store::log_store::disk::RealDir;
 
 use self::{
-    backup::Backup,
     base::{Base, Sources},
     examine::{Examined, identity_of},
     exchange::Preparation,
@@ -49,6 +51,7 @@ use crate::{
     config::HubConfig,
     losses::Losses,
     rebuild::{Merge, Outcome, replace_secret},
+    site_notes::SiteNotes,
 };
 pub(crate) use check::check;
 pub use exchange::check_finished;
@@ -66,7 +69,7 @@ pub struct Request {
     /// Give up the messages and files that no source has, so that the hub stops reporting them. No backup can bring them back then
     #[arg(long)]
     pub accept_loss: bool,
-    /// Open a forum to everybody that was closed because its password is lost, such as `f178`, or `all`; may be repeated
+    /// Open a forum that was closed because its password is lost, such as `f178`, or `all`, as far as its site allows; may be repeated
     #[arg(long, value_name = "FORUM")]
     pub open: Vec<String>,
 }
@@ -113,21 +116,18 @@ pub fn recover(config: &HubConfig, request: &Request, program: &Path, _lock: &Lo
     let data_dir = &config.data_dir;
     check_format(data_dir)?;
     if check_finished(data_dir).is_ok() && !prepare(config, request, program)? {
-        return Ok(Recovered {
-            report: "The log, the snapshot and the anchor are intact.\n".to_owned(),
-            has_losses: false,
-        });
+        let mut report = "The log, the snapshot and the anchor are intact.\n".to_owned();
+        if request.backup.is_some() || !request.peers.is_empty() {
+            report += "No other source was used. `hubctl restore` adds a backup to the running server.\n";
+        }
+        return Ok(Recovered { report, has_losses: false });
     }
     let date = dates::sql(Io::system().now_ms() / 1000).replace(' ', "T").replace(':', "-");
     let finished = exchange::finish(data_dir, &date)
         .context("cannot exchange the files: mend that, and run this again")?;
     let (report, aside) = finished.context("the new files are gone")?;
     let has_losses = report::names_loss(&report);
-    let result = if has_losses {
-        "The server is recovered, with the losses above."
-    } else {
-        "The server is recovered. Nothing is lost."
-    };
+    let result = report::conclusion(&report);
     let aside = aside.display();
     let report = format!(
         "{report}{result} Start it, and make a backup.\nThe old files are in {aside}. Erasures do not reach them, so delete that \
@@ -146,7 +146,8 @@ fn prepare(config: &HubConfig, request: &Request, program: &Path) -> Result<bool
     let backup = request.backup.as_deref().map(Backup::open).transpose()?;
     let peers: Vec<Salvage> = request.peers.iter().map(|dir| open_peer(dir)).collect::<Result<_>>()?;
     let work = Preparation::begin(&config.data_dir).context("cannot write into the data folder")?;
-    let Examined { mut stored, database, anchor_damage } = Examined::read(config, program, &work.scratch)?;
+    let Examined { mut stored, database, notes, plan, anchor_damage } =
+        Examined::read(config, program, &work.scratch, backup.as_ref(), &peers)?;
     let hubs: Vec<u64> =
         stored.members.iter().flat_map(|members| members.nodes().map(|(id, _)| *id)).collect();
     ensure!(hubs.len() <= 1, "this hub is one of a group, which has what it has lost: {}", remedy(false));
@@ -160,7 +161,7 @@ fn prepare(config: &HubConfig, request: &Request, program: &Path) -> Result<bool
     stored.damage.drain(..).chain(anchor_damage).for_each(|damage| report.damaged(damage));
     if stored.next_index == 0 && report.is_empty() {
         ensure!(
-            !peers.is_empty(),
+            !peers.is_empty() || backup.is_some() && config.data_dir.join(FORMAT_FILE).exists(),
             "{} has no data of a hub: name its folder with --data-dir",
             config.data_dir.display()
         );
@@ -174,8 +175,9 @@ fn prepare(config: &HubConfig, request: &Request, program: &Path) -> Result<bool
         backup: backup.as_ref(),
         database: &database,
         peers: &peers,
+        notes: &notes,
     };
-    let mut base = sources.base(&stored, &mut report)?;
+    let mut base = sources.base(plan, &stored, &mut report)?;
     rebuild_anchor(&sources, &mut base, request, &work.new.join(ANCHOR_FOLDER), &mut report)?;
     open_forums(&mut base, &request.open, &mut report)?;
     base.state.check_invariants()?;
@@ -183,6 +185,7 @@ fn prepare(config: &HubConfig, request: &Request, program: &Path) -> Result<bool
     let random = u128::from_be_bytes(Io::system().random_id()) as u64 | 1;
     let [folder_id, group_id] =
         [stored.identity.folder, base.group].map(|id| if id == 0 { random } else { id });
+    SiteNotes::of(&base.state, group_id).store(&work.new.join(ANCHOR_FOLDER))?;
     let node = v1::HubNode { folder_id, group_id, ..config.own_node() };
     let new = ConsensusConfig { data_dir: work.new.clone(), ..config.consensus() };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -255,19 +258,17 @@ fn rebuild_anchor(
 fn rebuild_database(sources: &Sources<'_>, base: &mut Base<'_>, old: &Path, new: &Path) -> Result<Outcome> {
     let out = Rebuild::begin(new)?;
     let mut merge = Merge::new(&base.state, base.anchor, Some(&out));
-    if !base.later.is_empty() || base.restored.is_some() {
-        base.later
-            .iter()
-            .copied()
-            .chain(&base.restored)
-            .try_for_each(|database| merge.add_current(database))?;
-    } else {
-        merge.add_own(sources.database, old)?;
-        Salvage::of_set_aside(old).iter().try_for_each(|database| merge.add_own(database, old))?;
-        sources.peers.iter().try_for_each(|database| merge.add_other(database))?;
+    let current: Vec<&Salvage> = base.later.iter().copied().chain(&base.restored).collect();
+    current.iter().try_for_each(|database| merge.add_current(database))?;
+    // An older database may be the only one that has a forum.
+    let is_older = |database: &&Salvage| current.iter().all(|one| one.path != database.path);
+    let set_aside = Salvage::of_set_aside(old);
+    for database in [sources.database].into_iter().chain(&set_aside).filter(is_older) {
+        if current.is_empty() { merge.add_own(database, old) } else { merge.add_other(database) }?;
     }
+    sources.peers.iter().filter(is_older).try_for_each(|database| merge.add_other(database))?;
     if let Some(backup) = sources.backup.filter(|_| base.restored.is_none()) {
-        backup.add_to(&mut merge, backup.group == Some(base.group))?;
+        backup::add_rows(backup, &mut merge, backup.group == Some(base.group))?;
     }
     let outcome = merge.finish(0)?;
     if base.must_skip_records {
@@ -290,8 +291,13 @@ fn open_forums(base: &mut Base<'_>, asked: &[String], report: &mut Report) -> Re
         forums = asked.iter().map(find).collect::<Result<_>>()?;
     }
     forums.iter().try_for_each(|forum| commands::set_password(&mut base.state, *forum, ""))?;
-    if !forums.is_empty() {
-        report.note(format!("everybody can read {} now", listed(&forums)));
+    let (private, public): (Vec<_>, Vec<_>) =
+        forums.into_iter().partition(|forum| base.state.is_shut_out(None, *forum));
+    if !public.is_empty() {
+        report.note(format!("everybody can read {} now", listed(&public)));
+    }
+    if !private.is_empty() {
+        report.note(format!("{} need no password now, and stay closed to strangers", listed(&private)));
     }
     Ok(())
 }

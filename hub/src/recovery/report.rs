@@ -4,6 +4,7 @@ use std::fmt::{self, Display};
 
 /// Begins each line that names a loss. A run that finishes an interrupted one has only the text to go by.
 const LOST: &str = "LOST";
+const DAMAGED: &str = "damaged";
 /// How many forums or messages one line names.
 const NAMED_MAX: usize = 100;
 
@@ -13,7 +14,7 @@ pub struct Report(Vec<(&'static str, String)>);
 
 impl Report {
     pub fn damaged(&mut self, what: String) {
-        self.0.push(("damaged", what));
+        self.0.push((DAMAGED, what));
     }
 
     pub fn note(&mut self, what: String) {
@@ -38,6 +39,18 @@ impl Display for Report {
 /// Whether the text of a report names a loss.
 pub fn names_loss(text: &str) -> bool {
     text.lines().any(|line| line.starts_with(LOST))
+}
+
+/// The sentence that sums up the text of a report.
+pub fn conclusion(text: &str) -> &'static str {
+    if names_loss(text) {
+        "The server is recovered, with the losses above."
+    } else if text.starts_with(DAMAGED) {
+        "The server is recovered. Nothing is lost."
+    } else {
+        // An earlier recovery may have lost something.
+        "The server needed no repair."
+    }
 }
 
 /// The first of these, with commas.

@@ -27,7 +27,10 @@ use loop_raft_store::{
 };
 use openraft::{EntryPayload, storage::RaftLogStorage};
 
-use super::log_reader::{self, copy_folder};
+use super::{
+    log_reader::{self, copy_folder},
+    plan::Log,
+};
 use crate::advice::cause;
 
 /// What a hub's own files have.
@@ -35,7 +38,7 @@ pub struct Stored {
     /// The state after the last entry to which nothing is missing. If the beginning is lost, it is that of a new group.
     pub state: HubState,
     /// Whether that is the last entry that was written.
-    pub is_complete: bool,
+    pub log: Log,
     /// An index that no entry has had.
     pub next_index: u64,
     /// The newest list of hubs that could be read.
@@ -54,7 +57,7 @@ impl Stored {
         let (log, hub) = (config.data_dir.join(LOG_FOLDER), config.hub_id.get());
         let mut stored = Self {
             state: HubState::new(Bounds::STANDARD),
-            is_complete: true,
+            log: Log::Whole,
             next_index: 0,
             members: None,
             identity: Identity { hub, folder: 0, group: 0 },
@@ -83,13 +86,19 @@ impl Stored {
             .with_context(|| format!("cannot read {}", log.display()))?;
         }
         stored.damage.extend(damage);
-        stored.replay(entries, salvage::acknowledged_end(&log).unwrap_or(0), config.known_level)?;
-        if !stored.is_complete && stored.damage.is_empty() {
-            let dir = config.data_dir.join(SNAPSHOT_FOLDER);
-            stored
-                .damage
-                .push(format!("the snapshot in {} is missing or too old for the log", dir.display()));
-        }
+        let (indexes, end) = (Vec::from_iter(entries.keys().copied()), salvage::acknowledged_end(&log));
+        stored.log = Log::judge(stored.next_index, &indexes, end);
+        stored.replay(entries, end.unwrap_or(0), config.known_level)?;
+        let snapshots = config.data_dir.join(SNAPSHOT_FOLDER);
+        stored.damage.extend(match stored.log {
+            Log::Broken if stored.damage.is_empty() => {
+                Some(format!("the snapshot in {} is missing or too old for the log", snapshots.display()))
+            }
+            Log::EndUnknown => {
+                Some(format!("the Raft log in {} is missing, or may have lost its end", log.display()))
+            }
+            Log::Whole | Log::Broken => None,
+        });
         stored.read_identity(&log);
         Ok(stored)
     }
@@ -101,13 +110,14 @@ impl Stored {
         acknowledged_end: u64,
         known_level: u32,
     ) -> Result<()> {
+        let mut is_unbroken = true;
         for (index, entry) in entries.split_off(&self.next_index) {
-            self.is_complete &= index == self.next_index;
+            is_unbroken &= index == self.next_index;
             self.next_index = index + 1;
             match entry.payload {
                 EntryPayload::Blank => {}
                 EntryPayload::Membership(members) => self.members = Some(members),
-                EntryPayload::Normal(command) if self.is_complete => {
+                EntryPayload::Normal(command) if is_unbroken => {
                     machine::apply_bytes(&mut self.state, command.0, known_level)?;
                 }
                 EntryPayload::Normal(command) => {
@@ -125,7 +135,6 @@ impl Stored {
                 }
             }
         }
-        self.is_complete &= self.next_index >= acknowledged_end;
         self.next_index = self.next_index.max(acknowledged_end);
         Ok(())
     }

@@ -32,6 +32,7 @@ use super::anchor_repair::{self, AheadOfLog};
 use crate::{
     advice::{RECOVER, is_alone},
     config::{AnchorConfig, HubConfig},
+    site_notes,
 };
 
 /// Connections of the anchor: its work stream, and copies on their way.
@@ -150,11 +151,17 @@ impl Anchor {
             if prepared.is_err() || self.env.anchor_folder().is_some() {
                 return prepared;
             }
-            let damage = tokio::select! {
-                ended = self.serve(config.clone()) => ended?,
-                never = anchor_repair::report_losses(&self.health, dir) => match never {},
+            let stopped = CancellationToken::new();
+            let serve = async {
+                let _guard = stopped.drop_guard_ref();
+                tokio::select! {
+                    ended = self.serve(config.clone()) => ended,
+                    never = anchor_repair::report_losses(&self.health, dir) => match never {},
+                }
             };
-            let Some(damage) = damage else { return Ok(()) };
+            // Only now: a hub whose log is behind its anchor must not overwrite the notes.
+            let (ended, ()) = tokio::join!(serve, site_notes::keep(&self.log, dir, &stopped));
+            let Some(damage) = ended? else { return Ok(()) };
             let aside = set_aside(dir, "damaged")?.unwrap_or_default();
             tracing::error!(damage, aside = %aside.display(), "the anchor's database is damaged, and was put aside");
         }

@@ -43,9 +43,10 @@ impl HubState {
         };
         let user = session.map(|session| session.user_id);
         (0..).map(name).find(|name| {
-            self.sites
-                .forum(desk, ForumKey::of_name(name.as_bytes()))
-                .is_none_or(|forum| is_open_to(forum, user))
+            let key = ForumKey::of_name(name.as_bytes());
+            // A recovery closes the forums whose site it does not know.
+            let is_free = || self.forum_by_key(key).is_none() || !self.confinement_of(key, None).members_only;
+            self.sites.forum(desk, key).map_or_else(is_free, |forum| is_open_to(forum, user))
         })
     }
 

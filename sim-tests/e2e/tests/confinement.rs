@@ -175,6 +175,8 @@ async fn recovery_opens_no_forum_of_a_site_for_members() -> Result<()> {
     hub.done("check").await?;
     hub.kill().await?;
     copy_folder(&folder.path().join("log"), &hub.data_dir().join("log"))?;
+    // Without its notes, nothing says which site the later forum is in.
+    std::fs::remove_file(hub.data_dir().join("anchor/sites"))?;
     let recovered = hub.run("recover").await?;
     ensure!(hub.starts().await?, "{recovered:?} {}", hub.log());
     for forum in &forums {

@@ -35,6 +35,7 @@ mod inventory;
 mod kill;
 mod last_hub;
 mod local;
+mod lost_log;
 mod machines;
 #[path = "../../../hub/tests/mariadb/mod.rs"]
 mod mariadb;
