@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help run build quick test lint verify fix screenshot bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade release months seeds breakages simulations stories browsers storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help run build build-servers quick test lint verify fix screenshot bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade release months seeds breakages simulations stories browsers storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -54,10 +54,12 @@ AS_ROOT := $(if $(filter 0,$(shell id -u)),,sudo --preserve-env=MIRROR,SECURITY_
 help: ## Show this list
 	@sed -nE 's/^### (.*)/\n\1/p; s/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
 
-run: ## Build, and start 3 hubs and 4 peers, so that forums can move, with their data in ./data (Ctrl-C stops them)
+run: build-servers ## Build, and start 3 hubs and 4 peers, so that forums can move, with their data in ./data (Ctrl-C stops them)
+	@exec $(TARGET)/debug/loop-local $(if $(findstring --peers,$(ARGS)),,--peers 4) $(ARGS)
+
+build-servers:
 	@scripts/install-tools.sh build
 	@cargo build --locked --bins $(addprefix --package loop-,hub hubctl local migrate peer)
-	@exec $(TARGET)/debug/loop-local $(if $(findstring --peers,$(ARGS)),,--peers 4) $(ARGS)
 
 build:
 	@scripts/install-tools.sh build

@@ -113,7 +113,7 @@ class Shell(ExitStack):
         # What a guide writes, and what stands for it here.
         self.examples: dict[str, str] = {}
         # Commands that change the shell itself, such as `export`. They are repeated before each later command.
-        self.settings = [f'make() {{ command make --file {shlex.quote(str(REPOSITORY / "Makefile"))} --old-file build "$@"; }}']
+        self.settings = [f'make() {{ command make --file {shlex.quote(str(REPOSITORY / "Makefile"))} -o build -o build-servers "$@"; }}']
         self.env = {
             "HOME": str(folder),
             "LANG": "C.UTF-8",

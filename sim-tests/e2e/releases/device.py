@@ -48,9 +48,11 @@ def running(programs: Path, data: Path) -> Iterator[Page]:
         stdout=subprocess.DEVNULL,
     ) as process:
         try:
-            eventually(lambda: require(process.poll() is not None or (data / "page-url").exists(), "no page"))
+            # The file is created before it is written.
+            url = data / "page-url"
+            eventually(lambda: require(process.poll() is not None or (url.exists() and url.read_text() != ""), "no page"))
             require(process.poll() is None, "loop-device does not open the folder")
-            yield Page((data / "page-url").read_text())
+            yield Page(url.read_text())
         finally:
             process.send_signal(signal.SIGINT)
             process.wait(DEADLINE_S)
