@@ -24,14 +24,14 @@ use sha2::{Digest, Sha224, Sha256};
 
 use crate::{
     health::ctl,
-    lone_hub::{Answers, LoneHub, Volunteer, eventually, get, hello},
+    lone_hub::{Answers, LoneHub, Volunteer, eventually},
 };
 
 /// Numbers of messages that an older server had. A new hub begins below them. They are more than a busy hub looks through.
 const OLD: Range<u32> = 3000..9000;
 
 /// Each hundredth is about tea.
-fn message(forum_id: u32, id: u32) -> v1::MessageStored {
+pub fn message(forum_id: u32, id: u32) -> v1::MessageStored {
     v1::MessageStored {
         id,
         forum_id,
@@ -43,17 +43,17 @@ fn message(forum_id: u32, id: u32) -> v1::MessageStored {
     }
 }
 
-/// Has messages 1 to 2100.
-fn having(can_search: bool) -> Answers {
+/// Has the messages of these numbers.
+pub fn having(all: Range<u32>, can_search: bool) -> Answers {
     Arc::new(move |kind| {
         let Kind::Forum(asked) = kind else { return None };
-        let newest = asked.before.map_or(2100, |before| before.id - 1);
+        let newest = asked.before.map_or(all.end - 1, |before| before.id - 1);
         let sought = Sought::read(&asked.containing).filter(|_| can_search);
         let is_wanted = |row: &v1::MessageStored| sought.as_ref().is_none_or(|sought| sought.is_in(row));
         let limit = asked.limit as usize;
         let ids: Vec<u32> = match asked.after_id {
-            Some(after) => (after + 1..=2100).collect(),
-            None => (1..=newest).rev().collect(),
+            Some(after) => (all.start.max(after + 1)..all.end).collect(),
+            None => (all.start..=newest).rev().collect(),
         };
         let messages = ids.into_iter().map(|id| message(asked.forum_id, id));
         let messages: Vec<_> = messages.filter(is_wanted).take(limit).collect();
@@ -78,20 +78,17 @@ async fn lists_title(hub: &LoneHub, title: &str) {
 async fn what_was_said_long_ago_is_found_and_the_first_page_names_the_second() {
     let dir = tempfile::tempdir().unwrap();
     let hub = LoneHub::start(dir.path()).await;
-    let volunteer = Volunteer::join_with(&hub, "finding", having(true)).await;
-    let (http, path) = (hub.http, hello("ajps_test", 1));
-    let opens = tokio::spawn(async move { get(http, &path).await });
+    let volunteer = Volunteer::join_with(&hub, "finding", having(1..2101, true)).await;
+    // The first forum's fingerprints make room for the others', so that the hub cannot verify its rows.
     eventually(|| async {
-        let (opened, _) = hub.admin().forums(None, 1).await.map_err(|no| no.to_string())?;
-        if opened.is_empty() { Err("no forum".to_owned()) } else { Ok(()) }
+        let (code, told) = ctl(&hub, "bounds set fingerprints=10000").await;
+        if code == 0 { Ok(()) } else { Err(told) }
     })
     .await;
-    opens.abort();
-    eventually(|| async {
-        let (_, status) = ctl(&hub, "status").await;
-        if status.contains(&format!("level {}\n", level::KNOWN)) { Ok(()) } else { Err(status) }
-    })
-    .await;
+    import(&hub, "ajps_test", 3000..3300).await;
+    for first in [4000, 8000, 12_000] {
+        import(&hub, &format!("ajps_{first}"), first..first + 3300).await;
+    }
     drop(volunteer);
     hub.stop().await;
 
@@ -99,7 +96,7 @@ async fn what_was_said_long_ago_is_found_and_the_first_page_names_the_second() {
         // One that was only just started has nothing of the forum in memory.
         let hub = LoneHub::start(dir.path()).await;
         lists_title(&hub, "-").await;
-        let _volunteer = Volunteer::join_with(&hub, "finding", having(can_search)).await;
+        let _volunteer = Volunteer::join_with(&hub, "finding", having(1..2101, can_search)).await;
         lists_title(&hub, "Tea? room").await;
         let search = "/api/search?passcode=ajps_test&q=TEA";
         let first = eventually(|| async {
@@ -108,11 +105,6 @@ async fn what_was_said_long_ago_is_found_and_the_first_page_names_the_second() {
         })
         .await;
         assert_eq!(first.matches("\"id\"").count(), 20, "{first}");
-        // The hub knows that nobody has written any of this. It is all there is, so it is shown, and whoever sends it goes on.
-        let (_, evidence) = ctl(&hub, "evidence --json").await;
-        let is_told = evidence.contains("has what the hubs know, so it is shown")
-            && evidence.contains("\"proven\": false");
-        assert!(is_told && !evidence.contains("\"proven\": true"), "{evidence}");
         // Somebody else, who has not asked as often.
         let (_, second) = hub.get(&format!("{search}&ses=xyz&page=2")).await;
         assert!(second.starts_with(r#"{"page":2,"res":[{"id":100,"#), "{second}");
@@ -166,17 +158,24 @@ async fn with_old_messages(dir: &Path, answers: Answers) -> (LoneHub, Volunteer)
 pub async fn with_messages(dir: &Path, ids: Range<u32>, answers: Answers) -> (LoneHub, Volunteer) {
     let hub = LoneHub::start(&dir.join("hub")).await;
     let volunteer = Volunteer::join_with(&hub, "hiding", answers).await;
+    import(&hub, "ajps_old", ids).await;
+    (hub, volunteer)
+}
+
+/// Gives a hub that has a peer a forum with such messages.
+pub async fn import(hub: &LoneHub, forum: &str, ids: Range<u32>) {
     eventually(|| async {
-        let (_, status) = ctl(&hub, "status").await;
+        let (_, status) = ctl(hub, "status").await;
         if status.contains(&format!("level {}\n", level::KNOWN)) { Ok(()) } else { Err(status) }
     })
     .await;
-    let file = dir.join("moving.loop");
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("moving.loop");
     let mut writer = ImportWriter::new(File::create(&file).unwrap()).unwrap();
     let mut write = |kind| writer.part(&v1::ImportPart { kind: Some(kind) }).unwrap();
     let (message_first, message_last) = (ids.start, ids.end - 1);
     write(import_part::Kind::Head(v1::ImportHead { message_first, message_last, ..Default::default() }));
-    let key = ForumKey::of_name(b"ajps_old").0.to_vec();
+    let key = ForumKey::of_name(forum.as_bytes()).0.to_vec();
     let row = Some(v1::ForumStored { id: 7, ..Default::default() });
     write(import_part::Kind::Forum(v1::ImportForum { key: key.clone().into(), row }));
     for first in ids.step_by(300) {
@@ -186,11 +185,51 @@ pub async fn with_messages(dir: &Path, ids: Range<u32>, answers: Answers) -> (Lo
     }
     writer.end().unwrap();
     eventually(|| async {
-        let (code, told) = ctl(&hub, &format!("import {}", file.display())).await;
+        let (code, told) = ctl(hub, &format!("import {}", file.display())).await;
         if code == 0 { Ok(()) } else { Err(format!("{code} {told}")) }
     })
     .await;
-    (hub, volunteer)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn refuted_rows_of_the_only_peer_are_left_out_and_readers_are_told() {
+    let dir = tempfile::tempdir().unwrap();
+    let honest = having(3000..3600, true);
+    // One row is in the hub's window, and one below it.
+    let altering: Answers = Arc::new(move |kind| {
+        let mut reply = honest(kind)?;
+        let altered = reply.messages.iter_mut().filter(|row| [3100, 3500].contains(&row.id));
+        altered.for_each(|row| row.text.push_str(" forged"));
+        Some(reply)
+    });
+    let (hub, volunteer) = with_messages(dir.path(), 3000..3600, altering.clone()).await;
+    drop(volunteer);
+    hub.stop().await;
+    let hub = LoneHub::start(&dir.path().join("hub")).await;
+    let _volunteer = Volunteer::join_with(&hub, "hiding", altering).await;
+    let has_altered = |body: &str| body.contains(r#""id":3100,"#) || body.contains(r#""id":3500,"#);
+
+    let found = eventually(|| async {
+        let (status, body) = hub.get("/api/search?passcode=ajps_old&q=tea&ses=abc").await;
+        if body.contains("\"id\":3000,") { Ok(body) } else { Err(format!("{status} {body}")) }
+    })
+    .await;
+    assert_eq!(found.matches("\"id\"").count(), 4, "{found}");
+    assert!(!has_altered(&found) && found.contains(r#""unsearched":true"#), "{found}");
+    let (_, list) = hub.get("/api/v1/messages?forum=ajps_old&limit=500").await;
+    assert!(
+        list.contains(r#""id":3499,"#) && !has_altered(&list) && list.contains(r#""incomplete":true"#),
+        "{list}"
+    );
+    let (status, download) = hub.get("/download?uniqueFeedbackId=ajps_old&ses=xyz").await;
+    assert!(status == 503 && download.contains("missing or damaged"), "{status} {download}");
+
+    // No other copy shows that the peer is at fault, so it goes on.
+    let (_, evidence) = ctl(&hub, "evidence --json").await;
+    let is_told = evidence.contains("has what the hubs know, so that is left out")
+        && evidence.contains("\"proven\": false");
+    assert!(is_told && !evidence.contains("\"proven\": true"), "{evidence}");
+    hub.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
