@@ -157,7 +157,7 @@ const METRICS: &[(Kind, &str, &str)] = &[
     (
         Counter,
         "loop_rows_against_log_total",
-        "Times no peer had all messages that the hubs know, and clients were shown what there was.",
+        "Times no peer had all messages that the hubs know, and clients were told that some are missing.",
     ),
     (
         Counter,

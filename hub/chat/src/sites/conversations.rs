@@ -1,6 +1,5 @@
 //! The conversations in a site's inbox, which its staff share.
 
-use data_encoding::HEXLOWER;
 use futures::{StreamExt, stream};
 use loop_atomjump::{Message, People, State};
 use loop_hub_gateway::{CallError, SiteError};

@@ -22,7 +22,7 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     HubState,
-    sites::{Entry, Key, Kind, SiteRole, Sites, Value},
+    sites::{Entry, Kind, SiteRole, Sites, Value},
 };
 use tokio::time::Instant;
 

@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use loop_atomjump::{Viewer, fake_ip};
 use loop_hub_gateway::{CallError, SiteCall, SiteError, SiteVisitor};
 use loop_proto::{
-    ids::ForumKey,
     sites::{Denial, Scope},
     v1,
 };
