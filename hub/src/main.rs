@@ -165,6 +165,7 @@ fn try_main() -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     recovery::check_finished(&config.data_dir)?;
+    recovery::check_has_log(&config)?;
     run::claim_format(&config.data_dir).map_err(|error| run::HubError::data(&config.data_dir, error))?;
     let mut filter = loop_hub::wing_log_filter(&config.log);
     let mut format = if config.log_json { log_filter::LogFormat::Json } else { log_filter::LogFormat::Text };

@@ -33,7 +33,7 @@ const NO_DATABASE: &str = "messages since then that no intact database has, and 
                            got since: tell the owners of forums to check theirs";
 
 const ONLY_IN_LOG: &str =
-    "accounts, logins, forums' owners, held messages, reports, mail settings and published files";
+    "accounts, logins, forums' owners, held messages, reports, mail settings, volunteers and published files";
 
 /// What is at hand to replace lost entries.
 pub struct Sources<'a> {

@@ -32,7 +32,7 @@ use loop_peer::{
     identity::{Identity, PeerSecret},
 };
 use loop_proto::{
-    hub_folder::{ANCHOR_FOLDER, FORMAT_FILE, LOG_FOLDER},
+    hub_folder::{ANCHOR_FOLDER, FORMAT_FILE, LOG_FOLDER, SNAPSHOT_FOLDER},
     ids::{ForumId, typed},
     import_file::LOST_PASSWORD,
     v1,
@@ -111,6 +111,18 @@ impl Lock {
     }
 }
 
+/// Fails if a hub that is alone has a snapshot and no log. It would go on from the snapshot, and give ids out again.
+pub fn check_has_log(config: &HubConfig) -> Result<()> {
+    let [log, snapshots] = [LOG_FOLDER, SNAPSHOT_FOLDER].map(|name| config.data_dir.join(name));
+    let is_empty = std::fs::read_dir(&log).map_or(!log.exists(), |mut items| items.next().is_none());
+    ensure!(
+        !(is_empty && snapshots.join("current.snapshot").exists() && is_alone(config)),
+        "the Raft log in {} is missing. To repair that, {RECOVER}",
+        log.display()
+    );
+    Ok(())
+}
+
 /// Recovers the server. `program` is this program.
 pub fn recover(config: &HubConfig, request: &Request, program: &Path, _lock: &Lock) -> Result<Recovered> {
     let data_dir = &config.data_dir;
@@ -165,8 +177,18 @@ fn prepare(config: &HubConfig, request: &Request, program: &Path) -> Result<bool
             "{} has no data of a hub: name its folder with --data-dir",
             config.data_dir.display()
         );
-    } else if report.is_empty() && request.open.is_empty() {
-        return Ok(false);
+    } else if report.is_empty() {
+        ensure!(
+            backup
+                .as_ref()
+                .and_then(|backup| backup.group)
+                .is_none_or(|group| group == stored.identity.group),
+            "no file is damaged, but the backup is of another server. If this one has begun anew after a loss, start it, and run \
+             `hubctl restore`"
+        );
+        if request.open.is_empty() {
+            return Ok(false);
+        }
     }
     let sources = Sources {
         config,

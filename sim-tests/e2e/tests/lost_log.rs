@@ -45,6 +45,16 @@ async fn every_source_counts_and_ids_jump() -> Result<()> {
     hub.kill().await?;
     copy_folder(&hub.data_dir(), &intact)?;
 
+    fs::remove_dir_all(hub.data_dir().join("log"))?;
+    fs::remove_dir_all(hub.data_dir().join("anchor"))?;
+    ensure!(!hub.starts().await? && hub.log().contains("recover --backup"), "{}", hub.log());
+    // Without its snapshot it begins as a new server, whose intact files say nothing about the old one.
+    fs::remove_dir_all(hub.data_dir().join("snapshots"))?;
+    ensure!(hub.starts().await?, "{}", hub.log());
+    hub.kill().await?;
+    let said = hub.run(&format!("recover --backup {}", backup.display())).await?;
+    ensure!(said.code == Some(1) && said.err.contains("hubctl restore"), "{said:?}");
+
     let (backup, peer) =
         (format!("--backup {}", backup.display()), format!("--peer {}/anchor", intact.display()));
     for (files, lost, sources, messages) in [
@@ -164,7 +174,9 @@ async fn forums_stay_in_their_sites_or_are_closed() -> Result<()> {
         let report = recovered(&mut hub, &intact, lost, sources).await?;
         assert!(!report.contains("are closed"));
         assert_hidden(&stranger, &new_forums).await?;
-        assert_hidden(&stranger, &[format!("{turned}/old"), format!("{new_club}/unopened")]).await?;
+        assert_hidden(&stranger, &[format!("{turned}/old")]).await?;
+        let first = json!({"forum": format!("{new_club}/unopened"), "text": "hello"});
+        assert_eq!(stranger.api("POST messages", first).await?.status, 403);
         assert_eq!(stranger.read("tea").await?.len(), 1);
         assert!(!hub.done("site list").await?.to_string().contains(&removed));
         for guest in &guests {
