@@ -16,8 +16,9 @@ use tempfile::TempDir;
 
 use super::world::{items, text};
 use crate::{
-    access::{create_club, sign_on, texts},
+    access::{create_club, texts},
     desks::{conversations, create_desk},
+    sites::token,
 };
 
 const DESK: usize = 0;
@@ -46,7 +47,9 @@ struct World {
     owner: Person,
     guests: Vec<Person>,
     desk: String,
-    club: (String, Value),
+    club: String,
+    /// The requests with which members sign on. Each takes a process to make.
+    tokens: Vec<Value>,
     sites: [Site; 2],
     /// Those of the present server, the oldest first.
     backups: Vec<Backup>,
@@ -58,7 +61,11 @@ impl World {
     async fn new(seed: u64) -> Result<Self> {
         let hub = Installation::standalone().await?;
         let owner = Person::with_account(&hub.url, "Olga", 1).await?;
-        let (desk, club) = (create_desk(&owner).await?, create_club(&owner).await?);
+        let (desk, (club, key)) = (create_desk(&owner).await?, create_club(&owner).await?);
+        let tokens = NAMES
+            .iter()
+            .map(|name| token(&key, json!({"sub": name, "name": name}), 36_000))
+            .collect::<Result<_>>()?;
         let guests = NAMES.iter().map(|name| Person::new(&hub.url, name, 2)).collect::<Result<_>>()?;
         owner.act(&desk, "", json!({"configure": {"name": "Tea", "allow_floods": true}})).await?;
         let (sites, backups, folder) = (Default::default(), Vec::new(), tempfile::tempdir()?);
@@ -68,6 +75,7 @@ impl World {
             guests,
             desk,
             club,
+            tokens,
             sites,
             backups,
             folder,
@@ -76,16 +84,18 @@ impl World {
     }
 
     fn id(&self, site: usize) -> &str {
-        if site == DESK { &self.desk } else { &self.club.0 }
+        if site == DESK { &self.desk } else { &self.club }
     }
 
     /// Somebody who has just loaded their page of a site, its forum, and whether they may enter.
     async fn visit(&self, site: usize, who: usize) -> Result<(Person, String, bool)> {
         let Site { is_removed, former_members, .. } = &self.sites[site];
-        let person = match site == CLUB && !is_removed {
-            true => sign_on(&self.hub.url, &self.club, NAMES[who]).await?,
-            false => self.guests[who].at(&self.hub.url),
-        };
+        let mut person = self.guests[who].at(&self.hub.url);
+        if site == CLUB && !is_removed {
+            person = Person::new(&self.hub.url, NAMES[who], 9)?;
+            let reply = person.act(&self.club, "", self.tokens[who].clone()).await?;
+            text(&reply["session"]).clone_into(&mut person.session);
+        }
         Ok((
             person,
             format!("{}/{}", self.id(site), NAMES[who]),
@@ -175,6 +185,12 @@ impl World {
             .await?;
         ensure!(said.code == Some(3) && said.out.contains("LOST"), "{said:?}");
         self.hub.run("recover --open all").await?;
+        // As the output advises. The next `erase wait` would name them.
+        for old in fs::read_dir(self.hub.data_dir())?.flatten() {
+            if old.file_name().to_string_lossy().starts_with("damaged-") {
+                fs::remove_dir_all(old.path())?;
+            }
+        }
         ensure!(self.hub.starts().await?, "{}", self.hub.log());
         eventually("served", PATIENCE, || self.owner.write("lobby", "back")).await;
         Ok(format!("recovered: {}", said.out))
