@@ -5,7 +5,10 @@ use std::{collections::BTreeSet, sync::Arc};
 pub(super) use loop_atomjump::ROW_BYTES_MAX;
 use loop_atomjump::{Row, escape, is_harmless, new_rows};
 use loop_hub_gateway::CallError;
-use loop_proto::v1;
+use loop_proto::{
+    breakage::{self, Breakage},
+    v1,
+};
 use prost::Message;
 
 use super::view::Position;
@@ -88,6 +91,10 @@ impl Page {
     /// Blanks refuted messages and deleted ones, which a copy with a gap or a dishonest peer may still send. They keep their places, by which the next page
     /// is asked for.
     pub fn without(mut self, is_deleted: impl Fn(&v1::MessageStored) -> bool) -> Self {
+        // Fingerprints also refute a deleted message, which would hide this bug.
+        if breakage::is_on(Breakage::TombstonesIgnored) {
+            return self;
+        }
         for row in self.messages.iter_mut().filter(|row| self.refuted.contains(&row.id) || is_deleted(row)) {
             let (id, forum_id, shouted_at_s, status) =
                 (row.id, row.forum_id, row.shouted_at_s, v1::MessageStatus::Typing.into());
