@@ -76,17 +76,11 @@ pub fn compare(
         };
     }
 
-    let [ours, theirs] = [(here, kept), (saved, raised)].map(|(side, ids)| {
-        let counts = |entry: &&v1::SiteEntry| {
-            shared.contains_key(&entry.scope) && !(1..=now_s).contains(&entry.expires_at_s)
-        };
-        let decisions = side.entries.iter().filter(counts).filter_map(|entry| {
-            let (what, mut entry) = (decision(entry)?, ids.site_entry(entry.clone(), 0)?);
-            let is_erased = entry.users_mut().into_iter().any(|user| erased.contains(user));
-            (!is_erased).then(|| (content(&entry), (what, entry)))
-        });
-        decisions.collect::<BTreeMap<_, _>>()
-    });
+    let counts = |entry: &&v1::SiteEntry| {
+        shared.contains_key(&entry.scope) && !(1..=now_s).contains(&entry.expires_at_s)
+    };
+    let ours = decisions(here.entries.iter().filter(counts), kept, &erased);
+    let theirs = decisions(saved.entries.iter().filter(counts), raised, &erased);
     for (content, (what, entry)) in ours.iter().chain(&theirs) {
         match (&entry.value, ours.contains_key(content), theirs.contains_key(content)) {
             (_, true, true) | (Some(Value::Private(_)), false, _) => {}
@@ -118,6 +112,20 @@ fn sites(side: &Side) -> BTreeMap<&Bytes, &v1::SiteRecord> {
         _ => None,
     });
     records.collect()
+}
+
+/// The decisions about what the earlier backup has brought, with their names and the ids here, by their content.
+fn decisions<'a>(
+    entries: impl Iterator<Item = &'a v1::SiteEntry>,
+    ids: Renumbering<'_>,
+    erased: &BTreeSet<u32>,
+) -> BTreeMap<Vec<u8>, (&'static str, v1::SiteEntry)> {
+    let decisions = entries.filter_map(|entry| {
+        let (what, mut entry) = (decision(entry)?, ids.site_entry(entry.clone(), 0)?);
+        let is_erased = entry.users_mut().into_iter().any(|user| erased.contains(user));
+        (!is_erased).then(|| (content(&entry), (what, entry)))
+    });
+    decisions.collect()
 }
 
 /// The name of an entry that somebody has decided on. The hubs merge all others.

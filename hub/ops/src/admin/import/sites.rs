@@ -159,7 +159,7 @@ impl Import<'_> {
             let strays = log.read(|state| strays(state, site));
             self.notes.extend((!strays.is_empty()).then(|| {
                 format!(
-                    "{} may have been in that site. They stay outside it, closed to all but its owner",
+                    "{} may have been in that site. Their names are lost, so they are not back in it, and in no inbox",
                     strays.join(", ")
                 )
             }));
