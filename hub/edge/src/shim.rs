@@ -277,10 +277,8 @@ pub fn parse(
     let reply = ReplyContext { endpoint, callback, session, named, remote_app, may_go_on, names_pictures };
     let call = Box::new(Call { call, door, reply });
     // A removal that removes nothing needs no peer to say so.
-    if endpoint == Endpoint::HideMessage && door != Door::Write {
-        return Ok(Parsed::Nothing(call));
-    }
-    Ok(Parsed::Call(call))
+    let removes_nothing = endpoint == Endpoint::HideMessage && door != Door::Write;
+    Ok(if removes_nothing { Parsed::Nothing(call) } else { Parsed::Call(call) })
 }
 
 fn named_in_answer(endpoint: Endpoint, session: &Session, cookies: &Cookies<'_>) -> String {

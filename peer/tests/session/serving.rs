@@ -239,6 +239,8 @@ async fn too_many_waiting_reads_are_turned_away_and_the_feed_goes_on() {
     for _ in 0..1024 {
         let reply = talk.rows().await;
         assert!(!reply.refused && reply.as_of == 5, "{reply:?}");
+        // So many replies can take longer than a peer waits for a silent hub.
+        talk.feed_through(Vec::new(), 5).await;
     }
 }
 

@@ -112,8 +112,9 @@ class Shell(ExitStack):
         self.programs, self.folder = programs, folder
         # What a guide writes, and what stands for it here.
         self.examples: dict[str, str] = {}
+        makefile = shlex.quote(str(REPOSITORY / "Makefile"))
         # Commands that change the shell itself, such as `export`. They are repeated before each later command.
-        self.settings = [f'make() {{ command make --file {shlex.quote(str(REPOSITORY / "Makefile"))} -o build -o build-servers "$@"; }}']
+        self.settings = [f'make() {{ command make --file {makefile} --old-file build --old-file build-servers "$@"; }}']
         self.env = {
             "HOME": str(folder),
             "LANG": "C.UTF-8",

@@ -72,6 +72,7 @@ async fn a_site_that_is_missing_or_mistyped_is_closed() -> Result<()> {
     for (stated, forum, status) in [
         (unknown, format!("{unknown}/chat"), 403),
         (&desk, "lobby".to_owned(), 403),
+        ("", "/chat".to_owned(), 403),
         (&desk, format!("{desk}/chat"), 201),
     ] {
         let request =
@@ -121,6 +122,11 @@ async fn a_member_who_is_put_out_gets_no_more_events_or_mail_and_cannot_come_bac
         async || anyhow::Ok(owner.act(site, "", json!({"list_members": {}})).await?["members"].take());
     let (user_id, sams) = (bob.user().await?, json!({"user_id": sam.user().await?, "name": "Sam"}));
     assert_eq!(members().await?, json!([sams, {"user_id": user_id, "name": "Bob"}]));
+    sign_on(&hub.url, &club, "Eve").await?;
+    assert_eq!(
+        owner.act(site, "", json!({"remove_member": {"sub": "Eve"}})).await?["bans"][0]["name"],
+        "Eve"
+    );
     for member in [&bob, &sam] {
         member.write(&forum, "hello").await?;
         member.act("", &forum, json!({"leave_address": {"email": member.email()}})).await?;

@@ -35,7 +35,7 @@ pub(crate) fn check_route(
     let joined = sites.of_forum(key);
     let site = joined.or_else(|| named.filter(|site| sites.site(*site).is_some()));
 
-    if call.params.non_empty(SITE).is_some_and(|stated| site.is_none_or(|site| site.0 != stated)) {
+    if call.params.get(SITE).is_some_and(|stated| site.is_none_or(|site| site.0 != stated)) {
         return Err(AccessRefusal::UnknownSite);
     }
     if site.is_some_and(|site| {

@@ -1,6 +1,6 @@
 //! The users of a site's single sign-on, and how an owner puts one out.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use loop_hub_gateway::SiteError;
 use loop_proto::v1;
@@ -10,7 +10,6 @@ use super::{
     context::{Context, Reply, page},
     moderation, token,
 };
-use crate::erasure::sweep;
 
 const fn user_of(entry: &Entry) -> Option<u32> {
     if let Value::Identity(identity) = &entry.value { Some(identity.user_id) } else { None }
@@ -26,12 +25,7 @@ pub(super) async fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
         asked,
     );
 
-    // Somebody who only reads has a name nowhere but in their sessions.
-    let names = sweep::sessions(&cx.calls.log, |state, portion| {
-        let listed = state.live_sessions(portion).filter(|session| users.contains(&session.user_id));
-        listed.map(|session| (session.user_id, session.name.clone())).collect()
-    });
-    let mut names = BTreeMap::from_iter(names.await);
+    let mut names = moderation::names_in_sessions(cx, &users).await;
     let member = |user_id| v1::MemberInfo { user_id, name: names.remove(&user_id).unwrap_or_default() };
     Ok(v1::SiteReply { members: users.into_iter().map(member).collect(), more, ..Default::default() })
 }

@@ -1,6 +1,9 @@
 //! What moderators do about people and forums: bans, deleting all that somebody has written, pins.
 
-use std::{cmp::Reverse, collections::BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use loop_hub_gateway::SiteError;
 use loop_proto::{sites::Scope, v1};
@@ -120,6 +123,15 @@ pub(super) fn show_user(cx: &Context<'_>, user: u32) -> Reply {
     })
 }
 
+/// A member who only reads has a name nowhere else.
+pub(super) async fn names_in_sessions(cx: &Context<'_>, users: &[u32]) -> BTreeMap<u32, String> {
+    let names = sweep::sessions(&cx.calls.log, |state, portion| {
+        let listed = state.live_sessions(portion).filter(|session| users.contains(&session.user_id));
+        listed.map(|session| (session.user_id, session.name.clone())).collect()
+    });
+    names.await.into_iter().collect()
+}
+
 /// Whether a ban without an end keeps a user out of a site for members.
 fn is_removed_member(cx: &Context<'_>, scope: Scope, user: u32) -> bool {
     cx.read(|state| {
@@ -132,7 +144,10 @@ fn is_removed_member(cx: &Context<'_>, scope: Scope, user: u32) -> bool {
 
 pub(super) async fn ban(cx: &Context<'_>, asked: v1::BanUser) -> Reply {
     let scope = cx.require(SiteRole::Moderator)?;
-    let person = cx.read(|state| Person::find(state, scope, asked.user_id))?;
+    let mut person = cx.read(|state| Person::find(state, scope, asked.user_id))?;
+    if person.name.is_empty() && cx.read(|state| state.sites().of_identity(person.user)) == Some(scope) {
+        person.name = names_in_sessions(cx, &[person.user]).await.remove(&person.user).unwrap_or_default();
+    }
     if (asked.mute || asked.seconds > 0) && is_removed_member(cx, scope, person.user) {
         return Err(SiteError::Forbidden(
             "this member was removed, and a mute or a shorter ban would let them in again",
