@@ -280,8 +280,12 @@ impl BackupReader {
 
     /// What is compared with a server that has had an earlier backup.
     pub fn side(&self) -> Side {
-        let mut side =
-            Side { forums: self.access.clone(), erased: self.erased_users.clone(), ..Side::default() };
+        let mut side = Side {
+            forums: self.access.clone(),
+            erased: self.erased_users.clone(),
+            made_at_ms: self.made_at_ms,
+            ..Side::default()
+        };
         for part in self.people.iter().cloned() {
             match part {
                 Part::Account(account) => _ = side.accounts.insert(account.email, account.user_id),

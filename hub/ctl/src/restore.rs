@@ -116,14 +116,17 @@ impl Restore<'_> {
                 .await?
                 .into_iter()
                 .flatten()
+                // No backup can have those that began after it.
+                .filter(|one| one.created_at_s <= backup.made_at_ms / 1000)
                 .map(|one| (one.id, one.user_id))
                 .collect(),
-            erased: Vec::new(),
+            ..Side::default()
         };
         restore_later::compare(&here, &backup.side(), &survey.earlier, self.now_ms / 1000).map_err(|conflicts| {
             AdminError::Unequal(format!(
                 "an earlier backup was restored here, and this one cannot be merged with it. They differ in: {}. Nothing was \
-                 restored. Start anew: restore only this backup, into a new server with an empty data folder and --await-restore",
+                 restored. Start anew: restore only this backup, into a new server with an empty data folder and --await-restore. \
+                 That one will lack what was written here since",
                 Vec::from_iter(conflicts.into_iter().take(CONFLICTS_SHOWN)).join("; ")
             ))
         })

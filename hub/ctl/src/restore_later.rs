@@ -13,6 +13,9 @@ use loop_proto::{
 };
 use prost::Message;
 
+/// How long an invitation lasts, which tells when it was made.
+const INVITATION_S: u64 = 7 * 86_400;
+
 /// What the server or the backup has, by its own ids.
 #[derive(Clone, Default)]
 pub struct Side {
@@ -25,6 +28,8 @@ pub struct Side {
     pub forums: BTreeMap<Bytes, ForumAccess>,
     /// Of the backup: erased users, who go here too.
     pub erased: Vec<u32>,
+    /// Of the backup.
+    pub made_at_ms: u64,
 }
 
 /// Who has a forum.
@@ -84,11 +89,7 @@ pub fn compare(
     for (content, (what, entry)) in ours.iter().chain(&theirs) {
         match (&entry.value, ours.contains_key(content), theirs.contains_key(content)) {
             (_, true, true) | (Some(Value::Private(_)), false, _) => {}
-            (Some(Value::Invitation(_) | Value::Private(_)), true, _) => {
-                withdrawal.entries.push(entry.clone())
-            }
-            // An account's entry has no address, and may say that it wants no mail.
-            (Some(Value::Contact(guest)), true, _) if !guest.email.is_empty() => {
+            (_, true, _) if is_withdrawn(entry, here, saved.made_at_ms) => {
                 withdrawal.entries.push(entry.clone())
             }
             _ => _ = conflicts.insert(format!("the {what} of {}", shared[&entry.scope])),
@@ -104,6 +105,20 @@ pub fn compare(
         here.sessions.iter().filter(|(key, user)| is_restored(**user) && !saved.sessions.contains_key(*key));
     withdrawal.sessions = ended.map(|(key, _)| key.clone()).collect();
     if conflicts.is_empty() { Ok(withdrawal) } else { Err(conflicts) }
+}
+
+/// Whether an entry that only the server has may go, because nothing says that it was made here after the backup.
+fn is_withdrawn(entry: &v1::SiteEntry, here: &Side, made_at_ms: u64) -> bool {
+    let has_written = |user| {
+        here.entries.iter().any(|other| matches!(&other.value, Some(Value::Member(one)) if one.user_id == user && one.last_at_ms > made_at_ms))
+    };
+    match &entry.value {
+        Some(Value::Private(_)) => true,
+        Some(Value::Invitation(_)) => entry.expires_at_s <= made_at_ms / 1000 + INVITATION_S,
+        // An account's entry has no address, and may say that it wants no mail.
+        Some(Value::Contact(guest)) => !guest.email.is_empty() && !has_written(guest.user_id),
+        _ => false,
+    }
 }
 
 fn sites(side: &Side) -> BTreeMap<&Bytes, &v1::SiteRecord> {
@@ -180,6 +195,10 @@ mod tests {
         Value::Ban(v1::SiteBan { user_id, ..Default::default() })
     }
 
+    fn writer(user_id: u32) -> Value {
+        Value::Member(v1::SiteMember { user_id, last_at_ms: 1, ..Default::default() })
+    }
+
     fn contact(user_id: u32, email: &str) -> Value {
         Value::Contact(v1::Contact { user_id, email: email.into(), ..Default::default() })
     }
@@ -214,6 +233,8 @@ mod tests {
             (|_, saved| { saved.entries.remove(1); saved.erased.push(3) },       Ok(0)),
             (|_, saved| { add(saved, ban(2)); saved.entries[3].expires_at_s = 5 }, Ok(0)),
             (|here, _| _ = here.entries.remove(2),                               Err("the addresses for mail")),
+            (|here, saved| { saved.entries.remove(2); add(here, writer(102)) },  Err("the addresses for mail")),
+            (|here, _| { add(here, Value::Invitation(Default::default())); here.entries[3].expires_at_s = INVITATION_S + 1 }, Err("invitations")),
             (|here, _| add(here, contact(101, "")),                              Err("the addresses for mail")),
             (|_, saved| _ = saved.entries.remove(1),                             Err("the bans")),
             (|here, _| _ = here.entries.remove(1),                               Err("the bans")),

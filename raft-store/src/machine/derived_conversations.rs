@@ -33,10 +33,13 @@ fn turn(row: &v1::MessageStored, at_desk: Option<u32>, is_of_team: impl Fn(u32) 
         (Some(0), Audience::Everybody) if !is_of_team(author) => Turn::Question,
         (Some(visitor), Audience::Everybody) if visitor == author => Turn::Question,
         (Some(visitor), Audience::Everybody) => Turn::Answer(visitor),
+        // Only the mark says that a row was shared. Its author may have joined the team since.
+        (None, Audience::User(to)) if is_to_team(row) && is_of_team(author) && !is_of_team(to) => {
+            Turn::Answer(to)
+        }
         (None, Audience::User(_)) if is_to_team(row) => Turn::Question,
-        (None, Audience::User(visitor)) if is_of_team(author) => Turn::Answer(visitor),
         // Rows of earlier releases do not say whether they were for all of the team, so only their recipient gets them.
-        (None, Audience::User(staff)) if is_of_team(staff) => Turn::Personal(staff),
+        (None, Audience::User(staff)) if is_of_team(staff) && !is_of_team(author) => Turn::Personal(staff),
         _ => Turn::Unrelated,
     }
 }
@@ -145,7 +148,8 @@ mod tests {
             (None, row(1, 0, "0.0.0.1", OWNER), Turn::Unrelated),
             (None, row(1, ANN, "0.0.0.0", OWNER), Turn::Personal(OWNER)),
             (None, row(1, ANN, "0.0.0.0", BEN), Turn::Unrelated),
-            (None, row(1, OWNER, "0.0.0.0", ANN), Turn::Answer(ANN)),
+            (None, row(1, OWNER, "0.0.0.1", ANN), Turn::Answer(ANN)),
+            (None, row(1, OWNER, "0.0.0.0", ANN), Turn::Unrelated),
         ];
         for (at, (at_desk, row, expected)) in cases.into_iter().enumerate() {
             assert_eq!(turn(&row, at_desk, |user| user == OWNER), expected, "case {at}");

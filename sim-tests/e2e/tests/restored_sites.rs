@@ -45,7 +45,9 @@ async fn removed_sites_come_back_with_what_was_written_since_the_backup() -> Res
         (Person::new(&hub.url, "Ann", 2)?, Person::new(&hub.url, "Ben", 3)?, sign_on(&hub).await?);
     let (chat, page) = (format!("{desk}/chat"), format!("{club}/new"));
     ann.write(&chat, "yesterday").await?;
+    owner.act(&desk, "", json!({"set_confinement": {}})).await?;
     let before = back_up(&hub, folder.path(), "before").await?;
+    owner.act(&desk, "", json!({"set_confinement": {"confined": true}})).await?;
 
     ann.write(&chat, "today").await?;
     ben.write(&chat, "an order").await?;
@@ -53,6 +55,8 @@ async fn removed_sites_come_back_with_what_was_written_since_the_backup() -> Res
     sam.write(&page, "for members").await?;
     sam.call("POST messages", json!({"forum": page, "text": "for the team", "to_staff": true})).await?;
     sam.call("POST messages", json!({"forum": page, "text": "for Olga", "to": owner.user().await?})).await?;
+    let asker = conversations(&owner, &club).await?[0]["user_id"].take();
+    owner.call("POST messages", json!({"forum": page, "text": "noted", "to": asker})).await?;
     let bens = conversations(&owner, &desk).await?[0]["forum"].as_str().context("no forum")?.to_owned();
     for site in [&desk, &club] {
         owner.act(site, "", json!({"remove_site": {}})).await?;
@@ -73,13 +77,14 @@ async fn removed_sites_come_back_with_what_was_written_since_the_backup() -> Res
         assert_eq!(["sites", "conversations"].map(|what| &said["imported"][what]), [2, 3], "{said}");
         assert!(said["notes"].to_string().contains(&format!("the site {desk} is back")), "{said}");
 
+        assert_eq!(hub.done(&format!("confine show --site {desk}")).await?["confinement"]["confined"], true);
         ben.write(&chat, "thanks").await?;
         Person::new(&hub.url, "Cleo", 6)?.write(&chat, "new here").await?;
         assert_eq!(
             inbox(&owner, &desk).await?,
             json!([["yesterday", "today"], ["an order", "sent", "thanks"], ["new here"]])
         );
-        assert_eq!(inbox(&owner, &club).await?, json!([["for the team"]]));
+        assert_eq!(inbox(&owner, &club).await?, json!([["for the team", "noted"]]));
         assert!(json!(owner.inbox(&club).await?).to_string().contains("for Olga"));
         assert!(sees(&sign_on(hub).await?, &page, "for members").await? && !leaks().await?);
         bot.write(&page, "beep").await?;
@@ -103,6 +108,8 @@ async fn an_interrupted_restore_leaves_a_desk_closed() -> Result<()> {
     let desk = create_desk(&owner).await?;
     ann.write(&format!("{desk}/chat"), "an order").await?;
     let anns = conversations(&owner, &desk).await?[0]["forum"].as_str().context("no forum")?.to_owned();
+    let ben = Person::new(&old.url, "Ben", 4)?;
+    ben.write("lobby", "hello").await?;
     let backup = back_up(&old, folder.path(), "backup").await?;
 
     let new = Installation::standalone().await?;
@@ -112,7 +119,8 @@ async fn an_interrupted_restore_leaves_a_desk_closed() -> Result<()> {
     assert_exit(&new, &format!("restore {backup}"), 1, "raise `sites`").await?;
     assert!(!sees(&eve, &anns, "an order").await?);
     new.done("bounds set sites=2").await?;
-    new.done(&format!("restore {backup}")).await?;
+    ben.at(&new.url).write("lobby", "too early").await?;
+    assert_exit(&new, &format!("restore {backup}"), 0, "1 visitors have written here before").await?;
     assert!(sees(&ann.at(&new.url), &anns, "an order").await? && !sees(&eve, &anns, "an order").await?);
     Ok(())
 }
@@ -183,7 +191,7 @@ async fn a_drill_sends_nothing_until_it_is_put_into_service() -> Result<()> {
     let webhook = owner.act(&desk, "", create).await?["sites"][0]["webhooks"][0].take();
     let backup = back_up(&old, folder.path(), "backup").await?;
     // A comparison does not silence the server in service.
-    old.done(&format!("restore {backup} --drill")).await?;
+    assert_exit(&old, &format!("restore {backup} --drill"), 0, "goes on sending").await?;
 
     let new = sink.hub().await?;
     assert_exit(&new, &format!("restore {backup} --drill"), 0, "sends no mail").await?;

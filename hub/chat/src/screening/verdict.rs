@@ -238,6 +238,15 @@ impl<'a> Screening<'a> {
         match sender.recipient {
             0 if site.desk => remove_recipient(&mut call.request),
             0 if sender.to_staff => set_team_as_recipient(&mut call.request, site.owner),
+            // The team shares its answers too, so their rows get the same mark.
+            visitor @ 1..
+                if self.state.is_of_team(self.scope, &call.request.session_id)
+                    && call.forum.is_some_and(|key| {
+                        self.state.sites().conversation(self.scope, visitor, key).is_some()
+                    }) =>
+            {
+                set_team_as_recipient(&mut call.request, visitor)
+            }
             _ => {}
         }
     }

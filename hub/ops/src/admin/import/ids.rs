@@ -26,8 +26,9 @@ const NOT_NEW: &str = "this group is in use, so the old ids cannot be kept. If `
                        migrated already. Otherwise start new hubs with empty data folders, and let no visitor write and no new \
                        peer join before `loop-migrate` asks for a peer";
 const DELETIONS_UNKNOWN: &str = "a later backup was restored here, and the hubs do not know what was deleted between the two. \
-                                 Nothing was restored. Restore the later one once more, and then this one. If this is still \
-                                 refused, the later one lists no deletions: restore this one into a new server";
+                                 Nothing was restored. With hubs and hubctl of version 0.3.0 or later, restore the later one once more, \
+                                 and then this one. If that is refused too, restore this one into a new server";
+const IN_USE: &str = "this server was in use before, so it goes on sending mail and calling webhooks: write no test messages here";
 
 impl Import<'_> {
     /// Finds a place for the file's ids. Those of a backup that have a place here already keep it.
@@ -46,8 +47,10 @@ impl Import<'_> {
         if order == Order::Earlier && !knows_deletions(head, &self.erased().notes) {
             return Err(Status::failed_precondition(DELETIONS_UNKNOWN));
         }
-        // A server that has had the backup before may be in service, and a comparison must not silence it.
-        if self.state.is_drill && self.state.is_faithful && !order.is_repeated() {
+        // A server with people of its own may be in service, and a comparison must not silence it.
+        let is_unused =
+            self.cx.log.read(|state| state.accounts().is_empty() && state.sites().all().len() == 0);
+        if self.state.is_drill && self.state.is_faithful && order == Order::First && is_unused {
             self.propose(Step::Drill(true), None).await?;
         }
         loop {
@@ -160,7 +163,8 @@ impl Import<'_> {
         let mut finished = self.erased().notes;
         finished.retain(|of| !of.is_unfinished || is_within(of, head));
         for of in finished.iter_mut().filter(|_| self.state.is_faithful && !self.state.is_older) {
-            of.made_at_ms = self.state.made_at_ms;
+            // An earlier hubctl gives no date.
+            of.made_at_ms = self.state.made_at_ms.max(if self.state.is_later { 0 } else { of.made_at_ms });
         }
         self.end_revivals().await?;
         self.propose(Step::End(v1::EndRestore { finished }), None).await?;
@@ -173,6 +177,7 @@ impl Import<'_> {
     /// The same backup without `--drill` puts a drill into service.
     async fn end_drill(&mut self) -> Result<(), Status> {
         if !self.cx.log.read(|state| state.sites().backups().is_drill) {
+            self.notes.extend((self.state.is_drill && self.state.is_faithful).then(|| IN_USE.to_owned()));
             return Ok(());
         }
         if self.state.is_drill || !self.state.is_repeated || self.state.is_older {

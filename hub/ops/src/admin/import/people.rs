@@ -52,6 +52,16 @@ impl Import<'_> {
         };
         let mut sessions: Vec<_> = part.sessions.into_iter().filter_map(here).collect();
         // A browser that has come before the restore is somebody else now, and owns what it has written since.
+        let is_early = |one: &&v1::SessionRecord| {
+            self.cx.log.read(|state| state.session(&one.id).is_some_and(|here| here.user_id != one.user_id))
+        };
+        let early = sessions.iter().filter(is_early).count();
+        self.notes.extend((early > 0).then(|| {
+            format!(
+                "{early} visitors have written here before the restore, and are new users without their old conversations. What they \
+                 asked before their site was back is in no inbox. A new server with --await-restore avoids that"
+            )
+        }));
         self.cx.log.read(|state| sessions.retain(|session| state.session(&session.id).is_none()));
         let count = sessions.len() as u64;
         if count == 0 || self.state.is_older {

@@ -99,14 +99,12 @@ fn former_site(state: &HubState, key: ForumKey) -> Option<(Scope, v1::SiteForum)
     sites.of_forum(key).is_none_or(|home| home == site).then(|| (site, entry.clone()))
 }
 
-/// Whether a forum is at a desk, and its newest or its first message is in no conversation.
+/// Whether a forum is at a desk, and its newest message is in no conversation.
 fn lacks_conversation(state: &HubState, forum: &Forum) -> bool {
     let sites = state.sites();
     let Some(desk) = sites.of_forum(forum.key).filter(|site| sites.is_desk(*site)) else { return false };
     let conversation =
         sites.forum(desk, forum.key).and_then(|own| sites.conversation(desk, own.visitor, forum.key));
-    let Some(known) = state.known_messages(forum.id) else { return false };
-    let first = known.messages().next().filter(|_| conversation.is_none_or(|one| !one.is_truncated));
-    let mut ends = first.into_iter().chain(known.messages().next_back());
-    ends.any(|message| conversation.is_none_or(|one| !one.message_ids.contains(&message.id)))
+    let newest = state.known_messages(forum.id).and_then(|known| Some(known.messages().next_back()?.id));
+    newest.is_some_and(|id| conversation.is_none_or(|one| !one.message_ids.contains(&id)))
 }

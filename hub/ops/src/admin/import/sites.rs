@@ -21,6 +21,9 @@ use super::{
     rejoin::new_conversations,
 };
 
+const SITES_ONLY: &str = "the backup's policy applies: no new forum is opened outside sites, and Socket.IO is closed if it was there. \
+                          `hubctl site policy` changes that";
+
 impl Import<'_> {
     pub async fn sites(&mut self, mut part: v1::SiteEntries) -> Result<LeftOut, Status> {
         fresh(self.cx).await?;
@@ -37,8 +40,13 @@ impl Import<'_> {
             if !self.state.is_repeated && log.read(|state| has_other_access(state, &entries[0])) {
                 outdated.push(scope.site_id());
             }
-            let (store, remove) = log.read(|state| self.merge_scope(state, entries));
-            self.change(scope, &store, &remove).await?;
+            let store = log.read(|state| self.merge_scope(state, entries));
+            if log.read(HubState::level) < level::FAITHFUL_RESTORES {
+                // There, no conversation is replaced by a longer one.
+                let merged = store.iter().filter(|entry| entry.key.kind == Kind::Conversation);
+                self.change(scope, &[], &Vec::from_iter(merged.cloned())).await?;
+            }
+            self.change(scope, &store, &[]).await?;
         }
         self.totals().accounts_left_out += outdated.len() as u64;
         Ok((!outdated.is_empty()).then(|| {
@@ -49,10 +57,10 @@ impl Import<'_> {
         }))
     }
 
-    /// What to store and to remove for some entries of one scope. A site's own record is the first of its entries.
-    fn merge_scope(&mut self, state: &HubState, entries: &[Arc<Entry>]) -> (Vec<Entry>, Vec<Entry>) {
+    /// What to store for some entries of one scope. A site's own record is the first of its entries.
+    fn merge_scope(&mut self, state: &HubState, entries: &[Arc<Entry>]) -> Vec<Entry> {
         let (sites, scope) = (state.sites(), entries[0].key.scope);
-        let (mut store, mut remove) = (Vec::new(), Vec::new());
+        let (mut store, mut opened) = (Vec::new(), None);
         let added = match &entries[0].value {
             Value::Site(site) if sites.site(scope).is_none() => Some(site),
             _ => None,
@@ -62,7 +70,11 @@ impl Import<'_> {
             store.extend(self.state.is_repeated.then(|| revival(scope)));
             // The record that has kept a removed desk's names closed would shut its visitors out. Any other site has one only if it was
             // for members at the end, and stays so.
-            remove.extend(site.desk.then(|| Entry::of(scope, Value::Confinement(Default::default()))));
+            let closed = sites.confinement(scope).filter(|_| site.desk);
+            opened = closed.map(|closed| {
+                Entry::of(scope, Value::Confinement(v1::ConfinementRecord { members_only: false, ..closed }))
+            });
+            store.extend(opened.clone());
         }
         let is_unknown =
             sites.of_scope(scope).next().is_none() && sites.of_forum(ForumKey(scope.0)).is_none();
@@ -77,7 +89,8 @@ impl Import<'_> {
 
         let has_site = added.is_some() || sites.site(scope).is_some();
         for entry in entries.iter().filter(|entry| self.has_place(state, entry, has_site)) {
-            let here = sites.get(&entry.key).filter(|_| remove.iter().all(|gone| gone.key != entry.key));
+            let here =
+                opened.as_ref().filter(|one| one.key == entry.key).or(sites.get(&entry.key).map(Arc::as_ref));
             let value = match &entry.value {
                 // Neither of these can have left its site on purpose.
                 Value::Forum(forum)
@@ -95,12 +108,14 @@ impl Import<'_> {
             store.extend(value.map(|value| Entry { value, ..**entry }));
         }
         for entry in &mut store {
-            if let Value::LinkKey(key @ v1::LinkKey { retired_at_s: 0, .. }) = &mut entry.value {
-                key.retired_at_s = state.now().seconds();
+            match &mut entry.value {
+                Value::LinkKey(key) if key.retired_at_s == 0 => key.retired_at_s = state.now().seconds(),
+                Value::Policy(policy) if policy.sites_only => self.notes.push(SITES_ONLY.to_owned()),
+                _ => {}
             }
         }
         self.totals().conversations += new_conversations(state, &store);
-        (store, remove)
+        store
     }
 
     /// Whether the group has what an entry belongs to.
@@ -152,8 +167,8 @@ impl Import<'_> {
         {
             self.notes.push(format!(
                 "the site {} is back as it was at the backup. Its invitations are lost, and so are later changes to its settings, \
-                 staff, bots, keys, bans, held messages and addresses: let its owner check them on /sites. People of its single \
-                 sign-on sign on again, and those who first came after the backup are new users",
+                 staff, bots, keys, bans, held messages and addresses. So members who were removed since can read again: let its owner \
+                 check all that on /sites. People of its single sign-on sign on again, and those who first came after the backup are new users",
                 site.site_id()
             ));
             let strays = log.read(|state| strays(state, site));
