@@ -40,6 +40,8 @@ pub const KINDS: [Kind; 8] = [
 const PAUSE: Duration = Duration::from_millis(50);
 /// Added after a write for each forum, entry and session of the state, so that a large hub spends a small share of its time on this.
 const PAUSE_PER_ITEM: Duration = Duration::from_micros(100);
+/// Sessions that are looked up while the state is locked.
+const GUESTS_AT_ONCE: usize = 1024;
 
 /// A point in a group's history. Changes of sites make no records, so the time decides between two points with the same one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -183,23 +185,35 @@ impl Seen {
 
 /// Keeps the notes in `dir` up to date, for the last time after `stop`.
 pub async fn keep(log: &AgreedLog, dir: &Path, stop: &CancellationToken) {
-    let (mut noted, mut logged) = (None, Seldom::default());
+    let (mut noted, mut guests, mut logged) = (None, Vec::<String>::new(), Seldom::default());
     loop {
         let (is_last, index, group) = (stop.is_cancelled(), log.state().applied_index(), log.group_id());
         let seen =
             log.read(|state| Seen { group, next_forum: state.ids().forum, sites: state.sites().clone() });
-        let is_due = noted.as_ref().is_none_or(|noted| seen.differs_from(noted));
+        // A recovery must not bring back the session of a guest who has logged out, or was erased.
+        let is_due = noted.as_ref().is_none_or(|noted| seen.differs_from(noted))
+            || guests
+                .chunks(GUESTS_AT_ONCE)
+                .any(|ids| log.read(|state| ids.iter().any(|id| state.session(id).is_none())));
         noted = Some(seen);
 
-        let mut pause = PAUSE;
+        let mut pause = PAUSE + PAUSE_PER_ITEM * guests.len() as u32;
         if is_due {
             let (state, dir) = (log.read(HubState::clone), dir.to_owned());
             let counts = state.counts();
             pause += PAUSE_PER_ITEM * (counts.forums + counts.sessions + state.sites().len()) as u32;
-            if let Ok(Err(error)) = spawn_blocking(move || SiteNotes::of(&state, group).store(&dir)).await {
-                noted = None;
-                if logged.is_due(&error.to_string()) {
-                    tracing::warn!(%error, "cannot write the file `sites` in the anchor's folder, which a recovery needs");
+            let stored = spawn_blocking(move || {
+                let notes = SiteNotes::of(&state, group);
+                let guests = notes.guests.iter().map(|guest| guest.id.clone()).collect();
+                notes.store(&dir).map(|()| guests)
+            });
+            match stored.await.map_err(io::Error::other).flatten() {
+                Ok(stored) => guests = stored,
+                Err(error) => {
+                    noted = None;
+                    if logged.is_due(&error.to_string()) {
+                        tracing::warn!(%error, "cannot write the file `sites` in the anchor's folder, which a recovery needs");
+                    }
                 }
             }
         }

@@ -84,7 +84,8 @@ pub fn align(
     let ownerless = state.sites().all().filter(|site| state.owner_of(*site).is_none()).count();
     if ownerless > 0 {
         report.lost(format!(
-            "the accounts of the owners of {ownerless} sites. When they have logged in again, run `hubctl site transfer`"
+            "the accounts of the owners of {ownerless} sites. Restore a backup that has them. \
+             Without one, let them log in again, and run `hubctl site transfer`"
         ));
     }
     close_unknown(state, &known, outside, report)
@@ -135,7 +136,7 @@ fn close_unknown(
     if !closed.is_empty() {
         report.lost(format!(
             "the sites of {}, if they had any. These forums may be private, so they are closed to strangers. \
-             `hubctl confine forum FORUM --off` opens a forum to all",
+             docs/operators/damage.md says how to return one to its site. `hubctl confine forum FORUM --off` opens a public one",
             closed.join(", ")
         ));
     }

@@ -221,7 +221,7 @@ async fn refuted_rows_of_the_only_peer_are_left_out_and_readers_are_told() {
         list.contains(r#""id":3499,"#) && !has_altered(&list) && list.contains(r#""incomplete":true"#),
         "{list}"
     );
-    let (status, download) = hub.get("/download?uniqueFeedbackId=ajps_old&ses=xyz").await;
+    let (status, download) = hub.get("/download?uniqueFeedbackId=ajps_old&ses=xyz&format=csv").await;
     assert!(status == 503 && download.contains("missing or damaged"), "{status} {download}");
 
     // No other copy shows that the peer is at fault, so it goes on.

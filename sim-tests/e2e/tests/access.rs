@@ -223,7 +223,8 @@ async fn a_refuted_row_is_neither_shown_nor_deleted() -> Result<()> {
         (troll.api(&format!("GET counts?forum={forum}"), "").await?, r#""exact":false"#),
         (troll.api(&format!("GET messages/{innocent}?forum={forum}"), "").await?, "damaged"),
         (troll.get("search-chat.php", &fields).await?, r#""incomplete":true"#),
-        (troll.get("download.php", &fields).await?, "damaged"),
+        (troll.get("download.php", &fields).await?, r#""incomplete":true"#),
+        (troll.get("download.php", &[("passcode", &forum), ("format", "csv")]).await?, "damaged"),
         (
             troll.form("de.php", &[("passcode", &forum), ("mid", &innocent.to_string())], &[]).await?,
             "repaired",

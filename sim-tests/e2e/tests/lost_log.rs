@@ -3,6 +3,7 @@
 use std::{fs, path::Path};
 
 use anyhow::{Context, Result, ensure};
+use loop_proto::session::key_of;
 use loop_sim_tests::{
     damage::copy_folder,
     expect::eventually,
@@ -205,4 +206,30 @@ async fn forums_stay_in_their_sites_or_are_closed() -> Result<()> {
     owner.write(&new_forums[0], "this puts it back into its site").await?;
     assert_eq!(hub.done("confine show --name f180").await?["inherited"], true);
     assert_hidden(&stranger, &new_forums).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_guest_who_has_logged_out_stays_so() -> Result<()> {
+    let (mut hub, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let (owner, ann) = (Person::with_account(&hub.url, "Olga", 1).await?, Person::new(&hub.url, "Ann", 2)?);
+    let (forum, intact) = (format!("{}/chat", create_desk(&owner).await?), folder.path().join("intact"));
+    let key = key_of(&ann.session);
+    let wait_until_noted = async |expected| {
+        eventually("new notes", PATIENCE, || async {
+            let notes = fs::read(hub.data_dir().join("anchor/sites"))?;
+            ensure!(String::from_utf8_lossy(&notes).contains(&key) == expected);
+            Ok(())
+        })
+        .await;
+    };
+    ann.write(&forum, "my order").await?;
+    wait_until_noted(true).await;
+    ann.get("logout.php", &[]).await?;
+    wait_until_noted(false).await;
+
+    hub.kill().await?;
+    copy_folder(&hub.data_dir(), &intact)?;
+    recovered(&mut hub, &intact, "log snapshots", "").await?;
+    assert!(ann.read(&forum).await?.is_empty());
+    Ok(())
 }

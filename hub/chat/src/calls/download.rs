@@ -11,10 +11,10 @@ use tokio::time::Instant;
 
 use super::{
     parts::{Calls, decoded},
-    read::Entered,
+    read::{Entered, marked_incomplete},
     spreadsheet,
 };
-use crate::windows::{HubView, Missing, Walk};
+use crate::windows::{DAMAGED, HubView, Missing, Walk};
 
 const CROWDED: &str = "messages are being downloaded already: try again in a few seconds";
 const NOT_IN_ORDER: &str =
@@ -78,7 +78,13 @@ impl Calls {
         let Entered { found: mut download, grant, .. } = entered.ok_or(AccessRefusal::Closed)?;
         if let Some(grant) = grant {
             let walk = Walk::up(&self.windows, grant, download.after()).for_client(from, deadline);
-            fill(&mut download, walk).await?;
+            match fill(&mut download, walk).await {
+                // The other formats cannot say that they lack messages, so they are refused.
+                Err(error) if error == DAMAGED && format == Format::Json => {
+                    return Ok(marked_incomplete(download.json()));
+                }
+                filled => filled?,
+            }
         }
         match format {
             Format::Csv => Ok(download.csv()),
@@ -91,7 +97,7 @@ impl Calls {
     }
 }
 
-/// Gets page after page, until the download has enough or there are no more. A file cannot say that it lacks messages, so it is refused then.
+/// Gets page after page, until the download has enough or there are no more.
 async fn fill(download: &mut Download<'_>, mut walk: Walk<'_>) -> Result<(), CallError> {
     let unread = |error| if error == CallError::NoPeer { CallError::NotNow(NOT_IN_ORDER) } else { error };
     while !download.is_over()

@@ -27,6 +27,14 @@ pub(crate) struct Entered<T> {
     pub floor: Option<(u64, u32)>,
 }
 
+/// Adds `incomplete` to an answer that is a JSON object.
+pub(super) fn marked_incomplete(mut answer: Answer) -> Answer {
+    if answer.body.pop_if(|last| *last == b'}').is_some() {
+        answer.body.extend_from_slice(br#","incomplete":true}"#);
+    }
+    answer
+}
+
 impl Calls {
     /// Serves a read, at the latest at `deadline`.
     pub fn read(&self, mut call: ClientCall, deadline: Instant) -> BoxFuture<'_, Result<Answer, CallError>> {
@@ -62,15 +70,9 @@ impl Calls {
     }
 
     /// Adds `incomplete` to one of AtomJump's lists if messages of its forum are left out.
-    fn noting_losses(&self, forum: Option<ForumId>, mut answer: Answer) -> Answer {
-        if answer.jsonp
-            && answer.body.ends_with(b"}")
-            && forum.is_some_and(|forum| self.windows.lacks_rows(forum))
-        {
-            answer.body.pop();
-            answer.body.extend_from_slice(br#","incomplete":true}"#);
-        }
-        answer
+    fn noting_losses(&self, forum: Option<ForumId>, answer: Answer) -> Answer {
+        let lacks_rows = answer.jsonp && forum.is_some_and(|forum| self.windows.lacks_rows(forum));
+        if lacks_rows { marked_incomplete(answer) } else { answer }
     }
 
     /// Makes the list of what stands before a message, of so many at most.
