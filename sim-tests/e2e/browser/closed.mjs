@@ -37,7 +37,7 @@ export default async (person) => {
   await press('Members');
   await page.getByText('Bob', { exact: true }).waitFor();
   assert.deepEqual(await faults(olga), []);
-  page.once('dialog', (dialog) => dialog.accept());
+  await page.evaluate(() => { window.confirm = () => true; });
   await press('Remove');
   await page.getByText('Nobody has signed on').waitFor();
   await isKeptOut('banned');
