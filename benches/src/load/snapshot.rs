@@ -17,7 +17,12 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use loop_admin::Admin;
 use loop_local::{LocalCluster, LocalConfig, Who, free_ports};
-use loop_raft_store::{machine::Bounds, raft_types::HubNode};
+use loop_proto::hub_folder::LOG_FOLDER;
+use loop_raft_store::{
+    log_store::{self, Engine, LogStoreConfig},
+    machine::Bounds,
+    raft_types::HubNode,
+};
 use loop_storm::progress::Progress;
 use serde_json::{Value, json};
 use tokio::{
@@ -148,6 +153,8 @@ async fn send(system: &System, own: &Own, options: Options, bytes: u64) -> Resul
 /// Leaves a snapshot for the only hub, which has never run: the state of a group whose task log has so many bytes. The snapshot's size.
 async fn fill(cluster: &LocalCluster, bytes: u64) -> Result<u64> {
     let snapshots = cluster.data_dir(Who::Hub(0)).join("snapshots");
+    // A hub refuses a snapshot whose log is missing.
+    log_store::open(LogStoreConfig::new(snapshots.with_file_name(LOG_FOLDER), Engine::Segment))?;
     let mut machine = Machine::open(&snapshots, Arc::new(Nobody), BOUNDS)?;
     machine.apply(writers::founding(FORUMS)).await?;
     let mut progress = Progress::new("MiB");

@@ -127,18 +127,16 @@ impl Calls {
     ) -> Result<Option<Entered<T>>, CallError> {
         let now = self.log.now();
         let (visitor, grant) = self.log.read(|state| Grant::of_session(state, session_id, forum, now));
-        if visitor.role == Role::ShutOut {
-            return Ok(None);
-        }
+        // A page needs the forum's row to ask for a password. So while its peers are away, strangers too are told that.
         let enter = |view: &HubView<'_>| {
             // A password that was imported from AtomJump is only in the forum's row.
-            if visitor.told().is_shut_out_of(view.forum()) {
+            if visitor.role == Role::ShutOut || visitor.told().is_shut_out_of(view.forum()) {
                 return Ok(None);
             }
             let floor = view.window.and_then(|window| window.below()).map(|(floor, _)| floor);
             Ok(Some(Entered { found: find(visitor.told(), view)?, grant, floor }))
         };
-        self.windows.read_for(from, grant.map(Grant::forum), deadline, enter).await
+        self.windows.read_for(from, forum, deadline, enter).await
     }
 
     /// The same for AtomJump's answers, which show an empty list or a lock to somebody whose role is to be shut out.
