@@ -16,6 +16,7 @@ use tokio::{
 };
 
 use crate::{
+    children,
     expect::{self, eventually},
     hubctl::{Said, hubctl_showing},
 };
@@ -117,7 +118,7 @@ impl Installation {
     pub async fn run(&self, line: &str) -> Result<Said> {
         let mut command = Command::new(LocalConfig::new("").binary(self.program)?);
         command.args(self.arguments.split_whitespace()).arg("--data-dir").arg(self.data_dir());
-        let output = command.args(line.split(' ')).kill_on_drop(true).output().await?;
+        let output = children::output(command.args(line.split(' '))).await?;
         let (out, err) = (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
         Ok(Said { code: output.status.code(), out, err })
     }
