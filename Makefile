@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help run build build-servers quick test lint verify fix screenshot bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade release months seeds breakages simulations stories browsers storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help run build build-servers quick test lint verify fix screenshot bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade loss release months seeds breakages simulations stories browsers storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -183,6 +183,10 @@ images: ## Share IMAGES=25000 images on a standalone server, back it up, restore
 
 upgrade: ## Upgrade the newest release, or FROM=commit, one process at a time, while people write
 	@scripts/try-upgrade.sh $(FROM)
+
+loss: ## Lose a server twice, and recover it from volunteers of whom one runs release 0.2.0
+	@cargo build-tests
+	@OLD_PROGRAMS=$$(realpath "$$(scripts/build-commit.sh 8bdc1553 loop-peer)") scripts/nextest --workspace -E 'binary(=e2e) & test(/^model::loss::/)'
 
 release: ## Add HEAD, or COMMIT=commit, to the releases that `make test` checks: records its data and interfaces
 	@scripts/install-tools.sh test

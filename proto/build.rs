@@ -37,6 +37,8 @@ const SECRET: &[&str] = &[
     "PassPollReply",
     "MakeJoinCodeReply",
     "NewAddress",
+    "ArchiveReply",
+    "ArchiveSettings",
 ];
 
 /// Methods that a released service has gained. They get a default body, so that its implementations still compile.
@@ -63,6 +65,7 @@ const ADDED_METHODS: &[&str] = &[
     "list_sessions",
     "list_tombstones",
     "note_backup",
+    "manage_archive",
 ];
 
 fn add_default_bodies(generated: &Path) -> Result<(), Box<dyn Error>> {
@@ -114,6 +117,8 @@ fn with_json(mut generator: Builder, descriptors: &FileDescriptorSet) -> Builder
 fn main() -> Result<(), Box<dyn Error>> {
     let files = [
         "model",
+        "archive",
+        "archive_format",
         "uploads",
         "content",
         "mail",
@@ -154,6 +159,8 @@ fn main() -> Result<(), Box<dyn Error>> {
             .fold(generator, |generator, kind| {
                 generator.boxed(format!(".loop.p2p.v1.SiteEntry.value.{kind}"))
             })
+            .boxed(".loop.p2p.v1.SiteEntry.value.archive")
+            .boxed(".loop.p2p.v1.RowsReply.archive")
             .boxed(".loop.p2p.v1.SiteEntry.value.conversation")
             .boxed(".loop.p2p.v1.SiteEntry.value.notification")
             .boxed(".loop.p2p.v1.Command.body.backup_step")

@@ -132,6 +132,14 @@ groups:
           summary: "A volunteer's machine has said what cannot be"
           description: "It is suspended, and nobody was shown what it said. `hubctl peers` names it: ask its owner."
 
+      - alert: LoopArchiveBehind
+        expr: loop_archive_behind > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "No peer has a current copy of the archive"
+          description: "What is written now would be lost with the server. `hubctl archive status` says which peers are away, slow or full."
+
       - alert: LoopMailRefused
         expr: increase(loop_mails_total{outcome="refused"}[1h]) > 3
         labels: { severity: ticket }

@@ -3,7 +3,9 @@
 mod group_file;
 
 use std::{
+    fs::DirBuilder,
     io::{self, Write},
+    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
     process::ExitCode,
     time::Duration,
@@ -88,9 +90,10 @@ enum Command {
         #[arg(long)]
         json: bool,
     },
-    /// Repair a stopped standalone server whose files are damaged
+    /// Bring back a lost server from its peers, or repair a stopped standalone server whose files are damaged
     ///
-    /// Saves all that can be read, takes the rest from a backup, and lists what is lost. The old files stay in
+    /// With --key-file, it waits at the lost server's address for the peers to dial in, and fills an empty data
+    /// folder from their archive. Otherwise it saves all that can be read, takes the rest from a backup, and lists what is lost. The old files stay in
     /// the data folder, in damaged-DATE. If this is interrupted, run it again. Run it as the same user as the
     /// hub, and put the hub's own options first: loop-hub --config FILE recover --backup DIR. Exit codes: 1 it
     /// has failed; 3 the server is recovered, but something is lost
@@ -164,7 +167,6 @@ fn try_main() -> anyhow::Result<ExitCode> {
         println!("the configuration is fine");
         return Ok(ExitCode::SUCCESS);
     }
-    recovery::check_finished(&config.data_dir)?;
     recovery::check_has_log(&config)?;
     run::claim_format(&config.data_dir).map_err(|error| run::HubError::data(&config.data_dir, error))?;
     let mut filter = loop_hub::wing_log_filter(&config.log);
@@ -201,11 +203,17 @@ fn recover(
         options = options.or(Options::from_file(path)?);
     }
     let dir = data_dir(&options);
-    if !request.peers.is_empty() && !dir.exists() {
+    if request.key_file.is_some() {
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&dir)
+            .with_context(|| format!("cannot make {}", dir.display()))?;
+    } else if !request.peers.is_empty() && !dir.exists() {
         run::claim_format(&dir)?;
     }
     let lock = recovery::Lock::take(&dir)?;
-    let has_new_secret = group_file::replace_if_damaged(&options)?;
+    let has_new_secret = request.key_file.is_none() && group_file::replace_if_damaged(&options)?;
     let recovered =
         recovery::recover(&read(options, None, None, true)?, request, Path::new(OWN_PROGRAM), &lock)?;
     let nothing = if has_new_secret { "Only the group secret is lost" } else { "Nothing is lost" };
@@ -245,6 +253,9 @@ fn read(
     if let Some((path, id)) = classic {
         let join_token = format!("{:032x}", u128::from_be_bytes(Io::system().random_id()));
         options = options.or(Options::from_classic(path, id, join_token)?);
+    }
+    if !is_dry_run {
+        recovery::check_finished(&data_dir(&options))?;
     }
     let stored = group_file::load(&options, is_dry_run)?;
     let is_self_contained = stored.is_some();

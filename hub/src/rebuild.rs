@@ -345,7 +345,7 @@ fn is_enough(state: &HubState, forum: &Forum, source: &Source) -> bool {
 }
 
 /// The row of a forum whose own is lost. Strangers may write only if the log says that they could.
-fn placeholder(forum: &Forum) -> v1::ForumStored {
+pub fn placeholder(forum: &Forum) -> v1::ForumStored {
     let access = if forum.access.is_writable {
         v1::ForumAccess::Public
     } else {

@@ -32,6 +32,7 @@ use loop_hub_ops::{
     sizes,
 };
 use loop_net::{group_secret::RequireSecret, io::Acceptor, tls::Https};
+use loop_proto::v1;
 use loop_realtime::{Door, keep_classic_link};
 use metrics_exporter_prometheus::PrometheusHandle;
 use tokio::{
@@ -194,6 +195,7 @@ impl Parts {
             spawn(self.sites().run_duties(self.raft.clone())),
             spawn(leader::run(self.leader())),
             spawn(admin::run_checks(self.admin())),
+            spawn(admin::run_archive(self.admin(), self.env.sink(), self.archived_settings())),
             spawn(self.mesh.realtime.clone().tell_lists(self.shutdown.clone())),
             spawn(self.mesh.realtime.clone().take_care(self.shutdown.clone())),
         ];
@@ -220,6 +222,12 @@ impl Parts {
         );
         duties.extend(self.renewal(https).map(|renewal| spawn(renewal.run())));
         duties
+    }
+
+    fn archived_settings(&self) -> v1::ArchiveSettings {
+        let shared_options = self.config.shared_options.expose().to_owned();
+        let all_options = self.config.to_options().to_toml().unwrap_or_else(|error| format!("# {error}\n"));
+        v1::ArchiveSettings { shared_options, all_options, ..Default::default() }
     }
 
     /// Keeps the certificate for browsers good, if that is this hub's affair.

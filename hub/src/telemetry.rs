@@ -35,6 +35,7 @@ const METRICS: &[(Kind, &str, &str)] = &[
         "loop_certificate_expiry_timestamp_seconds",
         "When the certificate that this hub shows to browsers expires, in Unix time; NaN if never.",
     ),
+    (Gauge, "loop_archive_behind", "1 if the archive is on, and no peer has a current copy of it."),
     (
         Gauge,
         "loop_backup_age_seconds",

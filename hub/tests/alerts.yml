@@ -85,11 +85,13 @@ tests:
       # The first breach that there ever was.
       - { series: 'loop_peer_breaches_total{instance="h1"}', values: "_x170 1x10" }
       - { series: 'loop_mails_total{instance="h1", outcome="refused"}', values: "0+1x180" }
+      - { series: 'loop_archive_behind{instance="h1"}', values: "1x180" }
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 3h
         exp_samples:
           - { labels: '{alertname="LoopAnswersFail"}', value: 1 }
+          - { labels: '{alertname="LoopArchiveBehind"}', value: 1 }
           - { labels: '{alertname="LoopClockWrong"}', value: 1 }
           - { labels: '{alertname="LoopDiskFillsUp"}', value: 1 }
           - { labels: '{alertname="LoopDiskShort"}', value: 1 }

@@ -170,6 +170,16 @@ breakages! {
     EventsUnfiltered = "events-unfiltered",
     /// Any peer is invited to a confined forum.
     ConfinementIgnored = "confinement-ignored",
+    /// The archive leaves out confined forums.
+    ConfinedUnarchived = "confined-unarchived",
+    /// A new generation of the archive lacks the entries that were committed while it was written.
+    ArchiveSkipsEntries = "archive-skips-entries",
+    /// The old generation of the archive is deleted before the new one is complete.
+    ArchiveDeletedEarly = "archive-deleted-early",
+    /// A new generation of the archive reuses the rows of forums that have changed.
+    ArchiveReusesStale = "archive-reuses-stale",
+    /// A server that was recovered from its archive goes on with the next ids.
+    IdsReusedAfterLoss = "ids-reused-after-loss",
 }
 
 impl Breakage {

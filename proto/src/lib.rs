@@ -2,6 +2,7 @@
 //!
 //! Depends on nothing of ours. Never knows who sends a message or why.
 
+pub mod archive;
 pub mod bots;
 pub mod breakage;
 pub mod content;

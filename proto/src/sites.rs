@@ -187,7 +187,7 @@ impl v1::SiteEntry {
             // No backup has these.
             Some(Value::Notification(_) | Value::Delivery(_))
             | Some(Value::Policy(_) | Value::Event(_) | Value::Budget(_))
-            | Some(Value::Backups(_) | Value::Confinement(_) | Value::LinkKey(_))
+            | Some(Value::Backups(_) | Value::Archive(_) | Value::Confinement(_) | Value::LinkKey(_))
             | Some(Value::Retention(_) | Value::Scrub(_) | Value::DeletedFile(_) | Value::Restoration(_))
             | None => Vec::new(),
         }

@@ -435,6 +435,14 @@ impl Admin {
         ask!(self, clock, v1::ClockRequest { confirm })
     }
 
+    /// Does this with the archive on peers, and shows its copies.
+    pub async fn archive(
+        &self,
+        action: impl Into<Option<v1::archive_request::Action>>,
+    ) -> Result<v1::ArchiveReply, AdminError> {
+        ask!(self, manage_archive, v1::ArchiveRequest { action: action.into() })
+    }
+
     /// How far the rows in MySQL are, of the first hub that answers.
     pub async fn projection(&self) -> Result<v1::ShowProjectionReply, AdminError> {
         ask!(self, show_projection, v1::ShowProjectionRequest {})

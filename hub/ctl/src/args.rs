@@ -8,6 +8,7 @@ use loop_net::secret::Secret;
 
 use super::{
     amount::{pause, seconds},
+    archive_args::ArchiveCommand,
     confine_args::ConfineCommand,
     erase_args::EraseCommand,
     ids::ForumRef,
@@ -98,6 +99,9 @@ pub enum Release {
 #[derive(Clone, Debug, Subcommand)]
 #[non_exhaustive]
 pub enum DataCommand {
+    /// Keep an encrypted archive on peers, from which one key brings a lost server back
+    #[command(subcommand)]
+    Archive(ArchiveCommand),
     /// Erase a message, an image or a person from every hub and peer, or set for how long messages are kept
     #[command(subcommand)]
     Erase(EraseCommand),

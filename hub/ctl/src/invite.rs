@@ -12,7 +12,7 @@ use super::amount::Amount;
 #[command(subcommand_negates_reqs = true)]
 pub struct Invite {
     /// Owner of the machine: copies of a forum are spread over different owners
-    #[arg(long, value_name = "NAME", required = true)]
+    #[arg(long, value_name = "NAME", required_unless_present = "archive_only")]
     pub owner: Option<String>,
     /// How long the code is valid: 7d, 12h or 30min
     #[arg(long, value_name = "TIME", default_value = "7d", value_parser = time)]
@@ -20,6 +20,9 @@ pub struct Invite {
     /// Number of machines that can join with it
     #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=100))]
     pub uses: u32,
+    /// The machine keeps only the encrypted archive, and gets nothing that it could read
+    #[arg(long)]
+    pub archive_only: bool,
     /// Also show it as a QR code, for a phone's camera
     #[arg(long)]
     pub qr: bool,

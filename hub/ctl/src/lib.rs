@@ -4,6 +4,9 @@
 //! Whatever it changes, the hubs decide. Sends a forum's name to read and write in it, else only its hash; never shows one, nor a token.
 
 mod amount;
+mod archive;
+mod archive_args;
+mod archive_drill;
 mod args;
 mod backup;
 mod backup_files;

@@ -13,7 +13,7 @@ use futures::future::join_all;
 use loop_admin::{Admin, AdminError};
 use loop_proto::{
     content::FILES_MAX,
-    v1::{BoundInfo, BoundUnit, HubNode, PeerState, show_forum_request::Which},
+    v1::{BoundInfo, BoundUnit, HubNode, PeerState, archive_request::Action, show_forum_request::Which},
 };
 use serde_json::Value;
 
@@ -116,6 +116,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Command::Plan { carry_out, yes } => self.plan(*carry_out, *yes).await,
             Command::Verify { forum, within } => self.verify(forum.0.get(), *within).await,
             Command::Erase(DataCommand::Confine(command)) => self.confine(command).await,
+            Command::Erase(DataCommand::Archive(command)) => self.archive(command).await,
             Command::Erase(DataCommand::Check) => self.check().await,
             Command::Erase(DataCommand::Clock(command)) => self.clock(*command).await,
             Command::Backup { dir, without_majority } => self.backup(dir, *without_majority).await,
@@ -371,9 +372,19 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     async fn invite(&mut self, invite: &Invite) -> Result<(), AdminError> {
         match invite.command {
             None => {
-                let owner = invite.owner.as_deref().unwrap_or_default();
+                let owner = invite.owner.as_deref().unwrap_or("operator");
                 let made = self.admin.invite(owner, invite.expires, invite.uses).await?;
-                let made = InviteView::from(made);
+                // The code is shown only once it is restricted. Without that, hubs of an earlier version will do.
+                let restriction = made
+                    .info
+                    .as_ref()
+                    .filter(|_| invite.archive_only)
+                    .map(|info| Action::OnlyCode(info.number));
+                let lacks_archive = match self.admin.archive(restriction).await {
+                    Err(error) if invite.archive_only => return Err(error),
+                    reply => reply.is_ok_and(|reply| reply.key_id.is_empty()),
+                };
+                let made = InviteView::from(made).with_archive(invite.archive_only, lacks_archive);
                 self.print(&if invite.qr { made.with_qr() } else { made })
             }
             Some(InviteCommand::List) => self.print(&JoinCodesView::from(self.admin.join_codes().await?)),

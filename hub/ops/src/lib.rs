@@ -2,6 +2,7 @@
 
 pub mod acme;
 pub mod admin;
+mod archive_progress;
 pub mod doctor;
 pub mod health;
 pub mod sizes;

@@ -10,8 +10,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use loop_proto::hub_folder::{ANCHOR_FOLDER, LOG_FOLDER, RECOVERY_FOLDER, SNAPSHOT_FOLDER};
+use loop_proto::hub_folder::{ANCHOR_FOLDER, GROUP_FILE, LOG_FOLDER, RECOVERY_FOLDER, SNAPSHOT_FOLDER};
 
+/// The pieces of the archive that were fetched so far.
+pub const DOWNLOAD_FOLDER: &str = "recovery.download";
+/// The configuration of a lost server, for its operator to read.
+pub const FORMER_SETTINGS_FILE: &str = "former-settings.toml";
 const PREPARING: &str = "recovery.new";
 const NEW: &str = "new";
 const SCRATCH: &str = "scratch";
@@ -64,6 +68,12 @@ pub fn check_finished(data_dir: &Path) -> anyhow::Result<()> {
         "`loop-hub recover` was interrupted in {}: run it again",
         data_dir.display()
     );
+    // A hub would found a new server there.
+    anyhow::ensure!(
+        !data_dir.join(DOWNLOAD_FOLDER).exists(),
+        "`loop-hub recover --key-file` has not finished in {}: run it again, or delete that folder",
+        data_dir.display()
+    );
     Ok(())
 }
 
@@ -73,7 +83,7 @@ pub fn finish(data_dir: &Path, date: &str) -> io::Result<Option<(String, PathBuf
     if !dir.exists() {
         return Ok(None);
     }
-    for name in [ANCHOR_FOLDER, SNAPSHOT_FOLDER, LOG_FOLDER] {
+    for name in [GROUP_FILE, FORMER_SETTINGS_FILE, ANCHOR_FOLDER, SNAPSHOT_FOLDER, LOG_FOLDER] {
         let (new, current) = (dir.join(NEW).join(name), data_dir.join(name));
         if new.exists() {
             if current.exists() {
@@ -92,6 +102,11 @@ pub fn finish(data_dir: &Path, date: &str) -> io::Result<Option<(String, PathBuf
     let aside = names.find(|name| !name.exists()).expect("the numbers do not end");
     rename(&dir, &aside)?;
     Ok(Some((report, aside)))
+}
+
+/// Removes the folder that [`finish`] has returned, if there were no old files to put there.
+pub fn remove_if_empty(aside: &Path) -> io::Result<()> {
+    if fs::read_dir(aside)?.count() == 1 { fs::remove_dir_all(aside) } else { Ok(()) }
 }
 
 fn rename(from: &Path, to: &Path) -> io::Result<()> {

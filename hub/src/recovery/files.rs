@@ -8,11 +8,12 @@ use std::{
 };
 
 use anyhow::{Context, Result};
+use loop_archive::files_of;
 use loop_hubctl::backups::hash_of;
 use loop_proto::{
     content::FILES_PER_COMMAND_MAX,
     ids::PeerId,
-    uploads::{UploadName, Variant},
+    uploads::UploadName,
     v1::{self, command::Body},
 };
 use loop_raft_store::machine::{ContentFile, HubState};
@@ -24,14 +25,11 @@ pub const CONTENT: &str = "content";
 
 /// The files that the anchor should have, with their paths.
 fn held(state: &HubState, anchor: PeerId) -> impl Iterator<Item = (String, &ContentFile)> {
-    let images = state.uploads().after(None).flat_map(|(name, image)| {
-        [(name.path(Variant::Small), &image.small), (name.path(Variant::Large), &image.large)]
-    });
-    let published = state.manifest().after("").map(|(path, file)| (path.clone(), file));
-    published.chain(images).filter(move |(_, file)| file.holders.contains(&anchor))
+    files_of(state, move |file| file.holders.contains(&anchor))
 }
 
-fn intact_copy(folder: &Path, file: &ContentFile) -> Option<PathBuf> {
+/// The path of a file in a peer's or a backup's folder, if it has the right hash there.
+pub fn intact_copy(folder: &Path, file: &ContentFile) -> Option<PathBuf> {
     let (name, content) = (file.hash.to_string(), folder.join(CONTENT));
     hash_of(&content.join(&name)).is_ok_and(|hash| hash == name).then(|| content.join(name))
 }

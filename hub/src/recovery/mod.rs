@@ -1,7 +1,9 @@
-//! `loop-hub recover`: makes new files for a stopped standalone server from what is readable of its own, and from a backup.
+//! `loop-hub recover`: makes new files for a stopped standalone server from what is readable of its own and from a backup,
+//! or for a lost one from its archive.
 //!
 //! It serves nobody meanwhile, and changes the data folder only in its last step. `docs/design/durability.md` describes the method.
 
+mod archive;
 mod backup;
 mod base;
 mod check;
@@ -13,6 +15,7 @@ mod forward;
 pub mod log_reader;
 mod plan;
 mod report;
+mod request;
 mod sites;
 mod stored;
 
@@ -23,8 +26,9 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail, ensure};
+use loop_archive::RecoveryKey;
 use loop_atomjump::dates;
-use loop_hub_consensus::{config::ConsensusConfig, membership::check_format};
+use loop_hub_consensus::membership::check_format;
 use loop_hubctl::backups::Backup;
 use loop_net::io::Io;
 use loop_peer::{
@@ -32,10 +36,9 @@ use loop_peer::{
     identity::{Identity, PeerSecret},
 };
 use loop_proto::{
-    hub_folder::{ANCHOR_FOLDER, FORMAT_FILE, LOG_FOLDER, SNAPSHOT_FOLDER},
+    hub_folder::{ANCHOR_FOLDER, FORMAT_FILE, LOG_FOLDER, RECOVERY_FOLDER, SNAPSHOT_FOLDER},
     ids::{ForumId, typed},
     import_file::LOST_PASSWORD,
-    v1,
 };
 use loop_raft_store::log_store::disk::RealDir;
 
@@ -43,6 +46,7 @@ use self::{
     base::{Base, Sources},
     examine::{Examined, identity_of},
     exchange::Preparation,
+    plan::Plan,
     report::{Report, listed},
 };
 pub use crate::advice::{RECOVER, noted_hubs};
@@ -51,38 +55,10 @@ use crate::{
     config::HubConfig,
     losses::Losses,
     rebuild::{Merge, Outcome, replace_secret},
-    site_notes::SiteNotes,
 };
 pub(crate) use check::check;
 pub use exchange::check_finished;
-
-/// What the operator has asked for.
-#[derive(Clone, Debug, Default, clap::Args)]
-#[non_exhaustive]
-pub struct Request {
-    /// The newest backup. It supplies what cannot be read
-    #[arg(long, value_name = "DIR")]
-    pub backup: Option<PathBuf>,
-    /// The data folder of a stopped peer of this group, as another source of messages and images; may be repeated
-    #[arg(long = "peer", value_name = "DIR")]
-    pub peers: Vec<PathBuf>,
-    /// Give up the messages and files that no source has, so that the hub stops reporting them. No backup can bring them back then
-    #[arg(long)]
-    pub accept_loss: bool,
-    /// Open a forum that was closed because its password is lost, such as `f178`, or `all`, as far as its site allows; may be repeated
-    #[arg(long, value_name = "FORUM")]
-    pub open: Vec<String>,
-}
-
-/// What came of a recovery.
-#[derive(Debug)]
-#[non_exhaustive]
-pub struct Recovered {
-    /// For the operator.
-    pub report: String,
-    /// Whether the report names something that is lost.
-    pub has_losses: bool,
-}
+pub use request::{Recovered, Request};
 
 /// Keeps hubs and other recoveries out of a data folder while it lives.
 pub struct Lock {
@@ -127,7 +103,11 @@ pub fn check_has_log(config: &HubConfig) -> Result<()> {
 pub fn recover(config: &HubConfig, request: &Request, program: &Path, _lock: &Lock) -> Result<Recovered> {
     let data_dir = &config.data_dir;
     check_format(data_dir)?;
-    if check_finished(data_dir).is_ok() && !prepare(config, request, program)? {
+    if let Some(file) = &request.key_file {
+        let key = RecoveryKey::read(file).with_context(|| format!("--key-file {}", file.display()))?;
+        return archive::recover(config, request, &key);
+    }
+    if !data_dir.join(RECOVERY_FOLDER).exists() && !prepare(config, request, program)? {
         let mut report = "The log, the snapshot and the anchor are intact.\n".to_owned();
         if request.backup.is_some() || !request.peers.is_empty() {
             report += "No other source was used. `hubctl restore` adds a backup to the running server.\n";
@@ -202,18 +182,17 @@ fn prepare(config: &HubConfig, request: &Request, program: &Path) -> Result<bool
     let mut base = sources.base(plan, &stored, &mut report)?;
     rebuild_anchor(&sources, &mut base, request, &work.new.join(ANCHOR_FOLDER), &mut report)?;
     open_forums(&mut base, &request.open, &mut report)?;
+    base.state
+        .begin_archive_epoch(if plan == Plan::Keep { stored.next_index } else { 0 }, Io::system().now_ms());
     base.state.check_invariants()?;
 
-    let random = u128::from_be_bytes(Io::system().random_id()) as u64 | 1;
-    let [folder_id, group_id] =
-        [stored.identity.folder, base.group].map(|id| if id == 0 { random } else { id });
-    SiteNotes::of(&base.state, group_id).store(&work.new.join(ANCHOR_FOLDER))?;
-    let node = v1::HubNode { folder_id, group_id, ..config.own_node() };
-    let new = ConsensusConfig { data_dir: work.new.clone(), ..config.consensus() };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime
-        .block_on(stored::write(&new, &node, &base.state, stored.next_index + 1))
-        .context("cannot write the new log")?;
+    stored::install(
+        config,
+        &work.new,
+        &base.state,
+        (stored.identity.folder, base.group),
+        stored.next_index + 1,
+    )?;
     work.commit(&report.to_string()).context("cannot write into the data folder")?;
     Ok(true)
 }

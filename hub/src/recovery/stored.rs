@@ -14,8 +14,9 @@ use loop_hub_consensus::{
     config::ConsensusConfig,
     membership::{Folder, Identity, whose},
 };
+use loop_net::io::Io;
 use loop_proto::{
-    hub_folder::{LOG_FOLDER, SNAPSHOT_FOLDER},
+    hub_folder::{ANCHOR_FOLDER, LOG_FOLDER, SNAPSHOT_FOLDER},
     v1::{self, command::Body},
 };
 use loop_raft_store::{
@@ -31,7 +32,7 @@ use super::{
     log_reader::{self, copy_folder},
     plan::Log,
 };
-use crate::advice::cause;
+use crate::{advice::cause, config::HubConfig, site_notes::SiteNotes};
 
 /// What a hub's own files have.
 pub struct Stored {
@@ -171,8 +172,19 @@ pub fn read_snapshot(config: &ConsensusConfig, scratch: &Path) -> Result<Result<
     }
 }
 
+/// Writes a state into the data folder `new`, with the notes on its sites. `ids` are the folder's and the group's; 0: a new one.
+pub fn install(config: &HubConfig, new: &Path, state: &HubState, ids: (u64, u64), index: u64) -> Result<()> {
+    let random = u128::from_be_bytes(Io::system().random_id()) as u64 | 1;
+    let [folder_id, group_id] = [ids.0, ids.1].map(|id| if id == 0 { random } else { id });
+    SiteNotes::of(state, group_id).store(&new.join(ANCHOR_FOLDER))?;
+    let node = v1::HubNode { folder_id, group_id, ..config.own_node() };
+    let new = ConsensusConfig { data_dir: new.to_owned(), ..config.consensus() };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(write(&new, &node, state, index)).context("cannot write the new log")
+}
+
 /// Writes the log and the snapshot of a group that has only this hub, and whose history ends with `state` at entry `index`.
-pub async fn write(config: &ConsensusConfig, node: &v1::HubNode, state: &HubState, index: u64) -> Result<()> {
+async fn write(config: &ConsensusConfig, node: &v1::HubNode, state: &HubState, index: u64) -> Result<()> {
     let (hub, log) = (node.node_id, config.data_dir.join(LOG_FOLDER));
     // No other hub remembers a term, so they may begin again.
     let log_id = log_id_from_proto(&v1::LogId { term: 1, node_id: hub, index });

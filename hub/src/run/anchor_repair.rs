@@ -70,7 +70,9 @@ pub async fn adopt_secret(log: &AgreedLog, hub: HubId, secret: &PeerSecret, has_
 }
 
 fn is_only_peer(state: &HubState, anchor: PeerId) -> bool {
-    state.peers().all(|peer| peer.id == anchor || peer.state == PeerState::Removed)
+    state
+        .peers()
+        .all(|peer| peer.id == anchor || peer.state == PeerState::Removed || state.is_archive_only(peer.id))
 }
 
 fn has_only_copy(state: &HubState, anchor: PeerId) -> bool {

@@ -50,7 +50,8 @@ pub fn welcome(
          dashboard  http://{operators}/ (log in with the token in {dir}/{ADMIN_TOKEN_FILE})\n\
          embed      <script src=\"{origin}/embed.js\" data-forum=\"my-site\" async></script>\n\
          sites      {origin}/sites (a chat with an owner and moderators)\n\
-         manage     hubctl --data-dir {dir} status\n"
+         manage     hubctl --data-dir {dir} status\n\
+         archive    hubctl --data-dir {dir} archive on (a peer and one key then bring this server back)\n"
     );
     let mut waiting = Some(format!("Visitors wait for a restore: hubctl --data-dir {dir} restore BACKUP\n"));
     Ok(Some(async move {

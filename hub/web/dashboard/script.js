@@ -299,7 +299,8 @@ function moved({ hub, readers, kept, refused }) {
     : [];
 }
 
-function showOutbox({ outbox, backup_age_ms: age }) {
+function showOutbox({ outbox, backup_age_ms: age, cost_of_loss: cost }) {
+  say('loss', cost ? `${cost[0].toUpperCase()}${cost.slice(1).replaceAll('`', '')}.` : '');
   const waiting = outbox && `${count(outbox.for_mail, 'notification')} for mail and ${outbox.for_webhooks.toLocaleString()} for webhooks are waiting.`;
   say('mail', outbox ? `${outbox.sends_mail ? 'This hub has a mail server.' : 'This hub sends no mail, because it has no --smtp-url.'} ${waiting}` : '');
   say('backup', age === null ? 'No verified backup is known. Make one with hubctl backup.' : `The last verified backup is ${lasting(age)} old.`);

@@ -6,25 +6,33 @@ use bytes::Bytes;
 use loop_proto::content::ContentHash;
 
 use super::{
+    archive::Archive,
     begun_files::BegunFiles,
     content_store::{self, ContentStore},
     decode::{ContentPart, ContentPiece},
     static_files::StaticFiles,
 };
 
-/// Both places. Cheap to clone.
+/// The places of files. Cheap to clone.
 #[derive(Clone)]
 pub struct Content {
     /// What hubs have had kept here.
     pub store: Arc<ContentStore>,
+    /// The copy of the hubs' archive.
+    pub archive: Arc<Archive>,
     /// The volunteer's own folder.
     pub folder: Option<StaticFiles>,
 }
 
 impl Content {
     /// Of these places.
-    pub fn new(store: ContentStore, folder: Option<StaticFiles>) -> Self {
-        Self { store: Arc::new(store), folder }
+    pub fn new(store: ContentStore, archive: Archive, folder: Option<StaticFiles>) -> Self {
+        Self { store: Arc::new(store), archive: Arc::new(archive), folder }
+    }
+
+    /// What the store and the archive take on disk.
+    pub fn bytes(&self) -> u64 {
+        self.store.bytes() + self.archive.bytes()
     }
 
     /// A piece of a file, if the whole file is here with the right hash. `begun`: those of which whoever asks has had a piece. Waits for

@@ -5,7 +5,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs::{self, DirBuilder, File, OpenOptions},
     io::{self, Read},
-    ops::RangeBounds,
+    ops::{Bound, RangeBounds},
     os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt},
     path::{Path, PathBuf},
     sync::atomic::{AtomicU64, Ordering},
@@ -162,6 +162,12 @@ impl ContentStore {
             return Ok(false);
         }
         self.finish(&mut inside, hash, size).map(|()| true)
+    }
+
+    /// The file with the next higher hash; without one, the first.
+    pub fn next_after(&self, hash: Option<ContentHash>) -> Option<ContentHash> {
+        let above = (hash.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+        self.inside.lock().whole.range(above).next().map(|(hash, _)| *hash)
     }
 
     /// Puts a whole file there.

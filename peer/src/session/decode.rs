@@ -94,6 +94,8 @@ pub enum Wanted {
     Keep(ContentPiece),
     /// What a plugin's script says.
     Plugin(v1::PluginCall),
+    /// Something of the archive.
+    Archive(v1::ArchiveCall),
     /// Something a newer hub knows and this peer does not.
     Unknown,
 }
@@ -250,6 +252,7 @@ pub fn read(asked: v1::RowsRequest) -> Result<Read, Malformed> {
         Some(v1::rows_request::Kind::IndexCheck(check)) => {
             Wanted::IndexCheck(ForumId::new(check.forum_id).ok_or(Malformed("no forum is to be checked"))?)
         }
+        Some(v1::rows_request::Kind::Archive(call)) => Wanted::Archive(call),
         Some(v1::rows_request::Kind::Plugin(call)) if is_plugin_call(&call) => Wanted::Plugin(call),
         Some(v1::rows_request::Kind::Plugin(_)) | None => Wanted::Unknown,
     };

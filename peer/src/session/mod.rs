@@ -1,6 +1,7 @@
 //! A peer's life with the hubs: joins once, then holds a work stream to one of them, over and over.
 //! Owns which hub, when, and what is kept between connections. Never knows rows, nor what a request means.
 
+mod archive;
 mod audits;
 mod begun_files;
 mod content;
@@ -10,6 +11,7 @@ mod departures;
 mod download;
 mod driver;
 mod finding;
+mod forgotten;
 mod gauge;
 mod giving;
 mod hubs;
@@ -20,6 +22,7 @@ mod outbox;
 mod parts;
 mod peer;
 mod renewal;
+mod rescue;
 mod rows;
 mod scrubbing;
 pub(crate) mod secured;
@@ -81,11 +84,11 @@ use work::{Ended, Worker};
 
 /// Work streams that break before a single record, in a row, after which records are polled instead.
 const EARLY_BREAKS_MAX: u32 = 3;
-const CAPABILITIES: [v1::Capability; 7] = {
+const CAPABILITIES: [v1::Capability; 8] = {
     use v1::Capability::{
-        CompleteText, DraftedWrites, IndexCheck, KeptInPages, NormalizedSearch, Scrub, SearchIndex,
+        Archive, CompleteText, DraftedWrites, IndexCheck, KeptInPages, NormalizedSearch, Scrub, SearchIndex,
     };
-    [KeptInPages, NormalizedSearch, CompleteText, DraftedWrites, Scrub, SearchIndex, IndexCheck]
+    [KeptInPages, NormalizedSearch, CompleteText, DraftedWrites, Scrub, SearchIndex, IndexCheck, Archive]
 };
 /// Refusals in a row that only a person can end, after which it asks seldom. One may be a hub's error, for a moment.
 const REFUSED_MAX: u32 = 3;
@@ -186,7 +189,8 @@ impl Session {
         let signer = Arc::new(signing_key::load_or_make(&self.config.data_dir, &fresh)?);
         let departures = Arc::<Departures>::default();
         let store = ContentStore::open(&self.config.data_dir, self.config.content_bytes);
-        let content = Content::new(store.map_err(PeerError::Content)?, folder);
+        let archive = archive::Archive::open(&self.config.data_dir).map_err(PeerError::Content)?;
+        let content = Content::new(store.map_err(PeerError::Content)?, archive, folder);
         let space = Arc::new(Space::new(&self.config, &self.io));
         let (backed, left) = (Arc::clone(&backend), Arc::clone(&space));
         let signs = Arc::clone(&signer);
@@ -370,6 +374,11 @@ impl Session {
             opened = opening => opened,
         };
         let stream = match opened {
+            Ok(Ok(stream)) if stream.welcome.is_rescue => {
+                shutdown.run_until_cancelled(rescue::serve(&peer.reader, stream)).await;
+                self.hubs.worked();
+                return Ok(Went::Well);
+            }
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) if error.is_copy() || error.is_unknown() => {
                 let why = match error.is_copy() {
@@ -410,10 +419,10 @@ impl Session {
         cursor: u64,
         broken: &mut mpsc::Receiver<String>,
     ) -> Result<Went, PeerError> {
-        let trimmed_through = stream.welcome.trimmed_through;
-        if trimmed_through > cursor {
+        if stream.welcome.trimmed_through > cursor {
+            let welcome = stream.welcome.clone();
             drop(stream);
-            return self.start_over(peer, hub, cursor, trimmed_through).await;
+            return self.start_over(peer, hub, cursor, &welcome).await;
         }
         peer.mark.clear().map_err(PeerError::Checkpoints)?;
         let since = Instant::now();
@@ -431,8 +440,9 @@ impl Session {
         peer: &mut Peer,
         hub: &HubAddr,
         cursor: u64,
-        trimmed_through: u64,
+        welcome: &v1::Welcome,
     ) -> Result<Went, PeerError> {
+        let trimmed_through = welcome.trimmed_through;
         tracing::warn!(
             cursor,
             trimmed_through,
@@ -442,7 +452,7 @@ impl Session {
         let attempt = tokio::select! {
             biased;
             () = shutdown.cancelled() => return Ok(Went::Well),
-            attempt = start_over::attempt(peer, trimmed_through, &shutdown) => attempt,
+            attempt = start_over::attempt(peer, welcome, &shutdown) => attempt,
         };
         match attempt {
             Attempt::Done => {

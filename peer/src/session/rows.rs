@@ -186,18 +186,28 @@ impl Reader {
     async fn answer_content(&self, id: u64, wanted: Wanted, begun: &Arc<BegunFiles>, outbox: &Outbox) {
         let content = self.content.clone();
         let found = match wanted {
+            Wanted::Archive(call) => return self.answer_archive(id, call, outbox).await,
             Wanted::Part(part) => {
                 let begun = Arc::clone(begun);
                 let bytes = self.blocking.run(move || content.part(&part, &begun)).await.flatten();
                 bytes.map(|content| v1::RowsReply { id, content, ..Default::default() })
             }
-            Wanted::Keep(piece) if self.has_room(piece.size) => {
+            Wanted::Keep(piece) if piece.size < self.room() => {
                 let kept = self.blocking.run(move || content.keep(&piece)).await.flatten();
                 kept.map(|kept| v1::RowsReply { id, kept, ..Default::default() })
             }
             _ => None,
         };
         self.reply(id, found, outbox).await;
+    }
+
+    /// Carries out a call to the archive, and answers it.
+    pub async fn answer_archive(&self, id: u64, call: v1::ArchiveCall, outbox: &Outbox) {
+        let (archive, room) = (self.content.archive.clone(), self.room());
+        let answer = self.blocking.run(move || archive.answer(call, room)).await.flatten();
+        let reply =
+            answer.map(|answer| v1::RowsReply { id, archive: Some(answer.into()), ..Default::default() });
+        self.reply(id, reply, outbox).await;
     }
 
     /// What scripts of the volunteer's own say is of no position of the log either.
@@ -208,10 +218,8 @@ impl Reader {
     }
 
     /// Within what the volunteer gives of the disk as a whole, and what is left of it; the store has a bound of its own.
-    fn has_room(&self, size: u64) -> bool {
-        let used = self.backend.disk_bytes().saturating_add(self.content.store.bytes());
-        let given = self.space.limits.disk_bytes;
-        (given == 0 || used.saturating_add(size) <= given) && self.space.has_room_for(size)
+    fn room(&self) -> u64 {
+        self.space.room(self.backend.disk_bytes().saturating_add(self.content.bytes()))
     }
 
     fn unless_broken(&self, found: Result<Option<v1::RowsReply>, BackendError>) -> Option<v1::RowsReply> {

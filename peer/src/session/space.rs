@@ -54,6 +54,14 @@ impl Space {
         !self.is_short() && (self.disk)(&self.folder).is_none_or(is_left)
     }
 
+    /// How many bytes may be added to the `used` ones.
+    pub fn room(&self, used: u64) -> u64 {
+        let given = if self.limits.disk_bytes == 0 { u64::MAX } else { self.limits.disk_bytes };
+        let left = |DiskSpace { total, free }| free.saturating_sub(self.limits.kept_free(total));
+        let left = if self.is_short() { 0 } else { (self.disk)(&self.folder).map_or(u64::MAX, left) };
+        left.min(given.saturating_sub(used))
+    }
+
     /// Whether there are so many bytes at all.
     pub fn fits(&self, bytes: u64) -> bool {
         (self.disk)(&self.folder).is_none_or(|disk| disk.free >= bytes)

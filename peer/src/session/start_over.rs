@@ -3,7 +3,8 @@
 
 use std::{io, sync::Arc};
 
-use loop_proto::ids::ForumId;
+use anyhow::Context;
+use loop_proto::{ids::ForumId, v1};
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -29,7 +30,7 @@ pub enum Attempt {
 }
 
 /// Gets the directory and installs it. Everything fetched so far survives a failure; nothing else is changed by one.
-pub(super) async fn attempt(peer: &mut Peer, trimmed_through: u64, shutdown: &CancellationToken) -> Attempt {
+pub(super) async fn attempt(peer: &mut Peer, welcome: &v1::Welcome, shutdown: &CancellationToken) -> Attempt {
     let part = peer.transfer.folder.part(DIRECTORY);
     let header = match peer.transfer.fetch(DIRECTORY, &Arc::default()).await {
         Ok(header) => header,
@@ -37,9 +38,14 @@ pub(super) async fn attempt(peer: &mut Peer, trimmed_through: u64, shutdown: &Ca
         Err(Failure::Damaged) => return Attempt::Failed("what came is not what was promised".into()),
         Err(Failure::Refused(reason)) => return Attempt::Failed(format!("{reason:?}")),
     };
-    if header.cursor < trimmed_through {
+    if header.cursor < welcome.trimmed_through {
         let _ = part.remove();
         return Attempt::Failed("the copy of the users is older than what the hubs still have".into());
+    }
+    if let Some(recovery) = welcome.forgotten
+        && let Err(error) = keep_forgotten(peer, recovery).await
+    {
+        return Attempt::Failed(format!("cannot keep what the hubs have forgotten: {error}"));
     }
     let missing_from = peer.backend.durable_cursor() + 1;
     match peer.mark.set(missing_from) {
@@ -77,6 +83,13 @@ pub(super) async fn attempt(peer: &mut Peer, trimmed_through: u64, shutdown: &Ca
         "started over: all users are here; forums that were written to meanwhile come again from other peers"
     );
     Attempt::Done
+}
+
+async fn keep_forgotten(peer: &Peer, recovery: v1::Recovery) -> anyhow::Result<()> {
+    let (archive, backend) = (peer.reader.content().archive.clone(), peer.backend.clone());
+    let kept =
+        peer.transfer.io.blocking.run(move || archive.forgotten.keep_lost_end(&*backend, &recovery)).await;
+    kept.context("the process is ending")?
 }
 
 /// Stops copies on their way: they miss what the cursor is about to jump over, and the hubs invite anew. What is here of those forums

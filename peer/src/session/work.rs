@@ -432,15 +432,17 @@ impl<'a> Worker<'a> {
     }
 
     fn disk_bytes_now(&self) -> u64 {
-        self.peer.backend.disk_bytes().saturating_add(self.peer.reader.content().store.bytes())
+        self.peer.backend.disk_bytes().saturating_add(self.peer.reader.content().bytes())
     }
 
     async fn send_status(&mut self) -> Step {
         let replica = self.peer.driver.replica();
         let count = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
         // In this order, so that a scrub is never reported with the leftovers from before it.
-        let (scrubbed_as_of_ms, leftovers) =
+        let (scrubbed_as_of_ms, mut leftovers) =
             (self.peer.scrubbing.as_of_ms(), self.peer.scrubbing.leftovers());
+        leftovers
+            .extend(self.peer.reader.content().archive.forgotten.exists().then_some(v1::Leftover::Forgotten));
         let status = v1::PeerStatus {
             cursor: self.peer.backend.durable_cursor(),
             executing: count(replica.unexecuted() + self.reads.count()),

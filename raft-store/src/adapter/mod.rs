@@ -3,6 +3,7 @@
 //! Owns the one copy of the agreed state and who may look at it when. Never holds a business rule: what a command
 //! means is the machine's matter.
 
+mod backlog;
 mod log_bytes;
 mod snapshot_data;
 mod snapshot_file;
@@ -19,12 +20,14 @@ use std::{
     vec,
 };
 
+use bytes::Bytes;
 use futures::{FutureExt, Stream, StreamExt};
+use loop_proto::v1;
 use openraft::{
     EntryPayload, OptionalSend, RaftSnapshotBuilder,
     storage::{ApplyResponder, EntryResponder, RaftStateMachine},
 };
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use tokio::{
     sync::{Notify, watch},
     time::Instant,
@@ -35,7 +38,11 @@ pub use self::{
     snapshot_inbox::{Incoming, SnapshotInbox},
 };
 
-use self::{log_bytes::LogBytes, snapshot_file::SnapshotFile};
+use self::{
+    backlog::{Backlog, Effect},
+    log_bytes::LogBytes,
+    snapshot_file::SnapshotFile,
+};
 use crate::{
     log_store::{
         Sink,
@@ -90,6 +97,8 @@ struct Held {
     hub: HubState,
     last_applied: Option<LogId>,
     membership: StoredMembership,
+    /// Shared, so that the copy for a snapshot costs nothing.
+    backlog: Arc<Mutex<Backlog>>,
 }
 
 impl Held {
@@ -97,7 +106,9 @@ impl Held {
     fn read(snapshot: &Snapshot, known: u32) -> Result<Self, BadSnapshot> {
         let Snapshot { meta, snapshot: data } = snapshot.clone();
         let hub = snapshot::read(&mut data.reader(), data.size(), known)?;
-        Ok(Self { hub, last_applied: meta.last_log_id, membership: meta.last_membership })
+        let backlog =
+            Arc::new(Backlog::after(meta.last_log_id.map_or(0, |id| id.index()), hub.now().0).into());
+        Ok(Self { hub, last_applied: meta.last_log_id, membership: meta.last_membership, backlog })
     }
 
     fn meta(&self) -> SnapshotMeta {
@@ -131,6 +142,28 @@ impl StateReader {
     pub fn copy(&self) -> (HubState, u64) {
         let held = self.shared.read();
         (held.hub.clone(), held.index())
+    }
+
+    /// The same with all that the archive notes of that entry.
+    pub fn copy_with_position(&self) -> (HubState, v1::LogPosition) {
+        let held = self.shared.read();
+        (held.hub.clone(), held.backlog.lock().end)
+    }
+
+    /// That position alone.
+    pub fn position(&self) -> v1::LogPosition {
+        self.shared.read().backlog.lock().end
+    }
+
+    /// The last entry that may have changed which forums and files belong in the archive.
+    pub fn placed_index(&self) -> u64 {
+        self.shared.read().backlog.lock().placed_index
+    }
+
+    /// The commands of the entries between these two, with empty ones for entries that have none. `None`: they are no longer kept, or
+    /// `after` is of another history. They are kept only while the archive is on.
+    pub fn commands_between(&self, after: &v1::LogPosition, through: u64) -> Option<Vec<Bytes>> {
+        self.shared.read().backlog.lock().between(after, through)
     }
 
     /// The newest Raft entry the state includes; 0 if none, or only the first.
@@ -217,7 +250,12 @@ impl Restored {
         let inbox = SnapshotInbox::new(dir.clone(), work);
         let snapshots = Arc::new(SnapshotFile::open(dir)?);
         let held = match snapshots.current() {
-            None => Held { hub: initial, last_applied: None, membership: StoredMembership::default() },
+            None => Held {
+                hub: initial,
+                last_applied: None,
+                membership: StoredMembership::default(),
+                backlog: Arc::default(),
+            },
             Some(current) => {
                 Held::read(&current, known).map_err(|error| match error.is_for_another_version() {
                     // Replaced, it would come back as the same version and be no better off.
@@ -330,6 +368,7 @@ fn apply_entry(
     known: u32,
     events: &mut Vec<Event>,
 ) -> Result<Reply, UnknownCommand> {
+    let (mut encoded, mut effect) = (Bytes::new(), Effect::Idle);
     let reply = match entry.payload {
         EntryPayload::Blank => Reply::default(),
         EntryPayload::Membership(membership) => {
@@ -337,12 +376,15 @@ fn apply_entry(
             Reply::default()
         }
         EntryPayload::Normal(proposal) => {
-            let applied = machine::apply_bytes(&mut held.hub, proposal.0, known)?;
+            let command = machine::read_command(proposal.0.clone(), known)?;
+            (encoded, effect) = (proposal.0, Effect::of(&command));
+            let applied = machine::apply_command(&mut held.hub, command);
             events.extend(applied.events);
             Reply(applied.outcome)
         }
     };
     held.last_applied = Some(entry.log_id);
+    held.backlog.lock().follow(&held.hub, held.index(), encoded, effect);
     Ok(reply)
 }
 

@@ -31,9 +31,11 @@ impl HubState {
         self.peers().filter(|peer| peer.is_trusted() && peer.state != PeerState::Removed)
     }
 
-    /// Whether there is another peer that is not removed.
+    /// Whether there is another peer that is not removed, and may get forums.
     pub fn has_volunteers(&self) -> bool {
-        self.peers().any(|peer| !peer.is_trusted() && peer.state != PeerState::Removed)
+        self.peers().any(|peer| {
+            !peer.is_trusted() && peer.state != PeerState::Removed && !self.is_archive_only(peer.id)
+        })
     }
 
     /// Whether a password confines its forum. That is the default in a group that has an anchor before it has a forum.

@@ -118,8 +118,10 @@ pub const MEMBERSHIPS: u32 = 25;
 pub const FAITHFUL_RESTORES: u32 = 25;
 /// From here on a switch to sites-only also closes Socket.IO.
 pub const CLOSED_REALTIME: u32 = 25;
+/// From here on there is the archive, with archive-only peers and recoveries.
+pub const ARCHIVE: u32 = 26;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 25;
+pub const KNOWN: u32 = 26;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;
@@ -265,8 +267,9 @@ const fn has_entry_of_faithful_restores(mut entries: &[v1::SiteEntry]) -> bool {
 }
 
 const fn of_backup_step(step: &v1::BackupStep) -> u32 {
-    use v1::backup_step::Step::{Drill, End, Tombstones};
+    use v1::backup_step::Step::{Archive, Drill, End, Tombstones};
     match &step.step {
+        Some(Archive(_)) => ARCHIVE,
         Some(Drill(_) | Tombstones(_)) => FAITHFUL_RESTORES,
         // A hub dates all of them, or none.
         Some(End(end)) if matches!(end.finished.as_slice(), [first, ..] if first.made_at_ms != 0) => {

@@ -300,7 +300,9 @@ impl HubState {
         let is_joining = move |forum: &Forum| forum.replica(peer).and_then(Replica::joining).is_some();
         let is_behind =
             move |forum: &Forum| forum.newest_facts >= first && !breakage::is_on(Breakage::GapForgotten);
-        self.forums_of(peer).filter(move |forum| is_behind(forum) || is_joining(forum))
+        // Nobody knows which forums the lost end of the log has changed.
+        let has_diverged = self.recovery_without(first.saturating_sub(1)).is_some();
+        self.forums_of(peer).filter(move |forum| has_diverged || is_behind(forum) || is_joining(forum))
     }
 
     /// Whether an operator has removed a peer, or there is none of that id.

@@ -35,6 +35,8 @@ pub struct Installation {
     arguments: String,
     folder: TempDir,
     preload: Option<PathBuf>,
+    /// The folder with the programs of another version.
+    programs: Option<PathBuf>,
     /// Where a hub serves browsers, as `http://host:port`.
     pub url: String,
 }
@@ -77,15 +79,14 @@ impl Installation {
 
     fn new(program: &'static str, arguments: String, url: String) -> Result<Self> {
         let folder = tempfile::Builder::new().prefix("loop-e2e-").tempdir()?;
-        Ok(Self { child: None, program, arguments, folder, preload: None, url })
+        Ok(Self { child: None, program, arguments, folder, preload: None, programs: None, url })
     }
 
     /// Starts it with these flags beside its own, and with those of its earlier starts.
     pub fn start(&mut self, flags: &str) -> Result<()> {
         self.arguments = format!("{} {flags}", self.arguments);
         let log = File::create(self.folder.path().join("log"))?;
-        let mut command = Command::new(LocalConfig::new("").binary(self.program)?);
-        command.args(self.arguments.split_whitespace()).arg("--data-dir").arg(self.data_dir());
+        let mut command = self.command("")?;
         command.envs(self.preload.iter().map(|library| ("LD_PRELOAD", library)));
         self.child = Some(command.stdout(log.try_clone()?).stderr(log).kill_on_drop(true).spawn()?);
         Ok(())
@@ -114,11 +115,21 @@ impl Installation {
         Ok(true)
     }
 
+    /// The program with its usual flags, and then `line`, which is split at blanks.
+    pub fn command(&self, line: &str) -> Result<Command> {
+        let other = self.programs.as_ref().map(|folder| folder.join(self.program));
+        let mut command = Command::new(other.map_or_else(|| LocalConfig::new("").binary(self.program), Ok)?);
+        command
+            .args(self.arguments.split_whitespace())
+            .arg("--data-dir")
+            .arg(self.data_dir())
+            .args(line.split_whitespace());
+        Ok(command)
+    }
+
     /// Runs a command of the program, such as `doctor`, after its usual flags; `line` is split at blanks.
     pub async fn run(&self, line: &str) -> Result<Said> {
-        let mut command = Command::new(LocalConfig::new("").binary(self.program)?);
-        command.args(self.arguments.split_whitespace()).arg("--data-dir").arg(self.data_dir());
-        let output = children::output(command.args(line.split(' '))).await?;
+        let output = children::output(&mut self.command(line)?).await?;
         let (out, err) = (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
         Ok(Said { code: output.status.code(), out, err })
     }
@@ -170,8 +181,14 @@ impl Installation {
 
     /// Invites a volunteer, and starts their peer.
     pub async fn add_volunteer(&self, owner: &str) -> Result<Self> {
-        let invited = self.done(&format!("invite --owner {owner}")).await?;
-        let mut peer = Self::new("loop-peer", format!("--name {owner}"), String::new())?;
+        self.add_peer(&format!("--owner {owner}"), &format!("--name {owner}"), None).await
+    }
+
+    /// The same with these flags for the invitation and for the peer, which may be one of other `programs`.
+    pub async fn add_peer(&self, invitation: &str, flags: &str, programs: Option<PathBuf>) -> Result<Self> {
+        let invited = self.done(&format!("invite {invitation}")).await?;
+        let mut peer = Self::new("loop-peer", flags.to_owned(), String::new())?;
+        peer.programs = programs;
         peer.start(&format!("--join-token {}", invited["join_code"].as_str().context("no code")?))?;
         Ok(peer)
     }

@@ -9,6 +9,7 @@ mod alerts;
 mod all_peers_away;
 mod anonymous;
 mod api;
+mod archive;
 mod backups;
 mod balance;
 mod bots;

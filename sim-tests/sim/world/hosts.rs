@@ -130,6 +130,11 @@ impl Machine {
     }
 }
 
+/// The key that opens the group's archive.
+pub fn recovery_key() -> loop_archive::RecoveryKey {
+    loop_archive::RecoveryKey::of_group(&GROUP_SECRET.to_owned().into())
+}
+
 /// How hubs are set up: how many replicas they want, how long they wait for peers, what they keep; less of everything
 /// than anybody would choose, so that things happen.
 #[derive(Clone, Copy, Debug)]

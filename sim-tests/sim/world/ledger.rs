@@ -79,6 +79,8 @@ struct Inner {
     is_drafting: bool,
     /// The position of the newest scrub.
     scrubbed_through: u64,
+    /// The whole state at each index of Raft's log, if a scenario has asked for that.
+    kept_states: Option<BTreeMap<u64, HubState>>,
 }
 
 impl Ledger {
@@ -96,6 +98,28 @@ impl Ledger {
     /// The group's feature level, and how many records it keeps at most.
     pub fn settings(&self) -> (u32, u64) {
         self.inner.lock().settings
+    }
+
+    /// Keeps all states from here on.
+    pub fn keep_states(&self) {
+        self.inner.lock().kept_states = Some(BTreeMap::new());
+    }
+
+    /// The kept state at this index of Raft's log.
+    pub fn state_at(&self, index: u64) -> Option<HubState> {
+        self.inner.lock().kept_states.as_ref()?.get(&index).cloned()
+    }
+
+    /// The last of those.
+    pub fn newest_state(&self) -> HubState {
+        self.inner
+            .lock()
+            .kept_states
+            .iter()
+            .flat_map(BTreeMap::values)
+            .next_back()
+            .cloned()
+            .expect("states are kept")
     }
 
     /// Whether the group takes drafts.
@@ -251,6 +275,9 @@ impl Ledger {
             let mut inner = self.inner.lock();
             inner.settings = (state.level(), state.bounds().records_max);
             inner.is_drafting = state.is_drafting();
+            if let Some(kept) = &mut inner.kept_states {
+                kept.entry(applied_index).or_insert_with(|| state.clone());
+            }
             inner.scrubbed_through =
                 inner.scrubbed_through.max(state.scrub().map_or(0, |scrub| scrub.through_record));
             // One that is behind knows less.

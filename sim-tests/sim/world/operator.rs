@@ -81,6 +81,8 @@ pub enum Order {
     },
     /// Let this peer hold confined forums.
     Entrust(u32),
+    /// Switch the archive on.
+    Archive,
     /// Switch drafting on or off.
     Drafting(bool),
     /// Have what was deleted out of all files within so many milliseconds.
@@ -143,6 +145,7 @@ impl Desk {
                 | Order::LiveCopies
                 | Order::Drafting(_)
                 | Order::EraseWithin(_)
+                | Order::Archive
         ));
         match order {
             Order::Move { forum, .. } => {
@@ -313,6 +316,7 @@ impl Operator {
             | Order::Entrust(_)
             | Order::Drafting(_)
             | Order::EraseWithin(_)
+            | Order::Archive
             | Order::Access { .. }
             | Order::SetIdsApart { .. } => Err(Status::not_found("no such forum")),
             Order::RemoveHub(node_id) => {
@@ -370,6 +374,14 @@ impl Operator {
                 entrusted: Some(true),
                 ..Default::default()
             }),
+            Order::Archive => {
+                let step = v1::ArchiveStep {
+                    step: Some(v1::archive_step::Step::KeyId(super::hosts::recovery_key().id())),
+                };
+                command::Body::BackupStep(Box::new(v1::BackupStep {
+                    step: Some(v1::backup_step::Step::Archive(step)),
+                }))
+            }
             Order::Drafting(is_on) => set_bound("drafting", is_on.into())?,
             Order::EraseWithin(ms) => set_bound("erase-within", ms)?,
             Order::Access { forum, read_only } => {

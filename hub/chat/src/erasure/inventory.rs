@@ -166,6 +166,7 @@ pub(crate) fn fate(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fat
         | Value::DeletedFile(_)
         | Value::FormerSite(_)
         | Value::LinkKey(_)
+        | Value::Archive(_)
         | Value::Restoration(_) => Fate::Keep,
     }
 }
@@ -307,6 +308,7 @@ pub(crate) fn describe(state: &HubState, entry: &Entry, user: u32) -> Option<(&'
         | Value::DeletedFile(_)
         | Value::FormerSite(_)
         | Value::LinkKey(_)
+        | Value::Archive(_)
         | Value::Restoration(_) => return None,
     };
     is_theirs.then(|| (kind, text.to_owned()))

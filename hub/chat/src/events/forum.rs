@@ -241,7 +241,8 @@ impl ForumFollower {
         let (group_id, key) = (self.group_id, self.key);
         let now = EventCursor::new(newest, forum, group_id);
         let cursor = self.cursor.unwrap_or(now);
-        let is_valid = are_rows_kept && cursor.leads_to(now);
+        let is_lost = log.read(|state| state.recovery_without(cursor.record).is_some());
+        let is_valid = are_rows_kept && !is_lost && cursor.leads_to(now);
         let look = |session: Session<'_>, view: &HubView<'_>| {
             let mut journal = MutexGuard::map(self.place.shared(), |shared| &mut shared.journal);
             log.read(|state| journal.update(state, (group_id, key), || people_of(view.window)));

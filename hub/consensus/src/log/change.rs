@@ -49,6 +49,18 @@ outcomes! {
     SignInUser => SessionUser,
 }
 
+impl Change for v1::archive_step::Step {
+    type Outcome = ();
+
+    fn into_body(self) -> command::Body {
+        v1::backup_step::Step::Archive(v1::ArchiveStep { step: Some(self) }).into_body()
+    }
+
+    fn outcome(_: outcome::Kind) -> Option<()> {
+        Some(())
+    }
+}
+
 impl Change for v1::backup_step::Step {
     type Outcome = ();
 

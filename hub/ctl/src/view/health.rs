@@ -23,6 +23,7 @@ view! {
         images_without_anchor: u64,
         pub(super) may_fail: Option<u32>,
         awaits_restore: bool,
+        cost_of_loss: String,
         pub(super) backup_age_ms: Option<u64>,
     }
 }

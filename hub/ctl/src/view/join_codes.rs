@@ -20,6 +20,10 @@ pub struct InviteView {
     /// The same for a camera, if that was asked for.
     #[serde(skip)]
     qr: Option<String>,
+    #[serde(skip)]
+    is_archive_only: bool,
+    #[serde(skip)]
+    lacks_archive: bool,
     #[serde(flatten)]
     info: CodeView,
 }
@@ -48,7 +52,13 @@ view! {
 
 impl From<v1::MakeJoinCodeReply> for InviteView {
     fn from(reply: v1::MakeJoinCodeReply) -> Self {
-        Self { join_code: reply.code, qr: None, info: reply.info.unwrap_or_default().into() }
+        Self {
+            join_code: reply.code,
+            qr: None,
+            is_archive_only: false,
+            lacks_archive: false,
+            info: reply.info.unwrap_or_default().into(),
+        }
     }
 }
 
@@ -56,6 +66,11 @@ impl InviteView {
     /// The same with a QR code. If not even one of the addresses has room in it, there is none.
     pub fn with_qr(self) -> Self {
         Self { qr: qr(&self.join_code), ..self }
+    }
+
+    /// The same with what there is to say about the archive.
+    pub fn with_archive(self, is_archive_only: bool, lacks_archive: bool) -> Self {
+        Self { is_archive_only, lacks_archive, ..self }
     }
 
     /// Whether nobody else can reach the hubs that it names. A hub that was only told to listen everywhere names no machine.
@@ -83,9 +98,15 @@ impl View for InviteView {
         let here = "Other machines cannot reach these addresses: give the hubs ones that they can, with --domain or --cluster.";
         let here = if self.stays_here() { width.wrap(here, 0) } else { String::new() };
         let qr = self.qr.as_deref().unwrap_or_default();
-        let truth = "Volunteers can read the forums that they hold, private messages too; `hubctl confine` keeps sites and forums from them.";
+        let truth = if self.is_archive_only {
+            "This machine gets the encrypted archive, and nothing that it could read."
+        } else {
+            "Volunteers can read the forums that they hold, private messages too; `hubctl confine` keeps sites and forums from them."
+        };
+        let advice = "The archive is off. After `hubctl archive on`, your peers and one key can bring back a lost server.";
+        let advice = if self.lacks_archive { width.wrap(advice, 0) } else { String::new() };
         let [first, next, truth] = [&first, &next, truth].map(|text| width.wrap(text, 0));
-        format!("{first}\n{}\n{qr}\n{next}{truth}{here}", self.join_code)
+        format!("{first}\n{}\n{qr}\n{next}{truth}{advice}{here}", self.join_code)
     }
 }
 

@@ -6,6 +6,7 @@
 mod mapping;
 
 mod accounts;
+mod archive;
 mod backup;
 mod blocked;
 mod bounds;
@@ -45,6 +46,7 @@ mod top;
 mod verify;
 
 pub use accounts::{AccountRemoved, AccountView, AccountsView};
+pub use archive::{ArchiveView, DiscardedView, DrillView, DrilledCopy, RecoveryKeyView};
 pub use backup::{BackupView, FilesKept, Kept, Missing, Verification};
 pub use blocked::{BlockedView, Lacking};
 pub use bounds::BoundsView;

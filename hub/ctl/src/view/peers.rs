@@ -61,6 +61,8 @@ view! {
         copied: bool,
         expired: bool,
         anchor_of_hub: Option<u64> = (peer.anchor_of != 0).then_some(peer.anchor_of),
+        /// It gets nothing but the encrypted archive.
+        archive_only: bool,
         files: u64,
     }
 }
@@ -112,6 +114,7 @@ impl PeerView {
     fn state(&self) -> String {
         match self.suspended_ms {
             0 if self.expired => "expired".to_owned(),
+            0 if self.archive_only && self.state == "paused" => "archive".to_owned(),
             0 => self.state.to_owned(),
             ms => format!("suspended, {} more", long(ms.next_multiple_of(1000))),
         }

@@ -34,6 +34,7 @@ pub fn summary(
         "sessions": status.sessions,
         // Nothing: no verified backup is known.
         "backup_age_ms": status.health.as_ref().and_then(|health| health.backup_age_ms),
+        "cost_of_loss": status.health.as_ref().map_or("", |health| &health.cost_of_loss),
         "outbox": status.outbox.map(|outbox| json!({
             "sends_mail": outbox.sends_mail,
             "for_mail": outbox.for_mail,

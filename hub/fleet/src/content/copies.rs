@@ -18,7 +18,9 @@ pub fn files_held(state: &HubState, peer: PeerId) -> u64 {
 pub fn short_of_copies(state: &HubState, peer: PeerId, wanted: usize) -> impl FnOnce() -> u64 + use<> {
     let others: BTreeSet<PeerId> = state
         .peers()
-        .filter(|other| other.id != peer && other.stays() && other.is_present())
+        .filter(|other| {
+            other.id != peer && other.stays() && other.is_present() && !state.is_archive_only(other.id)
+        })
         .map(|other| other.id)
         .collect();
     let trusted: BTreeSet<PeerId> = others.iter().copied().filter(|other| state.is_trusted(*other)).collect();

@@ -23,7 +23,7 @@ use tokio::{
     time::Instant,
 };
 
-use super::{aside::Aside, news::News, process::Process};
+use super::{archive_only, aside::Aside, news::News, process::Process};
 
 /// Kilobytes of records that may wait for a slow peer. Beyond it the peer's feed stands still: it reads the log from where
 /// it is, and holds on to nothing that the log has let go.
@@ -66,6 +66,7 @@ pub struct PeerConnection {
     pub capabilities: BTreeSet<v1::Capability>,
     /// It was asked for another secret, and has not answered.
     renews: AtomicBool,
+    is_archive_only: AtomicBool,
     since: Instant,
     /// When it last said something, milliseconds from `since` on.
     heard_ms: AtomicU64,
@@ -112,6 +113,7 @@ impl PeerConnection {
             hides_nothing: hello.hides_nothing,
             capabilities: hello.capabilities().collect(),
             renews: AtomicBool::new(false),
+            is_archive_only: AtomicBool::new(false),
             since: Instant::now(),
             heard_ms: AtomicU64::new(0),
             outgoing,
@@ -200,12 +202,22 @@ impl PeerConnection {
 
     /// Sends, waiting while the stream is full. An error: the stream is gone.
     pub async fn send(&self, kind: v1::hub_to_peer::Kind) -> Result<(), Gone> {
+        let Some(kind) = self.permitted(kind) else { return Ok(()) };
         self.outgoing.send(v1::HubToPeer { kind: Some(kind) }).await
     }
 
     /// Sends if there is room at once.
     pub fn try_send(&self, kind: v1::hub_to_peer::Kind) -> Result<(), Gone> {
-        self.outgoing.try_send_small(v1::HubToPeer { kind: Some(kind) })
+        self.outgoing.try_send_small(v1::HubToPeer { kind: Some(self.permitted(kind).ok_or(Gone)?) })
+    }
+
+    /// From here on it is sent nothing that it could read.
+    pub(crate) fn restrict_to_archive(&self) {
+        self.is_archive_only.store(true, Ordering::Relaxed);
+    }
+
+    fn permitted(&self, kind: v1::hub_to_peer::Kind) -> Option<v1::hub_to_peer::Kind> {
+        if self.is_archive_only.load(Ordering::Relaxed) { archive_only::filter(kind) } else { Some(kind) }
     }
 
     /// It has been greeted, and told which forums it holds.

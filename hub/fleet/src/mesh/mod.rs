@@ -2,6 +2,7 @@
 //!
 //! Soft state: never replicated, and made again after a restart. Only decisions taken from it are proposed.
 
+mod archive_only;
 mod aside;
 pub mod audits;
 pub mod company;
@@ -24,5 +25,5 @@ mod ways;
 
 pub use keep::LinkKeeper;
 pub use parts::Mesh;
-pub use serve::LinkService;
+pub use serve::{ARCHIVE_WITHIN, LinkService};
 pub use tell_traffic::tell_traffic;

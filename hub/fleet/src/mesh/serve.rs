@@ -28,6 +28,9 @@ use super::{
 /// Longest a passed-on request may take: as long as the rows of a window are waited for.
 const ROWS_WITHIN: Duration = Duration::from_secs(10);
 
+/// The same for a call to the archive, which may carry a batch of pieces over a slow line.
+pub const ARCHIVE_WITHIN: Duration = Duration::from_secs(60);
+
 type Outgoing = mpsc::Sender<Result<v1::LinkReply, Status>>;
 
 /// Serves links. Cheap to clone.
@@ -164,6 +167,7 @@ async fn answer(presence: Arc<Presence>, request: v1::LinkRows, tx: Outgoing) {
                 Some(v1::rows_request::Kind::IndexCheck(check)) => {
                     Duration::from_millis(check.within_ms.into())
                 }
+                Some(v1::rows_request::Kind::Archive(_)) => ARCHIVE_WITHIN,
                 _ => ROWS_WITHIN,
             };
             tokio::time::timeout(within, connection.rows(rows)).await.ok().and_then(Result::ok)

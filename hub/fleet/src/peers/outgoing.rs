@@ -82,9 +82,10 @@ async fn send_all(
     hello: &v1::Hello,
     access: Access,
 ) -> Result<Stop, Gone> {
-    let (peer, cursor) = (connection.peer, hello.cursor);
+    let peer = connection.peer;
+    let cursor = cx.log.read(|state| if state.is_archive_only(peer) { state.newest() } else { hello.cursor });
     // A peer may hold very many forums: they are gone through when the state is not locked any more.
-    let (greeting, mut holders) = cx.log.read(|state| (greet(cx, state), Holders::of(state, peer)));
+    let (greeting, mut holders) = cx.log.read(|state| (greet(cx, state, cursor), Holders::of(state, peer)));
     let withheld = (access == Access::ReadOnly).then(|| holders.withhold_tasks());
     let (mut told_hubs, mut renews_at) = (greeting.hubs.clone(), Instant::now());
     let mut beat = || next_heartbeat(cx, connection, &mut told_hubs, &mut renews_at);
@@ -281,13 +282,15 @@ async fn describe(connection: &PeerConnection, forum: v1::ForumState, in_parts: 
     Ok(())
 }
 
-fn greet(cx: &PeersContext, state: &HubState) -> v1::Welcome {
+fn greet(cx: &PeersContext, state: &HubState, cursor: u64) -> v1::Welcome {
     v1::Welcome {
         hub_id: cx.mesh.group.own_id(),
         heartbeat_ms: u32::try_from(cx.config.peer_heartbeat.as_millis()).unwrap_or(u32::MAX),
         trimmed_through: state.trimmed_through(),
         newest: state.newest(),
         hubs: hub_addrs(cx),
+        is_rescue: false,
+        forgotten: state.recovery_without(cursor).copied(),
     }
 }
 

@@ -45,6 +45,9 @@ impl PeerService for PeerGrpc {
         request: Request<v1::FetchCheckpointRequest>,
     ) -> Result<Response<Self::FetchCheckpointStream>, Status> {
         let peer = caller(&request)?;
+        if self.cx.log.read(|state| state.is_archive_only(peer)) {
+            return Err(Status::permission_denied("an archive-only peer gets no copies"));
+        }
         self.cx.transfer.fetch(peer, request.into_inner()).await.map(Response::new)
     }
 
@@ -87,6 +90,9 @@ impl PeerService for PeerGrpc {
         request: Request<v1::FetchTasksRequest>,
     ) -> Result<Response<v1::RecordBatch>, Status> {
         let (peer, request) = (caller(&request)?, request.into_inner());
+        if self.cx.log.read(|state| state.is_archive_only(peer)) {
+            return Ok(Response::new(v1::RecordBatch { records: Vec::new(), through: request.after }));
+        }
         let wait = match request.wait_ms {
             0 => POLL_WAIT_DEFAULT,
             ms => Duration::from_millis(ms.into()).min(POLL_WAIT_MAX),

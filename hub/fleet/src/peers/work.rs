@@ -62,6 +62,9 @@ pub(super) async fn accept(
     // Of its forums it may lack what it has missed. Until that is settled the log must not be given up for what it seems to have.
     let has = hello.missing_from.checked_sub(1).map_or(hello.cursor, |whole| whole.min(hello.cursor));
     let connection = PeerConnection::new(peer, serial, &hello, has, place, tx);
+    if cx.log.read(|state| state.is_archive_only(peer)) {
+        connection.restrict_to_archive();
+    }
     let version: String = hello.version.chars().filter(|c| !c.is_control()).take(32).collect();
     tracing::info!(%peer, cursor = hello.cursor, version, "a peer has connected");
     cx.mesh.presence.register(connection.clone());

@@ -59,6 +59,17 @@ impl Transfer {
         self.open_one_of(sources, &wanted, "an operator", place).await
     }
 
+    /// Gets a copy of all users. Nothing proves it right, so it comes from a trusted peer if one is connected.
+    pub async fn keep_users(&self) -> Result<CopyStream, Status> {
+        let (place, mut sources) = (self.relays.enter(0)?, source::with_users(self));
+        let through = self.log.read(|state| {
+            sources.sort_by_key(|(peer, _)| !state.is_trusted(*peer));
+            state.directory_newest()
+        });
+        let wanted = Wanted { invitation_id: through, ..Wanted::default() };
+        Ok(self.open_one_of(sources, &wanted, "the archive", place).await?.1)
+    }
+
     async fn open_one_of(
         &self,
         sources: Vec<Source>,

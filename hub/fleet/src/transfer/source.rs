@@ -34,11 +34,18 @@ pub(super) async fn choose(
     Ok(sources)
 }
 
-/// Any peer that has everything up to the trim point has all users.
-fn directory(transfer: &Transfer, caller: PeerId) -> Vec<Source> {
-    let trimmed = transfer.log.read(HubState::trimmed_through);
+/// Any peer that gets records, and has everything up to the trim point, has all users.
+pub(super) fn with_users(transfer: &Transfer) -> Vec<Source> {
     let mut sources = transfer.mesh.presence.everyone();
-    sources.retain(|(peer, at)| *peer != caller && at.cursor() >= trimmed);
+    transfer.log.read(|state| {
+        sources.retain(|(peer, at)| at.cursor() >= state.trimmed_through() && !state.is_archive_only(*peer));
+    });
+    sources
+}
+
+fn directory(transfer: &Transfer, caller: PeerId) -> Vec<Source> {
+    let mut sources = with_users(transfer);
+    sources.retain(|(peer, _)| *peer != caller);
     begin_elsewhere(&mut sources, caller, transfer.log.now());
     sources
 }
@@ -53,7 +60,7 @@ fn begin_elsewhere<T>(sources: &mut [T], caller: PeerId, now: HubTime) {
 }
 
 /// Peers that can give an operator a forum's copy, and the record that it must contain; `None`: there is no such forum. A copy that was
-/// never compared with another one comes last: it may be anything. Of the others, who has least to do is first.
+/// never compared with another one comes last: it may be anything. Of the others, trusted peers are first, and then who has least to do.
 pub(super) fn to_keep(transfer: &Transfer, forum: ForumId) -> Option<(u64, Vec<Source>)> {
     let (through, serving, compared) = transfer.log.read(|state| {
         let forum = state.forum(forum)?;
@@ -68,7 +75,10 @@ pub(super) fn to_keep(transfer: &Transfer, forum: ForumId) -> Option<(u64, Vec<S
     let suspected_at = |peer: PeerId| {
         cases.iter().find(|seen| (seen.case.peer, seen.case.forum) == (peer, forum.get())).map(|seen| seen.at)
     };
-    sources.sort_by_key(|(peer, at)| (suspected_at(*peer), !compared.contains(peer), at.load(), *peer));
+    let is_trusted = |peer| transfer.log.read(|state| state.is_trusted(peer));
+    sources.sort_by_cached_key(|(peer, at)| {
+        (suspected_at(*peer), !compared.contains(peer), !is_trusted(*peer), at.load(), *peer)
+    });
     Some((through, sources))
 }
 

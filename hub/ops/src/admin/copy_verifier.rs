@@ -33,9 +33,9 @@ impl Expected {
         chunks: CopyStream,
         refuse: impl FnOnce(String) -> Status + Send + 'static,
     ) -> CopyStream {
-        let (sender, waiting) = mpsc::channel(CHUNKS_WAITING_MAX);
-        let verdict =
-            tokio::task::spawn_blocking(move || self.verify(ChunkReader { waiting, current: Bytes::new() }));
+        let (sender, mut waiting) = mpsc::channel(CHUNKS_WAITING_MAX);
+        let bytes = ChunkReader::new(std::iter::from_fn(move || waiting.blocking_recv().map(Ok)));
+        let verdict = tokio::task::spawn_blocking(move || self.read(bytes, &mut |_| Ok(())));
         let next = async |state: Option<(CopyStream, mpsc::Sender<Bytes>)>| {
             let (mut chunks, sender) = state?;
             let chunk = chunks.next().await?;
@@ -48,28 +48,36 @@ impl Expected {
         };
         let end = stream::once(async move {
             match verdict.await {
-                Ok(verdict) => verdict.err().map(|why| Err(refuse(why))),
+                Ok(verdict) => {
+                    verdict.unwrap_or_else(|error| Some(error.to_string())).map(|why| Err(refuse(why)))
+                }
                 Err(error) => Some(Err(Status::internal(error.to_string()))),
             }
         });
         stream::unfold(Some((chunks, sender)), next).chain(end.filter_map(std::future::ready)).boxed()
     }
 
-    fn verify(&self, bytes: impl Read) -> Result<(), String> {
+    /// Passes on the rows, and says what is wrong with the messages among them. Fails if the bytes are no copy of the forum.
+    pub fn read(
+        &self,
+        bytes: impl Read,
+        visit: &mut dyn FnMut(&Kind) -> io::Result<()>,
+    ) -> io::Result<Option<String>> {
         let (mut digester, mut batch, mut has_forum) = (Digester::default(), Vec::new(), false);
         let (mut after, mut last, mut wrong) = (0, 0, 0);
         let count = |rows: &[_], ids| {
             self.known.as_ref().map_or(0, |(before, now)| count_wrong([before, now], rows, ids))
         };
         for row in read_checkpoint(bytes, self.header.forum_id) {
-            let row = row.map_err(|error| error.to_string())?;
+            let row = row?;
+            visit(&row)?;
             match &row {
                 Kind::ForumStored(row) if row.passcode.eq_ignore_ascii_case(&self.key.to_hex()) => {
                     has_forum = true
                 }
-                Kind::ForumStored(_) => return Err("it has the name of another forum".to_owned()),
+                Kind::ForumStored(_) => return Err(io::Error::other("it has the name of another forum")),
                 Kind::MessageStored(row) if row.id <= last => {
-                    return Err("its messages are out of order".to_owned());
+                    return Err(io::Error::other("its messages are out of order"));
                 }
                 Kind::MessageStored(row) => {
                     if batch.len() == BATCH_ROWS {
@@ -84,27 +92,33 @@ impl Expected {
             digester.add(row);
         }
         match wrong + count(&batch, (after, u32::MAX)) {
-            0 if !has_forum => Err("it lacks the forum's own row".to_owned()),
+            0 if !has_forum => Err(io::Error::other("it lacks the forum's own row")),
             0 if digester.finish().sha256[..] != self.header.digest[..] => {
-                Err("its rows do not have the announced digest".to_owned())
+                Err(io::Error::other("its rows do not have the announced digest"))
             }
-            0 => Ok(()),
-            wrong => Err(format!("{wrong} of its messages are missing, altered or deleted")),
+            0 => Ok(None),
+            wrong => Ok(Some(format!("{wrong} of its messages are missing, altered or deleted"))),
         }
     }
 }
 
 /// The chunks as a blocking reader.
-struct ChunkReader {
-    waiting: mpsc::Receiver<Bytes>,
+pub(super) struct ChunkReader<I> {
+    chunks: I,
     current: Bytes,
 }
 
-impl Read for ChunkReader {
+impl<I> ChunkReader<I> {
+    pub const fn new(chunks: I) -> Self {
+        Self { chunks, current: Bytes::new() }
+    }
+}
+
+impl<I: Iterator<Item = io::Result<Bytes>>> Read for ChunkReader<I> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.current.is_empty() {
-            let Some(next) = self.waiting.blocking_recv() else { return Ok(0) };
-            self.current = next;
+            let Some(next) = self.chunks.next() else { return Ok(0) };
+            self.current = next?;
         }
         (&mut self.current).reader().read(buffer)
     }

@@ -91,6 +91,7 @@ fn peer_info(
         requests: status.requests,
         joining,
         sole_copies,
+        archive_only: state.is_archive_only(peer.id),
         anchor_of: peer.anchor_of.map_or(0, HubId::get),
         files: files_held(state, peer.id),
         // What the log knows of it is a moment old: who is here is not away.

@@ -6,6 +6,7 @@
 
 mod accounts;
 mod anchors;
+mod archive;
 mod backups;
 mod bounds;
 mod changes;
@@ -39,6 +40,7 @@ mod sites;
 mod verify;
 mod waits_for;
 
+pub use archive::run_archive;
 pub use check_schedule::run_checks;
 pub use context::AdminContext;
 pub use desk::desk;

@@ -9,7 +9,7 @@ use loop_proto::v1::{
 use tonic::{Request, Response, Status, Streaming, service::Routes};
 
 use super::{
-    accounts, backups, bounds,
+    accounts, archive, backups, bounds,
     changes::{self, caught_up},
     checks, clock, content,
     context::AdminContext,
@@ -75,6 +75,7 @@ dispatch! { |cx, call|
     list_tombstones(ListTombstonesRequest) -> TombstonePage =
         backups::tombstones(for_page(cx, call.get_ref().after.is_none()).await, call.get_ref().after);
     note_backup(NoteBackupRequest) -> NoteBackupReply = backups::note(cx).await?;
+    manage_archive(ArchiveRequest) -> ArchiveReply = archive::manage(cx, &call).await?;
     list_held_back(ListHeldBackRequest) -> ListHeldBackReply = limits::list(cx, call.get_ref());
     list_evidence(ListEvidenceRequest) -> ListEvidenceReply = evidence::list(cx);
     change_peer_state(ChangePeerStateRequest) -> ChangePeerStateReply =

@@ -4,6 +4,7 @@
 //! Owns what this hub has seen of that. Soft state: every hub has its own, none of it is in the log, and nothing is
 //! decided from it.
 
+mod archive;
 mod backups;
 mod below;
 mod census;

@@ -27,9 +27,6 @@ use crate::usage;
 /// Overdue tasks that one report looks at. Forums whose peers are all away may have many.
 const OVERDUE_TASKS_MAX: usize = 1024;
 
-const ONE_COPY: &str = "there is one copy of everything, on one machine: save it with `hubctl backup DIR`, or add machines with \
-                        `hubctl invite` and `hubctl hub invite`";
-
 fn without_plugins(sample: &Sample) -> Option<String> {
     let named: Vec<String> = sample.forums.iter().map(ToString::to_string).collect();
     let (first, count) = (named.first()?, sample.count);
@@ -84,6 +81,7 @@ impl Health {
             self.log.read(|state| clock::add_to(&mut report, state, clocks));
         }
         self.damage.lock().add_to(&mut report);
+        self.add_archive(&mut report);
         self.add_backups(&mut report);
         report.problems.splice(..0, self.anchor_problem.lock().clone());
         gauges::set_problems(&report);
@@ -119,9 +117,7 @@ impl Health {
             );
             report.problems.insert(urgent, problem);
         }
-        let is_alone = self.log.read(has_only_anchor);
         let notes = [
-            is_alone.then(|| ONE_COPY.to_owned()),
             (forums + images > 0).then(|| {
                 format!(
                     "{forums} forums and {images} images or files have no copy on an anchor that is connected, so they depend on \
@@ -154,9 +150,14 @@ impl Health {
             (metrics.current_leader, voters)
         };
         let walked = self.walked();
-        let present = self.mesh.presence.everyone();
+        // Archive-only peers serve nothing.
+        let mut present = self.mesh.presence.everyone();
+        self.log.read(|state| present.retain(|(peer, _)| !state.is_archive_only(*peer)));
         let (peers, copies, log_ms, has_room, recognised_ms, takes_forums) = self.log.read(|state| {
-            let joined = state.peers().filter(|peer| peer.state != PeerState::Removed).count();
+            let joined = state
+                .peers()
+                .filter(|peer| peer.state != PeerState::Removed && !state.is_archive_only(peer.id))
+                .count();
             let copies = walked.map(|walked| copies(&walked, state));
             let takes_forums = present.iter().any(|(peer, at)| {
                 let held = state.holdings(*peer).replicas;
@@ -229,7 +230,7 @@ impl Health {
 }
 
 fn has_only_anchor(state: &HubState) -> bool {
-    let mut staying = state.peers().filter(|peer| peer.stays());
+    let mut staying = state.peers().filter(|peer| peer.stays() && !state.is_archive_only(peer.id));
     staying.next().is_some_and(Peer::is_anchor) && staying.next().is_none()
 }
 

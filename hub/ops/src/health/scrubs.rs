@@ -25,15 +25,21 @@ impl Health {
         let hubs = hubs.map(|id| format!("h{id}")).collect();
         let mut progress =
             v1::ScrubProgress { as_of_ms, deletions: deletions as u32, hubs, ..Default::default() };
+        let archives = self.archive_copies();
         for (peer, registered_ms, label) in peers {
             let Some(at) = self.mesh.presence.find(peer) else {
                 progress.away.push(label);
                 continue;
             };
             let status = at.status().unwrap_or_default();
-            if !at.can(v1::Capability::Scrub) {
+            // A copy that had no room for its first generation is empty.
+            let is_empty =
+                |copy: &v1::ArchiveCopy| copy.at_ms == 0 && copy.condition() == v1::ArchiveCondition::NoRoom;
+            let archive = archives.iter().find(|copy| copy.peer_id == peer.get() && !is_empty(copy));
+            let has_old_archive = archive.is_some_and(|copy| copy.scrubbed_as_of_ms < as_of_ms);
+            if !at.can(v1::Capability::Scrub) || has_old_archive && !at.can(v1::Capability::Archive) {
                 progress.too_old.push(label);
-            } else if status.scrubbed_as_of_ms.max(registered_ms) < as_of_ms {
+            } else if has_old_archive || status.scrubbed_as_of_ms.max(registered_ms) < as_of_ms {
                 progress.peers.push(label);
             } else if status.has_leftovers {
                 let unnamed = status.leftovers().next().is_none().then_some(v1::Leftover::Unspecified);
@@ -95,6 +101,7 @@ const fn store_and_remedy(kind: v1::Leftover) -> &'static str {
         v1::Leftover::Forum => {
             "a forum that it no longer serves: drain and remove the peer, and delete its data folder"
         }
+        v1::Leftover::Forgotten => "what a recovery has lost: `hubctl archive discard` deletes it",
         v1::Leftover::AtomjumpTables => {
             "AtomJump's tables in MySQL or MariaDB: start it with --backend php again, or run `loop-peer php uninstall` with its settings"
         }

@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{below::Below, census::Census, damage::Damage, files::FileCensus};
+use crate::archive_progress::ArchiveProgress;
 
 /// Forums named that have been short of copies for too long.
 const OVERDUE_NAMED: usize = 3;
@@ -46,6 +47,8 @@ pub struct Health {
     pub(super) files: Mutex<FileCensus>,
     /// What checks of copies have found.
     pub(crate) damage: Mutex<Damage>,
+    /// How far the archive is, while this hub leads.
+    pub(crate) archive: ArchiveProgress,
     /// What is wrong with this hub's anchor.
     pub(super) anchor_problem: Mutex<Option<String>>,
     pub(super) memory: OnceLock<Memory>,
@@ -93,6 +96,7 @@ impl Health {
             gauged,
             files,
             damage,
+            archive: ArchiveProgress::default(),
             anchor_problem: Mutex::default(),
             memory: OnceLock::new(),
             walked,

@@ -31,7 +31,7 @@ use super::{
 };
 pub use checkpoint::{
     ForHubs, ImportFailure, ImportOptions, ImportOutcome, ImportReport, Imported, LeftOut, People,
-    TextEncoding, UnknownEncoding, WatchImport, read_checkpoint, read_checkpoint_with_users,
+    TextEncoding, UnknownEncoding, WatchImport, read_checkpoint, read_checkpoint_with_users, read_directory,
 };
 use directory::Directory;
 use forums::{ForumView, Forums};

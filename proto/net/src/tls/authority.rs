@@ -38,7 +38,17 @@ pub struct Authority {
 impl Authority {
     /// That of the group with this secret. Takes some 20 ms.
     pub fn of(secret: &Secret) -> Self {
-        let pkcs8 = PrivatePkcs8KeyDer::from([ED25519_PKCS8.as_slice(), &secret.derive(PURPOSE)].concat());
+        Self::of_seed(&Self::seed(secret))
+    }
+
+    /// The private key that follows from the secret. Takes some 20 ms.
+    pub fn seed(secret: &Secret) -> [u8; 32] {
+        secret.derive(PURPOSE)
+    }
+
+    /// That of the group with this private key.
+    pub fn of_seed(seed: &[u8; 32]) -> Self {
+        let pkcs8 = PrivatePkcs8KeyDer::from([ED25519_PKCS8.as_slice(), seed].concat());
         let pair = KeyPair::from_pkcs8_der_and_sign_algo(&pkcs8, &PKCS_ED25519);
         let pair = pair.expect("any 32 bytes are a private key");
         let key = GroupKey::of(&pair.subject_public_key_info());

@@ -33,6 +33,7 @@ pub enum BackupStep {
     End(Vec<v1::Restoration>),
     Tombstones(Vec<v1::Tombstone>),
     Drill(bool),
+    Archive(v1::archive_step::Step),
 }
 
 impl TryFrom<v1::BackupStep> for BackupStep {
@@ -56,6 +57,7 @@ impl TryFrom<v1::BackupStep> for BackupStep {
             }
             Step::Rows(rows) => Self::Rows(rows.try_into()?),
             Step::Sessions(sessions) => Self::Sessions(sessions.try_into()?),
+            Step::Archive(archive) => Self::Archive(archive.step.ok_or(Unreadable::UnknownValue("archive"))?),
             Step::Drill(is_drill) => Self::Drill(is_drill),
             Step::Tombstones(v1::TombstonePage { tombstones }) => {
                 at_most("tombstones", tombstones.len(), SITE_BATCH_MAX)?;

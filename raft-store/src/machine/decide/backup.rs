@@ -14,6 +14,7 @@ use super::{
         tombstones::Tombstone,
     },
     accounts::open_account,
+    archive,
     decision::{Decided, Decision, full},
     import::{set_ids_apart, store_rows, store_sessions},
 };
@@ -52,6 +53,7 @@ pub(super) fn decide(state: &HubState, step: BackupStep) -> Decided {
             Ok(decision)
         }
         BackupStep::Sessions(sessions) => restore_sessions(state, sessions),
+        BackupStep::Archive(step) => archive::decide(state, step),
         BackupStep::Drill(is_drill) => Ok(Decision::done(vec![noted(v1::BackupState { is_drill, ..known })])),
         BackupStep::Tombstones(all) => {
             let all = all

@@ -3,6 +3,7 @@
 
 mod accounts;
 mod answers;
+pub(super) mod archive;
 mod aside;
 mod backup;
 mod clock;

@@ -19,7 +19,8 @@ use super::{
         peers::{ANCHORS_OWNER, Peer, PeerState},
         state::HubState,
     },
-    decision::{Decided, Decision, exhausted, full, known_peer, next_record},
+    archive,
+    decision::{Decided, Decision, exhausted, full, known_peer, next_record, untrusted},
     join_codes::not_good,
     replica_set::ReplicaSetChange,
 };
@@ -43,12 +44,17 @@ pub(super) fn register_peer(state: &HubState, command: RegisterPeer) -> Decided 
         Some(peer) => peer.clone(),
         None => new_peer(state, secret_hash)?,
     };
-    let peer = Peer { name, owner, by_token, network, ..peer };
+    let mut peer = Peer { name, owner, by_token, network, ..peer };
+    let is_archive_only = code.is_some_and(|(number, _)| state.archive().only_codes.contains(&number));
+    let admitted = archive::admit(state, peer.id, is_archive_only).filter(|_| known.is_none());
+    if is_archive_only && known.is_none() {
+        peer.state = PeerState::Paused;
+    }
     let answer = Kind::PeerRegistered(v1::PeerRegistered { peer_id: peer.id.get() });
     let first = code.filter(|(_, code)| !code.peers.contains(&peer.id));
     let used = first.map(|(number, _)| Change::JoinCodeStepped(CodeStep::Used(number, peer.id)));
     let registered = (known != Some(&peer)).then(|| Change::PeerRegistered(peer));
-    Ok(Decision { answer, changes: registered.into_iter().chain(used).collect() })
+    Ok(Decision { answer, changes: registered.into_iter().chain(used).chain(admitted).collect() })
 }
 
 fn new_peer(state: &HubState, secret_hash: [u8; 32]) -> Result<Peer, v1::Rejection> {
@@ -69,10 +75,14 @@ pub(super) fn register_anchor(state: &HubState, hub: HubId, secret_hash: [u8; 32
     let former = state.peers().filter(|other| other.anchor_of == Some(hub) && other.id != peer.id);
     // Its disk is the operator's still.
     let is_entrusted = state.level >= level::CONFINEMENT;
+    let admitted = archive::admit(state, peer.id, false);
     let mut changed: Vec<Peer> =
         former.map(|other| Peer { anchor_of: None, is_entrusted, ..other.clone() }).collect();
     changed.extend((known != Some(&peer)).then_some(peer));
-    Ok(Decision { answer, changes: changed.into_iter().map(Change::PeerRegistered).collect() })
+    Ok(Decision {
+        answer,
+        changes: changed.into_iter().map(Change::PeerRegistered).chain(admitted).collect(),
+    })
 }
 
 /// How many of those who are gone are looked at for one that has no file.
@@ -127,8 +137,10 @@ const ENDED_PER_COMMAND_MAX: usize = RECORDS_PER_COMMAND_MAX as usize;
 pub(super) fn set_peer_state(state: &HubState, peer: PeerId, to: PeerState) -> Decided {
     let peer = known_peer(state, peer)?;
     let mut changes = Vec::new();
-    if peer.state != to {
-        changes.push(Change::PeerStateSet { peer: peer.id, state: to });
+    // Only active peers get forums and files.
+    let next = if to == PeerState::Active && state.is_archive_only(peer.id) { PeerState::Paused } else { to };
+    if peer.state != next {
+        changes.push(Change::PeerStateSet { peer: peer.id, state: next });
     }
     // Its secret is in the right hands still: it has as much time to come as if it had been there just now.
     if to == PeerState::Active && state.has_expired(peer) {
@@ -172,6 +184,9 @@ pub(super) fn trust(state: &HubState, peer: PeerId, owner: Option<String>) -> De
 }
 
 pub(super) fn entrust(state: &HubState, peer: PeerId, is_entrusted: bool) -> Decided {
+    if is_entrusted && state.is_archive_only(peer) {
+        return Err(untrusted(peer));
+    }
     let peer = Peer { is_entrusted, ..known_peer(state, peer)?.clone() };
     Ok(Decision::done(vec![Change::PeerRegistered(peer)]))
 }

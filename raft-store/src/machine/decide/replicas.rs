@@ -174,13 +174,16 @@ pub(super) fn restart_replica(
         return Ok(missed_again(forum, peer));
     }
     let has_rows = replica.joining().is_none();
-    if has_rows && missing_from.is_some_and(|first| aside::completes(state, forum, first)) {
+    let has_diverged = missing_from.is_some_and(|first| state.recovery_without(first.get() - 1).is_some());
+    if has_rows && !has_diverged && missing_from.is_some_and(|first| aside::completes(state, forum, first)) {
         return aside::say_again(state, proposal, forum);
     }
     let mut next = ReplicaSetChange::of(state, forum);
     if replica.is_serving() {
         let replaced = || replaced_heir(state, forum);
-        let Some(heir) = heir(state, forum, peer).or_else(replaced) else {
+        // After a recovery, the copies of those who are still away have most likely diverged as well.
+        let is_better = |heir: &PeerId| !has_diverged || state.peer(*heir).is_some_and(Peer::is_present);
+        let Some(heir) = heir(state, forum, peer).or_else(replaced).filter(is_better) else {
             return restart_last(state, proposal, forum, peer);
         };
         if forum.primary == peer {

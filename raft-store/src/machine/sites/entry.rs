@@ -141,6 +141,7 @@ impl Entry {
             Value::Retention(_) => numbered(Kind::Retention, 0),
             Value::Scrub(_) => numbered(Kind::Scrub, 0),
             Value::Backups(_) => numbered(Kind::Backups, 0),
+            Value::Archive(_) => numbered(Kind::Backups, 1),
             Value::Erasure(erasure) => numbered(Kind::Erasure, erasure.user_id),
             Value::Restoration(of) => {
                 numbered(Kind::Restoration, of.message_first.saturating_add(of.messages_raised))

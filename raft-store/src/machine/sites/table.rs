@@ -303,6 +303,11 @@ impl Sites {
         *backups
     }
 
+    pub(in super::super) fn archive(&self) -> Option<&v1::ArchiveState> {
+        let Value::Archive(archive) = self.value(Scope::GROUP, Kind::Backups, 1)? else { return None };
+        Some(archive)
+    }
+
     /// The next entry of a site's log. Its id begins with the time, and sorts behind the newest one even within a millisecond.
     pub fn next_event(
         &self,

@@ -5,6 +5,7 @@
 
 mod actions;
 mod continuity;
+mod loss;
 mod reference;
 mod world;
 

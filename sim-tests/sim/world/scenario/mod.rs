@@ -13,6 +13,7 @@ mod events;
 mod famous;
 mod hubs;
 mod links;
+mod lost_hubs;
 mod mixed;
 mod moves;
 mod outdated;
@@ -208,6 +209,12 @@ pub const SCENARIOS: &[Scenario] = &[
         confined::confined,
     )
     .in_a(confined::shape),
+    Scenario::new(
+        "lost-hubs",
+        "at any moment, the archive on one peer brings back the hubs' state",
+        lost_hubs::lost_hubs,
+    )
+    .in_a(lost_hubs::shape),
     Scenario::new("night", "all peers are away, and new visitors write and read", drafts::night)
         .in_a(drafts::one_forum),
     Scenario::new(

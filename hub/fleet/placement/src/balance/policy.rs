@@ -65,7 +65,12 @@ impl Policy {
         if !state.peers().any(|peer| peer.anchor_of.is_some()) {
             return self.replicas;
         }
-        state.peers().filter(|peer| peer.stays()).take(self.replicas).count().max(1)
+        state
+            .peers()
+            .filter(|peer| peer.stays() && !state.is_archive_only(peer.id))
+            .take(self.replicas)
+            .count()
+            .max(1)
     }
 
     /// Whether this peer's owner is trusted with forums that have a password. Whose it is an operator must have said, not the peer.

@@ -185,7 +185,7 @@ pub(super) fn entry(saved: &Value, here: Option<&Value>, standing: Standing) -> 
     match (saved, here) {
         _ if standing == Standing::Settled => None,
         // They are about the ids and files of the backup's group.
-        (Value::Restoration(_) | Value::Scrub(_) | Value::Backups(_), _) => None,
+        (Value::Restoration(_) | Value::Scrub(_) | Value::Backups(_) | Value::Archive(_), _) => None,
         // The link may have been used or revoked since.
         (Value::Invitation(_) | Value::AddressChange(_), _) if standing == Standing::Revived => None,
         (Value::Conversation(saved), Some(Value::Conversation(here))) => {

@@ -29,7 +29,7 @@ pub use import::{ImportFailure, ImportOutcome, ImportReport, Imported, LeftOut, 
 use install::{Watcher, check_bytes, length, refused};
 pub use people::People;
 use reader::Content;
-pub use rows::{read_checkpoint, read_checkpoint_with_users};
+pub use rows::{read_checkpoint, read_checkpoint_with_users, read_directory};
 
 impl EmbeddedBackend {
     /// The forum of this id that has rows here, or the one whose name hashes to this key.

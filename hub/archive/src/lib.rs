@@ -1,0 +1,23 @@
+//! The format of the encrypted archive on peers, and how a server is rebuilt from it. `docs/design/archive.md` describes both.
+//!
+//! A *piece* is a compressed and encrypted chunk, named by its hash. A *blob* is a list of pieces. The *head* leads to the blobs of
+//! one *generation*: a snapshot with forums and files, and the segments of the Raft log since. This crate does not know how pieces
+//! travel, or when they are written.
+
+mod blob;
+mod cipher;
+mod error;
+mod generation;
+mod key;
+mod rebuild;
+mod store;
+mod verify;
+
+pub use blob::BlobWriter;
+pub use cipher::{Cipher, Piece};
+pub use error::Error;
+pub use generation::Generation;
+pub use key::{KeyError, RecoveryKey};
+pub use rebuild::{Rebuilt, files_of, mark_of};
+pub use store::{Folder, Store};
+pub use verify::{Verified, verify};

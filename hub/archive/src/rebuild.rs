@@ -1,0 +1,210 @@
+//! Replays a generation into a state, and writes the rows and files of an anchor for it.
+//!
+//! The state machine applies its own snapshot and entries, so a new table of the state needs no code here.
+
+use std::{
+    collections::BTreeSet,
+    fs::{DirBuilder, File, OpenOptions},
+    io::{self, BufReader, BufWriter, Read, Seek, Write},
+    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    path::Path,
+};
+
+use bytes::Bytes;
+use loop_peer::backend::embedded::Rebuild;
+use loop_proto::{content::ContentHash, ids::ForumId, uploads::Variant, v1};
+use loop_raft_store::machine::{self, ContentFile, Event, HubState, Salvaged, level, snapshot};
+use prost::Message;
+use sha2::{Digest, Sha256};
+
+use crate::{
+    blob::{BlobReader, read_frame, write_frame},
+    cipher::Cipher,
+    error::Error,
+    generation::Generation,
+    store::Folder,
+};
+
+/// What a generation has given.
+#[non_exhaustive]
+pub struct Rebuilt {
+    /// The state at the head's position.
+    pub state: HubState,
+    /// The anchor's database, which the caller finishes.
+    pub database: Rebuild,
+    /// What the anchor's folder has.
+    pub salvaged: Salvaged,
+}
+
+/// The facts of a replayed record. They wait in a file, because only the last state says which forums the anchor gets.
+#[derive(Message)]
+struct Spooled {
+    #[prost(uint64)]
+    record: u64,
+    #[prost(uint32, optional)]
+    forum: Option<u32>,
+    #[prost(bytes = "bytes")]
+    facts: Bytes,
+}
+
+/// A generation whose pieces are all in a folder.
+struct Reader<'a> {
+    generation: &'a Generation,
+    cipher: &'a Cipher,
+    folder: &'a Folder,
+}
+
+impl Generation {
+    /// Rebuilds from the pieces in `folder`, with `anchor` as the anchor's new folder. `watch` sees the state at each Raft index.
+    pub fn rebuild(
+        &self,
+        cipher: &Cipher,
+        folder: &Folder,
+        anchor: &Path,
+        watch: &mut dyn FnMut(&HubState, u64),
+    ) -> Result<Rebuilt, Error> {
+        let (reader, database) = (Reader { generation: self, cipher, folder }, Rebuild::begin(anchor)?);
+        let mut spool = tempfile::tempfile_in(anchor)?;
+        let state = reader.replay(&spool, watch)?;
+        spool.rewind()?;
+
+        let mut salvaged = Salvaged::default();
+        let forums =
+            state.forums().filter(|forum| state.archives_forum(forum) && self.covers(forum.id.get()));
+        salvaged.forums = forums.map(|forum| forum.id).collect();
+        reader.write_rows(&salvaged.forums, spool, &database)?;
+        for forum in salvaged.forums.iter().filter_map(|forum| state.forum(*forum)) {
+            database.note_password(
+                forum.id.get(),
+                if forum.access.passwords == 0 { 0 } else { state.newest() },
+            )?;
+        }
+        salvaged.files = reader.write_files(&state, &anchor.join("content"))?;
+        Ok(Rebuilt { state, database, salvaged })
+    }
+}
+
+impl Reader<'_> {
+    fn blob(&self, blob: Option<&v1::Blob>) -> BlobReader<'_> {
+        BlobReader::new(self.cipher, self.folder, blob)
+    }
+
+    fn replay(&self, spool: &File, watch: &mut dyn FnMut(&HubState, u64)) -> Result<HubState, Error> {
+        let Generation { head, base, segments, .. } = self.generation;
+        let size = base.snapshot.as_ref().map_or(0, |blob| blob.size);
+        let mut state = snapshot::read(&mut self.blob(base.snapshot.as_ref()), size, level::KNOWN)
+            .map_err(Error::content)?;
+        let (mut index, mut spool) = (base.index, BufWriter::new(spool));
+        watch(&state, index);
+
+        for segment in segments {
+            let mut bytes = Vec::new();
+            self.blob(segment.entries.as_ref()).read_to_end(&mut bytes)?;
+            // From a slice, so that what the state keeps of a command does not keep its whole segment.
+            for command in v1::ArchiveEntries::decode(&bytes[..]).map_err(Error::content)?.commands {
+                if !command.is_empty() {
+                    apply(&mut state, command, &mut spool)?;
+                }
+                index += 1;
+                watch(&state, index);
+            }
+        }
+        spool.flush()?;
+
+        let end = head.position.unwrap_or_default();
+        if (index, state.now().0) != (end.index, end.at_ms) {
+            return Err(Error::Content(format!(
+                "its entries end at {index}, and its head says {}",
+                end.index
+            )));
+        }
+        Ok(state)
+    }
+
+    fn write_rows(&self, forums: &BTreeSet<ForumId>, spool: File, database: &Rebuild) -> Result<(), Error> {
+        let is_wanted = |id: u32| ForumId::new(id).is_none_or(|forum| forums.contains(&forum));
+        for rows in self.generation.rows.values().filter(|rows| is_wanted(rows.forum_id)) {
+            let mut facts = BufReader::new(self.blob(rows.facts.as_ref()));
+            while let Some(v1::Fact { kind }) = read_frame(&mut facts)? {
+                database.add(kind.ok_or_else(|| Error::content("it has a row of a newer version"))?)?;
+            }
+        }
+
+        let mut spool = BufReader::new(spool);
+        while let Some(Spooled { record, forum, facts }) = read_frame(&mut spool)? {
+            let id = forum.unwrap_or(0);
+            if is_wanted(id) && self.generation.rows.get(&id).is_none_or(|rows| rows.cursor < record) {
+                database.apply(record, forum, &facts)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn write_files(&self, state: &HubState, dir: &Path) -> Result<BTreeSet<ContentHash>, Error> {
+        DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
+        let mut written = BTreeSet::new();
+        for (_, file) in files_of(state, |file| state.archives_file(file)) {
+            if let Some(archived) = self.generation.files.get(&file.hash)
+                && written.insert(file.hash)
+            {
+                let mut out = OpenOptions::new()
+                    .write(true)
+                    .create_new(true)
+                    .mode(0o600)
+                    .open(dir.join(file.hash.to_string()))?;
+                io::copy(&mut self.blob(archived.content.as_ref()), &mut out)?;
+            }
+        }
+        Ok(written)
+    }
+}
+
+fn apply(state: &mut HubState, command: Bytes, spool: &mut impl Write) -> Result<(), Error> {
+    let applied = machine::apply_bytes(state, command, level::KNOWN);
+    for event in applied.map_err(|_| Error::content("it was written by a newer version"))?.events {
+        if let Event::RecordAppended(record) = event
+            && let Some(body) = record.facts()
+        {
+            let spooled = Spooled {
+                record: record.id.get(),
+                forum: record.forum.map(ForumId::get),
+                facts: body.facts.clone(),
+            };
+            write_frame(spool, &spooled.encode_to_vec())?;
+        }
+    }
+    Ok(())
+}
+
+/// The published files and sizes of images that are `wanted`, each with its path.
+pub fn files_of(
+    state: &HubState,
+    wanted: impl Fn(&ContentFile) -> bool + Copy,
+) -> impl Iterator<Item = (String, &ContentFile)> {
+    let published = state.manifest().after("").filter(move |(_, file)| wanted(file));
+    let images = state.uploads().after(None).flat_map(move |(name, image)| {
+        let sizes = [(Variant::Small, &image.small), (Variant::Large, &image.large)].into_iter();
+        sizes.filter(move |(_, file)| wanted(file)).map(move |(size, file)| (name.path(size), file))
+    });
+    published.map(|(path, file)| (path.clone(), file)).chain(images)
+}
+
+/// What a state at this Raft index is compared by.
+pub fn mark_of(state: &HubState, index: u64) -> v1::StateMark {
+    struct Hasher(Sha256);
+
+    impl Write for Hasher {
+        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+            self.0.update(bytes);
+            Ok(bytes.len())
+        }
+
+        fn flush(&mut self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    let mut hasher = Hasher(Sha256::new());
+    snapshot::write(state, &mut hasher).expect("a hash takes all bytes");
+    v1::StateMark { index, sha256: hasher.0.finalize().to_vec().into() }
+}

@@ -1,0 +1,269 @@
+//! Puts a snapshot, and checked copies of forums and files, into one peer's archive.
+
+use std::{
+    collections::BTreeSet,
+    io::{self, Read, Write},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use futures::{StreamExt, TryStreamExt};
+use loop_archive::{Generation, files_of};
+use loop_hub_fleet::transfer::CopyStream;
+use loop_peer::backend::embedded::read_directory;
+use loop_proto::{
+    breakage::{self, Breakage},
+    content::ContentHash,
+    digest::Digester,
+    ids::ForumId,
+    v1,
+};
+use loop_raft_store::{
+    log_store::Sink,
+    machine::{ContentFile, HubState, snapshot},
+};
+use tokio::runtime::Handle;
+use tonic::Status;
+
+use super::{link::Fault, upload::Upload};
+use crate::admin::{changes::fresh, context::AdminContext, copies::OpenCopy, copy_verifier::ChunkReader};
+
+/// Something that the archive has beside the state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ItemId {
+    /// Of a forum; 0: the users.
+    Rows(u32),
+    File(ContentHash),
+}
+
+/// The same, with what is needed to get it.
+pub(super) enum Item {
+    Rows { forum_id: u32, newest_record: u64 },
+    File { path: String, file: ContentFile },
+}
+
+impl Item {
+    pub fn id(&self) -> ItemId {
+        match self {
+            Self::Rows { forum_id, .. } => ItemId::Rows(*forum_id),
+            Self::File { file, .. } => ItemId::File(file.hash),
+        }
+    }
+}
+
+/// What a generation has.
+#[derive(Clone)]
+pub(super) struct Coverage {
+    pub items: BTreeSet<ItemId>,
+    /// Later forums follow from the log.
+    pub next_forum: u64,
+}
+
+impl Coverage {
+    pub const NONE: Self = Self { items: BTreeSet::new(), next_forum: u64::MAX };
+
+    pub fn of(generation: &Generation) -> Self {
+        let (rows, files) = (generation.rows.keys().copied(), generation.files.keys().copied());
+        Self {
+            items: rows.map(ItemId::Rows).chain(files.map(ItemId::File)).collect(),
+            next_forum: generation.base.next_forum,
+        }
+    }
+
+    /// What else the archive of this state needs. It walks all forums and files.
+    pub fn missing(&self, state: &HubState) -> Vec<Item> {
+        let forums = state
+            .forums()
+            .filter(|forum| u64::from(forum.id.get()) < self.next_forum && state.archives_forum(forum));
+        let streams = [(0, state.directory_newest())]
+            .into_iter()
+            .chain(forums.map(|forum| (forum.id.get(), forum.newest_record)));
+        let rows = streams.map(|(forum_id, newest_record)| Item::Rows { forum_id, newest_record });
+        let files = files_of(state, |file| {
+            state.archives_file(file) && !self.items.contains(&ItemId::File(file.hash))
+        });
+        let files = files.map(|(path, file)| Item::File { path, file: file.clone() });
+        rows.filter(|rows| !self.items.contains(&rows.id())).chain(files).collect()
+    }
+}
+
+impl From<Status> for Fault {
+    fn from(status: Status) -> Self {
+        Self::Source(status.message().to_owned())
+    }
+}
+
+/// Gathers items.
+pub(super) struct Capture {
+    pub cx: AdminContext,
+    pub upload: Upload,
+    pub items: v1::ArchiveItems,
+}
+
+impl Capture {
+    /// Writes the base of a generation, with what has not changed since the `previous` one.
+    ///
+    /// An item that is out of reach is left for later, unless the previous generation has it: that may be the last copy.
+    pub async fn base(
+        mut self,
+        (state, index): (HubState, u64),
+        items: Vec<Item>,
+        settings: v1::ArchiveSettings,
+        previous: Option<Generation>,
+    ) -> Result<v1::Blob, Fault> {
+        let next_forum = state.ids().forum;
+        let snapshot = self.upload.stream(move |out| snapshot::write(&state, out)).await?;
+        for item in items {
+            if previous.as_ref().is_some_and(|previous| self.reuse(&item, previous)) {
+                continue;
+            }
+            let is_archived =
+                matches!((item.id(), &previous), (ItemId::Rows(id), Some(previous)) if previous.covers(id));
+            match self.add(&item).await {
+                Err(Fault::Source(why)) if !is_archived => {
+                    tracing::debug!(why, "the archive lacks an item for now")
+                }
+                added => added?,
+            }
+        }
+
+        let (items, settings) =
+            (self.upload.message(self.items).await?, self.upload.message(settings).await?);
+        let base = v1::ArchiveBase {
+            index,
+            snapshot: Some(snapshot),
+            items: Some(items),
+            next_forum,
+            settings: Some(settings),
+        };
+        let base = self.upload.message(base).await?;
+        self.upload.flush(None).await?;
+        Ok(base)
+    }
+
+    fn reuse(&mut self, item: &Item, previous: &Generation) -> bool {
+        match item {
+            Item::Rows { forum_id, newest_record } => {
+                let is_same = |rows: &&v1::ArchivedRows| {
+                    !rows.is_damaged
+                        && (rows.newest_record == *newest_record
+                            || breakage::is_on(Breakage::ArchiveReusesStale))
+                };
+                let rows = previous
+                    .rows
+                    .get(forum_id)
+                    .filter(is_same)
+                    .filter(|rows| self.upload.has(rows.facts.as_ref()));
+                self.items.rows.extend(rows.cloned());
+                rows.is_some()
+            }
+            Item::File { file, .. } => {
+                let file =
+                    previous.files.get(&file.hash).filter(|file| self.upload.has(file.content.as_ref()));
+                self.items.files.extend(file.cloned());
+                file.is_some()
+            }
+        }
+    }
+
+    /// Gets an item from the peers that have it. Rows are of a position that this hub has applied when this returns.
+    pub async fn add(&mut self, item: &Item) -> Result<(), Fault> {
+        match *item {
+            Item::File { ref path, ref file } => {
+                let bytes = self.cx.content.fetch(path, file).await;
+                let bytes = bytes.map_err(|_| {
+                    Fault::Source("no peer gives an image or file: run `hubctl check`".into())
+                })?;
+                let content = self.upload.stream(move |out| out.write_all(&bytes)).await?;
+                self.items
+                    .files
+                    .push(v1::ArchivedFile { sha256: file.hash.to_bytes(), content: Some(content) });
+            }
+            Item::Rows { forum_id, newest_record } => {
+                let (name, rows) = match ForumId::new(forum_id) {
+                    Some(forum) if self.cx.log.read(|state| state.forum(forum).is_none()) => return Ok(()),
+                    Some(forum) => (forum.to_string(), self.forum(forum).await),
+                    None if newest_record == 0 => (String::new(), Ok(v1::ArchivedRows::default())),
+                    None => ("the users".to_owned(), self.users().await),
+                };
+                let rows = rows.map_err(|fault| match fault {
+                    Fault::Source(_) | Fault::Work(_) => {
+                        Fault::Source(format!("{name} cannot be read: {fault}"))
+                    }
+                    fault => fault,
+                })?;
+                if rows.cursor > self.cx.log.read(HubState::newest) {
+                    return Err(Fault::Source(format!("the copy of {name} is ahead of the log")));
+                }
+                self.items.rows.push(v1::ArchivedRows { forum_id, newest_record, ..rows });
+            }
+        }
+        Ok(())
+    }
+
+    /// A second attempt gets another peer's copy. If that is damaged too, it is still better than none.
+    async fn forum(&mut self, forum: ForumId) -> Result<v1::ArchivedRows, Fault> {
+        let rows = self.forum_from_one_peer(forum).await?;
+        if rows.is_damaged { self.forum_from_one_peer(forum).await } else { Ok(rows) }
+    }
+
+    async fn forum_from_one_peer(&mut self, forum: ForumId) -> Result<v1::ArchivedRows, Fault> {
+        let OpenCopy { expected, chunks, accuser } = OpenCopy::of(&self.cx, forum, false).await?;
+        let (cursor, bytes) = (expected.header.cursor, reader(self.upload.work, chunks).await?);
+        let is_damaged = Arc::new(AtomicBool::new(false));
+        let verdict = is_damaged.clone();
+        let facts = self.upload.stream(move |out| {
+            let damage =
+                expected.read(bytes, &mut |row| out.write_row(row.clone())).inspect_err(|error| {
+                    if error.kind() != io::ErrorKind::BrokenPipe {
+                        accuser.accuse(&error.to_string());
+                    }
+                })?;
+            if let Some(damage) = damage {
+                accuser.accuse(&damage);
+                verdict.store(true, Ordering::Relaxed);
+            }
+            Ok(())
+        });
+        let facts = Some(facts.await?);
+        Ok(v1::ArchivedRows {
+            cursor,
+            facts,
+            is_damaged: is_damaged.load(Ordering::Relaxed),
+            ..Default::default()
+        })
+    }
+
+    async fn users(&mut self) -> Result<v1::ArchivedRows, Fault> {
+        let mut chunks = self.cx.transfer.keep_users().await?;
+        let header = chunks.try_next().await?.and_then(|first| first.header).unwrap_or_default();
+        fresh(&self.cx).await?;
+        let bytes = reader(self.upload.work, chunks).await?;
+        let facts = self.upload.stream(move |out| {
+            let mut digester = Digester::default();
+            for row in read_directory(bytes) {
+                let row = row?;
+                digester.add(row.clone());
+                out.write_row(row)?;
+            }
+            let is_whole = digester.finish().sha256[..] == header.digest[..];
+            is_whole.then_some(()).ok_or_else(|| io::Error::other("they do not have the announced digest"))
+        });
+        Ok(v1::ArchivedRows { cursor: header.cursor, facts: Some(facts.await?), ..Default::default() })
+    }
+}
+
+/// A copy for a parser that blocks. A simulation has no thread that could wait, so it gets all chunks first.
+async fn reader(work: Sink, chunks: CopyStream) -> Result<Box<dyn Read + Send>, Status> {
+    let mut chunks = chunks.map_ok(|chunk| chunk.data);
+    if work != Sink::Thread {
+        return Ok(Box::new(ChunkReader::new(chunks.try_collect::<Vec<_>>().await?.into_iter().map(Ok))));
+    }
+    let runtime = Handle::current();
+    let broken = |status: Status| io::Error::new(io::ErrorKind::BrokenPipe, status.message());
+    Ok(Box::new(ChunkReader::new(std::iter::from_fn(move || {
+        Some(runtime.block_on(chunks.next())?.map_err(broken))
+    }))))
+}

@@ -1,0 +1,127 @@
+//! What operators ask about the archive.
+
+use std::{collections::BTreeSet, sync::atomic::Ordering};
+
+use loop_archive::{RecoveryKey, Store, mark_of};
+use loop_proto::{
+    content::ContentHash,
+    ids::PeerId,
+    v1::{self, archive_call::Kind, archive_request::Action, archive_step::Step},
+};
+use tokio::task::spawn_blocking;
+use tonic::{Request, Status};
+
+use super::{
+    link::Link,
+    supervisor::{chosen, new_copy},
+};
+use crate::admin::{
+    changes::{fresh, propose},
+    context::AdminContext,
+    pass_on::{Leader, to_leader},
+    refusal::Asked,
+};
+
+/// Whoever has a copy can try secrets without limit, so the secret must look generated.
+const SECRET_CHARS_MIN: usize = 32;
+const SECRET_DISTINCT_MIN: usize = 10;
+
+pub(in crate::admin) async fn manage(
+    cx: &AdminContext,
+    call: &Request<v1::ArchiveRequest>,
+) -> Result<v1::ArchiveReply, Status> {
+    let (request, mut reply) = (call.get_ref().clone(), v1::ArchiveReply::default());
+    let change = async |step| propose(cx, cx.log.new_request(), step, Asked::JoinCode, None).await;
+    match request.action {
+        Some(Action::Read(read)) => {
+            let peer =
+                PeerId::new(read.peer_id).ok_or_else(|| Status::invalid_argument("no peer is named"))?;
+            let data = Link::new(cx, peer).fetch(ContentHash::from_bytes(&read.piece)).await;
+            return Ok(v1::ArchiveReply { data: data.map_err(unavailable)?, ..reply });
+        }
+        _ if !cx.raft.is_leader() => {
+            let ask = |mut leader: Leader, request| async move { leader.manage_archive(request).await };
+            return to_leader(cx, call, request, ask).await;
+        }
+        Some(Action::Enable(true)) => {
+            let key = recovery_key(cx)?;
+            change(Step::KeyId(key.id())).await?;
+            tracing::info!("an operator has switched the archive on, and was shown the recovery key");
+            reply.recovery_key = key.expose();
+        }
+        Some(Action::Enable(false)) => change(Step::KeyId(String::new())).await?,
+        Some(Action::OnlyCode(number)) => change(Step::OnlyCode(number)).await?,
+        Some(Action::Mark(_)) => {
+            let (state, index) = cx.log.state().copy();
+            cx.health.archive.awaited_index.fetch_max(index, Ordering::Relaxed);
+            reply.mark = Some(spawn_blocking(move || mark_of(&state, index)).await.map_err(unavailable)?);
+        }
+        Some(Action::Discard(_)) => {
+            for peer in cx.health.peers_with_forgotten_data() {
+                Link::new(cx, peer).call(Kind::Discard(true)).await.map_err(unavailable)?;
+                reply.discarded.push(peer.get());
+            }
+        }
+        None => {}
+    }
+
+    fresh(cx).await?;
+    Ok(v1::ArchiveReply {
+        key_id: cx.log.read(|state| state.archive().key_id.clone()),
+        copies: copies(cx),
+        written_index: cx.log.state().position().written_index,
+        cost_of_loss: cx.health.report().cost_of_loss,
+        ..reply
+    })
+}
+
+fn unavailable(error: impl ToString) -> Status {
+    Status::unavailable(error.to_string())
+}
+
+/// Includes the peers that the next tick will choose, so that `archive wait` waits for one that has just connected.
+fn copies(cx: &AdminContext) -> Vec<v1::ArchiveCopy> {
+    let (mut copies, mut chosen) = (cx.health.archive_copies(), chosen(cx));
+    for copy in &mut copies {
+        let Some(peer) = PeerId::new(copy.peer_id) else { continue };
+        if chosen.remove(&peer)
+            && matches!(copy.condition(), v1::ArchiveCondition::Spare | v1::ArchiveCondition::Away)
+        {
+            copy.set_condition(v1::ArchiveCondition::Behind);
+        } else if cx.mesh.presence.find(peer).is_none() {
+            copy.set_condition(v1::ArchiveCondition::Away);
+        }
+    }
+    copies.extend(chosen.into_iter().map(|peer| new_copy(cx, peer)));
+    copies
+}
+
+fn recovery_key(cx: &AdminContext) -> Result<RecoveryKey, Status> {
+    let secret = cx.config.group_secret.as_ref().filter(|secret| looks_generated(secret.expose()));
+    secret.map(RecoveryKey::of_group).ok_or_else(|| {
+        Status::failed_precondition(
+            "the recovery key follows from --group-secret, and this group has none that a volunteer could not guess: give all hubs one \
+             from `openssl rand -hex 32`, with the present one as --group-secret-old",
+        )
+    })
+}
+
+fn looks_generated(secret: &str) -> bool {
+    secret.len() >= SECRET_CHARS_MIN
+        && secret.bytes().collect::<BTreeSet<_>>().len() >= SECRET_DISTINCT_MIN
+        && secret.bytes().any(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secrets_that_people_think_of_are_refused() {
+        assert!(looks_generated("9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"));
+        assert!(looks_generated("n4bQgYhMfWWaL+qgxVrQFaO/TxsrC4Is0V1sFbDwCgg="));
+        for weak in ["Our-secret-of-2026", "correct-horse-battery-staple-for-the-hubs", &"1234".repeat(16)] {
+            assert!(!looks_generated(weak), "{weak}");
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! How far the leader has come with each peer's copy of the archive. Other hubs know only what it notes of that in the log.
+
+use std::{collections::BTreeMap, sync::atomic::AtomicU64, time::Duration};
+
+use loop_proto::{
+    ids::PeerId,
+    v1::{self, ArchiveCondition},
+};
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+/// A copy is behind if it has not been complete for so long. An election or a peer's restart takes less.
+const BEHIND_AFTER: Duration = Duration::from_secs(15);
+/// A first generation that takes longer is reported, although a slow line may need that.
+const STARTS_WITHIN: Duration = Duration::from_secs(600);
+
+/// One peer's copy.
+#[derive(Clone, Debug)]
+pub struct Progress {
+    /// Its condition is that of its last failure, or the one in the log when this leader began.
+    pub copy: v1::ArchiveCopy,
+    /// When it was last complete, or else when this leader began with it.
+    pub synced_at: Instant,
+    /// Whether the leader writes to it.
+    pub is_chosen: bool,
+}
+
+impl Progress {
+    /// The copy with its condition at this moment.
+    pub fn judged(&self, is_connected: bool) -> v1::ArchiveCopy {
+        let (age, has_failed) = (self.synced_at.elapsed(), !self.copy.failure.is_empty());
+        let condition = match self.copy.condition() {
+            ArchiveCondition::NoRoom if is_connected => ArchiveCondition::NoRoom,
+            _ if is_connected && !self.is_chosen => ArchiveCondition::Spare,
+            ArchiveCondition::Current if age < BEHIND_AFTER => ArchiveCondition::Current,
+            _ if !is_connected => ArchiveCondition::Away,
+            ArchiveCondition::Starting if age < if has_failed { BEHIND_AFTER } else { STARTS_WITHIN } => {
+                ArchiveCondition::Starting
+            }
+            _ => ArchiveCondition::Behind,
+        };
+        v1::ArchiveCopy { condition: condition.into(), ..self.copy.clone() }
+    }
+}
+
+/// All copies. It is empty while another hub leads.
+#[derive(Default)]
+pub struct ArchiveProgress {
+    pub copies: Mutex<BTreeMap<PeerId, Progress>>,
+    /// A drill waits until the copies have this Raft entry.
+    pub awaited_index: AtomicU64,
+}
+
+impl ArchiveProgress {
+    /// Changes what is known of a copy.
+    pub fn update(&self, peer: PeerId, change: impl FnOnce(&mut Progress)) {
+        self.copies.lock().entry(peer).and_modify(change);
+    }
+
+    /// Whether another peer has a complete copy that was read back.
+    pub fn is_safe_without(&self, peer: PeerId) -> bool {
+        let is_safe = |of: &Progress| {
+            of.copy.verified_index > 0 && of.judged(true).condition() == ArchiveCondition::Current
+        };
+        self.copies.lock().iter().any(|(other, progress)| *other != peer && is_safe(progress))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ArchiveCondition::{Away, Behind, Current, NoRoom, Spare, Starting};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_copy_is_current_only_while_it_keeps_being_complete() {
+        for (noted, age_s, is_chosen, is_connected, expected) in [
+            (Current, 3, true, true, Current),
+            (Current, 3, false, false, Current),
+            (Current, 20, true, true, Behind),
+            (Current, 20, false, false, Away),
+            (Current, 3, false, true, Spare),
+            (Away, 0, true, true, Behind),
+            (Starting, 300, true, true, Starting),
+            (Starting, 700, true, true, Behind),
+            (NoRoom, 0, false, true, NoRoom),
+        ] {
+            let copy = v1::ArchiveCopy { condition: noted.into(), ..Default::default() };
+            let progress = Progress { copy, synced_at: Instant::now(), is_chosen };
+            tokio::time::advance(Duration::from_secs(age_s)).await;
+            assert_eq!(progress.judged(is_connected).condition(), expected, "{noted:?} after {age_s} s");
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! `loop-hub recover --key-file`: makes a lost server's data folder from the archive on its peers.
+
+mod install;
+mod rescue;
+mod search;
+
+use std::{
+    fs,
+    io::{self, Write},
+    path::Path,
+    sync::Arc,
+    time::Duration,
+};
+
+use anyhow::{Context, Result, ensure};
+use loop_archive::{Cipher, Folder, RecoveryKey, Store};
+use loop_hub_consensus::membership::claim_format;
+use loop_proto::hub_folder::{ANCHOR_FOLDER, GROUP_FILE, LOG_FOLDER, RECOVERY_FOLDER, SNAPSHOT_FOLDER};
+use tokio::runtime::Builder;
+
+use self::{
+    install::Install,
+    rescue::Visits,
+    search::{Found, Search, date},
+};
+use super::{
+    exchange::{self, DOWNLOAD_FOLDER, Preparation},
+    report::{self, Report, listed},
+    request::{Recovered, Request},
+};
+use crate::config::HubConfig;
+
+/// Recovers into the empty data folder. An error leaves it empty; an interruption leaves what was fetched, for the next run.
+pub fn recover(config: &HubConfig, request: &Request, key: &RecoveryKey) -> Result<Recovered> {
+    let (data_dir, downloads) = (&config.data_dir, config.data_dir.join(DOWNLOAD_FOLDER));
+    let prepared =
+        if data_dir.join(RECOVERY_FOLDER).exists() { Ok(()) } else { prepare(config, request, key) };
+    if downloads.exists() {
+        fs::remove_dir_all(downloads)?;
+    }
+    prepared.context("nothing was changed")?;
+
+    claim_format(data_dir)?;
+    let finished = exchange::finish(data_dir, "none")
+        .context("cannot move the new files: mend that, and run this again")?;
+    let (report, aside) = finished.context("the new files are gone")?;
+    exchange::remove_if_empty(&aside)?;
+    let has_losses = report::names_loss(&report);
+    let losses = if has_losses { ", with the losses above" } else { "" };
+    Ok(Recovered {
+        report: format!("{report}The server is recovered{losses}. Start it, and keep the old one off.\n"),
+        has_losses,
+    })
+}
+
+fn prepare(config: &HubConfig, request: &Request, key: &RecoveryKey) -> Result<()> {
+    let data_dir = &config.data_dir;
+    ensure!(
+        config.anchor.is_some(),
+        "a server is recovered with --standalone. Further hubs can join it afterwards"
+    );
+    ensure!(
+        [LOG_FOLDER, SNAPSHOT_FOLDER, ANCHOR_FOLDER, GROUP_FILE]
+            .iter()
+            .all(|name| !data_dir.join(name).exists()),
+        "{} has the data of a hub: move it away, or name an empty folder with --data-dir",
+        data_dir.display()
+    );
+
+    let (cipher, downloads, visits) =
+        (Cipher::new(key), Folder::create(&data_dir.join(DOWNLOAD_FOLDER))?, Arc::<Visits>::default());
+    let search = search(config, request, key, Search::new(&cipher, &downloads), visits.clone());
+    let Found { generation, source, absent, given_up_ms } =
+        Builder::new_current_thread().enable_all().build()?.block_on(search)?;
+
+    let (end, mut report) = (generation.head.position.unwrap_or_default(), Report::default());
+    report.note(format!("the archive from {source} has everything up to {}", date(end.at_ms)));
+    if !absent.is_empty() {
+        report.note(format!("{} did not come, and may have a newer one", listed(&absent)));
+    }
+    if let Some(at_ms) = given_up_ms {
+        report.lost(format!("all from then until {}, where an incomplete archive ends", date(at_ms)));
+    }
+    if !request.yes {
+        confirm(&report)?;
+    }
+
+    eprintln!("rebuilding the server as of {}", date(end.at_ms));
+    let work = Preparation::begin(data_dir).context("cannot write into the data folder")?;
+    let rebuilt = generation.rebuild(&cipher, &downloads, &work.new.join(ANCHOR_FOLDER), &mut |_, _| {})?;
+    warn_of_old_peers(&visits, rebuilt.state.newest(), &mut report);
+    let install = Install {
+        config,
+        new: &work.new,
+        peers: &request.peers,
+        settings: &generation.settings,
+        index: end.index,
+    };
+    install.run(rebuilt, &mut report)?;
+    work.commit(&report.to_string()).context("cannot write into the data folder")
+}
+
+async fn search(
+    config: &HubConfig,
+    request: &Request,
+    key: &RecoveryKey,
+    mut search: Search<'_>,
+    visits: Arc<Visits>,
+) -> Result<Found> {
+    for dir in &request.peers {
+        add_folder(&mut search, dir).await?;
+    }
+    if request.peers.is_empty() {
+        let callers = rescue::listen(config, key, visits.clone()).await?;
+        eprintln!("waiting for peers at {}", config.own_node().grpc_addr);
+        search.listen(callers, visits, Duration::from_secs(request.wait_s)).await?;
+    }
+    search.download().await?;
+    search.finish(request.accept_loss)
+}
+
+async fn add_folder(search: &mut Search<'_>, dir: &Path) -> Result<()> {
+    ensure!(dir.is_dir(), "--peer {}: there is no such folder", dir.display());
+    let folder = Folder::of_peer(dir);
+    search.add(dir.display().to_string(), &folder.fetch(None).await?, folder);
+    Ok(())
+}
+
+/// A peer can offer an old archive, and only the operator knows when the server was lost.
+fn confirm(found: &Report) -> Result<()> {
+    eprint!("{found}Whatever was written later is lost. Type yes to recover the server as of that time: ");
+    io::stderr().flush()?;
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    ensure!(
+        answer.trim().eq_ignore_ascii_case("yes"),
+        "the recovery was not confirmed; a script gives --yes"
+    );
+    Ok(())
+}
+
+fn warn_of_old_peers(visits: &Visits, last_record: u64, report: &mut Report) {
+    let old_peers = visits.old_peers.lock();
+    let ahead: Vec<_> =
+        old_peers.iter().filter(|(_, cursor)| **cursor > last_record).map(|(peer, _)| peer).collect();
+    if !ahead.is_empty() {
+        report.note(format!(
+            "{} may have later messages, which their version does not set aside. To keep those, have them upgraded before the server starts",
+            listed(&ahead)
+        ));
+    }
+}

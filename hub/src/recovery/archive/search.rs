@@ -1,0 +1,279 @@
+//! Finds the newest complete copy of the archive among peers who may be away, outdated or lying, and downloads it.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use anyhow::{Result, bail, ensure};
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use loop_archive::{Cipher, Error, Folder, Generation, Store};
+use loop_atomjump::dates;
+use loop_proto::{content::ContentHash, v1};
+use tokio::{
+    sync::mpsc,
+    time::{Instant, timeout},
+};
+
+use super::{
+    super::report::listed,
+    rescue::{Caller, Visits},
+};
+
+/// A peer dials at least every ten seconds. The first one to come may have an old head, which does not name the others.
+const DIAL_WITHIN: Duration = Duration::from_secs(11);
+/// How often the operator hears that nothing has happened.
+const REMIND_EVERY: Duration = Duration::from_secs(10);
+const CHECK_EVERY: Duration = Duration::from_millis(250);
+/// Current copies differ by a segment or two, so one may stand in for another that is so much newer.
+const TOLERANCE_MS: u64 = 10_000;
+/// So many connections without a single peer are no longer taken for port scans.
+const REFUSALS_MIN: u64 = 3;
+/// Bounds what strangers can make this remember.
+const CALLERS_MAX: usize = 4096;
+
+pub fn date(at_ms: u64) -> String {
+    dates::sql(at_ms / 1000) + " UTC"
+}
+
+fn position(head: &v1::ArchiveHead) -> v1::LogPosition {
+    head.position.unwrap_or_default()
+}
+
+/// Later heads have higher ones.
+fn rank(head: &v1::ArchiveHead) -> (u64, u64) {
+    (head.epoch, position(head).index)
+}
+
+/// Whether little or nothing is lost if `older` is taken in place of `newest`.
+fn can_stand_in(older: &v1::ArchiveHead, newest: &v1::ArchiveHead) -> bool {
+    older.epoch == newest.epoch && position(newest).written_at_ms <= position(older).at_ms + TOLERANCE_MS
+}
+
+/// A copy whose head the key opens.
+struct Offer {
+    name: String,
+    head: v1::ArchiveHead,
+    store: Box<dyn Store + Send>,
+    is_tried: bool,
+}
+
+/// One offer's pieces, with those of the others for what it lacks.
+struct Pool<'a> {
+    first: &'a Offer,
+    all: &'a [Offer],
+}
+
+impl Store for Pool<'_> {
+    fn fetch(&self, piece: Option<ContentHash>) -> BoxFuture<'_, Result<Bytes, Error>> {
+        Box::pin(async move {
+            let hash = piece.ok_or(Error::Empty)?;
+            let mut found = self.first.store.piece(hash).await;
+            for other in self.all {
+                if found.is_err() && !std::ptr::eq(other, self.first) {
+                    found = other.store.piece(hash).await.or(found);
+                }
+            }
+            Ok(found?.bytes)
+        })
+    }
+}
+
+/// What a search has ended with.
+pub struct Found {
+    pub generation: Generation,
+    pub source: String,
+    /// Peers that were written to, and have not come.
+    pub absent: Vec<String>,
+    /// The time of a much newer copy that is incomplete.
+    pub given_up_ms: Option<u64>,
+}
+
+/// A search in progress.
+pub struct Search<'a> {
+    cipher: &'a Cipher,
+    downloads: &'a Folder,
+    offers: Vec<Offer>,
+    /// Why copies cannot be used, by their names.
+    failures: BTreeMap<String, String>,
+    arrived: BTreeSet<u32>,
+    best: Option<(Generation, String)>,
+}
+
+impl<'a> Search<'a> {
+    pub fn new(cipher: &'a Cipher, downloads: &'a Folder) -> Self {
+        Self {
+            cipher,
+            downloads,
+            offers: Vec::new(),
+            failures: BTreeMap::new(),
+            arrived: BTreeSet::new(),
+            best: None,
+        }
+    }
+
+    /// Takes note of a copy with this head.
+    pub fn add(&mut self, name: String, head: &[u8], store: impl Store + Send + 'static) {
+        match self.cipher.open_head(head) {
+            Ok(head) if self.offers.len() < CALLERS_MAX => {
+                eprintln!("{name} has the archive up to {}", date(position(&head).at_ms));
+                // It may have the piece that another one lacks.
+                self.offers.iter_mut().for_each(|offer| offer.is_tried = false);
+                self.offers.push(Offer { name, head, store: Box::new(store), is_tried: false });
+            }
+            Ok(_) => {}
+            Err(error) => self.fail(name, &error),
+        }
+    }
+
+    fn fail(&mut self, name: String, error: &Error) {
+        if self.failures.len() < CALLERS_MAX
+            && self.failures.insert(name.clone(), error.to_string()) != Some(error.to_string())
+        {
+            eprintln!("{name}: {error}");
+        }
+    }
+
+    /// Downloads the newest copy that is complete, unless a newer one is here already.
+    pub async fn download(&mut self) -> Result<()> {
+        loop {
+            let have = self.best.as_ref().map(|(generation, _)| rank(&generation.head));
+            let better = self
+                .offers
+                .iter()
+                .enumerate()
+                .filter(|(_, offer)| !offer.is_tried && Some(rank(&offer.head)) > have);
+            let Some((at, offer)) = better.max_by_key(|(_, offer)| rank(&offer.head)) else { return Ok(()) };
+            let name = offer.name.clone();
+            match self.download_one(offer).await {
+                Ok(generation) => self.best = Some((generation, name)),
+                Err(Error::Disk(error)) => bail!("cannot write into the data folder: {error}"),
+                Err(error) => self.fail(name, &error),
+            }
+            self.offers[at].is_tried = true;
+        }
+    }
+
+    async fn download_one(&self, offer: &Offer) -> Result<Generation, Error> {
+        let pool = Pool { first: offer, all: &self.offers };
+        let generation = Generation::load(self.cipher, offer.head.clone(), &pool).await?;
+        let (all, mut shown_at) = (generation.pieces.len(), Instant::now());
+        let progress = |done| {
+            if done == all || shown_at.elapsed() >= REMIND_EVERY / 5 {
+                eprintln!("fetched {done} of {all} pieces from {}", offer.name);
+                shown_at = Instant::now();
+            }
+        };
+        self.downloads.download(&pool, generation.pieces.iter().copied(), progress).await?;
+        Ok(generation)
+    }
+
+    fn newest(&self) -> Option<&v1::ArchiveHead> {
+        self.offers.iter().map(|offer| &offer.head).max_by_key(|head| rank(head))
+    }
+
+    fn absent(&self) -> Vec<String> {
+        let holders = self.newest().into_iter().flat_map(|head| &head.holders);
+        let absent = holders.filter(|holder| !self.arrived.contains(&holder.peer_id));
+        absent.map(|holder| format!("p{} ({})", holder.peer_id, holder.name)).collect()
+    }
+
+    /// Takes the peers that dial in, until all are there who were written to, or for `patience` after the first connection.
+    pub async fn listen(
+        &mut self,
+        mut callers: mpsc::Receiver<Caller>,
+        visits: Arc<Visits>,
+        patience: Duration,
+    ) -> Result<()> {
+        let (mut first_at, mut reminded_at) = (None, Instant::now());
+        loop {
+            if let Ok(Some(caller)) = timeout(CHECK_EVERY, callers.recv()).await {
+                let peer = caller.connection.peer;
+                self.arrived.extend((self.arrived.len() < CALLERS_MAX).then_some(peer.get()));
+                self.add(peer.to_string(), &caller.head.clone(), caller);
+            }
+            let has_peers = !self.arrived.is_empty() || !visits.old_peers.lock().is_empty();
+            let connections = visits.connections.load(Ordering::Relaxed);
+            if has_peers || connections >= REFUSALS_MIN {
+                first_at.get_or_insert_with(Instant::now);
+            }
+            if callers.is_empty() {
+                self.download().await?;
+            }
+
+            let waited = first_at.filter(|_| callers.is_empty()).map(|at| at.elapsed());
+            let is_complete = self.best.is_some() && self.absent().is_empty();
+            let patience = if is_complete { DIAL_WITHIN.min(patience) } else { patience };
+            if waited >= Some(patience) {
+                ensure!(
+                    has_peers,
+                    "{connections} connections came, and none has accepted this key: it is most likely the recovery key of another server"
+                );
+                return Ok(());
+            }
+            if reminded_at.elapsed() >= REMIND_EVERY {
+                reminded_at = Instant::now();
+                self.remind(waited.map(|waited| patience.saturating_sub(waited)));
+            }
+        }
+    }
+
+    fn remind(&self, left: Option<Duration>) {
+        let Some(left) = left else {
+            return eprintln!(
+                "no peer has come yet: the old name must lead to this machine, and its port for peers must be open"
+            );
+        };
+        let absent = self.absent();
+        let whom = if absent.is_empty() { "other peers".to_owned() } else { listed(&absent) };
+        eprintln!("waiting up to {} s more for {whom}", left.as_secs() + 1);
+    }
+
+    /// An older copy takes the place of an incomplete one only if the operator accepts that loss.
+    pub fn finish(mut self, accepts_loss: bool) -> Result<Found> {
+        let absent = if self.arrived.is_empty() { Vec::new() } else { self.absent() };
+        let failures: String = self.failures.iter().map(|(name, why)| format!("\n  {name}: {why}")).collect();
+        let Some((generation, source)) = self.best.take() else {
+            bail!(
+                "found no complete archive. Start the other peers, and run this again; --wait-s gives them more time{failures}"
+            );
+        };
+        let given_up = self.newest().filter(|newest| !can_stand_in(&generation.head, newest));
+        let given_up_ms = given_up.map(|head| position(head).at_ms);
+        if let Some(at_ms) = given_up_ms.filter(|_| !accepts_loss) {
+            bail!(
+                "the newest archive, of {}, is incomplete. Start the other peers, and run this again. With --accept-loss, it takes the \
+                 one of {} from {source}{failures}",
+                date(at_ms),
+                date(position(&generation.head).at_ms)
+            );
+        }
+        Ok(Found { generation, source, absent, given_up_ms })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn head(epoch: u64, at_s: u64, written_at_s: u64) -> v1::ArchiveHead {
+        let position =
+            v1::LogPosition { at_ms: at_s * 1000, written_at_ms: written_at_s * 1000, ..Default::default() };
+        v1::ArchiveHead { epoch, position: Some(position), ..Default::default() }
+    }
+
+    #[test]
+    fn a_copy_stands_in_only_for_one_that_has_hardly_more_writes() {
+        let older = head(0, 100, 100);
+        for (newest, expected) in [
+            (head(0, 104, 104), true),
+            (head(0, 3000, 100), true),
+            (head(0, 120, 120), false),
+            (head(1, 101, 101), false),
+        ] {
+            assert_eq!(can_stand_in(&older, &newest), expected, "{newest:?}");
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! What the state knows of the archive, and which forums and files belong in it.
+
+use std::sync::{Arc, LazyLock};
+
+use loop_proto::{
+    breakage::{self, Breakage},
+    ids::PeerId,
+    sites::Scope,
+    v1,
+};
+
+use super::{
+    content::ContentFile,
+    forum::Forum,
+    sites::{Entry, Value},
+    state::HubState,
+};
+
+/// The entry that stores it.
+pub(super) fn entry(archive: v1::ArchiveState) -> Arc<Entry> {
+    Arc::new(Entry::of(Scope::GROUP, Value::Archive(Box::new(archive))))
+}
+
+impl HubState {
+    /// What is known of the archive.
+    pub fn archive(&self) -> &v1::ArchiveState {
+        static NONE: LazyLock<v1::ArchiveState> = LazyLock::new(Default::default);
+        self.sites.archive().unwrap_or(&NONE)
+    }
+
+    /// Whether the archive is switched on.
+    pub fn has_archive(&self) -> bool {
+        !self.archive().key_id.is_empty()
+    }
+
+    /// Whether a peer may get nothing but the archive.
+    pub fn is_archive_only(&self, peer: PeerId) -> bool {
+        self.archive().only_peers.contains(&peer.get())
+    }
+
+    /// Names this history of the log. Each recovery begins one with a higher epoch.
+    pub fn archive_epoch(&self) -> u64 {
+        self.archive().recoveries.last().map_or(0, |recovery| recovery.epoch)
+    }
+
+    /// The recovery that has lost this record, if it is from the lost end of an earlier history.
+    pub fn recovery_without(&self, record: u64) -> Option<&v1::Recovery> {
+        let mut recoveries = self.archive().recoveries.iter();
+        recoveries.find(|recovery| recovery.last_record < record && record < recovery.resumed_record)
+    }
+
+    /// Whether the archive must have a forum's rows.
+    ///
+    /// That includes an anchor's forums that volunteers have too. Their copies run ahead of the archive, so a recovery could only
+    /// repair them, while it can replay the archive's exactly.
+    pub fn archives_forum(&self, forum: &Forum) -> bool {
+        let is_in_hub = |peer| self.peer(peer).is_some_and(|peer| peer.anchor_of.is_some());
+        let mut confirmed = forum.replicas.iter().filter(|replica| replica.is_confirmed());
+        let is_needed =
+            forum.serving().any(is_in_hub) || !confirmed.any(|replica| self.is_volunteer(replica.peer));
+        is_needed && !(breakage::is_on(Breakage::ConfinedUnarchived) && self.is_confined(forum))
+    }
+
+    /// Whether the archive must have a file.
+    pub fn archives_file(&self, file: &ContentFile) -> bool {
+        !file.holders.iter().any(|peer| self.is_volunteer(*peer))
+    }
+
+    /// Trusted peers are mostly the operator's own, and may be lost together with the hubs.
+    fn is_volunteer(&self, peer: PeerId) -> bool {
+        self.peer(peer).is_some_and(|peer| !peer.is_trusted() && peer.stays())
+    }
+}

@@ -1,0 +1,165 @@
+//! Turns a state from the archive into that of a standalone server whose hubs and anchors were all lost.
+//!
+//! The old log went on for an unknown time after this state. Browsers and volunteers remember the ids that it gave out, so all ids jump.
+//! The jump grows with the time since, which also parts two recoveries from the same archive.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use loop_proto::{
+    breakage::{self, Breakage},
+    content::{ContentHash, HOLDERS_MAX},
+    ids::{ForumId, PeerId},
+    uploads::Variant,
+    v1,
+};
+
+use super::{
+    archive,
+    aside::Kept,
+    content::ContentFile,
+    decide::archive::{end_invitations, rehome},
+    evolve::{Change, evolve},
+    peers::PeerState,
+    state::{BrokenInvariant, HubState},
+    uploads::UploadStep,
+};
+
+/// More ids of any kind than minutes at full speed give out.
+const SPARE_IDS: u64 = 1_000_000;
+/// One more for so many milliseconds since the state: the archive may have been behind for long.
+const MS_PER_SPARE_ID: u64 = 20;
+/// Record ids jump to this multiple of the time, which no log keeps up with. So a later recovery outruns every earlier server, whichever
+/// archive it is from.
+const RECORDS_PER_MS: u64 = 100;
+/// Older recoveries are forgotten, long after the peers from before them have expired.
+const RECOVERIES_MAX: usize = 64;
+
+/// What the new anchor has got.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Salvaged {
+    /// The forums whose rows it has.
+    pub forums: BTreeSet<ForumId>,
+    /// The images and published files that it has.
+    pub files: BTreeSet<ContentHash>,
+}
+
+impl HubState {
+    /// Begins a new history after Raft entry `index`, with `anchor` as the only anchor. Only for a hub that does not run.
+    pub fn resume(
+        &mut self,
+        index: u64,
+        now_ms: u64,
+        anchor: PeerId,
+        salvaged: &Salvaged,
+    ) -> Result<(), BrokenInvariant> {
+        let (recovery, since_ms) = (self.recovery(index, now_ms), now_ms.saturating_sub(self.now.0));
+        let lost: Vec<PeerId> =
+            self.peers().filter(|peer| peer.anchor_of.is_some()).map(|peer| peer.id).collect();
+
+        self.keep_facts_aside(salvaged);
+        self.rehome_forums(anchor, &lost, salvaged).ok_or(BrokenInvariant("ids or epochs are used up"))?;
+        self.rehome_files(anchor, &lost, salvaged);
+        for peer in self.peers().map(|peer| peer.id).collect::<Vec<_>>() {
+            self.change([Change::PresenceNoted { peer, connected: peer == anchor }]);
+            if peer != anchor && lost.contains(&peer) {
+                self.change([Change::PeerStateSet { peer, state: PeerState::Removed }]);
+            }
+        }
+
+        if !breakage::is_on(Breakage::IdsReusedAfterLoss) {
+            self.skip_ids(SPARE_IDS + since_ms / MS_PER_SPARE_ID);
+        }
+        self.skip_records(((self.now.0 + since_ms) * RECORDS_PER_MS).max(self.newest() + SPARE_IDS));
+        self.note_recovery(v1::Recovery { resumed_record: self.newest(), ..recovery });
+        self.check_invariants()
+    }
+
+    /// Notes that the state was repaired outside the log, so that its next archive outranks the earlier ones.
+    pub fn begin_archive_epoch(&mut self, index: u64, now_ms: u64) {
+        if self.has_archive() {
+            self.note_recovery(self.recovery(index, now_ms));
+        }
+    }
+
+    fn recovery(&self, from_index: u64, now_ms: u64) -> v1::Recovery {
+        v1::Recovery {
+            epoch: now_ms.max(self.archive_epoch() + 1),
+            from_epoch: self.archive_epoch(),
+            from_index,
+            at_ms: self.now.0,
+            last_record: self.newest(),
+            resumed_record: self.newest(),
+            last_message: u32::try_from(self.next_message - 1).unwrap_or(u32::MAX),
+        }
+    }
+
+    fn note_recovery(&mut self, recovery: v1::Recovery) {
+        let mut known = self.archive().clone();
+        known.recoveries.push(recovery);
+        known.recoveries.drain(..known.recoveries.len().saturating_sub(RECOVERIES_MAX));
+        known.copies.iter_mut().for_each(|copy| copy.set_condition(v1::ArchiveCondition::Away));
+        self.change([Change::SiteEntryStored(archive::entry(known))]);
+    }
+
+    /// The retained records are about to go, and volunteers that lagged need those of the forums that only they have.
+    fn keep_facts_aside(&mut self, salvaged: &Salvaged) {
+        let mut facts: BTreeMap<ForumId, Vec<_>> = BTreeMap::new();
+        let is_needed = |forum: &ForumId| {
+            !salvaged.forums.contains(forum)
+                && self.forum(*forum).is_some()
+                && self.aside.get(*forum).is_none()
+        };
+        for record in self.records_after(0).filter(|record| record.facts().is_some()) {
+            if let Some(forum) = record.forum.filter(is_needed) {
+                facts.entry(forum).or_default().push(record.clone());
+            }
+        }
+        for (forum, records) in facts {
+            self.aside.set(forum, Some(Kept::newest_of(self.trimmed_through(), records)));
+        }
+    }
+
+    fn rehome_forums(&mut self, anchor: PeerId, lost: &[PeerId], salvaged: &Salvaged) -> Option<()> {
+        for id in self.forums().map(|forum| forum.id).collect::<Vec<_>>() {
+            self.change(end_invitations(self, self.forum(id)?).ok()?);
+            self.change(rehome(self, self.forum(id)?, anchor, lost, salvaged.forums.contains(&id)).ok()?);
+            self.skip_records(0);
+        }
+        Some(())
+    }
+
+    /// A file that nobody has stays the anchor's, so that checks report it.
+    fn rehome_files(&mut self, anchor: PeerId, lost: &[PeerId], salvaged: &Salvaged) {
+        let holders = |file: &ContentFile| {
+            let mut holders: Vec<PeerId> =
+                file.holders.iter().copied().filter(|peer| !lost.contains(peer)).collect();
+            if holders.is_empty() || salvaged.files.contains(&file.hash) && holders.len() < HOLDERS_MAX {
+                holders.insert(0, anchor);
+            }
+            holders
+        };
+        for (path, file) in self.manifest.clone().after("") {
+            let file = ContentFile { holders: holders(file), ..file.clone() };
+            self.change([Change::ContentPublished { path: path.clone(), file }]);
+        }
+        for (name, image) in self.uploads.clone().after(None) {
+            let sizes = [(Variant::Small, &image.small), (Variant::Large, &image.large)];
+            self.change(
+                sizes.map(|(size, file)| Change::UploadStepped(UploadStep::Held(name, size, holders(file)))),
+            );
+        }
+    }
+
+    /// Three quarters of each range stay free.
+    fn skip_ids(&mut self, spare: u64) {
+        let skipped = |next: u64, max: u32| next + spare.min(u64::from(max).saturating_sub(next) / 4);
+        self.next_message = skipped(self.next_message, self.bounds.message_id_max);
+        self.next_user = skipped(self.next_user, self.bounds.user_id_max);
+        self.forums.go_on_from(skipped(self.forums.next_id(), i32::MAX.unsigned_abs()));
+    }
+
+    fn change(&mut self, changes: impl IntoIterator<Item = Change>) {
+        changes.into_iter().for_each(|change| evolve(self, change, &mut Vec::new()));
+    }
+}

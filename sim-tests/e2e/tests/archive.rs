@@ -1,0 +1,307 @@
+//! The archive on peers: what they get to see, what operators are told, and recoveries from it. `model/loss.rs` loses a busy server.
+
+use std::{fs, path::Path};
+
+use anyhow::{Context, Result, anyhow, ensure};
+use loop_archive::{Cipher, Folder, Generation, RecoveryKey, Store};
+use loop_sim_tests::{
+    client::client,
+    damage::{copy_folder, files_in},
+    expect::eventually,
+    hubctl::Said,
+    images::{fetch, noise, upload},
+    installation::{Installation, PATIENCE},
+    site::Person,
+    wire::Wire,
+};
+use serde_json::json;
+use tempfile::NamedTempFile;
+
+use crate::{
+    desks::{conversations, create_desk},
+    erasure::files_with,
+    integrity::assert_exit,
+    sink::{Sink, link_in},
+};
+
+/// A recovery key in a file.
+pub struct Key(NamedTempFile);
+
+impl Key {
+    /// Switches the archive on.
+    pub async fn of(hub: &Installation) -> Result<Self> {
+        Self::typed(hub.done("archive on").await?["recovery_key"].as_str().context("no key")?)
+    }
+
+    fn typed(text: &str) -> Result<Self> {
+        let file = NamedTempFile::new()?;
+        fs::write(&file, text.to_lowercase().replace('-', " "))?;
+        Ok(Self(file))
+    }
+
+    fn flag(&self) -> String {
+        format!("--key-file {}", self.0.path().display())
+    }
+
+    pub async fn recover(&self, hub: &Installation, flags: &str) -> Result<Said> {
+        hub.run(format!("recover {} --yes {flags}", self.flag()).trim()).await
+    }
+
+    /// Recovers from a peer's folder, and starts the server.
+    pub async fn recover_from(&self, hub: &mut Installation, peer: &Path) -> Result<()> {
+        let said = self.recover(hub, &format!("--peer {}", peer.display())).await?;
+        ensure!(said.code == Some(0) && hub.starts().await?, "{said:?}\n{}", hub.log());
+        Ok(())
+    }
+
+    /// Whether whoever has the key finds a text in a peer's copy. Pieces that no head leads to could hide one.
+    async fn reveals(&self, peer: &Installation, text: &str) -> Result<bool> {
+        let (cipher, copy) =
+            (Cipher::new(&RecoveryKey::read(self.0.path())?), Folder::of_peer(&peer.data_dir()));
+        let generation =
+            Generation::load(&cipher, cipher.open_head(&copy.fetch(None).await?)?, &copy).await?;
+        let (anchor, mut is_in_state) = (tempfile::tempdir()?, false);
+        let rebuilt = generation.rebuild(&cipher, &copy, anchor.path(), &mut |state, _| {
+            is_in_state |=
+                String::from_utf8_lossy(&loop_raft_store::machine::snapshot::encode(state)).contains(text);
+        })?;
+        rebuilt.database.finish(rebuilt.state.newest())?;
+        let has_strays = files_in(&peer.data_dir().join("archive/content"))?.len() > generation.pieces.len();
+        Ok(is_in_state || has_strays || !files_with(anchor.path(), text.as_bytes()).is_empty())
+    }
+}
+
+/// Kills a server, and moves its folder away.
+pub async fn lose(hub: &mut Installation, to: &Path) -> Result<()> {
+    hub.kill().await?;
+    copy_folder(&hub.data_dir(), to)?;
+    Ok(fs::remove_dir_all(hub.data_dir())?)
+}
+
+/// Waits until so many peers are connected, all is well, and all copies are equal. Nobody may have been blamed on the way.
+pub async fn settled(hub: &Installation, peers: u64) -> Result<()> {
+    hub.until("all are back", "status", |said| said["connected_peers"] == peers).await;
+    for forum in hub.done("forums").await?["forums"].as_array().into_iter().flatten() {
+        hub.until("equal copies", &format!("verify f{}", forum["forum"]), |_| true).await;
+    }
+    let evidence = hub.done("evidence").await?;
+    ensure!(evidence["cases"] == json!([]), "{evidence}");
+    hub.done("archive wait").await.map(drop)
+}
+
+async fn reports(hub: &Installation, code: i32, text: &str) {
+    eventually(text, PATIENCE, || async {
+        let said = hub.hubctl("status").await?;
+        ensure!(said.code == Some(code) && said.out.contains(text), "{said:?}");
+        Ok(())
+    })
+    .await;
+}
+
+/// Starts a peer that has joined again without TLS, behind a wire that keeps all bytes.
+async fn tap(hub: &Installation, peer: Installation) -> Result<(Installation, Wire)> {
+    eventually("connected", PATIENCE, || async { peer.log().find(" connected").context("not yet") }).await;
+    let code = format!("--join-token {}", peer.flag("--join-token").context("no code")?);
+    let (mut peer, wire) =
+        (peer.without(&code), Wire::to(hub.flag("--grpc-listen").context("no port")?.parse()?).await?);
+    peer.kill().await?;
+    fs::remove_file(peer.data_dir().join("hubs-key"))?;
+    peer.start(&format!("--hub {}", wire.addr))?;
+    Ok((peer, wire))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_peer_that_can_read_nothing_brings_everything_back() -> Result<()> {
+    let (sink, scrap) = (Sink::start().await?, tempfile::tempdir()?);
+    let mut hub = sink.hub().await?;
+    let (owner, ann) =
+        (Person::with_account(&hub.url, "Olga", 1).await?, Person::new(&hub.url, "Annabel", 2)?);
+    let desk = create_desk(&owner).await?;
+    let (chat, bot) = (format!("{desk}/chat"), owner.create_bot(&desk, "Helper", "write").await?);
+    ann.write(&chat, "my street is Mill Lane").await?;
+    reports(&hub, 0, "losing this machine would cost everything").await;
+    assert_exit(&hub, "archive wait", 7, "the archive is off").await?;
+
+    let (peer, wire) = tap(&hub, hub.add_peer("--archive-only", "", None).await?).await?;
+    let key = Key::of(&hub).await?;
+    hub.done("archive wait").await?;
+    // Neither of these may turn it into an ordinary peer.
+    hub.done("peer resume p2").await?;
+    assert_ne!(hub.hubctl("confine allow p2").await?.code, Some(0));
+    let url = upload(&hub.url, &ann.session, &noise(1)?).await.map_err(|told| anyhow!(told))?;
+    ann.write("lobby", &format!("a public picture {url}")).await?;
+    let (image, regret) = (fetch("", &url).await?, ann.write(&chat, "a regretted remark").await?);
+    hub.done("archive wait").await?;
+    assert!(key.reveals(&peer, "regretted").await?);
+    ann.call(&format!("DELETE messages/{regret}?forum={chat}"), "").await?;
+    hub.done("erase wait").await?;
+    assert_exit(&hub, &format!("archive drill {}", key.flag()), 0, "2 forums, 2 messages").await?;
+    assert!(!key.reveals(&peer, "regretted").await?);
+    reports(&hub, 0, "would cost the last few seconds").await;
+
+    let (token, heard) = (fs::read_to_string(hub.data_dir().join("admin-token"))?, wire.heard());
+    assert!(heard.contains("LOOPARC") && heard.len() > image.len());
+    for text in [
+        "Mill Lane",
+        "public picture",
+        "Annabel",
+        "lobby",
+        "127.1.",
+        "JFIF",
+        &desk,
+        &owner.email(),
+        token.trim(),
+    ] {
+        assert!(!heard.contains(text) && files_with(&peer.data_dir(), text.as_bytes()).is_empty(), "{text}");
+    }
+
+    let link = link_in(&sink.mail_with(&owner.email(), "link.php").await, "link.php")?.to_owned();
+    lose(&mut hub, scrap.path()).await?;
+    let said = key.recover(&hub, "--wait-s 1").await?;
+    ensure!(said.code == Some(0) && hub.starts().await?, "{said:?}\n{}", hub.log());
+    assert!(ann.read(&chat).await?.concat().contains("Mill Lane") && fetch("", &url).await? == image);
+    assert_eq!(conversations(&owner, &desk).await?.as_array().map(Vec::len), Some(1));
+    assert_eq!(
+        ann.call("GET search?forum=lobby&q=picture", "").await?["messages"].as_array().map(Vec::len),
+        Some(1)
+    );
+    assert_eq!(client(PATIENCE).get(link).send().await?.status(), 200);
+    assert_eq!(fs::read_to_string(hub.data_dir().join("admin-token"))?, token);
+    bot.write(&chat, "beep").await?;
+    hub.done("check").await?;
+    hub.done("archive wait").await?;
+
+    hub.done("archive off --yes").await?;
+    hub.until("deleted", "archive status", |said| said["copies"] == json!([])).await;
+    assert!(!peer.data_dir().join("archive").exists());
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_bad_key_or_copy_is_named_and_changes_nothing() -> Result<()> {
+    let (mut hub, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let [copy, scrap] = ["copy", "scrap"].map(|name| folder.path().join(name));
+    let (key, peer) = (Key::of(&hub).await?, hub.add_volunteer("vera").await?);
+    let other = Key::typed(&RecoveryKey::of_group(&"another group's secret".to_owned().into()).expose())?;
+    hub.done("archive wait").await?;
+    assert_exit(&hub, &format!("archive drill {}", other.flag()), 1, "not the server's recovery key").await?;
+    let largest = |dir: &Path| {
+        let pieces = fs::read_dir(dir.join("archive/content"))?.flatten();
+        anyhow::Ok(
+            pieces
+                .max_by_key(|piece| piece.metadata().map_or(0, |meta| meta.len()))
+                .context("no piece")?
+                .path(),
+        )
+    };
+    fs::write(largest(&peer.data_dir())?, "rot")?;
+    assert_exit(&hub, &format!("archive drill {}", key.flag()), 1, "would not bring the server back").await?;
+    hub.done("erase wait").await?;
+    hub.done(&format!("archive drill {}", key.flag())).await?;
+
+    hub.kill().await?;
+    assert!(key.recover(&hub, "").await?.err.contains("has the data of a hub"));
+    fs::rename(hub.data_dir(), scrap)?;
+    fs::create_dir(&copy)?;
+    let cut = |file: &Path| Ok(fs::write(file, &fs::read(file)?[..100])?);
+    let (from_copy, mistyped) = (format!("--peer {}", copy.display()), Key::typed(&"7".repeat(56))?);
+    type Harm<'a> = &'a dyn Fn() -> Result<()>;
+    let cases: [(&Key, &str, Harm<'_>, &str); 6] = [
+        (&mistyped, &from_copy, &|| Ok(()), "mistyped"),
+        (&other, &from_copy, &|| Ok(()), "another recovery key"),
+        (&other, "--wait-s 1", &|| Ok(()), "recovery key of another server"),
+        (
+            &key,
+            &from_copy,
+            &|| cut(&copy.join("archive/head")),
+            "head of its archive is damaged or cut short",
+        ),
+        (&key, &from_copy, &|| cut(&largest(&copy)?), "of the archive is damaged or cut short"),
+        (&key, &from_copy, &|| Ok(fs::remove_file(largest(&copy)?)?), "of the archive is missing"),
+    ];
+    for (key, flags, harm, expected) in cases {
+        copy_folder(&peer.data_dir().join("archive"), &copy.join("archive"))?;
+        harm()?;
+        let said = key.recover(&hub, flags).await?;
+        assert!(said.code == Some(1) && said.err.contains(expected), "{expected}: {said:?}");
+        assert_eq!(fs::read_dir(hub.data_dir())?.count(), 0, "{expected}");
+    }
+
+    let command = format!("recover {} --yes", key.flag());
+    let mut interrupted = hub.command(&command)?.kill_on_drop(true).spawn()?;
+    eventually("begun", PATIENCE, || async { hub.data_dir().join("recovery.download").metadata() }).await;
+    interrupted.kill().await?;
+    ensure!(!hub.starts().await? && hub.log().contains("run it again"), "{}", hub.log());
+    key.recover_from(&mut hub, &peer.data_dir()).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_volunteer_keeps_what_a_server_from_an_old_archive_has_forgotten() -> Result<()> {
+    let (mut hub, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let [old, scrap] = ["old", "scrap"].map(|name| folder.path().join(name));
+    let (key, mut peer, ann) =
+        (Key::of(&hub).await?, hub.add_volunteer("vera").await?, Person::new(&hub.url, "Ann", 1)?);
+    ann.write("tea", "remembered").await?;
+    settled(&hub, 2).await?;
+    peer.kill().await?;
+    copy_folder(&peer.data_dir(), &old)?;
+    reports(&hub, 5, "the archive is behind").await;
+    reports(&hub, 5, "where the archive on p2 ends").await;
+    peer.start("")?;
+    ann.write("tea", "later tea").await?;
+    ann.write("cake", "later cake").await?;
+    settled(&hub, 2).await?;
+
+    lose(&mut hub, &scrap).await?;
+    key.recover_from(&mut hub, &old).await?;
+    settled(&hub, 2).await?;
+    assert_eq!((ann.read("tea").await?.len(), ann.read("cake").await?.len()), (1, 0));
+    let forgotten = peer.data_dir().join("forgotten");
+    for text in ["later tea", "later cake"] {
+        assert!(!files_with(&forgotten, text.as_bytes()).is_empty(), "{text}");
+    }
+    assert_exit(&hub, "erase wait", 6, "hubctl archive discard").await?;
+
+    lose(&mut hub, &scrap).await?;
+    key.recover_from(&mut hub, &forgotten.join("archive-1")).await?;
+    settled(&hub, 2).await?;
+    assert_eq!((ann.read("tea").await?.len(), ann.read("cake").await?.len()), (2, 1));
+    hub.done("archive discard --yes").await?;
+    assert!(!forgotten.exists());
+    hub.done("erase wait").await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_group_keeps_its_archive_through_a_failover_and_returns_as_one_server() -> Result<()> {
+    let (mut first, scrap) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let mut others = [Installation::hub()?, Installation::hub()?];
+    for hub in &mut others {
+        first.add_hub(hub).await?;
+    }
+    let (key, small) =
+        (Key::of(&others[0]).await?, first.add_peer("--archive-only", "--min-free 1000000G", None).await?);
+    reports(&others[0], 5, "the archive does not fit on p4").await;
+    drop(small);
+    let (peer, ann) =
+        (first.add_peer("--archive-only", "", None).await?, Person::new(&others[0].url, "Ann", 1)?);
+    ann.write("tea", "before").await?;
+    others[1].done("archive wait").await?;
+
+    lose(&mut first, scrap.path()).await?;
+    others[0].until("a new leader", "archive wait", |_| true).await;
+    ann.write("tea", "after").await?;
+    others[1].done(&format!("archive drill {}", key.flag())).await?;
+    for hub in &mut others {
+        hub.kill().await?;
+    }
+
+    key.recover_from(&mut first, &peer.data_dir()).await?;
+    first.done("archive wait").await?;
+    // A majority of the old group returns, and takes over neither the new server nor its peer.
+    others.iter_mut().try_for_each(|hub| hub.start(""))?;
+    others[0].ready().await;
+    ann.at(&first.url).write("tea", "recovered").await?;
+    assert_eq!(ann.at(&first.url).read("tea").await?.len(), 3);
+    reports(&first, 0, "current on p5").await;
+    Ok(())
+}
