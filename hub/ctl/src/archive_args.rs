@@ -25,7 +25,7 @@ pub enum ArchiveCommand {
     /// Exit codes: 0 it is; 6 it is not yet; 7 the archive is off.
     Wait {
         /// How long to wait at most: 30s or 10min
-        #[arg(long, value_name = "TIME", default_value = "5min", value_parser = time)]
+        #[arg(long = "for", value_name = "TIME", default_value = "5min", value_parser = time)]
         patience: Duration,
     },
     /// Prove that the key brings the server back: rebuild it from each connected peer's copy, and compare

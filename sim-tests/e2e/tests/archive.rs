@@ -299,7 +299,11 @@ async fn a_group_keeps_its_archive_through_a_failover_and_returns_as_one_server(
     first.done("archive wait").await?;
     // A majority of the old group returns, and takes over neither the new server nor its peer.
     others.iter_mut().try_for_each(|hub| hub.start(""))?;
-    others[0].ready().await;
+    eventually("the old hubs have met the new one", PATIENCE, || async {
+        let logs: String = others.iter().map(Installation::log).collect();
+        logs.find("for a stranger").or(logs.find("taken out")).context(logs)
+    })
+    .await;
     ann.at(&first.url).write("tea", "recovered").await?;
     assert_eq!(ann.at(&first.url).read("tea").await?.len(), 3);
     reports(&first, 0, "current on p5").await;
