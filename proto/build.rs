@@ -129,6 +129,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "join",
         "logins",
         "log",
+        "storage",
         "peer",
         "hub",
         "projection",

@@ -141,6 +141,12 @@ const METRICS: &[(Kind, &str, &str)] = &[
     (Counter, "loop_rows_hedged_total", "Times a second peer was asked because the first one was slow."),
     (
         Counter,
+        "loop_files_evicted_total",
+        "Files that this hub has moved off peers that were short of space.",
+    ),
+    (Gauge, "loop_volunteer_only_bytes", "Size of the forums and files that no anchor holds."),
+    (
+        Counter,
         "loop_rows_unanswered_total",
         "Times a peer has not sent the rows it was asked for, or could not.",
     ),

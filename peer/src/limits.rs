@@ -18,7 +18,7 @@ pub const BYTES_PER_SECOND_MIN: u64 = 16 << 10;
 /// What this machine gives. 0: no limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Limits {
-    /// Disk space of the database, bytes.
+    /// Disk space of the data folder, bytes.
     pub disk_bytes: u64,
     /// Memory, bytes; the hubs place forums by it, nothing is refused for it here.
     pub memory_bytes: u64,

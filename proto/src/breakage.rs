@@ -170,6 +170,8 @@ breakages! {
     EventsUnfiltered = "events-unfiltered",
     /// Any peer is invited to a confined forum.
     ConfinementIgnored = "confinement-ignored",
+    /// A peer deletes an evicted file although another image with the same bytes counts on it.
+    SharedFileReleased = "shared-file-released",
 }
 
 impl Breakage {

@@ -21,6 +21,8 @@ const ENDING: &str = ".jpg";
 const LARGE: &str = "_HI";
 /// What stands for a picture's address where that is nobody's business.
 pub const UNNAMED_PATH: &str = "/images/im/new.jpg";
+/// The same for an image of a backup that was public, so that any peer may get it.
+pub const UNNAMED_PUBLIC_PATH: &str = "/images/im/public.jpg";
 
 /// One picture. Whoever knows its name may see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -93,6 +93,7 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
         Breakage::RemovalsUnreplayed => ("events", &["events keep a list true"]),
         Breakage::EventsUnfiltered => ("events", &["events keep secrets"]),
         Breakage::ConfinementIgnored => ("confined", &["nothing confined reaches a volunteer"]),
+        Breakage::SharedFileReleased => ("disk-limits", &["no limit costs an image"]),
         Breakage::JumpBelieved => ("wrong-clocks", &["nothing expires early"]),
         Breakage::SeedUnchecked => ("rot", &["a bad copy never spreads"]),
         Breakage::DamageLeft => ("rot", &["a bad copy is replaced while a good one is reachable"]),

@@ -48,6 +48,9 @@ pub struct Image {
     pub forums: BTreeMap<String, Option<Vec<u32>>>,
     /// It stays whatever is deleted.
     pub pinned: bool,
+    /// Any peer may hold it, so a restore needs no room for it on an anchor.
+    #[serde(default)]
+    pub public: bool,
 }
 
 /// Bytes in the backup.
@@ -85,7 +88,12 @@ impl Entry {
         Some(Self {
             path: UploadName::of_wire(&image.name?).path(Variant::Small),
             file: blob(image.small?),
-            image: Some(Image { large: blob(image.large?), forums, pinned: image.pinned }),
+            image: Some(Image {
+                large: blob(image.large?),
+                forums,
+                pinned: image.pinned,
+                public: image.public,
+            }),
         })
     }
 

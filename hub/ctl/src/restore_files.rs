@@ -12,7 +12,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use loop_admin::{Admin, AdminError};
 use loop_proto::{
     content::{ContentHash, FILES_PER_COMMAND_MAX},
-    uploads::{UNNAMED_PATH, UploadName, Variant},
+    uploads::{UNNAMED_PATH, UNNAMED_PUBLIC_PATH, UploadName, Variant},
     v1::{self, import_part::Kind as Part},
 };
 use prost::Message;
@@ -26,6 +26,8 @@ use super::{
 
 /// Uploads at once; a hub takes four.
 const AT_ONCE: usize = 3;
+/// The feature level from which on hubs know [`UNNAMED_PUBLIC_PATH`].
+const PUBLIC_FROM_LEVEL: u32 = 26;
 
 /// The files of a backup.
 pub struct FileRestore<'a> {
@@ -37,6 +39,8 @@ pub struct FileRestore<'a> {
     by_forum: BTreeMap<&'a str, Vec<(&'a Entry, &'a Image)>>,
     /// The images that the group had before, each with the number of messages that showed it.
     known: BTreeMap<String, usize>,
+    /// The group lets public images go straight to volunteers.
+    takes_public: bool,
     watched: bool,
 }
 
@@ -60,7 +64,8 @@ impl<'a> FileRestore<'a> {
         };
         let known = if by_forum.is_empty() { Vec::new() } else { list_images(admin, shown).await? };
         let (damaged, known) = (damaged.iter().map(String::as_str).collect(), known.into_iter().collect());
-        Ok(Self { dir, entries, damaged, by_forum, known, watched })
+        let takes_public = !by_forum.is_empty() && admin.status().await?.level >= PUBLIC_FROM_LEVEL;
+        Ok(Self { dir, entries, damaged, by_forum, known, takes_public, watched })
     }
 
     /// Restores the images of the forum with this key, which is the one in `state`. `only_missing`: it may have most of them.
@@ -167,17 +172,21 @@ impl<'a> FileRestore<'a> {
         image: &Image,
         key: &str,
     ) -> Result<v1::Upload, AdminError> {
+        // One that the group knows may have been confined since.
+        let is_public = image.public && self.takes_public && !self.known.contains_key(&entry.path);
+        let path = if is_public { UNNAMED_PUBLIC_PATH } else { UNNAMED_PATH };
         let named = image.forums.get(key);
         let message = |id: &u32| v1::NamingMessage { message_id: *id, forum_id: 0 };
         Ok(v1::Upload {
             name: UploadName::of_path(&entry.path).map(|(name, _)| name.to_wire()),
-            small: Some(self.upload(admin, UNNAMED_PATH, &entry.file).await?),
-            large: Some(self.upload(admin, UNNAMED_PATH, &image.large).await?),
+            small: Some(self.upload(admin, path, &entry.file).await?),
+            large: Some(self.upload(admin, path, &image.large).await?),
             stored_at_ms: 0,
             forums: if named == Some(&None) { vec![0] } else { Vec::new() },
             messages: named.into_iter().flatten().flatten().map(message).collect(),
             pinned: image.pinned,
             withheld: false,
+            public: false,
         })
     }
 
@@ -197,6 +206,11 @@ pub fn count_differing(given: Vec<Entry>, there: Vec<Entry>, message_last: u32) 
     let there: BTreeMap<String, Entry> = there.into_iter().map(|entry| (entry.path.clone(), entry)).collect();
     let as_restored = |mut entry: Entry| {
         if let Some(image) = &mut entry.image {
+            // Backups of earlier releases do not say it.
+            image.public = there
+                .get(&entry.path)
+                .and_then(|entry| entry.image.as_ref())
+                .is_some_and(|image| image.public);
             image
                 .forums
                 .values_mut()

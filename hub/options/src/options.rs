@@ -190,7 +190,7 @@ pub struct Options {
     /// there while all volunteers are away [default: with --standalone]
     #[arg(long, env = "LOOP_HUB_ANCHOR", num_args = 0..=1, default_missing_value = "true", help_heading = PEERS)]
     pub anchor: Option<bool>,
-    /// Disk space for the anchor, MiB. Shared images may take three quarters of it [default: all but
+    /// Disk space for the anchor, MiB. What does not fit moves to volunteers [default: all but
     /// --min-free-mib]
     #[arg(long, env = "LOOP_HUB_ANCHOR_DISK_MIB", help_heading = PEERS)]
     pub anchor_disk_mib: Option<u64>,

@@ -180,7 +180,7 @@ impl Gateway for HubGateway {
     }
 
     fn published(&self, path: &str) -> Option<Published> {
-        self.log.read(|state| published(state, path))
+        self.log.read(|state| published(state, path)).inspect(|file| self.content.note_read(file.hash))
     }
 
     fn uploaded<'a>(

@@ -299,6 +299,17 @@ function moved({ hub, readers, kept, refused }) {
     : [];
 }
 
+/** @param {Record<string, number | null> | null} storage */
+function showStorage(storage) {
+  if (!storage) return;
+  const room = (bytes) => (bytes === null ? '' : `, with ${size(bytes)} left`);
+  const { unreachable_forums: forums, unreachable_files: files } = storage;
+  const away = forums + files > 0 ? `${size(storage.unreachable_bytes)} in ${count(forums, 'forum')} and ${count(files, 'file')}` : 'nothing';
+  say('storage', `On anchors: ${size(storage.anchor_bytes)}${room(storage.anchor_room_bytes)}. ` +
+    `Only at volunteers: ${size(storage.volunteer_only_bytes)}${room(storage.volunteer_room_bytes)}. Out of reach now: ${away}.`);
+  byId('storage').className = forums + files > 0 ? 'bad' : '';
+}
+
 function showOutbox({ outbox, backup_age_ms: age }) {
   const waiting = outbox && `${count(outbox.for_mail, 'notification')} for mail and ${outbox.for_webhooks.toLocaleString()} for webhooks are waiting.`;
   say('mail', outbox ? `${outbox.sends_mail ? 'This hub has a mail server.' : 'This hub sends no mail, because it has no --smtp-url.'} ${waiting}` : '');
@@ -347,6 +358,7 @@ function show(summary) {
   showMoves(summary);
   showEvidence(summary);
   showOutbox(summary);
+  showStorage(summary.storage);
   showNews(summary);
 }
 

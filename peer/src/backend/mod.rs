@@ -230,6 +230,14 @@ pub trait Backend: Send + Sync + 'static {
     /// Bytes on disk.
     fn disk_bytes(&self) -> u64;
 
+    /// About how many of these a forum takes.
+    fn forum_bytes(&self, _forum: ForumId) -> Result<u64, BackendError> {
+        Err(BackendError::Unavailable("this backend does not measure forums"))
+    }
+
+    /// Shrinks logs and free pages to about so many bytes each, and keeps them so. May wait for the disk.
+    fn limit_slack(&self, _bytes: u64) {}
+
     /// The forums on their way to this peer, as of the durable cursor.
     fn joining(&self) -> Result<Vec<Joining>, BackendError>;
 

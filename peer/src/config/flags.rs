@@ -57,7 +57,7 @@ pub struct Flags {
     /// Only for trusted networks.
     #[arg(long, env = "LOOP_PEER_INSECURE_PLAINTEXT")]
     pub insecure_plaintext: bool,
-    /// Maximum disk space to use, such as 10G [default: no limit].
+    /// Maximum disk space to use for everything, such as 10G [default: no limit].
     #[arg(long, env = "LOOP_PEER_MAX_DISK", value_name = "SIZE", help_heading = GIVES)]
     pub max_disk: Option<Size>,
     /// Disk space to keep free, such as 1G. With less, the peer accepts no more forums and files. 0: no
@@ -82,7 +82,7 @@ pub struct Flags {
     /// Size of the largest forum to accept, such as 1G [default: no limit].
     #[arg(long, env = "LOOP_PEER_MAX_FORUM_SIZE", value_name = "SIZE", help_heading = GIVES)]
     pub max_forum_size: Option<Size>,
-    /// Disk space for published files and shared images, MiB. 0: keep none [default: 256].
+    /// Disk space for published files and shared images, MiB. 0: keep none [default: as --max-disk, or else 256].
     #[arg(long, env = "LOOP_PEER_CONTENT_MIB", value_name = "MIB", help_heading = GIVES)]
     pub content_mib: Option<u32>,
     /// Folder of scripts, styles and images that you already have. Used if the hubs' operator has published

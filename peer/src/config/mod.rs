@@ -140,7 +140,7 @@ impl Config {
             owner: flags.owner.or(file.owner).unwrap_or_default(),
             network: flags.network.or(file.network).unwrap_or_default(),
             static_dir: flags.static_dir.or(file.static_dir),
-            content_bytes: u64::from(flags.content_mib.or(file.content_mib).unwrap_or(CONTENT_MIB)) << 20,
+            content_bytes: content_bytes(flags.content_mib.or(file.content_mib), limits.disk_bytes),
             log: flags.log.or(file.log).unwrap_or_else(|| "info".to_owned()),
             insecure_plaintext,
             warnings,
@@ -301,6 +301,14 @@ fn parse_hubs(texts: &[String]) -> Result<Vec<HubAddr>, ConfigError> {
     }
     let parse = |text: &String| HubAddr::parse(text).ok_or_else(|| ConfigError::HubAddr(text.clone()));
     texts.iter().map(parse).collect()
+}
+
+/// Files may use all that the volunteer gives, unless they have a limit of their own.
+fn content_bytes(content_mib: Option<u32>, disk_bytes: u64) -> u64 {
+    match content_mib {
+        None if disk_bytes > 0 => disk_bytes,
+        mib => u64::from(mib.unwrap_or(CONTENT_MIB)) << 20,
+    }
 }
 
 #[cfg(test)]

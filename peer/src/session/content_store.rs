@@ -9,7 +9,7 @@ use std::{
     os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt},
     path::{Path, PathBuf},
     sync::atomic::{AtomicU64, Ordering},
-    time::UNIX_EPOCH,
+    time::{Duration, UNIX_EPOCH},
 };
 
 use loop_proto::{
@@ -19,6 +19,7 @@ use loop_proto::{
 use parking_lot::Mutex;
 use rustix::fs::{Timespec, Timestamps, UTIME_NOW, UTIME_OMIT, futimens};
 use sha2::{Digest, Sha256};
+use tokio::time::Instant;
 
 use super::decode::ContentPiece;
 
@@ -28,6 +29,10 @@ const PARTS_MAX: usize = 64;
 const PARTS_WHEN_FULL: usize = 4;
 /// One part in as many of the room is for what operators publish: whoever shares pictures cannot use it up.
 const RESERVED: u64 = 4;
+/// The same where files may use the peer's whole limit. Hubs move images away before they reach the rest.
+const RESERVED_OF_LIMIT: u64 = 8;
+/// File systems give out space in blocks of this size.
+const BLOCK_BYTES: u64 = 4096;
 /// A file that nobody counts on stays so long: it may just have been stored or asked for, and be published in a moment.
 const SPARED_MS: u64 = 3_600_000;
 
@@ -52,9 +57,12 @@ pub enum NotKept {
 pub struct ContentStore {
     dir: PathBuf,
     bytes_max: u64,
+    reserved: u64,
     inside: Mutex<Inside>,
     /// What [`Inside`] adds up to, for those who may not wait for the disk.
     bytes: AtomicU64,
+    /// The unused ends of the files' last blocks.
+    padding: AtomicU64,
 }
 
 #[derive(Default)]
@@ -64,9 +72,21 @@ struct Inside {
     whole_bytes: u64,
     /// Begun and not whole, oldest first, with the size each will have.
     parts: Vec<(ContentHash, u64)>,
+    /// The files of the newest release, with its mark.
+    marked: BTreeMap<ContentHash, u64>,
+    /// Whole files that are not released, and until when.
+    leased: BTreeMap<ContentHash, Instant>,
 }
 
 impl Inside {
+    /// Somebody is about to count on this file.
+    fn claim(&mut self, hash: ContentHash, lease: bool) {
+        self.marked.remove(&hash);
+        if lease && self.whole.contains_key(&hash) {
+            self.leased.insert(hash, Instant::now() + Duration::from_millis(SPARED_MS));
+        }
+    }
+
     fn bytes(&self) -> u64 {
         self.whole_bytes + self.parts.iter().map(|(_, size)| size).sum::<u64>()
     }
@@ -95,8 +115,45 @@ impl ContentStore {
                 fs::remove_file(entry.path())?;
             }
         }
-        let bytes = AtomicU64::new(inside.bytes());
-        Ok(Self { dir, bytes_max, inside: Mutex::new(inside), bytes })
+        let (bytes, padding) = (AtomicU64::new(inside.bytes()), AtomicU64::new(0));
+        padding.store(inside.whole.values().copied().map(padding_of).sum(), Ordering::Relaxed);
+        Ok(Self { dir, bytes_max, reserved: RESERVED, inside: Mutex::new(inside), bytes, padding })
+    }
+
+    /// The same in a peer with this disk limit; 0: none.
+    pub fn within(self, limit: u64) -> Self {
+        if (1..=self.bytes_max).contains(&limit) {
+            Self { reserved: RESERVED_OF_LIMIT, ..self }
+        } else {
+            self
+        }
+    }
+
+    /// What [`Self::bytes`] take on the disk.
+    pub fn disk_bytes(&self) -> u64 {
+        self.bytes() + self.padding.load(Ordering::Relaxed)
+    }
+
+    /// Whether a file is among [`Self::bytes`], whole or begun.
+    pub fn counts(&self, hash: ContentHash) -> bool {
+        let inside = self.inside.lock();
+        inside.whole.contains_key(&hash) || inside.parts.iter().any(|(begun, _)| *begun == hash)
+    }
+
+    /// Marks files, or deletes those that nobody has asked to keep since they got this mark.
+    pub fn release(&self, hashes: Vec<ContentHash>, mark: u64, delete: bool) -> io::Result<()> {
+        if !delete {
+            self.inside.lock().marked = hashes.into_iter().map(|hash| (hash, mark)).collect();
+            return Ok(());
+        }
+        for hash in hashes {
+            let mut inside = self.inside.lock();
+            let is_leased = inside.leased.get(&hash).is_some_and(|until| Instant::now() < *until);
+            if inside.marked.get(&hash) == Some(&mark) && !is_leased {
+                self.drop_whole(&mut inside, hash)?;
+            }
+        }
+        Ok(())
     }
 
     /// Bytes in the folder, and those that are on their way into it.
@@ -110,7 +167,7 @@ impl ContentStore {
     }
 
     fn image_bytes_max(&self) -> u64 {
-        self.bytes_max - self.bytes_max.div_ceil(RESERVED)
+        self.bytes_max - self.bytes_max.div_ceil(self.reserved)
     }
 
     /// The file, if it is there and its bytes are still those of the hash. A damaged one goes.
@@ -137,7 +194,8 @@ impl ContentStore {
 
     /// Takes a piece; whether the file is whole now. A piece without data at the beginning of a file only asks.
     pub fn keep(&self, piece: &ContentPiece) -> Result<bool, NotKept> {
-        let ContentPiece { hash, size, offset, ref data, ref path } = *piece;
+        let ContentPiece { hash, size, offset, ref data, ref path, lease } = *piece;
+        self.inside.lock().claim(hash, lease);
         if offset == 0 && self.has(hash)? {
             return Ok(true);
         }
@@ -167,7 +225,8 @@ impl ContentStore {
     /// Puts a whole file there.
     pub fn put(&self, hash: ContentHash, bytes: Vec<u8>) -> Result<(), NotKept> {
         let size = bytes.len() as u64;
-        let piece = ContentPiece { hash, size, offset: 0, data: bytes.into(), path: String::new() };
+        let piece =
+            ContentPiece { hash, size, offset: 0, data: bytes.into(), path: String::new(), lease: false };
         self.keep(&piece).map(drop)
     }
 
@@ -257,6 +316,9 @@ impl ContentStore {
         inside.parts.retain(|(begun, _)| *begun != hash);
         let named = self.name(hash);
         if named.is_ok() {
+            if !inside.whole.contains_key(&hash) {
+                self.padding.fetch_add(padding_of(size), Ordering::Relaxed);
+            }
             inside.add(hash, size);
         } else {
             // Nobody would count it, under either name.
@@ -281,7 +343,10 @@ impl ContentStore {
     }
 
     fn drop_whole(&self, inside: &mut Inside, hash: ContentHash) -> io::Result<()> {
-        inside.whole_bytes -= inside.whole.remove(&hash).unwrap_or(0);
+        let size = inside.whole.remove(&hash).unwrap_or(0);
+        inside.whole_bytes -= size;
+        inside.leased.remove(&hash);
+        self.padding.fetch_sub(padding_of(size), Ordering::Relaxed);
         self.count(inside);
         match fs::remove_file(self.path(hash)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -302,6 +367,10 @@ impl ContentStore {
     }
 }
 
+fn padding_of(size: u64) -> u64 {
+    size.next_multiple_of(BLOCK_BYTES) - size
+}
+
 /// Whether these bytes have this hash.
 pub fn is(bytes: &[u8], hash: ContentHash) -> bool {
     Sha256::digest(bytes)[..] == hash.0
@@ -320,7 +389,7 @@ mod tests {
     fn piece(whole: &[u8], offset: usize, data: &[u8]) -> ContentPiece {
         let (hash, size) = (hash_of(whole), whole.len() as u64);
         let data = data.to_vec().into();
-        ContentPiece { hash, size, offset: offset as u64, data, path: "/x".into() }
+        ContentPiece { hash, size, offset: offset as u64, data, path: "/x".into(), lease: false }
     }
 
     fn store(bytes_max: u64) -> (tempfile::TempDir, ContentStore) {
@@ -482,5 +551,23 @@ mod tests {
         );
         assert_eq!(store.retain(&wanted, .., came_ms + SPARED_MS + 1000).unwrap(), 1);
         assert!(store.read(kept).is_some() && store.read(other).is_none());
+    }
+
+    #[test]
+    fn a_release_spares_what_is_claimed_meanwhile() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = ContentStore::open(dir.path(), 100).unwrap();
+        let files = [b"a", b"b", b"c"].map(|bytes| piece(bytes, 0, bytes));
+        files.iter().for_each(|file| assert!(store.keep(file).unwrap()));
+        let hashes = files.each_ref().map(|file| file.hash);
+        store.keep(&ContentPiece { lease: true, ..piece(b"c", 0, b"") }).unwrap();
+
+        store.release(hashes.into(), 1, false).unwrap();
+        store.release(hashes.into(), 2, true).unwrap();
+        assert_eq!(store.disk_bytes(), 3 * BLOCK_BYTES, "that is another leader's mark");
+        store.keep(&piece(b"b", 0, b"")).unwrap();
+        store.release(hashes.into(), 1, true).unwrap();
+        assert_eq!(hashes.map(|hash| store.read(hash).is_some()), [false, true, true]);
+        assert_eq!(store.disk_bytes(), 2 * BLOCK_BYTES);
     }
 }

@@ -66,6 +66,10 @@ pub enum Wanted {
     },
     /// A check of the search index against a forum's messages.
     IndexCheck(ForumId),
+    /// The sizes of forums.
+    Sizes(Vec<ForumId>),
+    /// A step in the deletion of files that have moved.
+    Release { hashes: Vec<ContentHash>, mark: u64, delete: bool },
     /// Those of a forum's messages that somebody searches for.
     Found {
         /// Which forum.
@@ -116,6 +120,8 @@ pub struct ContentPart {
 /// Bytes of a published file.
 #[derive(Debug, PartialEq)]
 pub struct ContentPiece {
+    /// If the file is here already, it is not released for an hour.
+    pub lease: bool,
     /// Which file.
     pub hash: ContentHash,
     /// Its size.
@@ -237,8 +243,8 @@ pub fn read(asked: v1::RowsRequest) -> Result<Read, Malformed> {
             if piece.data.len() > PIECE_BYTES_MAX {
                 return Err(Malformed("a piece of a file is too long"));
             }
-            let v1::ContentPiece { size, offset, data, path, .. } = piece;
-            Wanted::Keep(ContentPiece { hash, size, offset, data, path })
+            let v1::ContentPiece { size, offset, data, path, lease, .. } = piece;
+            Wanted::Keep(ContentPiece { hash, size, offset, data, path, lease })
         }
         Some(v1::rows_request::Kind::Names(asked)) => {
             let forum = ForumId::new(asked.forum_id).ok_or(Malformed("names of no forum are asked for"))?;
@@ -249,6 +255,13 @@ pub fn read(asked: v1::RowsRequest) -> Result<Read, Malformed> {
         }
         Some(v1::rows_request::Kind::IndexCheck(check)) => {
             Wanted::IndexCheck(ForumId::new(check.forum_id).ok_or(Malformed("no forum is to be checked"))?)
+        }
+        Some(v1::rows_request::Kind::Sizes(asked)) => {
+            Wanted::Sizes(asked.forum_ids.into_iter().filter_map(ForumId::new).collect())
+        }
+        Some(v1::rows_request::Kind::Release(v1::ReleaseFiles { sha256, mark, delete })) => {
+            let hashes = sha256.iter().filter_map(|hash| ContentHash::from_bytes(hash)).collect();
+            Wanted::Release { hashes, mark, delete }
         }
         Some(v1::rows_request::Kind::Plugin(call)) if is_plugin_call(&call) => Wanted::Plugin(call),
         Some(v1::rows_request::Kind::Plugin(_)) | None => Wanted::Unknown,

@@ -208,7 +208,7 @@ impl CheckpointTransfer {
             // Without the users nothing goes on here, however little the volunteer gives.
             DIRECTORY => (None, self.space.fits(bytes.saturating_sub(there))),
             _ => {
-                let refused = self.limits.refuse_copy(bytes, self.backend.disk_bytes());
+                let refused = self.limits.refuse_copy(bytes, self.space.used());
                 // It is there twice until it is installed.
                 (refused, self.space.has_room_for(bytes.saturating_mul(2).saturating_sub(there)))
             }

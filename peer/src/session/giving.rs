@@ -37,6 +37,8 @@ const AT_ONCE: usize = 4;
 const KEPT_MAX: usize = 4;
 /// A file that nobody has used for so long goes.
 const KEPT_FOR: Duration = Duration::from_secs(600);
+/// The same while the files are beyond the disk limit: long enough to mend a broken connection.
+const KEPT_WITHOUT_ROOM: Duration = Duration::from_secs(5);
 /// Pieces read ahead of the line.
 const AHEAD: usize = 4;
 /// How long to wait for the record the copy must contain.
@@ -155,6 +157,11 @@ impl CheckpointExport {
     /// Removes files that nobody has used lately.
     pub fn expire(&self, now: Instant) {
         self.kept.expire(now);
+        let mut kept = self.kept.0.lock();
+        let bytes = |kept: &Kept| Some(kept.making.try_lock().ok()?.as_ref()?.header.bytes);
+        if !kept.is_empty() && !self.transfer.space.takes(kept.values().filter_map(bytes).sum(), false) {
+            kept.retain(|_, kept| now.duration_since(kept.used_at) < KEPT_WITHOUT_ROOM);
+        }
     }
 
     /// Removes the files that nobody is getting now. Returns whether none is left.

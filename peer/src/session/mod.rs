@@ -81,11 +81,11 @@ use work::{Ended, Worker};
 
 /// Work streams that break before a single record, in a row, after which records are polled instead.
 const EARLY_BREAKS_MAX: u32 = 3;
-const CAPABILITIES: [v1::Capability; 7] = {
+const CAPABILITIES: [v1::Capability; 8] = {
     use v1::Capability::{
-        CompleteText, DraftedWrites, IndexCheck, KeptInPages, NormalizedSearch, Scrub, SearchIndex,
+        CompleteText, DraftedWrites, Eviction, IndexCheck, KeptInPages, NormalizedSearch, Scrub, SearchIndex,
     };
-    [KeptInPages, NormalizedSearch, CompleteText, DraftedWrites, Scrub, SearchIndex, IndexCheck]
+    [KeptInPages, NormalizedSearch, CompleteText, DraftedWrites, Scrub, SearchIndex, IndexCheck, Eviction]
 };
 /// Refusals in a row that only a person can end, after which it asks seldom. One may be a hub's error, for a moment.
 const REFUSED_MAX: u32 = 3;
@@ -186,8 +186,9 @@ impl Session {
         let signer = Arc::new(signing_key::load_or_make(&self.config.data_dir, &fresh)?);
         let departures = Arc::<Departures>::default();
         let store = ContentStore::open(&self.config.data_dir, self.config.content_bytes);
-        let content = Content::new(store.map_err(PeerError::Content)?, folder);
-        let space = Arc::new(Space::new(&self.config, &self.io));
+        let content =
+            Content::new(store.map_err(PeerError::Content)?.within(self.config.limits.disk_bytes), folder);
+        let space = Arc::new(Space::new(&self.config, &self.io, backend.clone(), content.store.clone()));
         let (backed, left) = (Arc::clone(&backend), Arc::clone(&space));
         let signs = Arc::clone(&signer);
         let reader =
@@ -206,6 +207,8 @@ impl Session {
             me,
             secret: Mutex::new(identity.secret),
         });
+        let watch = Arc::clone(&transfer.space).watch(blocking);
+        transfer.jobs.spawn(transfer.ending.clone().run_until_cancelled_owned(watch));
         let (seeding, reports) = Seeding::new(Arc::clone(&transfer), broken);
         let signs = Arc::clone(&signer);
         let traces = Traces::start(self.config.traces.as_ref(), "loop-peer", me, &self.plain);

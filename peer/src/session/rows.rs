@@ -13,7 +13,7 @@ use std::{
 };
 
 use loop_net::signed::{self, Signer, Start};
-use loop_proto::v1;
+use loop_proto::{uploads::is_picture, v1};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, mpsc},
     task::JoinSet,
@@ -191,8 +191,26 @@ impl Reader {
                 let bytes = self.blocking.run(move || content.part(&part, &begun)).await.flatten();
                 bytes.map(|content| v1::RowsReply { id, content, ..Default::default() })
             }
-            Wanted::Keep(piece) if self.has_room(piece.size) => {
-                let kept = self.blocking.run(move || content.keep(&piece)).await.flatten();
+            Wanted::Release { hashes, mark, delete } => {
+                let done = self.blocking.run(move || content.store.release(hashes, mark, delete)).await;
+                done.and_then(Result::ok).map(|()| v1::RowsReply { id, ..Default::default() })
+            }
+            Wanted::Sizes(forums) => {
+                let sizes = self.look(move |backend| {
+                    let sizes: Result<_, _> =
+                        forums.into_iter().map(|forum| backend.forum_bytes(forum)).collect();
+                    Ok(v1::RowsReply { id, forum_bytes: sizes?, ..Default::default() })
+                });
+                self.unless_broken(sizes.await)
+            }
+            Wanted::Keep(piece) => {
+                let space = Arc::clone(&self.space);
+                let keep = move || {
+                    let fits =
+                        content.store.counts(piece.hash) || space.takes(piece.size, is_picture(&piece.path));
+                    fits.then(|| content.keep(&piece))?
+                };
+                let kept = self.blocking.run(keep).await.flatten();
                 kept.map(|kept| v1::RowsReply { id, kept, ..Default::default() })
             }
             _ => None,
@@ -205,13 +223,6 @@ impl Reader {
         let said = self.backend.ask_plugin(call).await.ok();
         let reply = said.map(|said| v1::RowsReply { id, said, ..Default::default() });
         self.reply(id, reply, outbox).await;
-    }
-
-    /// Within what the volunteer gives of the disk as a whole, and what is left of it; the store has a bound of its own.
-    fn has_room(&self, size: u64) -> bool {
-        let used = self.backend.disk_bytes().saturating_add(self.content.store.bytes());
-        let given = self.space.limits.disk_bytes;
-        (given == 0 || used.saturating_add(size) <= given) && self.space.has_room_for(size)
     }
 
     fn unless_broken(&self, found: Result<Option<v1::RowsReply>, BackendError>) -> Option<v1::RowsReply> {
@@ -380,11 +391,18 @@ mod tests {
     };
 
     fn reader(dir: &Path, departures: &Arc<Departures>) -> Reader {
+        let backend = Arc::new(EmbeddedBackend::open(EmbeddedConfig::new(dir)).unwrap());
+        let content = Content::new(ContentStore::open(dir, 100).unwrap(), None);
         Reader::new(
-            Arc::new(EmbeddedBackend::open(EmbeddedConfig::new(dir)).unwrap()),
+            backend.clone(),
             Arc::clone(departures),
-            Content::new(ContentStore::open(dir, 100).unwrap(), None),
-            Arc::new(Space::new(&Config::read(Flags::default(), "x").unwrap(), &Io::real())),
+            content.clone(),
+            Arc::new(Space::new(
+                &Config::read(Flags::default(), "x").unwrap(),
+                &Io::real(),
+                backend,
+                content.store,
+            )),
             Blocking::default(),
             Arc::new(Signer::new(&[7; 32])),
             mpsc::channel(1).0,

@@ -1,21 +1,38 @@
-//! What is left of the disk that the data folder is on, and whether that is too little for more forums and files. Never knows what has
-//! filled it.
+//! What the data folder takes, what is left of its limit and of the disk, and whether that is too little for more forums and files.
 
 use std::{
-    path::PathBuf,
+    fs,
+    path::{Path, PathBuf},
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
+    time::Duration,
 };
 
 use loop_net::disk;
+use tokio::time::{Instant, sleep};
 
+use super::content_store::ContentStore;
 use crate::{
+    backend::Backend,
     config::Config,
-    io::{DiskSpace, Io, LookAtDisk},
+    io::{Blocking, DiskSpace, Io, LookAtDisk},
     limits::Limits,
 };
+
+/// One part in so many of the limit is closed to images, so that they never stop messages.
+const FOR_MESSAGES: u64 = 20;
+/// The database's log may keep one part in so many of the limit, and so may its free pages.
+const SLACK: u64 = 40;
+/// The backend and the content store count their own files, and copies in transit are gone soon.
+const NOT_WALKED: [&str; 5] =
+    ["loop.sqlite3", "loop.sqlite3-wal", "loop.sqlite3-shm", "content", "checkpoints"];
+/// Smaller files beside the database are the peer's identity and settings.
+const COUNTED_FROM: u64 = 64 << 10;
+const WALK_EVERY: Duration = Duration::from_secs(2);
+/// A pause of so many times its length follows each walk.
+const PAUSE_FACTOR: u32 = 100;
 
 /// The disk.
 pub struct Space {
@@ -24,13 +41,73 @@ pub struct Space {
     /// What the volunteer gives.
     pub limits: Limits,
     is_short: AtomicBool,
+    backend: Arc<dyn Backend>,
+    files: Arc<ContentStore>,
+    /// Bytes of all else in the folder, as of the last walk.
+    other_bytes: AtomicU64,
 }
 
 impl Space {
     /// Of this configuration's data folder.
-    pub fn new(config: &Config, io: &Io) -> Self {
+    pub fn new(config: &Config, io: &Io, backend: Arc<dyn Backend>, files: Arc<ContentStore>) -> Self {
         let (folder, disk) = (config.data_dir.clone(), Arc::clone(&io.disk_space));
-        Self { folder, disk, limits: config.limits, is_short: AtomicBool::new(false) }
+        Self {
+            folder,
+            disk,
+            limits: config.limits,
+            is_short: AtomicBool::new(false),
+            backend,
+            files,
+            other_bytes: AtomicU64::new(0),
+        }
+    }
+
+    /// Measures the folder again and again, and keeps the database's slack within the limit. Never ends.
+    pub async fn watch(self: Arc<Self>, blocking: Blocking) {
+        loop {
+            let (space, began_at) = (Arc::clone(&self), Instant::now());
+            blocking
+                .run(move || space.other_bytes.store(other_bytes(&space.folder), Ordering::Relaxed))
+                .await;
+            let pause = WALK_EVERY.max(began_at.elapsed() * PAUSE_FACTOR);
+            if self.limits.disk_bytes > 0 {
+                let space = Arc::clone(&self);
+                blocking.run(move || space.backend.limit_slack(space.limits.disk_bytes / SLACK)).await;
+            }
+            sleep(pause).await;
+        }
+    }
+
+    /// Bytes that count against the limit.
+    pub fn used(&self) -> u64 {
+        self.backend
+            .disk_bytes()
+            .saturating_add(self.files.disk_bytes())
+            .saturating_add(self.other_bytes.load(Ordering::Relaxed))
+    }
+
+    /// What `used` bytes may grow to, by the limit and by the disk; `None`: neither is known.
+    pub fn limit(&self, used: u64) -> Option<u64> {
+        let of_disk = |DiskSpace { total, free }| {
+            used.saturating_add(free).saturating_sub(self.limits.kept_free(total))
+        };
+        (self.disk)(&self.folder).map(of_disk).into_iter().chain(self.given()).min()
+    }
+
+    /// Bytes of shared images that fit beside `used` bytes.
+    pub fn image_room(&self, used: u64) -> u64 {
+        let room = self.given().map_or(u64::MAX, |given| (given - given / FOR_MESSAGES).saturating_sub(used));
+        room.min(self.files.image_room())
+    }
+
+    /// Whether so many bytes more are within the limit, and leave free what is to stay free.
+    pub fn takes(&self, bytes: u64, is_image: bool) -> bool {
+        let most = self.given().map(|given| given - u64::from(is_image) * given / FOR_MESSAGES);
+        most.is_none_or(|most| self.used().saturating_add(bytes) <= most) && self.has_room_for(bytes)
+    }
+
+    fn given(&self) -> Option<u64> {
+        Some(self.limits.disk_bytes).filter(|bytes| *bytes > 0)
     }
 
     /// Bytes that are free now; `None`: unknown. Says so when they have become too few, and when they are enough again.
@@ -60,12 +137,44 @@ impl Space {
     }
 }
 
+fn other_bytes(folder: &Path) -> u64 {
+    // A scrub's second database is gone in a moment, and nothing should move for it.
+    let is_counted = |name: &str| !NOT_WALKED.contains(&name) && !name.contains(".scratch");
+    let others = entries(folder).filter(|entry| is_counted(&entry.file_name().to_string_lossy()));
+    others.map(|entry| bytes_of(&entry)).filter(|bytes| *bytes >= COUNTED_FROM).sum()
+}
+
+/// Follows no links.
+fn bytes_of(entry: &fs::DirEntry) -> u64 {
+    match entry.metadata() {
+        Ok(meta) if meta.is_dir() => entries(&entry.path()).map(|entry| bytes_of(&entry)).sum(),
+        meta => meta.map_or(0, |meta| meta.len()),
+    }
+}
+
+fn entries(folder: &Path) -> impl Iterator<Item = fs::DirEntry> + use<> {
+    fs::read_dir(folder).into_iter().flatten().flatten()
+}
+
 #[cfg(test)]
 mod tests {
     use std::{path::Path, sync::atomic::AtomicU64};
 
     use super::*;
-    use crate::config::Flags;
+    use crate::{
+        backend::embedded::{EmbeddedBackend, EmbeddedConfig},
+        config::Flags,
+    };
+
+    #[test]
+    fn all_else_in_the_folder_counts_except_copies_in_transit() {
+        let dir = tempfile::tempdir().unwrap();
+        for name in ["archive/1/piece", "damaged-1.sqlite3", "checkpoints/f1-1.part", "loop.sqlite3"] {
+            fs::create_dir_all(dir.path().join(name).parent().unwrap()).unwrap();
+            fs::write(dir.path().join(name), vec![0; 100_000]).unwrap();
+        }
+        assert_eq!(other_bytes(dir.path()), 200_000);
+    }
 
     #[test]
     fn a_nearly_full_disk_takes_nothing_more_and_what_would_not_fit_is_not_begun() {
@@ -76,7 +185,11 @@ mod tests {
             Some(DiskSpace { total: 100 * GIB, free: seen.load(Ordering::Relaxed) })
         });
         let config = Config::read(Flags::default(), "x").unwrap();
-        let space = Space::new(&config, &Io { disk_space, ..Io::real() });
+        let dir = tempfile::tempdir().unwrap();
+        let backend = Arc::new(EmbeddedBackend::open(EmbeddedConfig::new(dir.path())).unwrap());
+        let files = Arc::new(ContentStore::open(dir.path(), 0).unwrap());
+        let space = Space::new(&config, &Io { disk_space, ..Io::real() }, backend, files);
+        assert_eq!(space.limit(GIB), Some(11 * GIB - GIB / 2), "without a limit, the disk is the limit");
         assert_eq!((space.look(), space.is_short()), (Some(10 * GIB), false));
         assert!(space.has_room_for(9 * GIB) && !space.has_room_for(10 * GIB));
         left.store(GIB / 4, Ordering::Relaxed);

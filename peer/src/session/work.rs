@@ -75,6 +75,7 @@ pub struct Worker<'a> {
     welcome: v1::Welcome,
     cursor: u64,
     disk_bytes: u64,
+    disk_limit: Option<u64>,
     free_bytes: Option<u64>,
     memory_bytes: u64,
     /// Whether records have come: the stream works.
@@ -99,6 +100,7 @@ impl<'a> Worker<'a> {
             welcome: stream.welcome.clone(),
             cursor,
             disk_bytes: 0,
+            disk_limit: None,
             free_bytes: None,
             memory_bytes: 0,
             fed: false,
@@ -243,7 +245,8 @@ impl<'a> Worker<'a> {
             match due {
                 Due::Silence => return Err(Ended::Broken(self.why_silent(now))),
                 Due::Heartbeat => {
-                    self.disk_bytes = self.disk_bytes_now();
+                    self.disk_bytes = self.peer.transfer.space.used();
+                    self.disk_limit = self.peer.transfer.space.limit(self.disk_bytes);
                     self.peer.teller.keeps(self.disk_bytes);
                     self.free_bytes = self.peer.transfer.space.look();
                     self.memory_bytes = (self.peer.transfer.io.memory_bytes)();
@@ -367,7 +370,7 @@ impl<'a> Worker<'a> {
     fn refuse_invitation(&self, forum: ForumId) -> Option<v1::RejectReason> {
         let replica = self.peer.driver.replica();
         let transfer = &self.peer.transfer;
-        let refused = transfer.limits.refuse_forum(replica.forums_beside(forum), self.disk_bytes_now());
+        let refused = transfer.limits.refuse_forum(replica.forums_beside(forum), transfer.space.used());
         let is_busy = replica.unseeded_beside(forum) >= ORDERS_MAX;
         let is_full = transfer.space.is_short();
         refused
@@ -431,10 +434,6 @@ impl<'a> Worker<'a> {
         });
     }
 
-    fn disk_bytes_now(&self) -> u64 {
-        self.peer.backend.disk_bytes().saturating_add(self.peer.reader.content().store.bytes())
-    }
-
     async fn send_status(&mut self) -> Step {
         let replica = self.peer.driver.replica();
         let count = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
@@ -451,7 +450,9 @@ impl<'a> Worker<'a> {
             seeding: self.peer.seeding.progress(),
             free_bytes: self.free_bytes,
             disk_short: self.peer.transfer.space.is_short(),
-            image_room: Some(self.peer.reader.content().store.image_room()),
+            image_room: Some(self.peer.transfer.space.image_room(self.disk_bytes)),
+            disk_limit: self.disk_limit,
+            file_bytes: self.peer.reader.content().store.disk_bytes(),
             plugins: self.peer.backend.has_plugins(),
             scrubbed_as_of_ms,
             has_leftovers: !leftovers.is_empty(),

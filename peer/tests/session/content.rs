@@ -37,7 +37,14 @@ fn part_of(file: &[u8], offset: u64, length: u32) -> rows_request::Kind {
 fn piece(file: &[u8], offset: usize, data: &[u8]) -> rows_request::Kind {
     let (sha256, size, offset) = (sha256(file), file.len() as u64, offset as u64);
     let data = data.to_vec().into();
-    rows_request::Kind::Keep(v1::ContentPiece { sha256, size, offset, data, path: "/chat.js".into() })
+    rows_request::Kind::Keep(v1::ContentPiece {
+        sha256,
+        size,
+        offset,
+        data,
+        path: "/chat.js".into(),
+        lease: false,
+    })
 }
 
 #[tokio::test]

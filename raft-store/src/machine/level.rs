@@ -118,8 +118,10 @@ pub const MEMBERSHIPS: u32 = 25;
 pub const FAITHFUL_RESTORES: u32 = 25;
 /// From here on a switch to sites-only also closes Socket.IO.
 pub const CLOSED_REALTIME: u32 = 25;
+/// From here on a file can leave a peer without a successor, and a restore can give public images to volunteers.
+pub const EVICTION: u32 = 26;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 25;
+pub const KNOWN: u32 = 26;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;

@@ -428,6 +428,7 @@ impl Upload {
             messages: self.messages.iter().map(message).collect(),
             pinned: self.is_pinned,
             withheld: self.is_withheld,
+            public: false,
         }
     }
 

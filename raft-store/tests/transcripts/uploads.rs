@@ -203,6 +203,8 @@ fn another_peer_is_counted_on_for_a_picture_that_too_few_have() {
     assert_eq!(hold(1, 2, 3), (None, [1, 1, 2]), "said again");
     assert_eq!(hold(1, 1, 0), (None, [2, 1, 2]));
     assert_eq!(hold(1, 9, 0), (Some(RejectionCode::UnknownPeer), [2, 1, 2]));
+    assert_eq!(hold(1, 2, 2), (None, [2, 1, 2]), "nobody is evicted in its own favour");
+    assert_eq!(hold(1, 2, 1), (None, [1, 1, 2]), "one of three is evicted");
 }
 
 #[test]

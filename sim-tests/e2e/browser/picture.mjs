@@ -24,6 +24,17 @@ export default async (person) => {
   assert.ok(seen[0].startsWith(hubs[2]), `read through his own hub: ${seen}`);
   assert.ok(Math.abs(seen[1] - LARGE[0] / LARGE[1]) < 0.04, `as wide as it was: ${seen}`);
 
+  // While its peers are away, the hub answers with 503.
+  const uploaded = /\/images\/im\//;
+  await ben.page.route(uploaded, (route) => route.fulfill({ status: 503 }));
+  await ben.page.route(/assist\/names/, (route) => route.fulfill({ status: 503 }));
+  await ann.pastes(300, 100);
+  await previews.waitFor();
+  await ann.say('an old one');
+  await ben.item('an old one').getByText('stored on a machine that is offline').waitFor();
+  await ben.page.unroute(uploaded);
+  await ben.item('an old one').locator('img').evaluate((image) => image.decode());
+
   // A picture of somebody else's server would tell that one who reads.
   const asked = ben.asksFor(/elsewhere/);
   await ann.say('and this http://elsewhere.example/cat.jpg');

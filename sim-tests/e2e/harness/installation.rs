@@ -170,8 +170,13 @@ impl Installation {
 
     /// Invites a volunteer, and starts their peer.
     pub async fn add_volunteer(&self, owner: &str) -> Result<Self> {
+        self.add_volunteer_with(owner, "").await
+    }
+
+    /// The same with more flags.
+    pub async fn add_volunteer_with(&self, owner: &str, flags: &str) -> Result<Self> {
         let invited = self.done(&format!("invite --owner {owner}")).await?;
-        let mut peer = Self::new("loop-peer", format!("--name {owner}"), String::new())?;
+        let mut peer = Self::new("loop-peer", format!("--name {owner} {flags}"), String::new())?;
         peer.start(&format!("--join-token {}", invited["join_code"].as_str().context("no code")?))?;
         Ok(peer)
     }

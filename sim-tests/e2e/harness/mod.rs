@@ -21,6 +21,7 @@ pub mod oracle;
 pub mod raw_http;
 pub mod resources;
 pub mod site;
+pub mod small_server;
 pub mod statements;
 pub mod stories;
 pub mod system;

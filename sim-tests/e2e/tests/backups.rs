@@ -199,3 +199,26 @@ fn rotation_spares_the_last_verified_backup_and_the_newest_whatever_the_clock_sa
     assert_eq!(night(1, VERIFIED, 0)?, ["01", "14", "15"], "the clock has gone back");
     Ok(())
 }
+
+#[test]
+fn the_daily_backup_does_not_fill_a_small_disk() -> Result<()> {
+    let (programs, backups) = (tempfile::tempdir()?, tempfile::tempdir()?);
+    let hubctl = r#"[ "$1" = backup ] || exec echo "\"volunteer_only_bytes\": $ELSEWHERE,"; mkdir "$2"; echo begun >&2; touch "$2/big"; exec sleep 100"#;
+    // Two gigabytes are free until the backup has written something.
+    for (name, script) in [("hubctl", hubctl), ("df", "[ -e */big ] && echo 1 || echo 2000000")] {
+        let path = programs.path().join(name);
+        fs::write(&path, format!("#!/bin/sh\n{script}\n"))?;
+        fs::set_permissions(path, fs::Permissions::from_mode(0o700))?;
+    }
+    for (elsewhere, is_begun) in [("5000000000", false), ("0", true)] {
+        let ended = Command::new(repository().join("deb/loop-hub/backup"))
+            .arg(backups.path())
+            .env("PATH", format!("{}:/usr/bin:/bin", programs.path().display()))
+            .env("ELSEWHERE", elsewhere)
+            .output()?;
+        let said = String::from_utf8(ended.stderr)?;
+        assert!(!ended.status.success() && said.contains("less than 1 GiB free"), "{said}");
+        assert_eq!((said.contains("begun"), fs::read_dir(backups.path())?.count()), (is_begun, 0));
+    }
+    Ok(())
+}

@@ -13,6 +13,7 @@ mod backups;
 mod balance;
 mod bots;
 mod browser;
+mod capacity;
 mod clock;
 mod closing;
 mod confinement;

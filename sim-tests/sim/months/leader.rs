@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use loop_hub::placement::space::Space;
 use loop_proto::{
     ids::{ForumId, PeerId, TaskId},
     v1::{self, command},
@@ -183,7 +184,14 @@ impl World {
         let absent: BTreeMap<PeerId, Ms> = self.leader.absent.keys().filter_map(away).collect();
         let now_ms = self.log_now();
         self.leader.moved_at.retain(|_, at| now_ms - *at < 60 * SECOND);
+        let limited = present.iter().filter(|(_, at)| at.limits.disk_bytes > 0);
+        let is_anchor = |peer| self.state.peer(peer).is_some_and(|peer| peer.is_anchor());
+        self.usage.spaces = limited
+            .map(|(peer, at)| (*peer, Space::new(at.disk_bytes, 0, at.limits.disk_bytes, is_anchor(*peer))))
+            .collect();
+        self.usage.now_ms = now;
         let sight = Sight {
+            usage: &self.usage,
             state: &self.state,
             now_ms,
             present: &present,

@@ -10,7 +10,7 @@ use loop_atomjump::Rule;
 use loop_hub::{
     leader::{self},
     placement::{
-        balance::{self, Fault, ForumRate, Heat, Load, Outcomes, PeerLoad, Policy},
+        balance::{self, Fault, ForumRate, Heat, Load, Outcomes, PeerLoad, Policy, Usage},
         liveness,
     },
 };
@@ -58,6 +58,8 @@ pub struct Sight<'a> {
     pub present: &'a BTreeMap<PeerId, Present>,
     /// The others, and for how long this leader has known them away.
     pub absent: &'a BTreeMap<PeerId, Ms>,
+    /// The peers' disks, and the forums' sizes and uses.
+    pub usage: &'a Usage,
     /// Busy forums.
     pub rates: &'a BTreeMap<ForumId, ForumRate>,
     /// Forums this leader has moved, and when, on the clock of the log.
@@ -137,7 +139,7 @@ impl Planner {
         let forums = sight.rates.clone();
         let (now_ms, resting, refused) = (sight.now_ms, resting(sight), self.refused.clone());
         let load = Load { now_ms, peers, forums, hot, resting, refused, ..Load::default() };
-        let made = balance::plan(state, &load, &Policy::default());
+        let made = balance::plan_within(state, &load, &Policy::default(), sight.usage);
         let blocked = made.blocked.total;
         let mut plan = Plan { blocked, unconfirmed: made.unconfirmed, ..Plan::default() };
         for step in made.steps {

@@ -30,6 +30,8 @@ pub struct Report {
     pub acknowledged: u64,
     /// Part of the time in which a steady machine was up, that forums were served in: on average, and the worst forum's.
     pub availability_mean: f64,
+    /// The same with each forum weighted by how much it is used.
+    pub reads_served: f64,
     /// The worst forum's.
     pub availability_worst: f64,
     /// Which one.
@@ -143,6 +145,7 @@ impl Report {
             availability_mean: 1.0 - ratio(sum(|topic| topic.meter.dark), counted),
             availability_worst: worst.map_or(1.0, |topic| topic.meter.availability()),
             worst_forum: name(worst),
+            reads_served: reads_served(topics),
             needless_mean: ratio(sum(|topic| topic.meter.needless), counted),
             needless_worst: needless.map_or(0.0, |topic| ratio(topic.meter.needless, topic.meter.counted)),
             needless_forum: name(needless),
@@ -197,6 +200,12 @@ fn copied_per_day(topic: &Topic, days: f64) -> f64 {
     topic.meter.moved.iter().sum::<u64>() as f64 / 1000.0 / days.max(1.0)
 }
 
+fn reads_served(topics: &[Topic]) -> f64 {
+    let reads =
+        |time: fn(&Topic) -> Ms| topics.iter().map(|topic| topic.weight * time(topic) as f64).sum::<f64>();
+    1.0 - reads(|topic| topic.meter.dark) / reads(|topic| topic.meter.counted).max(1.0)
+}
+
 fn p99(values: &[f64]) -> f64 {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);
@@ -243,6 +252,7 @@ impl fmt::Display for Report {
         let rows = [
             ("forums, machines, visits", format!("{}, {}, {}", self.forums, self.machines, self.visits)),
             ("messages acknowledged", self.acknowledged.to_string()),
+            ("reads served", percent(self.reads_served)),
             ("served, mean", percent(self.availability_mean)),
             ("served, worst forum", format!("{} {}", percent(self.availability_worst), self.worst_forum)),
             (

@@ -253,6 +253,30 @@ fn sleepers(name: &'static str, writes_per_second: u64) -> Scenario {
     }
 }
 
+/// The name of the habit of machines whose owners an operator has named.
+pub(super) const INVITED: &str = "invited";
+
+/// One anchor with room for about a twentieth of the forums, and six volunteers who wake at these hours and sleep for eight.
+fn small_anchor(name: &'static str, about: &'static str, wake_at: [u32; 6]) -> Scenario {
+    let volunteer = |wakes_at: u32| Habit {
+        name: INVITED,
+        steady: false,
+        joins: Spread::Even(SECOND, 5 * SECOND),
+        stay: Spread::UntilHour((wakes_at + 16) % 24),
+        away: Spread::UntilHour(wakes_at),
+        ..steady()
+    };
+    let anchor = Habit {
+        name: ANCHOR,
+        joins: Spread::Fixed(1),
+        stay: Spread::Fixed(NEVER),
+        limits: limits(24 * MB, 0, 2 * MB),
+        ..steady()
+    };
+    let habits = [anchor].into_iter().chain(wake_at.map(volunteer)).collect();
+    Scenario { hours: 30 * 24, forums: 200, messages_per_hour: 100, habits, ..base(name, about) }
+}
+
 fn flash_crowd() -> Scenario {
     let newcomer = Habit {
         name: "newcomer",
@@ -365,6 +389,12 @@ pub fn all() -> Vec<Scenario> {
         sleepers("sleep-10", 10),
         sleepers("sleep-100", 100),
         sleepers("sleep-1000", 1000),
+        small_anchor(
+            "small-anchor",
+            "a small anchor, and 6 volunteers in three time zones who sleep eight hours",
+            [7, 7, 15, 15, 23, 23],
+        ),
+        small_anchor("small-anchor-one-zone", "the same, and all volunteers sleep at the same time", [7; 6]),
         flash_crowd(),
         half_leaves(),
         only_guests(),

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use loop_hub::placement::balance::ForumRate;
+use loop_hub::placement::balance::{ForumRate, Usage};
 use loop_proto::{
     ids::{ForumId, PeerId, TaskId},
     v1::{self, command, outcome},
@@ -20,7 +20,7 @@ use super::{
     measure::{Meter, Standing},
     memory::Leader,
     plan_adapter,
-    scenarios::{ANCHOR, Scenario},
+    scenarios::{ANCHOR, INVITED, Scenario},
     story::{Stories, clock},
 };
 
@@ -105,6 +105,7 @@ pub struct World {
     pub(super) copying: Copying,
     pub(super) leader: Leader,
     pub(super) rates: BTreeMap<ForumId, ForumRate>,
+    pub(super) usage: Usage,
     pub(super) stories: Stories,
     pub(super) counts: Counts,
     /// Promises that were not kept, the first ones with their stories.
@@ -148,6 +149,7 @@ impl World {
             copying: Copying::default(),
             leader: Leader::new(0),
             rates: BTreeMap::new(),
+            usage: Usage::default(),
             stories: Stories::default(),
             counts: Counts::default(),
             broken: Vec::new(),
@@ -189,6 +191,14 @@ impl World {
         };
         self.apply(body);
         let peer = PeerId::new(at as u32 + 1).expect("machines are counted from 1");
+        if habit.name == INVITED {
+            let owner = format!("owner-{at}");
+            self.apply(command::Body::TrustPeer(v1::TrustPeer {
+                peer_id: peer.get(),
+                owner,
+                entrusted: None,
+            }));
+        }
         let rng = generator(self.seed, MACHINES, at as u64);
         self.machines.push(Machine::new(peer, habit.clone(), habit_at, rng));
         at

@@ -1,5 +1,7 @@
 //! Messages: written to forums, carried out by their primaries, acknowledged. And forums: opened, busy, quiet again.
 
+use std::sync::Arc;
+
 use loop_hub::placement::balance::ForumRate;
 use loop_proto::{
     ids::ForumId,
@@ -13,6 +15,7 @@ use super::{
     chance::{Spread, normal, unit},
     measure::Meter,
     plan_adapter,
+    scenarios::ANCHOR,
     world::{Topic, World, index},
 };
 
@@ -71,6 +74,7 @@ impl World {
                 meter: Meter::new(self.now),
             });
             self.put_rows(id, bytes);
+            Arc::make_mut(&mut self.usage.sizes).insert(id, bytes);
             let told = format!("opened with {bytes} bytes => {}", self.told(id));
             self.stories.tell(self.now, id, told);
             self.recount(id);
@@ -91,6 +95,8 @@ impl World {
             point <= 0.0
         });
         let Some(forum) = chosen.map(|topic| topic.id) else { return };
+        // Its writer has opened the page, and reads the answer.
+        (0..3).for_each(|_| self.usage.demand.entry(forum).or_default().note(self.now));
         let body = command::Body::AppendTask(v1::AppendTask {
             forum_id: forum.get(),
             request: removal().encode_to_vec().into(),
@@ -122,6 +128,10 @@ impl World {
             let topic = &mut self.topics[Self::topic_at(id)];
             topic.acknowledged.push_back(answered.record_id);
             topic.bytes += MESSAGE_BYTES * self.scenario.writes_per_message;
+            Arc::make_mut(&mut self.usage.sizes).insert(id, topic.bytes);
+            for anchor in self.machines.iter_mut().filter(|machine| machine.habit.name == ANCHOR) {
+                anchor.copies.entry(id).and_modify(|copy| copy.bytes = topic.bytes);
+            }
             self.counts.acknowledged += 1;
         }
     }

@@ -28,7 +28,7 @@ const PARTS: u64 = 5;
 type Population = (&'static str, u64, fn(&Report));
 
 /// In an order in which no part has two of those that take long.
-const POPULATIONS: [Population; 11] = [
+const POPULATIONS: [Population; 12] = [
     // Every forum is served, nothing is lost, and little is copied.
     ("month", 5 * 24, |report| {
         assert!(report.visits > 500 && report.acknowledged > 20_000, "{report}");
@@ -51,6 +51,8 @@ const POPULATIONS: [Population; 11] = [
     ("sybils", 44, |report| assert!(report.on_sybils > 0.0, "none was tried: {report}")),
     // With anchors, every forum is served by day and by night.
     ("anchors", 48, |report| assert!(report.visits > 40, "{report}")),
+    // An anchor that has a twentieth of the forums is enough where volunteers sleep at different times.
+    ("small-anchor", 48, |report| assert!(report.reads_served >= 0.999, "{report}")),
 ];
 
 fn guests_cost_nothing(report: &Report) {

@@ -81,6 +81,8 @@ pub enum Order {
     },
     /// Let this peer hold confined forums.
     Entrust(u32),
+    /// Name an owner of its own for this peer.
+    Vouch(u32),
     /// Switch drafting on or off.
     Drafting(bool),
     /// Have what was deleted out of all files within so many milliseconds.
@@ -311,6 +313,7 @@ impl Operator {
             Order::LiveCopies => self.live_copies(hub).await,
             Order::LetGo { .. }
             | Order::Entrust(_)
+            | Order::Vouch(_)
             | Order::Drafting(_)
             | Order::EraseWithin(_)
             | Order::Access { .. }
@@ -369,6 +372,11 @@ impl Operator {
                 peer_id,
                 entrusted: Some(true),
                 ..Default::default()
+            }),
+            Order::Vouch(peer_id) => command::Body::TrustPeer(v1::TrustPeer {
+                peer_id,
+                owner: format!("owner-{peer_id}"),
+                entrusted: None,
             }),
             Order::Drafting(is_on) => set_bound("drafting", is_on.into())?,
             Order::EraseWithin(ms) => set_bound("erase-within", ms)?,

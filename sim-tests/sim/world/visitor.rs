@@ -7,6 +7,7 @@ pub(super) mod contender;
 pub mod eraser;
 mod follower;
 pub mod keeper;
+pub mod photographer;
 mod site_client;
 pub mod troll;
 

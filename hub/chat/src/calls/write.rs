@@ -87,14 +87,17 @@ impl Calls {
         }
     }
 
-    /// Refuses a write that would only wait in line, or for which hubs have no disk space.
+    /// Refuses a write that would only wait in line, or for which there is no disk space.
     pub(super) fn check_room(&self, call: &ClientCall) -> Result<(), CallError> {
         if self.log.is_full() || self.waiters.len() >= WAITING_MAX {
             return Err(CallError::Overloaded);
         }
         // What is in the log already takes no more room, and whoever sends it again is told what came of it.
         let is_known = |state: &HubState| state.request(call.request_id).is_some();
-        if self.log.is_short_of_disk() && !self.log.read(is_known) {
+        let is_post = call.request.endpoint() == Endpoint::Shout;
+        let is_full =
+            is_post && self.forum_of(call).is_some_and(|forum| self.placement.is_out_of_room(forum));
+        if (is_full || self.log.is_short_of_disk()) && !self.log.read(is_known) {
             return Err(CallError::DiskFull);
         }
         Ok(())
@@ -351,7 +354,11 @@ impl Calls {
             let was_confined = is_confined();
             let replicas = self.placement.choose_for(was_confined);
             if replicas.is_empty() {
-                return Err(CallError::NoPeer);
+                return Err(if self.placement.lacks_disk(was_confined) {
+                    CallError::DiskFull
+                } else {
+                    CallError::NoPeer
+                });
             }
             let open = v1::OpenForum {
                 key: key.0.to_vec().into(),

@@ -68,7 +68,8 @@ impl Uploads {
             body: jpeg.into(),
         });
         self.check_allowed([small.hash, large.hash])?;
-        let handed_out = async { join!(self.content.hand_out(&small), self.content.hand_out(&large)) };
+        let handed_out =
+            async { join!(self.content.hand_out_unleased(&small), self.content.hand_out_unleased(&large)) };
         let (with_small, with_large) =
             timeout_at(deadline, handed_out).await.map_err(|_| CallError::Timeout)?;
         if with_small.is_empty() || with_large.is_empty() {
@@ -89,6 +90,12 @@ impl Uploads {
             deadline.saturating_duration_since(Instant::now()),
         );
         let v1::UploadStored { user_id: user } = stored.await.map_err(|error| not_stored(&error))?;
+        let confirmed = async {
+            join!(self.content.confirm(&small, &with_small), self.content.confirm(&large, &with_large))
+        };
+        if timeout_at(deadline, confirmed).await != Ok((true, true)) {
+            return Err(CallError::Timeout.into());
+        }
         Ok(UploadName { user, number }.path(Variant::Small))
     }
 

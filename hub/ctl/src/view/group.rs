@@ -10,6 +10,7 @@ use super::{
     health::HealthView,
     memory::MemoryView,
     size,
+    storage::StorageView,
 };
 
 view! {
@@ -37,6 +38,8 @@ view! {
         health: Option<HealthView> = reply.health.map(HealthView::from),
         /// The same.
         memory: Option<MemoryView> = reply.memory.map(MemoryView::from),
+        /// The same.
+        storage: Option<StorageView> = reply.storage.map(StorageView::from),
     }
 }
 
@@ -196,7 +199,7 @@ impl View for StatusView {
             "answered by h{} (version {}, applied through {})\n{}\n{health}\n{}\n\
              {}\
              peers     {} of {} connected\nforums    {}\nsessions  {}\n\
-             tasks     newest t{}, {} open, trimmed through t{}\n{}{}{}",
+             tasks     newest t{}, {} open, trimmed through t{}\n{}{}{}{}",
             self.answered_by,
             self.version,
             self.applied_index,
@@ -210,6 +213,7 @@ impl View for StatusView {
             self.newest_task,
             self.open_tasks,
             self.trimmed_through,
+            self.storage.as_ref().map(|storage| width.wrap(&storage.line(), 10)).unwrap_or_default(),
             self.memory.as_ref().map(|memory| width.wrap(&memory.line(), 10)).unwrap_or_default(),
             backup
                 .map(|age_ms| format!("backup    last verified {} ago\n", super::shape::long(age_ms)))

@@ -39,6 +39,7 @@ mod restored;
 mod said;
 mod shape;
 mod sites;
+mod storage;
 mod storm;
 mod tasks;
 mod top;

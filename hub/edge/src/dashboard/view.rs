@@ -34,6 +34,15 @@ pub fn summary(
         "sessions": status.sessions,
         // Nothing: no verified backup is known.
         "backup_age_ms": status.health.as_ref().and_then(|health| health.backup_age_ms),
+        "storage": status.storage.map(|storage| json!({
+            "anchor_bytes": storage.anchor_bytes,
+            "anchor_room_bytes": storage.anchor_room_bytes,
+            "volunteer_only_bytes": storage.volunteer_only_bytes,
+            "volunteer_room_bytes": storage.volunteer_room_bytes,
+            "unreachable_bytes": storage.unreachable_bytes,
+            "unreachable_forums": storage.unreachable_forums,
+            "unreachable_files": storage.unreachable_files,
+        })),
         "outbox": status.outbox.map(|outbox| json!({
             "sends_mail": outbox.sends_mail,
             "for_mail": outbox.for_mail,

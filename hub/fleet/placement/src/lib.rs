@@ -3,4 +3,6 @@
 //! The fleet measures the load and carries the plan out.
 
 pub mod balance;
+pub mod demand;
 pub mod liveness;
+pub mod space;

@@ -1,13 +1,14 @@
-//! Getting a file for browsers: from at most two peers, and checked as a whole.
+//! Getting a file for browsers: from the fastest holder, from a second one if that is slow, and checked as a whole.
 
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use futures::{StreamExt, stream::FuturesUnordered};
 use loop_hub_gateway::CallError;
 use loop_proto::{content::PIECE_BYTES_MAX, ids::PeerId, uploads::untold, v1, v1::rows_request};
 use loop_raft_store::machine::ContentFile;
 use metrics::counter;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     parts::{AskError, Content, PIECE_WITHIN, hash_of},
@@ -15,8 +16,15 @@ use super::{
 };
 use crate::mesh::presence::PeerLocation;
 
-/// How many peers are asked for a file before browsers are told to come again.
-const ATTEMPTS_MAX: usize = 2;
+/// Where fewer of a file's holders are connected, other peers are asked too.
+const ATTEMPTS_MIN: usize = 2;
+/// Peers that send the same file at once.
+const AT_ONCE: usize = 2;
+/// The next holder is asked when one has taken twice as long as usual, within these bounds.
+const HEDGE_AFTER: Duration = Duration::from_millis(250);
+const HEDGE_AFTER_MAX: Duration = Duration::from_secs(2);
+/// Peers whose paces differ by less share the work.
+const EQUAL_WITHIN: Duration = Duration::from_millis(50);
 /// Peers move to a new leader all at once, and are unreachable for a moment. They are looked for again after these pauses.
 const PAUSES: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(300)];
 /// Files that wait for a check. Others are noticed again by their next reader, or by the weekly check.
@@ -31,6 +39,29 @@ pub(super) enum Failure {
     Missing,
     /// They cannot be the file's.
     Lie,
+}
+
+/// Records a peer's pace when it is dropped, so also that of one which was overtaken.
+struct Timing<'a> {
+    content: &'a Content,
+    peer: PeerId,
+    began_at: Instant,
+    bytes: u64,
+    is_whole: bool,
+}
+
+impl Drop for Timing<'_> {
+    fn drop(&mut self) {
+        let took = self.began_at.elapsed() / pieces_of(self.bytes);
+        let mut paces = self.content.paces.lock();
+        let pace = paces.entry(self.peer).or_insert(took);
+        // An unfinished fetch shows only that the peer is no faster.
+        *pace = if self.is_whole { (*pace + took) / 2 } else { took.max(*pace) };
+    }
+}
+
+fn pieces_of(bytes: u64) -> u32 {
+    u32::try_from(bytes.div_ceil(piece_size::FIRST as u64)).unwrap_or(u32::MAX).max(1)
 }
 
 impl Content {
@@ -48,11 +79,19 @@ impl Content {
     /// `None`: nobody was connected, or whoever was asked has gone at once.
     async fn try_fetch(&self, path: &str, file: &ContentFile) -> Result<Option<Bytes>, CallError> {
         let (full_path, path) = (path, untold(path));
-        let Ok(_place) = self.fetches.acquire().await else { return Err(CallError::Overloaded) };
         let (began_at, mut has_answer) = (Instant::now(), false);
-        for (peer, at) in self.holders(file) {
-            counter!("loop_content_asked_total").increment(1);
-            let fetched = self.get_from(peer, &at, path, file).await;
+        let (mut holders, mut asked) = (self.holders(file).into_iter(), FuturesUnordered::new());
+        loop {
+            let mut patience = HEDGE_AFTER_MAX;
+            if asked.len() < AT_ONCE
+                && let Some((peer, at)) = holders.next()
+            {
+                patience =
+                    (self.pace(peer, &at) * pieces_of(file.size) * 2).clamp(HEDGE_AFTER, HEDGE_AFTER_MAX);
+                asked.push(self.get_in_turn(peer, at, path, file));
+            }
+            let Ok(next) = timeout(patience, asked.next()).await else { continue };
+            let Some((peer, fetched)) = next else { break };
             has_answer |= fetched != Err(Failure::Away);
             match fetched {
                 Ok(bytes) => return Ok(Some(bytes)),
@@ -71,19 +110,40 @@ impl Content {
         if has_answer || began_at.elapsed() >= PIECE_WITHIN { Err(CallError::NoPeer) } else { Ok(None) }
     }
 
-    /// Whom to ask, at most two: those that took it when it was published, then any, which may have it in a folder of
+    /// Whom to ask: the holders, this hub's anchor and the fastest first, then any, which may have it in a folder of
     /// their own.
     fn holders(&self, file: &ContentFile) -> Vec<(PeerId, PeerLocation)> {
         let mut asked = self.mesh.presence.find_all(file.holders.iter().copied());
         self.shuffle(&mut asked);
-        if asked.len() < ATTEMPTS_MAX {
+        asked.sort_by_cached_key(|(peer, at)| {
+            (!at.is_own_anchor(), self.pace(*peer, at).as_micros() / EQUAL_WITHIN.as_micros())
+        });
+        if asked.len() < ATTEMPTS_MIN {
             let mut others = self.mesh.presence.everyone();
             others.retain(|(peer, _)| !file.holders.contains(peer));
             self.shuffle(&mut others);
             asked.extend(others);
+            asked.truncate(ATTEMPTS_MIN);
         }
-        asked.truncate(ATTEMPTS_MAX);
         asked
+    }
+
+    fn pace(&self, peer: PeerId, at: &PeerLocation) -> Duration {
+        let measured = self.paces.lock().get(&peer).copied();
+        measured.unwrap_or_else(|| self.mesh.rtt_to(at))
+    }
+
+    async fn get_in_turn(
+        &self,
+        peer: PeerId,
+        at: PeerLocation,
+        path: &str,
+        file: &ContentFile,
+    ) -> (PeerId, Result<Bytes, Failure>) {
+        let places = if at.is_own_anchor() { &self.own_fetches } else { &self.fetches };
+        let _place = places.acquire().await;
+        counter!("loop_content_asked_total").increment(1);
+        (peer, self.get_from(peer, &at, path, file).await)
     }
 
     pub(super) async fn get_from(
@@ -96,6 +156,7 @@ impl Content {
         let size = usize::try_from(file.size).map_err(|_| Failure::Away)?;
         let mut body = BytesMut::with_capacity(size);
         let mut length = piece_size::FIRST;
+        let mut timing = Timing { content: self, peer, began_at: Instant::now(), bytes: 0, is_whole: false };
         loop {
             let part = v1::ContentPart {
                 sha256: file.hash.to_bytes(),
@@ -115,7 +176,8 @@ impl Content {
                 return Err(Failure::Lie);
             }
             body.extend_from_slice(&content);
-            if body.len() == size {
+            (timing.bytes, timing.is_whole) = (body.len() as u64, body.len() == size);
+            if timing.is_whole {
                 break;
             }
             length =

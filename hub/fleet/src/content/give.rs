@@ -17,7 +17,10 @@ use super::{
     parts::{AskError, Content, PIECE_WITHIN},
     piece_size,
 };
-use crate::mesh::presence::PeerLocation;
+use crate::{
+    mesh::presence::PeerLocation,
+    placement::space::{Watermark, are_enough},
+};
 
 /// How many peers are asked to keep a file before it is given up.
 const CANDIDATES_MAX: usize = 9;
@@ -25,6 +28,9 @@ const CANDIDATES_MAX: usize = 9;
 /// or have a slow disk, so each attempt waits twice as long for an answer.
 const RETRIES: usize = 2;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// How long a new file waits for others to be evicted, and how often it is offered meanwhile.
+const ROOM_WITHIN: Duration = Duration::from_secs(20);
+const ROOM_EVERY: Duration = Duration::from_millis(100);
 /// Files of a peer that takes its list in one message. The rest of that message is for files that are on their way.
 const UNPAGED_FILES_MAX: u64 = KEPT_MAX as u64 - 1_000;
 
@@ -46,6 +52,7 @@ impl Upload {
             offset: range.start as u64,
             data: self.body.slice(range),
             path: self.path.clone(),
+            lease: false,
         }
     }
 }
@@ -66,19 +73,52 @@ struct Candidate {
 impl Content {
     /// Has up to three peers keep the file: an anchor first, and of different owners where there are some. Who has it on disk now.
     pub async fn hand_out(&self, upload: &Upload) -> Vec<PeerId> {
+        self.hand_out_when_room(upload, true).await
+    }
+
+    /// The same for a caller that commits the file at once, and then [confirms](Self::confirm) it.
+    pub async fn hand_out_unleased(&self, upload: &Upload) -> Vec<PeerId> {
+        self.hand_out_when_room(upload, false).await
+    }
+
+    async fn hand_out_when_room(&self, upload: &Upload, lease: bool) -> Vec<PeerId> {
+        let began_at = Instant::now();
+        loop {
+            let holders = self.hand_out_now(upload, lease).await;
+            if !holders.is_empty()
+                || began_at.elapsed() >= ROOM_WITHIN
+                || !self.may_get_room(upload.body.len() as u64)
+            {
+                return holders;
+            }
+            sleep(ROOM_EVERY).await;
+        }
+    }
+
+    /// Whether there is a trusted peer to make room on, and volunteers who could take its files.
+    fn may_get_room(&self, bytes: u64) -> bool {
+        self.log.read(|state| {
+            let takers =
+                state.peers().filter(|peer| !peer.is_trusted() && self.takes_files(state, peer, bytes));
+            state.trusted_peers().any(|peer| self.takes_files(state, peer, 0)) && are_enough(takers)
+        })
+    }
+
+    async fn hand_out_now(&self, upload: &Upload, lease: bool) -> Vec<PeerId> {
         for attempt in 0..RETRIES {
-            if let Some(holders) = self.try_hand_out(upload, PIECE_WITHIN * (1 << attempt)).await {
+            if let Some(holders) = self.try_hand_out(upload, lease, PIECE_WITHIN * (1 << attempt)).await {
                 return holders;
             }
             sleep(RETRY_DELAY).await;
         }
-        self.try_hand_out(upload, PIECE_WITHIN * (1 << RETRIES)).await.unwrap_or_default()
+        self.try_hand_out(upload, lease, PIECE_WITHIN * (1 << RETRIES)).await.unwrap_or_default()
     }
 
     /// `None`: nobody has kept it, but somebody who was slow or not connected may.
-    async fn try_hand_out(&self, upload: &Upload, within: Duration) -> Option<Vec<PeerId>> {
+    async fn try_hand_out(&self, upload: &Upload, lease: bool, within: Duration) -> Option<Vec<PeerId>> {
         let mut missed_a_peer = !self.has_peers();
         let mut candidates = self.candidates(&upload.path, upload.body.len() as u64);
+        self.spare_crowded(&mut candidates, upload.body.len() as u64);
         self.shuffle(&mut candidates);
         let mut kept: Vec<Candidate> = Vec::new();
         let mut asked = 0;
@@ -89,7 +129,8 @@ impl Content {
             }
             asked += next.len();
             let answers =
-                join_all(next.iter().map(|candidate| self.give(upload, candidate.peer, within))).await;
+                join_all(next.iter().map(|candidate| self.offer(upload, candidate.peer, lease, within)))
+                    .await;
             missed_a_peer |= answers
                 .iter()
                 .any(|answer| matches!(answer, Err(AskError::Disconnected | AskError::TimedOut)));
@@ -99,11 +140,35 @@ impl Content {
         (!holders.is_empty() || !missed_a_peer).then_some(holders)
     }
 
+    /// Leaves out volunteers who would soon evict the file, if enough others have room. An anchor takes it while it can, because only an
+    /// eviction checks that the other copies are good.
+    fn spare_crowded(&self, candidates: &mut Vec<Candidate>, bytes: u64) {
+        let has_room = |candidate: &Candidate| {
+            let space = self.mesh.presence.find(candidate.peer).and_then(|at| at.space(candidate.is_anchor));
+            candidate.is_anchor || space.is_none_or(|space| space.fits(bytes, Watermark::Fill))
+        };
+        if candidates.iter().filter(|candidate| has_room(candidate)).count() >= HOLDERS_MAX {
+            candidates.retain(has_room);
+        }
+    }
+
     /// Has one more peer keep a file that others have, an anchor if `to_anchor`. Who that is.
     pub async fn copy(&self, path: &str, file: &ContentFile, to_anchor: bool) -> Option<PeerId> {
+        self.copy_except(path, file, to_anchor, &[]).await
+    }
+
+    /// The same without the peers that are `full`.
+    pub(crate) async fn copy_except(
+        &self,
+        path: &str,
+        file: &ContentFile,
+        to_anchor: bool,
+        full: &[PeerId],
+    ) -> Option<PeerId> {
         let has_it = |candidate: &Candidate| file.holders.contains(&candidate.peer);
         let (kept, mut others): (Vec<_>, Vec<_>) =
             self.candidates(path, file.size).into_iter().partition(has_it);
+        others.retain(|other| !full.contains(&other.peer));
         self.shuffle(&mut others);
         let chosen = match to_anchor {
             true => others.into_iter().filter(|other| other.is_anchor).collect(),
@@ -145,12 +210,23 @@ impl Content {
             };
             let is_restricted = needs_trusted_peer(state, path);
             let allowed = state.peers().filter(|peer| peer.is_trusted() || !is_restricted);
-            allowed.filter(|peer| self.takes_files(state, peer, image_bytes)).map(candidate).collect()
+            let with_room: Vec<&Peer> =
+                allowed.filter(|peer| self.has_room(state, peer, image_bytes)).collect();
+            // A new image can begin nowhere else, and leaves a draining peer once it is public.
+            let is_last_resort = path == UNNAMED_PATH
+                && is_restricted
+                && with_room.iter().all(|peer| peer.state != PeerState::Active);
+            let taking = if is_last_resort { PeerState::Draining } else { PeerState::Active };
+            with_room.into_iter().filter(|peer| peer.state == taking).map(candidate).collect()
         })
     }
 
     /// Whether a peer is connected, is to hold something, and has room for a file and for so many bytes of images.
     pub(crate) fn takes_files(&self, state: &HubState, peer: &Peer, image_bytes: u64) -> bool {
+        peer.state == PeerState::Active && self.has_room(state, peer, image_bytes)
+    }
+
+    fn has_room(&self, state: &HubState, peer: &Peer, image_bytes: u64) -> bool {
         let Some(at) = self.mesh.presence.find(peer.id) else { return false };
         let status = at.status().unwrap_or_default();
         let has_room = match status.image_room {
@@ -159,13 +235,23 @@ impl Content {
                 state.uploads().count_held_by(peer.id) + (state.manifest().len() as u64) < UNPAGED_FILES_MAX
             }
         };
-        has_room && !status.disk_short && peer.state == PeerState::Active && state.suspended_ms(peer.id) == 0
+        has_room && !status.disk_short && state.suspended_ms(peer.id) == 0
     }
 
     /// Succeeds when the peer has the whole file on disk. It is asked first: it may have it, or have no room.
     pub(super) async fn give(&self, upload: &Upload, peer: PeerId, within: Duration) -> Result<(), AskError> {
+        self.offer(upload, peer, false, within).await
+    }
+
+    async fn offer(
+        &self,
+        upload: &Upload,
+        peer: PeerId,
+        lease: bool,
+        within: Duration,
+    ) -> Result<(), AskError> {
         let at = self.mesh.presence.find(peer).ok_or(AskError::Disconnected)?;
-        if self.say(upload.piece(0..0), peer, &at, within).await? {
+        if self.say(v1::ContentPiece { lease, ..upload.piece(0..0) }, peer, &at, within).await? {
             return Ok(());
         }
         let (mut through, mut length) = (0, piece_size::FIRST);

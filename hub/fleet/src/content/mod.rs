@@ -7,6 +7,7 @@ mod check;
 mod copies;
 mod fetch;
 mod give;
+mod moves;
 mod parts;
 mod piece_size;
 

@@ -1,6 +1,10 @@
 //! What fetching and handing out share: the bounds, and how one peer is asked.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use loop_atomjump::Rule;
 use loop_hub_consensus::log::AgreedLog;
@@ -24,6 +28,8 @@ use crate::{
 
 /// Files being fetched at once, each at most 8 MiB.
 const FETCHES_MAX: usize = 8;
+/// The same from this hub's anchor, which reads no more at once.
+const OWN_FETCHES_MAX: usize = 4;
 /// Files being uploaded at once, each at most 8 MiB.
 const UPLOADS_MAX: usize = 4;
 /// How long a peer may take for one piece of a file.
@@ -32,9 +38,13 @@ pub(super) const PIECE_WITHIN: Duration = Duration::from_secs(5);
 /// The way to the bytes of published files.
 pub struct Content {
     pub(super) mesh: Mesh,
-    io: Io,
+    pub(super) io: Io,
     pub(super) log: AgreedLog,
     pub(super) fetches: Semaphore,
+    /// Apart from the others, so that what the anchor has never waits for slow volunteers.
+    pub(super) own_fetches: Semaphore,
+    /// How long each peer has lately taken for a first piece's worth of a file.
+    pub(super) paces: Mutex<BTreeMap<PeerId, Duration>>,
     uploads: Arc<Semaphore>,
     /// Paths of files that a holder has failed to deliver.
     pub(super) suspects: Mutex<BTreeSet<String>>,
@@ -50,6 +60,8 @@ impl Content {
             fetches: Semaphore::new(FETCHES_MAX),
             uploads: Arc::new(Semaphore::new(UPLOADS_MAX)),
             suspects: Mutex::default(),
+            own_fetches: Semaphore::new(OWN_FETCHES_MAX),
+            paces: Mutex::default(),
         })
     }
 
@@ -60,8 +72,10 @@ impl Content {
 
     /// What is in memory, and what may be.
     pub fn held(&self) -> [(&'static str, (usize, usize)); 2] {
+        let most = FETCHES_MAX + OWN_FETCHES_MAX;
+        let free = self.fetches.available_permits() + self.own_fetches.available_permits();
         [
-            ("content_fetches", (FETCHES_MAX - self.fetches.available_permits(), FETCHES_MAX)),
+            ("content_fetches", (most - free, most)),
             ("content_uploads", (UPLOADS_MAX - self.uploads.available_permits(), UPLOADS_MAX)),
         ]
     }

@@ -27,6 +27,7 @@ use tokio::{
 use super::{
     board::Planned,
     context::{LeaderContext, TRIED_FOR},
+    sizing::spaces,
     watch::{Present, Watch},
 };
 use crate::{
@@ -117,9 +118,11 @@ impl Balancer {
         let state = cx.log.read(HubState::holders_only);
         let load = self.load(cx, &state, watch, present);
         let policy = cx.config.policy.clone();
+        let mut usage = cx.mesh.traffic.usage();
+        usage.spaces = spaces(cx, &state);
         let plan = move || {
             let began_at = Instant::now();
-            (balance::plan(&state, &load, &policy), began_at.elapsed())
+            (balance::plan_within(&state, &load, &policy, &usage), began_at.elapsed())
         };
         if cx.work != Sink::Thread {
             return Some(plan());

@@ -15,6 +15,7 @@ use super::{
     migrations::Migrations,
     repair::Repairs,
     scrubbing::Scrubbing,
+    sizing,
     spreading::Spreading,
     takeover::{self, Takeover},
     trim::Trimming,
@@ -30,10 +31,12 @@ const TRIM_EVERY: Duration = Duration::from_millis(500);
 /// What a new leader gives links and peers to show up before it holds anybody's absence against them, beyond four round trips.
 const SETTLE: Duration = Duration::from_millis(600);
 
-/// Runs until shutdown; does nothing while another hub leads.
+/// Runs until shutdown; only measures forums while another hub leads.
 pub fn run(cx: LeaderContext) -> BoxFuture<'static, ()> {
     // Boxed, so that the duties are compiled in this crate and not again with each change above it.
-    Box::pin(lead(cx))
+    Box::pin(async move {
+        tokio::join!(lead(cx.clone()), cx.shutdown.run_until_cancelled(sizing::run(&cx)));
+    })
 }
 
 async fn lead(cx: LeaderContext) {

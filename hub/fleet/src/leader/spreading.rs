@@ -3,29 +3,43 @@
 //!
 //! A portion of them is looked at at a time. Whoever is away for a while counts, as for forums: volunteers come and go.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
-use futures::{FutureExt, StreamExt, stream};
+use futures::{FutureExt, StreamExt, future::ready, stream};
 use loop_proto::{
     content::HOLDERS_MAX,
     ids::PeerId,
-    uploads::{UPLOAD_BYTES_MAX, UploadName, Variant, untold},
+    uploads::{UploadName, Variant, untold},
     v1::{self, command},
 };
 use loop_raft_store::machine::{ContentFile, HubState, Peer, level};
 use tokio::{
+    sync::Mutex,
     task::JoinHandle,
-    time::{Instant, timeout},
+    time::{Instant, sleep, timeout},
 };
 
 use super::{
     context::{LeaderContext, TRIED_FOR},
+    evicting::{Evicting, ROUND, crowded},
+    sizing::spaces,
     watch::{Present, Watch},
 };
-use crate::content::COPIES_MIN;
+use crate::{
+    content::COPIES_MIN,
+    mesh::traffic::FileDemand,
+    placement::space::{Space, Watermark},
+};
 
 /// How often some of the files are looked at.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
+/// The same while a peer is short of space.
+const LOOK_SOON: Duration = Duration::from_millis(500);
 /// As many published ones, and as many pictures.
 const LOOKED_AT_MAX: usize = 10_000;
 /// Files copied for one look; the next one goes on behind them.
@@ -46,6 +60,8 @@ struct Due {
     to_anchor: bool,
     /// A trusted peer that has it, where `instead_of` is only to lose it.
     kept_by: Option<PeerId>,
+    /// Peers that have no room for it.
+    full: Vec<PeerId>,
 }
 
 /// The peers, as they matter to files.
@@ -61,6 +77,11 @@ struct Holders {
     forbidden: BTreeSet<PeerId>,
     /// How many copies a forum gets.
     replicas: usize,
+    /// The peers' disks. Those of anchors include what this look has found for them.
+    spaces: RefCell<BTreeMap<PeerId, Space>>,
+    demand: FileDemand,
+    /// These files can go nowhere else, so they may use the room that is kept free.
+    uses_reserve: bool,
 }
 
 /// Where the next look goes on.
@@ -70,6 +91,9 @@ pub(super) struct Spreading {
     published: Option<String>,
     picture: Option<UploadName>,
     copying: Option<JoinHandle<bool>>,
+    /// Takes turns with the copying, so that both never decide about a file at once.
+    evicting: Arc<Mutex<Evicting>>,
+    checked_at: Option<Instant>,
     /// When an image was last on its way from an untrusted peer.
     pub withdrawn_at: Option<Instant>,
 }
@@ -83,11 +107,31 @@ impl Spreading {
         }
         // A new anchor may have to get a million files, so there is no pause while copies succeed.
         let has_copied = matches!(self.copying.take().and_then(FutureExt::now_or_never), Some(Ok(true)));
-        if !has_copied && self.looked_at.is_some_and(|at| now.duration_since(at) < LOOK_EVERY) {
+        let is_recent =
+            |at: Option<Instant>, every| !has_copied && at.is_some_and(|at| now.duration_since(at) < every);
+        if is_recent(self.checked_at, LOOK_SOON) {
             return;
         }
+        self.checked_at = Some(now);
+        let due = if is_recent(self.looked_at, LOOK_EVERY) {
+            Vec::new()
+        } else {
+            self.find_due(cx, watch, present)
+        };
+        if due.is_empty() && !is_crowded(cx) {
+            return;
+        }
+        let (cx, evicting) = (cx.clone(), Arc::clone(&self.evicting));
+        self.copying = Some(tokio::spawn(async move {
+            cx.shutdown.run_until_cancelled(work(&cx, due, &evicting)).await.unwrap_or(false)
+        }));
+    }
+
+    fn find_due(&mut self, cx: &LeaderContext, watch: &Watch, present: &Present) -> Vec<Due> {
+        let now = present.at;
         self.looked_at = Some(now);
-        let due = cx.log.read(|state| {
+        let demand = cx.mesh.traffic.file_demand();
+        cx.log.read(|state| {
             if state.level() < level::HELD_CONTENT {
                 return Vec::new();
             }
@@ -99,10 +143,10 @@ impl Spreading {
             let mut holders = Holders {
                 leaving: those(&|peer| !peer.stays()),
                 connected: present.peers.keys().copied().collect(),
-                // A full anchor would make every image due in every look, and keep the urgent ones waiting.
-                takers: those(&|peer| {
-                    cx.content.takes_files(state, peer, u64::from(peer.is_anchor()) * UPLOAD_BYTES_MAX)
-                }),
+                takers: those(&|peer| cx.content.takes_files(state, peer, 0)),
+                spaces: RefCell::new(spaces(cx, state)),
+                demand,
+                uses_reserve: false,
                 anchors: those(&Peer::is_anchor),
                 forbidden: BTreeSet::new(),
                 replicas: cx.config.policy.replicas_in(state),
@@ -115,6 +159,9 @@ impl Spreading {
                 takers: &holders.takers - &forbidden,
                 anchors: holders.anchors.clone(),
                 replicas: holders.replicas,
+                spaces: holders.spaces.clone(),
+                demand: FileDemand::default(),
+                uses_reserve: true,
                 forbidden,
             };
             let due = self.look(state, &holders, &of_restricted);
@@ -122,16 +169,7 @@ impl Spreading {
                 self.withdrawn_at = Some(now);
             }
             due
-        });
-        if due.is_empty() {
-            return;
-        }
-        let cx = cx.clone();
-        self.copying = Some(tokio::spawn(async move {
-            let copies = stream::iter(due).map(|due| copy(&cx, due)).buffer_unordered(AT_ONCE);
-            let all = copies.fold(false, async |any, is_copied| any || is_copied);
-            cx.shutdown.run_until_cancelled(all).await.unwrap_or(false)
-        }));
+        })
     }
 
     fn look(&mut self, state: &HubState, holders: &Holders, of_restricted: &Holders) -> Vec<Due> {
@@ -153,6 +191,27 @@ impl Spreading {
     }
 }
 
+fn is_crowded(cx: &LeaderContext) -> bool {
+    !cx.log.read(|state| crowded(cx, state)).is_empty()
+}
+
+/// Makes the copies, and then evicts. Returns whether anything was done.
+async fn work(cx: &LeaderContext, due: Vec<Due>, evicting: &Mutex<Evicting>) -> bool {
+    let (began_at, bytes) = (Instant::now(), due.iter().map(|due| due.file.size).sum::<u64>());
+    let in_time = stream::iter(due).take_while(move |_| ready(began_at.elapsed() < ROUND || !is_crowded(cx)));
+    let copies = in_time.map(|due| copy(cx, due)).buffer_unordered(AT_ONCE);
+    let has_copied = copies.fold(false, async |any, is_copied| any || is_copied).await;
+    let has_evicted = evicting.lock().await.round(cx).await;
+
+    let is_near =
+        |space: &Space| space.room(Watermark::Recall) > 0 && !space.fits(2 * bytes, Watermark::Fill);
+    if has_evicted || has_copied && cx.log.read(|state| spaces(cx, state)).values().any(is_near) {
+        // The next decision needs reports that include these files.
+        sleep(cx.config.peer_heartbeat * 5 / 4 + cx.mesh.group.rtt()).await;
+    }
+    has_copied || has_evicted
+}
+
 /// Takes what is due of the next files. Behind which of them the next look goes on; `None`: it begins anew.
 fn look_at<K>(files: impl Iterator<Item = (K, Vec<Due>)>, found: &mut Vec<Due>) -> Option<K> {
     for (looked_at, (key, due)) in (1..).zip(files) {
@@ -168,7 +227,16 @@ impl Holders {
     fn due(&self, path: impl FnOnce() -> String, file: &ContentFile) -> Option<Due> {
         let holders = || file.holders.iter().copied();
         let staying = || holders().filter(|peer| !self.leaving.contains(peer));
-        let can_take = |peer: &PeerId| self.takers.contains(peer) && !file.holders.contains(peer);
+        let mark = match self.demand.of(file.hash).is_wanted(self.demand.now_ms) {
+            _ if self.uses_reserve => Watermark::Full,
+            _ if staying().count() < COPIES_MIN => Watermark::High,
+            true => Watermark::Recall,
+            false => Watermark::Fill,
+        };
+        let fits =
+            |peer: &PeerId| self.spaces.borrow().get(peer).is_none_or(|space| space.fits(file.size, mark));
+        let can_take =
+            |peer: &PeerId| self.takers.contains(peer) && !file.holders.contains(peer) && fits(peer);
         let is_short = staying().count() < self.replicas.clamp(COPIES_MIN, HOLDERS_MAX)
             && self.takers.iter().any(can_take);
         let lacks_anchor =
@@ -176,7 +244,14 @@ impl Holders {
         if !(is_short || lacks_anchor) {
             let instead_of = Some(holders().find(|peer| self.forbidden.contains(peer))?);
             let kept_by = Some(staying().find(|peer| self.connected.contains(peer))?);
-            return Some(Due { path: path(), file: file.clone(), instead_of, to_anchor: false, kept_by });
+            return Some(Due {
+                path: path(),
+                file: file.clone(),
+                instead_of,
+                to_anchor: false,
+                kept_by,
+                full: Vec::new(),
+            });
         }
         if !holders().any(|peer| self.connected.contains(&peer)) {
             return None;
@@ -184,7 +259,11 @@ impl Holders {
         let weakest =
             holders().min_by_key(|peer| (!self.leaving.contains(peer), self.connected.contains(peer)));
         let instead_of = weakest.filter(|_| file.holders.len() == HOLDERS_MAX);
-        Some(Due { path: path(), file: file.clone(), instead_of, to_anchor: !is_short, kept_by: None })
+        let full = self.takers.iter().copied().filter(|peer| !fits(peer)).collect();
+        for anchor in self.anchors.iter().filter(|anchor| can_take(anchor)) {
+            self.spaces.borrow_mut().entry(*anchor).and_modify(|space| space.used += file.size);
+        }
+        Some(Due { path: path(), file: file.clone(), instead_of, to_anchor: !is_short, kept_by: None, full })
     }
 }
 
@@ -199,11 +278,11 @@ impl Due {
 
 /// Whether another peer is counted on now. Not tried again here: the next round finds it once more.
 async fn copy(cx: &LeaderContext, due: Due) -> bool {
-    let Due { path, file, instead_of, to_anchor, kept_by } = due;
+    let Due { path, file, instead_of, to_anchor, kept_by, full } = due;
     let copying = async {
         match kept_by {
             Some(peer) => cx.content.bring(&path, &file, peer).await?.then_some(peer),
-            None => cx.content.copy(&path, &file, to_anchor).await,
+            None => cx.content.copy_except(&path, &file, to_anchor, &full).await,
         }
     };
     let copied = timeout(COPY_TIMEOUT, copying).await;
@@ -290,6 +369,7 @@ mod tests {
                 instead_of: None,
                 to_anchor: false,
                 kept_by: None,
+                full: Vec::new(),
             };
             (from..25_000).map(move |at| (at, if at >= 20_000 { vec![due(at)] } else { Vec::new() }))
         };

@@ -66,6 +66,8 @@ pub struct PeerConnection {
     pub capabilities: BTreeSet<v1::Capability>,
     /// It was asked for another secret, and has not answered.
     renews: AtomicBool,
+    /// It runs in this hub.
+    pub(crate) is_anchor: AtomicBool,
     since: Instant,
     /// When it last said something, milliseconds from `since` on.
     heard_ms: AtomicU64,
@@ -112,6 +114,7 @@ impl PeerConnection {
             hides_nothing: hello.hides_nothing,
             capabilities: hello.capabilities().collect(),
             renews: AtomicBool::new(false),
+            is_anchor: AtomicBool::new(false),
             since: Instant::now(),
             heard_ms: AtomicU64::new(0),
             outgoing,

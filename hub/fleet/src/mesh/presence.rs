@@ -13,6 +13,7 @@ use std::{
     time::Duration,
 };
 
+use loop_hub_placement::space::Space;
 use loop_proto::{ids::PeerId, v1};
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::Instant};
@@ -98,6 +99,18 @@ impl PeerLocation {
             Self::Local(connection) => connection.capabilities.contains(&capability),
             Self::Remote { peer, .. } => peer.capabilities().any(|stated| stated == capability),
         }
+    }
+
+    /// Its disk; `None`: it has not reported a limit yet, or has none.
+    pub fn space(&self, is_anchor: bool) -> Option<Space> {
+        let status = self.status()?;
+        let limit = status.disk_limit.or(Some(self.limits().disk_bytes).filter(|bytes| *bytes > 0))?;
+        Some(Space::new(status.disk_bytes, status.file_bytes, limit, is_anchor))
+    }
+
+    /// Whether it runs in this hub.
+    pub(crate) fn is_own_anchor(&self) -> bool {
+        matches!(self, Self::Local(connection) if connection.is_anchor.load(Ordering::Relaxed))
     }
 
     /// Its last heartbeat; `None` before the first.

@@ -22,6 +22,8 @@ const HEDGE_AFTER: Duration = Duration::from_millis(50);
 /// Longest wait before a second one is asked.
 const HEDGE_AFTER_MAX: Duration = Duration::from_millis(500);
 
+/// Slow peers take part in one choice in so many, because they may have become faster.
+const SLOW_ONE_IN: usize = 4;
 /// Lines of the log about one peer's rows that cannot be taken. All of them are counted.
 const LINES: Pace = Pace { burst: 5, every: Duration::from_secs(60) };
 /// Peers whose lines are counted.
@@ -60,7 +62,7 @@ impl PeerRows {
         present.filter(|(_, at)| at.can(capability)).map(|(peer, _)| peer).collect()
     }
 
-    /// Asks the better of two holders chosen by chance, and a further one whenever an answer is overdue, lost or not taken.
+    /// Asks a fast holder, and a further one whenever an answer is overdue, lost or not taken.
     /// `take` says why it does not take one. Returns who has answered, too.
     pub async fn ask<T>(
         &self,
@@ -117,10 +119,23 @@ impl PeerRows {
         self.lines.take(1, &[(peer, LINES)]).is_ok()
     }
 
-    /// Power of two choices: better than the best of all, which every hub would rush to at once.
+    /// This hub's anchor, unless it is much slower than others. Else the better of two fast ones: every hub would rush to the best of all.
     fn take_better(&self, candidates: &mut Vec<(PeerId, PeerLocation)>) -> (PeerId, PeerLocation) {
-        let first = self.io.random_below(candidates.len());
-        let second = self.io.random_below(candidates.len());
+        let expected: Vec<Duration> = candidates
+            .iter()
+            .map(|(_, at)| self.mesh.rtt_to(at).max(Duration::from_micros(at.load())))
+            .collect();
+        let slow = expected.iter().min().copied().unwrap_or_default() + HEDGE_AFTER;
+        let mut fast: Vec<usize> = (0..candidates.len()).filter(|at| expected[*at] <= slow).collect();
+        let anchor = candidates.iter().position(|(_, at)| at.is_own_anchor());
+        // An idle anchor is asked however slow its last answers were.
+        if let Some(anchor) = anchor.filter(|at| fast.contains(at) || candidates[*at].1.executing() == 0) {
+            return candidates.swap_remove(anchor);
+        }
+        if fast.len() < candidates.len() && self.io.random_below(SLOW_ONE_IN) == 0 {
+            fast = (0..candidates.len()).collect();
+        }
+        let [first, second] = [(); 2].map(|()| fast[self.io.random_below(fast.len())]);
         let better = if candidates[second].1.load() < candidates[first].1.load() { second } else { first };
         candidates.swap_remove(better)
     }
@@ -133,12 +148,24 @@ impl PeerRows {
     ) -> (PeerId, Option<v1::RowsReply>) {
         let asked_at = Instant::now();
         counter!("loop_rows_asked_total").increment(1);
+        let _timing = Timing { at: &at, asked_at };
         let reply = self.mesh.ask_rows(peer, &at, request).await;
-        if let (PeerLocation::Local(connection), Some(_)) = (&at, &reply) {
-            connection.record_latency(micros(asked_at));
-        }
         histogram!("loop_rows_seconds").record(asked_at.elapsed().as_secs_f64());
         (peer, reply)
+    }
+}
+
+/// Records a latency when it is dropped, so also that of a peer which was overtaken.
+struct Timing<'a> {
+    at: &'a PeerLocation,
+    asked_at: Instant,
+}
+
+impl Drop for Timing<'_> {
+    fn drop(&mut self) {
+        if let PeerLocation::Local(connection) = self.at {
+            connection.record_latency(micros(self.asked_at));
+        }
     }
 }
 

@@ -22,7 +22,7 @@ pub async fn tell_traffic(mesh: Mesh, shutdown: CancellationToken) {
         let everyone = mesh.presence.everyone();
         let answered = everyone.into_iter().filter_map(|(peer, at)| Some((peer, at.status()?.requests)));
         let told = mesh.traffic.tick(passed, answered);
-        if !told.forums.is_empty() {
+        if !told.forums.is_empty() || !told.files.is_empty() {
             mesh.links.tell(v1::link_reply::Kind::Traffic(told));
         }
     }

@@ -3,11 +3,18 @@
 //! Soft state. Every hub counts the tasks it applies (all hubs apply all of them) and the reads it has answered, and
 //! tells the others its reads. Never decides anything.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 pub use loop_hub_placement::balance::ForumRate;
+use loop_hub_placement::{balance::Usage, demand::Demand};
 use loop_proto::{
+    content::ContentHash,
     ids::{ForumId, PeerId},
+    time::millis,
     v1,
 };
 use parking_lot::Mutex;
@@ -20,6 +27,8 @@ const TICKS_MAX: u128 = 120;
 const TOLD_MAX: usize = 1024;
 /// Forums that are counted at once; the traffic of further ones is not seen until others are quiet.
 const FORUMS_MAX: usize = 65_536;
+/// Forums whose last use is remembered, and as many files.
+const DEMAND_MAX: usize = 32_768;
 /// Weight of a new second in an average: it follows a change within about eight of them.
 const SMOOTHING: u64 = 8;
 /// More than anybody can do in a second. What a peer says of itself may be any number, and sums must not overflow.
@@ -41,6 +50,25 @@ struct Inner {
     forums: BTreeMap<ForumId, (u64, u64)>,
     /// Requests answered so far, as the peer last said, and their rate.
     peers: BTreeMap<PeerId, (u64, u64)>,
+    /// Files that were asked for since the last tick.
+    own_files: BTreeSet<u64>,
+    heard_files: BTreeSet<u64>,
+    file_demand: BTreeMap<u64, Demand>,
+    /// The demand and sizes of forums, and the clock of all demand.
+    usage: Usage,
+}
+
+/// The uses of files, as of one moment.
+#[derive(Clone, Default)]
+pub(crate) struct FileDemand {
+    uses: BTreeMap<u64, Demand>,
+    pub now_ms: u64,
+}
+
+impl FileDemand {
+    pub fn of(&self, hash: ContentHash) -> Demand {
+        self.uses.get(&key_of(hash)).copied().unwrap_or_default()
+    }
 }
 
 impl Traffic {
@@ -65,9 +93,37 @@ impl Traffic {
         }
     }
 
+    /// A browser has asked this hub for a file.
+    pub fn file_read(&self, hash: ContentHash) {
+        let files = &mut self.0.lock().own_files;
+        if files.len() < TOLD_MAX {
+            files.insert(key_of(hash));
+        }
+    }
+
+    pub(crate) fn file_demand(&self) -> FileDemand {
+        let inner = self.0.lock();
+        FileDemand { uses: inner.file_demand.clone(), now_ms: inner.usage.now_ms }
+    }
+
+    /// The demand and sizes of forums.
+    pub(crate) fn usage(&self) -> Usage {
+        self.0.lock().usage.clone()
+    }
+
+    /// Bytes of the forums that were measured. That is done only while some peer is short of space.
+    pub fn sizes(&self) -> Arc<BTreeMap<ForumId, u64>> {
+        Arc::clone(&self.0.lock().usage.sizes)
+    }
+
+    pub(crate) fn set_sizes(&self, sizes: BTreeMap<ForumId, u64>) {
+        self.0.lock().usage.sizes = Arc::new(sizes);
+    }
+
     /// What another hub has answered.
     pub fn heard(&self, traffic: &v1::ForumTraffic) {
         let mut inner = self.0.lock();
+        inner.heard_files.extend(traffic.files.iter().take(TOLD_MAX));
         for told in traffic.forums.iter().take(TOLD_MAX) {
             if let Some(forum) = ForumId::new(told.forum_id) {
                 count(&mut inner.heard_reads, forum, told.reads.min(u64::from(u32::MAX)));
@@ -107,7 +163,17 @@ impl Traffic {
             *rate = averaged(*rate, new);
             *before = total;
         }
-        busiest(own)
+
+        inner.usage.now_ms += millis(passed);
+        let used = tasks.keys().chain(own.keys()).chain(heard.keys()).copied().collect();
+        note_uses(&mut inner.usage.demand, used, inner.usage.now_ms);
+        let files = std::mem::take(&mut inner.own_files);
+        note_uses(
+            &mut inner.file_demand,
+            &files | &std::mem::take(&mut inner.heard_files),
+            inner.usage.now_ms,
+        );
+        v1::ForumTraffic { forums: busiest(own), files: files.into_iter().collect() }
     }
 
     /// What a forum has to do.
@@ -123,6 +189,20 @@ impl Traffic {
     /// Requests per minute that each connected peer answers.
     pub fn peers(&self) -> BTreeMap<PeerId, u64> {
         self.0.lock().peers.iter().map(|(peer, (_, rate))| (*peer, to_minute(*rate))).collect()
+    }
+}
+
+fn key_of(hash: ContentHash) -> u64 {
+    u64::from_be_bytes(std::array::from_fn(|at| hash.0[at]))
+}
+
+/// A full table forgets its less recently used half.
+fn note_uses<K: Ord>(table: &mut BTreeMap<K, Demand>, used: BTreeSet<K>, now_ms: u64) {
+    used.into_iter().for_each(|key| table.entry(key).or_default().note(now_ms));
+    if table.len() > DEMAND_MAX {
+        let mut all: Vec<Demand> = table.values().copied().collect();
+        let newest_forgotten = *all.select_nth_unstable(table.len() - DEMAND_MAX / 2).1;
+        table.retain(|_, demand| *demand > newest_forgotten);
     }
 }
 
@@ -151,14 +231,14 @@ fn per_minute(&(tasks, reads): &(u64, u64)) -> ForumRate {
     ForumRate { tasks_per_minute: to_minute(tasks), reads_per_minute: to_minute(reads) }
 }
 
-fn busiest(reads: BTreeMap<ForumId, u64>) -> v1::ForumTraffic {
+fn busiest(reads: BTreeMap<ForumId, u64>) -> Vec<v1::ForumReads> {
     let mut forums: Vec<v1::ForumReads> =
         reads.into_iter().map(|(forum, reads)| v1::ForumReads { forum_id: forum.get(), reads }).collect();
     if forums.len() > TOLD_MAX {
         forums.sort_unstable_by_key(|forum| (std::cmp::Reverse(forum.reads), forum.forum_id));
         forums.truncate(TOLD_MAX);
     }
-    v1::ForumTraffic { forums }
+    forums
 }
 
 #[cfg(test)]
@@ -195,7 +275,10 @@ mod tests {
     #[test]
     fn what_another_hub_has_read_counts_like_own_reads_and_is_not_told_on() {
         let traffic = Traffic::default();
-        traffic.heard(&v1::ForumTraffic { forums: vec![v1::ForumReads { forum_id: 1, reads: 80 }] });
+        traffic.heard(&v1::ForumTraffic {
+            files: Vec::new(),
+            forums: vec![v1::ForumReads { forum_id: 1, reads: 80 }],
+        });
         traffic.read(forum(2));
         let told = traffic.tick(TICK, []);
         assert_eq!(told.forums, [v1::ForumReads { forum_id: 2, reads: 1 }]);

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use loop_hub_consensus::log::PROPOSE_WITHIN;
+use loop_hub_consensus::log::{AgreedLog, PROPOSE_WITHIN};
 use loop_proto::{
     content::{ContentHash, KEPT_MAX},
     ids::PeerId,
@@ -67,7 +67,12 @@ pub(super) async fn tell_once(cx: &PeersContext, connection: &PeerConnection, in
 
 /// Ascending. There may be millions, so they are collected without the state's lock, and with pauses.
 pub(super) async fn kept_by(cx: &PeersContext, peer: PeerId) -> Vec<ContentHash> {
-    let (published, images) = cx.log.read(|state| (state.manifest().clone(), state.uploads().clone()));
+    kept_in(&cx.log, peer).await
+}
+
+/// The same for whoever has only the log.
+pub(crate) async fn kept_in(log: &AgreedLog, peer: PeerId) -> Vec<ContentHash> {
+    let (published, images) = log.read(|state| (state.manifest().clone(), state.uploads().clone()));
     let mut kept = BTreeSet::new();
     for (count, file) in (1_usize..).zip(published.held_by(peer).chain(images.held_by(peer))) {
         kept.insert(file.hash);

@@ -27,4 +27,5 @@ mod work;
 pub use allowance::Allowance;
 pub use context::PeersContext;
 pub use guard::ASKS_WITHIN;
+pub(crate) use kept_files::kept_in;
 pub use mount::mount;

@@ -62,6 +62,8 @@ pub(super) async fn accept(
     // Of its forums it may lack what it has missed. Until that is settled the log must not be given up for what it seems to have.
     let has = hello.missing_from.checked_sub(1).map_or(hello.cursor, |whole| whole.min(hello.cursor));
     let connection = PeerConnection::new(peer, serial, &hello, has, place, tx);
+    let is_anchor = cx.log.read(|state| state.peer(peer).is_some_and(|peer| peer.is_anchor()));
+    connection.is_anchor.store(is_anchor, std::sync::atomic::Ordering::Relaxed);
     let version: String = hello.version.chars().filter(|c| !c.is_control()).take(32).collect();
     tracing::info!(%peer, cursor = hello.cursor, version, "a peer has connected");
     cx.mesh.presence.register(connection.clone());

@@ -11,7 +11,9 @@ use tokio::time::Instant;
 
 use super::{
     balance::{Home, Outcomes, Patience, PeerLoad, Policy},
+    full::is_out_of_room,
     liveness::LAG_MAX,
+    space::{Watermark, are_enough},
 };
 use crate::mesh::presence::{PeerLocation, Presence};
 
@@ -93,7 +95,24 @@ impl Placement {
         let candidates = self.log.read(|state| {
             let patience = self.policy.patience(state);
             let of = |peer: &Peer| candidate(peer, present.get(&peer.id), &counts, &patience);
-            state.peers().filter(|peer| peer.is_trusted() || !is_confined).filter_map(of).collect()
+            let allowed = state.peers().filter(|peer| peer.is_trusted() || !is_confined);
+            let mut candidates: Vec<Candidate> = allowed.filter_map(of).collect();
+
+            // Peers that would soon evict the forum are left out while enough others can be counted on.
+            let has_room = |candidate: &Candidate| {
+                let space = present.get(&candidate.id).and_then(|at| at.space(candidate.is_anchor));
+                space.is_none_or(|space| !space.has_reached(Watermark::Recall))
+            };
+            let firm = || {
+                candidates.iter().filter(|other| !other.away && other.standing == u32::MAX && has_room(other))
+            };
+            if !is_confined
+                && firm().count() >= self.policy.replicas
+                && are_enough(firm().filter_map(|other| state.peer(other.id)))
+            {
+                candidates.retain(has_room);
+            }
+            candidates
         });
         let mut chosen = pick(candidates, self.policy.replicas);
         chosen.sort_by_key(|peer| !(self.policy.plugin_peers.contains(peer) && present.contains_key(peer)));
@@ -121,6 +140,19 @@ impl Placement {
             Some(cursor) if cursor.saturating_add(LAG_MAX) < newest => Err(Fallback::Copies),
             _ => Ok(()),
         }
+    }
+
+    /// Whether a forum takes no new messages, because its peers are at their disk limits.
+    pub fn is_out_of_room(&self, forum: ForumId) -> bool {
+        self.log.read(|state| {
+            state.forum(forum).is_some_and(|forum| is_out_of_room(state, forum, &self.presence, &self.policy))
+        })
+    }
+
+    /// Whether a connected peer that may hold a new forum has no disk space for one.
+    pub fn lacks_disk(&self, is_confined: bool) -> bool {
+        let may_hold = |peer| !is_confined || self.log.read(|state| state.is_trusted(peer));
+        self.presence.everyone().iter().any(|(peer, at)| !PeerLoad::told(at).has_disk() && may_hold(*peer))
     }
 
     /// Whether all peers of a forum are away: the log has them so, and none has connected since.

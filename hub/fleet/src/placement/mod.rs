@@ -2,7 +2,10 @@
 
 mod choose;
 mod drains;
+pub(crate) mod file_moves;
+mod full;
 
 pub use choose::{Placement, takes_forums};
 pub use drains::stuck_drains;
-pub use loop_hub_placement::{balance, liveness};
+pub use full::is_out_of_room;
+pub use loop_hub_placement::{balance, demand, liveness, space};

@@ -8,7 +8,7 @@ use bytes::BytesMut;
 use loop_hub_fleet::content::{Upload, hash_of};
 use loop_proto::{
     content::{self, ContentHash, FILE_BYTES_MAX, FILES_PER_COMMAND_MAX, PIECE_BYTES_MAX},
-    uploads::{UNNAMED_PATH, UploadName},
+    uploads::{UNNAMED_PATH, UNNAMED_PUBLIC_PATH, UploadName},
     v1::{self, command, upload_content_request::Kind},
 };
 use tokio::time::timeout;
@@ -57,9 +57,13 @@ pub(super) async fn list(
 
 /// A page of the shared images, as far as this hub has applied the log: a backup must work without a majority, too.
 pub(super) fn images(cx: &AdminContext, request: v1::ListImagesRequest) -> v1::ListImagesReply {
-    let all = cx.log.read(|state| state.uploads().clone());
+    let (all, state) = cx.log.read(|state| (state.uploads().clone(), state.holders_only()));
     let mut later = all.after(request.after.as_ref().map(UploadName::of_wire));
-    let images = later.by_ref().take(IMAGES_PAGE).map(|(name, image)| image.to_wire(name)).collect();
+    let images = later
+        .by_ref()
+        .take(IMAGES_PAGE)
+        .map(|(name, image)| v1::Upload { public: !state.is_restricted(image), ..image.to_wire(name) })
+        .collect();
     v1::ListImagesReply { images, more: later.next().is_some() }
 }
 
@@ -87,7 +91,7 @@ pub(super) async fn upload(
         return Err(Status::invalid_argument("an upload begins with its head"));
     };
     // Images of a backup come under this path, and get their own when they are restored.
-    if head.path != UNNAMED_PATH {
+    if ![UNNAMED_PATH, UNNAMED_PUBLIC_PATH].contains(&head.path.as_str()) {
         check_path(cx, &head.path)?;
     }
     let hash = ContentHash::from_bytes(&head.sha256);

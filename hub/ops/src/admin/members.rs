@@ -67,7 +67,7 @@ pub(super) fn status(cx: &AdminContext) -> v1::StatusReply {
         });
     let hubs = hubs.collect();
     let (connected, report) = (cx.mesh.presence.count() as u64, cx.health.report());
-    let memory = cx.health.memory();
+    let (memory, storage) = (cx.health.memory(), Some(cx.health.storage()));
     cx.log.read(|state| {
         let counts = state.counts();
         v1::StatusReply {
@@ -89,6 +89,7 @@ pub(super) fn status(cx: &AdminContext) -> v1::StatusReply {
             moved: moved(cx),
             outbox: Some(super::sites::outbox(cx, state)),
             memory,
+            storage,
         }
     })
 }

@@ -33,6 +33,12 @@ pub struct Census {
     pub short_of_trusted: u64,
     /// Confined ones that untrusted peers still have.
     pub confining: u64,
+    /// That take no messages, because their peers are at their disk limits.
+    pub out_of_room: u64,
+    /// Bytes of those that no anchor holds.
+    pub volunteer_only_bytes: u64,
+    /// Bytes of those without a live copy.
+    pub unreachable_bytes: u64,
 }
 
 /// Some of many forums, and the peers that matter to them.

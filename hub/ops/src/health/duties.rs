@@ -3,7 +3,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use loop_hub_fleet::placement::liveness::{self, Wanted};
+use loop_hub_fleet::{
+    leader::guessed_size,
+    placement::{
+        is_out_of_room,
+        liveness::{self, Wanted},
+    },
+};
 use loop_net::seldom::Seldom;
 use loop_proto::{
     ids::{ForumId, PeerId},
@@ -146,6 +152,7 @@ impl Health {
     fn portion(&self, census: &mut Census, after: u32) -> Option<ForumId> {
         let cursors = self.mesh.presence.cursors();
         let cursor = |peer: PeerId| cursors.get(&peer).copied();
+        let (sizes, full) = (self.mesh.traffic.sizes(), self.full_peers());
         let seen: Vec<(ForumId, bool)> = self.log.read(|state| {
             let replicas = self.fleet.policy.replicas_in(state);
             let copies = Wanted::new(state, replicas);
@@ -155,6 +162,17 @@ impl Health {
                 let live: Vec<PeerId> = liveness::live(forum, cursor).collect();
                 let is_anchored = anchors.is_empty() || live.iter().any(|peer| anchors.contains(peer));
                 census.without_anchor += u64::from(!is_anchored);
+                let bytes = || sizes.get(&forum.id).copied().unwrap_or_else(|| guessed_size(forum));
+                if !forum.serving().any(|peer| anchors.contains(&peer)) {
+                    census.volunteer_only_bytes = census.volunteer_only_bytes.saturating_add(bytes());
+                }
+                if live.is_empty() {
+                    census.unreachable_bytes = census.unreachable_bytes.saturating_add(bytes());
+                }
+                if live.iter().any(|peer| full.contains(peer)) {
+                    census.out_of_room +=
+                        u64::from(is_out_of_room(state, forum, &self.mesh.presence, &self.fleet.policy));
+                }
                 let plugins = &self.fleet.plugin_peers;
                 if !plugins.is_empty() && !live.iter().any(|peer| plugins.contains(peer)) {
                     census.without_plugins.add(forum.id);

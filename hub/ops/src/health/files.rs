@@ -14,6 +14,10 @@ pub(super) struct FileCensus {
     pub unreachable: u64,
     /// All their peers were removed.
     pub lost: u64,
+    /// Bytes of those that no anchor holds.
+    pub volunteer_only_bytes: u64,
+    /// Bytes of the unreachable ones.
+    pub unreachable_bytes: u64,
 }
 
 /// The peers, as they matter to a census.
@@ -43,6 +47,14 @@ impl FileCensus {
         if lacks(&|peer| !peers.removed.contains(peer)) {
             self.lost += 1;
             return;
+        }
+        // A published file is given twice.
+        for file in files.chunk_by(|one, other| one.hash == other.hash).map(|same| same[0]) {
+            let unless_on = |peers: &BTreeSet<PeerId>| {
+                if file.holders.iter().any(|peer| peers.contains(peer)) { 0 } else { file.size }
+            };
+            self.volunteer_only_bytes += unless_on(&peers.anchors);
+            self.unreachable_bytes += unless_on(&peers.connected);
         }
         self.unreachable += u64::from(lacks(&|peer| peers.connected.contains(peer)));
         let is_live_anchor = |peer: &PeerId| peers.anchors.contains(peer) && peers.connected.contains(peer);

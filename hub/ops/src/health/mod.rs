@@ -20,6 +20,7 @@ mod replication;
 mod report;
 mod scrubs;
 mod seen;
+mod storage;
 
 pub(crate) use backups::DRILL;
 pub use duties::{PAUSE_FACTOR as WALK_PAUSE_FACTOR, PORTION as WALK_PORTION};

@@ -79,6 +79,7 @@ impl Health {
         // Whoever is cut off cannot know which copies others see.
         if report.quorum {
             self.add_copies(&mut report, facts.peers_connected > 0);
+            self.add_storage(&mut report);
         }
         if let Some(clocks) = self.log.clocks().filter(|_| report.quorum) {
             self.log.read(|state| clock::add_to(&mut report, state, clocks));
@@ -109,7 +110,7 @@ impl Health {
 
     /// Adds what is known of files and anchors.
     fn add_copies(&self, report: &mut v1::HealthReport, has_peers: bool) {
-        let FileCensus { without_anchor: images, unreachable, lost } = *self.files.lock();
+        let FileCensus { without_anchor: images, unreachable, lost, .. } = *self.files.lock();
         let forums = self.walked().map_or(0, |walked| walked.census.without_anchor);
         (report.forums_without_anchor, report.images_without_anchor) = (forums, images);
         if unreachable > 0 && has_peers {

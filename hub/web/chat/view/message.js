@@ -10,6 +10,7 @@ import { onThisHub, page, text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { button, h, icon } from './dom.js';
 import { media } from './media.js';
+import { awaitPicture } from './offline.js';
 import { link, renderParts } from './parts.js';
 
 /** @typedef {import('../core/people.js').Person} Person */
@@ -53,7 +54,15 @@ function renderPicture({ src, href }) {
     return reveal;
   }
   const shown = pictureLink(isUploaded(href) ? onThisHub(href).href : href, (image) => {
-    image.onerror = () => shown.replaceWith(Object.assign(reveal, { tabIndex: shown.tabIndex }));
+    const giveUp = () => shown.replaceWith(Object.assign(reveal, { tabIndex: shown.tabIndex }));
+    image.onerror = async () => {
+      image.onerror = giveUp;
+      if (await awaitPicture(shown, onThisHub(src))) {
+        image.src = onThisHub(src).href;
+      } else {
+        giveUp();
+      }
+    };
     media.showPicture(image, onThisHub(src));
   });
   return shown;

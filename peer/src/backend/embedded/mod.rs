@@ -385,6 +385,14 @@ impl Backend for EmbeddedBackend {
         self.store.forums()
     }
 
+    fn forum_bytes(&self, forum: ForumId) -> Result<u64, BackendError> {
+        self.store.forum_bytes(forum.get())
+    }
+
+    fn limit_slack(&self, bytes: u64) {
+        self.store.limit_slack(bytes);
+    }
+
     fn disk_bytes(&self) -> u64 {
         self.store.disk_bytes()
     }

@@ -225,6 +225,14 @@ impl Backend for PhpBackend {
         self.follower.scrub()
     }
 
+    fn forum_bytes(&self, forum: ForumId) -> Result<u64, BackendError> {
+        self.store.forum_bytes(forum)
+    }
+
+    fn limit_slack(&self, bytes: u64) {
+        self.store.limit_slack(bytes);
+    }
+
     fn disk_bytes(&self) -> u64 {
         self.store.disk_bytes()
     }

@@ -9,6 +9,7 @@ use super::{
         content::{ContentFile, HoldContent},
         erasure,
         evolve::Change,
+        level,
         state::HubState,
         uploads::UploadStep,
     },
@@ -41,8 +42,14 @@ pub(super) fn hold(state: &HubState, command: &HoldContent) -> Decided {
         return Err(untrusted(*peer));
     }
     let is_withdrawn = is_restricted && instead_of.is_some_and(|other| !state.is_trusted(other));
-    let Some(file) = file.filter(|file| file.hash == *hash && (is_withdrawn || !file.holders.contains(peer)))
-    else {
+    // Only a full list gets shorter, so two holders are always left.
+    let is_evicted = |file: &ContentFile| {
+        state.level >= level::EVICTION
+            && file.holders.len() == HOLDERS_MAX
+            && instead_of.is_some_and(|other| other != *peer && file.holders.contains(&other))
+    };
+    let is_changed = |file: &ContentFile| is_withdrawn || is_evicted(file) || !file.holders.contains(peer);
+    let Some(file) = file.filter(|file| file.hash == *hash && is_changed(file)) else {
         return Ok(Decision::done(Vec::new()));
     };
     let mut holders = file.holders.clone();

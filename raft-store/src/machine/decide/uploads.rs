@@ -132,8 +132,11 @@ pub(super) fn restore(state: &HubState, restored: BTreeMap<UploadName, Upload>) 
         let upload = match state.uploads.upload(name) {
             Some(known) => known.clone().merged(upload),
             None => {
-                // Its messages follow, and a public one lets it go to volunteers.
-                let is_withheld = state.level >= level::CONFINEMENT;
+                // Its messages follow, and a public one lets it go to volunteers. They have it already if the backup knew it as public.
+                let was_public = state.level >= level::EVICTION
+                    && state.needs_trusted_peer(None)
+                    && upload.holders().any(|peer| !state.is_trusted(peer));
+                let is_withheld = state.level >= level::CONFINEMENT && !was_public;
                 let upload = Upload { stored_at: state.elapsed_time(), is_withheld, ..upload };
                 check_holders(state, &upload).map(|()| upload)?
             }

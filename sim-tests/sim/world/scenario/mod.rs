@@ -12,6 +12,7 @@ mod erasure;
 mod events;
 mod famous;
 mod hubs;
+mod limits;
 mod links;
 mod mixed;
 mod moves;
@@ -192,6 +193,12 @@ pub const SCENARIOS: &[Scenario] = &[
     .in_a(deserted::apart),
     Scenario::new("anchors", "all volunteers are away, and hubs with anchors lose power", anchors::night)
         .in_a(anchors::shape),
+    Scenario::new(
+        "disk-limits",
+        "small disk limits shrink amid faults; nothing is lost, and moves end",
+        limits::shrinking,
+    )
+    .in_a(limits::shape),
     Scenario::new("one-name", "one name, session and message through three hubs at once", drafts::one_name)
         .in_a(drafts::one_forum),
     Scenario::new("troll", "a ban and a bulk deletion outlast failovers and a move", sites::troll)

@@ -13,11 +13,15 @@ const LOOKED_AT_MAX: usize = 256;
 impl View<'_> {
     /// Some forums without a copy on an anchor, if an anchor could take one.
     pub fn unanchored_forums(&self) -> Vec<ForumId> {
-        if self.anchors_with_room().is_empty() {
+        let anchors = self.anchors_with_room();
+        if anchors.is_empty() {
             return Vec::new();
         }
         let is_anchor = |peer| self.peers[position(peer)].is_anchor && self.peers[position(peer)].stays;
-        let is_unanchored = |forum: &&Forum| !forum.serving().any(is_anchor);
+        let is_unanchored = |forum: &&Forum| {
+            !forum.serving().any(is_anchor)
+                && anchors.iter().any(|anchor| self.has_spare_room(*anchor, forum.id))
+        };
         self.sample(is_unanchored)
     }
 
@@ -51,7 +55,8 @@ impl Planner<'_> {
             let takers = anchors
                 .iter()
                 .copied()
-                .filter(|anchor| view.may_take(*anchor, at) && !view.is_vacated(forum, *anchor));
+                .filter(|anchor| view.may_take(*anchor, at) && !view.is_vacated(forum, *anchor))
+                .filter(|anchor| view.has_spare_room(*anchor, forum.id));
             let Some(to) =
                 takers.min_by_key(|anchor| (view.peers[*anchor].inflow.all, view.peers[*anchor].replicas))
             else {

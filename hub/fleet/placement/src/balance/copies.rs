@@ -232,7 +232,9 @@ impl Planner<'_> {
                 let places = self.policy.replicas_max.max(forum.wanted + 1).min(self.view.serving_max);
                 let has_place = forum.serving.len() < places;
                 let quiet = !forum.planned && !forum.resting && !forum.hot;
-                let may_take = self.view.may_take(peer, at) && !self.view.is_vacated(forum, peer);
+                let may_take = self.view.may_take(peer, at)
+                    && !self.view.is_vacated(forum, peer)
+                    && self.view.has_spare_room(peer, forum.id);
                 if quiet && has_place && self.is_safe(forum) && may_take {
                     match self.invite_to(at, peer, None, Why::Probation) {
                         Some(true) => {

@@ -5,11 +5,7 @@
 
 use std::cmp::Reverse;
 
-use super::{
-    planner::Planner,
-    step::Why,
-    view::{Mean, PeerView},
-};
+use super::{mean::Mean, planner::Planner, step::Why, view::PeerView};
 
 /// Fullest and emptiest peers that are tried with one another.
 const TRIED: usize = 16;
@@ -74,7 +70,8 @@ impl Planner<'_> {
         let candidates = view.served(from).filter(|at| {
             let forum = &view.forums[*at];
             let idle = !forum.planned && !forum.resting && !forum.hot && forum.joining.is_empty();
-            let may_go = view.may_take(to, *at) && !view.is_exposed(forum, to);
+            let may_go =
+                view.may_take(to, *at) && !view.is_exposed(forum, to) && view.has_spare_room(to, forum.id);
             let is_chosen = view.is_pinned(forum, from) || view.is_vacated(forum, to);
             idle && self.is_safe(forum) && forum.serving.contains(&from) && may_go && !is_chosen
         });

@@ -1,12 +1,17 @@
 //! What a plan is made from besides the agreed state.
 
 use core::net::IpAddr;
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use loop_proto::{
     ids::{ForumId, PeerId, TaskId},
     v1,
 };
+
+use crate::{demand::Demand, space::Space};
 
 /// What one forum has to do, per minute, averaged over the last seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -52,6 +57,20 @@ impl Load {
         let peers = connected.iter().map(|(peer, at)| (*peer, PeerLoad::told(at))).collect();
         Self { now_ms, peers, ..Self::default() }
     }
+}
+
+/// How full the peers are, and how large and how much used the forums.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Usage {
+    /// Of the connected peers. One that is not listed has room for everything.
+    pub spaces: BTreeMap<PeerId, Space>,
+    /// Bytes of the forums that were measured.
+    pub sizes: Arc<BTreeMap<ForumId, u64>>,
+    /// Of the forums that were used.
+    pub demand: BTreeMap<ForumId, Demand>,
+    /// The time on the clock of `demand`.
+    pub now_ms: u64,
 }
 
 /// One peer.

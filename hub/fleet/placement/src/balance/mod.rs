@@ -8,7 +8,7 @@
 //!    rule touches it meanwhile. A forum with one live copy gets another.
 //! 2. Replicas on peers that are drained, removed or lost get a successor; forums with too few replicas get more.
 //!    Those with the fewest healthy copies come first. Then forums without a copy on an anchor get one.
-//! 3. A replaced copy is let go once its successor's was confirmed and has been for a while.
+//! 3. A replaced copy is let go once its successor's was confirmed and has been for a while. Forums leave peers that are short of space.
 //! 4. A busy forum gets one more replica while there are peers with less to do, then its peers are relieved.
 //! 5. A forum with more replicas than it should have loses one. Copies of a forum with a password go from others to owners who are trusted
 //!    with it.
@@ -16,7 +16,8 @@
 //!    additional copies; primaries go to peers that are counted on, then from the fullest to the emptiest.
 //!
 //! A live complete copy is never taken away while fewer than the wanted number of others are live, confirmed, and on peers
-//! that are counted on, except from an untrusted peer. Rules 4 and 6 and the removal of surplus copies leave alone what an operator has moved.
+//! that are counted on, except from an untrusted peer, or from a full one whose place nobody can take.
+//! Rules 4 and 6 and the removal of surplus copies leave alone what an operator has moved.
 
 mod anchors;
 mod blocked;
@@ -25,12 +26,16 @@ mod concerned;
 mod confined;
 mod copies;
 mod even;
+mod eviction;
+#[cfg(test)]
+mod eviction_tests;
 mod exposed;
 mod forecast;
 mod forum_view;
 mod heat;
 mod home;
 mod load;
+mod mean;
 mod moves;
 mod needs;
 mod obstacles;
@@ -41,6 +46,7 @@ mod plan;
 mod planner;
 mod policy;
 mod refusals;
+mod room;
 #[cfg(test)]
 mod safety_tests;
 mod standing;
@@ -55,8 +61,8 @@ pub use blocked::{Blocked, BlockedForum, Obstacle};
 pub use forecast::{Forecast, Move, UndoReason};
 pub use heat::Heat;
 pub use home::Home;
-pub use load::{ForumRate, Load, PeerLoad};
-pub use plan::{Plan, plan};
+pub use load::{ForumRate, Load, PeerLoad, Usage};
+pub use plan::{Plan, plan, plan_within};
 pub use policy::Policy;
 pub use refusals::{Fault, Outcomes};
 pub use standing::Patience;

@@ -99,7 +99,7 @@ impl Planner<'_> {
     }
 
     /// Removes a replica; a primary's place goes to another first.
-    fn remove_or_free(&mut self, at: usize, peer: usize, why: Why) {
+    pub(super) fn remove_or_free(&mut self, at: usize, peer: usize, why: Why) {
         if self.view.forums[at].primary != peer {
             return self.remove(at, peer, why);
         }

@@ -52,5 +52,6 @@ fn obstacle(view: &View<'_>, peer: usize, at: usize) -> Option<Obstacle> {
     let full = (view.peers[peer].room == 0).then_some(Obstacle::ForumsMax);
     let failed = view.has_failed(peer, at).then_some(Obstacle::Failed);
     let too_new = (!view.peers[peer].has_stayed).then_some(Obstacle::TooNew);
-    own.or(full).or(failed).or(too_new)
+    let no_space = (!view.has_room(peer, &view.forums[at])).then_some(Obstacle::Disk);
+    own.or(full).or(no_space).or(failed).or(too_new)
 }

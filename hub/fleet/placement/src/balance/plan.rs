@@ -3,7 +3,14 @@
 use loop_proto::ids::{ForumId, PeerId};
 use loop_raft_store::machine::HubState;
 
-use super::{blocked::Blocked, load::Load, planner::Planner, policy::Policy, step::Step, view::View};
+use super::{
+    blocked::Blocked,
+    load::{Load, Usage},
+    planner::Planner,
+    policy::Policy,
+    step::Step,
+    view::View,
+};
 
 /// What should be done, and what cannot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,7 +27,13 @@ pub struct Plan {
 
 /// What should be done now, most urgent first. Takes what is under way as done.
 pub fn plan(state: &HubState, load: &Load, policy: &Policy) -> Plan {
+    plan_within(state, load, policy, &Usage::default())
+}
+
+/// The same, and keeps the peers within their disk limits.
+pub fn plan_within(state: &HubState, load: &Load, policy: &Policy, usage: &Usage) -> Plan {
     let mut view = View::new(state, load, policy);
+    view.count_space(usage);
     view.look_at_concerned();
     plan_of(view, policy)
 }
@@ -38,6 +51,7 @@ pub(super) fn plan_of(view: View<'_>, policy: &Policy) -> Plan {
     let saving = planner.double_last_copies();
     planner.meet_needs();
     planner.let_go_of_replaced();
+    planner.evict();
     planner.anchor_forums();
     if !saving {
         planner.relieve_busy();

@@ -97,7 +97,7 @@ pub enum Why {
     TakenBack,
     /// A replica's peer was removed by an operator or has been away too long.
     Lost,
-    /// A replica's peer is to be emptied.
+    /// A replica's peer is to be emptied, or is short of space.
     Drain,
     /// Fewer replicas than wanted.
     TooFew,
@@ -165,7 +165,7 @@ impl fmt::Display for Why {
             Self::Probation => "a new peer is tried with an additional copy",
             Self::UnprovenPrimary => "the primary's peer is new or often away",
             Self::Lost => "a replica's peer is lost",
-            Self::Drain => "a replica's peer is to be emptied",
+            Self::Drain => "a replica's peer is to be emptied, or is short of space",
             Self::TooFew => "fewer replicas than wanted",
             Self::Unanchored => "no copy is on an anchor",
             Self::Confined => "the forum is confined, and an untrusted peer has a copy",

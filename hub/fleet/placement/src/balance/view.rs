@@ -20,14 +20,15 @@ use super::{
     blocked::Obstacle,
     forum_view::{APPLY_SHARE, ForumView, forum_view, position, share},
     home::Home,
-    load::{Load, PeerLoad},
+    load::{Load, PeerLoad, Usage},
+    mean::Mean,
     moves::Moves,
     pins::{Pin, pins},
     policy::Policy,
     refusals::Refusals,
     step::Why,
 };
-use crate::liveness::Wanted;
+use crate::{liveness::Wanted, space::Space};
 
 /// A peer that is away for less may just be changing hubs or starting again, milliseconds.
 const MOMENT_MS: u64 = 20_000;
@@ -70,6 +71,10 @@ pub(super) struct PeerView {
     pub obstacle: Option<Obstacle>,
     /// Forums it may still get by its limit.
     pub room: u64,
+    /// Its disk, with the copies that are on their way to it.
+    pub space: Option<Space>,
+    /// Bytes of its copies that are being replaced.
+    pub leaving_bytes: u64,
     home: Home<u32>,
     pub replicas: usize,
     pub primaries: usize,
@@ -89,6 +94,7 @@ pub(super) struct View<'a> {
     pub state: &'a HubState,
     load: &'a Load,
     policy: &'a Policy,
+    pub usage: Option<&'a Usage>,
     pub peers: Vec<PeerView>,
     pub forums: Vec<ForumView>,
     positions: BTreeMap<ForumId, usize>,
@@ -127,6 +133,7 @@ impl<'a> View<'a> {
             load,
             policy,
             peers,
+            usage: None,
             forums: Vec::new(),
             positions: BTreeMap::new(),
             under_way: Moves::default(),
@@ -337,7 +344,8 @@ impl<'a> View<'a> {
             self.may_take(*peer, at)
                 && (urgent || self.peers[*peer].has_stayed)
                 && (is_needed || !self.is_exposed(forum, *peer))
-                && (why != Why::Busy || !self.is_vacated(forum, *peer))
+                && (why != Why::Busy
+                    || !self.is_vacated(forum, *peer) && self.has_spare_room(*peer, forum.id))
         };
         (0..self.peers.len()).filter(may).min_by_key(|position| {
             let peer = &self.peers[*position];
@@ -350,7 +358,7 @@ impl<'a> View<'a> {
             let overfull = mean.is_exceeded_by_half(peer.replicas);
             let anchors = peer.is_anchor && self.anchors_of(forum).all(|anchor| Some(anchor) == replaces);
             (
-                (Reverse(standing), !anchors),
+                (Reverse(standing), !self.has_spare_room(*position, forum.id), !anchors),
                 if urgent { (false, 0) } else { unwanted },
                 !urgent && self.is_vacated(forum, *position),
                 waits,
@@ -378,7 +386,7 @@ impl<'a> View<'a> {
     /// Whether `peer` may get forum `at` now.
     pub fn may_take(&self, peer: usize, at: usize) -> bool {
         let (forum, view) = (&self.forums[at], &self.peers[peer]);
-        let is_free = view.takes && view.room > 0 && !forum.holds(peer);
+        let is_free = view.takes && view.room > 0 && !forum.holds(peer) && self.has_room(peer, forum);
         is_free && !self.has_failed(peer, at) && !self.is_forbidden(forum, peer)
     }
 
@@ -403,6 +411,7 @@ impl<'a> View<'a> {
         replaces: Option<usize>,
         doubles: bool,
     ) {
+        self.count_copy(self.forums[at].id, target, replaces);
         let forum = &mut self.forums[at];
         forum.joining.push((target, replaces));
         forum.planned = true;
@@ -458,30 +467,6 @@ impl<'a> View<'a> {
         self.peers[peer].replicas -= 1;
         self.peers[peer].open -= usize::from(!forum.is_private);
         self.peers[peer].load = self.peers[peer].load.saturating_sub(share);
-    }
-}
-
-/// A mean that is compared without rounding.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Mean {
-    pub sum: usize,
-    pub of: usize,
-}
-
-impl Mean {
-    /// Whether `count` lies more than half above it, one not counted: further up than standing well apart is worth.
-    pub fn is_exceeded_by_half(self, count: usize) -> bool {
-        count.saturating_sub(1) * self.of * 2 > self.sum * 3
-    }
-
-    /// Whether `count` lies more than a tenth above it.
-    pub fn is_exceeded_by_tenth(self, count: usize) -> bool {
-        count * self.of * 10 > self.sum * 11
-    }
-
-    /// Whether `count` lies more than a tenth below it.
-    pub fn is_missed_by_tenth(self, count: usize) -> bool {
-        count * self.of * 10 < self.sum * 9
     }
 }
 
@@ -542,6 +527,8 @@ fn peer_view(
         takes: obstacle.is_none(),
         obstacle,
         room: if forums_max == 0 { u64::MAX } else { forums_max },
+        space: None,
+        leaving_bytes: 0,
         home: Home {
             owner: labels.number(&peer.owner),
             by_token: peer.by_token.is_some(),

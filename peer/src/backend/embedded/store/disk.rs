@@ -61,6 +61,8 @@ pub struct Shared {
     pub queued_through: AtomicU64,
     /// Bytes of the pages that hold data, as of the last transaction.
     pub used_bytes: AtomicU64,
+    /// How large the log and the free pages may each stay.
+    pub slack_bytes: AtomicU64,
 }
 
 #[derive(Default)]
@@ -206,7 +208,9 @@ impl Disk {
     /// Returns some free pages to the file system, unless rows wait to be written or deleted. True: there are more.
     fn reclaim_some(&mut self) -> bool {
         let is_idle = !self.has_discards && self.unwritten.is_none();
-        is_idle && self.may_write() && self.reclaimer.step(&self.connection)
+        is_idle
+            && self.may_write()
+            && self.reclaimer.step(&self.connection, self.shared.slack_bytes.load(Ordering::Relaxed))
     }
 
     /// Whether nobody has given the database up: its owner by a drop, or a reader because it is damaged.

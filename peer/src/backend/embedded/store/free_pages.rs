@@ -3,7 +3,7 @@
 //! New databases use incremental auto-vacuum, which works in short transactions. Those of earlier releases need one
 //! full `VACUUM` to be converted, and these releases can still open them afterwards.
 
-use std::time::Duration;
+use std::{fs, time::Duration};
 
 use rusqlite::Connection;
 
@@ -38,13 +38,13 @@ impl Pages {
         self.all.saturating_sub(self.free) * self.size
     }
 
-    fn has_surplus(&self) -> bool {
-        self.free * self.size > KEPT_BYTES
+    fn has_surplus(&self, slack_bytes: u64) -> bool {
+        self.free * self.size > KEPT_BYTES.min(slack_bytes)
     }
 
     /// A conversion copies all data, so it must free a good part of the file.
     fn is_worth_converting(&self) -> bool {
-        self.has_surplus() && self.free * 4 >= self.all
+        self.has_surplus(KEPT_BYTES) && self.free * 4 >= self.all
     }
 }
 
@@ -57,18 +57,18 @@ pub struct Reclaimer {
 }
 
 impl Reclaimer {
-    /// Does one step. True: there is more to do at once.
-    pub fn step(&mut self, connection: &Connection) -> bool {
+    /// Does one step, and truncates a log of more than `slack_bytes`. True: there is more to do at once.
+    pub fn step(&mut self, connection: &Connection, slack_bytes: u64) -> bool {
         // A failure changes no rows. The writer's next transaction reports a full or damaged disk.
-        self.try_step(connection).unwrap_or_else(|error| {
+        self.try_step(connection, slack_bytes).unwrap_or_else(|error| {
             tracing::debug!(%error, "free pages of the database were not returned");
             false
         })
     }
 
-    fn try_step(&mut self, connection: &Connection) -> rusqlite::Result<bool> {
+    fn try_step(&mut self, connection: &Connection, slack_bytes: u64) -> rusqlite::Result<bool> {
         let pages = Pages::of(connection)?;
-        if pages.has_surplus() && is_incremental(connection)? {
+        if pages.has_surplus(slack_bytes) && is_incremental(connection)? {
             self.owes_checkpoint = true;
             // Each row of the result is one page.
             connection.pragma(None, "incremental_vacuum", SLICE_PAGES, |_| Ok(()))?;
@@ -79,7 +79,7 @@ impl Reclaimer {
             (self.has_tried_conversion, self.owes_checkpoint) = (true, true);
             convert(connection);
         }
-        if self.owes_checkpoint {
+        if self.owes_checkpoint || slack_bytes < u64::MAX && log_bytes(connection) > slack_bytes {
             self.owes_checkpoint = !truncate(connection)?;
         }
         Ok(false)
@@ -102,6 +102,10 @@ fn convert(connection: &Connection) {
     if let Err(error) = connection.execute_batch("PRAGMA auto_vacuum = INCREMENTAL; VACUUM") {
         tracing::warn!(%error, "the database was not compacted; new rows will use its free space");
     }
+}
+
+fn log_bytes(connection: &Connection) -> u64 {
+    connection.path().and_then(|path| fs::metadata(format!("{path}-wal")).ok()).map_or(0, |meta| meta.len())
 }
 
 fn is_incremental(connection: &Connection) -> rusqlite::Result<bool> {

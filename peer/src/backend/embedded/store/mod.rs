@@ -10,6 +10,7 @@ mod disk;
 mod error;
 mod facts;
 mod files;
+mod forum_size;
 mod free_pages;
 mod index_damage;
 mod joining;
@@ -382,6 +383,21 @@ impl Store {
             *rewritten_at = Some(self.writer.run_alone(work, &|| {})?);
         }
         Ok(())
+    }
+
+    /// About how many bytes a forum takes.
+    pub fn forum_bytes(&self, forum: u32) -> Result<u64, BackendError> {
+        self.read(|connection| forum_size::estimate(connection, forum))
+    }
+
+    /// Keeps the log and the free pages to about so many bytes each.
+    pub fn limit_slack(&self, bytes: u64) {
+        self.writer.set_slack(bytes);
+        let size = |name: &str| fs::metadata(self.dir.join(name)).map_or(0, |meta| meta.len());
+        if size(WAL).max(size(DATABASE).saturating_sub(self.writer.used_bytes())) > bytes {
+            // Wakes the writer, which a reader may have kept from shrinking them. The next write reports a failure.
+            let _ = self.writer.queue_job(Box::new(|_| Ok(())));
+        }
     }
 
     /// Bytes of the database's files, without free pages: new rows fill those first.

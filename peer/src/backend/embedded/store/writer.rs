@@ -82,6 +82,7 @@ impl Writer {
             is_abandoned: AtomicBool::new(false),
             queued: AtomicUsize::new(0),
             queued_through: AtomicU64::new(cursor),
+            slack_bytes: AtomicU64::new(u64::MAX),
             used_bytes: AtomicU64::new(Pages::of(&connection).map_err(failed)?.used_bytes()),
         });
         let has_discards = joining::has_discards(&connection).map_err(failed)?;
@@ -217,6 +218,11 @@ impl Writer {
             disk.lock().write_queued();
         }
         self.check()
+    }
+
+    /// Sets how large the log and the free pages may each stay.
+    pub fn set_slack(&self, bytes: u64) {
+        self.shared.slack_bytes.store(bytes, Ordering::Relaxed);
     }
 
     /// Bytes of the database's pages that hold data.

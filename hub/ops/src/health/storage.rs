@@ -1,0 +1,127 @@
+//! What status says of disk limits: where the data is, how much room is left, and why nothing can move.
+
+use loop_hub_fleet::placement::space::{Space, Watermark, are_enough};
+use loop_proto::{ids::PeerId, uploads::UPLOAD_BYTES_MAX, v1};
+use loop_raft_store::machine::{Peer, PeerState};
+use metrics::gauge;
+
+use super::{problems::NamedPeer, seen::Health};
+
+/// Peers that one problem names.
+const NAMED_MAX: usize = 3;
+
+/// A connected peer and its disk.
+struct Disk {
+    peer: Peer,
+    space: Space,
+    image_room: u64,
+}
+
+impl Disk {
+    /// With a small limit, a smaller image has to fit.
+    fn takes_images(&self) -> bool {
+        self.peer.state != PeerState::Paused && self.image_room >= UPLOAD_BYTES_MAX.min(self.space.limit / 16)
+    }
+
+    fn told(&self) -> String {
+        let mib = |bytes: u64| bytes as f64 / f64::from(1 << 20);
+        let name = NamedPeer(self.peer.id, self.peer.name.clone());
+        format!("{name} uses {:.1} of {:.1} MiB", mib(self.space.used), mib(self.space.limit))
+    }
+}
+
+impl Health {
+    /// Where the data is.
+    pub(crate) fn storage(&self) -> v1::StorageStatus {
+        let (disks, files, walked) =
+            (self.peer_disks(), *self.files.lock(), self.walked().unwrap_or_default());
+        let sum = |of_anchors: bool, bytes: fn(Space) -> u64| {
+            let those = disks.iter().filter(|disk| disk.peer.is_anchor() == of_anchors);
+            those.map(|disk| bytes(disk.space)).reduce(u64::saturating_add)
+        };
+        let forums = &walked.census;
+        v1::StorageStatus {
+            anchor_bytes: sum(true, |space| space.used).unwrap_or(0),
+            anchor_room_bytes: sum(true, |space| space.room(Watermark::Full)),
+            volunteer_only_bytes: forums.volunteer_only_bytes.saturating_add(files.volunteer_only_bytes),
+            volunteer_room_bytes: sum(false, |space| space.room(Watermark::Fill)),
+            unreachable_bytes: forums.unreachable_bytes.saturating_add(files.unreachable_bytes),
+            unreachable_forums: forums.dead.count,
+            unreachable_files: files.unreachable,
+        }
+    }
+
+    pub(super) fn full_peers(&self) -> Vec<PeerId> {
+        let everyone = self.mesh.presence.everyone().into_iter();
+        let full = everyone
+            .filter(|(_, at)| at.space(false).is_some_and(|space| space.has_reached(Watermark::Full)));
+        full.map(|(peer, _)| peer).collect()
+    }
+
+    /// Warns of peers near their limits. That is urgent once something is refused.
+    pub(super) fn add_storage(&self, report: &mut v1::HealthReport) {
+        gauge!("loop_volunteer_only_bytes").set(self.storage().volunteer_only_bytes as f64);
+        let disks = self.peer_disks();
+        let mut crowded: Vec<&Disk> =
+            disks.iter().filter(|disk| disk.space.has_reached(Watermark::Warning)).collect();
+        if crowded.is_empty() {
+            return;
+        }
+        crowded.sort_by_key(|disk| !disk.peer.is_anchor());
+        let mut named: Vec<String> = crowded.iter().take(NAMED_MAX).map(|disk| disk.told()).collect();
+        named.extend((crowded.len() > NAMED_MAX).then(|| "…".to_owned()));
+
+        let needs_trusted = self.log.read(|state| state.needs_trusted_peer(None));
+        let takes_images =
+            disks.iter().any(|disk| (disk.peer.is_trusted() || !needs_trusted) && disk.takes_images());
+        let refused = match (self.walked().map_or(0, |walked| walked.census.out_of_room), takes_images) {
+            (0, true) => None,
+            (0, false) => Some("new images".to_owned()),
+            (forums, true) => Some(format!("messages in {forums} forums")),
+            (forums, false) => Some(format!("new images, and messages in {forums} forums")),
+        };
+        let facts = format!("{}. {}", named.join(", "), self.why_crowded(&disks));
+        if let Some(refused) = refused {
+            let urgent = report.problems.len() - report.not_urgent as usize;
+            report.problems.insert(urgent, format!("there is no room for {refused}: {facts}"));
+        } else {
+            report.problems.push(format!("disk space is running out: {facts}"));
+            report.not_urgent += 1;
+        }
+    }
+
+    fn why_crowded(&self, disks: &[Disk]) -> &'static str {
+        let patience = self.log.read(|state| self.fleet.policy.patience(state));
+        let has_room = |disk: &&Disk| {
+            disk.takes_images() && disk.space.fits(disk.space.limit.min(1 << 30) / 50, Watermark::Fill)
+        };
+        let takers = || disks.iter().filter(has_room).map(|disk| &disk.peer);
+        if !are_enough(takers()) {
+            "Data moves only to volunteers of two owners who are connected and have room: invite more (`hubctl invite`), or raise \
+             --anchor-disk-mib or a peer's --max-disk"
+        } else if !are_enough(takers().filter(|peer| patience.is_proven(peer))) {
+            "The volunteers with room are still on probation (`hubctl peers`): wait for its end, or raise the limit"
+        } else if !self.fleet.balance {
+            "With --balance false, forums move only by hand: `hubctl plan` shows which should"
+        } else {
+            "What can move is on its way to other peers (`hubctl plan`). Confined forums, images that are not public and the list of \
+             users cannot: if this lasts, raise the limit"
+        }
+    }
+
+    fn peer_disks(&self) -> Vec<Disk> {
+        let everyone = self.mesh.presence.everyone();
+        self.log.read(|state| {
+            let disks = everyone.iter().filter_map(|(peer, at)| {
+                let (peer, status) = (state.peer(*peer)?.clone(), at.status()?);
+                // Peers up to release 0.2.0 report only what is free.
+                let of_disk = |free: u64| {
+                    Space::new(status.disk_bytes, 0, status.disk_bytes.saturating_add(free), peer.is_anchor())
+                };
+                let space = at.space(peer.is_anchor()).or_else(|| status.free_bytes.map(of_disk))?;
+                Some(Disk { peer, space, image_room: status.image_room.unwrap_or(u64::MAX) })
+            });
+            disks.collect()
+        })
+    }
+}

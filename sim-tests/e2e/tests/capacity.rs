@@ -1,0 +1,118 @@
+//! Disk limits hold, and volunteers carry what the anchor cannot.
+
+use anyhow::{Result, anyhow, ensure};
+use loop_sim_tests::{
+    expect::eventually,
+    images::{fetch, noise, upload},
+    installation::{Installation, PATIENCE},
+    site::Person,
+    small_server::{ANCHOR_MIB, SmallServer, VOLUNTEER_MIB, await_within, large_noise},
+};
+use serde_json::json;
+
+use crate::erasure::files_with;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_small_server_carries_twenty_times_its_limit() -> Result<()> {
+    let mut server = SmallServer::start().await?;
+    let (url, anchor) = (server.hub.url.clone(), server.hub.data_dir().join("anchor"));
+    server.hub.done("confine forum secret").await?;
+    let person = Person::new(&url, "Ian", 500)?;
+    let secret = upload(&url, &person.session, &noise(1)?).await.map_err(|told| anyhow!(told))?;
+    person.write("secret", &format!("hushhush {secret}")).await?;
+
+    let written = server.fill(20).await?;
+    await_within(&anchor, ANCHOR_MIB).await;
+    let only_at_volunteers = |status: &serde_json::Value| status["storage"]["volunteer_only_bytes"].as_u64();
+    server
+        .hub
+        .until("all is well", "status", |status| only_at_volunteers(status) > Some((19 * ANCHOR_MIB) << 20))
+        .await;
+    let secret = fetch("", &secret).await?;
+    for folder in server.volunteers.iter().map(Installation::data_dir) {
+        await_within(&folder, VOLUNTEER_MIB).await;
+        assert!(files_with(&folder, &secret).is_empty() && files_with(&folder, b"hushhush").is_empty());
+    }
+
+    for off in 0..server.volunteers.len() {
+        server.volunteers[off].kill().await?;
+        // The hub forgets what it has cached.
+        server.hub.kill().await?;
+        ensure!(server.hub.starts().await?);
+        server.await_peers(5).await;
+        let mut bytes = 0;
+        for forum in &written {
+            bytes += forum.check(&url).await?;
+        }
+        assert!(bytes >= (20 * ANCHOR_MIB) << 20, "only {bytes} bytes were written");
+        server.volunteers[off].start("")?;
+    }
+
+    eventually("an image that is in demand is back on the anchor", PATIENCE, || async {
+        ensure!(!files_with(&anchor, &fetch(&url, &written[3].images[1]).await?).is_empty(), "not yet");
+        Ok(())
+    })
+    .await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_of_what_only_volunteers_have_is_restored_on_a_server_as_small() -> Result<()> {
+    let (old, folder) = (SmallServer::start().await?, tempfile::tempdir()?);
+    let written = old.fill(2).await?;
+    old.hub.done(&format!("backup {}/b", folder.path().display())).await?;
+    drop(old);
+
+    let new = SmallServer::start().await?;
+    new.hub.done(&format!("restore {}/b", folder.path().display())).await?;
+    for forum in &written {
+        forum.check(&new.hub.url).await?;
+    }
+    await_within(&new.hub.data_dir().join("anchor"), ANCHOR_MIB).await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_server_warns_then_refuses_and_goes_on_with_volunteers() -> Result<()> {
+    let mut hub = Installation::hub()?;
+    hub.start("--standalone --anchor-disk-mib 2")?;
+    hub.ready().await;
+    let person = Person::new(&hub.url, "Ann", 1)?;
+    let post = json!({"forum": "tea", "text": "chrysanthemum ".repeat(250)});
+    let first = person.write("tea", "first").await?;
+    for seed in 0..5 {
+        let url =
+            upload(&hub.url, &person.session, &large_noise(seed)?).await.map_err(|told| anyhow!(told))?;
+        person.write("tea", &url).await?;
+    }
+    for problem in ["disk space is running out", "no room for new images, and messages in 1 forums"] {
+        eventually(problem, PATIENCE, || async {
+            person.api("POST messages", &post).await?;
+            let said = hub.hubctl("--json status").await?;
+            ensure!(
+                said.code != Some(0) && said.out.contains(problem) && said.out.contains("two owners"),
+                "{said:?}"
+            );
+            Ok(())
+        })
+        .await;
+    }
+    eventually("a message is refused", PATIENCE, || async {
+        let answer = person.api("POST messages", &post).await?;
+        ensure!(answer.status == 503 && answer.body.contains("disk space"), "{}", answer.status);
+        Ok(())
+    })
+    .await;
+    let image = large_noise(9)?;
+    assert!(upload(&hub.url, &person.session, &image).await.is_err_and(|told| told.contains("has room")));
+    person.call(&format!("DELETE messages/{first}?forum=tea"), "").await?;
+    await_within(&hub.data_dir().join("anchor"), 2).await;
+
+    let _volunteers = [hub.add_volunteer("ann").await?, hub.add_volunteer("ben").await?];
+    hub.until("all is well", "status", |_| true).await;
+    person.call("POST messages", &post).await?;
+    upload(&hub.url, &person.session, &image).await.map_err(|told| anyhow!(told))?;
+    hub.done("peer drain p1").await?;
+    upload(&hub.url, &person.session, &noise(1)?).await.map_err(|told| anyhow!(told))?;
+    Ok(())
+}
