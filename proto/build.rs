@@ -134,6 +134,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "join",
         "logins",
         "log",
+        "storage",
         "peer",
         "hub",
         "projection",

@@ -180,6 +180,8 @@ breakages! {
     ArchiveReusesStale = "archive-reuses-stale",
     /// A server that was recovered from its archive goes on with the next ids.
     IdsReusedAfterLoss = "ids-reused-after-loss",
+    /// A peer deletes an evicted file although another image with the same bytes counts on it.
+    SharedFileReleased = "shared-file-released",
 }
 
 impl Breakage {

@@ -27,6 +27,8 @@ const TAKEN: &[&str] = &["no live copy is taken"];
 const USERS: &[&str] = &["one user per session"];
 
 const LIES: (&str, &[&str]) = ("liars", &[ANSWERS]);
+const LOSS: (&str, &[&str]) = ("lost-hubs", &["the archive brings the server back"]);
+const RACE: (&str, &[&str]) = ("one-name", DRAFTS);
 
 /// The story in which a bug shows soonest, and the rules that are there to notice it, as what is printed of a breach begins.
 /// If another one notices, that is luck: it shows nothing about the net.
@@ -85,19 +87,15 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
         Breakage::BanIgnored | Breakage::PurgeNotResumed => ("troll", &[ANSWERED]),
         Breakage::TombstonesIgnored => ("erasure", &["nothing erased is shown"]),
         Breakage::DraftKeepsEpoch => ("night", DRAFTS),
-        Breakage::DraftPassesTasks
-        | Breakage::DraftIgnoresSession
-        | Breakage::DraftIgnoresMessage
-        | Breakage::DraftIgnoresForum
-        | Breakage::DraftIgnoresNames => ("one-name", DRAFTS),
+        Breakage::DraftPassesTasks | Breakage::DraftIgnoresSession | Breakage::DraftIgnoresMessage => RACE,
+        Breakage::DraftIgnoresForum | Breakage::DraftIgnoresNames => RACE,
         Breakage::RemovalsUnreplayed => ("events", &["events keep a list true"]),
         Breakage::EventsUnfiltered => ("events", &["events keep secrets"]),
         Breakage::ConfinementIgnored => ("confined", &["nothing confined reaches a volunteer"]),
         Breakage::ConfinedUnarchived => ("lost-hubs", &["the archive has everything"]),
-        Breakage::ArchiveSkipsEntries
-        | Breakage::ArchiveDeletedEarly
-        | Breakage::ArchiveReusesStale
-        | Breakage::IdsReusedAfterLoss => ("lost-hubs", &["the archive brings the server back"]),
+        Breakage::ArchiveSkipsEntries | Breakage::ArchiveDeletedEarly | Breakage::ArchiveReusesStale => LOSS,
+        Breakage::IdsReusedAfterLoss => LOSS,
+        Breakage::SharedFileReleased => ("disk-limits", &["no limit costs an image"]),
         Breakage::JumpBelieved => ("wrong-clocks", &["nothing expires early"]),
         Breakage::SeedUnchecked => ("rot", &["a bad copy never spreads"]),
         Breakage::DamageLeft => ("rot", &["a bad copy is replaced while a good one is reachable"]),

@@ -46,7 +46,7 @@ impl Archive {
     pub fn open(data_dir: &Path) -> io::Result<Self> {
         let dir = data_dir.join(FOLDER);
         let pieces = ContentStore::open(&dir, u64::MAX)?;
-        let (bytes, forgotten) = (pieces.bytes().into(), Forgotten::within(data_dir));
+        let (bytes, forgotten) = (pieces.disk_bytes().into(), Forgotten::within(data_dir));
         Ok(Self { dir, forgotten, inside: Mutex::new(Inside { pieces, writer: None }), bytes })
     }
 
@@ -66,7 +66,7 @@ impl Archive {
         }
 
         let done = self.carry_out(&mut inside.pieces, kind, room);
-        self.bytes.store(inside.pieces.bytes(), Ordering::Relaxed);
+        self.bytes.store(inside.pieces.disk_bytes(), Ordering::Relaxed);
         let answer = v1::ArchiveAnswer { bytes: self.bytes(), room, ..Default::default() };
         match done {
             Ok(data) => Some(v1::ArchiveAnswer { data, ..answer }),

@@ -32,7 +32,7 @@ impl Content {
 
     /// What the store and the archive take on disk.
     pub fn bytes(&self) -> u64 {
-        self.store.bytes() + self.archive.bytes()
+        self.store.disk_bytes() + self.archive.bytes()
     }
 
     /// A piece of a file, if the whole file is here with the right hash. `begun`: those of which whoever asks has had a piece. Waits for

@@ -84,12 +84,17 @@ use work::{Ended, Worker};
 
 /// Work streams that break before a single record, in a row, after which records are polled instead.
 const EARLY_BREAKS_MAX: u32 = 3;
-const CAPABILITIES: [v1::Capability; 8] = {
-    use v1::Capability::{
-        Archive, CompleteText, DraftedWrites, IndexCheck, KeptInPages, NormalizedSearch, Scrub, SearchIndex,
-    };
-    [KeptInPages, NormalizedSearch, CompleteText, DraftedWrites, Scrub, SearchIndex, IndexCheck, Archive]
-};
+const CAPABILITIES: &[v1::Capability] = &[
+    v1::Capability::KeptInPages,
+    v1::Capability::NormalizedSearch,
+    v1::Capability::CompleteText,
+    v1::Capability::DraftedWrites,
+    v1::Capability::Scrub,
+    v1::Capability::SearchIndex,
+    v1::Capability::IndexCheck,
+    v1::Capability::Archive,
+    v1::Capability::Eviction,
+];
 /// Refusals in a row that only a person can end, after which it asks seldom. One may be a hub's error, for a moment.
 const REFUSED_MAX: u32 = 3;
 /// A stream that lived this long works, even if no record came.
@@ -189,9 +194,10 @@ impl Session {
         let signer = Arc::new(signing_key::load_or_make(&self.config.data_dir, &fresh)?);
         let departures = Arc::<Departures>::default();
         let store = ContentStore::open(&self.config.data_dir, self.config.content_bytes);
+        let store = store.map_err(PeerError::Content)?.within(self.config.limits.disk_bytes);
         let archive = archive::Archive::open(&self.config.data_dir).map_err(PeerError::Content)?;
-        let content = Content::new(store.map_err(PeerError::Content)?, archive, folder);
-        let space = Arc::new(Space::new(&self.config, &self.io));
+        let content = Content::new(store, archive, folder);
+        let space = Arc::new(Space::new(&self.config, &self.io, backend.clone(), content.clone()));
         let (backed, left) = (Arc::clone(&backend), Arc::clone(&space));
         let signs = Arc::clone(&signer);
         let reader =
@@ -210,6 +216,8 @@ impl Session {
             me,
             secret: Mutex::new(identity.secret),
         });
+        let watch = Arc::clone(&transfer.space).watch(blocking);
+        transfer.jobs.spawn(transfer.ending.clone().run_until_cancelled_owned(watch));
         let (seeding, reports) = Seeding::new(Arc::clone(&transfer), broken);
         let signs = Arc::clone(&signer);
         let traces = Traces::start(self.config.traces.as_ref(), "loop-peer", me, &self.plain);
@@ -361,7 +369,7 @@ impl Session {
             name: if self.config.is_named { self.config.name.clone() } else { String::new() },
             network: self.config.network.clone(),
             keeps_outdated: true,
-            capabilities: CAPABILITIES.map(i32::from).into(),
+            capabilities: CAPABILITIES.iter().copied().map(i32::from).collect(),
         };
         let opening = async {
             let mut link = Link::dial(&self.io, hub).await?;

@@ -120,6 +120,8 @@ pub const FAITHFUL_RESTORES: u32 = 25;
 pub const CLOSED_REALTIME: u32 = 25;
 /// From here on there is the archive, with archive-only peers and recoveries.
 pub const ARCHIVE: u32 = 26;
+/// From here on a file can leave a peer without a successor, and a restore can give public images to volunteers.
+pub const EVICTION: u32 = 26;
 /// The newest level that this version knows.
 pub const KNOWN: u32 = 26;
 

@@ -83,6 +83,8 @@ pub enum Order {
     Entrust(u32),
     /// Switch the archive on.
     Archive,
+    /// Name an owner of its own for this peer.
+    Vouch(u32),
     /// Switch drafting on or off.
     Drafting(bool),
     /// Have what was deleted out of all files within so many milliseconds.
@@ -314,6 +316,7 @@ impl Operator {
             Order::LiveCopies => self.live_copies(hub).await,
             Order::LetGo { .. }
             | Order::Entrust(_)
+            | Order::Vouch(_)
             | Order::Drafting(_)
             | Order::EraseWithin(_)
             | Order::Archive
@@ -382,6 +385,11 @@ impl Operator {
                     step: Some(v1::backup_step::Step::Archive(step)),
                 }))
             }
+            Order::Vouch(peer_id) => command::Body::TrustPeer(v1::TrustPeer {
+                peer_id,
+                owner: format!("owner-{peer_id}"),
+                entrusted: None,
+            }),
             Order::Drafting(is_on) => set_bound("drafting", is_on.into())?,
             Order::EraseWithin(ms) => set_bound("erase-within", ms)?,
             Order::Access { forum, read_only } => {

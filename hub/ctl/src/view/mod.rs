@@ -40,6 +40,7 @@ mod restored;
 mod said;
 mod shape;
 mod sites;
+mod storage;
 mod storm;
 mod tasks;
 mod top;

@@ -67,6 +67,8 @@ pub struct PeerConnection {
     /// It was asked for another secret, and has not answered.
     renews: AtomicBool,
     is_archive_only: AtomicBool,
+    /// It runs in this hub.
+    pub(crate) is_anchor: AtomicBool,
     since: Instant,
     /// When it last said something, milliseconds from `since` on.
     heard_ms: AtomicU64,
@@ -114,6 +116,7 @@ impl PeerConnection {
             capabilities: hello.capabilities().collect(),
             renews: AtomicBool::new(false),
             is_archive_only: AtomicBool::new(false),
+            is_anchor: AtomicBool::new(false),
             since: Instant::now(),
             heard_ms: AtomicU64::new(0),
             outgoing,

@@ -65,6 +65,8 @@ pub(super) async fn accept(
     if cx.log.read(|state| state.is_archive_only(peer)) {
         connection.restrict_to_archive();
     }
+    let is_anchor = cx.log.read(|state| state.peer(peer).is_some_and(|peer| peer.is_anchor()));
+    connection.is_anchor.store(is_anchor, std::sync::atomic::Ordering::Relaxed);
     let version: String = hello.version.chars().filter(|c| !c.is_control()).take(32).collect();
     tracing::info!(%peer, cursor = hello.cursor, version, "a peer has connected");
     cx.mesh.presence.register(connection.clone());
