@@ -224,6 +224,7 @@ bench: ## Compare the speed with the newest release, nginx, Nchan, etcd, NATS, N
 	node benches/node/chat_page.mjs $(TARGET)/release; \
 	node benches/node/sites.mjs $(TARGET)/release; \
 	node benches/node/age.mjs $(TARGET)/release 100000,1000000 --memory-mib=256; \
+	node benches/node/archive.mjs $(TARGET)/release 1000000 --memory-mib=256; \
 	node benches/node/crowd.mjs $(TARGET)/release --rounds $(ROUNDS); \
 	node benches/node/crowd.mjs $(TARGET)/release --watchers 12000 --rate 40 --rounds 1; \
 	$(TARGET)/release/load wan; \

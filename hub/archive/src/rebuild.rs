@@ -69,6 +69,7 @@ impl Generation {
         spool.rewind()?;
 
         let mut salvaged = Salvaged::default();
+        salvaged.forked_at_ms = self.head.forked_at_ms;
         let forums =
             state.forums().filter(|forum| state.archives_forum(forum) && self.covers(forum.id.get()));
         salvaged.forums = forums.map(|forum| forum.id).collect();

@@ -2,6 +2,9 @@
 
 use std::path::PathBuf;
 
+/// Three times the pause between two attempts of a peer.
+pub(super) const WAIT_S: u64 = 30;
+
 /// What the operator has asked for.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
@@ -13,7 +16,7 @@ pub struct Request {
     #[arg(long, requires = "key_file")]
     pub yes: bool,
     /// With --key-file: how long to wait for the other peers once the first has come
-    #[arg(long, value_name = "SECONDS", default_value_t = 30, requires = "key_file")]
+    #[arg(long, value_name = "SECONDS", default_value_t = WAIT_S, requires = "key_file")]
     pub wait_s: u64,
     /// The newest backup. It supplies what cannot be read
     #[arg(long, value_name = "DIR")]

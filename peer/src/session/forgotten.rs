@@ -4,6 +4,7 @@
 //! server's. What only they have is first saved in the folder `forgotten`, which stays until an operator discards it.
 
 use std::{
+    collections::BTreeSet,
     fs::{self, DirBuilder, File},
     io,
     os::unix::fs::DirBuilderExt,
@@ -31,11 +32,18 @@ impl Forgotten {
         self.dir.exists()
     }
 
-    /// Saves the forums with messages that `recovery` has lost, and the files that have come since. It may be repeated.
-    pub fn keep_lost_end(&self, backend: &dyn Backend, recovery: &v1::Recovery) -> anyhow::Result<()> {
+    /// Saves the forums with messages that `recovery` has lost, and the forums and files that have come since. It may be repeated.
+    pub fn keep_lost_end(
+        &self,
+        backend: &dyn Backend,
+        recovery: &v1::Recovery,
+        remembered: &BTreeSet<u32>,
+    ) -> anyhow::Result<()> {
         let dir = self.dir.join(format!("recovery-{}", recovery.epoch));
         for forum in backend.forums_on_disk()? {
-            if !backend.forum_rows_by_id(forum, recovery.last_message, 1)?.messages.is_empty() {
+            // A forum that has moved here in the lost end may be gone where the hubs look for it.
+            let known_through = if remembered.contains(&forum.get()) { recovery.last_message } else { 0 };
+            if !backend.forum_rows_by_id(forum, known_through, 1)?.messages.is_empty() {
                 let file = make_folder(&dir)?.join(format!("{forum}.sql"));
                 backend.export(Scope::Forum(forum), 0, &file, &|_| {})?;
             }

@@ -398,11 +398,12 @@ mod tests {
         backend::embedded::{EmbeddedBackend, EmbeddedConfig},
         config::{Config, Flags},
         io::Io,
+        session::archive::Archive,
     };
 
     fn reader(dir: &Path, departures: &Arc<Departures>) -> Reader {
         let backend = Arc::new(EmbeddedBackend::open(EmbeddedConfig::new(dir)).unwrap());
-        let content = Content::new(ContentStore::open(dir, 100).unwrap(), crate::session::archive::Archive::open(dir).unwrap(), None);
+        let content = Content::new(ContentStore::open(dir, 100).unwrap(), Archive::open(dir).unwrap(), None);
         Reader::new(
             backend.clone(),
             Arc::clone(departures),
@@ -411,7 +412,7 @@ mod tests {
                 &Config::read(Flags::default(), "x").unwrap(),
                 &Io::real(),
                 backend,
-                content.store,
+                content,
             )),
             Blocking::default(),
             Arc::new(Signer::new(&[7; 32])),

@@ -26,8 +26,14 @@ const FOR_MESSAGES: u64 = 20;
 /// The database's log may keep one part in so many of the limit, and so may its free pages.
 const SLACK: u64 = 40;
 /// The backend, the content store and the archive count their own files, and copies in transit are gone soon.
-const NOT_WALKED: [&str; 6] =
-    ["loop.sqlite3", "loop.sqlite3-wal", "loop.sqlite3-shm", "content", loop_proto::archive::FOLDER, "checkpoints"];
+const NOT_WALKED: [&str; 6] = [
+    "loop.sqlite3",
+    "loop.sqlite3-wal",
+    "loop.sqlite3-shm",
+    "content",
+    loop_proto::archive::FOLDER,
+    "checkpoints",
+];
 /// Smaller files beside the database are the peer's identity and settings.
 const COUNTED_FROM: u64 = 64 << 10;
 const WALK_EVERY: Duration = Duration::from_secs(2);
@@ -198,7 +204,11 @@ mod tests {
         let config = Config::read(Flags::default(), "x").unwrap();
         let dir = tempfile::tempdir().unwrap();
         let backend = Arc::new(EmbeddedBackend::open(EmbeddedConfig::new(dir.path())).unwrap());
-        let files = Content::new(ContentStore::open(dir.path(), 0).unwrap(), Archive::open(dir.path()).unwrap(), None);
+        let files = Content::new(
+            ContentStore::open(dir.path(), 0).unwrap(),
+            Archive::open(dir.path()).unwrap(),
+            None,
+        );
         let space = Space::new(&config, &Io { disk_space, ..Io::real() }, backend, files);
         assert_eq!(space.limit(GIB), Some(11 * GIB - GIB / 2), "without a limit, the disk is the limit");
         assert_eq!((space.look(), space.is_short()), (Some(10 * GIB), false));

@@ -43,7 +43,7 @@ pub(super) async fn attempt(peer: &mut Peer, welcome: &v1::Welcome, shutdown: &C
         return Attempt::Failed("the copy of the users is older than what the hubs still have".into());
     }
     if let Some(recovery) = welcome.forgotten
-        && let Err(error) = keep_forgotten(peer, recovery).await
+        && let Err(error) = keep_forgotten(peer, recovery, &welcome.remembered_forums).await
     {
         return Attempt::Failed(format!("cannot keep what the hubs have forgotten: {error}"));
     }
@@ -85,11 +85,11 @@ pub(super) async fn attempt(peer: &mut Peer, welcome: &v1::Welcome, shutdown: &C
     Attempt::Done
 }
 
-async fn keep_forgotten(peer: &Peer, recovery: v1::Recovery) -> anyhow::Result<()> {
+async fn keep_forgotten(peer: &Peer, recovery: v1::Recovery, remembered: &[u32]) -> anyhow::Result<()> {
+    let remembered = remembered.iter().copied().collect();
     let (archive, backend) = (peer.reader.content().archive.clone(), peer.backend.clone());
-    let kept =
-        peer.transfer.io.blocking.run(move || archive.forgotten.keep_lost_end(&*backend, &recovery)).await;
-    kept.context("the process is ending")?
+    let keep = move || archive.forgotten.keep_lost_end(&*backend, &recovery, &remembered);
+    peer.transfer.io.blocking.run(keep).await.context("the process is ending")?
 }
 
 /// Stops copies on their way: they miss what the cursor is about to jump over, and the hubs invite anew. What is here of those forums

@@ -16,6 +16,9 @@ use super::{
     state::HubState,
 };
 
+/// A volunteer that has been away for longer may never return.
+const ABSENCE_MS_MAX: u64 = 86_400_000;
+
 /// The entry that stores it.
 pub(super) fn entry(archive: v1::ArchiveState) -> Arc<Entry> {
     Arc::new(Entry::of(Scope::GROUP, Value::Archive(Box::new(archive))))
@@ -61,9 +64,15 @@ impl HubState {
         is_needed && !(breakage::is_on(Breakage::ConfinedUnarchived) && self.is_confined(forum))
     }
 
-    /// Whether the archive must have a file.
+    /// Whether the archive must have a file: no volunteer has it, or they are long away while another peer can still give it.
     pub fn archives_file(&self, file: &ContentFile) -> bool {
-        !file.holders.iter().any(|peer| self.is_volunteer(*peer))
+        let is_recent = |peer| {
+            let away_ms = self.peer(peer).and_then(|peer| peer.attendance.away_ms(self.now));
+            away_ms.is_none_or(|ms| ms < ABSENCE_MS_MAX)
+        };
+        let (volunteers, others): (Vec<PeerId>, Vec<PeerId>) =
+            file.holders.iter().partition(|peer| self.is_volunteer(**peer));
+        volunteers.is_empty() || !volunteers.into_iter().any(is_recent) && others.into_iter().any(is_recent)
     }
 
     /// Trusted peers are mostly the operator's own, and may be lost together with the hubs.

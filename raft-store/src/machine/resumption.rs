@@ -42,6 +42,8 @@ pub struct Salvaged {
     pub forums: BTreeSet<ForumId>,
     /// The images and published files that it has.
     pub files: BTreeSet<ContentHash>,
+    /// The time of an older state from which another server was recovered before.
+    pub forked_at_ms: Option<u64>,
 }
 
 impl HubState {
@@ -53,7 +55,7 @@ impl HubState {
         anchor: PeerId,
         salvaged: &Salvaged,
     ) -> Result<(), BrokenInvariant> {
-        let (recovery, since_ms) = (self.recovery(index, now_ms), now_ms.saturating_sub(self.now.0));
+        let recovery = self.recovery(index, now_ms);
         let lost: Vec<PeerId> =
             self.peers().filter(|peer| peer.anchor_of.is_some()).map(|peer| peer.id).collect();
 
@@ -68,9 +70,10 @@ impl HubState {
         }
 
         if !breakage::is_on(Breakage::IdsReusedAfterLoss) {
-            self.skip_ids(SPARE_IDS + since_ms / MS_PER_SPARE_ID);
+            let jump = |from_ms: u64| SPARE_IDS + now_ms.saturating_sub(from_ms) / MS_PER_SPARE_ID;
+            self.skip_ids(jump(self.now.0) + salvaged.forked_at_ms.map_or(0, jump));
         }
-        self.skip_records(((self.now.0 + since_ms) * RECORDS_PER_MS).max(self.newest() + SPARE_IDS));
+        self.skip_records((now_ms.max(self.now.0) * RECORDS_PER_MS).max(self.newest() + SPARE_IDS));
         self.note_recovery(v1::Recovery { resumed_record: self.newest(), ..recovery });
         self.check_invariants()
     }

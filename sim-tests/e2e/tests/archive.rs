@@ -12,6 +12,7 @@ use loop_sim_tests::{
     images::{fetch, noise, upload},
     installation::{Installation, PATIENCE},
     site::Person,
+    small_server::{ANCHOR_MIB, SmallServer, await_within},
     wire::Wire,
 };
 use serde_json::json;
@@ -20,7 +21,7 @@ use tempfile::NamedTempFile;
 use crate::{
     desks::{conversations, create_desk},
     erasure::files_with,
-    integrity::assert_exit,
+    integrity::{assert_exit, reword, wait_for_true_rows},
     sink::{Sink, link_in},
 };
 
@@ -261,11 +262,13 @@ async fn a_volunteer_keeps_what_a_server_from_an_old_archive_has_forgotten() -> 
         assert!(!files_with(&forgotten, text.as_bytes()).is_empty(), "{text}");
     }
     assert_exit(&hub, "erase wait", 6, "hubctl archive discard").await?;
+    let in_between = ann.write("tea", "in between").await?;
 
     lose(&mut hub, &scrap).await?;
     key.recover_from(&mut hub, &forgotten.join("archive-1")).await?;
     settled(&hub, 2).await?;
     assert_eq!((ann.read("tea").await?.len(), ann.read("cake").await?.len()), (2, 1));
+    assert!(ann.write("tea", "at last").await? > in_between + 500_000);
     hub.done("archive discard --yes").await?;
     assert!(!forgotten.exists());
     hub.done("erase wait").await.map(drop)
@@ -307,5 +310,75 @@ async fn a_group_keeps_its_archive_through_a_failover_and_returns_as_one_server(
     ann.at(&first.url).write("tea", "recovered").await?;
     assert_eq!(ann.at(&first.url).read("tea").await?.len(), 3);
     reports(&first, 0, "current on p5").await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn damage_does_not_replace_the_last_good_copy() -> Result<()> {
+    let (mut hub, scrap) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let (key, peer) = (Key::of(&hub).await?, hub.add_peer("--archive-only", "", None).await?);
+    let ann = Person::new(&hub.url, "Ann", 1)?;
+    hub.done("archive wait").await?;
+    let id = ann.write("tea", "true words").await?;
+    hub.done("archive wait").await?;
+    wait_for_true_rows(&hub, 1).await;
+    reword(&hub, id)?;
+    assert_exit(&hub, "erase wait --for 1s", 6, "").await?;
+    hub.until("put off", "archive status", |said| said.to_string().contains("keeps its intact copy")).await;
+
+    lose(&mut hub, scrap.path()).await?;
+    key.recover_from(&mut hub, &peer.data_dir()).await?;
+    assert!(ann.read("tea").await?.concat().contains("true words"));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_that_is_taken_back_deletes_its_old_copy() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let (_key, mut peer) = (Key::of(&hub).await?, hub.add_peer("--archive-only", "", None).await?);
+    hub.done("archive wait").await?;
+    peer.kill().await?;
+    hub.done("peer remove p2 --yes").await?;
+    reports(&hub, 5, "would cost everything").await;
+    hub.done("archive off --yes").await?;
+
+    hub.done("peer resume p2").await?;
+    peer.start("")?;
+    hub.until("back", "status", |said| said["connected_peers"] == 2).await;
+    hub.done("erase wait").await?;
+    assert!(!peer.data_dir().join("archive").exists());
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_small_server_returns_with_what_only_volunteers_have() -> Result<()> {
+    let (mut server, folder) = (SmallServer::start().await?, tempfile::tempdir()?);
+    let [old, scrap] = ["old", "scrap"].map(|name| folder.path().join(name));
+    let (key, written) = (Key::of(&server.hub).await?, server.fill(4).await?);
+    let (hub, source) = (&mut server.hub, &mut server.volunteers[0]);
+    hub.until("a forum has left the anchor", "peers", |said| said["peers"][0]["forums"].as_u64() < Some(4))
+        .await;
+    // The scrub brings a generation without that forum.
+    hub.done("erase wait").await?;
+    hub.done(&format!("archive drill {}", key.flag())).await?;
+    source.kill().await?;
+    copy_folder(&source.data_dir().join("archive"), &old)?;
+    source.start("")?;
+    let (ann, forums) =
+        (Person::new(&hub.url, "Ann", 1)?, [0, 1, 2, 3].map(|number| format!("garden-{number}")));
+    for forum in &forums {
+        ann.write(forum, "too late").await?;
+    }
+
+    lose(hub, &scrap).await?;
+    key.recover_from(hub, &old).await?;
+    settled(hub, 6).await?;
+    for (forum, written) in forums.iter().zip(&written) {
+        written.check(&hub.url).await?;
+        assert!(!ann.read(forum).await?.concat().contains("too late"));
+        ann.write(forum, "again").await?;
+    }
+    hub.done("check").await?;
+    await_within(&hub.data_dir().join("anchor"), ANCHOR_MIB).await;
     Ok(())
 }

@@ -31,7 +31,7 @@ fn database(holder: &Installation) -> Result<Connection> {
     Ok(Connection::open(files.iter().find(|file| file.exists()).context("no database")?)?)
 }
 
-async fn wait_for_true_rows(holder: &Installation, count: u32) {
+pub async fn wait_for_true_rows(holder: &Installation, count: u32) {
     eventually("true rows on disk", PATIENCE, || async {
         let query = "SELECT count(*) FROM tbl_ssshout WHERE var_shouted_processed LIKE '%true words%'";
         let found: u32 = database(holder)?.query_row(query, [], |row| row.get(0))?;
@@ -41,7 +41,7 @@ async fn wait_for_true_rows(holder: &Installation, count: u32) {
     .await;
 }
 
-fn reword(holder: &Installation, id: u64) -> Result<()> {
+pub fn reword(holder: &Installation, id: u64) -> Result<()> {
     let change = "UPDATE tbl_ssshout SET var_shouted_processed = replace(var_shouted_processed, 'true words', 'false words')";
     assert_eq!(database(holder)?.execute(&format!("{change} WHERE int_ssshout_id = {id}"), [])?, 1);
     Ok(())

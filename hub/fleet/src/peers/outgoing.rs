@@ -33,6 +33,8 @@ use crate::mesh::connection::PeerConnection;
 
 /// Most looks at whether a peer should have another secret, in the time for which it keeps one: each answer is an entry of the log.
 const RENEWALS_MAX: u32 = 100_000;
+/// So many forums fit into a greeting. A peer saves the others as if the hubs had forgotten them.
+const REMEMBERED_MAX: usize = 100_000;
 
 /// What a peer may do on one connection.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -85,7 +87,8 @@ async fn send_all(
     let peer = connection.peer;
     let cursor = cx.log.read(|state| if state.is_archive_only(peer) { state.newest() } else { hello.cursor });
     // A peer may hold very many forums: they are gone through when the state is not locked any more.
-    let (greeting, mut holders) = cx.log.read(|state| (greet(cx, state, cursor), Holders::of(state, peer)));
+    let (greeting, mut holders) =
+        cx.log.read(|state| (greet(cx, state, peer, cursor), Holders::of(state, peer)));
     let withheld = (access == Access::ReadOnly).then(|| holders.withhold_tasks());
     let (mut told_hubs, mut renews_at) = (greeting.hubs.clone(), Instant::now());
     let mut beat = || next_heartbeat(cx, connection, &mut told_hubs, &mut renews_at);
@@ -282,7 +285,10 @@ async fn describe(connection: &PeerConnection, forum: v1::ForumState, in_parts: 
     Ok(())
 }
 
-fn greet(cx: &PeersContext, state: &HubState, cursor: u64) -> v1::Welcome {
+fn greet(cx: &PeersContext, state: &HubState, peer: PeerId, cursor: u64) -> v1::Welcome {
+    let forgotten = state.recovery_without(cursor).copied();
+    let remembered =
+        forgotten.into_iter().flat_map(|_| state.forums_of(peer)).filter(|forum| forum.is_served_by(peer));
     v1::Welcome {
         hub_id: cx.mesh.group.own_id(),
         heartbeat_ms: u32::try_from(cx.config.peer_heartbeat.as_millis()).unwrap_or(u32::MAX),
@@ -290,7 +296,8 @@ fn greet(cx: &PeersContext, state: &HubState, cursor: u64) -> v1::Welcome {
         newest: state.newest(),
         hubs: hub_addrs(cx),
         is_rescue: false,
-        forgotten: state.recovery_without(cursor).copied(),
+        forgotten,
+        remembered_forums: remembered.map(|forum| forum.id.get()).take(REMEMBERED_MAX).collect(),
     }
 }
 

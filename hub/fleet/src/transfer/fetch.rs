@@ -59,10 +59,12 @@ impl Transfer {
         self.open_one_of(sources, &wanted, "an operator", place).await
     }
 
-    /// Gets a copy of all users. Nothing proves it right, so it comes from a trusted peer if one is connected.
+    /// Gets a copy of all users. Nothing proves it right, so trusted peers come first, and a group with an anchor asks no others.
     pub async fn keep_users(&self) -> Result<CopyStream, Status> {
         let (place, mut sources) = (self.relays.enter(0)?, source::with_users(self));
         let through = self.log.read(|state| {
+            let has_anchor = state.trusted_peers().any(|peer| peer.is_anchor());
+            sources.retain(|(peer, _)| !has_anchor || state.is_trusted(*peer));
             sources.sort_by_key(|(peer, _)| !state.is_trusted(*peer));
             state.directory_newest()
         });

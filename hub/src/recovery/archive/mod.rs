@@ -1,6 +1,7 @@
 //! `loop-hub recover --key-file`: makes a lost server's data folder from the archive on its peers.
 
 mod install;
+mod pool;
 mod rescue;
 mod search;
 
@@ -16,6 +17,7 @@ use anyhow::{Context, Result, ensure};
 use loop_archive::{Cipher, Folder, RecoveryKey, Store};
 use loop_hub_consensus::membership::claim_format;
 use loop_proto::hub_folder::{ANCHOR_FOLDER, GROUP_FILE, LOG_FOLDER, RECOVERY_FOLDER, SNAPSHOT_FOLDER};
+use loop_raft_store::machine::HubState;
 use tokio::runtime::Builder;
 
 use self::{
@@ -70,13 +72,19 @@ fn prepare(config: &HubConfig, request: &Request, key: &RecoveryKey) -> Result<(
     let (cipher, downloads, visits) =
         (Cipher::new(key), Folder::create(&data_dir.join(DOWNLOAD_FOLDER))?, Arc::<Visits>::default());
     let search = search(config, request, key, Search::new(&cipher, &downloads), visits.clone());
-    let Found { generation, source, absent, given_up_ms } =
+    let Found { generation, source, absent, unreadable, given_up_ms } =
         Builder::new_current_thread().enable_all().build()?.block_on(search)?;
 
     let (end, mut report) = (generation.head.position.unwrap_or_default(), Report::default());
     report.note(format!("the archive from {source} has everything up to {}", date(end.at_ms)));
     if !absent.is_empty() {
         report.note(format!("{} did not come, and may have a newer one", listed(&absent)));
+    }
+    if !unreadable.is_empty() {
+        report.note(format!(
+            "the archive from {} cannot be read, and may have been newer",
+            listed(&unreadable)
+        ));
     }
     if let Some(at_ms) = given_up_ms {
         report.lost(format!("all from then until {}, where an incomplete archive ends", date(at_ms)));
@@ -89,6 +97,7 @@ fn prepare(config: &HubConfig, request: &Request, key: &RecoveryKey) -> Result<(
     let work = Preparation::begin(data_dir).context("cannot write into the data folder")?;
     let rebuilt = generation.rebuild(&cipher, &downloads, &work.new.join(ANCHOR_FOLDER), &mut |_, _| {})?;
     warn_of_old_peers(&visits, rebuilt.state.newest(), &mut report);
+    warn_of_unknown_peers(&visits, &rebuilt.state, &mut report);
     let install = Install {
         config,
         new: &work.new,
@@ -147,6 +156,18 @@ fn warn_of_old_peers(visits: &Visits, last_record: u64, report: &mut Report) {
         report.note(format!(
             "{} may have later messages, which their version does not set aside. To keep those, have them upgraded before the server starts",
             listed(&ahead)
+        ));
+    }
+}
+
+fn warn_of_unknown_peers(visits: &Visits, state: &HubState, report: &mut Report) {
+    let secrets = visits.secret_hashes.lock();
+    let unknown = secrets.iter().filter(|(_, hash)| state.peer_by_secret_hash(hash).is_none());
+    let unknown: Vec<_> = unknown.map(|(peer, _)| peer).collect();
+    if !unknown.is_empty() {
+        report.note(format!(
+            "the archive does not know {}, who may have joined later. They keep their data, and need new invitations",
+            listed(&unknown)
         ));
     }
 }

@@ -21,7 +21,10 @@ use loop_hub_edge::{
     HttpConfig,
     ports::{PEER_STREAMS_MAX, Port},
 };
-use loop_hub_fleet::mesh::connection::{OUTGOING_KILOBYTES_MAX, PeerConnection};
+use loop_hub_fleet::{
+    identity::secret_hash,
+    mesh::connection::{OUTGOING_KILOBYTES_MAX, PeerConnection},
+};
 use loop_net::{
     io::{Acceptor, BoxedConnection, Io},
     queue::Queue,
@@ -48,8 +51,8 @@ use crate::config::HubConfig;
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 const ARRIVALS_MAX: usize = 64;
 const MESSAGES_WAITING_MAX: usize = 64;
-/// Peers of earlier versions that are remembered.
-const OLD_PEERS_MAX: usize = 1024;
+/// Bounds what strangers can make this remember.
+const VISITS_MAX: usize = 1024;
 
 /// A peer that has dialled in.
 pub struct Caller {
@@ -86,6 +89,15 @@ pub struct Visits {
     pub connections: AtomicU64,
     /// The cursors of the peers that are too old to keep an archive.
     pub old_peers: Mutex<BTreeMap<PeerId, u64>>,
+    /// The hashes of the secrets that peers of all versions have shown.
+    pub secret_hashes: Mutex<BTreeMap<PeerId, [u8; 32]>>,
+}
+
+fn remember<T>(table: &Mutex<BTreeMap<PeerId, T>>, peer: PeerId, value: T) {
+    let mut table = table.lock();
+    if table.len() < VISITS_MAX {
+        table.insert(peer, value);
+    }
 }
 
 /// Listens until the runtime ends, and returns the peers that call.
@@ -147,17 +159,14 @@ impl PeerService for Rescue {
     type FetchCheckpointStream = BoxStream<'static, Result<v1::CheckpointChunk, Status>>;
 
     async fn work(&self, request: Request<Streaming<v1::PeerToHub>>) -> Answer<Self::WorkStream> {
-        let Some(peer) = credentials::peer(request.metadata()).and_then(|(id, _)| PeerId::new(id)) else {
-            return wait();
-        };
+        let Some((id, secret)) = credentials::peer(request.metadata()) else { return wait() };
+        let Some(peer) = PeerId::new(id) else { return wait() };
+        remember(&self.visits.secret_hashes, peer, secret_hash(&secret));
         let mut incoming = request.into_inner();
         let first = timeout(ANSWER_WITHIN, incoming.message()).await.ok().and_then(|first| first.ok()??.kind);
         let Some(peer_to_hub::Kind::Hello(hello)) = first else { return wait() };
         if !hello.capabilities().any(|capability| capability == v1::Capability::Archive) {
-            let mut old_peers = self.visits.old_peers.lock();
-            if old_peers.len() < OLD_PEERS_MAX {
-                old_peers.insert(peer, hello.cursor);
-            }
+            remember(&self.visits.old_peers, peer, hello.cursor);
             return wait();
         }
 

@@ -7,18 +7,17 @@ use std::{
 };
 
 use anyhow::{Result, bail, ensure};
-use bytes::Bytes;
-use futures::future::BoxFuture;
 use loop_archive::{Cipher, Error, Folder, Generation, Store};
 use loop_atomjump::dates;
-use loop_proto::{content::ContentHash, v1};
+use loop_proto::v1;
 use tokio::{
     sync::mpsc,
     time::{Instant, timeout},
 };
 
 use super::{
-    super::report::listed,
+    super::{report::listed, request::WAIT_S},
+    pool::Pool,
     rescue::{Caller, Visits},
 };
 
@@ -60,33 +59,14 @@ struct Offer {
     is_tried: bool,
 }
 
-/// One offer's pieces, with those of the others for what it lacks.
-struct Pool<'a> {
-    first: &'a Offer,
-    all: &'a [Offer],
-}
-
-impl Store for Pool<'_> {
-    fn fetch(&self, piece: Option<ContentHash>) -> BoxFuture<'_, Result<Bytes, Error>> {
-        Box::pin(async move {
-            let hash = piece.ok_or(Error::Empty)?;
-            let mut found = self.first.store.piece(hash).await;
-            for other in self.all {
-                if found.is_err() && !std::ptr::eq(other, self.first) {
-                    found = other.store.piece(hash).await.or(found);
-                }
-            }
-            Ok(found?.bytes)
-        })
-    }
-}
-
 /// What a search has ended with.
 pub struct Found {
     pub generation: Generation,
     pub source: String,
     /// Peers that were written to, and have not come.
     pub absent: Vec<String>,
+    /// Copies whose heads cannot be read, so that their time is unknown.
+    pub unreadable: Vec<String>,
     /// The time of a much newer copy that is incomplete.
     pub given_up_ms: Option<u64>,
 }
@@ -98,7 +78,12 @@ pub struct Search<'a> {
     offers: Vec<Offer>,
     /// Why copies cannot be used, by their names.
     failures: BTreeMap<String, String>,
+    unreadable: BTreeSet<String>,
     arrived: BTreeSet<u32>,
+    /// The most pieces that one attempt has got.
+    pieces_done: usize,
+    /// When an attempt last failed that had come further than all before.
+    interrupted_at: Option<Instant>,
     best: Option<(Generation, String)>,
 }
 
@@ -109,7 +94,10 @@ impl<'a> Search<'a> {
             downloads,
             offers: Vec::new(),
             failures: BTreeMap::new(),
+            unreadable: BTreeSet::new(),
             arrived: BTreeSet::new(),
+            pieces_done: 0,
+            interrupted_at: None,
             best: None,
         }
     }
@@ -124,7 +112,12 @@ impl<'a> Search<'a> {
                 self.offers.push(Offer { name, head, store: Box::new(store), is_tried: false });
             }
             Ok(_) => {}
-            Err(error) => self.fail(name, &error),
+            Err(error) => {
+                if !matches!(error, Error::Empty) && self.unreadable.len() < CALLERS_MAX {
+                    self.unreadable.insert(name.clone());
+                }
+                self.fail(name, &error);
+            }
         }
     }
 
@@ -146,21 +139,28 @@ impl<'a> Search<'a> {
                 .enumerate()
                 .filter(|(_, offer)| !offer.is_tried && Some(rank(&offer.head)) > have);
             let Some((at, offer)) = better.max_by_key(|(_, offer)| rank(&offer.head)) else { return Ok(()) };
-            let name = offer.name.clone();
-            match self.download_one(offer).await {
+            let (name, before) = (offer.name.clone(), self.pieces_done);
+            match self.download_one(at).await {
                 Ok(generation) => self.best = Some((generation, name)),
                 Err(Error::Disk(error)) => bail!("cannot write into the data folder: {error}"),
-                Err(error) => self.fail(name, &error),
+                Err(error) => {
+                    if self.pieces_done > before {
+                        self.interrupted_at = Some(Instant::now());
+                    }
+                    self.fail(name, &error);
+                }
             }
             self.offers[at].is_tried = true;
         }
     }
 
-    async fn download_one(&self, offer: &Offer) -> Result<Generation, Error> {
-        let pool = Pool { first: offer, all: &self.offers };
+    async fn download_one(&mut self, at: usize) -> Result<Generation, Error> {
+        let stores = self.offers.iter().map(|offer| &*offer.store as &dyn Store).collect();
+        let (offer, pool) = (&self.offers[at], Pool::new(stores, at));
         let generation = Generation::load(self.cipher, offer.head.clone(), &pool).await?;
         let (all, mut shown_at) = (generation.pieces.len(), Instant::now());
         let progress = |done| {
+            self.pieces_done = self.pieces_done.max(done);
             if done == all || shown_at.elapsed() >= REMIND_EVERY / 5 {
                 eprintln!("fetched {done} of {all} pieces from {}", offer.name);
                 shown_at = Instant::now();
@@ -180,14 +180,14 @@ impl<'a> Search<'a> {
         absent.map(|holder| format!("p{} ({})", holder.peer_id, holder.name)).collect()
     }
 
-    /// Takes the peers that dial in, until all are there who were written to, or for `patience` after the first connection.
+    /// Takes the peers that dial in, until all are there who were written to, or for `patience` after the first of them.
     pub async fn listen(
         &mut self,
         mut callers: mpsc::Receiver<Caller>,
         visits: Arc<Visits>,
         patience: Duration,
     ) -> Result<()> {
-        let (mut first_at, mut reminded_at) = (None, Instant::now());
+        let (mut first_at, mut refused_at, mut reminded_at) = (None, None, Instant::now());
         loop {
             if let Ok(Some(caller)) = timeout(CHECK_EVERY, callers.recv()).await {
                 let peer = caller.connection.peer;
@@ -196,20 +196,25 @@ impl<'a> Search<'a> {
             }
             let has_peers = !self.arrived.is_empty() || !visits.old_peers.lock().is_empty();
             let connections = visits.connections.load(Ordering::Relaxed);
-            if has_peers || connections >= REFUSALS_MIN {
+            if has_peers {
                 first_at.get_or_insert_with(Instant::now);
+            } else if connections >= REFUSALS_MIN {
+                refused_at.get_or_insert_with(Instant::now);
             }
             if callers.is_empty() {
                 self.download().await?;
             }
 
-            let waited = first_at.filter(|_| callers.is_empty()).map(|at| at.elapsed());
-            let is_complete = self.best.is_some() && self.absent().is_empty();
+            // A peer whose line broke in a long download gets the time to dial again.
+            let since = first_at.max(self.interrupted_at).or(refused_at);
+            let waited = since.filter(|_| callers.is_empty()).map(|at| at.elapsed());
+            // Anybody can claim a holder's id, so an operator who has asked for more time gets all of it.
+            let is_complete = self.best.is_some() && self.absent().is_empty() && patience.as_secs() <= WAIT_S;
             let patience = if is_complete { DIAL_WITHIN.min(patience) } else { patience };
             if waited >= Some(patience) {
                 ensure!(
                     has_peers,
-                    "{connections} connections came, and none has accepted this key: it is most likely the recovery key of another server"
+                    "{connections} connections came, and none has accepted this key: it is the recovery key of another server, or no peer reaches this machine yet"
                 );
                 return Ok(());
             }
@@ -250,7 +255,13 @@ impl<'a> Search<'a> {
                 date(position(&generation.head).at_ms)
             );
         }
-        Ok(Found { generation, source, absent, given_up_ms })
+        Ok(Found {
+            generation,
+            source,
+            absent,
+            unreadable: self.unreadable.into_iter().collect(),
+            given_up_ms,
+        })
     }
 }
 

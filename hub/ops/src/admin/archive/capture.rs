@@ -105,7 +105,8 @@ pub(super) struct Capture {
 impl Capture {
     /// Writes the base of a generation, with what has not changed since the `previous` one.
     ///
-    /// An item that is out of reach is left for later, unless the previous generation has it: that may be the last copy.
+    /// An item that is out of reach is left for later. That excepts the users, and forums of the previous generation, which may have
+    /// their last copy.
     pub async fn base(
         mut self,
         (state, index): (HubState, u64),
@@ -119,14 +120,18 @@ impl Capture {
             if previous.as_ref().is_some_and(|previous| self.reuse(&item, previous)) {
                 continue;
             }
-            let is_archived =
-                matches!((item.id(), &previous), (ItemId::Rows(id), Some(previous)) if previous.covers(id));
+            let is_needed = matches!(item.id(), ItemId::Rows(id) if id == 0 || previous.as_ref().is_some_and(|previous| previous.covers(id)));
             match self.add(&item).await {
-                Err(Fault::Source(why)) if !is_archived => {
+                Err(Fault::Source(why)) if !is_needed => {
                     tracing::debug!(why, "the archive lacks an item for now")
                 }
                 added => added?,
             }
+        }
+        if let Some(forum) = previous.and_then(|previous| self.newly_damaged(&previous)) {
+            return Err(Fault::Source(format!(
+                "f{forum} is damaged on all its peers, so the archive keeps its intact copy: run `hubctl check`"
+            )));
         }
 
         let (items, settings) =
@@ -141,6 +146,13 @@ impl Capture {
         let base = self.upload.message(base).await?;
         self.upload.flush(None).await?;
         Ok(base)
+    }
+
+    fn newly_damaged(&self, previous: &Generation) -> Option<u32> {
+        let mut damaged = self.items.rows.iter().filter(|rows| rows.is_damaged).map(|rows| rows.forum_id);
+        damaged.find(|forum| {
+            previous.covers(*forum) && previous.rows.get(forum).is_none_or(|rows| !rows.is_damaged)
+        })
     }
 
     fn reuse(&mut self, item: &Item, previous: &Generation) -> bool {

@@ -82,6 +82,9 @@ fn unavailable(error: impl ToString) -> Status {
 /// Includes the peers that the next tick will choose, so that `archive wait` waits for one that has just connected.
 fn copies(cx: &AdminContext) -> Vec<v1::ArchiveCopy> {
     let (mut copies, mut chosen) = (cx.health.archive_copies(), chosen(cx));
+    copies.retain(|copy| {
+        PeerId::new(copy.peer_id).is_some_and(|peer| !cx.log.read(|state| state.is_removed(peer)))
+    });
     for copy in &mut copies {
         let Some(peer) = PeerId::new(copy.peer_id) else { continue };
         if chosen.remove(&peer)

@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use loop_archive::{Cipher, Error, RecoveryKey};
+use loop_archive::{Cipher, Error, RecoveryKey, Store};
 use loop_atomjump::Rule;
 use loop_hub_fleet::breaches::{Case, note_breach};
 use loop_proto::{
@@ -179,7 +179,13 @@ pub(super) fn new_copy(cx: &AdminContext, peer: PeerId) -> v1::ArchiveCopy {
 fn enlist(cx: &AdminContext) -> BTreeSet<PeerId> {
     let chosen = chosen(cx);
     let mut copies = cx.health.archive.copies.lock();
-    copies.retain(|peer, _| !cx.log.read(|state| state.is_removed(*peer)));
+    // A removed peer's copy no longer counts. It stays listed, so that a scrub reaches it if the peer is taken back.
+    for (peer, Progress { copy, .. }) in copies.iter_mut() {
+        if cx.log.read(|state| state.is_removed(*peer)) {
+            (copy.at_ms, copy.verified_index) = (0, 0);
+            copy.set_condition(ArchiveCondition::Away);
+        }
+    }
     for peer in &chosen {
         copies.entry(*peer).or_insert_with(|| Progress {
             copy: new_copy(cx, *peer),
@@ -244,9 +250,14 @@ async fn keep_writing(shared: Arc<Shared>, peer: PeerId) {
 /// Deletes the unfinished generation. The old one goes too if another peer has a current copy, because one alone may fit.
 async fn make_room(shared: &Shared, link: &Link) -> Result<(), Error> {
     let (cx, progress) = (&shared.cx, &shared.cx.health.archive);
-    if let Some(generation) = shared.generation(link).await?.filter(|_| !progress.is_safe_without(link.peer))
-    {
-        return link.retain(&generation.pieces).await;
+    if !progress.is_safe_without(link.peer) {
+        if let Some(generation) = shared.generation(link).await? {
+            return link.retain(&generation.pieces).await;
+        }
+        // The former key still opens this one.
+        if let Err(Error::WrongKey) = shared.cipher.open_head(&link.fetch(None).await?) {
+            return Ok(());
+        }
     }
     link.clear().await?;
     let empty = new_copy(cx, link.peer);

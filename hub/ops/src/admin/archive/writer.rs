@@ -144,12 +144,17 @@ impl Writer {
         let (log, last_answer) = (&shared.cx.log, link.call(Kind::Open(true)).await?);
         fresh(&shared.cx).await?;
         let end = log.state().position();
-        let is_foreign = match shared.cipher.open_head(&last_answer.data) {
-            Ok(head) => log.read(|state| is_forgotten(&head, state, end.index)),
-            Err(error) => !has_had_copy && !matches!(error, Error::Empty),
-        };
-        if is_foreign {
-            link.call(Kind::SetAside(true)).await?;
+        match shared.cipher.open_head(&last_answer.data) {
+            Ok(head) if log.read(|state| is_forgotten(&head, state, end.index)) => {
+                let forked_at_ms =
+                    log.read(|state| state.archive().recoveries.last().map(|recovery| recovery.at_ms));
+                shared.capture(&link).upload.flush(Some(&v1::ArchiveHead { forked_at_ms, ..head })).await?;
+                link.call(Kind::SetAside(true)).await?;
+            }
+            Err(error) if !has_had_copy && !matches!(error, Error::Empty) => {
+                link.call(Kind::SetAside(true)).await?;
+            }
+            _ => {}
         }
 
         let continued = shared.generation(&link).await?.filter(|Generation { head, .. }| {
@@ -211,10 +216,13 @@ impl Writer {
     async fn follow(&mut self) -> Result<(), Fault> {
         let (Tick { position, holders }, cx) = (self.tick.borrow().clone(), &self.shared.cx);
         let awaited = position.written_index.max(cx.health.archive.awaited_index.load(Ordering::Relaxed));
-        let is_due = awaited > self.position.index
-            || position.at_ms.abs_diff(self.position.at_ms) > IDLE_MS_MAX
-            || self.head.as_ref().is_some_and(|head| head.holders != holders);
-        if cx.log.state().placed_index() > self.position.index || self.missing.values().any(is_attempt_due) {
+        let is_due =
+            awaited > self.position.index || self.head.as_ref().is_some_and(|head| head.holders != holders);
+        // Time alone can make a file due, when its volunteers stay away.
+        let may_lack = cx.log.state().placed_index() > self.position.index
+            || position.index > self.position.index
+                && position.at_ms / IDLE_MS_MAX != self.position.at_ms / IDLE_MS_MAX;
+        if may_lack || self.missing.values().any(is_attempt_due) {
             self.append_with_items().await?;
         } else if is_due && position.index >= self.position.index {
             self.append(position).await?;
