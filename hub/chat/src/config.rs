@@ -7,7 +7,7 @@ use loop_net::secret::Secret;
 use loop_proto::ids::ForumId;
 use loop_raft_store::machine::{HubState, level};
 
-/// Least memory for the newest messages of forums that people look at, bytes.
+/// Bytes that windows may take while requests use them, however small the cache is. One forum may need as much.
 pub const WINDOW_BYTES_MIN: usize = 16 << 20;
 
 /// So many a minute. 0: as many as come.

@@ -256,8 +256,8 @@ pub struct Options {
     /// no hard limit: status warns when the hub needs more [default: the limit of its control group, or the machine's memory]
     #[arg(long, env = "LOOP_HUB_MEMORY_MIB", help_heading = RAFT)]
     pub memory_mib: Option<u64>,
-    /// Memory for the newest messages of forums that people are reading, MiB [default: an eighth of
-    /// --memory-mib, at most 256]
+    /// Memory for the newest messages of forums that people are reading, MiB; 0: only for running requests
+    /// [default: an eighth of --memory-mib]
     #[arg(long, env = "LOOP_HUB_WINDOW_MIB", help_heading = RAFT)]
     pub window_mib: Option<u64>,
     /// Threads that serve requests, 1 to 1024. On a machine that the hub shares with other busy programs, fewer

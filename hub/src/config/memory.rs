@@ -8,7 +8,7 @@ pub(super) const MIB: u64 = 1 << 20;
 
 /// With less, the program and the smallest caches leave no room for the state.
 const BUDGET_MIB_MIN: u64 = 128;
-/// From here on every share is at its maximum.
+/// From here on every share but the windows' is at its maximum.
 const BUDGET_MIB_AMPLE: u64 = 4096;
 
 /// The memory that a hub may take. Each share is a limit of its own, which is seldom reached.
@@ -43,7 +43,7 @@ impl MemoryBudget {
     }
 
     pub(super) fn windows(self) -> usize {
-        self.share(8, 256)
+        self.share(8, u64::MAX / MIB)
     }
 
     /// For each of: published files, form bodies, uploads, relayed messages of devices, and the anchor's forums.
@@ -94,7 +94,8 @@ mod tests {
             [budget.windows(), budget.cache(), budget.untaken_answers()].map(|bytes| bytes >> 20)
         };
         assert_eq!([shares(Some(128)), shares(Some(512))], [[16, 8, 32], [64, 32, 128]]);
-        assert_eq!([shares(None), shares(Some(u64::MAX))], [[256, 64, 512]; 2]);
+        assert_eq!([shares(None), shares(Some(65_536))], [[512, 64, 512], [8192, 64, 512]]);
+        assert_eq!(shares(Some(u64::MAX))[1..], [64, 512]);
         assert!(MemoryBudget::read(Some(127)).unwrap_err().to_string().contains("at least 128"));
     }
 

@@ -415,9 +415,6 @@ impl HubConfig {
                 "--takeover-ms is at least 100, --peer-heartbeat-ms {least} to {most}: peers take no other"
             ));
         }
-        if self.window_bytes_max < WINDOW_BYTES_MIN {
-            return invalid("--window-mib is at least 16: one forum may take as much");
-        }
         if self.threads.is_some_and(|threads| !(1..=1024).contains(&threads)) {
             return invalid("--threads is 1 to 1024");
         }

@@ -43,7 +43,6 @@ fn what_cannot_work_says_what_to_change() {
     }
     assert!(refused(Options { peer_grace_s: Some(0), ..options() }).contains("--peer-grace-s"));
     assert!(refused(Options { threads: Some(0), ..options() }).contains("--threads"));
-    assert!(refused(Options { window_mib: Some(15), ..options() }).contains("--window-mib"));
     assert!(refused(Options { invitation_timeout_s: Some(u64::MAX), ..options() }).contains("a year"));
     let everybody = Some("10.0.0.7,0.0.0.0/0".into());
     assert!(

@@ -46,7 +46,7 @@ pub struct Work {
 pub enum Names {
     /// All, unless that would take long.
     AllIfFew {
-        /// The asker has little room for windows, so fewer count as few.
+        /// The asker has little room for windows. The embedded backend answers the same either way.
         is_crowded: bool,
     },
     /// Those that look like this one.

@@ -12,6 +12,7 @@ use loop_proto::{
 };
 use prost::Message;
 
+use super::first_page::Extras;
 use crate::{
     backend::{Given, Names, Work},
     replica::{
@@ -52,6 +53,8 @@ pub enum Wanted {
         before: Option<(u64, u32)>,
         /// At most so many.
         limit: usize,
+        /// What else is wanted with them.
+        extras: Extras,
     },
     /// A forum's messages, by id.
     ById {
@@ -284,7 +287,10 @@ fn forum_rows(asked: v1::ForumRows) -> Result<Wanted, Malformed> {
     let before = asked.before.map(|before| (before.shouted_at_s, before.id));
     Ok(match (asked.after_id, asked.containing.as_str()) {
         (Some(after), _) => Wanted::ById { forum, after, limit, even_if_outdated: asked.even_if_outdated },
-        (None, "") => Wanted::Forum { forum, before, limit },
+        (None, "") => {
+            let v1::ForumRows { all_holders, holders_of, unsigned, .. } = asked;
+            Wanted::Forum { forum, before, limit, extras: Extras { all_holders, holders_of, unsigned } }
+        }
         (None, text) => match Sought::read_as(text, asked.normalized) {
             Some(sought) => Wanted::Found { forum, before, sought, limit },
             None => Wanted::Unknown,
@@ -494,7 +500,8 @@ mod tests {
             read(v1::RowsRequest { id: 1, fence: 5, kind }).unwrap().wanted
         };
         let forum = ForumId::new(7).unwrap();
-        assert_eq!(asked(None, ""), Wanted::Forum { forum, before: Some((9, 2)), limit: 1000 });
+        let extras = Extras::default();
+        assert_eq!(asked(None, ""), Wanted::Forum { forum, before: Some((9, 2)), limit: 1000, extras });
         assert_eq!(
             asked(Some(0), "tea"),
             Wanted::ById { forum, after: 0, limit: 1000, even_if_outdated: false }

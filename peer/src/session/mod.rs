@@ -11,6 +11,7 @@ mod departures;
 mod download;
 mod driver;
 mod finding;
+mod first_page;
 mod forgotten;
 mod gauge;
 mod giving;

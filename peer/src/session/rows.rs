@@ -122,13 +122,18 @@ impl Reader {
         // Held until the answer has left: it is in memory for so long.
         let Ok(_turn) = turns.acquire().await else { return };
         let signs = match read.wanted {
-            Wanted::Forum { forum, before, .. } => Some((forum, Start::Newest(before))),
+            Wanted::Forum { forum, before, ref extras, .. } if !extras.unsigned => {
+                Some((forum, Start::Newest(before)))
+            }
             Wanted::ById { forum, after, .. } => Some((forum, Start::Above(after))),
             _ => None,
         };
         let found = match read.wanted {
-            Wanted::Forum { forum, before, limit } => {
-                self.look(move |backend| backend.forum_rows(forum, before, limit).map(page_reply)).await
+            Wanted::Forum { forum, before, limit, extras } => {
+                let read = move |backend: &dyn Backend| {
+                    extras.add_names(backend, forum, page_reply(backend.forum_rows(forum, before, limit)?))
+                };
+                self.look(read).await
             }
             Wanted::ById { forum, after, limit, .. } => {
                 self.look(move |backend| backend.forum_rows_by_id(forum, after, limit).map(page_reply)).await
@@ -422,7 +427,11 @@ mod tests {
 
     fn read(id: u64) -> Read {
         let forum = ForumId::new(178).unwrap();
-        Read { id, fence: 0, wanted: Wanted::Forum { forum, before: None, limit: 10 } }
+        Read {
+            id,
+            fence: 0,
+            wanted: Wanted::Forum { forum, before: None, limit: 10, extras: Default::default() },
+        }
     }
 
     #[tokio::test]

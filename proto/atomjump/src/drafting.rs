@@ -13,6 +13,7 @@ use sha2::{Digest, Sha256};
 
 use crate::{
     call::Call,
+    endpoints::shout,
     execute::execute,
     executed::Executed,
     name_holders::{NAME_HOLDERS_MAX, NameHolders},
@@ -114,6 +115,11 @@ pub fn draft(call: &Call, writer: &Writer, rows: &DraftRows<'_>) -> Result<v1::D
     }
     let draft = v1::Draft { premises: Some(view.premises(call)), fact, texts };
     Ok(v1::DraftTask { task: None, draft: Some(draft), receipt: Some(receipt), session })
+}
+
+/// The name whose holders a draft of this call reads; `None`: it is no message. Unlike [`name_to_load`], it needs no rows.
+pub fn name_of_draft(call: &Call, session: Session<'_>) -> Option<String> {
+    (call.endpoint == Endpoint::Shout).then(|| shout::Draft::of(call, session).author_name().to_owned())
 }
 
 /// The name for whose holders [`draft`] gives [`Fallback::NoNames`].

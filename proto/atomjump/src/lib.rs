@@ -43,7 +43,7 @@ mod window;
 pub use call::{Call, Given};
 pub use completion::{Repetition, complete};
 pub use conform::{Claim, Extent, Going, Known, Rule, conform, drafts, going, removal};
-pub use drafting::{DraftRows, Fallback, RANK_MAX, Writer, draft, name_to_load};
+pub use drafting::{DraftRows, Fallback, RANK_MAX, Writer, draft, name_of_draft, name_to_load};
 pub use email::{EMAIL_BYTES_MAX, email};
 pub use endpoints::{
     Answer, download, find,
@@ -71,7 +71,7 @@ pub use message::{
 pub use name_holders::{NAME_HOLDERS_MAX, NameHolders};
 pub use names::look as look_of_name;
 pub use pictures::{end_with_pictures, name_pictures};
-pub use render::{render, render_plain};
+pub use render::{messages_shown, render, render_plain};
 pub use request::{fake_ip, is_read_of_writes, is_robot, language_of, message_id, records, words_of};
 pub use restored::restored;
 pub use revision::{Reviser, Revision, RevisionError};

@@ -33,6 +33,17 @@ pub fn render_plain(call: &Call) -> Option<Answer> {
     }
 }
 
+/// How many of the newest messages [`render`] lists for this call.
+pub fn messages_shown(call: &Call) -> usize {
+    let request = &call.request;
+    match call.endpoint {
+        Endpoint::Shout if request.is_remote_app() => search::limit(shout::RECORDS_AFTER_WRITE),
+        Endpoint::Index | Endpoint::SearchChat => search::limit(request.records()),
+        Endpoint::FastSearchChat => search::fast_limit(request),
+        _ => 0,
+    }
+}
+
 /// Answers a read; a write, once it is committed, by its `receipt`.
 pub fn render<V: ReadView>(
     call: &Call,

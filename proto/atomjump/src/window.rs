@@ -5,6 +5,7 @@
 //! module knows nothing but through which record the disk must have come. Never touches the disk itself.
 
 mod older_names;
+mod resizing;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -432,6 +433,10 @@ impl ForumWindow {
         let time = self.times.remove(&id);
         let Some(row) = time.and_then(|time| self.messages.remove(&(time, id))) else { return false };
         self.forget_row(&row);
+        // It was below the floor when its name was loaded.
+        if self.old_names.get().is_some_and(|older| older.lists(id)) {
+            self.forget_older_names();
+        }
         true
     }
 

@@ -167,6 +167,8 @@ pub struct Tuning {
     pub log_engine: LogEngineKind,
     /// Each hub registers the peer of its number as its anchor.
     pub anchors: bool,
+    /// Memory for windows; `None`: the default.
+    pub window_mib: Option<u64>,
 }
 
 /// The hubs there are, by their host names: what an operator has told peers and browsers. Clones are the same.
@@ -253,6 +255,7 @@ impl HubHost {
             // There are no browsers here that could meet.
             assist: Some(false),
             anchor: Some(tuning.anchors),
+            window_mib: tuning.window_mib,
             ..Options::default()
         };
         let config = HubConfig::try_from(options)?;

@@ -170,6 +170,7 @@ impl World {
             secret_age: Duration::from_secs(30 * 24 * 3600),
             log_engine: LogEngineKind::Segment,
             anchors: false,
+            window_mib: None,
         };
         let mut world = Self {
             sim: simulation(seed, shape.pace),

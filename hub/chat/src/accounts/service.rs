@@ -134,7 +134,7 @@ impl Accounts {
 
     /// Who reads a forum and writes in it.
     pub async fn audience_of(&self, forum: ForumId, deadline: Instant) -> Result<Audience, CallError> {
-        let held = self.windows.read(Some(forum), deadline, |view| {
+        let held = self.windows.read_head(Some(forum), deadline, |view| {
             let rows = view.window.into_iter().flat_map(|window| window.subscriptions());
             let subscribers = rows.filter(|row| row.active).count();
             let row = view.window.and_then(|window| window.forum());
@@ -510,7 +510,7 @@ impl Accounts {
         if forum.is_none() {
             return Ok(standing);
         }
-        let held = self.windows.read(forum, deadline, |view| {
+        let held = self.windows.read_head(forum, deadline, |view| {
             let row = view.window.and_then(|window| window.forum());
             let is_subscriber =
                 of.user().is_some_and(|user| view.window.is_some_and(|window| window.is_subscriber(user)));
@@ -578,7 +578,7 @@ impl Accounts {
     ) -> Result<Option<v1::ForumStored>, CallError> {
         let row = self
             .windows
-            .read(forum, deadline, |view| Ok(view.window.and_then(|window| window.forum().cloned())));
+            .read_head(forum, deadline, |view| Ok(view.window.and_then(|window| window.forum().cloned())));
         row.await
     }
 }

@@ -14,7 +14,7 @@ use super::{
     read::{Entered, marked_incomplete},
     spreadsheet,
 };
-use crate::windows::{DAMAGED, HubView, Missing, Walk};
+use crate::windows::{DAMAGED, HubView, LOADED_MESSAGES, Missing, Walk};
 
 const CROWDED: &str = "messages are being downloaded already: try again in a few seconds";
 const NOT_IN_ORDER: &str =
@@ -63,18 +63,18 @@ impl Calls {
         let refusal = |session: Session<'_>, view: &HubView<'_>| {
             Ok::<_, Missing>(download::refusal(session, view.forum()))
         };
-        if let Some(refusal) = self.look(session_id, from, forum, deadline, refusal).await? {
+        if let Some(refusal) = self.look(session_id, from, forum, 0, deadline, refusal).await? {
             return Ok(refusal);
         }
         if format == Format::Average {
             let average =
                 |session: Session<'_>, view: &HubView<'_>| download::average(asked, session, view, delay_s);
-            return self.look(session_id, from, forum, deadline, average).await;
+            return self.look(session_id, from, forum, LOADED_MESSAGES, deadline, average).await;
         }
         let begin = |session: Session<'_>, view: &HubView<'_>| {
             Ok::<_, Missing>(Download::begin(asked, session, view, delay_s))
         };
-        let entered = self.enter(session_id, from, forum, deadline, begin).await?;
+        let entered = self.enter(session_id, from, forum, 0, deadline, begin).await?;
         let Entered { found: mut download, grant, .. } = entered.ok_or(AccessRefusal::Closed)?;
         if let Some(grant) = grant {
             let walk = Walk::up(&self.windows, grant, download.after()).for_client(from, deadline);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use loop_atomjump::{Call, DraftRows, Fallback, draft, name_to_load};
+use loop_atomjump::{Call, DraftRows, Fallback, Given, Session, draft, messages_shown, name_of_draft};
 use loop_hub_consensus::log::ProposeError;
 use loop_proto::{
     ids::{ForumId, HubTime, RequestId},
@@ -13,6 +13,7 @@ use metrics::counter;
 use tokio::time::{Instant, timeout_at};
 
 use super::parts::Calls;
+use crate::windows::Need;
 
 /// Longest wait for what a draft lacks, besides round trips between hubs. A task would wait for the same peers.
 const WAIT_MAX: Duration = Duration::from_secs(1);
@@ -73,8 +74,8 @@ impl Calls {
         let (state, mut until) = (self.log.state(), None);
         let (mut has_loaded, mut has_loaded_name, mut has_caught_up) = (false, false, false);
         loop {
-            let (applied, mut name) = (state.applied_index(), None);
-            let fallback = match self.draft(forum, task, request, &mut name) {
+            let applied = state.applied_index();
+            let fallback = match self.draft(forum, task, request) {
                 Ok(drafted) => return Ok(drafted),
                 Err(fallback) => fallback,
             };
@@ -83,17 +84,22 @@ impl Calls {
             let until = *until.get_or_insert_with(|| self.log.deadline(WAIT_MAX).min(third()));
             let may_succeed = match fallback {
                 _ if Instant::now() >= until => false,
+                // Where the draft would lack its name, as with old peers, waiting would only cost time.
                 Fallback::OpenTasks => {
-                    matches!(timeout_at(until, state.wait_applied(applied + 1)).await, Ok(Ok(())))
+                    self.need_of(task, request)
+                        .name
+                        .is_none_or(|name| self.windows.can_find_name(forum, &name))
+                        && matches!(timeout_at(until, state.wait_applied(applied + 1)).await, Ok(Ok(())))
                 }
-                Fallback::NoNames if name.is_some() && !has_loaded_name => {
-                    Box::pin(self.windows.load_name(forum, &name.unwrap_or_default(), until)).await;
-                    has_loaded_name = true;
+                Fallback::NoWindow if !has_loaded => {
+                    Box::pin(self.windows.prepare_for(forum, &self.need_of(task, request), until)).await;
+                    has_loaded = true;
                     true
                 }
-                Fallback::NoWindow | Fallback::NoNames if !has_loaded => {
-                    Box::pin(self.windows.prepare_drafts(forum, until)).await;
-                    has_loaded = true;
+                Fallback::NoNames if !has_loaded_name => {
+                    let name = self.need_of(task, request).name.unwrap_or_default();
+                    Box::pin(self.windows.load_name(forum, &name, until)).await;
+                    has_loaded_name = true;
                     true
                 }
                 Fallback::NoRow if !has_caught_up => {
@@ -108,13 +114,20 @@ impl Calls {
         }
     }
 
-    /// Sets `unknown_name` where only the holders of that name are missing.
+    /// What a write needs of its forum's window, for its draft and for its answer.
+    fn need_of(&self, task: &v1::AppendTask, request: &v1::ClientRequest) -> Need {
+        let Ok(call) = Call::read(request, None, Given::default(), HubTime(0)) else {
+            return Need::default();
+        };
+        let session = self.log.read(|state| state.session(&task.session_id).cloned());
+        Need { messages: messages_shown(&call), name: name_of_draft(&call, Session::of(session.as_deref())) }
+    }
+
     fn draft(
         &self,
         forum: ForumId,
         task: &v1::AppendTask,
         request: &v1::ClientRequest,
-        unknown_name: &mut Option<String>,
     ) -> Result<v1::DraftTask, Fallback> {
         let as_of = self.windows.applied_through();
         let basis = self.log.read(|state| state.draft_basis(task));
@@ -123,23 +136,13 @@ impl Calls {
             self.placement.allows_drafts(forum)?;
         }
         let is_message = request.endpoint() == v1::Endpoint::Shout;
-        if is_message && matches!(basis, Err(Fallback::OpenTasks)) {
-            // The same holds where the names cannot be loaded, as from old peers.
-            self.windows.draft(forum, as_of, |rows, _| {
-                rows.window.knows_names().then_some(()).ok_or(Fallback::NoNames)
-            })?;
-        }
         let basis = basis?;
         let call =
             Call::read(request, Some(forum), basis.given, HubTime(0)).map_err(|_| Fallback::Refused)?;
         let access =
             self.log.read(|state| Some(state.forum(forum)?.access.clone())).ok_or(Fallback::NoRow)?;
         self.windows.draft(forum, as_of, |rows, is_from_peer| {
-            let drafted = draft(&call, &basis.writer, rows).inspect_err(|fallback| {
-                if *fallback == Fallback::NoNames && rows.window.knows_names() {
-                    *unknown_name = name_to_load(&call, &basis.writer, rows);
-                }
-            })?;
+            let drafted = draft(&call, &basis.writer, rows)?;
             let is_doubtful = is_message && is_from_peer && !is_vouched_for(&access, request, rows, &drafted);
             if is_doubtful { Err(Fallback::Refused) } else { Ok(drafted) }
         })

@@ -23,7 +23,7 @@ use crate::{
     access::{Grant, Original},
     describe::Describer,
     screening,
-    windows::{HubView, Missing},
+    windows::{HubView, LOADED_MESSAGES, Missing},
 };
 
 const NO_MESSAGE: MessageError = MessageError::NotFound("there is no such message in this forum");
@@ -326,7 +326,8 @@ impl Calls {
             let count = u32::try_from(count + older).ok();
             Ok(v1::ForumCount { forum: String::new(), count, exact: window.below().is_none(), last_at })
         };
-        let entered = self.enter(&call.request.session_id, call.from, forum, deadline, count).await?;
+        let entered =
+            self.enter(&call.request.session_id, call.from, forum, LOADED_MESSAGES, deadline, count).await?;
         let count = entered.map(|entered| entered.found).unwrap_or_default();
         Ok(v1::ForumCount { exact: count.exact && !self.windows.lacks_rows(id), ..count })
     }

@@ -71,7 +71,7 @@ impl Calls {
         deadline: Instant,
     ) -> Result<Option<Original>, CallError> {
         let (asked, forum) = (decoded(&mut call.clone()), self.forum_of(call));
-        let entered = self.enter(&call.request.session_id, call.from, forum, deadline, |session, view| {
+        let entered = self.enter(&call.request.session_id, call.from, forum, 0, deadline, |session, view| {
             Ok(viewer(&asked, session, view))
         });
         let Some(entered) = entered.await? else { return Ok(None) };

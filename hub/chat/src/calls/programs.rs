@@ -16,7 +16,7 @@ use super::{
     read::Entered,
     write::Committed,
 };
-use crate::windows::{DAMAGED, HubView, Walk};
+use crate::windows::{DAMAGED, HubView, LOADED_MESSAGES, Walk};
 
 /// Where a message stands in its forum: its second and its id.
 pub(super) type Place = (u64, u32);
@@ -127,7 +127,16 @@ impl Calls {
                 .for_each(|message| page.take(message));
             Ok(page)
         };
-        let entered = self.enter(&call.request.session_id, call.from, Some(forum), deadline, begin).await?;
+        let enter = |messages| {
+            self.enter(&call.request.session_id, call.from, Some(forum), messages, deadline, &begin)
+        };
+        let mut entered = enter(if before.is_some() { LOADED_MESSAGES } else { limit }).await?;
+        // More rows in the window serve the next reader too.
+        if before.is_none()
+            && entered.as_ref().is_some_and(|short| !short.found.is_full() && short.floor.is_some())
+        {
+            entered = Box::pin(enter(LOADED_MESSAGES)).await?;
+        }
         let Some(Entered { found: mut page, grant, floor }) = entered else { return Ok(None) };
         let Some((grant, floor)) = grant.zip(floor) else { return Ok(Some(page)) };
         let mut older = Walk::down(&self.windows, grant, before.map_or(floor, |before| before.min(floor)))

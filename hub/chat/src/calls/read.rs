@@ -3,7 +3,9 @@
 use std::net::IpAddr;
 
 use futures::future::BoxFuture;
-use loop_atomjump::{Answer, Call, Page, ReadView, Role, Session, older, render, render_plain};
+use loop_atomjump::{
+    Answer, Call, Page, ReadView, Role, Session, messages_shown, older, render, render_plain,
+};
 use loop_hub_gateway::{CallError, ClientCall};
 use loop_proto::{
     breakage::{self, Breakage},
@@ -113,15 +115,17 @@ impl Calls {
             self.traffic.shown(forum, receipt);
         }
         let render = |session: Session<'_>, view: &HubView<'_>| render(asked, session, receipt, view);
-        self.look(&call.request.session_id, call.from, forum, deadline, render).await
+        self.look(&call.request.session_id, call.from, forum, messages_shown(asked), deadline, render).await
     }
 
-    /// Makes something of a forum as it is applied here, for somebody who comes `from` there. `None`: they are shut out.
+    /// Makes something of a forum as it is applied here, for somebody who comes `from` there and needs so many of its newest
+    /// `messages`. `None`: they are shut out.
     pub(crate) async fn enter<T>(
         &self,
         session_id: &str,
         from: IpAddr,
         forum: Option<ForumId>,
+        messages: usize,
         deadline: Instant,
         find: impl Fn(Session<'_>, &HubView<'_>) -> Result<T, Missing>,
     ) -> Result<Option<Entered<T>>, CallError> {
@@ -136,7 +140,7 @@ impl Calls {
             let floor = view.window.and_then(|window| window.below()).map(|(floor, _)| floor);
             Ok(Some(Entered { found: find(visitor.told(), view)?, grant, floor }))
         };
-        self.windows.read_for(from, forum, deadline, enter).await
+        self.windows.read_newest(from, forum, messages, deadline, enter).await
     }
 
     /// The same for AtomJump's answers, which show an empty list or a lock to somebody whose role is to be shut out.
@@ -145,11 +149,12 @@ impl Calls {
         session_id: &str,
         from: IpAddr,
         forum: Option<ForumId>,
+        messages: usize,
         deadline: Instant,
         render: impl Fn(Session<'_>, &HubView<'_>) -> Result<T, Missing>,
     ) -> Result<T, CallError> {
         let now = self.log.now();
         let (visitor, _) = self.log.read(|state| Grant::of_session(state, session_id, forum, now));
-        self.windows.read_for(from, forum, deadline, |view| render(visitor.told(), view)).await
+        self.windows.read_newest(from, forum, messages, deadline, |view| render(visitor.told(), view)).await
     }
 }

@@ -36,6 +36,6 @@ impl Readers {
         let has = |view: &HubView<'_>| {
             Ok::<_, Missing>(view.forum().is_none_or(|forum| visitor.told().may_read(forum)))
         };
-        self.windows.read(forum, deadline, has).await
+        self.windows.read_head(forum, deadline, has).await
     }
 }

@@ -56,7 +56,7 @@ impl Calls {
                 Ok::<_, Missing>(Reviser::of(&asked, session, view, is_owner))
             };
             let entered =
-                self.enter(&call.request.session_id, call.from, Some(forum), deadline, reviser).await?;
+                self.enter(&call.request.session_id, call.from, Some(forum), 0, deadline, reviser).await?;
             let (reviser, grant) = entered
                 .and_then(|entered| entered.found.zip(entered.grant))
                 .ok_or(ReviseError::Forum(ForumError::ShutOut))?;

@@ -28,7 +28,7 @@ use super::{
 };
 use crate::{
     access::Grant,
-    windows::{HubView, Source, Walk},
+    windows::{HubView, LOADED_MESSAGES, Source, Walk},
 };
 
 /// Searches that keep replicas busy at once, and those for one address. Others wait for their turn.
@@ -176,7 +176,8 @@ impl Calls {
                 .for_each(|message| search.take(message));
             Ok(search)
         };
-        let entered = self.enter(&call.request.session_id, call.from, forum, deadline, begin).await?;
+        let entered =
+            self.enter(&call.request.session_id, call.from, forum, LOADED_MESSAGES, deadline, begin).await?;
         let Some(Entered { found: mut search, grant, floor }) = entered else { return Ok(None) };
         if let Some(below) = grant.zip(floor).filter(|_| !search.is_over()) {
             self.find_below(&mut search, wanted, below, (call.from, deadline)).await;

@@ -9,7 +9,7 @@ use super::{
     parts::{Calls, decoded},
     read::Entered,
 };
-use crate::windows::{HubView, Missing, Walk};
+use crate::windows::{HubView, LISTED_MESSAGES, LOADED_MESSAGES, Missing, Walk};
 
 impl Calls {
     /// Counts behind the second and id in `marker`. `may_ask` tells before each page whether the reader can pay for it.
@@ -39,8 +39,14 @@ impl Calls {
                     counter
                 }))
             };
-            let entered =
-                self.enter(&call.request.session_id, call.from, Some(forum), deadline, begin).await?;
+            // Most readers have missed nothing. For the others, the recent messages tell what names them.
+            let known = self.log.read(|state| state.known_messages(forum));
+            let has_missed =
+                known.is_none_or(|known| known.between(marker, None).any(|one| one.place() > marker));
+            let messages = if has_missed { LOADED_MESSAGES } else { LISTED_MESSAGES };
+            let entered = self
+                .enter(&call.request.session_id, call.from, Some(forum), messages, deadline, begin)
+                .await?;
             let Some(Entered { found: Some(mut counter), grant: Some(grant), floor }) = entered else {
                 return Ok(none);
             };

@@ -24,7 +24,11 @@ use super::{
     refused::not_agreed,
     waiters::WaitHandle,
 };
-use crate::{access::is_mistyped_site, screening::Verdict};
+use crate::{
+    access::is_mistyped_site,
+    screening::Verdict,
+    windows::{LISTED_MESSAGES, Need},
+};
 
 /// How long it is waited until a committed answer that could not be shown is tried again.
 const SHOW_AGAIN: Duration = Duration::from_millis(50);
@@ -161,7 +165,7 @@ impl Calls {
         }
         let prepared = async {
             if shows_forum {
-                self.windows.prepare(forum, deadline).await;
+                self.windows.prepare_for(forum, &Need::of(LISTED_MESSAGES), deadline).await;
             }
         };
         // Rows that are on their way when the answer comes are worth waiting for: it is shown from them.

@@ -18,7 +18,11 @@ use super::{
     follow::{self, Batch, Follower, Wake},
     forum::ForumFollower,
 };
-use crate::{access::Grant, calls::Calls, windows::HubView};
+use crate::{
+    access::Grant,
+    calls::Calls,
+    windows::{HubView, LOADED_MESSAGES},
+};
 
 struct Program {
     follower: Box<ForumFollower>,
@@ -116,7 +120,7 @@ impl Program {
             rows.iter().for_each(|row| changed.take(row));
             Ok((follow(asked, session, view, before)?, changed.values()))
         };
-        let entered = calls.enter(session_id, *from, forum, deadline, look).await?;
+        let entered = calls.enter(session_id, *from, forum, LOADED_MESSAGES, deadline, look).await?;
         let ((followed, news), mut changed) = entered.ok_or(ForumError::ShutOut)?.found;
         let v1::WatchEvent { mut messages, bookmark, gap, changed: seen, .. } = news.unwrap_or_default();
         changed.retain(|one| messages.iter().all(|new| new.id != one.id));

@@ -32,7 +32,7 @@ use crate::{
         Place,
         journal::{Journal, event},
     },
-    windows::HubView,
+    windows::{HubView, LISTED_MESSAGES, LOADED_MESSAGES},
 };
 
 const TYPING_EVERY: Duration = Duration::from_secs(1);
@@ -262,7 +262,9 @@ impl ForumFollower {
             };
             Ok(Found { changes, typing })
         };
-        let entered = self.calls.enter(&self.session_id, self.from, forum, deadline, look).await?;
+        // Only a new message can mention somebody, and typing notices are among the newest.
+        let messages = if newest_facts > cursor.record { LOADED_MESSAGES } else { LISTED_MESSAGES };
+        let entered = self.calls.enter(&self.session_id, self.from, forum, messages, deadline, look).await?;
         let Found { changes, typing } = entered.ok_or(ForumError::ShutOut)?.found;
         let (mut batch, record) =
             changes.unwrap_or_else(|| (vec![SharedEvent::new(event("reset", Some(now)))], newest));

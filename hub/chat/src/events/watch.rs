@@ -6,7 +6,7 @@ use futures::{
     future::{BoxFuture, ready},
     stream::{self, BoxStream, StreamExt},
 };
-use loop_atomjump::{Call, ReadView, Session, Shown, render_change};
+use loop_atomjump::{Call, ReadView, Session, Shown, messages_shown, render_change};
 use loop_hub_consensus::log::{AgreedLog, Stale};
 use loop_hub_fleet::mesh::company::Seat;
 use loop_hub_gateway::{CallError, Change, ClientCall};
@@ -109,7 +109,7 @@ impl Watching {
             Ok((!session.is_shut_out_of(view.forum()), render_change(asked, session, view, before)?))
         };
         let (is_shown, (shown, json)) =
-            calls.look(&self.session_id, self.from, forum, deadline, look).await?;
+            calls.look(&self.session_id, self.from, forum, messages_shown(asked), deadline, look).await?;
         self.seat.shows(is_shown);
         if let Some(forum) = forum.filter(|_| self.shown.is_none()) {
             calls.traffic.read(forum);

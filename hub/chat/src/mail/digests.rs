@@ -230,7 +230,7 @@ impl Digests {
         let is_for_others =
             subject.message.as_ref().is_some_and(|one| one.private && one.to != Some(to.user));
         // Whoever has unsubscribed from a forum has asked for no more mail about it.
-        let has_unsubscribed = self.windows.read(Some(forum), until, |view| {
+        let has_unsubscribed = self.windows.read_head(Some(forum), until, |view| {
             Ok(view.window.is_some_and(|window| {
                 window.subscriptions().any(|row| row.user_id == to.user && !row.active)
             }))

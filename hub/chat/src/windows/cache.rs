@@ -1,4 +1,4 @@
-//! The windows in memory: keeps them current with the log, and evicts them. Loads nothing, so it can exist before Raft starts.
+//! The windows in memory: keeps them current with the log, trims and evicts them. Loads nothing, so it can exist before Raft starts.
 
 use std::{
     sync::{
@@ -19,12 +19,17 @@ use loop_raft_store::{
 use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use super::{slot::SharedSlot, table::Table};
+use super::{
+    slot::{SharedSlot, Slot},
+    table::Table,
+};
+use crate::config::WINDOW_BYTES_MIN;
 
 /// Messages a window may grow to.
 pub(super) const MESSAGES_MAX: usize = 1000;
-/// Most windows, however small.
-pub(super) const WINDOWS_MAX: usize = 65_536;
+/// For lack of room a window is trimmed to the first of these counts that is below its own, and evicted when none is. The first still
+/// serves the usual list, and the last still serves posts.
+const TRIMMED_MESSAGES: [usize; 2] = [32, 1];
 /// How often idle windows are looked for.
 const TIDY_EVERY: Duration = Duration::from_secs(15);
 /// A window that nobody has looked at for so long is dropped.
@@ -40,7 +45,7 @@ pub struct WindowCache {
 }
 
 impl WindowCache {
-    /// An empty cache of at most `bytes_max` bytes.
+    /// An empty cache of at most `bytes_max` bytes. Windows that are in use may always take [`WINDOW_BYTES_MIN`].
     pub fn new(state: StateReader, bytes_max: usize) -> Arc<Self> {
         let applied_through = state.read(HubState::newest).into();
         Arc::new(Self { table: Mutex::default(), state, bytes_max, applied_through })
@@ -54,32 +59,43 @@ impl WindowCache {
             let now = ticks.tick().await;
             self.forget_incomplete();
             if let Some(since) = now.checked_sub(IDLE_AFTER) {
-                self.keep_deserted(since, now);
-                let dropped = self.table.lock().drop_idle(since);
-                discard(&dropped);
+                self.forget_idle(since);
             }
         }
     }
 
     /// Has what lacks rows read again, because a peer with a good copy may be back.
     fn forget_incomplete(&self) {
-        let mut slots = self.table.lock().lacking_rows();
-        self.state.read(|state| {
-            slots.retain(|(id, _)| state.forum(*id).is_some_and(|forum| !state.is_deserted(forum)));
-        });
-        for (forum, slot) in slots {
+        let lacking = self.table.lock().find(|slot, _| slot.lacks_rows.load(Ordering::Relaxed));
+        for forum in self.without_deserted(lacking) {
+            let Some(slot) = self.table.lock().get(forum) else { continue };
             // A sound window may be the last good copy of its rows.
             if slot.is_doubtful.load(Ordering::Relaxed) { self.forget(forum) } else { slot.forget_older() }
         }
     }
 
-    /// Counts idle windows as used while their forum's peers are away: nobody could load them again.
-    fn keep_deserted(&self, idle_since: Instant, now: Instant) {
-        let mut idle = self.table.lock().idle(idle_since);
-        self.state
-            .read(|state| idle.retain(|id| state.forum(*id).is_some_and(|forum| state.is_deserted(forum))));
-        let mut table = self.table.lock();
-        idle.into_iter().for_each(|forum| drop(table.enter(forum, now)));
+    fn forget_idle(&self, since: Instant) {
+        let idle = self.table.lock().find(|_, used_at| used_at < since);
+        self.without_deserted(idle).into_iter().for_each(|forum| self.forget(forum));
+    }
+
+    /// Leaves out the forums whose peers are all away: nobody could load their windows again.
+    fn without_deserted(&self, mut forums: Vec<ForumId>) -> Vec<ForumId> {
+        self.state.read(|state| {
+            forums.retain(|id| !state.forum(*id).is_some_and(|forum| state.is_deserted(forum)))
+        });
+        forums
+    }
+
+    /// The forum's slot, used now; a new one if it has none.
+    pub(super) fn enter(&self, forum: ForumId) -> SharedSlot {
+        let now = Instant::now();
+        let known = self.table.lock().touch(forum, now);
+        known.unwrap_or_else(|| {
+            let slot = self.table.lock().enter(forum, now);
+            self.make_room();
+            slot
+        })
     }
 
     /// The log has gone on. `is_live`: this happens now, and is not read again from what happened earlier.
@@ -99,15 +115,12 @@ impl WindowCache {
                     }
                 }
                 Event::ForumOpened(forum) if is_live => {
-                    let slot = self.table.lock().enter(*forum, Instant::now());
+                    let slot = self.enter(*forum);
                     slot.of_new_forum(MESSAGES_MAX);
                     self.resize(*forum, &slot, slot.bytes());
                 }
                 Event::ForumClosed(forum) | Event::RowsReplaced(forum) => self.forget(*forum),
-                Event::PeerStateChanged(peer) if self.is_suspended(*peer) => {
-                    let dropped = self.table.lock().drop_sent_by(*peer);
-                    discard(&dropped);
-                }
+                Event::PeerStateChanged(peer) if self.is_suspended(*peer) => self.forget_sent_by(*peer),
                 _ => {}
             }
         }
@@ -116,14 +129,24 @@ impl WindowCache {
 
     /// Drops a forum's window: whoever looks at it next has its rows asked for anew.
     pub fn forget(&self, forum: ForumId) {
+        // Whoever still looks into it is waited for, so the table must not be locked by then.
         let dropped = self.table.lock().remove(forum);
-        discard(dropped.as_slice());
+        dropped.inspect(|slot| slot.discard());
+    }
+
+    /// Drops the windows that this peer's rows are in. Peers are suspended once in a minute at most.
+    pub(super) fn forget_sent_by(&self, peer: PeerId) {
+        self.forget_all(|slot| slot.has_rows_of(peer));
+    }
+
+    fn forget_all(&self, is_due: impl Fn(&Slot) -> bool) {
+        let due = self.table.lock().find(|slot, _| is_due(slot));
+        due.into_iter().for_each(|forum| self.forget(forum));
     }
 
     /// The state was replaced: what was applied in between is not known.
     pub fn clear(&self) {
-        let dropped = self.table.lock().clear();
-        discard(&dropped);
+        self.forget_all(|_| true);
         self.applied_through.store(self.state.read(HubState::newest), Ordering::Release);
     }
 
@@ -131,22 +154,28 @@ impl WindowCache {
         self.state.read(|state| state.suspended_ms(peer) > 0)
     }
 
-    /// Whether windows are likely to be dropped for lack of room, and loaded again.
+    /// Whether windows are likely to be trimmed for lack of room.
     pub(super) fn is_crowded(&self) -> bool {
-        self.table.lock().held().1 > self.bytes_max / 4 * 3
+        self.table.lock().held().1 >= self.bytes_max / 4 * 3
+    }
+
+    /// What windows may take while all of them are in use.
+    pub(super) fn bytes_in_use_max(&self) -> usize {
+        self.bytes_max.max(WINDOW_BYTES_MIN)
     }
 
     pub(super) fn resize(&self, forum: ForumId, slot: &SharedSlot, bytes: usize) {
-        let dropped = {
-            let mut table = self.table.lock();
-            table.resize(forum, slot, bytes);
-            table.shrink(self.bytes_max, WINDOWS_MAX)
-        };
-        discard(&dropped);
+        self.table.lock().resize(forum, slot, bytes);
+        self.make_room();
     }
-}
 
-/// Whoever looks into one of them still must be waited for, so that is done when nobody waits for the table.
-pub(super) fn discard(dropped: &[SharedSlot]) {
-    dropped.iter().for_each(|slot| slot.discard());
+    fn make_room(&self) {
+        let next_victim = || self.table.lock().victim(self.bytes_max, self.bytes_in_use_max());
+        while let Some((forum, slot)) = next_victim() {
+            match slot.trim(&TRIMMED_MESSAGES) {
+                Some(bytes) => self.table.lock().resize(forum, &slot, bytes),
+                None => self.forget(forum),
+            }
+        }
+    }
 }

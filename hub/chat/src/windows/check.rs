@@ -21,6 +21,9 @@ pub(crate) const DAMAGED: CallError = CallError::NotNow(
     "a message is missing or damaged in every reachable copy of this forum: try again later, or ask the operator to run `hubctl check`",
 );
 
+/// Longest name in a row, bytes: AtomJump's column has 50 characters.
+const NAME_BYTES_MAX: usize = 200;
+
 /// Which of a forum's messages, and in which order.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Which {
@@ -79,6 +82,17 @@ pub struct Page {
     pub(super) refuted: BTreeSet<u32>,
     /// What its sender has said and signed. `None`: it has signed nothing.
     pub said: Option<v1::SignedStatement>,
+    pub(super) names: Option<NamesBelow>,
+}
+
+/// The holders of names that have come with a page. A liar's can only get somebody the wrong mark, as its answers could.
+#[derive(Debug)]
+pub(super) struct NamesBelow {
+    /// The page's last message.
+    pub before: Position,
+    pub holders: Vec<v1::NameHolder>,
+    /// Else they are those of the one name that was asked for.
+    pub are_all: bool,
 }
 
 impl Page {
@@ -147,12 +161,28 @@ pub(super) fn page(
         Which::Newest(before) => check_newest(asked, before, &reply)?,
         Which::Above(after) => check_above(asked, after, &reply)?,
     }
+    names(&reply.names)?;
     let said = said(&reply)?;
     let v1::RowsReply { as_of, forum, subscriptions, messages, complete, .. } = reply;
+    let names =
+        messages.last().filter(|_| reply.has_all_names || reply.has_asked_name).map(|last| NamesBelow {
+            before: (last.shouted_at_s, last.id),
+            holders: reply.names,
+            are_all: reply.has_all_names,
+        });
     // A full page says nothing of what is below it: whoever wants to hide that would say that it is the last.
     let complete = complete && messages.len() < asked.limit;
     let forum = forum.map(with_plain_title);
-    Ok(Page { as_of, forum, subscriptions, messages, is_complete: complete, said, ..Page::default() })
+    Ok(Page { as_of, forum, subscriptions, messages, is_complete: complete, said, names, ..Page::default() })
+}
+
+/// Refuses holders that no row could name.
+pub(super) fn names(holders: &[v1::NameHolder]) -> Result<(), &'static str> {
+    if holders.iter().any(|holder| holder.name.len() > NAME_BYTES_MAX) {
+        Err("too long a name")
+    } else {
+        Ok(())
+    }
 }
 
 fn check_newest(asked: Asked, before: Option<Position>, reply: &v1::RowsReply) -> Result<(), &'static str> {

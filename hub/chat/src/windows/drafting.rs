@@ -2,24 +2,17 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use loop_atomjump::{DraftRows, Fallback, ForumWindow};
+use loop_atomjump::{DraftRows, Fallback, NameQuery};
 use loop_hub_fleet::mesh::rows::Holders;
 use loop_hub_gateway::CallError;
 use loop_proto::{
     ids::ForumId,
     v1::{self, MessageStatus, rows_request::Kind},
 };
-use loop_raft_store::machine::HubState;
+use loop_raft_store::machine::{Forum, HubState};
 use tokio::time::{Instant, timeout_at};
 
-use super::{
-    LOADED_WITHIN, Windows,
-    slot::{Installed, Loading, SharedSlot, in_background},
-    view::Position,
-};
-
-/// Longest name in a row, bytes: AtomJump's column has 50 characters.
-const NAME_BYTES_MAX: usize = 200;
+use super::{LOADED_WITHIN, Need, Windows, check, slot::in_background};
 
 impl Windows {
     /// The newest record that all windows have. Whatever a draft reads after this call is at least as new.
@@ -35,10 +28,10 @@ impl Windows {
         as_of: u64,
         draft: impl FnOnce(&DraftRows<'_>, bool) -> Result<T, Fallback>,
     ) -> Result<T, Fallback> {
-        let slot = self.cache.table.lock().enter(forum, Instant::now());
+        let slot = self.cache.table.lock().touch(forum, Instant::now()).ok_or(Fallback::NoWindow)?;
         let drafted = slot.read_with_origins(|window, sent| {
             let message = |id| match window.message(id, false) {
-                Some(Some(row)) if !sent.contains(&id) => Ok(Some(row)),
+                Some(Some(row)) if !sent.contains_key(&id) => Ok(Some(row)),
                 // Fingerprints vouch for a row's author, but not for the place where an unfinished message was begun.
                 Some(Some(row))
                     if row.message.status() != MessageStatus::Typing
@@ -47,7 +40,7 @@ impl Windows {
                     Ok(Some(row))
                 }
                 // Replicas send no hidden rows, so only a window that came with the log knows what does not exist.
-                Some(None) if slot.sent_by.lock().is_none() => Ok(None),
+                Some(None) if slot.is_from_log() => Ok(None),
                 _ => Err(Fallback::NoRow),
             };
             let is_from_peer = slot.sent_by.lock().is_some();
@@ -56,50 +49,30 @@ impl Windows {
         drafted.unwrap_or(Err(Fallback::NoWindow))
     }
 
-    /// Loads the forum's window and its older names. Both go on after the deadline, for the next writer.
+    /// Loads the forum's window. That goes on after the deadline, for the next writer.
     pub async fn prepare_drafts(self: &Arc<Self>, forum: ForumId, deadline: Instant) {
-        let Ok(slot) = self.ready(forum, deadline).await else { return };
-        if slot.read(ForumWindow::knows_names) == Some(false) {
-            // Without them, a peer executes the write.
-            let _ = timeout_at(deadline, self.loading_names(forum, &slot)).await;
-        }
+        self.prepare_for(forum, &Need::default(), deadline).await;
     }
 
-    /// The load of older names that is under way, or a new one.
-    pub(super) fn loading_names(self: &Arc<Self>, forum: ForumId, slot: &SharedSlot) -> Loading {
-        let (windows, loaded) = (self.clone(), slot.clone());
-        let load = async move {
-            let installed = windows.load_names(forum, &loaded).await;
-            *loaded.loading_names.lock() = None;
-            installed
-        };
-        slot.loading_names.lock().get_or_insert_with(|| in_background(load)).clone()
+    /// Whether the holders of this name are in memory, or a peer is there that can be asked for them.
+    pub(crate) fn can_find_name(&self, forum: ForumId, name: &str) -> bool {
+        let slot = self.cache.table.lock().get(forum);
+        let serving =
+            |state: &HubState| state.forum(forum).into_iter().flat_map(Forum::serving).collect::<Vec<_>>();
+        slot.is_some_and(|slot| slot.read(|window| window.knows_name(name)) == Some(true))
+            || !self.indexed(self.cache.state.read(serving)).is_empty()
     }
 
-    async fn load_names(&self, forum: ForumId, slot: &SharedSlot) -> Result<Installed, CallError> {
-        let _place = self.loads.acquire().await.map_err(|_| CallError::Timeout)?;
-        let Some(floor) = slot.change_names(ForumWindow::expect_older_names).flatten() else {
-            return Ok(Installed::Lost);
-        };
-        let reply = self.ask_for_names(forum, floor, None).await?;
-        slot.change_names(|window| match reply.too_many_names {
-            true => window.load_names_singly(),
-            false => window.take_older_names(&reply.names),
-        });
-        self.cache.resize(forum, slot, slot.bytes());
-        Ok(Installed::Ready)
-    }
-
-    /// Loads the older holders of one name, in a forum that has too many names for all. It goes on after the deadline, for the next write.
+    /// Loads the older holders of one name into a window that is there. It goes on after the deadline, for the next write.
     pub(crate) async fn load_name(self: &Arc<Self>, forum: ForumId, name: &str, deadline: Instant) {
         let Some(slot) = self.cache.table.lock().get(forum) else { return };
-        let Some(query) = slot.read(|window| window.query_name(name)).flatten() else { return };
+        let Some(query) = slot.change_names(|window| window.begin_name(name)).flatten() else { return };
         let Ok(Ok(place)) = timeout_at(deadline, self.loads.clone().acquire_owned()).await else { return };
         let windows = self.clone();
         let load = async move {
             let _place = place;
-            let reply = windows.ask_for_names(forum, query.before, Some(query.name.clone())).await?;
-            slot.change_names(|window| window.take_name(&query, &reply.names));
+            let holders = windows.ask_for_name(forum, &query).await?;
+            slot.change_names(|window| window.take_name(&query, &holders));
             windows.cache.resize(forum, &slot, slot.bytes());
             Ok(())
         };
@@ -107,24 +80,19 @@ impl Windows {
         let _ = timeout_at(deadline, in_background(load)).await;
     }
 
-    /// A liar's names can only get somebody the wrong mark, as its answers could.
-    async fn ask_for_names(
+    async fn ask_for_name(
         &self,
         forum: ForumId,
-        floor: Position,
-        name: Option<String>,
-    ) -> Result<v1::RowsReply, CallError> {
-        let before = Some(v1::MessagePosition { shouted_at_s: floor.0, id: floor.1 });
-        let is_crowded = self.cache.is_crowded();
-        let asked = v1::OlderNames { forum_id: forum.get(), before, only_if_few: true, name, is_crowded };
+        query: &NameQuery,
+    ) -> Result<Vec<v1::NameHolder>, CallError> {
+        let before = Some(v1::MessagePosition { shouted_at_s: query.before.0, id: query.before.1 });
+        let name = Some(query.name.clone());
+        let asked = v1::OlderNames { forum_id: forum.get(), before, name, ..Default::default() };
         let (request, holders) =
             self.cache.state.read(|state| names_request(state, forum, asked)).ok_or(CallError::NoPeer)?;
-        let take = |reply: v1::RowsReply| match reply {
-            _ if reply.as_of < request.fence => Err("names from before the fence"),
-            _ if reply.names.iter().any(|holder| holder.name.len() > NAME_BYTES_MAX) => {
-                Err("too long a name")
-            }
-            _ => Ok(reply),
+        let take = |reply: v1::RowsReply| match reply.as_of < request.fence {
+            true => Err("names from before the fence"),
+            false => check::names(&reply.names).map(|()| reply.names),
         };
         Ok(self.rows.ask(&request, holders, Instant::now() + LOADED_WITHIN, take).await?.1)
     }
@@ -139,34 +107,4 @@ fn names_request(
     let kind = Some(Kind::Names(asked));
     let holders = forum.serving().filter(|peer| state.suspended_ms(*peer) == 0).collect();
     Some((v1::RowsRequest { id: 0, fence: forum.newest_record, kind }, Holders::Of(holders)))
-}
-
-#[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use loop_hub_fleet::mesh::test_util::{connect_with, lone_mesh};
-
-    use super::{
-        super::{liars, tests::open},
-        *,
-    };
-
-    #[tokio::test]
-    async fn peers_are_told_when_the_windows_are_nearly_full() {
-        let mesh = lone_mesh();
-        let capabilities = vec![v1::Capability::DraftedWrites.into()];
-        let hello = v1::Hello { capabilities, ..Default::default() };
-        connect_with(&mesh, 1, &hello, Duration::ZERO, |request| {
-            let too_many_names = matches!(&request.kind, Some(Kind::Names(asked)) if asked.is_crowded);
-            Some(v1::RowsReply { as_of: request.fence, too_many_names, ..Default::default() })
-        });
-        let (windows, _state) = open(mesh, liars::with_forum([]));
-        let (forum, cache) = (ForumId::new(liars::FORUM).unwrap(), &windows.cache);
-        let slot = cache.table.lock().enter(forum, Instant::now());
-        for (tenths, is_told) in [(7, false), (8, true)] {
-            cache.resize(forum, &slot, cache.bytes_max / 10 * tenths);
-            assert_eq!(windows.ask_for_names(forum, (1, 1), None).await.unwrap().too_many_names, is_told);
-        }
-    }
 }

@@ -1,7 +1,7 @@
 //! The newest rows of forums that people look at, so that a poll that finds nothing new asks no peer.
 //!
-//! A window is loaded once from a replica, checked row by row, and then kept current by this hub's own log. It is soft state:
-//! bounded in bytes, least recently used first out, gone when nobody has looked for a while. What is shown is never behind
+//! A window is loaded from a replica as far as its readers need it, checked row by row, and then kept current by this hub's own log. It is
+//! soft state: bounded in bytes, trimmed before it is evicted, gone when nobody has looked for a while. What is shown is never behind
 //! what this hub has applied: the log's records reach the windows before anybody is told that they are applied. What a peer has sent that
 //! is suspended is shown no more.
 
@@ -14,6 +14,9 @@ mod in_turn;
 #[cfg(test)]
 mod liars;
 mod list;
+mod loading;
+#[cfg(test)]
+mod misses;
 mod older;
 mod opinions;
 mod question;
@@ -35,7 +38,7 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use loop_atomjump::{ForumWindow, Row, Rows, find::Sought};
+use loop_atomjump::{Row, find::Sought};
 use loop_hub_fleet::{
     hooks::ForumRows,
     mesh::rows::{Holders, PeerRows},
@@ -48,34 +51,31 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{Forum, HubState};
 use lru::LruCache;
-use metrics::counter;
 use parking_lot::Mutex;
-use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore},
-    time::{Instant, timeout_at},
-};
+use tokio::{sync::Semaphore, time::Instant};
 
 pub use self::{
     cache::WindowCache,
     opinions::Opinions,
     view::{Fetched, HubView, Missing},
 };
-use self::{
-    cache::{MESSAGES_MAX, WINDOWS_MAX, discard},
-    check::{Page, Which},
-    question::{Question, Sent},
-    slot::{Installed, SharedSlot, in_background},
-    view::Position,
-};
 pub(crate) use self::{
     check::DAMAGED,
+    loading::Need,
     walk::{CheckedRow, Source, Walk},
 };
+use self::{
+    check::{Page, Which},
+    question::{Question, Sent},
+    table::SLOT_BYTES,
+    view::Position,
+};
 
-/// Messages a window begins with: what AtomJump's own query takes, and as many again for whispers between others.
+/// The most messages that are loaded into a window: what AtomJump's own query takes, and as many again for whispers between others.
+/// Their authors are those whom a text can mention.
 pub const LOADED_MESSAGES: usize = 200;
-/// The same in bytes. Honest peers send a quarter of it at most.
-const LOADED_BYTES_MAX: usize = 4 << 20;
+/// Messages of the usual list, with the one that tells whether there are more.
+pub(crate) const LISTED_MESSAGES: usize = 26;
 /// Messages in one page of what a replica finds.
 const FOUND_MESSAGES: usize = 200;
 /// Pages fetched for one answer: a reader is shown 1,000 messages at most, and is spared the whispers between others. Where
@@ -85,8 +85,6 @@ const PAGES_MAX: usize = 4;
 /// while it is made.
 const LONG_ANSWERS_MAX: usize = 16;
 const OF_ONE_ADDRESS_MAX: usize = 8;
-/// Longest wait for this hub to have applied what rows hold already, beyond two round trips between hubs.
-const CATCH_UP_WITHIN: Duration = Duration::from_millis(200);
 /// Longest wait for the rows of a window, and for a page of older ones. No reader waits for so long, but the next one has them.
 const LOADED_WITHIN: Duration = Duration::from_secs(10);
 /// Of the memory for windows, so much allows one more to be loaded at once. Its rows usually take some 160 kB on their way.
@@ -94,8 +92,7 @@ const BYTES_FOR_A_LOAD: usize = 256 << 10;
 const LOADS_AT_ONCE: (usize, usize) = (64, 1024);
 /// Titles that are kept for operators.
 const TITLES_MAX: NonZeroUsize = NonZeroUsize::new(4096).unwrap();
-/// How often rows are asked for again because too much had happened meanwhile.
-const LOADS_MAX: usize = 3;
+
 /// All windows of one hub.
 pub struct Windows {
     /// Those that are loaded.
@@ -135,14 +132,15 @@ impl Windows {
         let (slots, bytes) = self.cache.table.lock().held();
         let loads_max = loads_max(&self.cache);
         [
-            ("windows", (slots, WINDOWS_MAX)),
-            ("window_bytes", (bytes, self.cache.bytes_max)),
+            ("windows", (slots, self.cache.bytes_in_use_max() / SLOT_BYTES)),
+            ("window_bytes", (bytes, self.cache.bytes_in_use_max())),
             ("window_loads", (loads_max - self.loads.available_permits(), loads_max)),
         ]
     }
 
     /// Answers by `render` from the forum's window, or, for a forum that nobody has opened, from none; gets what is missing
-    /// from replicas. The caller has waited for what its answer must contain.
+    /// from replicas. The window has [`LOADED_MESSAGES`] if its peers can give them. The caller has waited for what its answer must
+    /// contain.
     pub async fn read<T>(
         self: &Arc<Self>,
         forum: Option<ForumId>,
@@ -160,12 +158,35 @@ impl Windows {
         deadline: Instant,
         render: impl Fn(&HubView<'_>) -> Result<T, Missing>,
     ) -> Result<T, CallError> {
+        self.read_newest(from, forum, LOADED_MESSAGES, deadline, render).await
+    }
+
+    /// The same for an answer that needs only the forum's own rows.
+    pub(crate) async fn read_head<T>(
+        self: &Arc<Self>,
+        forum: Option<ForumId>,
+        deadline: Instant,
+        render: impl Fn(&HubView<'_>) -> Result<T, Missing>,
+    ) -> Result<T, CallError> {
+        self.read_newest(Ipv4Addr::UNSPECIFIED.into(), forum, 0, deadline, render).await
+    }
+
+    /// The same for an answer that expects to need so many `messages`. It gets more if it misses them.
+    pub(crate) async fn read_newest<T>(
+        self: &Arc<Self>,
+        from: IpAddr,
+        forum: Option<ForumId>,
+        messages: usize,
+        deadline: Instant,
+        render: impl Fn(&HubView<'_>) -> Result<T, Missing>,
+    ) -> Result<T, CallError> {
         let (mut fetched, mut turn, mut has_asked) = (Fetched::default(), None, false);
+        let (mut need, mut attempt) = (Need::of(messages), 0);
         // Once more than for each page: who has waited for a turn looks first whether others have fetched the same.
-        for attempt in 0..=PAGES_MAX + 1 {
+        while attempt <= PAGES_MAX + 1 {
             let rendered = match forum {
                 Some(forum) => {
-                    let slot = self.ready(forum, deadline).await?;
+                    let slot = self.ready(forum, &need, deadline).await?;
                     if !has_asked {
                         fetched.older = self.older_in(&slot);
                     }
@@ -185,8 +206,12 @@ impl Windows {
                     Some(render(&view))
                 }
             };
+            attempt += 1;
             match rendered {
                 Some(Ok(answer)) => return Ok(answer),
+                Some(Err(Missing::OlderThan(_))) if need.messages < LOADED_MESSAGES => {
+                    (need, attempt) = (Need::of(LOADED_MESSAGES), 0);
+                }
                 Some(Err(missing)) => {
                     if turn.is_none() && matches!(missing, Missing::OlderThan(_)) {
                         turn = Some(Arc::new(self.turn(from, deadline).await?));
@@ -205,97 +230,13 @@ impl Windows {
 
     /// Gets the forum's window ready, for whoever will look at it.
     pub async fn prepare(self: &Arc<Self>, forum: ForumId, deadline: Instant) {
+        self.prepare_for(forum, &Need::of(LOADED_MESSAGES), deadline).await;
+    }
+
+    /// The same for one request.
+    pub(crate) async fn prepare_for(self: &Arc<Self>, forum: ForumId, need: &Need, deadline: Instant) {
         // Whoever looks at it tries again, and is told.
-        let _ = self.ready(forum, deadline).await;
-    }
-
-    /// The forum's slot with a window in it.
-    async fn ready(self: &Arc<Self>, forum: ForumId, deadline: Instant) -> Result<SharedSlot, CallError> {
-        for _ in 0..LOADS_MAX {
-            let slot = self.cache.table.lock().enter(forum, Instant::now());
-            if slot.is_ready() {
-                return Ok(slot);
-            }
-            let loaded = timeout_at(deadline, self.loading(forum, &slot)).await;
-            if loaded.map_err(|_| CallError::Timeout)?? == Installed::Ready {
-                return Ok(slot);
-            }
-        }
-        Err(CallError::Timeout)
-    }
-
-    /// The load that is under way, or a new one. It outlives whoever waits for it: over a slow line rows take longer than a reader can wait,
-    /// and if each reader asked for them anew, they would keep the line busy and never arrive. Until there is a place for a new one, only its
-    /// readers wait.
-    async fn loading(self: &Arc<Self>, forum: ForumId, slot: &SharedSlot) -> Result<Installed, CallError> {
-        let under_way = slot.loading.lock().clone();
-        if let Some(loading) = under_way {
-            return loading.await;
-        }
-        let place = self.loads.clone().acquire_owned().await.map_err(|_| CallError::Timeout)?;
-        let begin = || in_background(self.clone().load(forum, slot.clone(), place));
-        // Another reader may have begun it meanwhile.
-        let loading = slot.loading.lock().get_or_insert_with(begin).clone();
-        loading.await
-    }
-
-    async fn load(
-        self: Arc<Self>,
-        forum: ForumId,
-        slot: SharedSlot,
-        _place: OwnedSemaphorePermit,
-    ) -> Result<Installed, CallError> {
-        let _under_way = UnderWay(&slot);
-        // The load before this one may have ended in this moment.
-        if slot.is_ready() {
-            return Ok(Installed::Ready);
-        }
-        if !slot.begin() {
-            return Ok(Installed::Lost);
-        }
-        // It is one of the windows, whether or not rows come for it.
-        self.cache.resize(forum, &slot, slot.bytes());
-        counter!("loop_windows_loaded_total").increment(1);
-        let deadline = Instant::now() + LOADED_WITHIN;
-        let (peer, mut page) = self.page(forum, Which::Newest(None), LOADED_MESSAGES, deadline).await?;
-        page.keep_within(LOADED_BYTES_MAX);
-        let rows = Rows {
-            forum: page.forum,
-            subscriptions: page.subscriptions,
-            messages: page.messages,
-            is_complete: page.is_complete,
-        };
-        self.catch_up_with(page.as_of).await;
-        *slot.sent_by.lock() = Some(peer);
-        slot.is_doubtful.store(!page.is_verified, Ordering::Relaxed);
-        let installed = slot.install(ForumWindow::new(rows, MESSAGES_MAX));
-        self.cache.resize(forum, &slot, slot.bytes());
-        // It may have come about before anybody could see whose rows these are.
-        if self.cache.is_suspended(peer) {
-            let dropped = self.cache.table.lock().drop_sent_by(peer);
-            discard(&dropped);
-            return Ok(Installed::Lost);
-        }
-        // Now, because the peers may have left when the first reader wants to write.
-        if slot.read(ForumWindow::knows_names) == Some(false) {
-            drop(self.loading_names(forum, &slot));
-        }
-        Ok(installed)
-    }
-
-    /// Rows may hold what this hub has not applied yet, or not told its windows. Put back to where these are, a message that has moved up
-    /// since could be in none of both. What a replica says of its position may be anything, so that is waited for a moment only.
-    async fn catch_up_with(&self, as_of: u64) {
-        let state = &self.cache.state;
-        let until = Instant::now() + CATCH_UP_WITHIN + self.rows.hub_rtt() * 2;
-        while state.read(|state| state.newest()) < as_of {
-            let applied = state.wait_applied(state.applied_index() + 1);
-            if !matches!(timeout_at(until, applied).await, Ok(Ok(()))) {
-                return;
-            }
-        }
-        // A hub that is so slow, or stops, shows what it has.
-        let _ = timeout_at(until, state.wait_told()).await;
+        let _ = self.ready(forum, need, deadline).await;
     }
 
     /// The forum's row as another owner's peer has it than the one whose rows its window began with. `None`: none says so in time, or all of
@@ -447,9 +388,7 @@ fn loads_max(cache: &WindowCache) -> usize {
 impl ForumRows for Windows {
     fn message(&self, forum: ForumId, id: u32) -> Option<(Arc<Row>, Option<PeerId>)> {
         let slot = self.cache.table.lock().get(forum)?;
-        let (row, is_sent) = slot.message(id)?;
-        let sent_by = *slot.sent_by.lock();
-        Some((row, sent_by.filter(|_| is_sent)))
+        slot.message(id)
     }
 
     fn forget(&self, forum: ForumId) {
@@ -468,15 +407,5 @@ impl ForumRows for Windows {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<(Vec<v1::MessageStored>, bool), CallError>> {
         Box::pin(self.page_above(peer, forum, id, deadline))
-    }
-}
-
-/// A load. Where it ends without rows, the next reader begins anew.
-struct UnderWay<'a>(&'a SharedSlot);
-
-impl Drop for UnderWay<'_> {
-    fn drop(&mut self) {
-        self.0.give_up();
-        *self.0.loading.lock() = None;
     }
 }

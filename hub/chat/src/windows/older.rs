@@ -59,7 +59,7 @@ impl Windows {
         turn: &Arc<Turn>,
         deadline: Instant,
     ) -> Result<Arc<Older>, CallError> {
-        let slot = self.cache.table.lock().enter(forum, Instant::now());
+        let slot = self.cache.enter(forum);
         let begin = || {
             in_background(self.clone().page_below(forum, slot.clone(), older.clone(), place, turn.clone()))
         };

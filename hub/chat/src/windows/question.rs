@@ -60,6 +60,14 @@ impl Question {
         Self { sought: Some(sought.clone()), ..self }
     }
 
+    /// The same question, and for the holders below its page: of all names if `all` and they are few, and else of this `name`.
+    pub fn with_names(mut self, all: bool, name: Option<String>) -> Self {
+        if let Some(Kind::Forum(rows)) = &mut self.request.kind {
+            (rows.all_holders, rows.holders_of) = (all, name);
+        }
+        self
+    }
+
     /// The same question for copies that are outdated, too.
     pub fn even_if_outdated(mut self) -> Self {
         if let Some(Kind::Forum(rows)) = &mut self.request.kind {

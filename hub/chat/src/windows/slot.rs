@@ -4,7 +4,7 @@
 //! kept, and goes on top of them. So nothing is missing between the two, and nothing can be put back that came before.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -23,7 +23,7 @@ use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 use prost::Message;
 
 use super::{
-    check::make_harmless,
+    check::{Page, make_harmless},
     list::ListPlace,
     view::{Older, Position},
 };
@@ -46,14 +46,14 @@ pub(super) struct Slot {
     paging: Mutex<Option<(Arc<Older>, Position, Paging)>>,
     /// Whose rows the window began with; `None`: all of it came with the log.
     pub sent_by: Mutex<Option<PeerId>>,
+    /// Whose rows were added below those.
+    grown_by: Mutex<BTreeSet<PeerId>>,
     /// Whether these rows may not be all that was written, as far as the hubs know.
     pub is_doubtful: AtomicBool,
     /// Whether a page of the forum was refuted, and no peer had a better one.
     pub lacks_rows: AtomicBool,
     /// The load that is under way: one at a time, however many browsers ask.
     pub loading: Mutex<Option<Loading>>,
-    /// The same for the names used below the window.
-    pub loading_names: Mutex<Option<Loading>>,
 }
 
 /// Rows on their way, for all who wait for them.
@@ -74,28 +74,51 @@ pub(super) fn in_background<T: Clone + Send + Sync + 'static>(
 enum Contents {
     #[default]
     Absent,
-    /// Rows are on their way; these records have been applied since they were asked for.
-    Loading {
-        kept: Vec<(u64, Bytes)>,
-        bytes: usize,
-    },
+    /// Its first rows are on their way.
+    Loading(Kept),
     Ready(Box<Loaded>),
     /// The table has dropped it: it is followed no more.
     Discarded,
 }
 
+/// The records that were applied since rows were asked for.
+#[derive(Default)]
+struct Kept {
+    records: Vec<(u64, Bytes)>,
+    bytes: usize,
+}
+
+impl Kept {
+    /// False: they are too many, and the rows of no use.
+    fn push(&mut self, record: u64, facts: &Bytes) -> bool {
+        self.bytes += facts.len();
+        self.records.push((record, facts.clone()));
+        self.bytes <= KEPT_BYTES_MAX
+    }
+}
+
+/// The messages that are as a replica has sent them, with that replica: the log has not said them since.
+pub(super) type Origins = BTreeMap<u32, PeerId>;
+
 /// A window, and how it is known what is in it.
 struct Loaded {
     window: ForumWindow,
-    /// Messages that are as a replica has sent them: the log has not said them since.
-    sent: BTreeSet<u32>,
+    sent: Origins,
+    /// While more rows are on their way.
+    growing: Option<Kept>,
 }
 
 impl Loaded {
     /// A window that begins with what a replica has sent, if with anything.
-    fn new(window: ForumWindow) -> Box<Self> {
-        let sent = window.active_before(None).map(|row| row.id).collect();
-        Box::new(Self { window, sent })
+    fn new(window: ForumWindow, sent_by: Option<PeerId>) -> Box<Self> {
+        let sent = window.active_before(None).filter_map(|row| Some((row.id, sent_by?))).collect();
+        Box::new(Self { window, sent, growing: None })
+    }
+
+    /// Everything that was applied while rows were on their way goes on top of them, also what they hold already: it ends in the
+    /// same, and nothing rests on what a replica says of its position.
+    fn catch_up(&mut self, kept: Kept) {
+        kept.records.iter().for_each(|(record, facts)| self.apply(*record, facts));
     }
 
     fn apply(&mut self, record: u64, facts: &Bytes) {
@@ -172,7 +195,7 @@ impl Slot {
     /// A window of a forum that has just been opened: all of it will come with the log.
     pub fn of_new_forum(&self, capacity: usize) {
         let rows = loop_atomjump::Rows { is_complete: true, ..loop_atomjump::Rows::default() };
-        *self.change() = Contents::Ready(Loaded::new(ForumWindow::new(rows, capacity)));
+        *self.change() = Contents::Ready(Loaded::new(ForumWindow::new(rows, capacity), None));
     }
 
     /// Looks at the window, if it is ready.
@@ -180,17 +203,27 @@ impl Slot {
         self.read_with_origins(|window, _| look(window))
     }
 
-    /// A message, if the window has it, and whether it is only a replica that says so.
-    pub fn message(&self, id: u32) -> Option<(Arc<Row>, bool)> {
-        self.read_with_origins(|window, sent| Some((window.message(id, false)??, sent.contains(&id))))?
+    /// A message, if the window has it, and the replica on whose word alone it is there.
+    pub fn message(&self, id: u32) -> Option<(Arc<Row>, Option<PeerId>)> {
+        self.read_with_origins(|window, sent| Some((window.message(id, false)??, sent.get(&id).copied())))?
     }
 
     /// Looks at the window, if it is ready, and at which of its messages are only a replica's word.
-    pub fn read_with_origins<T>(&self, look: impl FnOnce(&ForumWindow, &BTreeSet<u32>) -> T) -> Option<T> {
+    pub fn read_with_origins<T>(&self, look: impl FnOnce(&ForumWindow, &Origins) -> T) -> Option<T> {
         match &*self.contents.read() {
             Contents::Ready(loaded) => Some(look(&loaded.window, &loaded.sent)),
             Contents::Absent | Contents::Loading { .. } | Contents::Discarded => None,
         }
+    }
+
+    /// Whether this peer has sent any of its rows.
+    pub fn has_rows_of(&self, peer: PeerId) -> bool {
+        *self.sent_by.lock() == Some(peer) || self.grown_by.lock().contains(&peer)
+    }
+
+    /// Whether no peer has sent any of them.
+    pub fn is_from_log(&self) -> bool {
+        self.sent_by.lock().is_none() && self.grown_by.lock().is_empty()
     }
 
     /// Changes what the window knows of older names, if it is ready. No reader is shown these.
@@ -201,39 +234,66 @@ impl Slot {
         }
     }
 
-    /// Whether the window can be looked at.
-    pub fn is_ready(&self) -> bool {
-        matches!(*self.contents.read(), Contents::Ready(_))
-    }
-
     /// Rows are asked for: from here on what is applied is kept. False if this place was dropped.
     pub fn begin(&self) -> bool {
         let mut contents = self.change();
         if matches!(*contents, Contents::Discarded) {
             return false;
         }
-        *contents = Contents::Loading { kept: Vec::new(), bytes: 0 };
+        *contents = Contents::Loading(Kept::default());
         true
     }
 
-    /// The rows did not come.
+    /// The same for rows below a window that stays in use. Returns its floor and its count of messages.
+    pub fn begin_growth(&self) -> Option<(Position, usize)> {
+        let Contents::Ready(loaded) = &mut *self.contents.write() else { return None };
+        let (floor, _) = loaded.window.below()?;
+        loaded.growing = Some(Kept::default());
+        Some((floor, loaded.window.message_count()))
+    }
+
+    /// No rows are on their way any more.
     pub fn give_up(&self) {
-        let mut contents = self.change();
-        if matches!(*contents, Contents::Loading { .. }) {
-            *contents = Contents::Absent;
+        let contents = &mut *self.contents.write();
+        match contents {
+            Contents::Loading(_) => *contents = Contents::Absent,
+            Contents::Ready(loaded) => loaded.growing = None,
+            Contents::Absent | Contents::Discarded => {}
         }
     }
 
-    /// The rows are here. Everything that was applied meanwhile goes on top of them, also what they hold already: it ends in the
-    /// same, and nothing rests on what a replica says of its position.
+    /// The rows below `floor` are here.
+    pub fn grow(&self, floor: Position, peer: PeerId, page: Page) -> Installed {
+        let Contents::Ready(loaded) = &mut *self.change() else { return Installed::Lost };
+        let Some(kept) = loaded.growing.take() else { return Installed::Lost };
+        let ids = page.messages.iter().map(|row| row.id);
+        let new: Vec<u32> = ids.filter(|id| loaded.window.message(*id, false).is_none()).collect();
+        if !loaded.window.extend_below(floor, page.messages, page.is_complete) {
+            return Installed::Lost;
+        }
+        self.grown_by.lock().insert(peer);
+        loaded.sent.extend(new.into_iter().map(|id| (id, peer)));
+        loaded.catch_up(kept);
+        Installed::Ready
+    }
+
+    /// Trims the window to the first of these counts of messages that is below its own, and returns what it costs then. `None`: there
+    /// is nothing to trim.
+    pub fn trim(&self, counts: &[usize]) -> Option<usize> {
+        let Contents::Ready(loaded) = &mut *self.change() else { return None };
+        let Loaded { window, sent, .. } = &mut **loaded;
+        window.trim(*counts.iter().find(|count| **count < window.message_count())?);
+        sent.retain(|id, _| window.message(*id, false).is_some());
+        Some(window.bytes())
+    }
+
+    /// The first rows are here, from the peer in [`Self::sent_by`].
     pub fn install(&self, window: ForumWindow) -> Installed {
         let mut contents = self.change();
         let (next, installed) = match std::mem::take(&mut *contents) {
-            Contents::Loading { kept, .. } => {
-                let mut loaded = Loaded::new(window);
-                for (record, facts) in kept {
-                    loaded.apply(record, &facts);
-                }
+            Contents::Loading(kept) => {
+                let mut loaded = Loaded::new(window, *self.sent_by.lock());
+                loaded.catch_up(kept);
                 (Contents::Ready(loaded), Installed::Ready)
             }
             // The log has made one of the forum's very beginning meanwhile, which is as good.
@@ -251,12 +311,11 @@ impl Slot {
         match &mut *contents {
             Contents::Ready(loaded) => {
                 loaded.apply(record, facts);
+                loaded.growing.take_if(|kept| !kept.push(record, facts));
                 return Some(loaded.window.bytes());
             }
-            Contents::Loading { kept, bytes } => {
-                *bytes += facts.len();
-                kept.push((record, facts.clone()));
-                if *bytes > KEPT_BYTES_MAX {
+            Contents::Loading(kept) => {
+                if !kept.push(record, facts) {
                     *contents = Contents::Absent;
                 }
             }
@@ -334,7 +393,8 @@ mod tests {
     #[test]
     fn it_is_known_which_messages_are_a_replicas_word_alone() {
         let slot = Slot::default();
-        let is_sent = |id| slot.message(id).map(|(_, is_sent)| is_sent);
+        let is_sent = |id| slot.message(id).map(|(_, sender)| sender.is_some());
+        *slot.sent_by.lock() = PeerId::new(1);
         assert_eq!(is_sent(1), None);
         assert!(slot.begin());
         slot.apply(10, &stored(2));
@@ -347,7 +407,7 @@ mod tests {
         let new = Slot::default();
         new.of_new_forum(100);
         new.apply(1, &stored(1));
-        assert_eq!(new.message(1).map(|(_, is_sent)| is_sent), Some(false), "all of it came with the log");
+        assert_eq!(new.message(1).map(|(_, sender)| sender), Some(None), "all of it came with the log");
     }
 
     #[test]
@@ -356,7 +416,7 @@ mod tests {
         assert!(slot.begin());
         slot.discard();
         assert_eq!(slot.install(window(&[1])), Installed::Lost);
-        assert!(!slot.is_ready() && !slot.begin());
+        assert!(slot.read(|_| ()).is_none() && !slot.begin());
     }
 
     #[test]

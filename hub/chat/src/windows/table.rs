@@ -1,122 +1,144 @@
-//! Which windows are in memory, and which of them was used longest ago. Owns the order of use and the sum of bytes; never
-//! looks into a window.
+//! Which windows are in memory, and which of them gives way next. Owns the order of use and the sum of bytes; never looks into a window.
+//!
+//! It is a segmented LRU cache: a window is on *probation* until somebody comes back to it, and *protected* from then on. So a
+//! crawler, which visits each forum once, competes only for the room of the first segment.
 
-use std::{
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
-use loop_proto::ids::{ForumId, PeerId};
+use loop_proto::ids::ForumId;
 use lru::LruCache;
 use tokio::time::Instant;
 
 use super::slot::Slot;
 
-/// Whoever was used within this time keeps its place in the order: readers of a busy forum come thousands of times a second.
-const ORDER_HOLDS: Duration = Duration::from_secs(1);
+/// The requests of one visit to a page come within this time.
+const VISIT: Duration = Duration::from_secs(3);
+/// Windows on probation give way first while they take more than one part in so many of the memory.
+const PROBATION_PARTS: usize = 4;
+/// What a slot costs without its window.
+pub(super) const SLOT_BYTES: usize = 512;
 
-/// Slots by forum, in the order of their last use.
+/// Slots by forum.
+#[derive(Default)]
 pub(super) struct Table {
-    slots: LruCache<ForumId, Entry>,
+    probation: Segment,
+    protected: Segment,
+}
+
+struct Segment {
+    entries: LruCache<ForumId, Entry>,
     bytes: usize,
 }
 
-impl Default for Table {
+impl Default for Segment {
     fn default() -> Self {
-        Self { slots: LruCache::unbounded(), bytes: 0 }
+        Self { entries: LruCache::unbounded(), bytes: 0 }
     }
 }
 
 struct Entry {
     slot: Arc<Slot>,
+    /// On probation, its first use.
     used_at: Instant,
     bytes: usize,
 }
 
+impl Segment {
+    fn put(&mut self, forum: ForumId, entry: Entry) {
+        self.bytes += entry.bytes;
+        self.entries.put(forum, entry);
+    }
+
+    fn take(&mut self, forum: ForumId) -> Option<Entry> {
+        self.entries.pop(&forum).inspect(|entry| self.bytes -= entry.bytes)
+    }
+
+    /// The least recently used of the slots that `may_go`. It moves to the front, so that it shrinks only once in a round.
+    fn victim(&mut self, may_go: impl Fn(&Entry) -> bool) -> Option<(ForumId, Arc<Slot>)> {
+        let (&forum, _) = self.entries.iter().rev().find(|(_, entry)| may_go(entry))?;
+        self.entries.get(&forum).map(|entry| (forum, entry.slot.clone()))
+    }
+}
+
 impl Table {
-    /// The forum's slot, used now; a new one if it has none.
-    pub fn enter(&mut self, forum: ForumId, now: Instant) -> Arc<Slot> {
-        let is_recent = |entry: &&Entry| now.duration_since(entry.used_at) < ORDER_HOLDS;
-        if let Some(recent) = self.slots.peek(&forum).filter(is_recent) {
-            return recent.slot.clone();
+    /// The forum's slot, used now; `None`: it has none.
+    pub fn touch(&mut self, forum: ForumId, now: Instant) -> Option<Arc<Slot>> {
+        if let Some(entry) = self.protected.entries.get_mut(&forum) {
+            entry.used_at = now;
+            return Some(entry.slot.clone());
         }
-        let entry =
-            self.slots.get_or_insert_mut(forum, || Entry { slot: Arc::default(), used_at: now, bytes: 0 });
-        entry.used_at = now;
-        entry.slot.clone()
+        let Entry { slot, used_at, .. } = self.probation.entries.get(&forum)?;
+        let slot = slot.clone();
+        if now.duration_since(*used_at) >= VISIT {
+            let entry = self.probation.take(forum)?;
+            self.protected.put(forum, Entry { used_at: now, ..entry });
+        }
+        Some(slot)
+    }
+
+    /// The same, or else a new one.
+    pub fn enter(&mut self, forum: ForumId, now: Instant) -> Arc<Slot> {
+        self.touch(forum, now).unwrap_or_else(|| {
+            let slot = Arc::<Slot>::default();
+            self.probation.put(forum, Entry { slot: slot.clone(), used_at: now, bytes: SLOT_BYTES });
+            slot
+        })
     }
 
     /// The forum's slot, if it has one; that is no use of it.
     pub fn get(&self, forum: ForumId) -> Option<Arc<Slot>> {
-        self.slots.peek(&forum).map(|entry| entry.slot.clone())
+        let entry = self.protected.entries.peek(&forum).or_else(|| self.probation.entries.peek(&forum));
+        entry.map(|entry| entry.slot.clone())
     }
 
-    /// The slot of this forum costs so much now, if it is still this one.
-    pub fn resize(&mut self, forum: ForumId, slot: &Arc<Slot>, bytes: usize) {
-        let Some(entry) = self.slots.peek_mut(&forum).filter(|entry| Arc::ptr_eq(&entry.slot, slot)) else {
-            return;
+    /// The window of this forum costs so much now, if it is still this one.
+    pub fn resize(&mut self, forum: ForumId, slot: &Arc<Slot>, window_bytes: usize) {
+        for segment in [&mut self.protected, &mut self.probation] {
+            if let Some(entry) =
+                segment.entries.peek_mut(&forum).filter(|entry| Arc::ptr_eq(&entry.slot, slot))
+            {
+                segment.bytes = segment.bytes - entry.bytes + SLOT_BYTES + window_bytes;
+                entry.bytes = SLOT_BYTES + window_bytes;
+            }
+        }
+    }
+
+    /// The slot that is to shrink or go while all take more than `bytes`. Those in use are spared up to `bytes_in_use`.
+    pub fn victim(&mut self, bytes: usize, bytes_in_use: usize) -> Option<(ForumId, Arc<Slot>)> {
+        let (_, held) = self.held();
+        if held <= bytes {
+            return None;
+        }
+        let [first, second] = match self.probation.bytes > bytes / PROBATION_PARTS {
+            true => [&mut self.probation, &mut self.protected],
+            false => [&mut self.protected, &mut self.probation],
         };
-        self.bytes = self.bytes - entry.bytes + bytes;
-        entry.bytes = bytes;
+        let is_idle = |entry: &Entry| Arc::strong_count(&entry.slot) == 1;
+        let idle = first.victim(is_idle).or_else(|| second.victim(is_idle));
+        if idle.is_some() || held <= bytes_in_use {
+            return idle;
+        }
+        first.victim(|_| true).or_else(|| second.victim(|_| true))
     }
 
-    /// Drops what was used longest ago until at most `bytes` bytes and `slots` windows are left.
-    #[must_use = "what was dropped is to be discarded"]
-    pub fn shrink(&mut self, bytes: usize, slots: usize) -> Vec<Arc<Slot>> {
-        self.drop_while(|table, _| table.bytes > bytes || table.slots.len() > slots)
-    }
-
-    /// The forums whose slots were not used since `since`.
-    pub fn idle(&self, since: Instant) -> Vec<ForumId> {
-        let idle = self.slots.iter().rev().take_while(|(_, entry)| entry.used_at < since);
-        idle.map(|(forum, _)| *forum).collect()
-    }
-
-    /// The forums of which rows were left out.
-    pub fn lacking_rows(&self) -> Vec<(ForumId, Arc<Slot>)> {
-        let lacking = self.slots.iter().filter(|(_, entry)| entry.slot.lacks_rows.load(Ordering::Relaxed));
-        lacking.map(|(forum, entry)| (*forum, entry.slot.clone())).collect()
-    }
-
-    /// Drops what was not used since `since`.
-    #[must_use = "what was dropped is to be discarded"]
-    pub fn drop_idle(&mut self, since: Instant) -> Vec<Arc<Slot>> {
-        self.drop_while(|_, oldest| oldest.used_at < since)
-    }
-
-    /// Drops all.
-    #[must_use = "what was dropped is to be discarded"]
-    pub fn clear(&mut self) -> Vec<Arc<Slot>> {
-        self.drop_while(|_, _| true)
+    /// The forums for which this holds of their slot and its last use. It goes through all of them.
+    pub fn find(&self, is_wanted: impl Fn(&Slot, Instant) -> bool) -> Vec<ForumId> {
+        let all = self.probation.entries.iter().chain(&self.protected.entries);
+        all.filter(|(_, entry)| is_wanted(&entry.slot, entry.used_at)).map(|(forum, _)| *forum).collect()
     }
 
     /// How many there are, and what they cost.
     pub fn held(&self) -> (usize, usize) {
-        (self.slots.len(), self.bytes)
+        (
+            self.probation.entries.len() + self.protected.entries.len(),
+            self.probation.bytes + self.protected.bytes,
+        )
     }
 
     /// Drops the forum's.
     #[must_use = "what was dropped is to be discarded"]
     pub fn remove(&mut self, forum: ForumId) -> Option<Arc<Slot>> {
-        let entry = self.slots.pop(&forum)?;
-        self.bytes -= entry.bytes;
-        Some(entry.slot)
-    }
-
-    /// Drops those that this peer's rows are in. That goes through all of them, and peers are suspended once in a minute at most.
-    #[must_use = "what was dropped is to be discarded"]
-    pub fn drop_sent_by(&mut self, peer: PeerId) -> Vec<Arc<Slot>> {
-        let is_theirs = |entry: &Entry| *entry.slot.sent_by.lock() == Some(peer);
-        let theirs = self.slots.iter().filter(|(_, entry)| is_theirs(entry)).map(|(forum, _)| *forum);
-        theirs.collect::<Vec<_>>().into_iter().filter_map(|forum| self.remove(forum)).collect()
-    }
-
-    fn drop_while(&mut self, is_due: impl Fn(&Self, &Entry) -> bool) -> Vec<Arc<Slot>> {
-        let mut dropped = Vec::new();
-        while let Some((&forum, _)) = self.slots.peek_lru().filter(|(_, oldest)| is_due(self, oldest)) {
-            dropped.extend(self.remove(forum));
-        }
-        dropped
+        self.probation.take(forum).or_else(|| self.protected.take(forum)).map(|entry| entry.slot)
     }
 }
 
@@ -124,47 +146,66 @@ impl Table {
 mod tests {
     use super::*;
 
+    const BYTES: usize = 1000;
+
     fn forum(id: u32) -> ForumId {
         ForumId::new(id).unwrap()
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn what_was_used_longest_ago_goes_first() {
-        let mut table = Table::default();
-        let now = Instant::now();
-        for id in 1..=3 {
-            let slot = table.enter(forum(id), now);
-            table.resize(forum(id), &slot, 100);
+    /// Looks at a forum, and makes room for so many windows.
+    fn visit(table: &mut Table, id: u32, now: Instant, room: usize) {
+        let slot = table.enter(forum(id), now);
+        table.resize(forum(id), &slot, BYTES - SLOT_BYTES);
+        while let Some((victim, _)) = table.victim(room * BYTES, room * BYTES) {
+            assert!(table.remove(victim).is_some());
         }
-        table.enter(forum(1), now + Duration::from_secs(5));
-        assert_eq!(table.shrink(250, 10).len(), 1);
-        assert!(table.get(forum(2)).is_none() && table.get(forum(1)).is_some());
-        assert_eq!(table.held(), (2, 200));
-        assert_eq!(table.shrink(1000, 1).len(), 1);
-        assert!(table.get(forum(3)).is_none());
-        assert!(table.drop_idle(now + Duration::from_secs(5)).is_empty());
-        assert_eq!(table.held().0, 1);
-        assert_eq!(table.drop_idle(now + Duration::from_secs(6)).len(), 1);
-        assert_eq!(table.held(), (0, 0));
+    }
+
+    fn kept(table: &Table) -> Vec<u32> {
+        let mut kept = Vec::from_iter(table.find(|_, _| true).into_iter().map(ForumId::get));
+        kept.sort_unstable();
+        kept
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_a_peer_has_sent_goes_with_it_and_nothing_else() {
-        let (mut table, liar) = (Table::default(), PeerId::new(3));
-        for (id, sent_by) in [(1, liar), (2, PeerId::new(4)), (3, None), (4, liar)] {
-            *table.enter(forum(id), Instant::now()).sent_by.lock() = sent_by;
+    async fn a_crawler_leaves_the_windows_to_which_people_come_back() {
+        let (mut table, now) = (Table::default(), Instant::now());
+        for at in [now, now + VISIT] {
+            (1..=6).for_each(|id| visit(&mut table, id, at, 8));
         }
-        assert_eq!(table.drop_sent_by(liar.unwrap()).len(), 2);
-        assert_eq!([1, 2, 3, 4].map(|id| table.get(forum(id)).is_some()), [false, true, true, false]);
+        for id in 100..200 {
+            (0..3).for_each(|_| visit(&mut table, id, now + VISIT, 8));
+        }
+        assert_eq!((kept(&table), table.held()), (vec![1, 2, 3, 4, 5, 6, 198, 199], (8, 8 * BYTES)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn of_the_protected_ones_the_least_recently_used_makes_room_for_a_newcomer() {
+        let (mut table, now) = (Table::default(), Instant::now());
+        for (ids, at) in [(&[1, 2, 3, 4][..], now), (&[1, 2, 3, 4, 1, 5], now + VISIT)] {
+            ids.iter().for_each(|id| visit(&mut table, *id, at, 4));
+        }
+        assert_eq!(kept(&table), [1, 3, 4, 5]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slot_in_use_gives_way_last_and_only_above_its_own_limit() {
+        let (mut table, now) = (Table::default(), Instant::now());
+        let _in_use = table.enter(forum(1), now);
+        table.enter(forum(2), now);
+        let next = |table: &mut Table, in_use| table.victim(0, in_use).map(|(victim, _)| victim.get());
+        assert_eq!(next(&mut table, 0), Some(2));
+        assert!(table.remove(forum(2)).is_some());
+        assert_eq!([SLOT_BYTES, 0].map(|in_use| next(&mut table, in_use)), [None, Some(1)]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_slot_that_was_dropped_meanwhile_counts_no_more() {
         let mut table = Table::default();
         let old = table.enter(forum(1), Instant::now());
-        assert_eq!(table.clear().len(), 1);
+        assert!(table.remove(forum(1)).is_some());
         table.enter(forum(1), Instant::now());
         table.resize(forum(1), &old, 100);
-        assert_eq!(table.held(), (1, 0));
+        assert_eq!(table.held(), (1, SLOT_BYTES));
     }
 }

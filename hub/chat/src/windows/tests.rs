@@ -7,6 +7,7 @@ use futures::{
     future::{join_all, join4},
     stream,
 };
+use loop_atomjump::{ForumWindow, Rows};
 use loop_hub_fleet::mesh::{
     Mesh,
     test_util::{connect, connect_slowly, lone_mesh},
@@ -23,15 +24,23 @@ use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::time::timeout;
 
-use super::*;
+use super::{
+    cache::MESSAGES_MAX,
+    loading::{GROWN_BYTES_MAX, LOADED_BYTES_MAX},
+    *,
+};
 use crate::config::WINDOW_BYTES_MIN;
 
 /// The windows of a hub with these peers and this state.
 pub(super) fn open(mesh: Mesh, state: HubState) -> (Arc<Windows>, (Restored, TempDir)) {
+    open_within(mesh, state, WINDOW_BYTES_MIN)
+}
+
+pub(super) fn open_within(mesh: Mesh, state: HubState, bytes: usize) -> (Arc<Windows>, (Restored, TempDir)) {
     let folder = tempfile::tempdir().unwrap();
     let dir = Arc::new(RealDir::open(folder.path()).unwrap());
     let restored = Restored::open(dir, Sink::Thread, state, level::KNOWN).unwrap();
-    let cache = WindowCache::new(restored.reader.clone(), WINDOW_BYTES_MIN);
+    let cache = WindowCache::new(restored.reader.clone(), bytes);
     (Windows::new(cache, PeerRows::new(mesh, Io::system()), None), (restored, folder))
 }
 
@@ -68,7 +77,7 @@ fn the_longest_rows_of_a_forum_fit_into_the_least_memory_for_windows() {
         subscriptions: (1..=check::SUBSCRIPTIONS_MAX).map(subscription).collect(),
         ..Rows::default()
     };
-    assert!(ForumWindow::new(rows, MESSAGES_MAX).bytes() + list < WINDOW_BYTES_MIN);
+    assert!(ForumWindow::new(rows, MESSAGES_MAX).bytes() + GROWN_BYTES_MAX + list < WINDOW_BYTES_MIN);
 }
 
 /// Looks, while everybody is being told what was applied, whether a window would be made already.
@@ -156,12 +165,13 @@ async fn so_many_windows_are_loaded_at_once_and_whoever_waits_for_a_place_asks_n
 async fn forums_of_which_nobody_sends_rows_take_no_more_places_than_there_are() {
     let windows = windows();
     let mut forums = (1..).filter_map(ForumId::new);
-    for forum in forums.by_ref().take(WINDOWS_MAX) {
-        windows.cache.table.lock().enter(forum, Instant::now());
+    let most = WINDOW_BYTES_MIN / SLOT_BYTES;
+    for forum in forums.by_ref().take(most) {
+        windows.cache.enter(forum);
     }
     for forum in forums.take(2) {
         windows.prepare(forum, soon()).await;
-        assert_eq!(windows.held()[0], ("windows", (WINDOWS_MAX, WINDOWS_MAX)));
+        assert_eq!(windows.held()[0], ("windows", (most, most)));
     }
 }
 

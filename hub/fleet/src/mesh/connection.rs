@@ -251,6 +251,10 @@ impl PeerConnection {
     fn ask_rows(self: &Arc<Self>, mut request: v1::RowsRequest) -> Result<PendingRows, Gone> {
         let id = self.next_request.fetch_add(1, Ordering::Relaxed);
         request.id = id;
+        // Signing a page and checking that would cost as much as reading it.
+        if let Some(v1::rows_request::Kind::Forum(rows)) = &mut request.kind {
+            rows.unsigned = self.is_anchor.load(Ordering::Relaxed);
+        }
         let (tx, reply) = oneshot::channel();
         self.unanswered.lock().insert(id, tx);
         let pending = PendingRows { connection: self.clone(), id, reply };
@@ -280,7 +284,9 @@ impl PeerConnection {
 
     /// The rows a peer was asked for; those that nobody waits for any more are dropped.
     pub fn replied(&self, mut reply: v1::RowsReply) {
-        reply.signed = self.with_key(reply.signed.take());
+        if reply.signed.is_some() || !self.is_anchor.load(Ordering::Relaxed) {
+            reply.signed = self.with_key(reply.signed.take());
+        }
         if let Some(tx) = self.unanswered.lock().remove(&reply.id) {
             let _ = tx.send(reply);
         }

@@ -1,4 +1,4 @@
-//! Which forums are in memory, and the view of one that an execution gets.
+//! Which forums are in memory, and the view of one that an execution gets. Reads use none of them: hubs have their own cache.
 //!
 //! Owns loading and forgetting. A forum is read from disk only when the disk has everything that was applied to it
 //! while it was not in memory.
@@ -9,10 +9,10 @@ use loop_atomjump::{ForumWindow, Row, WriteView};
 use loop_proto::v1;
 use parking_lot::{Mutex, RwLock};
 
-use super::store::Store;
+use super::{record::Decoded, store::Store, unwritten::Unwritten};
 use crate::backend::BackendError;
 
-/// Messages that a window begins with: a hub's first page, and some unfinished ones. It grows with what is written.
+/// Messages that a window begins with, among them the unfinished ones. It grows with what is written.
 const LOADED_MESSAGES: usize = 256;
 
 /// A forum's place in memory; `None` until it is loaded.
@@ -21,6 +21,8 @@ type Resident = Arc<RwLock<Option<ForumWindow>>>;
 /// Forums in memory.
 pub struct Forums {
     table: Mutex<Table>,
+    /// The records of all forums that the disk lacks.
+    pub unwritten: Unwritten,
     window_messages: usize,
     resident_max: usize,
 }
@@ -30,8 +32,6 @@ struct Table {
     slots: BTreeMap<u32, Slot>,
     /// Counts uses; the slot with the smallest is the longest unused.
     clock: u64,
-    /// The last record of a forum that was not in memory.
-    unloaded_through: u64,
     /// The last record that reached memory, and so the queue to the disk.
     applied_through: u64,
 }
@@ -44,22 +44,7 @@ struct Slot {
 impl Forums {
     /// None in memory yet.
     pub fn new(window_messages: usize, resident_max: usize) -> Self {
-        Self { table: Mutex::new(Table::default()), window_messages, resident_max }
-    }
-
-    /// Calls `use_window` with the forum, loaded if it was not.
-    pub fn read<T>(
-        &self,
-        store: &Store,
-        forum: u32,
-        use_window: impl FnOnce(&ForumWindow) -> Result<T, BackendError>,
-    ) -> Result<T, BackendError> {
-        let resident = self.resident(forum);
-        if let Some(window) = &*resident.read() {
-            return use_window(window);
-        }
-        let mut window = resident.write();
-        use_window(self.loaded(store, forum, &mut window)?)
+        Self { table: Mutex::default(), unwritten: Unwritten::default(), window_messages, resident_max }
     }
 
     /// Calls `use_window` with the forum, loaded if it was not, and nobody else looking.
@@ -74,39 +59,29 @@ impl Forums {
         use_window(self.loaded(store, forum, &mut window)?)
     }
 
-    /// Whether an execution finds the forum in memory, with the names used in its older messages, and nobody is just reading it.
+    /// Whether an execution finds the forum in memory, and nobody is just loading it.
     pub fn is_at_hand(&self, forum: u32) -> bool {
         let resident = self.table.lock().slots.get(&forum).map(|slot| Arc::clone(&slot.resident));
-        resident.is_some_and(|resident| {
-            resident.try_read().is_some_and(|window| window.as_ref().is_some_and(ForumWindow::knows_names))
-        })
+        resident.is_some_and(|resident| resident.try_read().is_some_and(|window| window.is_some()))
     }
 
     /// Applies a record that has been queued for the disk.
-    pub fn apply(&self, forum: u32, record: u64, closes: Option<u64>, facts: &[v1::Fact]) {
+    pub fn apply(&self, forum: u32, record: &Decoded) {
+        // First, so that a window which is loaded from here on waits for it.
+        self.unwritten.push(record.id, forum, Some(record.encoded.clone()));
         let resident = {
             let mut table = self.table.lock();
-            table.applied_through = table.applied_through.max(record);
-            match table.slots.get(&forum) {
-                Some(slot) => Arc::clone(&slot.resident),
-                None => {
-                    table.unloaded_through = table.unloaded_through.max(record);
-                    return;
-                }
-            }
+            table.applied_through = table.applied_through.max(record.id);
+            table.slots.get(&forum).map(|slot| Arc::clone(&slot.resident))
         };
-        match &mut *resident.write() {
-            Some(window) => {
-                for fact in facts {
-                    window.apply(fact, record);
-                }
-                if let Some(task) = closes {
-                    window.close_pending(task);
-                }
+        if let Some(resident) = resident
+            && let Some(window) = &mut *resident.write()
+        {
+            for fact in &record.facts {
+                window.apply(fact, record.id);
             }
-            None => {
-                let mut table = self.table.lock();
-                table.unloaded_through = table.unloaded_through.max(record);
+            if let Some(task) = record.closes {
+                window.close_pending(task);
             }
         }
     }
@@ -125,7 +100,7 @@ impl Forums {
     pub fn forget(&self, forum: u32) {
         let mut table = self.table.lock();
         table.slots.remove(&forum);
-        table.unloaded_through = table.unloaded_through.max(table.applied_through);
+        self.unwritten.push(table.applied_through, forum, None);
     }
 
     /// The last record that was applied.
@@ -162,8 +137,7 @@ impl Forums {
         window: &'a mut Option<ForumWindow>,
     ) -> Result<&'a mut ForumWindow, BackendError> {
         if window.is_none() {
-            let unloaded_through = self.table.lock().unloaded_through;
-            store.wait_durable(unloaded_through)?;
+            store.wait_durable(self.unwritten.last_of(forum))?;
             let loaded = store.load_forum(forum, self.window_messages.min(LOADED_MESSAGES))?;
             *window = Some(ForumWindow::new(loaded, self.window_messages));
         }
@@ -184,7 +158,6 @@ impl Table {
         let idle = self.slots.iter().filter(|(_, slot)| is_idle(slot));
         if let Some(forum) = idle.min_by_key(|(_, slot)| slot.used).map(|(forum, _)| *forum) {
             self.slots.remove(&forum);
-            self.unloaded_through = self.unloaded_through.max(self.applied_through);
         }
     }
 }

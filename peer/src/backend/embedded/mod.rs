@@ -12,6 +12,7 @@ mod page;
 mod recent;
 mod record;
 mod store;
+mod unwritten;
 
 use std::path::{Path, PathBuf};
 
@@ -45,6 +46,7 @@ pub use store::{
     Rebuild, Salvage, Wholeness, WriteMode, is_format_1, is_in_use, look_over, remove_set_aside, set_aside,
     was_any_set_aside,
 };
+use unwritten::Overlay;
 
 /// What a message of the usual length takes in a window.
 const ROW_BYTES: u64 = 1000;
@@ -54,7 +56,7 @@ const ROW_BYTES: u64 = 1000;
 pub struct EmbeddedConfig {
     /// Folder of the database; made if missing.
     pub dir: PathBuf,
-    /// Newest messages of a forum kept in memory; at least 1.
+    /// Newest messages kept in memory of a forum whose tasks are executed here; at least 1.
     pub window_messages: usize,
     /// Forums kept in memory; at least 1. Those with executions under way come on top.
     pub resident_forums_max: usize,
@@ -164,21 +166,21 @@ impl EmbeddedBackend {
     ) -> Result<Executed, BackendError> {
         let Some(call) = call else { return Ok(execute_refused()) };
         let (forum, session) = (work.forum.get(), Session::of(work.session.as_ref()));
-        let view = ForumView::new(window, forum, &self.store);
-        let executed = execute(call, session, &view);
-        let Some(name) = view.unknown_name.into_inner() else { return executed };
-        names::load(&self.store, forum, window, Some(&name))?;
+        // The window forgets its names when they are too many, and then has room for this one.
+        for _ in 0..2 {
+            let view = ForumView::new(window, forum, &self.store);
+            let executed = execute(call, session, &view);
+            let unknown = view.unknown_name.into_inner();
+            let Some(query) = unknown.and_then(|name| window.begin_name(&name)) else { return executed };
+            let holders = self.older_names(work.forum, query.before, &Names::Like(query.name.clone()))?;
+            window.take_name(&query, &holders.unwrap_or_default());
+        }
         execute(call, session, &ForumView::new(window, forum, &self.store))
     }
 
-    fn begin_page(
-        &self,
-        forum: ForumId,
-        before: Option<(u64, u32)>,
-        limit: usize,
-    ) -> Result<page::Begun, BackendError> {
+    fn overlay(&self, forum: ForumId) -> Result<Overlay, BackendError> {
         self.store.check()?;
-        self.forums.read(&self.store, forum.get(), |window| Ok(page::begin(window, before, limit)))
+        self.forums.unwritten.overlay(&self.store, forum.get())
     }
 }
 
@@ -210,9 +212,10 @@ impl Backend for EmbeddedBackend {
         let changes = records.iter().flat_map(|(record, disposition)| record.changes(*disposition)).collect();
         self.store.write(changes, through)?;
         let durable = self.store.durable();
+        self.forums.unwritten.forget_through(durable);
         for (record, disposition) in records {
             if let Some(forum) = record.forum.filter(|_| disposition == Disposition::Apply) {
-                self.forums.apply(forum, record.id, record.closes, &record.facts);
+                self.forums.apply(forum, &record);
             }
             for fact in record.facts {
                 if let Some(Kind::UserStored(user)) = fact.kind {
@@ -255,7 +258,7 @@ impl Backend for EmbeddedBackend {
         before: Option<(u64, u32)>,
         limit: usize,
     ) -> Result<ForumPage, BackendError> {
-        self.begin_page(forum, before, limit)?.end(forum.get(), &self.store, None)
+        page::newest(&self.store, &self.overlay(forum)?, (forum.get(), before), None, limit)
     }
 
     fn search_candidates(
@@ -267,18 +270,16 @@ impl Backend for EmbeddedBackend {
     ) -> Result<ForumPage, BackendError> {
         // The index has only normalised words.
         let words = sought.is_normalized().then(|| sought.text());
-        self.begin_page(forum, before, limit)?.end(forum.get(), &self.store, words.as_deref())
+        page::newest(&self.store, &self.overlay(forum)?, (forum.get(), before), words.as_deref(), limit)
     }
 
     fn forum_rows_by_id(&self, forum: ForumId, after: u32, limit: usize) -> Result<ForumPage, BackendError> {
-        // What is in memory is by time. A download has the patience for the disk to catch up with it.
-        self.store.wait_durable(self.forums.applied_through())?;
-        page::by_id(forum.get(), &self.store, after, limit)
+        page::by_id(&self.store, &self.overlay(forum)?, (forum.get(), after), limit)
     }
 
     fn names_before(&self, forum: ForumId, before: (u64, u32)) -> Result<Vec<v1::NameHolder>, BackendError> {
-        self.store.wait_durable(self.forums.applied_through())?;
-        Ok(names::earliest(&self.store, forum.get(), before)?.0)
+        Ok(names::holders(&self.store, &self.overlay(forum)?, (forum.get(), before), None)?
+            .unwrap_or_default())
     }
 
     fn older_names(
@@ -287,13 +288,7 @@ impl Backend for EmbeddedBackend {
         before: (u64, u32),
         which: &Names,
     ) -> Result<Option<Vec<v1::NameHolder>>, BackendError> {
-        self.store.wait_durable(self.forums.applied_through())?;
-        match which {
-            Names::AllIfFew { is_crowded } => {
-                names::all_if_few(&self.store, forum.get(), before, *is_crowded)
-            }
-            Names::Like(name) => self.store.holders_of((forum.get(), before), name).map(Some),
-        }
+        names::holders(&self.store, &self.overlay(forum)?, (forum.get(), before), Some(which))
     }
 
     fn user(&self, id: u32) -> Result<Option<v1::UserStored>, BackendError> {
@@ -372,9 +367,7 @@ impl Backend for EmbeddedBackend {
     }
 
     fn warm_up(&self, forum: ForumId) -> Result<(), BackendError> {
-        let forum = forum.get();
-        // Its newest messages, and the names used in all older ones.
-        self.forums.write(&self.store, forum, |window| names::load(&self.store, forum, window, None))
+        self.forums.write(&self.store, forum.get(), |_| Ok(()))
     }
 
     fn audit(&self, forum: ForumId) -> Result<oneshot::Receiver<Digest>, BackendError> {
@@ -410,5 +403,7 @@ impl Backend for EmbeddedBackend {
     }
 }
 
+#[cfg(test)]
+mod misses;
 #[cfg(test)]
 mod tests;

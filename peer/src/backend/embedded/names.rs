@@ -1,80 +1,52 @@
-//! Who uses which name in a forum's messages on disk, for hubs' windows and for this peer's own.
+//! Who uses which name in a forum's older messages, for hubs' windows and for this peer's own.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use loop_atomjump::{ForumWindow, NAME_HOLDERS_MAX};
+use loop_atomjump::{NAME_HOLDERS_MAX, look_of_name};
 use loop_proto::v1;
 use prost::Message;
 
-use super::store::{FEW_MESSAGES, Store};
-use crate::backend::{BackendError, PAGE_BYTES_MAX};
+use super::{
+    store::{HolderQuery, Store},
+    unwritten::Overlay,
+};
+use crate::backend::{BackendError, Names, PAGE_BYTES_MAX};
 
-/// Where windows are loaded again and again, a load must not cost much more than its rows.
-const FEW_MESSAGES_IF_CROWDED: u32 = 1024;
-/// A window has room for so many names, and for some that come later.
-const FEW_NAMES: usize = 16_384;
+/// Finding so many holders takes about ten milliseconds, and they fit into a page.
+const FEW_HOLDERS: usize = 4096;
 
-/// The holders before a position, as many as fit into a page, and whether those are all.
-pub fn earliest(
+/// The first holders of each name in the messages before a place, by their first message, and as many as fit into a page.
+///
+/// Without `which`, of all names. `None`: they are too many for [`Names::AllIfFew`].
+pub fn holders(
     store: &Store,
-    forum: u32,
-    before: (u64, u32),
-) -> Result<(Vec<v1::NameHolder>, bool), BackendError> {
-    let mut names = store.names_before(forum, before)?;
-    names.sort_unstable_by_key(|(.., first)| *first);
-    let mut counts = BTreeMap::new();
-    names.retain(|(name, ..)| {
-        *counts.entry(name.clone()).and_modify(|count| *count += 1).or_insert(1) <= NAME_HOLDERS_MAX
-    });
-    let holders = names.into_iter().map(|(name, author, first_message)| v1::NameHolder {
-        first_message,
-        author_id: author.unwrap_or(0),
-        name,
-    });
-    let mut bytes = 0;
-    let fits = |holder: &v1::NameHolder| {
-        bytes += holder.encoded_len() + 2;
-        bytes <= PAGE_BYTES_MAX
-    };
-    Ok((holders.take_while(fits).collect(), bytes <= PAGE_BYTES_MAX))
-}
-
-/// `None`: they are too many, or it is cheaper to look up each name in the index.
-pub fn all_if_few(
-    store: &Store,
-    forum: u32,
-    before: (u64, u32),
-    is_crowded: bool,
+    overlay: &Overlay,
+    (forum, before): (u32, (u64, u32)),
+    which: Option<&Names>,
 ) -> Result<Option<Vec<v1::NameHolder>>, BackendError> {
-    let few = if is_crowded && store.finds_all_names()? { FEW_MESSAGES_IF_CROWDED } else { FEW_MESSAGES };
-    if store.has_more_than(forum, few)? {
-        return Ok(None);
-    }
-    let (holders, are_all) = earliest(store, forum, before)?;
-    Ok((are_all && holders.len() <= FEW_NAMES).then_some(holders))
-}
+    let (look, holders_max) = match which {
+        Some(Names::Like(name)) => (Some(look_of_name(name)), usize::MAX),
+        Some(Names::AllIfFew { .. }) => (None, FEW_HOLDERS),
+        None => (None, usize::MAX),
+    };
+    let is_outdated = &|id| overlay.hides(id);
+    let query = HolderQuery { forum, before, look: look.as_deref(), is_outdated, holders_max };
+    let Some(mut holders) = store.holders(&query)? else { return Ok(None) };
+    let unwritten =
+        overlay.active().filter(|row| (row.shouted_at_s, row.id) < before && query.wants(&row.author_name));
+    holders.extend(unwritten.map(|row| v1::NameHolder {
+        first_message: row.id,
+        author_id: row.author_id.unwrap_or(0),
+        name: row.author_name.clone(),
+    }));
+    holders.sort_unstable_by_key(|holder| holder.first_message);
 
-/// Loads what the window lacks of its older names: all of them, or else this one.
-pub fn load(
-    store: &Store,
-    forum: u32,
-    window: &mut ForumWindow,
-    name: Option<&str>,
-) -> Result<(), BackendError> {
-    // The window forgets its names when they are too many, and then has room for this one.
-    for _ in 0..2 {
-        let is_missing = |_: &_| name.map_or(!window.knows_names(), |name| !window.knows_name(name));
-        let Some((_, through)) = window.below().filter(is_missing) else { break };
-        store.wait_durable(through)?;
-        if let Some(floor) = window.expect_older_names() {
-            match all_if_few(store, forum, floor, false)? {
-                Some(holders) => window.take_older_names(&holders),
-                None => window.load_names_singly(),
-            }
-        }
-        if let Some(query) = name.and_then(|name| window.query_name(name)) {
-            window.take_name(&query, &store.holders_of((forum, query.before), &query.name)?);
-        }
-    }
-    Ok(())
+    let (mut authors, mut bytes) = (BTreeMap::<String, BTreeSet<u32>>::new(), 0);
+    holders.retain(|holder| {
+        let earlier = authors.entry(look_of_name(&holder.name)).or_default();
+        let matters = earlier.len() < NAME_HOLDERS_MAX && earlier.insert(holder.author_id);
+        bytes += if matters { holder.encoded_len() + 2 } else { 0 };
+        matters && bytes <= PAGE_BYTES_MAX
+    });
+    Ok(Some(holders))
 }

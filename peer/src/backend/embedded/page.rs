@@ -1,98 +1,103 @@
-//! A page of a forum's messages: those in memory, then those on disk, as if they were one list; or by id, from the disk alone.
+//! A page of a forum's messages: the rows on disk, with what is still on its way there.
 
-use loop_atomjump::ForumWindow;
+use std::{iter::Peekable, vec};
+
 use loop_proto::v1;
 use prost::Message;
 
-use super::store::Store;
+use super::{store::Store, unwritten::Overlay};
 use crate::backend::{BackendError, ForumPage, PAGE_BYTES_MAX};
+
+/// A place above all messages.
+const TOP: (u64, u32) = (i64::MAX as u64, u32::MAX);
+
+/// Is shown one message after another, while it returns true.
+type Visit<'a> = &'a mut dyn FnMut(v1::MessageStored) -> bool;
 
 /// A page being filled.
 struct Filling {
-    page: ForumPage,
+    messages: Vec<v1::MessageStored>,
     limit: usize,
     bytes: usize,
+    /// A message did not fit.
+    is_full: bool,
+    /// The overlay's messages that are still to come, in the page's order.
+    unwritten: Peekable<vec::IntoIter<v1::MessageStored>>,
 }
 
 impl Filling {
     /// Takes the next message. False: the page is full without it.
     fn take(&mut self, message: v1::MessageStored) -> bool {
-        let bytes = message.encoded_len();
-        let is_first = self.page.messages.is_empty();
-        let fits = self.page.messages.len() < self.limit
-            && (is_first || self.bytes.saturating_add(bytes) <= PAGE_BYTES_MAX);
-        if fits {
-            self.bytes += bytes;
-            self.page.messages.push(message);
+        self.bytes = self.bytes.saturating_add(message.encoded_len());
+        self.is_full |=
+            self.messages.len() >= self.limit || !self.messages.is_empty() && self.bytes > PAGE_BYTES_MAX;
+        if !self.is_full {
+            self.messages.push(message);
         }
-        fits
+        !self.is_full
     }
 
-    fn left(&self) -> usize {
-        self.limit - self.page.messages.len()
-    }
-
-    /// Takes what `find` finds, which is told how many there is room for and shows one after another while it may go on.
-    fn take_found(
-        mut self,
-        find: impl FnOnce(usize, &mut dyn FnMut(v1::MessageStored) -> bool) -> Result<(), BackendError>,
-    ) -> Result<ForumPage, BackendError> {
-        let wanted = self.left();
-        let mut found = 0;
-        let mut is_full = false;
-        find(wanted, &mut |message: v1::MessageStored| {
-            found += 1;
-            is_full = !self.take(message);
-            !is_full
-        })?;
-        self.page.complete = !is_full && found < wanted;
-        Ok(self.page)
+    fn take_unwritten(&mut self, is_next: impl Fn(&v1::MessageStored) -> bool) {
+        while let Some(message) = self.unwritten.next_if(&is_next)
+            && self.take(message)
+        {}
     }
 }
 
-/// As much of a page as memory has.
-pub struct Begun {
-    filling: Filling,
-    /// Where messages on disk go on, and the record that must be there before.
-    rest: Option<((u64, u32), u64)>,
+/// Merges the overlay's messages that have a `rank` with the disk's, the lowest rank first. `read` is told how many to show, and
+/// returns what else belongs on the page.
+fn merge<R: Ord>(
+    overlay: &Overlay,
+    limit: usize,
+    rank: impl Fn(&v1::MessageStored) -> Option<R>,
+    read: impl FnOnce(usize, Visit<'_>) -> Result<ForumPage, BackendError>,
+) -> Result<ForumPage, BackendError> {
+    let mut unwritten: Vec<_> = overlay.active().filter(|row| rank(row).is_some()).cloned().collect();
+    unwritten.sort_by_key(&rank);
+    let unwritten = unwritten.into_iter().peekable();
+    let mut filling = Filling { messages: Vec::new(), limit, bytes: 0, is_full: false, unwritten };
+
+    // One more than fits tells whether the page is the last.
+    let page = read(limit.saturating_add(overlay.hidden_max() + 1), &mut |row| {
+        filling.take_unwritten(|unwritten| rank(unwritten) < rank(&row));
+        overlay.hides(row.id) || filling.take(row)
+    })?;
+    filling.take_unwritten(|_| true);
+    Ok(ForumPage { messages: filling.messages, complete: !filling.is_full, ..page })
 }
 
-/// Begins the page of what is committed. Rows on disk are asked for only where memory does not fill it: a page that ends just
-/// above them does not say whether there are any.
-pub fn begin(window: &ForumWindow, before: Option<(u64, u32)>, limit: usize) -> Begun {
-    let mut filling = Filling { page: ForumPage::default(), limit, bytes: 0 };
-    if before.is_none() {
-        filling.page.forum = window.forum().cloned();
-        filling.page.subscriptions = window.subscriptions().copied().collect();
-    }
-    for message in window.active_before(before) {
-        if !filling.take(message.clone()) {
-            return Begun { filling, rest: None };
+/// The newest messages before a place. Without one, the page also has the forum's own rows.
+///
+/// With `words`, it may leave out messages that cannot have them.
+pub fn newest(
+    store: &Store,
+    overlay: &Overlay,
+    (forum, before): (u32, Option<(u64, u32)>),
+    words: Option<&str>,
+    limit: usize,
+) -> Result<ForumPage, BackendError> {
+    let below = before.unwrap_or(TOP);
+    let rank = |row: &v1::MessageStored| {
+        Some((row.shouted_at_s, row.id)).filter(|place| *place < below).map(std::cmp::Reverse)
+    };
+    merge(overlay, limit, rank, |count, visit| match (before, words) {
+        (_, Some(words)) => {
+            store.candidates((forum, below), words, count, visit).map(|()| ForumPage::default())
         }
-    }
-    let below = window.below();
-    filling.page.complete = below.is_none();
-    let rest = below.filter(|_| filling.left() > 0);
-    let rest = rest.map(|(floor, through)| (before.map_or(floor, |before| before.min(floor)), through));
-    Begun { filling, rest }
+        (Some(_), None) => store.older(forum, below, count, visit).map(|()| ForumPage::default()),
+        (None, None) => store.head_and_older(forum, below, count, visit),
+    })
 }
 
-impl Begun {
-    /// Fills it up from the disk. Whoever applies records to the forum must not wait for that.
-    ///
-    /// With `words`, it leaves out messages there that cannot have them.
-    pub fn end(self, forum: u32, store: &Store, words: Option<&str>) -> Result<ForumPage, BackendError> {
-        let Some((before, through)) = self.rest else { return Ok(self.filling.page) };
-        store.wait_durable(through)?;
-        self.filling.take_found(|wanted, visit| match words {
-            Some(words) => store.candidates((forum, before), words, wanted, visit),
-            None => store.older(forum, before, wanted, visit),
-        })
-    }
-}
-
-/// The page of what is on disk above an id, the lowest first.
-pub fn by_id(forum: u32, store: &Store, after: u32, limit: usize) -> Result<ForumPage, BackendError> {
-    let filling = Filling { page: ForumPage::default(), limit, bytes: 0 };
-    filling.take_found(|wanted, visit| store.above(forum, after, wanted, visit))
+/// The messages above an id, the lowest first.
+pub fn by_id(
+    store: &Store,
+    overlay: &Overlay,
+    (forum, after): (u32, u32),
+    limit: usize,
+) -> Result<ForumPage, BackendError> {
+    let rank = |row: &v1::MessageStored| Some(row.id).filter(|id| *id > after);
+    merge(overlay, limit, rank, |count, visit| {
+        store.above(forum, after, count, visit).map(|()| ForumPage::default())
+    })
 }

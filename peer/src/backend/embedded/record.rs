@@ -31,7 +31,7 @@ pub struct Decoded {
     /// Its facts, apart from those that do not belong to its stream.
     pub facts: Vec<v1::Fact>,
     /// The facts as they came.
-    encoded: Bytes,
+    pub encoded: Bytes,
 }
 
 impl Decoded {

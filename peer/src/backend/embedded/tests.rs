@@ -438,13 +438,13 @@ fn forums_leave_memory_and_come_back_whole() {
     let mut peer = Alone::open_with(config);
     for number in 0..20 {
         peer.say("aaa", &format!("m{number}"));
-        peer.backend.forum_rows(ForumId::new(500 + number).unwrap(), None, 10).unwrap();
+        peer.backend.warm_up(ForumId::new(500 + number).unwrap()).unwrap();
     }
     assert_eq!(peer.ids().len(), 20);
 }
 
 #[test]
-fn a_forum_is_at_hand_once_it_is_in_memory_with_the_names_of_its_old_messages() {
+fn a_forum_comes_into_memory_for_executions_and_not_for_reads() {
     let dir = tempfile::tempdir().unwrap();
     let config = EmbeddedConfig { window_messages: 3, ..EmbeddedConfig::new(dir.path()) };
     let mut peer = Alone::open_with(config.clone());
@@ -458,7 +458,7 @@ fn a_forum_is_at_hand_once_it_is_in_memory_with_the_names_of_its_old_messages() 
 
     let peer = Alone::open_with(config);
     assert_eq!(peer.page(None, 1).messages.len(), 1);
-    assert!(!peer.backend.is_at_hand(forum()), "whoever reads needs no names");
+    assert!(!peer.backend.is_at_hand(forum()), "hubs have their own cache");
     peer.backend.warm_up(forum()).unwrap();
     assert!(peer.backend.is_at_hand(forum()));
 }

@@ -43,6 +43,11 @@ pub fn limit(records: i64) -> usize {
     asked.min(rows)
 }
 
+/// The same for loop-server-fast, which has another default.
+pub(crate) fn fast_limit(request: &Request) -> usize {
+    if request.params.non_empty("records").is_some() { limit(request.records()) } else { ROWS_MIN }
+}
+
 /// PHP's list, or the chat page's if the request asks for it.
 pub(super) fn dialect(request: &Request) -> Dialect {
     if request.params.non_empty("dated").is_some() { Dialect::Dated } else { Dialect::Php }
@@ -80,8 +85,7 @@ pub fn php<V: ReadView>(
 
 /// loop-server-fast's answer. Unlike that one, it also serves sessions that have not written yet.
 pub fn fast<V: ReadView>(request: &Request, session: Session<'_>, view: &V) -> Result<Answer, V::Error> {
-    let limit =
-        if request.params.non_empty("records").is_some() { limit(request.records()) } else { ROWS_MIN };
+    let limit = fast_limit(request);
     let language = request.params.text("lang").filter(|lang| !lang.is_empty());
     let language = match Language::of(language.or_else(|| request.cookie("lang")).as_deref()) {
         // Upstream's process dies of an unknown language here.

@@ -56,6 +56,14 @@ impl ForumWindow {
         Some(NameQuery { name: name.to_owned(), before, epoch: self.names_epoch })
     }
 
+    /// The same in any window: one that lacks older names loads them singly from here on.
+    pub fn begin_name(&mut self, name: &str) -> Option<NameQuery> {
+        if self.expect_older_names().is_some() {
+            self.load_names_singly();
+        }
+        self.query_name(name)
+    }
+
     /// Takes the answer. The name stays unknown if older messages have changed meanwhile.
     pub fn take_name(&mut self, query: &NameQuery, loaded: &[v1::NameHolder]) {
         if query.epoch == self.names_epoch

@@ -192,6 +192,16 @@ fn a_name_that_is_loaded_singly_includes_what_has_left_the_window_meanwhile() {
 }
 
 #[test]
+fn a_name_is_forgotten_if_its_first_message_is_deleted_after_the_window_has_grown_over_it() {
+    let mut window = with_names_singly();
+    let query = window.begin_name("Jane").unwrap();
+    window.take_name(&query, &[holder("Jane", 7)]);
+    assert!(window.extend_below((100, 100), vec![message(7, 7)], false) && window.knows_name("Jane"));
+    window.apply(&removed(7), 1);
+    assert!(!window.knows_name("Jane"));
+}
+
+#[test]
 fn an_answer_is_not_taken_if_an_older_message_was_deleted_on_its_way() {
     let mut window = with_names_singly();
     let query = window.query_name("Jane").unwrap();

@@ -39,7 +39,8 @@ pub fn text(value: &Value) -> &str {
 impl World {
     pub async fn new(seed: u64) -> Result<Self> {
         let sink = Sink::start().await?;
-        let hub = sink.hub().await?;
+        // Without room for windows, most requests find their forum uncached.
+        let hub = sink.hub_with(if seed % 4 == 3 { "--window-mib 0" } else { "" }).await?;
         let (site, forums, model, clients, image_bytes, markers) = Default::default();
         let mut world = Self {
             hub,

@@ -36,9 +36,14 @@ impl Sink {
 
     /// A standalone server that mails here, and may call here.
     pub async fn hub(&self) -> Result<Installation> {
+        self.hub_with("").await
+    }
+
+    pub async fn hub_with(&self, flags: &str) -> Result<Installation> {
         let mut hub = Installation::hub()?;
         let mail = format!("--smtp-url smtp://127.0.0.1:{} --mail-from chat@example.org", self.smtp_port);
-        hub.start(&format!("--standalone {mail} --public-url {} --webhook-networks 127.0.0.1", hub.url))?;
+        let usual = format!("--standalone {mail} --public-url {} --webhook-networks 127.0.0.1", hub.url);
+        hub.start(format!("{usual} {flags}").trim())?;
         hub.ready().await;
         Ok(hub)
     }

@@ -141,7 +141,7 @@ pub(super) fn last_id(world: &mut World) -> Result<(), Failure> {
     world.look_at_copies()
 }
 
-fn add_contenders(world: &mut World, count: usize) {
+pub(super) fn add_contenders(world: &mut World, count: usize) {
     let contested = Arc::default();
     for _ in 0..count {
         let number = world.visitors.len();

@@ -7,7 +7,7 @@ use rand::{
     seq::{IndexedRandom, SliceRandom},
 };
 
-use super::{begin, begin_monitored, millis, secs, strike};
+use super::{begin, begin_monitored, drafts::add_contenders, millis, secs, strike};
 use crate::world::{
     Failure, Pace, Shape, World,
     faults::{self, Kind},
@@ -58,6 +58,22 @@ pub(super) fn chaos(world: &mut World) -> Result<(), Failure> {
         world.add_leaver(habit);
     }
     strikes(world, &faults::ALL, rounds)
+}
+
+/// Each use of a forum trims or evicts the windows of the others, so most requests ask peers, of which one is old and some lie.
+pub(super) fn uncached(world: &mut World) -> Result<(), Failure> {
+    world.tune(|tuning| tuning.window_mib = Some(0));
+    world.peers[0].tamper.make_old();
+    begin(world)?;
+    add_contenders(world, 3);
+    world.add_watcher(0);
+    for lie in LIES.sample(&mut world.rng, 3).copied().collect::<Vec<_>>() {
+        if let Some(peer) = world.any_peer() {
+            world.lie(peer, lie, secs(2));
+        }
+        world.run_for(secs(1))?;
+    }
+    strikes(world, &faults::ALL, 12)
 }
 
 /// People watch forums through hubs that are lost, cut off and slow, while the forums move.

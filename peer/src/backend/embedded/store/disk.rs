@@ -18,7 +18,7 @@ use super::{
     changes,
     error::failed,
     free_pages::{Pages, Reclaimer},
-    index_damage, joining, rows, search_index,
+    index_damage, joining, name_index, rows, search_index,
 };
 use crate::{
     backend::{BackendError, ROOM_EVERY},
@@ -321,6 +321,7 @@ pub fn write_group(connection: &mut Connection, changes: &[Change], through: u64
     for change in changes {
         changes::write(&transaction, change)?;
     }
+    name_index::fill(&transaction)?;
     // The cursor never falls, so that a repeated record cannot move it back.
     let held = rows::cursor(&transaction)?;
     rows::set_cursor(&transaction, held.max(through))?;

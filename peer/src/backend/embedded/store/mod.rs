@@ -14,6 +14,7 @@ mod forum_size;
 mod free_pages;
 mod index_damage;
 mod joining;
+mod name_index;
 mod pages;
 mod passwords;
 mod readers;
@@ -42,7 +43,7 @@ use parking_lot::Mutex;
 use rusqlite::Connection;
 use tokio::sync::watch;
 
-use crate::backend::{BackendError, Joining};
+use crate::backend::{BackendError, ForumPage, Joining};
 use bulk_load::DeferredIndexes;
 use error::failed;
 use files::{DATABASE, WAL, WAL_INDEX};
@@ -53,8 +54,9 @@ pub use aside::{is_other_database, remove_set_aside, set_aside, was_any_set_asid
 pub use change::Change;
 pub use facts::{changes_of, read_facts};
 pub use joining::StagedFacts;
+pub use name_index::HolderQuery;
 pub use passwords::note_for;
-pub use rows::{FEW_MESSAGES, access_word};
+pub use rows::access_word;
 pub use salvage::{Rebuild, Salvage};
 pub use snapshot::{Scratch, Snapshot};
 pub use wholeness::{Wholeness, is_format_1, is_in_use, look_over};
@@ -82,10 +84,12 @@ impl Store {
         snapshot::sweep(dir).map_err(fatal)?;
         // SQLite gives the files it makes beside this one the same rights.
         files::open_private(&dir.join(DATABASE)).map_err(fatal)?;
-        let connection = writer::connect(&dir.join(DATABASE), mode)?;
+        let mut connection = writer::connect(&dir.join(DATABASE), mode)?;
         free_pages::convert_at_start(&connection);
         // A peer on a full disk must still start, and a forum without a note only counts as protected.
         let _ = passwords::note_unknown(&connection);
+        // If this fails, the first write tries again.
+        let _ = name_index::build(&mut connection);
         let cursor = rows::cursor(&connection).map_err(failed)?;
         let writer = Writer::start(connection, cursor, mode)?;
         let (readers, lock) = (Arc::new(Readers::new(dir.join(DATABASE))), Mutex::new(Some(lock)));
@@ -158,7 +162,22 @@ impl Store {
         self.read(|connection| rows::older(connection, (forum, before), limit, visit))
     }
 
-    /// The same without messages that the search index rules out for these normalised words.
+    /// The same, and returns a page with the forum's row and its subscriptions.
+    pub fn head_and_older(
+        &self,
+        forum: u32,
+        before: (u64, u32),
+        limit: usize,
+        visit: &mut dyn FnMut(v1::MessageStored) -> bool,
+    ) -> Result<ForumPage, BackendError> {
+        self.noticed(self.read_at_once(|connection| {
+            rows::older(connection, (forum, before), limit, visit)?;
+            let subscriptions = rows::subscriptions(connection, forum)?;
+            Ok(ForumPage { forum: rows::forum(connection, forum)?, subscriptions, ..ForumPage::default() })
+        }))
+    }
+
+    /// As [`Self::older`], without messages that the search index rules out for these normalised words.
     pub fn candidates(
         &self,
         place: (u32, (u64, u32)),
@@ -196,32 +215,12 @@ impl Store {
         self.read(|connection| rows::above(connection, (forum, after), limit, visit))
     }
 
-    /// Authors of a name in active messages older than `before`: name, author, first message.
-    pub fn names_before(
-        &self,
-        forum: u32,
-        before: (u64, u32),
-    ) -> Result<Vec<(String, Option<u32>, u32)>, BackendError> {
-        self.read(|connection| rows::names_before(connection, forum, before))
-    }
-
-    /// The first holders of names that look like this one, in a forum's active messages below a position.
-    pub fn holders_of(
-        &self,
-        place: (u32, (u64, u32)),
-        name: &str,
-    ) -> Result<Vec<v1::NameHolder>, BackendError> {
-        self.read_index(|connection| search_index::holders_of(connection, place, name))
-    }
-
-    /// Whether [`Self::holders_of`] is both quick and complete.
-    pub fn finds_all_names(&self) -> Result<bool, BackendError> {
-        self.read_index(search_index::finds_all_names)
-    }
-
-    /// Whether a forum has more than so many messages.
-    pub fn has_more_than(&self, forum: u32, count: u32) -> Result<bool, BackendError> {
-        self.read(|connection| rows::has_more_than(connection, forum, count))
+    /// Each author of each spelling of the wanted names, with their first message. `None`: they are too many.
+    pub fn holders(&self, query: &HolderQuery<'_>) -> Result<Option<Vec<v1::NameHolder>>, BackendError> {
+        let found = self.noticed(self.read_at_once(|connection| {
+            name_index::exists(connection)?.then(|| name_index::holders(connection, query)).transpose()
+        }));
+        found?.ok_or(error::NO_ROOM)
     }
 
     /// A user.
@@ -428,7 +427,7 @@ impl Store {
         }
     }
 
-    /// Reads in one transaction, so that the index cannot go between two statements.
+    /// Reads in one transaction, so that an index cannot go between two statements, and the files are locked only once.
     fn read_at_once<T>(
         &self,
         query: impl FnOnce(&Connection) -> rusqlite::Result<T>,

@@ -134,31 +134,6 @@ pub fn show(
     Ok(())
 }
 
-/// Grouping so many messages by name takes about a tenth of a second.
-pub const FEW_MESSAGES: u32 = 65_536;
-
-pub fn has_more_than(connection: &Connection, forum: u32, count: u32) -> rusqlite::Result<bool> {
-    connection
-        .prepare_cached("SELECT 1 FROM tbl_ssshout WHERE int_layer_id = ?1 LIMIT 1 OFFSET ?2")?
-        .exists([forum, count])
-}
-
-pub fn names_before(
-    connection: &Connection,
-    forum: u32,
-    before: (u64, u32),
-) -> rusqlite::Result<Vec<(String, Option<u32>, u32)>> {
-    let mut statement = connection.prepare_cached(
-        "SELECT var_username, int_author_id, MIN(int_ssshout_id) FROM tbl_ssshout WHERE int_layer_id = ?1 \
-         AND enm_active = 'true' AND (date_when_shouted, int_ssshout_id) < (?2, ?3) \
-         GROUP BY var_username, int_author_id",
-    )?;
-    let rows = statement.query_map(params![forum, signed(before.0), before.1], |row| {
-        Ok((row.get(0)?, row.get(1)?, row.get(2)?))
-    })?;
-    rows.collect()
-}
-
 pub fn user(connection: &Connection, id: u32) -> rusqlite::Result<Option<v1::UserStored>> {
     let sql = format!("SELECT {USER_COLUMNS} FROM tbl_user WHERE int_user_id = ?1");
     connection.prepare_cached(&sql)?.query_row([id], read_user).optional()

@@ -1,16 +1,15 @@
-//! Narrows a search for words or for an author's name down to the messages that may match, with SQLite's FTS5.
+//! Narrows a search for words down to the messages that may match, with SQLite's FTS5.
 //!
 //! Triggers queue each message that changes, and the writer indexes the queue between its transactions. Queued messages count as
 //! candidates, so an index that lags or is being built is slow, but misses no word. The triggers also fire under an earlier release.
 
 use std::collections::BTreeSet;
 
-use loop_atomjump::{NAME_HOLDERS_MAX, look_of_name, normalize};
+use loop_atomjump::normalize;
 use loop_proto::v1;
 use rusqlite::{Connection, TransactionBehavior, params};
-use sha2::{Digest, Sha256};
 
-use super::rows::{self, FEW_MESSAGES, MESSAGE_COLUMNS};
+use super::rows::{self, MESSAGE_COLUMNS};
 
 /// A smaller database gets no index: hubs search so many messages themselves.
 const MESSAGES_MIN: u32 = 4096;
@@ -21,21 +20,19 @@ const BATCH_MAX: u32 = 1024;
 const BATCH_BYTES_MAX: usize = 2 << 20;
 /// So many candidates are fetched by id and sorted. With more, it is cheaper to walk the forum in its order.
 const SORTED_MAX: u32 = 5000;
-/// A longer queue is not searched for a name: that would stall the peer for each new one.
-const QUEUE_SCANNED_MAX: u32 = 8192;
 /// Characters of a token. Shorter words are looked up as prefixes.
 const GRAM: usize = 3;
 /// Each prefix merges many lists of the index. Further short words are only checked in the candidates.
 const PREFIXES_MAX: usize = 2;
 
-/// The index stores neither texts nor positions. A release that changes [`normalize::for_search`] or [`look_of_name`] must build it anew.
+/// The index stores neither texts nor positions. A release that changes [`normalize::for_search`] must build it anew.
 const TABLES: &str = "
 CREATE VIRTUAL TABLE search_index USING fts5(tokens, content = '', contentless_delete = 1, detail = none, tokenize = 'ascii');
 CREATE TABLE search_queue (id INTEGER PRIMARY KEY) STRICT;
 CREATE TRIGGER search_insert AFTER INSERT ON tbl_ssshout BEGIN
     INSERT INTO search_queue VALUES (new.int_ssshout_id) ON CONFLICT DO NOTHING;
 END;
-CREATE TRIGGER search_update AFTER UPDATE OF var_shouted, var_username, int_layer_id ON tbl_ssshout BEGIN
+CREATE TRIGGER search_update AFTER UPDATE OF var_shouted, int_layer_id ON tbl_ssshout BEGIN
     INSERT INTO search_queue VALUES (new.int_ssshout_id) ON CONFLICT DO NOTHING;
 END;
 CREATE TRIGGER search_delete AFTER DELETE ON tbl_ssshout BEGIN
@@ -46,9 +43,7 @@ INSERT INTO search_queue SELECT int_ssshout_id FROM tbl_ssshout ORDER BY int_sss
 
 // Conditions on messages. The parameters are the query, the forum, a time and an id. A plus keeps SQLite from going by that column.
 const BY_ID: &str = "+int_layer_id = ?2 AND int_ssshout_id IN (SELECT id FROM search_queue UNION ALL SELECT rowid FROM search_index(?1))";
-const INDEXED: &str = "+int_layer_id = ?2 AND int_ssshout_id IN (SELECT rowid FROM search_index(?1))";
 const IN_ORDER: &str = "int_layer_id = ?2 AND (+int_ssshout_id IN search_queue OR +int_ssshout_id IN (SELECT rowid FROM search_index(?1)))";
-const ALL: &str = "int_layer_id = ?2";
 const BELOW: &str = "enm_active = 'true' AND (date_when_shouted, int_ssshout_id) < (?3, ?4)";
 
 pub fn exists(connection: &Connection) -> rusqlite::Result<bool> {
@@ -57,11 +52,6 @@ pub fn exists(connection: &Connection) -> rusqlite::Result<bool> {
 
 fn has_rows(connection: &Connection, table: &str, count: u32) -> rusqlite::Result<bool> {
     connection.prepare_cached(&format!("SELECT 1 FROM {table} LIMIT 1 OFFSET ?1"))?.exists([count - 1])
-}
-
-/// Whether [`holders_of`] is both quick and complete.
-pub fn finds_all_names(connection: &Connection) -> rusqlite::Result<bool> {
-    Ok(exists(connection)? && !has_rows(connection, "search_queue", QUEUE_SCANNED_MAX + 1)?)
 }
 
 /// Makes the index or adds one batch to it, in a transaction. Whether there was anything to do.
@@ -78,7 +68,7 @@ pub fn step(connection: &mut Connection) -> rusqlite::Result<bool> {
 
 fn index_batch(connection: &Connection) -> rusqlite::Result<()> {
     let mut statement = connection.prepare_cached(
-        "SELECT id, int_layer_id, var_shouted, var_username FROM search_queue LEFT JOIN tbl_ssshout ON int_ssshout_id = id \
+        "SELECT id, int_layer_id, var_shouted FROM search_queue LEFT JOIN tbl_ssshout ON int_ssshout_id = id \
          ORDER BY id LIMIT ?1",
     )?;
     let (mut queued, mut batch, mut bytes) = (statement.query([BATCH_MAX])?, Vec::new(), 0);
@@ -86,7 +76,7 @@ fn index_batch(connection: &Connection) -> rusqlite::Result<()> {
         && let Some(row) = queued.next()?
     {
         let tokens = match row.get(1)? {
-            Some(forum) => Some(entry(forum, row.get_ref(3)?.as_str()?, row.get_ref(2)?.as_str()?)),
+            Some(forum) => Some(tokens_of(forum, row.get_ref(2)?.as_str()?)),
             None => None,
         };
         bytes += tokens.as_ref().map_or(0, String::len);
@@ -135,39 +125,6 @@ pub fn candidates(
     rows::show(statement.query(params![query, forum, rows::signed(before.0), before.1, limit])?, visit)
 }
 
-/// The first authors of names that look like this one, in a forum's active messages below a position. While the index is being
-/// built, it misses those in a large forum's queued messages.
-pub fn holders_of(
-    connection: &Connection,
-    (forum, before): (u32, (u64, u32)),
-    name: &str,
-) -> rusqlite::Result<Vec<v1::NameHolder>> {
-    let look = look_of_name(name);
-    let query = name_token(forum, &look);
-    let filter = if finds_all_names(connection)? {
-        BY_ID
-    } else if exists(connection)? && rows::has_more_than(connection, forum, FEW_MESSAGES)? {
-        INDEXED
-    } else {
-        ALL
-    };
-    let mut statement = connection.prepare_cached(&format!(
-        "SELECT var_username, int_author_id, MIN(int_ssshout_id) AS first FROM tbl_ssshout WHERE {filter} AND {BELOW} \
-         GROUP BY var_username, int_author_id ORDER BY first"
-    ))?;
-    let mut found = statement.query(params![query, forum, rows::signed(before.0), before.1])?;
-    let mut holders: Vec<v1::NameHolder> = Vec::new();
-    while holders.len() < NAME_HOLDERS_MAX
-        && let Some(row) = found.next()?
-    {
-        let (name, author_id): (String, _) = (row.get(0)?, row.get::<_, Option<u32>>(1)?.unwrap_or(0));
-        if look_of_name(&name) == look && holders.iter().all(|holder| holder.author_id != author_id) {
-            holders.push(v1::NameHolder { first_message: row.get(2)?, author_id, name });
-        }
-    }
-    Ok(holders)
-}
-
 /// The condition that suits the number of candidates.
 fn filter(connection: &Connection, query: &str) -> rusqlite::Result<String> {
     let nth = format!(
@@ -177,17 +134,6 @@ fn filter(connection: &Connection, query: &str) -> rusqlite::Result<String> {
     Ok(format!("{} AND {BELOW}", if are_many { IN_ORDER } else { BY_ID }))
 }
 
-/// The tokens of a message, separated by blanks.
-pub fn entry(forum: u32, name: &str, text: &str) -> String {
-    name_token(forum, &look_of_name(name)) + &tokens_of(forum, text)
-}
-
-/// A hash, because a name may have any characters. Names with the same one are told apart in the candidates.
-fn name_token(forum: u32, look: &str) -> String {
-    let [a, b, c, d, ..]: [u8; 32] = Sha256::digest(look).into();
-    format!("{forum}n{:x}", u32::from_be_bytes([a, b, c, d]))
-}
-
 /// The characters of a word as the tokenizer keeps them together. Punctuation moves to a private range, where a clash only adds candidates.
 fn letters(word: &str) -> Vec<char> {
     let is_separator = |c: &char| c.is_ascii() && !c.is_ascii_alphanumeric();
@@ -195,8 +141,8 @@ fn letters(word: &str) -> Vec<char> {
     word.chars().map(moved).collect()
 }
 
-/// One token for each place in a word. They begin with the forum, so that a search reads nothing of other forums.
-fn tokens_of(forum: u32, text: &str) -> String {
+/// One token for each place in a word, each behind a blank. They begin with the forum, so that a search reads nothing of other forums.
+pub fn tokens_of(forum: u32, text: &str) -> String {
     let (mut tokens, prefix) = (String::new(), format!(" {forum}x"));
     for word in normalize::for_search(text).split_whitespace().map(letters) {
         for start in 0..word.len() {
@@ -228,7 +174,6 @@ mod tests {
         super::{Change, Store, WriteMode, files::DATABASE, index_damage, writer},
         *,
     };
-    use crate::backend::embedded::names::all_if_few;
 
     /// A message's id, and its new text; `None` deletes it.
     type Edit = (u32, Option<String>);
@@ -332,78 +277,6 @@ mod tests {
         let connection = connect(dir.path());
         assert_eq!((steps, found(&connection, "hub", true)), (7, (vec![9000, 1], 2)));
         assert_eq!(found(&connection, "ea", true), (found(&connection, "ea", false).0, 6024));
-    }
-
-    #[test]
-    fn the_holders_of_a_name_are_the_same_without_the_index_from_its_queue_and_from_it() {
-        let by = |id, forum_id, name: &str, author, active| {
-            let (author_name, author_id) = (name.to_owned(), Some(author));
-            Change::Message(v1::MessageStored {
-                id,
-                forum_id,
-                author_name,
-                author_id,
-                active,
-                ..Default::default()
-            })
-        };
-        let mut rows =
-            vec![by(1, 17, "Ann", 1, true), by(2, FORUM, "Ann", 2, false), by(3, FORUM, "Anne", 3, true)];
-        rows.extend([
-            by(4, FORUM, "Аnn", 4, true),
-            by(5, FORUM, "ANN", 4, true),
-            by(6, FORUM, "Ann", 2, true),
-        ]);
-        rows.extend((7..30).map(|id| by(id, FORUM, "ann", id, true)));
-        let dir = tempfile::tempdir().unwrap();
-        let mut connection = connect(dir.path());
-        write(&mut connection, &[rows, filler(MESSAGES_MIN)].concat());
-        for _ in 0..3 {
-            let below = |id| {
-                let holders = holders_of(&connection, (FORUM, (0, id)), "Ann").unwrap();
-                Vec::from_iter(holders.iter().map(|holder| (holder.first_message, holder.author_id)))
-            };
-            assert_eq!((below(8), below(100).len()), (vec![(4, 4), (6, 2), (7, 7)], NAME_HOLDERS_MAX));
-            assert!(step(&mut connection).unwrap());
-        }
-    }
-
-    /// Messages 1 and 70,000 have these names, and there are so many between them.
-    fn early_and_late(between: u32) -> (tempfile::TempDir, Connection) {
-        let by = |id, name: &str| {
-            let (author_name, author_id) = (name.to_owned(), Some(id));
-            let row = v1::MessageStored { id, author_name, author_id, active: true, ..Default::default() };
-            Change::Message(v1::MessageStored { forum_id: FORUM, ..row })
-        };
-        let dir = tempfile::tempdir().unwrap();
-        let mut connection = connect(dir.path());
-        write(&mut connection, &[filler(between), vec![by(1, "Early"), by(70_000, "Late")]].concat());
-        (dir, connection)
-    }
-
-    /// Looking a name up in a queue of millions takes so long that the hub gives the peer up.
-    #[test]
-    fn a_long_queue_is_searched_for_a_name_only_in_a_small_forum() {
-        for (between, if_queued) in [(FEW_MESSAGES, 0), (2 * QUEUE_SCANNED_MAX, 1)] {
-            let (_dir, mut connection) = early_and_late(between);
-            for early in [if_queued, 1] {
-                assert!(step(&mut connection).unwrap() && !finds_all_names(&connection).unwrap());
-                let holders = |name| holders_of(&connection, (FORUM, END), name).unwrap().len();
-                assert_eq!(["Early", "Late"].map(holders), [early, if_queued], "{between}");
-            }
-        }
-    }
-
-    #[test]
-    fn a_crowded_hub_asks_for_the_names_of_a_middling_forum_singly_once_all_are_found() {
-        let (dir, mut connection) = early_and_late(QUEUE_SCANNED_MAX);
-        let store = Store::open(dir.path(), WriteMode::WhenTold).unwrap();
-        let lists = |is_crowded| all_if_few(&store, FORUM, END, is_crowded).unwrap().is_some();
-        // Without the index, with too long a queue, and with a shorter one.
-        for if_crowded in [true, true, false] {
-            assert_eq!([lists(false), lists(true)], [true, if_crowded]);
-            assert!(step(&mut connection).unwrap());
-        }
     }
 
     #[test]
