@@ -31,20 +31,27 @@ function* insert(table, count, row) {
 }
 
 /**
- * A dump of AtomJump's database. Each user has written ten messages, and the first message is about rhubarb.
- * @param {number} messages
+ * Each user writes ten messages.
+ * @param {number} number
  */
-function* dump(messages) {
-  const forums = ['big', ...Array.from({ length: SMALL_FORUMS }, (_, at) => forumOf(2 * at + 1))];
+const userOf = (number) => Math.floor(number / 1000) * 100 + (number % 100);
+
+/**
+ * A dump of AtomJump's database. The first message is about rhubarb.
+ * @param {number} messages
+ * @param {(number: number) => string} placeOf The forum of a message.
+ */
+function* dump(messages, placeOf) {
+  const forums = [...new Set(Array.from({ length: messages }, (_, number) => placeOf(number)))];
   const ids = new Map(forums.map((forum, at) => [forum, FIRST_ID + at]));
   yield* insert('tbl_layer (int_layer_id, passcode)', forums.length, (at) => [FIRST_ID + at, createHash('md5').update(forums[at]).digest('hex')]);
   yield* insert('tbl_user (int_user_id, var_last_ip)', messages / 10, (user) => [FIRST_ID + user, '192.0.2.1']);
   const columns = 'int_ssshout_id, int_layer_id, int_author_id, var_username, var_shouted, var_shouted_processed, date_when_shouted';
   yield* insert(`tbl_ssshout (${columns})`, messages, (number) => {
-    const user = Math.floor(number / 1000) * 100 + (number % 100);
+    const user = userOf(number);
     const text = `Visitor${user}: ${number ? textOf(number) : 'rhubarb'}`;
     const time = new Date(Date.UTC(2020, 0) + 10_000 * number).toISOString().slice(0, 19).replace('T', ' ');
-    return [FIRST_ID + number, Number(ids.get(forumOf(user))), FIRST_ID + user, `Visitor${user}`, text, text, time];
+    return [FIRST_ID + number, Number(ids.get(placeOf(number))), FIRST_ID + user, `Visitor${user}`, text, text, time];
   });
   yield '-- Dump completed on 2026-01-01 00:00:00\n';
 }
@@ -53,11 +60,12 @@ function* dump(messages) {
  * @param {string} programs
  * @param {string} folder
  * @param {number} messages A multiple of 1,000.
+ * @param {(number: number) => string} placeOf The forum of a message.
  * @returns {Promise<string>} The file for `hubctl import`.
  */
-export async function writeImport(programs, folder, messages) {
+export async function writeImport(programs, folder, messages, placeOf = (number) => forumOf(userOf(number))) {
   const [sql, data, file] = ['old.sql', 'old', 'old.loop'].map((name) => join(folder, name));
-  await pipeline(dump(messages), createWriteStream(sql));
+  await pipeline(dump(messages, placeOf), createWriteStream(sql));
   for (const words of [['import', sql], ['export', '--for-hubs', file]]) {
     await promisify(execFile)(join(programs, 'loop-peer'), [...words, '--data-dir', data]);
   }

@@ -57,6 +57,7 @@ export async function startHub(data, ...more) {
   }
   return {
     port,
+    pid: child.pid,
     flags: all,
     /** @param {string} path */
     async get(path) {
@@ -96,21 +97,23 @@ function nthPost(number) {
 }
 
 /**
- * Posts the messages of these numbers. It speaks HTTP itself, because Node's client would take half a processor.
+ * Sends requests over 32 connections, each when the last one is answered. It speaks HTTP itself, because Node's client would take half a
+ * processor.
  * @param {number} port
- * @param {number} first
- * @param {number} end
+ * @param {() => string | undefined} next The next request; none ends a connection.
  */
-export async function postAll(port, first, end) {
-  let next = first;
+export async function sendAll(port, next) {
   const write = () => new Promise((resolve, reject) => {
-    const socket = connect(port, '127.0.0.1').on('error', reject).on('close', resolve);
-    const send = () => (next < end ? socket.write(`GET ${nthPost(next++)} HTTP/1.1\r\nhost: localhost\r\n\r\n`) : socket.end());
+    const socket = connect(port, '127.0.0.1').on('error', reject).on('close', () => reject(new Error('the hub has closed a connection')));
+    const send = () => {
+      const request = next();
+      return request ? socket.write(request) : resolve(socket.end());
+    };
     let missing = 0;
     socket.on('connect', send).on('data', (/** @type {Buffer} */ bytes) => {
       if (!missing) {
         const head = bytes.toString('latin1', 0, bytes.indexOf('\r\n\r\n') + 4);
-        assert.match(head, /^HTTP\/1.1 200/);
+        assert.match(head, /^HTTP\/1.1 20[01]/);
         missing = head.length + Number(/content-length: (\d+)/i.exec(head)?.[1]);
       }
       missing -= bytes.length;
@@ -120,5 +123,15 @@ export async function postAll(port, first, end) {
     });
   });
   await Promise.all(Array.from({ length: WRITERS }, write));
-  assert.equal(next, end, 'the hub has closed the connections');
+}
+
+/**
+ * Posts the messages of these numbers.
+ * @param {number} port
+ * @param {number} first
+ * @param {number} end
+ */
+export function postAll(port, first, end) {
+  let next = first;
+  return sendAll(port, () => (next < end ? `GET ${nthPost(next++)} HTTP/1.1\r\nhost: localhost\r\n\r\n` : undefined));
 }

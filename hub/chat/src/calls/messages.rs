@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     access::{Grant, Original},
-    describe::Describer,
+    describe::{Describer, people_of},
     screening,
     windows::{HubView, LOADED_MESSAGES, Missing},
 };
@@ -200,30 +200,80 @@ impl Calls {
             let cursor = EventCursor::new(record, forum, self.log.group_id()).to_string();
             let Some(forum) = forum else { return Ok(v1::MessagePage { cursor, ..Default::default() }) };
             self.reads_in(&mut asked, Some(forum));
-            // One more than the page has tells whether the list goes on.
-            let mut rows = self.rows(&call, &asked, forum, (span, limit + 1), deadline).await?;
-            let goes_on = rows.len() > limit;
-            let (has_older, has_newer) = match span {
-                Span::Newest => (goes_on, false),
-                Span::Before(_) => (goes_on, true),
-                Span::After(anchor) => (anchor != Anchor::Place(0, 0), goes_on),
+            let cached = match span {
+                Span::Newest => self.newest_page(&call, &asked, forum, limit, deadline).await?,
+                _ => None,
             };
-            if goes_on {
-                rows.remove(if matches!(span, Span::After(_)) { 0 } else { limit });
-            }
-            let anchor = |row: &v1::MessageStored| Anchor::Place(row.shouted_at_s, row.id).to_string();
-            let (older, newer) = (
-                rows.last().filter(|_| has_older).map(anchor),
-                rows.first().filter(|_| has_newer).map(anchor),
-            );
-            Ok(v1::MessagePage {
-                messages: self.describe(&call, &rows, deadline).await?,
-                older,
-                newer,
-                cursor,
-                incomplete: self.windows.lacks_rows(forum).then_some(true),
-            })
+            let page = match cached {
+                Some(page) => page,
+                None => Box::pin(self.any_page(&call, &asked, forum, (span, limit), deadline)).await?,
+            };
+            Ok(v1::MessagePage { cursor, incomplete: self.windows.lacks_rows(forum).then_some(true), ..page })
         })
+    }
+
+    /// The usual page, made straight from the window's rows. `None`: it needs older rows, or the people whom its texts can mention.
+    async fn newest_page(
+        &self,
+        call: &ClientCall,
+        asked: &Call,
+        forum: ForumId,
+        limit: usize,
+        deadline: Instant,
+    ) -> Result<Option<v1::MessagePage>, MessageError> {
+        let look = |session: Session<'_>, view: &HubView<'_>| {
+            let Some((viewer, window)) = viewer(asked, session, view).zip(view.window) else {
+                return Ok(None);
+            };
+            let mut rows = Vec::with_capacity(limit + 1);
+            let is_shown =
+                |row: &&v1::MessageStored| row.status() != v1::MessageStatus::Typing && viewer.sees(row);
+            rows.extend(window.active_before(None).filter(is_shown).take(limit + 1));
+            if rows.len() <= limit && window.below().is_some()
+                || rows.iter().any(|row| row.text.contains('@'))
+            {
+                return Ok(None);
+            }
+            Ok(Some(self.page_of(call, &rows, (Span::Newest, limit), &People::default())))
+        };
+        let entered = self.enter(&call.request.session_id, call.from, Some(forum), limit + 1, deadline, look);
+        Ok(entered.await?.ok_or(ForumError::ShutOut)?.found)
+    }
+
+    async fn any_page(
+        &self,
+        call: &ClientCall,
+        asked: &Call,
+        forum: ForumId,
+        (span, limit): (Span, usize),
+        deadline: Instant,
+    ) -> Result<v1::MessagePage, MessageError> {
+        let rows = self.rows(call, asked, forum, (span, limit + 1), deadline).await?;
+        let people = self.people_for(call, &rows, deadline).await?;
+        Ok(self.page_of(call, &Vec::from_iter(&rows), (span, limit), &people))
+    }
+
+    /// `rows` are the newest first. One more than `limit` tells that the list goes on.
+    fn page_of(
+        &self,
+        call: &ClientCall,
+        rows: &[&v1::MessageStored],
+        (span, limit): (Span, usize),
+        people: &People,
+    ) -> v1::MessagePage {
+        let goes_on = rows.len() > limit;
+        let (rows, has_older, has_newer) = match span {
+            Span::Newest => (&rows[..rows.len().min(limit)], goes_on, false),
+            Span::Before(_) => (&rows[..rows.len().min(limit)], goes_on, true),
+            Span::After(anchor) => (&rows[usize::from(goes_on)..], anchor != Anchor::Place(0, 0), goes_on),
+        };
+        let anchor = |row: &&v1::MessageStored| Anchor::Place(row.shouted_at_s, row.id).to_string();
+        v1::MessagePage {
+            messages: self.describe_among(call, rows.iter().copied(), people),
+            older: rows.last().filter(|_| has_older).map(anchor),
+            newer: rows.first().filter(|_| has_newer).map(anchor),
+            ..Default::default()
+        }
     }
 
     /// The newest first.
@@ -270,20 +320,38 @@ impl Calls {
         rows: &[v1::MessageStored],
         deadline: Instant,
     ) -> Result<Vec<v1::ChatMessage>, CallError> {
-        let mut people = People::default();
-        if rows.iter().any(|row| row.text.contains('@')) {
-            let learn = |view: &HubView<'_>| {
-                let mut people = People::default();
-                people
-                    .learn(view.window.into_iter().flat_map(|window| window.active_before(None)).chain(rows));
-                Ok(people)
-            };
-            people = self.windows.read(self.forum_of(call), deadline, learn).await?;
+        let people = self.people_for(call, rows, deadline).await?;
+        Ok(self.describe_among(call, rows, &people))
+    }
+
+    fn describe_among<'a>(
+        &self,
+        call: &ClientCall,
+        rows: impl IntoIterator<Item = &'a v1::MessageStored>,
+        people: &People,
+    ) -> Vec<v1::ChatMessage> {
+        self.log.read(|state| {
+            let describer = Describer::new(state, call.forum, people);
+            rows.into_iter().map(|row| describer.message(row)).collect()
+        })
+    }
+
+    /// The people whom these rows can mention.
+    async fn people_for(
+        &self,
+        call: &ClientCall,
+        rows: &[v1::MessageStored],
+        deadline: Instant,
+    ) -> Result<People, CallError> {
+        if !rows.iter().any(|row| row.text.contains('@')) {
+            return Ok(People::default());
         }
-        Ok(self.log.read(|state| {
-            let describer = Describer::new(state, call.forum, &people);
-            rows.iter().map(|row| describer.message(row)).collect()
-        }))
+        let learn = |view: &HubView<'_>| {
+            let mut people = people_of(view.window);
+            people.learn(rows);
+            Ok(people)
+        };
+        self.windows.read(self.forum_of(call), deadline, learn).await
     }
 
     /// Counts the public messages of each call's forum.

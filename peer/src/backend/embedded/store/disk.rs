@@ -37,6 +37,10 @@ const PAUSES_MAX: u32 = 5;
 const LITTLE_RECORDS: u64 = 256;
 /// Rows of one transaction, about: enough to make the fsync's share small.
 const TRANSACTION_CHANGES: usize = 4096;
+/// Records with more rows than these, on average, are those of an import or a restore.
+const BULK_ROWS: u64 = 16;
+/// Somebody waits for such rows, and nobody for their search index. So it rests for this many pauses after each such transaction.
+const BULK_PAUSES: u32 = 25;
 
 /// Something else to do with the connection, between two transactions, with everything queued before it on disk.
 pub type Job = Box<dyn FnOnce(&mut Connection) -> Result<(), BackendError> + Send>;
@@ -106,6 +110,8 @@ pub struct Disk {
     pub owes_discards: bool,
     /// Indexing has failed, and begun anew. If it fails again before it is done, the index was not the cause.
     pub rebuilds_index: bool,
+    /// Pauses until indexing goes on.
+    pub index_rests: u32,
     pub reclaimer: Reclaimer,
     pub shared: Arc<Shared>,
     pub moved: watch::Sender<u64>,
@@ -121,7 +127,8 @@ impl Disk {
                 Err(TryRecvError::Empty) => self.discard_some(),
                 Err(TryRecvError::Disconnected) => false,
             };
-            has_chores = goes_on && (self.index_some() | self.reclaim_some());
+            self.index_rests = self.index_rests.saturating_sub(1);
+            has_chores = goes_on && ((self.index_rests > 0 || self.index_some()) | self.reclaim_some());
             if !goes_on || !self.pause(has_chores) {
                 break;
             }
@@ -231,6 +238,10 @@ impl Disk {
             }
             Message::Batch { changes, through } => {
                 let (changes, through) = self.group(changes, through);
+                let records = through.saturating_sub(self.shared.progress.lock().durable).max(1);
+                if changes.len() as u64 / records > BULK_ROWS {
+                    self.index_rests = BULK_PAUSES;
+                }
                 self.has_discards |= changes.iter().any(Change::leaves_rows);
                 let written = write_group(&mut self.connection, &changes, through).map_err(failed);
                 match &written {

@@ -94,6 +94,7 @@ impl Writer {
             has_discards,
             owes_discards: false,
             rebuilds_index: false,
+            index_rests: 0,
             reclaimer: Reclaimer::default(),
             shared: Arc::clone(&shared),
             moved,
