@@ -225,6 +225,8 @@ bench: ## Compare the speed with the newest release, nginx, Nchan, etcd, NATS, N
 	node benches/node/sites.mjs $(TARGET)/release; \
 	node benches/node/age.mjs $(TARGET)/release 100000,1000000 --memory-mib=256; \
 	node benches/node/archive.mjs $(TARGET)/release 1000000 --memory-mib=256; \
+	node benches/node/uncached.mjs $(TARGET)/release 20000 --window-mib=16; \
+	node benches/node/volunteers.mjs $(TARGET)/release; \
 	node benches/node/crowd.mjs $(TARGET)/release --rounds $(ROUNDS); \
 	node benches/node/crowd.mjs $(TARGET)/release --watchers 12000 --rate 40 --rounds 1; \
 	$(TARGET)/release/load wan; \

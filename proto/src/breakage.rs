@@ -182,6 +182,8 @@ breakages! {
     IdsReusedAfterLoss = "ids-reused-after-loss",
     /// A peer deletes an evicted file although another image with the same bytes counts on it.
     SharedFileReleased = "shared-file-released",
+    /// A peer that is short of space gives up a copy although too few others stay.
+    EvictedTooEarly = "evicted-too-early",
 }
 
 impl Breakage {

@@ -1,5 +1,19 @@
 //! When a machine is short of disk space: hubs take no new messages then, peers no new forums. One rule for both; pure.
 
+/// The room above a [`level`] is a share of the limit, or of this if the limit is larger.
+const SCALE_MAX: u64 = 10 << 30;
+
+/// Bytes of a peer's disk limit that count as so many percent. Watermarks and refusals share this scale, so they keep their order
+/// at every limit.
+pub fn level(limit: u64, percent: u64) -> u64 {
+    limit - limit.min(SCALE_MAX) * 100_u64.saturating_sub(percent) / 100
+}
+
+/// Up to here a peer takes images and the archive. The rest of its limit is for messages and published files.
+pub fn images_level(limit: u64) -> u64 {
+    level(limit, 95)
+}
+
 /// Whether a disk with so many `free` bytes is short of space, of which `kept_free` are to stay free; 0: it never is. Once it is, it
 /// stays so until there are [`enough`], so that nobody goes to and fro.
 pub const fn is_short(free: u64, kept_free: u64, was_short: bool) -> bool {

@@ -21,8 +21,20 @@ const ENDING: &str = ".jpg";
 const LARGE: &str = "_HI";
 /// What stands for a picture's address where that is nobody's business.
 pub const UNNAMED_PATH: &str = "/images/im/new.jpg";
-/// The same for an image of a backup that was public, so that any peer may get it.
+/// The same for an image that any peer may get.
 pub const UNNAMED_PUBLIC_PATH: &str = "/images/im/public.jpg";
+/// What the names of restored images begin with that were public in a forum.
+const PUBLIC_IN: &str = "public-in-";
+
+/// The path under which a restore uploads an image that was public in this forum. The hub knows whether the forum is confined now.
+pub fn public_path_in(forum_id: u32) -> String {
+    format!("{FOLDER}{PUBLIC_IN}{forum_id}{ENDING}")
+}
+
+/// The forum of a [`public_path_in`].
+pub fn forum_of_public_path(path: &str) -> Option<u32> {
+    path.strip_prefix(FOLDER)?.strip_prefix(PUBLIC_IN)?.strip_suffix(ENDING)?.parse().ok()
+}
 
 /// One picture. Whoever knows its name may see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

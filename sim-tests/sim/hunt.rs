@@ -96,6 +96,7 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
         Breakage::ArchiveSkipsEntries | Breakage::ArchiveDeletedEarly | Breakage::ArchiveReusesStale => LOSS,
         Breakage::IdsReusedAfterLoss => LOSS,
         Breakage::SharedFileReleased => ("disk-limits", &["no limit costs an image"]),
+        Breakage::EvictedTooEarly => ("disk-limits", TAKEN),
         Breakage::JumpBelieved => ("wrong-clocks", &["nothing expires early"]),
         Breakage::SeedUnchecked => ("rot", &["a bad copy never spreads"]),
         Breakage::DamageLeft => ("rot", &["a bad copy is replaced while a good one is reachable"]),

@@ -6,7 +6,11 @@ use std::sync::Arc;
 
 use loop_hub_consensus::group::Freshness;
 use loop_hub_fleet::hooks::CommitListener;
-use loop_hub_fleet::mesh::{news::Batch, presence::Presence, traffic::Traffic};
+use loop_hub_fleet::mesh::{
+    news::{Batch, can_wait},
+    presence::Presence,
+    traffic::Traffic,
+};
 use loop_proto::ids::{ForumId, ForumKey, PeerId};
 use loop_raft_store::{
     adapter::{ApplySink, StateReader},
@@ -178,7 +182,10 @@ impl ApplySink for OnApplied {
                 _ => {}
             }
         }
-        self.presence.note(&self.reader.read(|state| Batch::of(events, state)));
+        match self.reader.read(|state| (Batch::of(events, state), can_wait(events, state))) {
+            (batch, true) => self.presence.note_without_hurry(&batch),
+            (batch, false) => self.presence.note(&batch),
+        }
         // Thousands may watch. Whoever is woken first runs first: an author who waits for an answer, and the peers that make the next one.
         self.tell_watchers(shown);
         self.tell_of_sites();

@@ -12,7 +12,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use loop_admin::{Admin, AdminError};
 use loop_proto::{
     content::{ContentHash, FILES_PER_COMMAND_MAX},
-    uploads::{UNNAMED_PATH, UNNAMED_PUBLIC_PATH, UploadName, Variant},
+    uploads::{UNNAMED_PATH, UploadName, Variant, public_path_in},
     v1::{self, import_part::Kind as Part},
 };
 use prost::Message;
@@ -26,7 +26,7 @@ use super::{
 
 /// Uploads at once; a hub takes four.
 const AT_ONCE: usize = 3;
-/// The feature level from which on hubs know [`UNNAMED_PUBLIC_PATH`].
+/// The feature level from which on hubs know [`public_path_in`].
 const PUBLIC_FROM_LEVEL: u32 = 26;
 
 /// The files of a backup.
@@ -93,8 +93,10 @@ impl<'a> FileRestore<'a> {
         key: &str,
         state: &Bytes,
     ) -> Result<(), AdminError> {
+        let forum_id = v1::ImportState::decode(state.clone()).map_or(0, |state| state.forum_id);
         for some in images.chunks(FILES_PER_COMMAND_MAX) {
-            let uploads = stream::iter(some).map(|(entry, image)| self.image(admin, entry, image, key));
+            let uploads =
+                stream::iter(some).map(|(entry, image)| self.image(admin, entry, image, key, forum_id));
             let uploads = uploads.buffered(AT_ONCE).try_collect().await?;
             let part = v1::ImportPart { kind: Some(Part::Images(v1::RestoreUploads { uploads })) };
             hand_over(admin, part.encode_to_vec().into(), state.clone(), true).await?;
@@ -171,11 +173,14 @@ impl<'a> FileRestore<'a> {
         entry: &Entry,
         image: &Image,
         key: &str,
+        forum_id: u32,
     ) -> Result<v1::Upload, AdminError> {
-        // One that the group knows may have been confined since.
-        let is_public = image.public && self.takes_public && !self.known.contains_key(&entry.path);
-        let path = if is_public { UNNAMED_PUBLIC_PATH } else { UNNAMED_PATH };
         let named = image.forums.get(key);
+        // The hub checks one forum. Where others show the image too, or the group knows it, they may have been confined since.
+        let is_of_one_forum =
+            named.is_some() && image.forums.len() == 1 && !self.known.contains_key(&entry.path);
+        let is_public = image.public && self.takes_public && is_of_one_forum;
+        let path = &if is_public { public_path_in(forum_id) } else { UNNAMED_PATH.to_owned() };
         let message = |id: &u32| v1::NamingMessage { message_id: *id, forum_id: 0 };
         Ok(v1::Upload {
             name: UploadName::of_path(&entry.path).map(|(name, _)| name.to_wire()),

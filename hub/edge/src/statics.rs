@@ -128,7 +128,14 @@ impl Statics {
                 },
             },
         };
-        served.unwrap_or_else(|error| answer::unserved_without_text(&error))
+        served.unwrap_or_else(|error| {
+            let mut answer = answer::unserved_without_text(&error);
+            // The chat page tells this from an overloaded hub.
+            if error == CallError::NoPeer {
+                answer.headers_mut().insert("loop-reason", HeaderValue::from_static("offline"));
+            }
+            answer
+        })
     }
 
     /// What a published file hashes to by SHA-224. Only its bytes tell that, and each time all of them are looked at: so whoever asks pays

@@ -186,8 +186,8 @@ pub struct Options {
     /// Maximum number of reads a minute of one forum [default: 0]
     #[arg(long, env = "LOOP_HUB_FORUM_READS_PER_MIN", help_heading = LIMITS)]
     pub forum_reads_per_min: Option<u32>,
-    /// Run a peer inside this hub. Each forum and image gets one of its copies on such an anchor, so that it is
-    /// there while all volunteers are away [default: with --standalone]
+    /// Run a peer inside this hub. While such an anchor has room, each forum and image gets one of its copies there, and is
+    /// served while all volunteers are away [default: with --standalone]
     #[arg(long, env = "LOOP_HUB_ANCHOR", num_args = 0..=1, default_missing_value = "true", help_heading = PEERS)]
     pub anchor: Option<bool>,
     /// Disk space for the anchor, MiB. What does not fit moves to volunteers [default: all but
@@ -200,7 +200,7 @@ pub struct Options {
     /// Number of peers that may keep a busy forum, from --replicas to 4 [default: 4]
     #[arg(long, env = "LOOP_HUB_REPLICAS_MAX", help_heading = PEERS)]
     pub replicas_max: Option<u32>,
-    /// Place and move forums automatically. With `--balance false`, the operator does it [default: true]
+    /// Place and move forums automatically. With `--balance false`, the operator does it, except to keep a confinement or a disk limit [default: true]
     #[arg(long, env = "LOOP_HUB_BALANCE", num_args = 0..=1, default_missing_value = "true", help_heading = PEERS)]
     pub balance: Option<bool>,
     /// Seconds a peer may be away before its forums are copied to other peers. For a peer that usually

@@ -14,6 +14,7 @@ use std::{
 
 use loop_proto::{
     content::{ContentHash, FILE_BYTES_MAX},
+    disk_space::images_level,
     uploads::is_picture,
 };
 use parking_lot::Mutex;
@@ -29,8 +30,6 @@ const PARTS_MAX: usize = 64;
 const PARTS_WHEN_FULL: usize = 4;
 /// One part in as many of the room is for what operators publish: whoever shares pictures cannot use it up.
 const RESERVED: u64 = 4;
-/// The same where files may use the peer's whole limit. Hubs move images away before they reach the rest.
-const RESERVED_OF_LIMIT: u64 = 8;
 /// File systems give out space in blocks of this size.
 const BLOCK_BYTES: u64 = 4096;
 /// A file that nobody counts on stays so long: it may just have been stored or asked for, and be published in a moment.
@@ -57,7 +56,7 @@ pub enum NotKept {
 pub struct ContentStore {
     dir: PathBuf,
     bytes_max: u64,
-    reserved: u64,
+    image_bytes_max: u64,
     inside: Mutex<Inside>,
     /// What [`Inside`] adds up to, for those who may not wait for the disk.
     bytes: AtomicU64,
@@ -117,13 +116,14 @@ impl ContentStore {
         }
         let (bytes, padding) = (AtomicU64::new(inside.bytes()), AtomicU64::new(0));
         padding.store(inside.whole.values().copied().map(padding_of).sum(), Ordering::Relaxed);
-        Ok(Self { dir, bytes_max, reserved: RESERVED, inside: Mutex::new(inside), bytes, padding })
+        let image_bytes_max = bytes_max - bytes_max.div_ceil(RESERVED);
+        Ok(Self { dir, bytes_max, image_bytes_max, inside: Mutex::new(inside), bytes, padding })
     }
 
-    /// The same in a peer with this disk limit; 0: none.
+    /// The same in a peer with this disk limit; 0: none. Where files may use all of it, images end where hubs expect it.
     pub fn within(self, limit: u64) -> Self {
         if (1..=self.bytes_max).contains(&limit) {
-            Self { reserved: RESERVED_OF_LIMIT, ..self }
+            Self { image_bytes_max: images_level(limit), ..self }
         } else {
             self
         }
@@ -163,11 +163,7 @@ impl ContentStore {
 
     /// Bytes of shared images that still fit.
     pub fn image_room(&self) -> u64 {
-        self.image_bytes_max().saturating_sub(self.bytes())
-    }
-
-    fn image_bytes_max(&self) -> u64 {
-        self.bytes_max - self.bytes_max.div_ceil(self.reserved)
+        self.image_bytes_max.saturating_sub(self.bytes())
     }
 
     /// The file, if it is there and its bytes are still those of the hash. A damaged one goes.
@@ -204,7 +200,7 @@ impl ContentStore {
         if offset > 0 && inside.whole.contains_key(&hash) && !inside.parts.contains(&(hash, size)) {
             return Ok(true);
         }
-        let bytes_max = if is_picture(path) { self.image_bytes_max() } else { self.bytes_max };
+        let bytes_max = if is_picture(path) { self.image_bytes_max } else { self.bytes_max };
         if offset == 0
             && !(size <= bytes_max && inside.parts.contains(&(hash, size)) && self.part(hash).exists())
         {

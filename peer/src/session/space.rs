@@ -11,6 +11,7 @@ use std::{
 };
 
 use loop_net::disk;
+use loop_proto::disk_space::images_level;
 use tokio::time::{Instant, sleep};
 
 use super::content::Content;
@@ -21,8 +22,6 @@ use crate::{
     limits::Limits,
 };
 
-/// One part in so many of the limit is closed to images and the archive, so that they never stop messages.
-const FOR_MESSAGES: u64 = 20;
 /// The database's log may keep one part in so many of the limit, and so may its free pages.
 const SLACK: u64 = 40;
 /// The backend, the content store and the archive count their own files, and copies in transit are gone soon.
@@ -106,12 +105,12 @@ impl Space {
     }
 
     fn room_for_files(&self, used: u64) -> u64 {
-        self.given().map_or(u64::MAX, |given| (given - given / FOR_MESSAGES).saturating_sub(used))
+        self.given().map_or(u64::MAX, |given| images_level(given).saturating_sub(used))
     }
 
     /// Whether so many bytes more are within the limit, and leave free what is to stay free.
     pub fn takes(&self, bytes: u64, is_image: bool) -> bool {
-        let most = self.given().map(|given| given - u64::from(is_image) * given / FOR_MESSAGES);
+        let most = self.given().map(|given| if is_image { images_level(given) } else { given });
         most.is_none_or(|most| self.used().saturating_add(bytes) <= most) && self.has_room_for(bytes)
     }
 
@@ -220,5 +219,22 @@ mod tests {
         left.store(GIB, Ordering::Relaxed);
         space.look();
         assert!(!space.is_short());
+    }
+
+    #[test]
+    fn images_are_taken_up_to_the_level_that_hubs_expect() {
+        for limit in [2 << 20, 1 << 30, 100 << 30, 1 << 40] {
+            let flags = Flags { max_disk: Some(crate::limits::Size(limit)), ..Flags::default() };
+            let (config, dir) = (Config::read(flags, "x").unwrap(), tempfile::tempdir().unwrap());
+            let backend = Arc::new(EmbeddedBackend::open(EmbeddedConfig::new(dir.path())).unwrap());
+            let store = ContentStore::open(dir.path(), config.content_bytes).unwrap().within(limit);
+            let files = Content::new(store, Archive::open(dir.path()).unwrap(), None);
+            let disk_space: Arc<LookAtDisk> = Arc::new(|_: &Path| None);
+            let space = Space::new(&config, &Io { disk_space, ..Io::real() }, backend, files);
+
+            let room = images_level(limit) - space.used();
+            assert_eq!(space.image_room(space.used()), room, "{limit}");
+            assert!(space.takes(room, true) && !space.takes(room + 1, true) && space.takes(room + 1, false));
+        }
     }
 }

@@ -24,16 +24,36 @@ export default async (person) => {
   assert.ok(seen[0].startsWith(hubs[2]), `read through his own hub: ${seen}`);
   assert.ok(Math.abs(seen[1] - LARGE[0] / LARGE[1]) < 0.04, `as wide as it was: ${seen}`);
 
-  // While its peers are away, the hub answers with 503.
   const uploaded = /\/images\/im\//;
-  await ben.page.route(uploaded, (route) => route.fulfill({ status: 503 }));
+  const offline = { status: 503, headers: { 'loop-reason': 'offline' } };
+  let answer = offline;
+  await ben.page.route(uploaded, (route) => (answer ? route.fulfill(answer) : route.fallback()));
   await ben.page.route(/assist\/names/, (route) => route.fulfill({ status: 503 }));
-  await ann.pastes(300, 100);
-  await previews.waitFor();
-  await ann.say('an old one');
-  await ben.item('an old one').getByText('stored on a machine that is offline').waitFor();
-  await ben.page.unroute(uploaded);
+  const share = async (words, width) => {
+    await ann.pastes(width, 100);
+    await previews.waitFor();
+    await ann.say(words);
+  };
+  const note = (words) => ben.item(words).getByText('stored on a machine that is offline');
+
+  // While its peers are away, a picture is waited for, until it is served or refused.
+  await share('an old one', 300);
+  await note('an old one').waitFor();
+  answer = null;
   await ben.item('an old one').locator('img').evaluate((image) => image.decode());
+  answer = offline;
+  await share('a blocked one', 310);
+  await note('a blocked one').waitFor();
+  answer = { status: 403 };
+  await ben.item('a blocked one').locator('.reveal').waitFor();
+
+  // A busy hub is asked again, and nobody is called offline for it.
+  answer = { status: 503 };
+  const tries = ben.asksFor(uploaded);
+  await share('a late one', 320);
+  while (tries.length < 3) await ben.page.waitForTimeout(100);
+  assert.equal(await note('a late one').count(), 0);
+  await ben.page.unroute(uploaded);
 
   // A picture of somebody else's server would tell that one who reads.
   const asked = ben.asksFor(/elsewhere/);

@@ -201,6 +201,29 @@ fn rotation_spares_the_last_verified_backup_and_the_newest_whatever_the_clock_sa
 }
 
 #[test]
+fn retries_of_a_backup_displace_none_of_other_days() -> Result<()> {
+    let (programs, backups) = (tempfile::tempdir()?, tempfile::tempdir()?);
+    let hubctl = r#"[ "$1" = backup ] && mkdir "$2" && touch "$2/SHA256SUMS"; exit 6"#;
+    for (name, script) in [("hubctl", hubctl), ("date", "echo $NOW"), ("df", "echo 99999999999")] {
+        let path = programs.path().join(name);
+        fs::write(&path, format!("#!/bin/sh\n{script}\n"))?;
+        fs::set_permissions(path, fs::Permissions::from_mode(0o700))?;
+    }
+    for now in ["10T23", "11T04", "11T09", "11T14"] {
+        let status = Command::new(repository().join("deb/loop-hub/backup"))
+            .arg(backups.path())
+            .env("PATH", format!("{}:/usr/bin:/bin", programs.path().display()))
+            .envs([("KEEP", "2"), ("NOW", &format!("2026-01-{now}0000Z"))])
+            .status()?;
+        assert_eq!(status.code(), Some(1), "systemd tries again after this code");
+    }
+    let mut left: Vec<_> = fs::read_dir(backups.path())?.flatten().map(|entry| entry.file_name()).collect();
+    left.sort();
+    assert_eq!(left, ["2026-01-10T230000Z.incomplete", "2026-01-11T140000Z.incomplete"]);
+    Ok(())
+}
+
+#[test]
 fn the_daily_backup_does_not_fill_a_small_disk() -> Result<()> {
     let (programs, backups) = (tempfile::tempdir()?, tempfile::tempdir()?);
     let hubctl = r#"[ "$1" = backup ] || exec echo "\"volunteer_only_bytes\": $ELSEWHERE,"; mkdir "$2"; echo begun >&2; touch "$2/big"; exec sleep 100"#;

@@ -1,12 +1,15 @@
 //! Disk limits hold, and volunteers carry what the anchor cannot.
 
+use std::fs;
+
 use anyhow::{Result, anyhow, ensure};
 use loop_sim_tests::{
+    client::client,
     expect::eventually,
     images::{fetch, noise, upload},
     installation::{Installation, PATIENCE},
     site::Person,
-    small_server::{ANCHOR_MIB, SmallServer, VOLUNTEER_MIB, await_within, large_noise},
+    small_server::{ANCHOR_MIB, SmallServer, VOLUNTEER_MIB, await_within, disk_bytes, large_noise},
 };
 use serde_json::json;
 
@@ -114,5 +117,89 @@ async fn a_full_server_warns_then_refuses_and_goes_on_with_volunteers() -> Resul
     upload(&hub.url, &person.session, &image).await.map_err(|told| anyhow!(told))?;
     hub.done("peer drain p1").await?;
     upload(&hub.url, &person.session, &noise(1)?).await.map_err(|told| anyhow!(told))?;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_volunteer_keeps_its_limit_and_shrinks_when_that_is_lowered() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let mut small = hub.add_peer("--owner sam", "--name sam --max-disk 6M", None).await?;
+    let volunteers = vec![hub.add_volunteer("ann").await?];
+    let mut server = SmallServer { hub, volunteers };
+    server.await_peers(3).await;
+
+    // All of it is offered to both volunteers.
+    let (written, folder) = (server.fill(4).await?, small.data_dir());
+    assert!(disk_bytes(&server.hub.data_dir().join("anchor")) > 7 << 20);
+    await_within(&folder, 6).await;
+    let parts = || ["loop.sqlite3", "content"].map(|name| disk_bytes(&folder.join(name)));
+    let before = parts();
+    assert!(disk_bytes(&folder) > 4 << 20, "it has only {before:?}");
+
+    server.volunteers.push(server.hub.add_volunteer("ben").await?);
+    small.kill().await?;
+    let mut small = small.without("--max-disk 6M");
+    small.start("--max-disk 2M")?;
+    await_within(&folder, 2).await;
+    eventually("both forums and images have left", PATIENCE, || async {
+        let now = parts();
+        ensure!(now[0] < before[0] && now[1] < before[1], "{before:?} have become {now:?}");
+        Ok(())
+    })
+    .await;
+    for forum in &written {
+        forum.check(&server.hub.url).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_images_are_called_offline_and_do_not_block_the_eviction_of_others() -> Result<()> {
+    let mut hub = Installation::hub()?;
+    hub.start("--standalone --anchor-disk-mib 2")?;
+    hub.ready().await;
+    let person = Person::new(&hub.url, "Ann", 1)?;
+    let share = async |seed: u64| {
+        let url =
+            upload(&person.hub, &person.session, &large_noise(seed)?).await.map_err(|told| anyhow!(told))?;
+        person.write("tea", &url).await?;
+        anyhow::Ok(url)
+    };
+    let oldest = share(0).await?;
+    for seed in 1..5 {
+        share(seed).await?;
+    }
+    hub.kill().await?;
+    fs::remove_dir_all(hub.data_dir().join("anchor/content"))?;
+    ensure!(hub.starts().await?);
+
+    let _volunteers =
+        [hub.add_volunteer("ann").await?, hub.add_volunteer("ben").await?, hub.add_volunteer("cy").await?];
+    for seed in 5..20 {
+        share(seed).await?;
+    }
+    let answer = client(PATIENCE).get(oldest).send().await?;
+    assert!(answer.status() == 503 && answer.headers()["loop-reason"] == "offline", "{answer:?}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_keeps_the_images_of_a_forum_that_is_confined_now_from_volunteers() -> Result<()> {
+    let (old, folder) = (Installation::standalone().await?, tempfile::tempdir()?);
+    let person = Person::new(&old.url, "Ann", 1)?;
+    let url = upload(&old.url, &person.session, &noise(1)?).await.map_err(|told| anyhow!(told))?;
+    person.write("tea", &url).await?;
+    let (path, image) = (url.replace(&old.url, ""), fetch("", &url).await?);
+    old.done(&format!("backup {}/b", folder.path().display())).await?;
+    drop(old);
+
+    let hub = Installation::standalone().await?;
+    let volunteers = vec![hub.add_volunteer("ann").await?];
+    let new = SmallServer { hub, volunteers };
+    new.await_peers(2).await;
+    new.hub.done("confine forum tea").await?;
+    new.hub.done(&format!("restore {}/b", folder.path().display())).await?;
+    assert_eq!(fetch(&new.hub.url, &path).await?, image);
+    assert!(files_with(&new.volunteers[0].data_dir(), &image).is_empty());
     Ok(())
 }

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use loop_proto::disk_space;
 use loop_raft_store::machine::Peer;
 
-/// The room above a watermark is a share of the limit, or of this if the limit is larger.
-const SCALE_MAX: u64 = 10 << 30;
 /// Owners who must have what no anchor has.
 pub const OWNERS_MIN: usize = 2;
 
@@ -38,25 +37,50 @@ pub struct Space {
     /// What `used` may grow to.
     pub limit: u64,
     is_anchor: bool,
+    /// Lower watermarks for a while.
+    pub(crate) reservation: Reservation,
+}
+
+/// Room that an anchor keeps for a large forum: the levels to which three of its watermarks are lowered meanwhile.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Reservation {
+    /// It gets nothing above this that could be elsewhere.
+    pub(crate) fill: u64,
+    /// What is not in use leaves above this.
+    pub(crate) idle: u64,
+    /// What is in use leaves above this, and does not come back.
+    pub(crate) in_use: u64,
+}
+
+impl Reservation {
+    const NONE: Self = Self { fill: u64::MAX, idle: u64::MAX, in_use: u64::MAX };
 }
 
 impl Space {
     /// Of a peer that reports these numbers.
     pub fn new(used: u64, files: u64, limit: u64, is_anchor: bool) -> Self {
-        Self { used, files: files.min(used), limit, is_anchor }
+        Self { used, files: files.min(used), limit, is_anchor, reservation: Reservation::NONE }
     }
 
-    fn level(self, mark: Watermark) -> u64 {
-        let (of_anchor, of_volunteer) = match mark {
-            Watermark::Fill => (55, 80),
-            Watermark::Idle => (60, 85),
-            Watermark::Recall => (70, 80),
-            Watermark::High => (75, 85),
-            Watermark::Warning => (80, 90),
-            Watermark::Full => (100, 100),
+    /// The same with room kept for a forum.
+    pub fn reserving(self, reservation: Reservation) -> Self {
+        Self { reservation, ..self }
+    }
+
+    pub(crate) fn level(self, mark: Watermark) -> u64 {
+        let (of_anchor, of_volunteer, most) = match mark {
+            Watermark::Fill => (55, 80, self.reservation.fill),
+            Watermark::Idle => (60, 85, self.reservation.idle),
+            Watermark::Recall => (70, 80, self.reservation.in_use),
+            Watermark::High => (75, 85, u64::MAX),
+            Watermark::Warning => (80, 88, u64::MAX),
+            Watermark::Full => (100, 100, u64::MAX),
         };
-        let percent = if self.is_anchor { of_anchor } else { of_volunteer };
-        self.limit - self.limit.min(SCALE_MAX) * (100 - percent) / 100
+        disk_space::level(self.limit, if self.is_anchor { of_anchor } else { of_volunteer }).min(most)
+    }
+
+    fn in_use_level(self) -> u64 {
+        self.level(Watermark::High).min(self.reservation.in_use)
     }
 
     /// Bytes that are left below a watermark.
@@ -77,15 +101,15 @@ impl Space {
     /// How many bytes of a `part` of what it uses are to leave. Forums and files each bear their share of the excess, so that both
     /// together free no more than is needed.
     pub fn excess_of(self, part: u64, is_in_use: bool) -> u64 {
-        let mark = if is_in_use { Watermark::High } else { Watermark::Idle };
-        let excess = self.used.saturating_sub(self.level(mark));
+        let level = if is_in_use { self.in_use_level() } else { self.level(Watermark::Idle) };
+        let excess = self.used.saturating_sub(level);
         let share = (u128::from(excess) * u128::from(part)).div_ceil(self.used.max(1).into());
         u64::try_from(share).unwrap_or(u64::MAX).min(excess)
     }
 
     /// Whether a copy leaves even if no other peer can take its place.
     pub fn is_critical(self) -> bool {
-        self.has_reached(if self.is_anchor { Watermark::High } else { Watermark::Full })
+        self.used >= if self.is_anchor { self.in_use_level() } else { self.limit }
     }
 }
 
@@ -106,6 +130,7 @@ pub fn are_enough<'a>(keepers: impl IntoIterator<Item = &'a Peer>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::balance::PeerLoad;
 
     #[test]
     fn excess_follows_use_and_share() {
@@ -126,5 +151,18 @@ mod tests {
     #[test]
     fn a_large_disk_is_used_up_to_its_last_gigabytes() {
         assert_eq!(Space::new(990 << 30, 0, 1000 << 30, true).room(Watermark::Idle), 6 << 30);
+    }
+
+    #[test]
+    fn status_warns_before_anything_is_refused() {
+        for limit in (21..=40).map(|bits| 1_u64 << bits) {
+            for is_anchor in [true, false] {
+                let used = Space::new(0, 0, limit, is_anchor).level(Watermark::Warning);
+                let mut load = PeerLoad { disk_bytes: used, ..PeerLoad::default() };
+                load.limits.disk_bytes = limit;
+                assert!(load.has_disk(), "forums are refused at a limit of {limit}");
+                assert!(used < disk_space::images_level(limit), "images are refused at a limit of {limit}");
+            }
+        }
     }
 }

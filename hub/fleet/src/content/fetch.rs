@@ -1,6 +1,6 @@
 //! Getting a file for browsers: from the fastest holder, from a second one if that is slow, and checked as a whole.
 
-use std::time::Duration;
+use std::{collections::VecDeque, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use futures::{StreamExt, stream::FuturesUnordered};
@@ -64,6 +64,50 @@ fn pieces_of(bytes: u64) -> u32 {
     u32::try_from(bytes.div_ceil(piece_size::FIRST as u64)).unwrap_or(u32::MAX).max(1)
 }
 
+/// How long a peer of this pace has before the next one is asked too.
+fn hedge_delay(pace: Duration, bytes: u64) -> Duration {
+    (pace * pieces_of(bytes) * 2).clamp(HEDGE_AFTER, HEDGE_AFTER_MAX)
+}
+
+/// Puts this hub's anchor first, and then the fastest.
+fn sort_holders(holders: &mut [(PeerId, PeerLocation)], pace: impl Fn(PeerId, &PeerLocation) -> Duration) {
+    holders.sort_by_cached_key(|(peer, at)| {
+        (!at.is_own_anchor(), pace(*peer, at).as_micros() / EQUAL_WITHIN.as_micros())
+    });
+}
+
+/// Requests that start one after the other: each when the one before has ended, or is overdue.
+struct Race<F> {
+    waiting: VecDeque<(Duration, F)>,
+    started: FuturesUnordered<F>,
+}
+
+impl<F: Future> Race<F> {
+    fn new() -> Self {
+        Self { waiting: VecDeque::new(), started: FuturesUnordered::new() }
+    }
+
+    fn add(&mut self, overdue_after: Duration, request: F) {
+        self.waiting.push_back((overdue_after, request));
+    }
+
+    /// The next result; `None`: all have ended.
+    async fn next(&mut self) -> Option<F::Output> {
+        loop {
+            let mut patience = HEDGE_AFTER_MAX;
+            if self.started.len() < AT_ONCE
+                && let Some((overdue_after, request)) = self.waiting.pop_front()
+            {
+                patience = overdue_after;
+                self.started.push(request);
+            }
+            if let Ok(result) = timeout(patience, self.started.next()).await {
+                return result;
+            }
+        }
+    }
+}
+
 impl Content {
     /// The bytes of a published file. Whoever asks says how long it may take, the wait for a place included.
     pub async fn fetch(&self, path: &str, file: &ContentFile) -> Result<Bytes, CallError> {
@@ -80,18 +124,11 @@ impl Content {
     async fn try_fetch(&self, path: &str, file: &ContentFile) -> Result<Option<Bytes>, CallError> {
         let (full_path, path) = (path, untold(path));
         let (began_at, mut has_answer) = (Instant::now(), false);
-        let (mut holders, mut asked) = (self.holders(file).into_iter(), FuturesUnordered::new());
-        loop {
-            let mut patience = HEDGE_AFTER_MAX;
-            if asked.len() < AT_ONCE
-                && let Some((peer, at)) = holders.next()
-            {
-                patience =
-                    (self.pace(peer, &at) * pieces_of(file.size) * 2).clamp(HEDGE_AFTER, HEDGE_AFTER_MAX);
-                asked.push(self.get_in_turn(peer, at, path, file));
-            }
-            let Ok(next) = timeout(patience, asked.next()).await else { continue };
-            let Some((peer, fetched)) = next else { break };
+        let mut race = Race::new();
+        for (peer, at) in self.holders(file) {
+            race.add(hedge_delay(self.pace(peer, &at), file.size), self.get_in_turn(peer, at, path, file));
+        }
+        while let Some((peer, fetched)) = race.next().await {
             has_answer |= fetched != Err(Failure::Away);
             match fetched {
                 Ok(bytes) => return Ok(Some(bytes)),
@@ -115,9 +152,7 @@ impl Content {
     fn holders(&self, file: &ContentFile) -> Vec<(PeerId, PeerLocation)> {
         let mut asked = self.mesh.presence.find_all(file.holders.iter().copied());
         self.shuffle(&mut asked);
-        asked.sort_by_cached_key(|(peer, at)| {
-            (!at.is_own_anchor(), self.pace(*peer, at).as_micros() / EQUAL_WITHIN.as_micros())
-        });
+        sort_holders(&mut asked, |peer, at| self.pace(peer, at));
         if asked.len() < ATTEMPTS_MIN {
             let mut others = self.mesh.presence.everyone();
             others.retain(|(peer, _)| !file.holders.contains(peer));
@@ -184,5 +219,52 @@ impl Content {
                 piece_size::after(content.len(), asked_at.elapsed().saturating_sub(self.mesh.rtt_to(at)));
         }
         if hash_of(&body) == file.hash { Ok(body.freeze()) } else { Err(Failure::Lie) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{cell::Cell, sync::atomic::Ordering};
+
+    use super::*;
+    use crate::mesh::test_util::{connect, lone_mesh};
+
+    #[tokio::test]
+    async fn the_anchor_is_asked_first_and_then_the_fastest() {
+        let mesh = lone_mesh();
+        let [slow, fast, anchor] = [1, 2, 3].map(|id| connect(&mesh, id, |_| None));
+        mesh.presence.here(anchor).unwrap().is_anchor.store(true, Ordering::Relaxed);
+        let mut holders = mesh.presence.everyone();
+        sort_holders(&mut holders, |peer, _| Duration::from_millis(if peer == fast { 10 } else { 900 }));
+        assert_eq!(holders.iter().map(|(peer, _)| *peer).collect::<Vec<_>>(), [anchor, fast, slow]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_second_holder_is_asked_only_if_the_first_is_slow_or_fails() {
+        // Each holder's milliseconds, and whether it has the file; then who delivers, when, and how many were asked.
+        for (holders, expected) in [
+            ([(200, true), (10, true), (10, true)], (0, 200, 1)),
+            ([(9000, true), (10, true), (10, true)], (1, 260, 2)),
+            ([(300, true), (100, true), (10, true)], (0, 300, 2)),
+            ([(20, false), (10, true), (10, true)], (1, 30, 2)),
+            ([(9000, true), (9000, true), (10, true)], (0, 9000, 2)),
+            ([(9000, true), (20, false), (10, true)], (2, 280, 3)),
+        ] {
+            let (asked, began_at) = (&Cell::new(0), Instant::now());
+            let mut race = Race::new();
+            for (at, (takes_ms, has_it)) in holders.into_iter().enumerate() {
+                race.add(hedge_delay(Duration::ZERO, 1), async move {
+                    asked.set(asked.get() + 1);
+                    sleep(Duration::from_millis(takes_ms)).await;
+                    has_it.then_some(at)
+                });
+            }
+            let winner = loop {
+                if let Some(winner) = race.next().await.unwrap() {
+                    break winner;
+                }
+            };
+            assert_eq!((winner, began_at.elapsed().as_millis(), asked.get()), expected, "{holders:?}");
+        }
     }
 }

@@ -27,14 +27,16 @@ use tokio::{
 use super::{
     board::Planned,
     context::{LeaderContext, TRIED_FOR},
-    sizing::spaces,
+    sizing::{reserved_spaces, spaces},
     watch::{Present, Watch},
 };
 use crate::{
     mesh::presence::PeerLocation,
     placement::{
         balance::{self, Heat, Load, PeerLoad, Plan, Step, Why},
+        full::keeps_limit,
         liveness::{LAG_MAX, Wanted},
+        space::Reservation,
     },
 };
 
@@ -47,13 +49,20 @@ pub const PAUSE_FACTOR: u32 = 20;
 /// For how long a forum that was moved is not moved for evenness again.
 const REST: Duration = Duration::from_secs(60);
 
+/// What planning yields.
+struct Made {
+    plan: Plan,
+    reservations: BTreeMap<PeerId, Reservation>,
+    took: Duration,
+}
+
 /// Makes plans while this hub leads.
 pub(super) struct Balancer {
     started_at: Instant,
     /// When the next plan is due.
     plan_at: Instant,
     /// The plan that is being made.
-    planning: Option<JoinHandle<(Plan, Duration)>>,
+    planning: Option<JoinHandle<Made>>,
     /// `None`: nothing was planned yet.
     heat: Option<Heat>,
     moved_at: BTreeMap<ForumId, Instant>,
@@ -96,7 +105,7 @@ impl Balancer {
         present: &Present,
     ) -> Option<Vec<(ForumId, PeerId)>> {
         let now = present.at;
-        let (plan, took) = match self.planning.take() {
+        let Made { plan, reservations, took } = match self.planning.take() {
             Some(planning) if planning.is_finished() => planning.await.ok()?,
             Some(planning) => {
                 self.planning = Some(planning);
@@ -105,12 +114,13 @@ impl Balancer {
             None if now < self.plan_at => return None,
             None => self.begin(cx, watch, present)?,
         };
+        *cx.plan.reservations.lock() = reservations;
         self.plan_at = self.plan_at.max(now + took * PAUSE_FACTOR);
         Some(self.carry_out(cx, plan, took, now).await)
     }
 
     /// Has a plan made; it is there at once where nothing runs beside the runtime.
-    fn begin(&mut self, cx: &LeaderContext, watch: &Watch, present: &Present) -> Option<(Plan, Duration)> {
+    fn begin(&mut self, cx: &LeaderContext, watch: &Watch, present: &Present) -> Option<Made> {
         let now = present.at;
         self.plan_at = now + PLAN_INTERVAL;
         self.moved_at.retain(|_, at| now.duration_since(*at) < REST);
@@ -122,7 +132,8 @@ impl Balancer {
         usage.spaces = spaces(cx, &state);
         let plan = move || {
             let began_at = Instant::now();
-            (balance::plan_within(&state, &load, &policy, &usage), began_at.elapsed())
+            let (plan, reservations) = balance::plan_and_reserve(&state, &load, &policy, &usage);
+            Made { plan, reservations, took: began_at.elapsed() }
         };
         if cx.work != Sink::Thread {
             return Some(plan());
@@ -140,7 +151,12 @@ impl Balancer {
     ) -> Vec<(ForumId, PeerId)> {
         let Plan { steps, blocked, unconfirmed, exposed } = plan;
         // What an operator has moved is seen through, whoever decides what is to be moved.
-        let wanted = |step: &&Step| cx.config.balance || step.why.is_always_taken();
+        let spaces = cx.log.read(|state| reserved_spaces(cx, state));
+        let wanted = |step: &&Step| {
+            cx.config.balance
+                || step.why.is_always_taken()
+                || cx.log.read(|state| keeps_limit(state, step, &spaces))
+        };
         let due: Vec<Step> = steps.iter().filter(|step| !step.held_back).filter(wanted).copied().collect();
         if due.iter().any(|step| step.why == Why::Confined) {
             self.confined_at = Some(now);

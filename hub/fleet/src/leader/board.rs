@@ -1,14 +1,22 @@
 //! Where the newest plan is shown.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
+use loop_proto::ids::PeerId;
 use parking_lot::Mutex;
 
-use crate::placement::balance::{Blocked, Step};
+use crate::placement::{
+    balance::{Blocked, Step},
+    space::Reservation,
+};
 
 /// The newest plan, for whoever asks.
 #[derive(Default)]
-pub struct PlanBoard(Mutex<Option<Planned>>);
+pub struct PlanBoard {
+    planned: Mutex<Option<Planned>>,
+    /// The room that it keeps free for forums.
+    pub(super) reservations: Mutex<BTreeMap<PeerId, Reservation>>,
+}
 
 /// A plan and what it took.
 #[derive(Clone, Debug)]
@@ -26,16 +34,17 @@ pub struct Planned {
 impl PlanBoard {
     /// The newest plan; `None`: this hub does not lead, or not for long enough.
     pub fn newest(&self) -> Option<Planned> {
-        self.0.lock().clone()
+        self.planned.lock().clone()
     }
 
     /// A new plan was made.
     pub(super) fn show(&self, planned: Planned) {
-        *self.0.lock() = Some(planned);
+        *self.planned.lock() = Some(planned);
     }
 
     /// This hub leads no more.
     pub(super) fn clear(&self) {
-        *self.0.lock() = None;
+        *self.planned.lock() = None;
+        self.reservations.lock().clear();
     }
 }

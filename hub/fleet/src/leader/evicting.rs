@@ -22,7 +22,7 @@ use tokio::{task::coop::consume_budget, time::Instant};
 
 use super::{
     context::{LeaderContext, TRIED_FOR},
-    sizing::spaces,
+    sizing::reserved_spaces,
 };
 use crate::{
     content::COPIES_MIN,
@@ -41,6 +41,10 @@ const AT_ONCE: usize = 3;
 pub(super) const ROUND: Duration = Duration::from_secs(2);
 /// For how long a peer is not counted on that has failed to show a file.
 const SHUNNED_FOR: Duration = Duration::from_secs(30);
+/// A file that could not move is passed over for so long, and twice as long each further time. Else lost files, which are the coldest,
+/// would fill every round.
+const RETRY_AFTER: Duration = Duration::from_secs(5);
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(3600);
 /// A walk over all files is paid for by a pause of so many times its length.
 const PAUSE_FACTOR: u32 = 10;
 
@@ -50,7 +54,18 @@ pub(super) struct Evicting {
     /// Files that have moved, and are still on these peers' disks. If the leader changes, the hourly list of kept files removes them.
     unreleased: BTreeMap<PeerId, BTreeSet<ContentHash>>,
     failed_at: BTreeMap<PeerId, Instant>,
+    /// When files last failed to move, and for how long they are passed over.
+    stuck: BTreeMap<ContentHash, (Instant, Duration)>,
     walk_at: Option<Instant>,
+}
+
+/// What has come of a move.
+enum Outcome {
+    Moved,
+    /// The log may or may not have taken it.
+    Uncertain,
+    /// These peers have failed to show the file. If there are none, the fault is the file's.
+    Failed(Vec<PeerId>),
 }
 
 struct Due {
@@ -62,7 +77,7 @@ struct Due {
 /// The peers that have files to give up, and can delete them.
 pub(super) fn crowded(cx: &LeaderContext, state: &HubState) -> BTreeMap<PeerId, Space> {
     let can_release = |peer| cx.mesh.presence.find(peer).is_some_and(|at| at.can(v1::Capability::Eviction));
-    let mut spaces = spaces(cx, state);
+    let mut spaces = reserved_spaces(cx, state);
     spaces.retain(|peer, space| {
         state.level() >= level::EVICTION && space.excess_of(space.files, false) > 0 && can_release(*peer)
     });
@@ -76,6 +91,7 @@ impl Evicting {
             return false;
         }
         self.failed_at.retain(|_, at| at.elapsed() < SHUNNED_FOR);
+        self.stuck.retain(|_, (at, _)| at.elapsed() < 2 * RETRY_AFTER_MAX);
         let (mut has_moved, mut busy, began_at) = (false, Duration::ZERO, Instant::now());
         for (peer, space) in cx.log.read(|state| crowded(cx, state)) {
             let mut moved = self.unreleased.remove(&peer).unwrap_or_default();
@@ -136,6 +152,7 @@ impl Evicting {
                 || coldest.last_key_value().is_some_and(|((last, _), _)| age < *last);
             if is_colder
                 && file.holders.contains(&from)
+                && self.stuck.get(&file.hash).is_none_or(|(at, pause)| at.elapsed() >= *pause)
                 && targets.plan(file, from, space.is_critical()).is_some()
             {
                 coldest.insert((age, path()), file.clone());
@@ -173,20 +190,38 @@ impl Evicting {
     async fn move_all(&mut self, cx: &LeaderContext, due: Vec<Due>) -> BTreeSet<ContentHash> {
         let (mut moved, began_at) = (BTreeSet::new(), Instant::now());
         let in_time = stream::iter(due).take_while(move |_| ready(began_at.elapsed() < ROUND));
-        let mut moves = in_time.map(|due| move_one(cx, due)).buffer_unordered(AT_ONCE);
-        while let Some(result) = moves.next().await {
-            match result {
-                Ok(hash) => moved.extend([hash]),
-                Err(failed) => self.failed_at.extend(failed.into_iter().map(|peer| (peer, Instant::now()))),
+        let mut moves = in_time
+            .map(|due| async move { (due.file.hash, move_one(cx, due).await) })
+            .buffer_unordered(AT_ONCE);
+        while let Some((hash, outcome)) = moves.next().await {
+            match outcome {
+                Outcome::Moved => {
+                    self.stuck.remove(&hash);
+                    moved.insert(hash);
+                }
+                Outcome::Uncertain => {
+                    self.back_off(hash);
+                    moved.insert(hash);
+                }
+                Outcome::Failed(peers) if peers.is_empty() => self.back_off(hash),
+                Outcome::Failed(peers) => {
+                    self.failed_at.extend(peers.into_iter().map(|peer| (peer, Instant::now())))
+                }
             }
         }
         moved
     }
+
+    fn back_off(&mut self, hash: ContentHash) {
+        let pause = self.stuck.get(&hash).map_or(RETRY_AFTER, |(_, pause)| RETRY_AFTER_MAX.min(*pause * 2));
+        self.stuck.insert(hash, (Instant::now(), pause));
+    }
 }
 
-/// The error names the peers that have failed to show the file.
-async fn move_one(cx: &LeaderContext, Due { path, file, planned }: Due) -> Result<ContentHash, Vec<PeerId>> {
-    cx.content.secure(&path, &file, &planned.keepers).await?;
+async fn move_one(cx: &LeaderContext, Due { path, file, planned }: Due) -> Outcome {
+    if let Err(peers) = cx.content.secure(&path, &file, &planned.keepers).await {
+        return Outcome::Failed(peers);
+    }
     for (peer, instead_of) in planned.holds {
         let hold = v1::HoldContent {
             path: path.clone(),
@@ -196,10 +231,10 @@ async fn move_one(cx: &LeaderContext, Due { path, file, planned }: Due) -> Resul
         };
         // It may have been taken all the same. The release goes by what the log says.
         if cx.log.propose(command::Body::HoldContent(hold), TRIED_FOR).await.is_err() {
-            break;
+            return Outcome::Uncertain;
         }
     }
-    Ok(file.hash)
+    Outcome::Moved
 }
 
 /// Deletes files from a peer's disk, unless the log counts on it for them: another image may have the same bytes. An upload of them

@@ -15,7 +15,10 @@ use tokio::{
 };
 
 use super::context::LeaderContext;
-use crate::placement::space::{Space, Watermark};
+use crate::{
+    mesh::presence::PeerLocation,
+    placement::space::{Space, Watermark},
+};
 
 const EVERY: Duration = Duration::from_secs(1);
 /// A pause of so many times its length follows each round, up to [`PAUSE_MAX`].
@@ -37,20 +40,31 @@ struct Measured {
     messages: u64,
     record: u64,
     at: Instant,
-    is_guess: bool,
+    /// Neither a trusted peer nor several others have said it.
+    is_doubtful: bool,
 }
 
 impl Measured {
-    fn new(forum: &Forum, bytes: Option<u64>) -> Self {
-        let messages = forum.occupancy.finished_ever;
-        let (is_guess, bytes) = (bytes.is_none(), bytes.unwrap_or_else(|| guessed_size(forum)));
-        Self { bytes, messages, record: forum.newest_facts, at: Instant::now(), is_guess }
-    }
-
     fn is_stale(&self, forum: &Forum) -> bool {
         forum.occupancy.finished_ever > self.messages + self.messages / GROWTH
-            || (self.is_guess || forum.newest_facts != self.record) && self.at.elapsed() >= STALE_AFTER
+            || (self.is_doubtful || forum.newest_facts != self.record) && self.at.elapsed() >= STALE_AFTER
     }
+}
+
+/// What a walk over all forums has depended on. Another one finds nothing new while this stays the same.
+#[derive(PartialEq, Eq)]
+struct Inputs {
+    newest: u64,
+    peers: Vec<PeerId>,
+}
+
+/// The median of the peers' answers, so that one liar decides nothing. What was `assumed` before breaks a tie.
+fn agreed_size(mut answers: Vec<u64>, assumed: u64) -> u64 {
+    if answers.len().is_multiple_of(2) {
+        answers.push(assumed);
+    }
+    answers.sort_unstable();
+    answers[answers.len() / 2]
 }
 
 /// Bytes of a forum that no peer has measured.
@@ -64,59 +78,100 @@ pub(super) fn spaces(cx: &LeaderContext, state: &HubState) -> BTreeMap<PeerId, S
     everyone.filter_map(|(peer, at)| Some((peer, at.space(state.peer(peer)?.is_anchor())?))).collect()
 }
 
+/// The same without the room that the plan keeps free for forums.
+pub(super) fn reserved_spaces(cx: &LeaderContext, state: &HubState) -> BTreeMap<PeerId, Space> {
+    let mut spaces = spaces(cx, state);
+    for (peer, reservation) in cx.plan.reservations.lock().iter() {
+        spaces.entry(*peer).and_modify(|space| *space = space.reserving(*reservation));
+    }
+    spaces
+}
+
 /// Never ends.
 pub(super) async fn run(cx: &LeaderContext) {
     let mut measured = BTreeMap::new();
+    let mut walked: Option<(Inputs, Instant)> = None;
     loop {
         cx.log.next_tick(EVERY).await;
-        let spaces = cx.log.read(|state| spaces(cx, state));
+        let (spaces, newest) = cx.log.read(|state| (spaces(cx, state), state.newest()));
         // Where each peer could take the largest database twice, no decision depends on a size.
         let largest = spaces.values().map(|space| space.used - space.files).max().unwrap_or(0);
-        if measured.is_empty()
-            && spaces.values().all(|space| space.fits(largest.saturating_mul(2), Watermark::Fill))
-        {
+        if spaces.values().all(|space| space.fits(largest.saturating_mul(2), Watermark::Fill)) {
+            if !measured.is_empty() {
+                (measured, walked) = (BTreeMap::new(), None);
+                cx.mesh.traffic.set_sizes(BTreeMap::new());
+            }
             continue;
         }
+        let inputs = Inputs { newest, peers: spaces.into_keys().collect() };
+        if walked.as_ref().is_some_and(|(before, at)| *before == inputs && at.elapsed() < STALE_AFTER) {
+            continue;
+        }
+
         let state = cx.log.read(HubState::holders_only);
         // A peer measures what is on its disk, and the newest rows take a moment to get there.
         sleep(EVERY / 2).await;
         let began_at = Instant::now();
-        measured = measure(cx, state, &measured).await;
+        let is_complete;
+        (measured, is_complete) = measure(cx, state, &measured).await;
+        walked = is_complete.then_some((inputs, began_at));
         cx.mesh.traffic.set_sizes(measured.iter().map(|(forum, size)| (*forum, size.bytes)).collect());
         sleep((began_at.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
     }
 }
 
+/// Also returns whether all forums that were due have had their turn.
 async fn measure(
     cx: &LeaderContext,
     state: HubState,
     before: &BTreeMap<ForumId, Measured>,
-) -> BTreeMap<ForumId, Measured> {
+) -> (BTreeMap<ForumId, Measured>, bool) {
     let (mut measured, mut due) = (BTreeMap::new(), BTreeMap::<PeerId, Vec<&Forum>>::new());
+    let mut is_complete = true;
     for forum in state.forums() {
         consume_budget().await;
         let known = before.get(&forum.id);
         measured.extend(known.map(|known| (forum.id, *known)));
-        if known.is_none_or(|known| known.is_stale(forum)) {
-            let holders = cx.mesh.presence.find_all(forum.serving()).into_iter();
-            let best = holders.max_by_key(|(peer, at)| {
-                (at.can(v1::Capability::Eviction), state.is_trusted(*peer), at.cursor())
-            });
-            if let Some(asked) =
-                best.map(|(peer, _)| due.entry(peer).or_default()).filter(|asked| asked.len() < ASKED_MAX)
-            {
-                asked.push(forum);
-            }
+        if known.is_some_and(|known| !known.is_stale(forum)) {
+            continue;
+        }
+        let peers = whom_to_ask(&state, cx.mesh.presence.find_all(forum.serving()));
+        if peers.iter().any(|peer| due.get(peer).is_some_and(|asked| asked.len() >= ASKED_MAX)) {
+            is_complete = false;
+            continue;
+        }
+        for peer in peers {
+            due.entry(peer).or_default().push(forum);
         }
     }
-    let answers = join_all(due.iter().map(|(peer, forums)| ask(cx, *peer, forums))).await;
-    for (forums, sizes) in due.values().zip(answers) {
-        for (at, forum) in forums.iter().enumerate() {
-            let bytes = sizes.as_ref().and_then(|sizes| sizes.get(at).copied());
-            measured.insert(forum.id, Measured::new(forum, bytes));
+
+    let replies = join_all(due.iter().map(|(peer, forums)| ask(cx, *peer, forums))).await;
+    let mut answered = BTreeMap::<ForumId, (&Forum, bool, Vec<u64>)>::new();
+    for ((peer, forums), sizes) in due.iter().zip(replies) {
+        for (at, forum) in forums.iter().copied().enumerate() {
+            let (.., answers) =
+                answered.entry(forum.id).or_insert((forum, state.is_trusted(*peer), Vec::new()));
+            answers.extend(sizes.as_ref().and_then(|sizes| sizes.get(at)));
         }
     }
-    measured
+    for (forum, is_trusted, answers) in answered.into_values() {
+        let is_doubtful = answers.len() < if is_trusted { 1 } else { 2 };
+        let known = before.get(&forum.id).filter(|known| !known.is_doubtful);
+        let bytes = agreed_size(answers, known.map_or_else(|| guessed_size(forum), |known| known.bytes));
+        let (messages, record) = (forum.occupancy.finished_ever, forum.newest_facts);
+        measured.insert(forum.id, Measured { bytes, messages, record, at: Instant::now(), is_doubtful });
+    }
+    (measured, is_complete)
+}
+
+/// One trusted holder, or else all.
+fn whom_to_ask(state: &HubState, holders: Vec<(PeerId, PeerLocation)>) -> Vec<PeerId> {
+    let trusted =
+        holders.iter().find(|(peer, at)| state.is_trusted(*peer) && at.can(v1::Capability::Eviction));
+    match trusted {
+        Some((peer, _)) => vec![*peer],
+        None => holders.into_iter().map(|(peer, _)| peer).collect(),
+    }
 }
 
 async fn ask(cx: &LeaderContext, peer: PeerId, forums: &[&Forum]) -> Option<Vec<u64>> {
@@ -129,4 +184,23 @@ async fn ask(cx: &LeaderContext, peer: PeerId, forums: &[&Forum]) -> Option<Vec<
         ..Default::default()
     };
     Some(timeout(ANSWERED_WITHIN, cx.mesh.ask_rows(peer, &at, request)).await.ok()??.forum_bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_liar_does_not_decide_a_size() {
+        for (answers, agreed) in [
+            (&[][..], 70),
+            (&[100], 100),
+            (&[100, 0, 110], 100),
+            (&[100, u64::MAX, 110], 110),
+            (&[0, 100], 70),
+            (&[u64::MAX, 100], 100),
+        ] {
+            assert_eq!(agreed_size(answers.to_vec(), 70), agreed, "{answers:?}");
+        }
+    }
 }

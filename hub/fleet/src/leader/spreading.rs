@@ -27,7 +27,7 @@ use tokio::{
 use super::{
     context::{LeaderContext, TRIED_FOR},
     evicting::{Evicting, ROUND, crowded},
-    sizing::spaces,
+    sizing::reserved_spaces,
     watch::{Present, Watch},
 };
 use crate::{
@@ -144,7 +144,7 @@ impl Spreading {
                 leaving: those(&|peer| !peer.stays()),
                 connected: present.peers.keys().copied().collect(),
                 takers: those(&|peer| cx.content.takes_files(state, peer, 0)),
-                spaces: RefCell::new(spaces(cx, state)),
+                spaces: RefCell::new(reserved_spaces(cx, state)),
                 demand,
                 uses_reserve: false,
                 anchors: those(&Peer::is_anchor),
@@ -205,7 +205,7 @@ async fn work(cx: &LeaderContext, due: Vec<Due>, evicting: &Mutex<Evicting>) -> 
 
     let is_near =
         |space: &Space| space.room(Watermark::Recall) > 0 && !space.fits(2 * bytes, Watermark::Fill);
-    if has_evicted || has_copied && cx.log.read(|state| spaces(cx, state)).values().any(is_near) {
+    if has_evicted || has_copied && cx.log.read(|state| reserved_spaces(cx, state)).values().any(is_near) {
         // The next decision needs reports that include these files.
         sleep(cx.config.peer_heartbeat * 5 / 4 + cx.mesh.group.rtt()).await;
     }

@@ -20,7 +20,7 @@ use loop_proto::{ids::PeerId, time::millis, v1};
 use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, oneshot, watch},
-    time::Instant,
+    time::{Instant, sleep},
 };
 
 use super::{archive_only, aside::Aside, news::News, process::Process};
@@ -33,6 +33,9 @@ pub const OUTGOING_KILOBYTES_MAX: u32 = 16 * 1024;
 const LEFTOVERS_MAX: usize = 8;
 /// Requests for rows one peer may have been sent and not answered: every browser of every hub waits for one at a time.
 pub(super) const UNANSWERED_MAX: usize = 8192 * 5;
+
+/// How long records that nobody waits for are held back, so that those of many posts share one write.
+const HELD_BACK_FOR: Duration = Duration::from_millis(50);
 
 /// Forums whose progress one heartbeat of a peer may tell.
 pub(super) const SEEDING_MAX: usize = 16;
@@ -90,6 +93,10 @@ pub struct PeerConnection {
     pub news: News,
     /// Wakes its feed: there may be something to send.
     pub wake: Notify,
+    /// The same after [`HELD_BACK_FOR`].
+    wake_later: Notify,
+    /// The newest record that a read has needed it to have.
+    fence: AtomicU64,
     /// Set when it has been greeted.
     greeted: watch::Sender<bool>,
     /// Set when the stream must end.
@@ -132,6 +139,8 @@ impl PeerConnection {
             aside: Aside::default(),
             news: News::default(),
             wake: Notify::new(),
+            wake_later: Notify::new(),
+            fence: AtomicU64::new(0),
             greeted: watch::Sender::new(false),
             gone: watch::Sender::new(false),
         })
@@ -150,6 +159,26 @@ impl PeerConnection {
     /// Everything up to this record is about to be sent.
     pub fn sends(&self, through: u64) {
         self.sent.fetch_max(through, Ordering::Relaxed);
+    }
+
+    /// Wakes its feed for records that can wait. They do not for an anchor, which most reads ask, nor if a read needs them.
+    pub(super) fn wake_soon(&self) {
+        let is_awaited = self.fence.load(Ordering::Relaxed) > self.sent.load(Ordering::Relaxed);
+        let is_urgent = is_awaited || self.is_anchor.load(Ordering::Relaxed);
+        if is_urgent { &self.wake } else { &self.wake_later }.notify_one();
+    }
+
+    /// Waits until its feed should look for records.
+    pub(crate) async fn woken(&self) {
+        let later = async {
+            self.wake_later.notified().await;
+            sleep(HELD_BACK_FOR).await;
+        };
+        tokio::select! {
+            biased;
+            () = self.wake.notified() => {}
+            () = later => {}
+        }
     }
 
     /// It says something in this moment.
@@ -261,6 +290,10 @@ impl PeerConnection {
         // Whoever still holds a connection that has ended must not wait on it: its requests have failed already.
         if *self.gone.borrow() {
             return Err(Gone);
+        }
+        if request.fence > self.sent.load(Ordering::Relaxed) {
+            self.fence.fetch_max(request.fence, Ordering::Relaxed);
+            self.wake.notify_one();
         }
         self.try_send(v1::hub_to_peer::Kind::Rows(request))?;
         Ok(pending)
@@ -413,5 +446,27 @@ mod tests {
             said => panic!("{said:?}"),
         }
         assert!(asked.await.is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn records_are_held_back_only_from_volunteers_that_no_read_waits_for() {
+        for (is_anchor, fence, is_held_back) in [(false, 10, true), (true, 10, false), (false, 11, false)] {
+            let (tx, _stream) = Queue::new(8, 8);
+            let connection =
+                PeerConnection::new(PeerId::new(1).unwrap(), 1, &v1::Hello::default(), 10, None, tx);
+            connection.is_anchor.store(is_anchor, Ordering::Relaxed);
+            let _read = connection.ask_rows(v1::RowsRequest { fence, ..Default::default() }).unwrap();
+            assert_eq!(
+                connection.woken().now_or_never().is_some(),
+                fence > 10,
+                "a read flushes what is held"
+            );
+
+            // The record that the read needs may reach this hub after it.
+            let began_at = Instant::now();
+            connection.wake_soon();
+            connection.woken().await;
+            assert_eq!(began_at.elapsed(), if is_held_back { HELD_BACK_FOR } else { Duration::ZERO });
+        }
     }
 }

@@ -150,6 +150,14 @@ impl Batch {
     }
 }
 
+/// Whether no peer has to act on these events: all their records are rows that the hubs have made themselves.
+pub fn can_wait(events: &[Event], state: &HubState) -> bool {
+    events.iter().all(|event| {
+        let Event::RecordAppended(record) = event else { return true };
+        record.facts().is_some_and(|facts| facts.peer.is_none()) || state.is_drafted_task(record)
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -299,6 +299,15 @@ impl Presence {
 
     /// Takes note of what was applied for the peers here that it concerns, and wakes them.
     pub fn note(&self, batch: &Batch) {
+        self.note_and(batch, |connection| connection.wake.notify_one());
+    }
+
+    /// The same for a batch that [can wait](super::news::can_wait).
+    pub fn note_without_hurry(&self, batch: &Batch) {
+        self.note_and(batch, PeerConnection::wake_soon);
+    }
+
+    fn note_and(&self, batch: &Batch, wake: impl Fn(&PeerConnection)) {
         let Some(newest) = batch.newest else { return };
         let concerned = match batch.for_all.is_empty() {
             true => batch.by_peer.keys().filter_map(|peer| self.here(*peer)).collect(),
@@ -311,7 +320,7 @@ impl Presence {
         // heartbeat.
         self.noted_through.store(newest, Ordering::Release);
         for connection in concerned {
-            connection.wake.notify_one();
+            wake(&connection);
         }
     }
 

@@ -136,7 +136,7 @@ async fn send_all(
             continue;
         }
         tokio::select! {
-            () = connection.wake.notified() => {}
+            () = connection.woken() => {}
             _ = heartbeat.tick() => {
                 // A gap is told with the heartbeat: others' traffic must not cost this peer a message each.
                 if told != Some(at) {

@@ -3,7 +3,7 @@
 mod choose;
 mod drains;
 pub(crate) mod file_moves;
-mod full;
+pub(crate) mod full;
 
 pub use choose::{Placement, takes_forums};
 pub use drains::stuck_drains;

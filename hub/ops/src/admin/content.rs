@@ -8,7 +8,8 @@ use bytes::BytesMut;
 use loop_hub_fleet::content::{Upload, hash_of};
 use loop_proto::{
     content::{self, ContentHash, FILE_BYTES_MAX, FILES_PER_COMMAND_MAX, PIECE_BYTES_MAX},
-    uploads::{UNNAMED_PATH, UNNAMED_PUBLIC_PATH, UploadName},
+    ids::ForumId,
+    uploads::{UNNAMED_PATH, UNNAMED_PUBLIC_PATH, UploadName, forum_of_public_path},
     v1::{self, command, upload_content_request::Kind},
 };
 use tokio::time::timeout;
@@ -82,6 +83,15 @@ pub(super) async fn read(cx: &AdminContext, path: &str) -> Result<v1::ReadConten
     })
 }
 
+/// An image that was public in a backup goes straight to volunteers, unless its forum is confined here.
+async fn path_of_public_image(cx: &AdminContext, forum_id: u32) -> Result<&'static str, Status> {
+    fresh(cx).await?;
+    let is_open = cx.log.read(|state| {
+        ForumId::new(forum_id).and_then(|id| state.forum(id)).is_some_and(|forum| !state.is_confined(forum))
+    });
+    Ok(if is_open { UNNAMED_PUBLIC_PATH } else { UNNAMED_PATH })
+}
+
 /// Takes one file and hands it to peers.
 pub(super) async fn upload(
     cx: &AdminContext,
@@ -90,8 +100,9 @@ pub(super) async fn upload(
     let Some(Kind::Head(head)) = next(&mut incoming).await? else {
         return Err(Status::invalid_argument("an upload begins with its head"));
     };
-    // Images of a backup come under this path, and get their own when they are restored.
-    if ![UNNAMED_PATH, UNNAMED_PUBLIC_PATH].contains(&head.path.as_str()) {
+    // Images of a backup come under these paths, and get their own when they are restored.
+    let public_in = forum_of_public_path(&head.path);
+    if head.path != UNNAMED_PATH && public_in.is_none() {
         check_path(cx, &head.path)?;
     }
     let hash = ContentHash::from_bytes(&head.sha256);
@@ -120,7 +131,11 @@ pub(super) async fn upload(
             head.path
         )));
     }
-    let upload = Upload { path: head.path, hash, body: body.freeze() };
+    let path = match public_in {
+        Some(forum_id) => path_of_public_image(cx, forum_id).await?.to_owned(),
+        None => head.path,
+    };
+    let upload = Upload { path, hash, body: body.freeze() };
     let holders = cx.content.hand_out(&upload).await;
     if holders.is_empty() {
         return Err(Status::failed_precondition(format!(

@@ -15,12 +15,28 @@ struct Disk {
     peer: Peer,
     space: Space,
     image_room: u64,
+    is_archive_only: bool,
 }
 
 impl Disk {
+    fn takes_data(&self) -> bool {
+        self.peer.state == PeerState::Active && !self.is_archive_only
+    }
+
+    /// Bytes that it still takes. On a volunteer, that is as far as both forums and images are sent there.
+    fn room(&self) -> u64 {
+        match (self.takes_data(), self.peer.is_anchor()) {
+            (false, _) => 0,
+            (true, true) => self.space.room(Watermark::Full),
+            (true, false) => self.space.room(Watermark::Fill).min(self.image_room),
+        }
+    }
+
     /// With a small limit, a smaller image has to fit.
     fn takes_images(&self) -> bool {
-        self.peer.state != PeerState::Paused && self.image_room >= UPLOAD_BYTES_MAX.min(self.space.limit / 16)
+        self.peer.state != PeerState::Paused
+            && !self.is_archive_only
+            && self.image_room >= UPLOAD_BYTES_MAX.min(self.space.limit / 16)
     }
 
     fn told(&self) -> String {
@@ -35,16 +51,16 @@ impl Health {
     pub(crate) fn storage(&self) -> v1::StorageStatus {
         let (disks, files, walked) =
             (self.peer_disks(), *self.files.lock(), self.walked().unwrap_or_default());
-        let sum = |of_anchors: bool, bytes: fn(Space) -> u64| {
+        let sum = |of_anchors: bool, bytes: fn(&Disk) -> u64| {
             let those = disks.iter().filter(|disk| disk.peer.is_anchor() == of_anchors);
-            those.map(|disk| bytes(disk.space)).reduce(u64::saturating_add)
+            those.map(bytes).reduce(u64::saturating_add)
         };
         let forums = &walked.census;
         v1::StorageStatus {
-            anchor_bytes: sum(true, |space| space.used).unwrap_or(0),
-            anchor_room_bytes: sum(true, |space| space.room(Watermark::Full)),
+            anchor_bytes: sum(true, |disk| disk.space.used).unwrap_or(0),
+            anchor_room_bytes: sum(true, Disk::room),
             volunteer_only_bytes: forums.volunteer_only_bytes.saturating_add(files.volunteer_only_bytes),
-            volunteer_room_bytes: sum(false, |space| space.room(Watermark::Fill)),
+            volunteer_room_bytes: sum(false, Disk::room),
             unreachable_bytes: forums.unreachable_bytes.saturating_add(files.unreachable_bytes),
             unreachable_forums: forums.dead.count,
             unreachable_files: files.unreachable,
@@ -93,7 +109,9 @@ impl Health {
     fn why_crowded(&self, disks: &[Disk]) -> &'static str {
         let patience = self.log.read(|state| self.fleet.policy.patience(state));
         let has_room = |disk: &&Disk| {
-            disk.takes_images() && disk.space.fits(disk.space.limit.min(1 << 30) / 50, Watermark::Fill)
+            disk.takes_data()
+                && disk.takes_images()
+                && disk.space.fits(disk.space.limit.min(1 << 30) / 50, Watermark::Fill)
         };
         let takers = || disks.iter().filter(has_room).map(|disk| &disk.peer);
         if !are_enough(takers()) {
@@ -102,7 +120,7 @@ impl Health {
         } else if !are_enough(takers().filter(|peer| patience.is_proven(peer))) {
             "The volunteers with room are still on probation (`hubctl peers`): wait for its end, or raise the limit"
         } else if !self.fleet.balance {
-            "With --balance false, forums move only by hand: `hubctl plan` shows which should"
+            "With --balance false, forums move only at the last moment: `hubctl plan --carry-out` moves them now"
         } else {
             "What can move is on its way to other peers (`hubctl plan`). Confined forums, images that are not public and the list of \
              users cannot: if this lasts, raise the limit"
@@ -119,9 +137,38 @@ impl Health {
                     Space::new(status.disk_bytes, 0, status.disk_bytes.saturating_add(free), peer.is_anchor())
                 };
                 let space = at.space(peer.is_anchor()).or_else(|| status.free_bytes.map(of_disk))?;
-                Some(Disk { peer, space, image_room: status.image_room.unwrap_or(u64::MAX) })
+                let is_archive_only = state.is_archive_only(peer.id);
+                Some(Disk { peer, space, image_room: status.image_room.unwrap_or(u64::MAX), is_archive_only })
             });
             disks.collect()
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use loop_raft_store::machine::{HubState, apply_command, bounds::Bounds};
+
+    use super::*;
+
+    #[test]
+    fn only_room_that_new_data_can_use_is_counted() {
+        let mut hub = HubState::new(Bounds::default());
+        let register =
+            v1::RegisterPeer { name: "p".into(), secret_hash: vec![1; 32].into(), ..Default::default() };
+        let body = Some(v1::command::Body::RegisterPeer(register));
+        drop(apply_command(&mut hub, v1::Command { request_id: vec![1; 16].into(), at_ms: 1, body }));
+        for (state, is_archive_only, image_room, room) in [
+            (PeerState::Active, false, 900, 700),
+            (PeerState::Active, false, 50, 50),
+            (PeerState::Active, true, 900, 0),
+            (PeerState::Paused, false, 900, 0),
+            (PeerState::Draining, false, 900, 0),
+        ] {
+            let mut peer = hub.peers().next().unwrap().clone();
+            peer.state = state;
+            let disk = Disk { peer, space: Space::new(100, 0, 1000, false), image_room, is_archive_only };
+            assert_eq!(disk.room(), room, "{state:?}, {is_archive_only}, {image_room}");
+        }
     }
 }

@@ -5,38 +5,51 @@ import { h } from './dom.js';
 
 const FIRST_PAUSE_MS = 3000;
 const LONGEST_PAUSE_MS = 60000;
+/** Answers in a row from a hub that is busy or away, after which the reader decides whether to try again. */
+const BUSY_MAX = 4;
 
 /**
- * The hub's status for a picture; 0: the hub does not answer.
+ * What the hub says of a picture.
  * @param {URL} url
+ * @returns {Promise<'served' | 'offline' | 'busy' | 'refused'>}
  */
-async function statusOf(url) {
+async function stateOf(url) {
   try {
     const answer = await fetch(url);
     // Read to its end, so that the browser's cache has it for the image.
     await answer.blob();
-    return answer.status;
+    if (answer.headers.get('loop-reason') === 'offline') {
+      return 'offline';
+    }
+    if (answer.status === 429 || answer.status >= 500) {
+      return 'busy';
+    }
+    return answer.ok ? 'served' : 'refused';
   } catch {
-    return 0;
+    return 'busy';
   }
 }
 
 /**
- * Waits until the hub serves a picture. Meanwhile a note stands in the place of `shown`.
+ * Waits until the hub serves a picture. While its machines are offline, a note stands in the place of `shown`.
  * @param {HTMLElement} shown
  * @param {URL} url
  * @returns {Promise<boolean>} false: waiting does not help
  */
 export async function awaitPicture(shown, url) {
-  let status = await statusOf(url);
-  if ([503, 504].includes(status)) {
-    const note = h('span', { className: 'picture-offline' }, text('picture-offline'));
-    shown.replaceWith(note);
-    for (let pause = FIRST_PAUSE_MS; note.isConnected && ![200, 404].includes(status); pause = Math.min(2 * pause, LONGEST_PAUSE_MS)) {
-      await new Promise((resolve) => { setTimeout(resolve, pause); });
-      status = document.hidden ? status : await statusOf(url);
+  const note = h('span', { className: 'picture-offline' }, text('picture-offline'));
+  let [state, busy, pause] = [await stateOf(url), 0, FIRST_PAUSE_MS];
+  while ((state === 'offline' || state === 'busy') && busy < BUSY_MAX && (shown.isConnected || note.isConnected)) {
+    if (state === 'offline') {
+      shown.replaceWith(note);
     }
-    note.replaceWith(shown);
+    await new Promise((resolve) => { setTimeout(resolve, pause); });
+    pause = Math.min(2 * pause, LONGEST_PAUSE_MS);
+    if (!document.hidden) {
+      state = await stateOf(url);
+      busy = state === 'busy' ? busy + 1 : 0;
+    }
   }
-  return status === 200;
+  note.replaceWith(shown);
+  return state === 'served';
 }

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use loop_proto::breakage::{self, Breakage};
 use loop_raft_store::machine::{Forum, Replica};
 
 use super::{
@@ -28,10 +29,12 @@ impl Planner<'_> {
     pub(super) fn evict(&mut self) {
         let Some(usage) = self.view.usage else { return };
         for peer in 0..self.view.peers.len() {
+            let view = &self.view.peers[peer];
+            let Some((counted, reported)) = view.space.zip(usage.spaces.get(&view.id)) else { continue };
             // As it was reported: a copy that has just arrived is counted twice in the view.
-            let space = usage.spaces.get(&self.view.peers[peer].id);
-            if let Some(space) = space.filter(|space| space.has_reached(Watermark::Idle)) {
-                self.evict_from(peer, *space);
+            let space = reported.reserving(counted.reservation);
+            if space.has_reached(Watermark::Idle) {
+                self.evict_from(peer, space);
             }
         }
     }
@@ -81,6 +84,9 @@ impl Planner<'_> {
         let is_firm = |other: &usize| view.peers[*other].proven && view.peers[*other].stays;
         let keepers: Vec<usize> =
             forum.live.iter().copied().filter(|other| *other != peer).filter(is_firm).collect();
+        if breakage::is_on(Breakage::EvictedTooEarly) && !keepers.is_empty() {
+            return Some(Exit::Remove(1));
+        }
         // A volunteer's copy may also move where the forum has never had different owners.
         let is_no_loss = !self.are_enough(&forum.serving, None);
         if keepers.len() >= forum.wanted && (is_no_loss || self.are_enough(&keepers, None)) {

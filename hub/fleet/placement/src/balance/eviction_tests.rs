@@ -2,10 +2,17 @@
 
 use std::sync::Arc;
 
-use loop_proto::v1::{self, command::Body};
+use loop_proto::{
+    sites::Scope,
+    v1::{self, command::Body},
+};
+use loop_raft_store::machine::{
+    level,
+    sites::{Entry, Value},
+};
 
 use super::{
-    Usage, plan_within,
+    Action, Step, Usage, plan_within,
     world::{World, forum, peer},
 };
 use crate::space::Space;
@@ -32,11 +39,26 @@ fn settle(world: &mut World, usage: &mut Usage, id: u32, limit: u64) -> Vec<u32>
         world.load.now_ms += 1000;
         world.tell_presence();
         world.complete();
-        let used = world.replicas()[&id] as u64 * SIZE;
-        usage.spaces.insert(peer(id), Space::new(used, 0, limit, id == 1));
+        for on in world.state.peers() {
+            let used = world.state.forums_of(on.id).map(|forum| usage.sizes[&forum.id]).sum();
+            let limit = if on.id == peer(id) { limit } else { 1 << 30 };
+            // A liar says that files take all of it.
+            let files = if on.owner == "liar" { used } else { 0 };
+            usage.spaces.insert(on.id, Space::new(used, files, limit, on.is_anchor()));
+        }
         let steps = plan_within(&world.state, &world.load, &world.policy, usage).steps;
         assert!(second < 60 || steps.is_empty(), "it does not come to rest: {steps:?}");
-        steps.iter().filter(|step| !step.held_back).for_each(|step| drop(world.carry_out(step)));
+
+        // A peer refuses a copy that does not fit twice.
+        let used = usage.spaces[&peer(id)].used;
+        let is_refused = |step: &Step| {
+            matches!(step.action, Action::Invite { target, .. } if target == peer(id))
+                && used + 2 * usage.sizes[&step.forum] > limit
+        };
+        steps
+            .iter()
+            .filter(|step| !step.held_back && !is_refused(step))
+            .for_each(|step| drop(world.carry_out(step)));
     }
     world.state.forums_of(peer(id)).map(|forum| forum.id.get()).collect()
 }
@@ -45,6 +67,7 @@ fn settle(world: &mut World, usage: &mut Usage, id: u32, limit: u64) -> Vec<u32>
 fn forums_leave_only_while_enough_copies_stay() {
     for (owners, id, limit, left) in [
         (&["a", "b", "c"][..], 1, 1000, 6),
+        (&["liar", "b", "c"], 1, 1000, 6),
         (&["a", "b"], 1, 1000, 7),
         (&["a", "a", "a"], 1, 1000, 10),
         (&["a"], 1, 1000, 10),
@@ -74,4 +97,43 @@ fn an_anchor_keeps_what_is_used_and_takes_back_what_is_wanted() {
     assert_eq!(settle(&mut world, &mut usage, 1, 1100), [1, 2, 7, 8, 9, 10]);
     assert_eq!(settle(&mut world, &mut usage, 1, 5000).len(), 10, "the limit was raised");
     world.assert_all_on(3);
+}
+
+#[test]
+fn an_anchor_makes_room_for_a_large_forum_that_is_confined_or_wanted() {
+    const LARGE: u32 = FORUMS + 1;
+    // The anchor's limit is 1700, so the ten small forums just stay while nothing waits.
+    for (bytes, is_confined, uses, others_in_use, has_it, others_left) in [
+        (500, false, 0, 0, false, 10),
+        (500, false, 3, 0, true, 4),
+        (500, false, 3, 4, false, 10),
+        (700, false, 3, 0, false, 10),
+        (600, true, 0, 0, true, 4),
+        (600, true, 0, 10, true, 4),
+        (1800, true, 0, 0, false, 10),
+    ] {
+        let (mut world, mut usage) = group(&["a", "b", "c"]);
+        world.open(&[2, 3, 4]);
+        Arc::make_mut(&mut usage.sizes).insert(forum(LARGE), bytes);
+        (0..uses).for_each(|_| usage.demand.entry(forum(LARGE)).or_default().note(0));
+        (1..=others_in_use).for_each(|id| usage.demand.entry(forum(id)).or_default().note(0));
+        if is_confined {
+            confine(&mut world, LARGE);
+        }
+        let held = settle(&mut world, &mut usage, 1, 1700);
+        let others = held.iter().filter(|id| **id != LARGE).count();
+        assert_eq!(
+            (held.contains(&LARGE), others),
+            (has_it, others_left),
+            "{bytes}, {uses}, {others_in_use}"
+        );
+    }
+}
+
+fn confine(world: &mut World, id: u32) {
+    world.apply(Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }));
+    let scope = Scope::of_forum(world.state.forum(forum(id)).unwrap().key);
+    let record = v1::ConfinementRecord { confined: true, ..Default::default() };
+    let store = vec![Entry::of(scope, Value::Confinement(record)).to_wire()];
+    world.apply(Body::ChangeSites(v1::ChangeSites { scope: scope.to_bytes(), store, ..Default::default() }));
 }

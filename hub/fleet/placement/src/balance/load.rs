@@ -7,6 +7,7 @@ use std::{
 };
 
 use loop_proto::{
+    disk_space,
     ids::{ForumId, PeerId, TaskId},
     v1,
 };
@@ -102,22 +103,20 @@ impl PeerLoad {
         at.into()
     }
 
-    /// Whether it has room for a forum of unknown size: a tenth of what it gives is kept free, as forums grow.
+    /// Whether it has room for a forum of unknown size: up to a tenth of what it gives is kept free, as forums grow.
     pub fn has_room(&self) -> bool {
         self.has_disk() && self.has_memory()
     }
 
     /// Whether its disk has.
     pub fn has_disk(&self) -> bool {
-        !self.disk_short && below(self.disk_bytes, self.limits.disk_bytes)
+        let limit = self.limits.disk_bytes;
+        !self.disk_short && (limit == 0 || self.disk_bytes < disk_space::level(limit, 90))
     }
 
     /// Whether its memory has.
     pub fn has_memory(&self) -> bool {
-        below(self.memory_bytes, self.limits.memory_bytes)
+        let limit = self.limits.memory_bytes;
+        limit == 0 || self.memory_bytes < limit - limit / 10
     }
-}
-
-fn below(used: u64, limit: u64) -> bool {
-    limit == 0 || used < limit - limit / 10
 }

@@ -46,6 +46,7 @@ mod plan;
 mod planner;
 mod policy;
 mod refusals;
+mod reservations;
 mod room;
 #[cfg(test)]
 mod safety_tests;
@@ -62,7 +63,7 @@ pub use forecast::{Forecast, Move, UndoReason};
 pub use heat::Heat;
 pub use home::Home;
 pub use load::{ForumRate, Load, PeerLoad, Usage};
-pub use plan::{Plan, plan, plan_within};
+pub use plan::{Plan, plan, plan_and_reserve, plan_within};
 pub use policy::Policy;
 pub use refusals::{Fault, Outcomes};
 pub use standing::Patience;

@@ -1,5 +1,7 @@
 //! The plan: every rule in its turn.
 
+use std::collections::BTreeMap;
+
 use loop_proto::ids::{ForumId, PeerId};
 use loop_raft_store::machine::HubState;
 
@@ -11,6 +13,7 @@ use super::{
     step::Step,
     view::View,
 };
+use crate::space::Reservation;
 
 /// What should be done, and what cannot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,10 +35,21 @@ pub fn plan(state: &HubState, load: &Load, policy: &Policy) -> Plan {
 
 /// The same, and keeps the peers within their disk limits.
 pub fn plan_within(state: &HubState, load: &Load, policy: &Policy, usage: &Usage) -> Plan {
+    plan_and_reserve(state, load, policy, usage).0
+}
+
+/// The same, with the room that anchors keep for forums. Files have to leave that room too.
+pub fn plan_and_reserve(
+    state: &HubState,
+    load: &Load,
+    policy: &Policy,
+    usage: &Usage,
+) -> (Plan, BTreeMap<PeerId, Reservation>) {
     let mut view = View::new(state, load, policy);
     view.count_space(usage);
     view.look_at_concerned();
-    plan_of(view, policy)
+    let reservations = view.reservations();
+    (plan_of(view, policy), reservations)
 }
 
 /// The same of the forums that `view` looks at, and of those that peers can be relieved of.

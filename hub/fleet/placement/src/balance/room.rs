@@ -13,7 +13,7 @@ use crate::{demand::Demand, space::Watermark};
 /// A new copy may be missing from its peer's report for so long, milliseconds.
 const REPORTED_WITHIN_MS: u64 = 3_000;
 /// A copy that could be elsewhere needs so many times its size: it is there twice until it is installed, and sizes are estimates.
-const MARGIN: u64 = 2;
+pub(super) const MARGIN: u64 = 2;
 
 impl<'a> View<'a> {
     /// Has the plan respect disk limits.
@@ -32,6 +32,7 @@ impl<'a> View<'a> {
                 self.count_copy(copy.forum, position(copy.target), None);
             }
         }
+        self.reserve_room();
     }
 
     /// Counts a copy that is on its way.
@@ -51,11 +52,11 @@ impl<'a> View<'a> {
         Some(self.size_max(forum).map_or(measured, |most| measured.min(most)))
     }
 
-    /// A forum is no larger than the smallest database that it is in, whatever one of its peers says.
+    /// A forum is no larger than a database that it is in. The largest one counts, so that no single peer can make it look empty.
     fn size_max(&self, forum: ForumId) -> Option<u64> {
         let spaces = &self.usage?.spaces;
         let holders = self.state.forum(forum)?.serving().filter_map(|peer| spaces.get(&peer));
-        holders.map(|space| space.used - space.files).min()
+        holders.map(|space| space.used - space.files).max()
     }
 
     /// The uses of a forum, and the time on their clock.
