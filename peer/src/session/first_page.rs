@@ -18,7 +18,7 @@ impl Extras {
         self,
         backend: &dyn Backend,
         forum: ForumId,
-        page: v1::RowsReply,
+        mut page: v1::RowsReply,
     ) -> Result<v1::RowsReply, BackendError> {
         let Some(below) = page.messages.last().map(|last| (last.shouted_at_s, last.id)) else {
             return Ok(page);
@@ -35,7 +35,8 @@ impl Extras {
                         ..page
                     });
                 }
-                Ok(None) | Err(BackendError::Unavailable(_)) => {}
+                Ok(None) => page.too_many_names = true,
+                Err(BackendError::Unavailable(_)) => {}
                 Err(error) => return Err(error),
             }
         }

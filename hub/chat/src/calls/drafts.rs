@@ -13,7 +13,7 @@ use metrics::counter;
 use tokio::time::{Instant, timeout_at};
 
 use super::parts::Calls;
-use crate::windows::Need;
+use crate::windows::{LOADED_MESSAGES, Need};
 
 /// Longest wait for what a draft lacks, besides round trips between hubs. A task would wait for the same peers.
 const WAIT_MAX: Duration = Duration::from_secs(1);
@@ -104,6 +104,7 @@ impl Calls {
                 }
                 Fallback::NoRow if !has_caught_up => {
                     has_caught_up = true;
+                    Box::pin(self.windows.prepare_for(forum, &self.need_of(task, request), until)).await;
                     Box::pin(self.log.fresh(until)).await.is_ok()
                 }
                 _ => false,
@@ -116,6 +117,10 @@ impl Calls {
 
     /// What a write needs of its forum's window, for its draft and for its answer.
     fn need_of(&self, task: &v1::AppendTask, request: &v1::ClientRequest) -> Need {
+        // A deletion is drafted from its row, and a primary's answer is checked against it.
+        if request.endpoint() == v1::Endpoint::HideMessage {
+            return Need::of(LOADED_MESSAGES);
+        }
         let Ok(call) = Call::read(request, None, Given::default(), HubTime(0)) else {
             return Need::default();
         };

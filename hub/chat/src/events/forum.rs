@@ -243,8 +243,13 @@ impl ForumFollower {
         let cursor = self.cursor.unwrap_or(now);
         let is_lost = log.read(|state| state.recovery_without(cursor.record).is_some());
         let is_valid = are_rows_kept && !is_lost && cursor.leads_to(now);
-        let look = |session: Session<'_>, view: &HubView<'_>| {
+        let look = |messages, session: Session<'_>, view: &HubView<'_>| {
             let mut journal = MutexGuard::map(self.place.shared(), |shared| &mut shared.journal);
+            // Typing notices are among the newest rows, but a mention can mean any recent author.
+            let is_replayed = is_valid && newest_facts > cursor.record && !journal.reaches(cursor.record);
+            if messages < LOADED_MESSAGES && (is_replayed || journal.may_mention()) {
+                return Ok(None);
+            }
             log.read(|state| journal.update(state, (group_id, key), || people_of(view.window)));
             let typing = journal.typing(view.window);
             let changes = match viewer(&self.asked, session, view).zip(forum) {
@@ -260,12 +265,18 @@ impl ForumFollower {
                 }
                 _ => Some((Vec::new(), newest)),
             };
-            Ok(Found { changes, typing })
+            Ok(Some(Found { changes, typing }))
         };
-        // Only a new message can mention somebody, and typing notices are among the newest.
-        let messages = if newest_facts > cursor.record { LOADED_MESSAGES } else { LISTED_MESSAGES };
-        let entered = self.calls.enter(&self.session_id, self.from, forum, messages, deadline, look).await?;
-        let Found { changes, typing } = entered.ok_or(ForumError::ShutOut)?.found;
+        let mut messages = LISTED_MESSAGES;
+        let Found { changes, typing } = loop {
+            let look = |session: Session<'_>, view: &HubView<'_>| look(messages, session, view);
+            let entered =
+                self.calls.enter(&self.session_id, self.from, forum, messages, deadline, look).await?;
+            match entered.ok_or(ForumError::ShutOut)?.found {
+                Some(found) => break found,
+                None => messages = LOADED_MESSAGES,
+            }
+        };
         let (mut batch, record) =
             changes.unwrap_or_else(|| (vec![SharedEvent::new(event("reset", Some(now)))], newest));
         self.cursor = Some(EventCursor::new(record, forum, group_id));

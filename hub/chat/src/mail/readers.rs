@@ -84,6 +84,12 @@ impl Readers {
         let message = &said.message;
         // The window has a record a moment after the log.
         self.log.state().wait_told().await.map_err(|_| CallError::NoLeader)?;
+        // The window may have been trimmed since, and know nothing of it.
+        let is_deleted =
+            |key| self.log.read(|state| state.tombstones().covers(key, message.id, message.shouted_at_s));
+        if self.log.read(|state| Some(state.forum(said.forum)?.key)).is_some_and(is_deleted) {
+            return Ok(None);
+        }
         let look = self.windows.read(Some(said.forum), Instant::now() + ROWS_WITHIN, |view| {
             let Some(window) = view.window else { return Ok(None) };
             let Some(row) = window.forum() else { return Ok(None) };

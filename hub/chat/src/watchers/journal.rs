@@ -131,14 +131,26 @@ impl Journal {
             Some((v1::Facts::decode(record.facts()?.facts.clone()).ok()?.facts, record))
         };
         let records: Vec<_> = std::mem::take(&mut self.waiting).into_iter().filter_map(decode).collect();
-        let may_mention =
-            |fact: &v1::Fact| matches!(&fact.kind, Some(Kind::MessageStored(row)) if row.text.contains('@'));
         let people =
             records.iter().flat_map(|(facts, _)| facts).any(may_mention).then(people).unwrap_or_default();
         let describer = Describer::new(state, Some(key), &people);
         for (facts, record) in records {
             self.add(&record, facts, &describer, group_id);
         }
+    }
+
+    /// Whether [`Self::update`] would ask for people.
+    pub fn may_mention(&self) -> bool {
+        let facts = self.waiting.iter().filter_map(|record| record.facts()).map(|record| &record.facts);
+        let decoded = facts
+            .filter(|facts| facts.contains(&b'@'))
+            .filter_map(|facts| v1::Facts::decode(facts.clone()).ok());
+        decoded.flat_map(|facts| facts.facts).any(|fact| may_mention(&fact))
+    }
+
+    /// Whether it has all events after this record.
+    pub fn reaches(&self, after: u64) -> bool {
+        self.from.is_some_and(|from| from <= after)
     }
 
     fn add(&mut self, record: &Record, facts: Vec<v1::Fact>, describer: &Describer<'_>, group_id: u64) {
@@ -207,7 +219,7 @@ impl Journal {
         after: u64,
         sees: impl Fn(&v1::MessageStored) -> bool,
     ) -> Option<(Vec<Arc<SharedEvent>>, u64)> {
-        self.from.filter(|from| *from <= after)?;
+        self.reaches(after).then_some(())?;
         let is_seen = |entry: &&Entry| {
             entry.private.as_deref().is_none_or(&sees) || breakage::is_on(Breakage::EventsUnfiltered)
         };
@@ -245,4 +257,8 @@ impl Journal {
         };
         self.typing.get_or_insert_with(work_out).clone()
     }
+}
+
+fn may_mention(fact: &v1::Fact) -> bool {
+    matches!(&fact.kind, Some(Kind::MessageStored(row)) if row.text.contains('@'))
 }

@@ -91,8 +91,17 @@ pub(super) struct NamesBelow {
     /// The page's last message.
     pub before: Position,
     pub holders: Vec<v1::NameHolder>,
-    /// Else they are those of the one name that was asked for.
-    pub are_all: bool,
+    pub listed: Listed,
+}
+
+/// Whose holders a page has.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Listed {
+    All,
+    /// Those of the one name that was asked for.
+    Asked,
+    /// There are too many names.
+    None,
 }
 
 impl Page {
@@ -164,12 +173,15 @@ pub(super) fn page(
     names(&reply.names)?;
     let said = said(&reply)?;
     let v1::RowsReply { as_of, forum, subscriptions, messages, complete, .. } = reply;
+    let listed = [
+        (reply.has_all_names, Listed::All),
+        (reply.has_asked_name, Listed::Asked),
+        (reply.too_many_names, Listed::None),
+    ];
+    let listed = listed.into_iter().find_map(|(is_so, listed)| is_so.then_some(listed));
+    let before = messages.last().map(|last| (last.shouted_at_s, last.id));
     let names =
-        messages.last().filter(|_| reply.has_all_names || reply.has_asked_name).map(|last| NamesBelow {
-            before: (last.shouted_at_s, last.id),
-            holders: reply.names,
-            are_all: reply.has_all_names,
-        });
+        before.zip(listed).map(|(before, listed)| NamesBelow { before, holders: reply.names, listed });
     // A full page says nothing of what is below it: whoever wants to hide that would say that it is the last.
     let complete = complete && messages.len() < asked.limit;
     let forum = forum.map(with_plain_title);

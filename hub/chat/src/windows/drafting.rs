@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use loop_atomjump::{DraftRows, Fallback, NameQuery};
+use loop_atomjump::{DraftRows, Fallback, ForumWindow};
 use loop_hub_fleet::mesh::rows::Holders;
 use loop_hub_gateway::CallError;
 use loop_proto::{
@@ -12,7 +12,12 @@ use loop_proto::{
 use loop_raft_store::machine::{Forum, HubState};
 use tokio::time::{Instant, timeout_at};
 
-use super::{LOADED_WITHIN, Need, Windows, check, slot::in_background};
+use super::{
+    LOADED_WITHIN, Windows, check,
+    need::{LOADED_MESSAGES, Need},
+    slot::{Installed, Loading, SharedSlot, in_background},
+    view::Position,
+};
 
 impl Windows {
     /// The newest record that all windows have. Whatever a draft reads after this call is at least as new.
@@ -49,9 +54,39 @@ impl Windows {
         drafted.unwrap_or(Err(Fallback::NoWindow))
     }
 
-    /// Loads the forum's window. That goes on after the deadline, for the next writer.
+    /// Loads the forum's window and its older names. Both go on after the deadline, for the next writer.
     pub async fn prepare_drafts(self: &Arc<Self>, forum: ForumId, deadline: Instant) {
-        self.prepare_for(forum, &Need::default(), deadline).await;
+        let Ok(slot) = self.ready(forum, &Need::of(LOADED_MESSAGES), deadline).await else { return };
+        if let Some(loading) = self.loading_all_names(forum, &slot) {
+            // Without them, a peer executes the write.
+            let _ = timeout_at(deadline, loading).await;
+        }
+    }
+
+    /// The load of all older names that is under way, or a new one. `None`: the window has them, or loads them singly.
+    pub(super) fn loading_all_names(self: &Arc<Self>, forum: ForumId, slot: &SharedSlot) -> Option<Loading> {
+        slot.read(ForumWindow::knows_names).filter(|knows| !knows)?;
+        let (windows, loaded) = (self.clone(), slot.clone());
+        let load = async move {
+            let installed = windows.load_all_names(forum, &loaded).await;
+            *loaded.loading_names.lock() = None;
+            installed
+        };
+        Some(slot.loading_names.lock().get_or_insert_with(|| in_background(load)).clone())
+    }
+
+    async fn load_all_names(&self, forum: ForumId, slot: &SharedSlot) -> Result<Installed, CallError> {
+        let _place = self.loads.acquire().await.map_err(|_| CallError::Timeout)?;
+        let Some(floor) = slot.change_names(ForumWindow::expect_older_names).flatten() else {
+            return Ok(Installed::Lost);
+        };
+        let reply = self.ask_for_names(forum, floor, None).await?;
+        slot.change_names(|window| match reply.too_many_names {
+            true => window.load_names_singly(),
+            false => window.take_older_names(&reply.names),
+        });
+        self.cache.resize(forum, slot, slot.bytes());
+        Ok(Installed::Ready)
     }
 
     /// Whether the holders of this name are in memory, or a peer is there that can be asked for them.
@@ -66,13 +101,18 @@ impl Windows {
     /// Loads the older holders of one name into a window that is there. It goes on after the deadline, for the next write.
     pub(crate) async fn load_name(self: &Arc<Self>, forum: ForumId, name: &str, deadline: Instant) {
         let Some(slot) = self.cache.table.lock().get(forum) else { return };
+        if let Some(all) = self.reads_ahead(forum).then(|| self.loading_all_names(forum, &slot)).flatten()
+            && timeout_at(deadline, all).await.is_err()
+        {
+            return;
+        }
         let Some(query) = slot.change_names(|window| window.begin_name(name)).flatten() else { return };
         let Ok(Ok(place)) = timeout_at(deadline, self.loads.clone().acquire_owned()).await else { return };
         let windows = self.clone();
         let load = async move {
             let _place = place;
-            let holders = windows.ask_for_name(forum, &query).await?;
-            slot.change_names(|window| window.take_name(&query, &holders));
+            let reply = windows.ask_for_names(forum, query.before, Some(query.name.clone())).await?;
+            slot.change_names(|window| window.take_name(&query, &reply.names));
             windows.cache.resize(forum, &slot, slot.bytes());
             Ok(())
         };
@@ -80,19 +120,21 @@ impl Windows {
         let _ = timeout_at(deadline, in_background(load)).await;
     }
 
-    async fn ask_for_name(
+    /// Without a `name`, for all of them if they are few.
+    async fn ask_for_names(
         &self,
         forum: ForumId,
-        query: &NameQuery,
-    ) -> Result<Vec<v1::NameHolder>, CallError> {
-        let before = Some(v1::MessagePosition { shouted_at_s: query.before.0, id: query.before.1 });
-        let name = Some(query.name.clone());
-        let asked = v1::OlderNames { forum_id: forum.get(), before, name, ..Default::default() };
+        floor: Position,
+        name: Option<String>,
+    ) -> Result<v1::RowsReply, CallError> {
+        let before = Some(v1::MessagePosition { shouted_at_s: floor.0, id: floor.1 });
+        let asked =
+            v1::OlderNames { forum_id: forum.get(), before, only_if_few: true, name, is_crowded: false };
         let (request, holders) =
             self.cache.state.read(|state| names_request(state, forum, asked)).ok_or(CallError::NoPeer)?;
         let take = |reply: v1::RowsReply| match reply.as_of < request.fence {
             true => Err("names from before the fence"),
-            false => check::names(&reply.names).map(|()| reply.names),
+            false => check::names(&reply.names).map(|()| reply),
         };
         Ok(self.rows.ask(&request, holders, Instant::now() + LOADED_WITHIN, take).await?.1)
     }

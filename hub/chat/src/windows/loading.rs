@@ -16,9 +16,10 @@ use tokio::{
 };
 
 use super::{
-    LOADED_MESSAGES, LOADED_WITHIN, Windows,
+    LOADED_WITHIN, Windows,
     cache::MESSAGES_MAX,
-    check::{Page, Which},
+    check::{Listed, Page, Which},
+    need::{LOADED_MESSAGES, Need},
     question::Question,
     slot::{Installed, SharedSlot, in_background},
     view::Position,
@@ -26,40 +27,12 @@ use super::{
 
 /// The most that one load keeps. Honest peers send a quarter of it at most.
 pub(super) const LOADED_BYTES_MAX: usize = 4 << 20;
-/// A window of this size takes no more rows from below, however few it has.
-pub(super) const GROWN_BYTES_MAX: usize = 1 << 20;
 /// Longest wait for more rows of a window that is there, beyond two round trips between hubs. Many requests can do without them.
 const GROWN_WITHIN: Duration = Duration::from_secs(1);
 /// Longest wait for this hub to have applied what rows hold already, beyond two round trips between hubs.
 const CATCH_UP_WITHIN: Duration = Duration::from_millis(200);
 /// How often rows are asked for again because too much had happened meanwhile.
 const LOADS_MAX: usize = 3;
-
-/// What a request needs of a window.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Need {
-    /// So many of the newest messages, up to [`LOADED_MESSAGES`].
-    pub messages: usize,
-    /// The holders of this name, if the window has to be loaded.
-    pub name: Option<String>,
-}
-
-impl Need {
-    pub const fn of(messages: usize) -> Self {
-        Self { messages, name: None }
-    }
-
-    /// A quarter more than is needed, because readers are not shown typing notices and the whispers between others.
-    fn loaded(&self) -> usize {
-        self.messages.saturating_add(self.messages / 4).clamp(1, LOADED_MESSAGES)
-    }
-
-    fn exceeds(&self, window: &ForumWindow) -> bool {
-        window.message_count() < self.messages.min(LOADED_MESSAGES)
-            && window.below().is_some()
-            && window.bytes() < GROWN_BYTES_MAX
-    }
-}
 
 impl Windows {
     /// The forum's slot with a window in it. That has what is needed, unless its peers are slow or away.
@@ -69,28 +42,39 @@ impl Windows {
         need: &Need,
         deadline: Instant,
     ) -> Result<SharedSlot, CallError> {
-        let mut loads = 0;
-        loop {
+        for _ in 0..LOADS_MAX {
             let slot = self.cache.enter(forum);
             match slot.read(|window| need.exceeds(window)) {
                 Some(false) => return Ok(slot),
-                Some(true) => {
-                    let until = deadline.min(Instant::now() + GROWN_WITHIN + self.rows.hub_rtt() * 2);
-                    let _ = timeout_at(until, self.loading(forum, &slot, need)).await;
-                    return Ok(slot);
-                }
-                None if loads == LOADS_MAX => return Err(CallError::Timeout),
+                Some(true) => {}
                 None => {
-                    loads += 1;
                     let loaded = timeout_at(deadline, self.loading(forum, &slot, need)).await;
-                    let is_ready = loaded.map_err(|_| CallError::Timeout)?? == Installed::Ready;
-                    // The load may have been that of somebody who needs less.
-                    if is_ready && slot.read(|window| need.exceeds(window)) == Some(false) {
-                        return Ok(slot);
+                    if loaded.map_err(|_| CallError::Timeout)?? == Installed::Lost {
+                        continue;
                     }
                 }
             }
+            let until = deadline.min(Instant::now() + GROWN_WITHIN + self.rows.hub_rtt() * 2);
+            let _ = timeout_at(until, self.grow(forum, &slot, need)).await;
+            return Ok(slot);
         }
+        Err(CallError::Timeout)
+    }
+
+    /// A load that is under way may be that of somebody who needs less, so one may not be enough.
+    async fn grow(self: &Arc<Self>, forum: ForumId, slot: &SharedSlot, need: &Need) {
+        for _ in 0..LOADS_MAX {
+            if slot.read(|window| need.exceeds(window)) != Some(true)
+                || self.loading(forum, slot, need).await.is_err()
+            {
+                break;
+            }
+        }
+    }
+
+    /// Whether more is loaded than a request needs: volunteers may have left when the next visitor comes.
+    pub(super) fn reads_ahead(&self, forum: ForumId) -> bool {
+        !self.cache.is_crowded() && !self.cache.state.read(|state| has_anchor(state, forum))
     }
 
     /// The load that is under way, or a new one. It outlives whoever waits for it: over a slow line rows take longer than a reader can wait,
@@ -141,15 +125,13 @@ impl Windows {
     }
 
     async fn load_first(
-        &self,
+        self: &Arc<Self>,
         forum: ForumId,
         slot: &SharedSlot,
         need: Need,
     ) -> Result<(PeerId, Installed), CallError> {
         counter!("loop_windows_loaded_total").increment(1);
-        // Volunteers may have left when the next visitor comes, so what that one needs is taken now, while there is room for it.
-        let reads_ahead =
-            !self.cache.is_crowded() && !self.cache.state.read(|state| has_anchor(state, forum));
+        let reads_ahead = self.reads_ahead(forum);
         let limit = if reads_ahead { LOADED_MESSAGES } else { need.loaded() };
         let question = |state: &HubState| {
             let question = Question::new(state, forum, Which::Newest(None), limit)?;
@@ -161,7 +143,12 @@ impl Windows {
 
         *slot.sent_by.lock() = Some(peer);
         slot.is_doubtful.store(!page.is_verified, Ordering::Relaxed);
-        Ok((peer, slot.install(window_of(page, need.name.as_deref()))))
+        let installed = slot.install(window_of(page, need.name.as_deref()));
+        // Peers of earlier releases send no names with a page.
+        if reads_ahead {
+            drop(self.loading_all_names(forum, slot));
+        }
+        Ok((peer, installed))
     }
 
     async fn load_more(
@@ -208,10 +195,12 @@ fn window_of(page: Page, name: Option<&str>) -> ForumWindow {
     // If the page has lost its last rows, their names would be in neither.
     let floor = window.below().map(|(floor, _)| floor);
     let Some(names) = names.filter(|names| Some(names.before) == floor) else { return window };
-    if names.are_all {
-        window.expect_older_names();
-        window.take_older_names(&names.holders);
-    } else if let Some(query) = name.and_then(|name| window.begin_name(name)) {
+    window.expect_older_names();
+    match names.listed {
+        Listed::All => window.take_older_names(&names.holders),
+        Listed::Asked | Listed::None => window.load_names_singly(),
+    }
+    if let (Listed::Asked, Some(query)) = (names.listed, name.and_then(|name| window.query_name(name))) {
         window.take_name(&query, &names.holders);
     }
     window

@@ -50,7 +50,9 @@ impl Hub {
     /// A peer that `is_old` ignores what is asked for together with a page.
     fn new(bytes: usize, is_old: bool) -> Self {
         let (mesh, asked) = (lone_mesh(), Arc::<Mutex<Vec<u32>>>::default());
-        let (noted, capabilities) = (asked.clone(), vec![v1::Capability::SearchIndex.into()]);
+        let capabilities =
+            [v1::Capability::SearchIndex, v1::Capability::DraftedWrites].map(Into::into).to_vec();
+        let noted = asked.clone();
         connect_with(
             &mesh,
             1,
@@ -147,10 +149,25 @@ async fn an_old_peer_is_asked_for_the_name_in_a_second_question() {
 
 #[tokio::test]
 async fn with_room_a_forum_of_volunteers_is_loaded_so_far_that_they_may_leave() {
-    let hub = Hub::new(16 << 20, false);
-    hub.list(0, 25).await;
-    hub.list(0, 199).await;
-    assert_eq!((hub.post(0).await, hub.questions()), (vec![Some(1)], vec![200]));
+    for (is_old, questions) in [(false, vec![200]), (true, vec![200, 0])] {
+        let hub = Hub::new(16 << 20, is_old);
+        hub.list(0, 25).await;
+        hub.list(0, 199).await;
+        assert_eq!((hub.post(0).await, hub.questions()), (vec![Some(1)], questions));
+        assert_eq!(hub.windows.draft(forum(0), 0, |rows, _| Ok(rows.window.knows_name("Bob"))), Ok(true));
+    }
+}
+
+#[tokio::test]
+async fn a_reader_who_joins_a_smaller_load_gets_the_rest_too() {
+    let hub = Hub::new(0, false);
+    hub.post(0).await;
+    let count =
+        hub.windows.read(Some(forum(0)), soon(), |view| Ok(view.window.map(ForumWindow::message_count)));
+    assert_eq!(
+        (futures::join!(hub.list(0, 25), count).1, hub.questions()),
+        (Ok(Some(200)), vec![1, 31, 168])
+    );
 }
 
 #[tokio::test]

@@ -17,6 +17,7 @@ mod list;
 mod loading;
 #[cfg(test)]
 mod misses;
+mod need;
 mod older;
 mod opinions;
 mod question;
@@ -56,12 +57,13 @@ use tokio::{sync::Semaphore, time::Instant};
 
 pub use self::{
     cache::WindowCache,
+    need::LOADED_MESSAGES,
     opinions::Opinions,
     view::{Fetched, HubView, Missing},
 };
 pub(crate) use self::{
     check::DAMAGED,
-    loading::Need,
+    need::{LISTED_MESSAGES, Need},
     walk::{CheckedRow, Source, Walk},
 };
 use self::{
@@ -71,11 +73,6 @@ use self::{
     view::Position,
 };
 
-/// The most messages that are loaded into a window: what AtomJump's own query takes, and as many again for whispers between others.
-/// Their authors are those whom a text can mention.
-pub const LOADED_MESSAGES: usize = 200;
-/// Messages of the usual list, with the one that tells whether there are more.
-pub(crate) const LISTED_MESSAGES: usize = 26;
 /// Messages in one page of what a replica finds.
 const FOUND_MESSAGES: usize = 200;
 /// Pages fetched for one answer: a reader is shown 1,000 messages at most, and is spared the whispers between others. Where

@@ -54,6 +54,8 @@ pub(super) struct Slot {
     pub lacks_rows: AtomicBool,
     /// The load that is under way: one at a time, however many browsers ask.
     pub loading: Mutex<Option<Loading>>,
+    /// The same for all names that are used below the window.
+    pub loading_names: Mutex<Option<Loading>>,
 }
 
 /// Rows on their way, for all who wait for them.
@@ -271,6 +273,8 @@ impl Slot {
         if !loaded.window.extend_below(floor, page.messages, page.is_complete) {
             return Installed::Lost;
         }
+        // A list of all names that is on its way would miss what happens to these rows.
+        loaded.window.load_names_singly();
         self.grown_by.lock().insert(peer);
         loaded.sent.extend(new.into_iter().map(|id| (id, peer)));
         loaded.catch_up(kept);

@@ -24,11 +24,7 @@ use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::time::timeout;
 
-use super::{
-    cache::MESSAGES_MAX,
-    loading::{GROWN_BYTES_MAX, LOADED_BYTES_MAX},
-    *,
-};
+use super::{cache::MESSAGES_MAX, loading::LOADED_BYTES_MAX, need::GROWN_BYTES_MAX, *};
 use crate::config::WINDOW_BYTES_MIN;
 
 /// The windows of a hub with these peers and this state.

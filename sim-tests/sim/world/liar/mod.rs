@@ -201,6 +201,9 @@ impl MessageTamper {
         if let (true, Some(Kind::Hello(hello))) = (inner.is_old, &mut message.kind) {
             hello.capabilities.clear();
         }
+        if let (true, Some(Kind::Rows(page))) = (inner.is_old, &mut message.kind) {
+            (page.names, page.has_all_names, page.has_asked_name, page.too_many_names) = Default::default();
+        }
         let Some(lie) = inner.lie else { return vec![(Duration::ZERO, message)] };
         let answers = matches!(message.kind, Some(Kind::Answer(_) | Kind::Rows(_)));
         let by = inner.rng.random_range(1..50);

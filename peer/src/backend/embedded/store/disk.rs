@@ -41,6 +41,8 @@ const TRANSACTION_CHANGES: usize = 4096;
 const BULK_ROWS: u64 = 16;
 /// Somebody waits for such rows, and nobody for their search index. So it rests for this many pauses after each such transaction.
 const BULK_PAUSES: u32 = 25;
+/// An index of names for which the disk had no room is tried again after so many transactions. Each try can take seconds.
+const NAME_INDEX_ROUNDS: u64 = 512;
 
 /// Something else to do with the connection, between two transactions, with everything queued before it on disk.
 pub type Job = Box<dyn FnOnce(&mut Connection) -> Result<(), BackendError> + Send>;
@@ -121,7 +123,10 @@ impl Disk {
     /// The thread's life.
     pub fn run(mut self) {
         let mut has_chores = self.index_some() | self.reclaim_some();
-        loop {
+        for round in 1_u64.. {
+            if round.is_multiple_of(NAME_INDEX_ROUNDS) && self.unwritten.is_none() && self.may_write() {
+                let _ = name_index::build(&mut self.connection);
+            }
             let goes_on = match self.next(!self.has_discards && !has_chores) {
                 Ok(message) => self.write_from(message) && self.discard_some(),
                 Err(TryRecvError::Empty) => self.discard_some(),

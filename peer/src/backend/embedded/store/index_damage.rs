@@ -30,15 +30,15 @@ fn hash(token: &str, id: u32) -> u64 {
 
 fn sum_of_rows(connection: &Connection, forum: u32) -> rusqlite::Result<u64> {
     let mut statement = connection.prepare(
-        "SELECT int_ssshout_id, var_shouted FROM tbl_ssshout \
+        "SELECT int_ssshout_id, var_username, var_shouted FROM tbl_ssshout \
          WHERE int_layer_id = ?1 AND int_ssshout_id NOT IN search_queue",
     )?;
     let (mut rows, mut sum) = (statement.query([forum])?, 0_u64);
     while let Some(row) = rows.next()? {
-        let (id, entry) = (row.get(0)?, search_index::tokens_of(forum, row.get_ref(1)?.as_str()?));
+        let (id, entry) =
+            (row.get(0)?, search_index::entry(forum, row.get_ref(1)?.as_str()?, row.get_ref(2)?.as_str()?));
         // As FTS5 stores them: in lower case, and each once.
-        let mut hashes =
-            Vec::from_iter(entry.to_ascii_lowercase().split_ascii_whitespace().map(|token| hash(token, id)));
+        let mut hashes = Vec::from_iter(entry.to_ascii_lowercase().split(' ').map(|token| hash(token, id)));
         hashes.sort_unstable();
         hashes.dedup();
         sum = hashes.into_iter().fold(sum, u64::wrapping_add);
@@ -55,8 +55,8 @@ fn sum_of_index(connection: &Connection, forum: u32) -> rusqlite::Result<Option<
     let mut scan = connection.prepare(
         "SELECT term, doc FROM temp.entries WHERE term BETWEEN ?1 AND ?2 AND doc NOT IN search_queue",
     )?;
-    // A word's token begins with its forum and an `x`. Release 0.2.0 has also written tokens for names.
-    let (mut entries, mut sum) = (scan.query([format!("{forum}x"), format!("{forum}y")])?, 0_u64);
+    // A token begins with its forum and a letter.
+    let (mut entries, mut sum) = (scan.query([format!("{forum}a"), format!("{forum}z")])?, 0_u64);
     while let Some(entry) = entries.next()? {
         let (token, id) = (entry.get_ref(0)?.as_str()?, entry.get(1)?);
         let hash = hash(token, id);

@@ -88,7 +88,7 @@ impl Store {
         free_pages::convert_at_start(&connection);
         // A peer on a full disk must still start, and a forum without a note only counts as protected.
         let _ = passwords::note_unknown(&connection);
-        // If this fails, the first write tries again.
+        // If this fails, the writer tries again.
         let _ = name_index::build(&mut connection);
         let cursor = rows::cursor(&connection).map_err(failed)?;
         let writer = Writer::start(connection, cursor, mode)?;

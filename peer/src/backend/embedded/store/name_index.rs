@@ -70,14 +70,15 @@ pub fn build(connection: &mut Connection) -> rusqlite::Result<()> {
         return Ok(());
     }
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
+    transaction.execute_batch(TABLES)?;
     while fill(&transaction)? == FILLED_MAX {}
     transaction.commit()
 }
 
-/// Gives some new spellings their looks, and returns how many. It makes the tables if the disk had no room for them at the start.
+/// Gives some new spellings their looks, and returns how many.
 pub fn fill(connection: &Connection) -> rusqlite::Result<usize> {
     if !exists(connection)? {
-        connection.execute_batch(TABLES)?;
+        return Ok(0);
     }
     let spellings: Vec<(u32, String)> = connection
         .prepare_cached(
@@ -107,8 +108,11 @@ pub fn holders(
     let mut holders = Vec::new();
     for name in spellings.query_map(params![forum, query.look], |row| row.get::<_, String>(0))? {
         let (name, mut next_author) = (name?, 0_i64);
+        if !query.wants(&name) {
+            continue;
+        }
         // One seek for each author, past all of their later messages.
-        while query.wants(&name) {
+        loop {
             let found = messages
                 .query_map(params![forum, name, next_author, rows::signed(before_s), before_id], |row| {
                     Ok((row.get::<_, u32>(0)?, row.get::<_, u32>(1)?))
@@ -150,6 +154,7 @@ mod tests {
     fn database() -> Connection {
         let mut connection = Connection::open_in_memory().unwrap();
         schema::prepare(&mut connection).unwrap();
+        build(&mut connection).unwrap();
         connection
     }
 
@@ -171,7 +176,8 @@ mod tests {
 
     #[test]
     fn holders_are_the_same_after_an_upgrade_and_before_and_after_their_looks_are_filled_in() {
-        let mut connection = database();
+        let mut connection = Connection::open_in_memory().unwrap();
+        schema::prepare(&mut connection).unwrap();
         write_without_looks(
             &connection,
             &[by(1, 17, "Ann", 1), by(2, FORUM, "Ann", 2), by(3, FORUM, "Anne", 3)],

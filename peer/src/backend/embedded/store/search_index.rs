@@ -5,9 +5,10 @@
 
 use std::collections::BTreeSet;
 
-use loop_atomjump::normalize;
+use loop_atomjump::{look_of_name, normalize};
 use loop_proto::v1;
 use rusqlite::{Connection, TransactionBehavior, params};
+use sha2::{Digest, Sha256};
 
 use super::rows::{self, MESSAGE_COLUMNS};
 
@@ -32,7 +33,7 @@ CREATE TABLE search_queue (id INTEGER PRIMARY KEY) STRICT;
 CREATE TRIGGER search_insert AFTER INSERT ON tbl_ssshout BEGIN
     INSERT INTO search_queue VALUES (new.int_ssshout_id) ON CONFLICT DO NOTHING;
 END;
-CREATE TRIGGER search_update AFTER UPDATE OF var_shouted, int_layer_id ON tbl_ssshout BEGIN
+CREATE TRIGGER search_update AFTER UPDATE OF var_shouted, var_username, int_layer_id ON tbl_ssshout BEGIN
     INSERT INTO search_queue VALUES (new.int_ssshout_id) ON CONFLICT DO NOTHING;
 END;
 CREATE TRIGGER search_delete AFTER DELETE ON tbl_ssshout BEGIN
@@ -68,7 +69,7 @@ pub fn step(connection: &mut Connection) -> rusqlite::Result<bool> {
 
 fn index_batch(connection: &Connection) -> rusqlite::Result<()> {
     let mut statement = connection.prepare_cached(
-        "SELECT id, int_layer_id, var_shouted FROM search_queue LEFT JOIN tbl_ssshout ON int_ssshout_id = id \
+        "SELECT id, int_layer_id, var_shouted, var_username FROM search_queue LEFT JOIN tbl_ssshout ON int_ssshout_id = id \
          ORDER BY id LIMIT ?1",
     )?;
     let (mut queued, mut batch, mut bytes) = (statement.query([BATCH_MAX])?, Vec::new(), 0);
@@ -76,7 +77,7 @@ fn index_batch(connection: &Connection) -> rusqlite::Result<()> {
         && let Some(row) = queued.next()?
     {
         let tokens = match row.get(1)? {
-            Some(forum) => Some(tokens_of(forum, row.get_ref(2)?.as_str()?)),
+            Some(forum) => Some(entry(forum, row.get_ref(3)?.as_str()?, row.get_ref(2)?.as_str()?)),
             None => None,
         };
         bytes += tokens.as_ref().map_or(0, String::len);
@@ -134,6 +135,12 @@ fn filter(connection: &Connection, query: &str) -> rusqlite::Result<String> {
     Ok(format!("{} AND {BELOW}", if are_many { IN_ORDER } else { BY_ID }))
 }
 
+/// The tokens of a message, separated by blanks. Only release 0.2.0 reads the one for the author's name, and a peer may go back to it.
+pub fn entry(forum: u32, name: &str, text: &str) -> String {
+    let [a, b, c, d, ..]: [u8; 32] = Sha256::digest(look_of_name(name)).into();
+    format!("{forum}n{:x}", u32::from_be_bytes([a, b, c, d])) + &tokens_of(forum, text)
+}
+
 /// The characters of a word as the tokenizer keeps them together. Punctuation moves to a private range, where a clash only adds candidates.
 fn letters(word: &str) -> Vec<char> {
     let is_separator = |c: &char| c.is_ascii() && !c.is_ascii_alphanumeric();
@@ -142,7 +149,7 @@ fn letters(word: &str) -> Vec<char> {
 }
 
 /// One token for each place in a word, each behind a blank. They begin with the forum, so that a search reads nothing of other forums.
-pub fn tokens_of(forum: u32, text: &str) -> String {
+fn tokens_of(forum: u32, text: &str) -> String {
     let (mut tokens, prefix) = (String::new(), format!(" {forum}x"));
     for word in normalize::for_search(text).split_whitespace().map(letters) {
         for start in 0..word.len() {
