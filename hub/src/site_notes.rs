@@ -70,6 +70,8 @@ pub struct SiteNotes {
     pub heirs: BTreeMap<String, u32>,
     /// The sessions of desks' guests, who have no other way back into their conversations.
     pub guests: Vec<v1::SessionRecord>,
+    /// What the anchor lacks may have been evicted to another peer.
+    pub has_other_peers: bool,
 }
 
 /// The file, which ends with the SHA-256 of this.
@@ -92,6 +94,13 @@ struct Wire {
     guests: Vec<v1::SessionRecord>,
     #[prost(btree_map = "string, uint32", tag = "8")]
     heirs: BTreeMap<String, u32>,
+    #[prost(bool, tag = "9")]
+    has_other_peers: bool,
+}
+
+/// Whether more than one peer has ever been able to get forums and files.
+pub fn has_other_peers(state: &HubState) -> bool {
+    state.peers().filter(|peer| !state.is_archive_only(peer.id)).nth(1).is_some()
 }
 
 /// Whether notes have this entry. A forum's `Restoration` names its former site, but the group's belong to one history of ids.
@@ -135,7 +144,17 @@ impl SiteNotes {
         let heirs = closed.filter_map(|forum| Some((forum.key.to_hex(), forum.access.owner?))).collect();
 
         let forums = state.forums().map(|forum| forum.key).collect();
-        Self { group, moment: Moment::of(state), next_user: state.ids().user, forums, entries, guests, heirs }
+        let (moment, next_user) = (Moment::of(state), state.ids().user);
+        Self {
+            group,
+            moment,
+            next_user,
+            forums,
+            entries,
+            guests,
+            heirs,
+            has_other_peers: has_other_peers(state),
+        }
     }
 
     /// Reads the notes in a peer's folder; `None`: it has none, or they are damaged.
@@ -143,22 +162,48 @@ impl SiteNotes {
         let bytes = fs::read(dir.join(FILE)).ok()?;
         let (body, _) =
             bytes.split_last_chunk::<32>().filter(|(body, sum)| Sha256::digest(body)[..] == sum[..])?;
-        let Wire { group, record, at_ms, next_user, forum_keys, entries, guests, heirs } =
+        let Wire { group, record, at_ms, next_user, forum_keys, entries, guests, heirs, has_other_peers } =
             Wire::decode(body).ok()?;
         let keyed = |wire| Entry::from_wire(wire).map(|entry| (entry.key, entry));
         let entries = entries.into_iter().map(keyed).collect::<Option<_>>()?;
         let forums = forum_keys.chunks(16).map(ForumKey::from_bytes).collect::<Option<_>>()?;
-        Some(Self { group, moment: Moment { record, at_ms }, next_user, forums, entries, guests, heirs })
+        Some(Self {
+            group,
+            moment: Moment { record, at_ms },
+            next_user,
+            forums,
+            entries,
+            guests,
+            heirs,
+            has_other_peers,
+        })
     }
 
     /// Replaces the notes in the anchor's folder.
     pub fn store(self, dir: &Path) -> io::Result<()> {
-        let Self { group, moment: Moment { record, at_ms }, next_user, forums, entries, guests, heirs } =
-            self;
+        let Self {
+            group,
+            moment: Moment { record, at_ms },
+            next_user,
+            forums,
+            entries,
+            guests,
+            heirs,
+            has_other_peers,
+        } = self;
         let forum_keys = forums.into_iter().flat_map(|key| key.0).collect();
-        let mut bytes =
-            Wire { group, record, at_ms, next_user, forum_keys, entries: Vec::new(), guests, heirs }
-                .encode_to_vec();
+        let mut bytes = Wire {
+            group,
+            record,
+            at_ms,
+            next_user,
+            forum_keys,
+            entries: Vec::new(),
+            guests,
+            heirs,
+            has_other_peers,
+        }
+        .encode_to_vec();
         // Protobuf merges messages that follow one another, so only one entry is copied at a time.
         for entry in entries.into_values() {
             Wire { entries: vec![written(&entry)], ..Wire::default() }.encode(&mut bytes)?;
@@ -172,13 +217,28 @@ impl SiteNotes {
 struct Seen {
     group: u64,
     next_forum: u64,
+    forums: usize,
+    has_other_peers: bool,
     sites: Sites,
 }
 
 impl Seen {
+    fn of(state: &HubState, group: u64) -> Self {
+        let (next_forum, forums) = (state.ids().forum, state.counts().forums);
+        Self {
+            group,
+            next_forum,
+            forums,
+            has_other_peers: has_other_peers(state),
+            sites: state.sites().clone(),
+        }
+    }
+
     fn differs_from(&self, earlier: &Self) -> bool {
         self.group != earlier.group
             || self.next_forum != earlier.next_forum
+            || self.forums != earlier.forums
+            || self.has_other_peers != earlier.has_other_peers
             || self.sites.changed_since(&earlier.sites).any(|key| is_noted(&key))
     }
 }
@@ -188,8 +248,7 @@ pub async fn keep(log: &AgreedLog, dir: &Path, stop: &CancellationToken) {
     let (mut noted, mut guests, mut logged) = (None, Vec::<String>::new(), Seldom::default());
     loop {
         let (is_last, index, group) = (stop.is_cancelled(), log.state().applied_index(), log.group_id());
-        let seen =
-            log.read(|state| Seen { group, next_forum: state.ids().forum, sites: state.sites().clone() });
+        let seen = log.read(|state| Seen::of(state, group));
         // A recovery must not bring back the session of a guest who has logged out, or was erased.
         let is_due = noted.as_ref().is_none_or(|noted| seen.differs_from(noted))
             || guests

@@ -28,3 +28,4 @@ pub use doctor::examine;
 pub use error::PeerError;
 pub use run::run;
 pub use serve::{serve, serve_until_damaged};
+pub use session::set_archive_aside;

@@ -10,6 +10,7 @@ mod error;
 mod generation;
 mod key;
 mod rebuild;
+mod selection;
 mod store;
 mod verify;
 

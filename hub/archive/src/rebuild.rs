@@ -3,7 +3,7 @@
 //! The state machine applies its own snapshot and entries, so a new table of the state needs no code here.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     fs::{DirBuilder, File, OpenOptions},
     io::{self, BufReader, BufWriter, Read, Seek, Write},
     os::unix::fs::{DirBuilderExt, OpenOptionsExt},
@@ -22,6 +22,7 @@ use crate::{
     cipher::Cipher,
     error::Error,
     generation::Generation,
+    selection::select,
     store::Folder,
 };
 
@@ -55,24 +56,22 @@ struct Reader<'a> {
 }
 
 impl Generation {
-    /// Rebuilds from the pieces in `folder`, with `anchor` as the anchor's new folder. `watch` sees the state at each Raft index.
+    /// Rebuilds from the pieces in `folder`, with `anchor` as the anchor's new folder. What volunteers have too fills it up
+    /// to `room` bytes. `watch` sees the state at each Raft index.
     pub fn rebuild(
         &self,
         cipher: &Cipher,
         folder: &Folder,
         anchor: &Path,
+        room: u64,
         watch: &mut dyn FnMut(&HubState, u64),
     ) -> Result<Rebuilt, Error> {
         let (reader, database) = (Reader { generation: self, cipher, folder }, Rebuild::begin(anchor)?);
         let mut spool = tempfile::tempfile_in(anchor)?;
         let state = reader.replay(&spool, watch)?;
-        spool.rewind()?;
+        let salvaged = select(self, &state, &bytes_by_forum(&mut spool)?, room);
 
-        let mut salvaged = Salvaged::default();
-        salvaged.forked_at_ms = self.head.forked_at_ms;
-        let forums =
-            state.forums().filter(|forum| state.archives_forum(forum) && self.covers(forum.id.get()));
-        salvaged.forums = forums.map(|forum| forum.id).collect();
+        spool.rewind()?;
         reader.write_rows(&salvaged.forums, spool, &database)?;
         for forum in salvaged.forums.iter().filter_map(|forum| state.forum(*forum)) {
             database.note_password(
@@ -80,7 +79,7 @@ impl Generation {
                 if forum.access.passwords == 0 { 0 } else { state.newest() },
             )?;
         }
-        salvaged.files = reader.write_files(&state, &anchor.join("content"))?;
+        reader.write_files(&salvaged.files, &anchor.join("content"))?;
         Ok(Rebuilt { state, database, salvaged })
     }
 }
@@ -141,23 +140,27 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn write_files(&self, state: &HubState, dir: &Path) -> Result<BTreeSet<ContentHash>, Error> {
+    fn write_files(&self, wanted: &BTreeSet<ContentHash>, dir: &Path) -> Result<(), Error> {
         DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
-        let mut written = BTreeSet::new();
-        for (_, file) in files_of(state, |file| state.archives_file(file)) {
-            if let Some(archived) = self.generation.files.get(&file.hash)
-                && written.insert(file.hash)
-            {
-                let mut out = OpenOptions::new()
-                    .write(true)
-                    .create_new(true)
-                    .mode(0o600)
-                    .open(dir.join(file.hash.to_string()))?;
-                io::copy(&mut self.blob(archived.content.as_ref()), &mut out)?;
-            }
+        for (hash, archived) in self.generation.files.iter().filter(|(hash, _)| wanted.contains(hash)) {
+            let mut out = OpenOptions::new()
+                .write(true)
+                .create_new(true)
+                .mode(0o600)
+                .open(dir.join(hash.to_string()))?;
+            io::copy(&mut self.blob(archived.content.as_ref()), &mut out)?;
         }
-        Ok(written)
+        Ok(())
     }
+}
+
+fn bytes_by_forum(spool: &mut File) -> Result<BTreeMap<u32, u64>, Error> {
+    spool.rewind()?;
+    let (mut spool, mut bytes) = (BufReader::new(spool), BTreeMap::new());
+    while let Some(Spooled { forum, facts, .. }) = read_frame(&mut spool)? {
+        *bytes.entry(forum.unwrap_or(0)).or_default() += facts.len() as u64;
+    }
+    Ok(bytes)
 }
 
 fn apply(state: &mut HubState, command: Bytes, spool: &mut impl Write) -> Result<(), Error> {

@@ -29,7 +29,9 @@ struct Tally {
 /// Reads the finished database in the folder `anchor` back.
 pub fn verify(state: &HubState, salvaged: &Salvaged, anchor: &Path) -> Result<Verified, Error> {
     let (mut verified, mut tallies) = (Verified::default(), BTreeMap::new());
-    for forum in state.forums().filter(|forum| state.archives_forum(forum)) {
+    for forum in
+        state.forums().filter(|forum| state.archives_forum(forum) || salvaged.forums.contains(&forum.id))
+    {
         if !salvaged.forums.contains(&forum.id) {
             verified.damaged.insert(forum.id, 0);
         }

@@ -76,7 +76,7 @@ impl Drill<'_> {
 
         let mut mark = None;
         let Rebuilt { state, database, salvaged, .. } =
-            generation.rebuild(self.cipher, &pieces, &anchor, &mut |state, index| {
+            generation.rebuild(self.cipher, &pieces, &anchor, u64::MAX, &mut |state, index| {
                 if index == self.mark.index {
                     mark = Some(mark_of(state, index));
                 }

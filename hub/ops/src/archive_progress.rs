@@ -19,13 +19,20 @@ const STARTS_WITHIN: Duration = Duration::from_secs(600);
 pub struct Progress {
     /// Its condition is that of its last failure, or the one in the log when this leader began.
     pub copy: v1::ArchiveCopy,
-    /// When it was last complete, or else when this leader began with it.
+    /// It has all that was written before this. Until it was complete once, this is when the leader began with it.
     pub synced_at: Instant,
+    /// Since when it has had a failure.
+    failed_at: Option<Instant>,
     /// Whether the leader writes to it.
     pub is_chosen: bool,
 }
 
 impl Progress {
+    /// A copy that this leader begins with now.
+    pub fn new(copy: v1::ArchiveCopy) -> Self {
+        Self { copy, synced_at: Instant::now(), failed_at: None, is_chosen: true }
+    }
+
     /// The copy with its condition at this moment.
     pub fn judged(&self, is_connected: bool) -> v1::ArchiveCopy {
         let (age, has_failed) = (self.synced_at.elapsed(), !self.copy.failure.is_empty());
@@ -39,7 +46,14 @@ impl Progress {
             }
             _ => ArchiveCondition::Behind,
         };
-        v1::ArchiveCopy { condition: condition.into(), ..self.copy.clone() }
+        let mut copy = v1::ArchiveCopy { condition: condition.into(), ..self.copy.clone() };
+        // The failure of a current copy raises an alert, and those of a restart pass by themselves.
+        if condition == ArchiveCondition::Current
+            && self.failed_at.is_some_and(|at| at.elapsed() < BEHIND_AFTER)
+        {
+            copy.failure.clear();
+        }
+        copy
     }
 }
 
@@ -54,7 +68,11 @@ pub struct ArchiveProgress {
 impl ArchiveProgress {
     /// Changes what is known of a copy.
     pub fn update(&self, peer: PeerId, change: impl FnOnce(&mut Progress)) {
-        self.copies.lock().entry(peer).and_modify(change);
+        self.copies.lock().entry(peer).and_modify(|progress| {
+            change(progress);
+            let has_failed = !progress.copy.failure.is_empty();
+            progress.failed_at = has_failed.then(|| progress.failed_at.unwrap_or_else(Instant::now));
+        });
     }
 
     /// Whether another peer has a complete copy that was read back.
@@ -86,9 +104,23 @@ mod tests {
             (NoRoom, 0, false, true, NoRoom),
         ] {
             let copy = v1::ArchiveCopy { condition: noted.into(), ..Default::default() };
-            let progress = Progress { copy, synced_at: Instant::now(), is_chosen };
+            let progress = Progress { is_chosen, ..Progress::new(copy) };
             tokio::time::advance(Duration::from_secs(age_s)).await;
             assert_eq!(progress.judged(is_connected).condition(), expected, "{noted:?} after {age_s} s");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_current_copy_shows_only_a_failure_that_lasts() {
+        let (all, peer) = (ArchiveProgress::default(), PeerId::new(2).unwrap());
+        let copy = v1::ArchiveCopy { condition: Current.into(), ..Default::default() };
+        all.copies.lock().insert(peer, Progress::new(copy));
+        for (failure, shown) in [("a", ""), ("", ""), ("b", ""), ("b", ""), ("b", "b"), ("", "")] {
+            all.update(peer, |progress| {
+                (progress.copy.failure, progress.synced_at) = (failure.into(), Instant::now())
+            });
+            assert_eq!(all.copies.lock()[&peer].judged(true).failure, shown);
+            tokio::time::advance(Duration::from_secs(10)).await;
         }
     }
 }

@@ -7,15 +7,17 @@ use std::{cmp::Reverse, path::Path};
 use anyhow::{Context, Result, ensure};
 use loop_atomjump::dates;
 use loop_hubctl::backups::Backup;
+use loop_net::io::Io;
 use loop_peer::backend::embedded::Salvage;
-use loop_proto::{hub_folder::ANCHOR_FOLDER, ids::PeerId, sites::Scope};
+use loop_proto::{hub_folder::ANCHOR_FOLDER, ids::PeerId, sites::Scope, v1};
 use loop_raft_store::machine::{
-    HubState, PeerState,
+    HubState, PeerState, level,
     sites::{Kind, Value},
 };
 use tokio::runtime::Builder;
 
 use super::{
+    absence::Absence,
     backup, files,
     forward::{Changes, Forward},
     plan::{Log, Plan},
@@ -26,7 +28,7 @@ use super::{
 use crate::{
     config::HubConfig,
     rebuild::anchor_of,
-    site_notes::{Moment, SiteNotes},
+    site_notes::{Moment, SiteNotes, has_other_peers},
 };
 
 const NO_DATABASE: &str = "messages since then that no intact database has, and any password that their forums have \
@@ -61,6 +63,8 @@ pub struct Base<'a> {
     pub restored: Option<Salvage>,
     /// The lost entries had records, whose ids must be skipped once the anchor's database is up to date.
     pub must_skip_records: bool,
+    /// Where the log broke off, if other peers may have something of its lost end that the recovery has not got.
+    pub lost_end: Option<v1::Recovery>,
 }
 
 impl<'a> Sources<'a> {
@@ -98,6 +102,7 @@ impl<'a> Sources<'a> {
                     later: Vec::new(),
                     restored: None,
                     must_skip_records: false,
+                    lost_end: None,
                 };
                 (own, Moment::of(state), Some(state.now().0))
             }
@@ -168,7 +173,20 @@ impl<'a> Sources<'a> {
             later: Vec::new(),
             restored: Some(Salvage::of_folder(&dir.join(ANCHOR_FOLDER))),
             must_skip_records: false,
+            lost_end: None,
         })
+    }
+
+    fn absence(&self, base: &Base<'_>, base_record: u64) -> Absence<'a> {
+        if self.database.damage.is_some()
+            || self.database.cursor <= Some(base_record)
+            || !self.peers.is_empty()
+        {
+            return Absence::Unknown;
+        }
+        // A restored state knows none of the old peers.
+        let has_limit = self.config.anchor.is_some_and(|anchor| anchor.disk_bytes.is_some());
+        Absence::of(self.notes.first(), base_record, has_limit || has_other_peers(&base.state))
     }
 
     fn roll_forward(
@@ -179,13 +197,10 @@ impl<'a> Sources<'a> {
         stored: &Stored,
         report: &mut Report,
     ) -> Result<()> {
-        let Base { state, anchor, restored, later, must_skip_records, .. } = base;
-        let (anchor, is_own) = (*anchor, restored.is_none());
-        // A restored state gives all forums to the anchor, also those for which the old one had no room.
-        let has_all = self.database.damage.is_none()
-            && self.database.cursor > Some(base_record)
-            && self.peers.is_empty()
-            && (is_own || self.config.anchor.is_some_and(|anchor| anchor.disk_bytes.is_none()));
+        let absence = self.absence(base, base_record);
+        let Base { state, anchor, restored, later, must_skip_records, lost_end, .. } = base;
+        let (anchor, is_own, recovery) =
+            (*anchor, restored.is_none(), state.recovery(0, Io::system().now_ms()));
         // An anchor that is behind still needs the state's records.
         *must_skip_records = is_own && later.is_empty();
         let has_anchor = later.iter().any(|one| one.path == self.database.path && one.damage.is_none());
@@ -194,50 +209,77 @@ impl<'a> Sources<'a> {
             state,
             anchor,
             base_record,
-            closes_absent: has_all,
+            absence,
             keeps_records: *must_skip_records,
             changes: Changes::default(),
         };
         let changes = forward.run(later, notes, report)?;
         let unknown_images = files::name_images(state, anchor, &changes.images, &stored.later_images)?;
-        if has_all {
+        let newest = self.notes.first();
+        if absence == Absence::Deleted {
             files::drop_erased_images(state, anchor, &self.config.data_dir.join(ANCHOR_FOLDER))?;
+        } else if has_other_peers(state) || newest.is_some_and(|notes| notes.has_other_peers) {
+            let noted = newest
+                .filter(|notes| notes.moment.record > base_record)
+                .into_iter()
+                .flat_map(|notes| &notes.forums);
+            let forums =
+                changes.elsewhere.len() + noted.filter(|key| state.forum_by_key(**key).is_none()).count();
+            let databases = [self.database].into_iter().chain(self.peers).chain(restored.as_ref());
+            let folders: Vec<&Path> = databases.filter_map(|database| database.path.parent()).collect();
+            let images = files::leave_images_to_others(state, anchor, &folders)? + unknown_images;
+            if forums + images > 0 {
+                *lost_end = Some(recovery).filter(|_| is_own && state.level() >= level::ARCHIVE);
+                report.lost(lost_elsewhere(forums, images, lost_end.is_some()));
+            }
         }
         if !has_anchor || later.iter().any(|database| database.damage.is_some()) {
             report.lost(NO_DATABASE.to_owned());
         }
-        if !changes.unaddressed.is_empty() {
-            report.lost(format!(
-                "private messages to users who never existed: {}",
-                listed(&changes.unaddressed)
-            ));
-        }
-        if changes.is_inbox_full {
-            report.lost(
-                "conversations, for which sites have no room. Their messages are in their forums".to_owned(),
-            );
-        }
         if unknown_images > 0 {
             report.lost(format!("{unknown_images} images that were shared since then"));
         }
-        if !changes.locked.is_empty() {
-            report.lost(format!(
-                "the passwords of {}, if they had any. These forums are closed until their owners set new ones. `hubctl forum owner` \
-                 names an owner, and `recover --open FORUM` removes the password",
-                listed(&changes.locked)
-            ));
-        }
-        if changes.closed + changes.erased > 0 {
-            report.note(format!(
-                "{} forums and {} accounts were deleted since then, and stay out",
-                changes.closed, changes.erased
-            ));
-        }
+        report_changes(&changes, report);
         if !later.is_empty()
             && state.peers().any(|peer| peer.id != anchor && peer.state != PeerState::Removed)
         {
             report.note("volunteers' peers get their copies from the anchor again".to_owned());
         }
         Ok(())
+    }
+}
+
+fn lost_elsewhere(forums: usize, images: usize, is_saved: bool) -> String {
+    let rest = if is_saved {
+        "Their peers bring back what the log knew of, and save the rest in their folder `forgotten`"
+    } else {
+        "The data folders of their peers have them: copy these before the peers connect again"
+    };
+    format!(
+        "changes since then to {forums} forums and {images} images that the anchor does not have. Volunteers may have them. {rest}"
+    )
+}
+
+fn report_changes(changes: &Changes, report: &mut Report) {
+    if !changes.unaddressed.is_empty() {
+        report.lost(format!("private messages to users who never existed: {}", listed(&changes.unaddressed)));
+    }
+    if changes.is_inbox_full {
+        report.lost(
+            "conversations, for which sites have no room. Their messages are in their forums".to_owned(),
+        );
+    }
+    if !changes.locked.is_empty() {
+        report.lost(format!(
+            "the passwords of {}, if they had any. These forums are closed until their owners set new ones. `hubctl forum owner` \
+             names an owner, and `recover --open FORUM` removes the password",
+            listed(&changes.locked)
+        ));
+    }
+    if changes.closed + changes.erased > 0 {
+        report.note(format!(
+            "{} forums and {} accounts were deleted since then, and stay out",
+            changes.closed, changes.erased
+        ));
     }
 }

@@ -144,3 +144,27 @@ pub fn drop_erased_images(state: &mut HubState, anchor: PeerId, dir: &Path) -> R
     let names: Vec<UploadName> = gone.map(|(name, _)| name).collect();
     remove_images(state, &names)
 }
+
+/// Stops counting on the anchor for the images that these `folders` lack and other peers may have. Those give an evicted image back,
+/// and have deleted an erased one, which a backup must not bring back. Returns how many images the folders lack.
+pub fn leave_images_to_others(state: &mut HubState, anchor: PeerId, folders: &[&Path]) -> Result<usize> {
+    let is_gone = |file: &ContentFile| {
+        !folders.iter().any(|dir| dir.join(CONTENT).join(file.hash.to_string()).exists())
+    };
+    let (uploads, mut lacking) = (state.uploads().clone(), 0);
+    for (name, image) in uploads.after(None).filter(|(_, image)| image.files().into_iter().any(is_gone)) {
+        let mut left = image.clone();
+        for file in [&mut left.small, &mut left.large] {
+            if is_gone(file) && file.holders.len() > 1 {
+                file.holders.retain(|peer| *peer != anchor);
+            }
+        }
+        if left.files() != image.files() {
+            let uploads = vec![left.to_wire(name)];
+            apply(state, Body::RestoreUploads(v1::RestoreUploads { uploads }))
+                .context("cannot keep an image")?;
+        }
+        lacking += 1;
+    }
+    Ok(lacking)
+}

@@ -1,6 +1,6 @@
 //! Brings an old state up to date with peers' databases, after the log that led from one to the other was lost.
 //!
-//! The databases are believed: what they have is added, and what they lack was deleted. Ids stay. Peers know no
+//! The databases are believed: what they have is added, and the messages that they lack were deleted. Ids stay. Peers know no
 //! passwords, so a forum whose password may have changed is closed.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,11 +16,12 @@ use loop_proto::{
     v1::{self, command::Body, fact::Kind as Row},
 };
 use loop_raft_store::machine::{
-    Access, Fingerprint, HubState, KnownMessages, level,
+    Access, Fingerprint, Forum, HubState, KnownMessages, level,
     sites::{Entry, Kind, Value},
 };
 
 use super::{
+    absence::Absence,
     commands::{apply, remove_entry, remove_messages, set_password, store_entry},
     report::Report,
     sites,
@@ -44,8 +45,7 @@ pub struct Forward<'a> {
     pub base_record: u64,
     /// The state's inboxes have had all messages before this one, and the teams may have dealt with them.
     pub first_new_message: u64,
-    /// The first database had every forum that the state gives to the anchor.
-    pub closes_absent: bool,
+    pub absence: Absence<'a>,
     /// There is no database, and the anchor's new one is made from the state's records.
     pub keeps_records: bool,
     pub changes: Changes,
@@ -58,6 +58,8 @@ pub struct Changes {
     pub locked: Vec<ForumId>,
     /// How many forums the state had that were deleted since.
     pub closed: usize,
+    /// Forums that no database has, and that other peers may have.
+    pub elsewhere: Vec<ForumId>,
     /// How many accounts it had that were erased since.
     pub erased: usize,
     /// Messages that the state refuses, because a later user would get the id of their recipient.
@@ -113,7 +115,7 @@ impl Forward<'_> {
             let cursors = databases.iter().filter_map(|database| database.cursor);
             self.state.skip_records(cursors.fold(self.base_record, u64::max) + SPARE_RECORDS);
         }
-        let spare = if self.closes_absent { SPARE_IDS } else { SPARE_IDS_UNSEEN };
+        let spare = if self.absence == Absence::Deleted { SPARE_IDS } else { SPARE_IDS_UNSEEN };
         self.skip_ids(&surveys, notes, spare)?;
         let outside = self.forums(databases, &surveys)?;
         self.skip_forum_ids(u32::try_from(self.state.ids().forum)?.saturating_add(spare))?;
@@ -197,19 +199,30 @@ impl Forward<'_> {
             outside.extend(sites::began_outside_sites(key, &row.title).then_some(key));
         }
 
-        let absent = self.state.forums().filter(|forum| !found.contains(&forum.key));
-        for (forum, was_here) in
-            absent.map(|forum| (forum.id, forum.is_served_by(self.anchor))).collect::<Vec<_>>()
-        {
-            if was_here && self.closes_absent {
-                self.changes.closed += 1;
-                self.apply(Body::CloseForum(v1::CloseForum { forum_id: forum.get(), forced: true }))?;
-            } else if !was_here || !databases.is_empty() {
-                // Its row is unreadable or elsewhere, so nobody can tell whether it has got a password.
-                self.changes.locked.push(forum);
-            }
-        }
+        let absent: Vec<_> =
+            self.state.forums().filter(|forum| !found.contains(&forum.key)).cloned().collect();
+        absent.iter().try_for_each(|forum| self.absent_forum(forum, !databases.is_empty()))?;
         Ok(outside)
+    }
+
+    fn absent_forum(&mut self, forum: &Forum, has_databases: bool) -> Result<()> {
+        let was_here = forum.is_served_by(self.anchor);
+        if self.absence.is_deleted(forum.key) && (was_here || self.absence != Absence::Deleted) {
+            self.changes.closed += 1;
+            return self.apply(Body::CloseForum(v1::CloseForum { forum_id: forum.id.get(), forced: true }));
+        }
+        self.changes.elsewhere.push(forum.id);
+        if !was_here || has_databases {
+            // Its row is unreadable or elsewhere, so nobody can tell whether it has got a password.
+            self.changes.locked.push(forum.id);
+        }
+        // The others would replace their copies by the anchor's empty one.
+        if was_here && has_databases && forum.serving().any(|peer| peer != self.anchor) {
+            self.state
+                .leave_to_others(forum.id, self.anchor)
+                .context("cannot leave a forum to volunteers")?;
+        }
+        Ok(())
     }
 
     /// The anchor's database is made from the same rows, so nobody needs the records.

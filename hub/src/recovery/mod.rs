@@ -3,6 +3,7 @@
 //!
 //! It serves nobody meanwhile, and changes the data folder only in its last step. `docs/design/durability.md` describes the method.
 
+mod absence;
 mod archive;
 mod backup;
 mod base;
@@ -182,8 +183,11 @@ fn prepare(config: &HubConfig, request: &Request, program: &Path) -> Result<bool
     let mut base = sources.base(plan, &stored, &mut report)?;
     rebuild_anchor(&sources, &mut base, request, &work.new.join(ANCHOR_FOLDER), &mut report)?;
     open_forums(&mut base, &request.open, &mut report)?;
-    base.state
-        .begin_archive_epoch(if plan == Plan::Keep { stored.next_index } else { 0 }, Io::system().now_ms());
+    let kept_index = if plan == Plan::Keep { stored.next_index } else { 0 };
+    match base.lost_end {
+        Some(recovery) => base.state.note_recovery(recovery),
+        None => base.state.begin_archive_epoch(kept_index, Io::system().now_ms()),
+    }
     base.state.check_invariants()?;
 
     stored::install(

@@ -2,9 +2,6 @@
 
 use std::path::PathBuf;
 
-/// Three times the pause between two attempts of a peer.
-pub(super) const WAIT_S: u64 = 30;
-
 /// What the operator has asked for.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
@@ -15,9 +12,9 @@ pub struct Request {
     /// With --key-file: do not ask whether the archive is recent enough
     #[arg(long, requires = "key_file")]
     pub yes: bool,
-    /// With --key-file: how long to wait for the other peers once the first has come
-    #[arg(long, value_name = "SECONDS", default_value_t = WAIT_S, requires = "key_file")]
-    pub wait_s: u64,
+    /// With --key-file: how long to wait for the other peers once the first has come [default: up to 33, and 39 more for each further hub that was lost]
+    #[arg(long, value_name = "SECONDS", requires = "key_file")]
+    pub wait_s: Option<u64>,
     /// The newest backup. It supplies what cannot be read
     #[arg(long, value_name = "DIR")]
     pub backup: Option<PathBuf>,

@@ -66,6 +66,7 @@ use content_store::ContentStore;
 use departures::Departures;
 use download::CheckpointTransfer;
 use driver::{DriveError, Driver};
+pub use forgotten::set_archive_aside;
 use giving::CheckpointExport;
 use hubs::Hubs;
 use link::{Link, LinkError, Reached, WorkStream};

@@ -88,7 +88,9 @@ pub(super) async fn attempt(peer: &mut Peer, welcome: &v1::Welcome, shutdown: &C
 async fn keep_forgotten(peer: &Peer, recovery: v1::Recovery, remembered: &[u32]) -> anyhow::Result<()> {
     let remembered = remembered.iter().copied().collect();
     let (archive, backend) = (peer.reader.content().archive.clone(), peer.backend.clone());
-    let keep = move || archive.forgotten.keep_lost_end(&*backend, &recovery, &remembered);
+    let space = peer.transfer.space.clone();
+    let keep =
+        move || archive.forgotten.keep_lost_end(&*backend, &recovery, &remembered, space.archive_room());
     peer.transfer.io.blocking.run(keep).await.context("the process is ending")?
 }
 

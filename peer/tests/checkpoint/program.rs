@@ -293,7 +293,11 @@ fn the_copy_of_a_folder_becomes_a_new_peers_and_what_it_kept_is_put_aside() {
     backend.close();
     drop(backend);
 
+    fs::create_dir(data.join("archive")).unwrap();
+    fs::write(data.join("archive/head"), "sealed").unwrap();
     let said = text(&program(dir.path(), &["reset-identity"]).stdout);
+    assert!(said.contains("/forgotten") && !data.join("archive").exists(), "{said}");
+    assert!(data.join("forgotten/archive-1/archive/head").exists());
     assert!(said.contains("--join-token") && said.contains("/was-p3-"), "{said}");
     assert_eq!(Identity::load(&data).unwrap(), None);
     let names = fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());

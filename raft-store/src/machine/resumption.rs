@@ -74,7 +74,7 @@ impl HubState {
             self.skip_ids(jump(self.now.0) + salvaged.forked_at_ms.map_or(0, jump));
         }
         self.skip_records((now_ms.max(self.now.0) * RECORDS_PER_MS).max(self.newest() + SPARE_IDS));
-        self.note_recovery(v1::Recovery { resumed_record: self.newest(), ..recovery });
+        self.note_recovery(recovery);
         self.check_invariants()
     }
 
@@ -85,7 +85,16 @@ impl HubState {
         }
     }
 
-    fn recovery(&self, from_index: u64, now_ms: u64) -> v1::Recovery {
+    /// Takes a forum off an anchor that no longer has its rows. Only for a hub that does not run.
+    pub fn leave_to_others(&mut self, forum: ForumId, anchor: PeerId) -> Option<()> {
+        self.change(end_invitations(self, self.forum(forum)?).ok()?);
+        self.change(rehome(self, self.forum(forum)?, anchor, &[anchor], false).ok()?);
+        self.skip_records(0);
+        Some(())
+    }
+
+    /// Describes this state, at Raft entry `from_index`, as the one that a recovery continues from.
+    pub fn recovery(&self, from_index: u64, now_ms: u64) -> v1::Recovery {
         v1::Recovery {
             epoch: now_ms.max(self.archive_epoch() + 1),
             from_epoch: self.archive_epoch(),
@@ -97,9 +106,10 @@ impl HubState {
         }
     }
 
-    fn note_recovery(&mut self, recovery: v1::Recovery) {
+    /// Notes that the records since [`Self::recovery`] are lost. Peers that have some save what they have of them.
+    pub fn note_recovery(&mut self, recovery: v1::Recovery) {
         let mut known = self.archive().clone();
-        known.recoveries.push(recovery);
+        known.recoveries.push(v1::Recovery { resumed_record: self.newest(), ..recovery });
         known.recoveries.drain(..known.recoveries.len().saturating_sub(RECOVERIES_MAX));
         known.copies.iter_mut().for_each(|copy| copy.set_condition(v1::ArchiveCondition::Away));
         self.change([Change::SiteEntryStored(archive::entry(known))]);
@@ -137,8 +147,9 @@ impl HubState {
         let holders = |file: &ContentFile| {
             let mut holders: Vec<PeerId> =
                 file.holders.iter().copied().filter(|peer| !lost.contains(peer)).collect();
-            if holders.is_empty() || salvaged.files.contains(&file.hash) && holders.len() < HOLDERS_MAX {
+            if holders.is_empty() || salvaged.files.contains(&file.hash) {
                 holders.insert(0, anchor);
+                holders.truncate(HOLDERS_MAX);
             }
             holders
         };

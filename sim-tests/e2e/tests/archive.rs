@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// A recovery key in a file.
-pub struct Key(NamedTempFile);
+pub struct Key(pub NamedTempFile);
 
 impl Key {
     /// Switches the archive on.
@@ -62,7 +62,7 @@ impl Key {
         let generation =
             Generation::load(&cipher, cipher.open_head(&copy.fetch(None).await?)?, &copy).await?;
         let (anchor, mut is_in_state) = (tempfile::tempdir()?, false);
-        let rebuilt = generation.rebuild(&cipher, &copy, anchor.path(), &mut |state, _| {
+        let rebuilt = generation.rebuild(&cipher, &copy, anchor.path(), u64::MAX, &mut |state, _| {
             is_in_state |=
                 String::from_utf8_lossy(&loop_raft_store::machine::snapshot::encode(state)).contains(text);
         })?;
@@ -90,7 +90,7 @@ pub async fn settled(hub: &Installation, peers: u64) -> Result<()> {
     hub.done("archive wait").await.map(drop)
 }
 
-async fn reports(hub: &Installation, code: i32, text: &str) {
+pub async fn reports(hub: &Installation, code: i32, text: &str) {
     eventually(text, PATIENCE, || async {
         let said = hub.hubctl("status").await?;
         ensure!(said.code == Some(code) && said.out.contains(text), "{said:?}");
@@ -261,6 +261,7 @@ async fn a_volunteer_keeps_what_a_server_from_an_old_archive_has_forgotten() -> 
     for text in ["later tea", "later cake"] {
         assert!(!files_with(&forgotten, text.as_bytes()).is_empty(), "{text}");
     }
+    assert!(files_with(&forgotten, b"remembered").is_empty());
     assert_exit(&hub, "erase wait", 6, "hubctl archive discard").await?;
     let in_between = ann.write("tea", "in between").await?;
 
@@ -324,7 +325,8 @@ async fn damage_does_not_replace_the_last_good_copy() -> Result<()> {
     wait_for_true_rows(&hub, 1).await;
     reword(&hub, id)?;
     assert_exit(&hub, "erase wait --for 1s", 6, "").await?;
-    hub.until("put off", "archive status", |said| said.to_string().contains("keeps its intact copy")).await;
+    reports(&hub, 5, "cannot be renewed").await;
+    assert_exit(&hub, "archive status", 0, "keeps its intact copy").await?;
 
     lose(&mut hub, scrap.path()).await?;
     key.recover_from(&mut hub, &peer.data_dir()).await?;
@@ -340,9 +342,16 @@ async fn a_peer_that_is_taken_back_deletes_its_old_copy() -> Result<()> {
     peer.kill().await?;
     hub.done("peer remove p2 --yes").await?;
     reports(&hub, 5, "would cost everything").await;
+
+    // Without room for a new generation it keeps the old one.
+    hub.done("peer resume p2").await?;
+    peer.start("--min-free 1000000G")?;
+    reports(&hub, 5, "does not fit on p2").await;
+    assert_exit(&hub, "erase wait --for 10s", 6, "p2").await?;
+    peer.kill().await?;
     hub.done("archive off --yes").await?;
 
-    hub.done("peer resume p2").await?;
+    let mut peer = peer.without("--min-free 1000000G");
     peer.start("")?;
     hub.until("back", "status", |said| said["connected_peers"] == 2).await;
     hub.done("erase wait").await?;

@@ -10,6 +10,7 @@ mod all_peers_away;
 mod anonymous;
 mod api;
 mod archive;
+mod archive_trouble;
 mod backups;
 mod balance;
 mod bots;

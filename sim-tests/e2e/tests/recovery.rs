@@ -4,14 +4,18 @@
 use std::{fs, path::PathBuf};
 
 use anyhow::{Result, ensure};
+use loop_peer::backend::embedded::Salvage;
 use loop_sim_tests::{
     damage::{Harm, History, Kept, NEW, PROTECTED, TEA, copy_folder, post},
     expect::eventually,
     installation::{Installation, PATIENCE},
     site::Person,
+    small_server::{ANCHOR_MIB, SmallServer},
     system::binary,
 };
 use tempfile::TempDir;
+
+use crate::erasure::files_with;
 
 /// A standalone server that runs, its history, and a folder with its backup.
 async fn used_server() -> Result<(Installation, History, TempDir, PathBuf)> {
@@ -189,5 +193,65 @@ async fn messages_behind_a_damaged_frame_of_sqlites_log_are_saved() -> Result<()
         assert!(hub.log().contains("missing_messages=0"), "{}", hub.log());
         hub.kill().await?;
     }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_was_evicted_in_the_lost_log_returns_and_what_was_deleted_does_not() -> Result<()> {
+    let (mut server, limit) = (SmallServer::start().await?, format!("--anchor-disk-mib {ANCHOR_MIB}"));
+    server.hub.kill().await?;
+    server.hub = server.hub.without(&limit);
+    ensure!(server.hub.starts().await?, "{}", server.hub.log());
+    server.await_peers(6).await;
+    let ann = Person::new(&server.hub.url, "Ann", 500)?;
+    ann.write("closed", "a closed forum").await?;
+    let (written, hub) = (server.fill(4).await?, &mut server.hub);
+    let forums = [0, 1, 2, 3].map(|number| format!("garden-{number}"));
+    let mut regrets = Vec::new();
+    for forum in &forums {
+        regrets.push(format!("DELETE messages/{}?forum={forum}", ann.write(forum, "regretted").await?));
+    }
+    let sum = |said: &serde_json::Value, what: &str| -> u64 {
+        said["peers"].as_array().into_iter().flatten().filter_map(|peer| peer[what].as_u64()).sum()
+    };
+    hub.until("three copies", "peers", |said| sum(said, "forums") >= 15 && sum(said, "files") >= 192).await;
+    hub.done("erase wait").await?;
+    let snapshot = hub.data_dir().join("snapshots/current.snapshot");
+    let before = fs::read(&snapshot)?;
+
+    hub.done("forum close f178 --yes").await?;
+    for (forum, regret) in forums.iter().zip(&regrets) {
+        ann.call(regret, "").await?;
+        ann.write(forum, &format!("later in {forum}")).await?;
+    }
+    hub.kill().await?;
+    hub.start(&limit)?;
+    eventually("a forum and images have left the anchor's disk", PATIENCE, || async {
+        let anchor = hub.data_dir().join("anchor");
+        let kept = (Salvage::of_folder(&anchor).forums.len(), fs::read_dir(anchor.join("content"))?.count());
+        ensure!(kept.0 < 4 && kept.1 < 32, "{kept:?}");
+        Ok(())
+    })
+    .await;
+    hub.kill().await?;
+    fs::remove_dir_all(hub.data_dir().join("log"))?;
+    fs::write(&snapshot, before)?;
+
+    assert_run(hub, "recover --open all", 3, "1 forums and 0 accounts were deleted").await?;
+    ensure!(hub.starts().await?, "{}", hub.log());
+    for (forum, written) in forums.iter().zip(&written) {
+        eventually("all is back", PATIENCE, || written.check(&hub.url)).await;
+        let (texts, later) = (ann.read(forum).await?.concat(), format!("later in {forum}"));
+        assert!(!texts.contains("regretted"));
+        let has_saved = |peer: &Installation| {
+            !files_with(&peer.data_dir().join("forgotten"), later.as_bytes()).is_empty()
+        };
+        eventually("the later message is kept", PATIENCE, || async {
+            ensure!(texts.contains(&later) || server.volunteers.iter().any(has_saved), "{later}");
+            Ok(())
+        })
+        .await;
+    }
+    assert!(ann.read("closed").await?.is_empty());
     Ok(())
 }

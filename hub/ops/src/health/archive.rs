@@ -69,8 +69,15 @@ impl Facts {
 
     fn problem(&self) -> Option<String> {
         let is_first_start = self.newest().is_none() && self.with(ArchiveCondition::Starting).is_some();
-        if !self.is_on || is_first_start || self.with(ArchiveCondition::Current).is_some() {
+        if !self.is_on || is_first_start {
             return None;
+        }
+        if self.with(ArchiveCondition::Current).is_some() {
+            let mut current = self.copies.iter().filter(|copy| copy.condition() == ArchiveCondition::Current);
+            let v1::ArchiveCopy { peer_id, failure, .. } = current.find(|copy| !copy.failure.is_empty())?;
+            return Some(format!(
+                "the archive on p{peer_id} cannot be renewed, so erasures do not reach it: {failure}"
+            ));
         }
         let is_written = |copy: &&v1::ArchiveCopy| {
             matches!(copy.condition(), ArchiveCondition::Behind | ArchiveCondition::Starting)
@@ -147,6 +154,15 @@ mod tests {
             ..Default::default()
         };
         Facts { is_on: true, copies: (2..).zip(copies).map(copy).collect(), ..Facts::default() }
+    }
+
+    #[test]
+    fn a_failure_is_a_problem_also_if_the_copy_is_current() {
+        let mut facts = on(&[(Current, 1), (Behind, 1)]);
+        facts.copies[1].failure = "too slow".into();
+        assert_eq!(facts.problem(), None);
+        facts.copies[0].failure = "f178 is damaged".into();
+        assert!(facts.problem().unwrap().ends_with("f178 is damaged"));
     }
 
     #[test]

@@ -32,9 +32,6 @@ impl Health {
                 continue;
             };
             let status = at.status().unwrap_or_default();
-            // A copy that had no room for its first generation is empty.
-            let is_empty =
-                |copy: &v1::ArchiveCopy| copy.at_ms == 0 && copy.condition() == v1::ArchiveCondition::NoRoom;
             let archive = archives.iter().find(|copy| copy.peer_id == peer.get() && !is_empty(copy));
             let has_old_archive = archive.is_some_and(|copy| copy.scrubbed_as_of_ms < as_of_ms);
             if !at.can(v1::Capability::Scrub) || has_old_archive && !at.can(v1::Capability::Archive) {
@@ -90,6 +87,11 @@ impl Health {
             format!("erasures are overdue: {}. `hubctl erase wait` tries now", causes.join(", and "))
         })
     }
+}
+
+/// Whether a copy had no room for its first generation. Its time does not show that, because a removed peer's is set to 0.
+fn is_empty(copy: &v1::ArchiveCopy) -> bool {
+    copy.bytes == 0 && copy.condition() == v1::ArchiveCondition::NoRoom
 }
 
 const fn store_and_remedy(kind: v1::Leftover) -> &'static str {

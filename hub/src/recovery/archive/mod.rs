@@ -95,7 +95,10 @@ fn prepare(config: &HubConfig, request: &Request, key: &RecoveryKey) -> Result<(
 
     eprintln!("rebuilding the server as of {}", date(end.at_ms));
     let work = Preparation::begin(data_dir).context("cannot write into the data folder")?;
-    let rebuilt = generation.rebuild(&cipher, &downloads, &work.new.join(ANCHOR_FOLDER), &mut |_, _| {})?;
+    // The last quarter of an anchor's limit is for new writes.
+    let room = config.anchor.and_then(|anchor| anchor.disk_bytes).map_or(u64::MAX, |limit| limit / 4 * 3);
+    let rebuilt =
+        generation.rebuild(&cipher, &downloads, &work.new.join(ANCHOR_FOLDER), room, &mut |_, _| {})?;
     warn_of_old_peers(&visits, rebuilt.state.newest(), &mut report);
     warn_of_unknown_peers(&visits, &rebuilt.state, &mut report);
     let install = Install {
@@ -122,7 +125,7 @@ async fn search(
     if request.peers.is_empty() {
         let callers = rescue::listen(config, key, visits.clone()).await?;
         eprintln!("waiting for peers at {}", config.own_node().grpc_addr);
-        search.listen(callers, visits, Duration::from_secs(request.wait_s)).await?;
+        search.listen(callers, visits, request.wait_s.map(Duration::from_secs)).await?;
     }
     search.download().await?;
     search.finish(request.accept_loss)

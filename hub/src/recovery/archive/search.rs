@@ -16,13 +16,20 @@ use tokio::{
 };
 
 use super::{
-    super::{report::listed, request::WAIT_S},
+    super::report::listed,
     pool::Pool,
     rescue::{Caller, Visits},
 };
 
 /// A peer dials at least every ten seconds. The first one to come may have an old head, which does not name the others.
 const DIAL_WITHIN: Duration = Duration::from_secs(11);
+/// It tries the addresses of all lost hubs in turn, and each costs it such a pause and three seconds without an answer.
+const PER_OTHER_HUB: Duration = Duration::from_secs(13);
+/// Peers that are known to be missing get so many turns.
+const TURNS_MAX: u32 = 3;
+/// Until `hubctl archive on` is run, the peers know the hubs by the new secret, and their copies have the old key.
+const IF_SECRET_CHANGED: &str =
+    "If the group secret has just been changed, give the old key, and a peer's data folder with --peer";
 /// How often the operator hears that nothing has happened.
 const REMIND_EVERY: Duration = Duration::from_secs(10);
 const CHECK_EVERY: Duration = Duration::from_millis(250);
@@ -49,6 +56,12 @@ fn rank(head: &v1::ArchiveHead) -> (u64, u64) {
 /// Whether little or nothing is lost if `older` is taken in place of `newest`.
 fn can_stand_in(older: &v1::ArchiveHead, newest: &v1::ArchiveHead) -> bool {
     older.epoch == newest.epoch && position(newest).written_at_ms <= position(older).at_ms + TOLERANCE_MS
+}
+
+/// How long the peers of so many lost hubs are waited for, unless the operator says so.
+fn default_patience(hubs: u32, is_complete: bool) -> Duration {
+    let turn = DIAL_WITHIN + PER_OTHER_HUB * hubs.saturating_sub(1);
+    if is_complete { turn } else { turn * TURNS_MAX }
 }
 
 /// A copy whose head the key opens.
@@ -180,12 +193,12 @@ impl<'a> Search<'a> {
         absent.map(|holder| format!("p{} ({})", holder.peer_id, holder.name)).collect()
     }
 
-    /// Takes the peers that dial in, until all are there who were written to, or for `patience` after the first of them.
+    /// Takes the peers that dial in, until all have had their turn, or for `patience` after the first of them.
     pub async fn listen(
         &mut self,
         mut callers: mpsc::Receiver<Caller>,
         visits: Arc<Visits>,
-        patience: Duration,
+        patience: Option<Duration>,
     ) -> Result<()> {
         let (mut first_at, mut refused_at, mut reminded_at) = (None, None, Instant::now());
         loop {
@@ -208,13 +221,14 @@ impl<'a> Search<'a> {
             // A peer whose line broke in a long download gets the time to dial again.
             let since = first_at.max(self.interrupted_at).or(refused_at);
             let waited = since.filter(|_| callers.is_empty()).map(|at| at.elapsed());
-            // Anybody can claim a holder's id, so an operator who has asked for more time gets all of it.
-            let is_complete = self.best.is_some() && self.absent().is_empty() && patience.as_secs() <= WAIT_S;
-            let patience = if is_complete { DIAL_WITHIN.min(patience) } else { patience };
+            // Anybody can claim a holder's id, so an operator who has asked for a time gets all of it.
+            let hubs = self.best.as_ref().map(|(generation, _)| generation.settings.hubs);
+            let is_complete = hubs.is_some() && self.absent().is_empty();
+            let patience = patience.unwrap_or_else(|| default_patience(hubs.unwrap_or(1), is_complete));
             if waited >= Some(patience) {
                 ensure!(
                     has_peers,
-                    "{connections} connections came, and none has accepted this key: it is the recovery key of another server, or no peer reaches this machine yet"
+                    "{connections} connections came, and none has accepted this key: it is the recovery key of another server, or no peer reaches this machine yet. {IF_SECRET_CHANGED}"
                 );
                 return Ok(());
             }
@@ -241,8 +255,10 @@ impl<'a> Search<'a> {
         let absent = if self.arrived.is_empty() { Vec::new() } else { self.absent() };
         let failures: String = self.failures.iter().map(|(name, why)| format!("\n  {name}: {why}")).collect();
         let Some((generation, source)) = self.best.take() else {
+            let has_other_key = self.failures.values().any(|why| *why == Error::WrongKey.to_string());
+            let advice = if has_other_key { format!(". {IF_SECRET_CHANGED}") } else { String::new() };
             bail!(
-                "found no complete archive. Start the other peers, and run this again; --wait-s gives them more time{failures}"
+                "found no complete archive. Start the other peers, and run this again; --wait-s gives them more time{advice}{failures}"
             );
         };
         let given_up = self.newest().filter(|newest| !can_stand_in(&generation.head, newest));
@@ -273,6 +289,15 @@ mod tests {
         let position =
             v1::LogPosition { at_ms: at_s * 1000, written_at_ms: written_at_s * 1000, ..Default::default() };
         v1::ArchiveHead { epoch, position: Some(position), ..Default::default() }
+    }
+
+    #[test]
+    fn every_peer_has_time_to_try_all_lost_hubs() {
+        for (hubs, is_complete, seconds) in
+            [(0, true, 11), (1, true, 11), (1, false, 33), (3, true, 37), (3, false, 111)]
+        {
+            assert_eq!(default_patience(hubs, is_complete).as_secs(), seconds, "{hubs} hubs");
+        }
     }
 
     #[test]

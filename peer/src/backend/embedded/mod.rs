@@ -34,6 +34,7 @@ pub use checkpoint::{
     ForHubs, ImportFailure, ImportOptions, ImportOutcome, ImportReport, Imported, LeftOut, People,
     TextEncoding, UnknownEncoding, WatchImport, read_checkpoint, read_checkpoint_with_users, read_directory,
 };
+pub(crate) use checkpoint::{NO_ROOM, export_rows};
 use directory::Directory;
 use forums::{ForumView, Forums};
 use joining::JoiningForums;

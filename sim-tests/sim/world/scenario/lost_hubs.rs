@@ -109,7 +109,7 @@ fn recover(world: &mut World, cipher: &Cipher, dir: &Path) -> Result<Option<u64>
     }
 
     let Rebuilt { mut state, database, salvaged, .. } =
-        generation.rebuild(cipher, &copy, anchor.path(), &mut |_, _| {})?;
+        generation.rebuild(cipher, &copy, anchor.path(), u64::MAX, &mut |_, _| {})?;
     database.finish(state.newest())?;
     let original = world.ledger.state_at(index).context("no hub has applied its last entry")?;
     ensure!(mark_of(&state, index) == mark_of(&original, index), "the state at {index} differs");

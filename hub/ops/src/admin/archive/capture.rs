@@ -120,16 +120,17 @@ impl Capture {
             if previous.as_ref().is_some_and(|previous| self.reuse(&item, previous)) {
                 continue;
             }
-            let is_needed = matches!(item.id(), ItemId::Rows(id) if id == 0 || previous.as_ref().is_some_and(|previous| previous.covers(id)));
+            let is_at_risk = matches!(item.id(), ItemId::Rows(id) if id != 0 && previous.as_ref().is_some_and(|previous| previous.covers(id)));
             match self.add(&item).await {
-                Err(Fault::Source(why)) if !is_needed => {
-                    tracing::debug!(why, "the archive lacks an item for now")
+                Err(Fault::Source(why)) if is_at_risk => return Err(Fault::ForumAtRisk(why)),
+                Err(Fault::Source(why)) if item.id() != ItemId::Rows(0) => {
+                    tracing::debug!(why, "the archive lacks an item for now");
                 }
                 added => added?,
             }
         }
         if let Some(forum) = previous.and_then(|previous| self.newly_damaged(&previous)) {
-            return Err(Fault::Source(format!(
+            return Err(Fault::ForumAtRisk(format!(
                 "f{forum} is damaged on all its peers, so the archive keeps its intact copy: run `hubctl check`"
             )));
         }
@@ -146,6 +147,13 @@ impl Capture {
         let base = self.upload.message(base).await?;
         self.upload.flush(None).await?;
         Ok(base)
+    }
+
+    /// Takes over what another capture for the same peer has gathered.
+    pub async fn merge(&mut self, other: Self) -> Result<(), Fault> {
+        self.items.rows.extend(other.items.rows);
+        self.items.files.extend(other.items.files);
+        self.upload.merge(other.upload).await
     }
 
     fn newly_damaged(&self, previous: &Generation) -> Option<u32> {

@@ -31,6 +31,9 @@ pub(super) enum Fault {
     /// The hubs cannot get at something that belongs in the archive.
     #[error("{0}")]
     Source(String),
+    /// The same of a forum that the peer's present generation has intact.
+    #[error("{0}")]
+    ForumAtRisk(String),
     #[error(transparent)]
     Copy(#[from] Error),
     #[error(transparent)]

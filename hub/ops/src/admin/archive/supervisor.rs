@@ -12,13 +12,16 @@ use loop_atomjump::Rule;
 use loop_hub_fleet::breaches::{Case, note_breach};
 use loop_proto::{
     ids::PeerId,
-    v1::{self, ArchiveCondition, archive_step::Step},
+    v1::{self, ArchiveCondition, archive_call::Kind, archive_step::Step},
 };
 use loop_raft_store::{
     log_store::Sink,
     machine::{HubState, Peer},
 };
-use tokio::time::{Instant, sleep};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
@@ -38,9 +41,10 @@ use crate::{
 const TICK: Duration = Duration::from_secs(2);
 /// The pause after a failure doubles up to this, because an attempt may send much in vain.
 const PAUSE_MAX: Duration = Duration::from_secs(900);
+/// A copy that cannot be continued waits so long for one of its forums, because peers need some seconds after a restart.
+const SET_ASIDE_AFTER: Duration = Duration::from_secs(30);
 
-const KEY_CHANGED: &str =
-    "the group secret has changed, so run `hubctl archive on`, and keep the new recovery key";
+const KEY_CHANGED: &str = "the group secret has changed, so run `hubctl archive on` as soon as all hubs have it, and keep the new recovery key";
 
 /// Runs for as long as the hub does, and does nothing while another hub leads. `settings` has this hub's options.
 pub fn run_archive(cx: AdminContext, work: Sink, settings: v1::ArchiveSettings) -> BoxFuture<'static, ()> {
@@ -57,7 +61,8 @@ pub fn run_archive(cx: AdminContext, work: Sink, settings: v1::ArchiveSettings) 
                 continue;
             }
             let key = key.get_or_insert_with(|| RecoveryKey::of_group(secret));
-            let (cipher, (tick, last_segment)) = (Arc::new(Cipher::new(key)), Default::default());
+            let (cipher, last_segment) = (Arc::new(Cipher::new(key)), Default::default());
+            let tick = watch::Sender::new(Tick::now(&cx, Vec::new()));
             let shared =
                 Shared { cx: cx.clone(), work, cipher, settings: settings.clone(), tick, last_segment };
             Supervisor { shared: Arc::new(shared), key_id: key.id(), jobs: BTreeMap::new() }.lead().await;
@@ -84,9 +89,8 @@ struct Supervisor {
 impl Supervisor {
     async fn lead(mut self) {
         let cx = self.shared.cx.clone();
-        let noted = cx.log.read(|state| state.archive().copies.clone()).into_iter().filter_map(|copy| {
-            Some((PeerId::new(copy.peer_id)?, Progress { copy, synced_at: Instant::now(), is_chosen: true }))
-        });
+        let noted = cx.log.read(|state| state.archive().copies.clone()).into_iter();
+        let noted = noted.filter_map(|copy| Some((PeerId::new(copy.peer_id)?, Progress::new(copy))));
         *cx.health.archive.copies.lock() = noted.collect();
 
         while cx.raft.is_leader() {
@@ -96,7 +100,7 @@ impl Supervisor {
             let holder = |peer: &Peer| v1::ArchiveHolder { peer_id: peer.id.get(), name: peer.name.clone() };
             let holders =
                 cx.log.read(|state| written.filter_map(|(peer, _)| state.peer(*peer).map(holder)).collect());
-            self.shared.tick.send_replace(Tick { position: cx.log.state().position(), holders });
+            self.shared.tick.send_replace(Tick::now(&cx, holders));
 
             // A scrub must know of a copy before that has anything.
             if note_copies(&cx).await {
@@ -187,11 +191,7 @@ fn enlist(cx: &AdminContext) -> BTreeSet<PeerId> {
         }
     }
     for peer in &chosen {
-        copies.entry(*peer).or_insert_with(|| Progress {
-            copy: new_copy(cx, *peer),
-            synced_at: Instant::now(),
-            is_chosen: true,
-        });
+        copies.entry(*peer).or_insert_with(|| Progress::new(new_copy(cx, *peer)));
     }
     copies.iter_mut().for_each(|(peer, progress)| progress.is_chosen = chosen.contains(peer));
     chosen
@@ -203,7 +203,14 @@ async fn note_copies(cx: &AdminContext) -> bool {
     let mut copies = if has_any { cx.health.archive_copies() } else { Vec::new() };
     copies.iter_mut().for_each(|copy| copy.verified_index = 0);
     let gist = |copy: &v1::ArchiveCopy| {
-        (copy.peer_id, copy.condition, copy.scrubbed_as_of_ms, copy.at_ms > 0, copy.failure.is_empty())
+        (
+            copy.peer_id,
+            copy.condition,
+            copy.scrubbed_as_of_ms,
+            copy.at_ms > 0,
+            copy.bytes > 0,
+            copy.failure.is_empty(),
+        )
     };
     cx.log.read(|state| state.archive().copies.iter().map(gist).eq(copies.iter().map(gist)))
         || cx.log.propose(Step::Copies(v1::ArchiveCopies { copies }), TRIED_FOR).await.is_ok()
@@ -217,7 +224,7 @@ fn note_failure(cx: &AdminContext, peer: PeerId, condition: Option<ArchiveCondit
 }
 
 async fn keep_writing(shared: Arc<Shared>, peer: PeerId) {
-    let (cx, mut pause) = (&shared.cx, Duration::ZERO);
+    let (cx, mut pause, mut blocked_at) = (&shared.cx, Duration::ZERO, None);
     let known = || {
         cx.health.archive.copies.lock().get(&peer).map(|progress| progress.copy.clone()).unwrap_or_default()
     };
@@ -235,7 +242,18 @@ async fn keep_writing(shared: Arc<Shared>, peer: PeerId) {
             _ => Some(ArchiveCondition::Behind),
         };
         note_failure(cx, peer, condition, fault.to_string());
+        blocked_at = matches!(fault, Fault::ForumAtRisk(_)).then(|| blocked_at.unwrap_or_else(Instant::now));
         match fault {
+            Fault::ForumAtRisk(_) => {
+                pause = pause.min(SET_ASIDE_AFTER / 3);
+                if blocked_at.is_some_and(|at| at.elapsed() >= SET_ASIDE_AFTER)
+                    && link.call(Kind::SetAside(true)).await.is_ok()
+                {
+                    tracing::warn!(%peer, "the archive begins anew without that forum, and the peer keeps the old copy in `forgotten`");
+                    note_empty(cx, peer);
+                    pause = Duration::ZERO;
+                }
+            }
             // If that fails, the next attempt meets the same.
             Fault::NoRoom => drop(make_room(&shared, &link).await),
             Fault::Copy(Error::WrongPiece(_)) => {
@@ -249,8 +267,7 @@ async fn keep_writing(shared: Arc<Shared>, peer: PeerId) {
 
 /// Deletes the unfinished generation. The old one goes too if another peer has a current copy, because one alone may fit.
 async fn make_room(shared: &Shared, link: &Link) -> Result<(), Error> {
-    let (cx, progress) = (&shared.cx, &shared.cx.health.archive);
-    if !progress.is_safe_without(link.peer) {
+    if !shared.cx.health.archive.is_safe_without(link.peer) {
         if let Some(generation) = shared.generation(link).await? {
             return link.retain(&generation.pieces).await;
         }
@@ -260,9 +277,13 @@ async fn make_room(shared: &Shared, link: &Link) -> Result<(), Error> {
         }
     }
     link.clear().await?;
-    let empty = new_copy(cx, link.peer);
-    progress.update(link.peer, |Progress { copy, .. }| {
+    note_empty(&shared.cx, link.peer);
+    Ok(())
+}
+
+fn note_empty(cx: &AdminContext, peer: PeerId) {
+    let empty = new_copy(cx, peer);
+    cx.health.archive.update(peer, |Progress { copy, .. }| {
         *copy = v1::ArchiveCopy { condition: copy.condition, failure: copy.failure.clone(), ..empty };
     });
-    Ok(())
 }

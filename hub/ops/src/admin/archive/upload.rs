@@ -109,11 +109,23 @@ impl Upload {
         Ok(sealed.blob)
     }
 
+    /// Takes over what another upload to the same peer has not sent yet.
+    pub async fn merge(&mut self, other: Self) -> Result<(), Fault> {
+        self.batch.extend(other.batch);
+        self.batch_bytes += other.batch_bytes;
+        self.sent_bytes += other.sent_bytes;
+        self.flush_if_full().await
+    }
+
     async fn piece(&mut self, piece: Piece) -> Result<(), Fault> {
         if !self.known.contains(&piece.hash) {
             self.batch_bytes += BLOCK_BYTES.max(piece.bytes.len() as u64);
             self.batch.push(piece.bytes);
         }
+        self.flush_if_full().await
+    }
+
+    async fn flush_if_full(&mut self) -> Result<(), Fault> {
         if self.batch_bytes >= BATCH_BYTES {
             self.flush(None).await?;
         }

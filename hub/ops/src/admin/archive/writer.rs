@@ -20,7 +20,7 @@ use loop_raft_store::{log_store::Sink, machine::HubState};
 use prost::Message;
 use tokio::{
     sync::{Mutex, watch},
-    time::Instant,
+    time::{Instant, sleep_until},
 };
 use tokio_util::task::AbortOnDropHandle;
 
@@ -51,10 +51,18 @@ const RETRY_AFTER: Duration = Duration::from_secs(10);
 const SAMPLES: usize = 4;
 
 /// How far all copies are to reach.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub(super) struct Tick {
-    pub position: v1::LogPosition,
-    pub holders: Vec<v1::ArchiveHolder>,
+    position: v1::LogPosition,
+    /// When the log ended there.
+    taken_at: Instant,
+    holders: Vec<v1::ArchiveHolder>,
+}
+
+impl Tick {
+    pub fn now(cx: &AdminContext, holders: Vec<v1::ArchiveHolder>) -> Self {
+        Self { position: cx.log.state().position(), taken_at: Instant::now(), holders }
+    }
 }
 
 /// What the writers of one leader share.
@@ -114,6 +122,8 @@ struct Written {
     at: Instant,
     bytes: u64,
     scrubbed_as_of_ms: u64,
+    /// A recovery waits longer for the peers of a larger group.
+    hubs: usize,
 }
 
 /// One copy, from its opening to the first fault.
@@ -126,6 +136,8 @@ pub(super) struct Writer {
     head: Option<v1::ArchiveHead>,
     /// Where the segments end.
     position: v1::LogPosition,
+    /// They have all that was written before this, however long it took to send them.
+    synced_at: Instant,
     /// The segments that follow the base that is being written.
     next_segments: Option<Vec<v1::ArchiveSegment>>,
     written: Option<Written>,
@@ -133,8 +145,10 @@ pub(super) struct Writer {
     /// The items that it lacked at `position`, with their last attempts.
     missing: BTreeMap<ItemId, Option<Instant>>,
     damaged_forums: usize,
-    /// Why an item or a new generation is missing.
-    failure: String,
+    /// Why the last item that was out of reach is missing.
+    item_failure: String,
+    /// Why a new generation is put off.
+    generation_failure: String,
     last_answer: v1::ArchiveAnswer,
 }
 
@@ -143,7 +157,8 @@ impl Writer {
     pub async fn open(shared: Arc<Shared>, link: Link, has_had_copy: bool) -> Result<Self, Fault> {
         let (log, last_answer) = (&shared.cx.log, link.call(Kind::Open(true)).await?);
         fresh(&shared.cx).await?;
-        let end = log.state().position();
+        shared.cx.health.archive.update(link.peer, |progress| progress.copy.bytes = last_answer.bytes);
+        let (end, synced_at) = (log.state().position(), Instant::now());
         match shared.cipher.open_head(&last_answer.data) {
             Ok(head) if log.read(|state| is_forgotten(&head, state, end.index)) => {
                 let forked_at_ms =
@@ -172,7 +187,9 @@ impl Writer {
             next_segments: None,
             written: None,
             missing: BTreeMap::new(),
-            failure: String::new(),
+            item_failure: String::new(),
+            generation_failure: String::new(),
+            synced_at,
             last_answer,
             shared,
             link,
@@ -184,10 +201,10 @@ impl Writer {
         loop {
             let mut not_before = Instant::now();
             match self.write_generation().await {
-                Err(Fault::Source(why)) if self.head.is_some() => {
+                Err(Fault::Source(why) | Fault::ForumAtRisk(why)) if self.head.is_some() => {
                     // Such an attempt may take long, and must leave the hub most of its time.
                     not_before = Instant::now() + RETRY_AFTER.max(not_before.elapsed() * 10);
-                    (self.next_segments, self.failure) = (None, why);
+                    (self.next_segments, self.generation_failure) = (None, why);
                 }
                 written => written?,
             }
@@ -210,11 +227,12 @@ impl Writer {
         self.capture.upload.sent_bytes > written.bytes.clamp(SEGMENTS_BYTES.0, SEGMENTS_BYTES.1).min(room)
             || self.shared.cx.log.read(scrubbed_as_of_ms) > written.scrubbed_as_of_ms
             || written.at.elapsed() > age_max
+            || written.hubs != self.shared.cx.mesh.group.all().len()
     }
 
     /// Brings the copy up to the last tick.
     async fn follow(&mut self) -> Result<(), Fault> {
-        let (Tick { position, holders }, cx) = (self.tick.borrow().clone(), &self.shared.cx);
+        let (Tick { position, taken_at, holders }, cx) = (self.tick.borrow().clone(), &self.shared.cx);
         let awaited = position.written_index.max(cx.health.archive.awaited_index.load(Ordering::Relaxed));
         let is_due =
             awaited > self.position.index || self.head.as_ref().is_some_and(|head| head.holders != holders);
@@ -225,8 +243,9 @@ impl Writer {
         if may_lack || self.missing.values().any(is_attempt_due) {
             self.append_with_items().await?;
         } else if is_due && position.index >= self.position.index {
-            self.append(position).await?;
+            self.append(position, taken_at).await?;
         }
+        self.synced_at = self.synced_at.max(taken_at);
         self.report(position.at_ms);
         Ok(())
     }
@@ -235,7 +254,8 @@ impl Writer {
     async fn append_with_items(&mut self) -> Result<HubState, Fault> {
         let until = Instant::now() + ITEMS_WITHIN;
         loop {
-            let (state, position) = self.shared.cx.log.state().copy_with_position();
+            let ((state, position), taken_at) =
+                (self.shared.cx.log.state().copy_with_position(), Instant::now());
             let mut items = self.find_missing(self.coverage.clone(), state.clone()).await?;
             self.missing = items
                 .iter()
@@ -248,11 +268,12 @@ impl Writer {
             let mut needs_later_state = false;
             for item in items {
                 if Instant::now() < until {
-                    needs_later_state |= !self.add(&item).await? || matches!(item, Item::Rows { .. });
+                    needs_later_state |= matches!(item, Item::Rows { .. });
+                    needs_later_state |= !self.add(item, until).await?;
                 }
             }
-            if !needs_later_state {
-                self.append(position).await?;
+            if !needs_later_state && position.index >= self.position.index {
+                self.append(position, taken_at).await?;
                 return Ok(state);
             }
         }
@@ -262,25 +283,43 @@ impl Writer {
         self.shared.work.run(move || coverage.missing(&state)).await
     }
 
-    /// Returns whether the item was within reach.
-    async fn add(&mut self, item: &Item) -> Result<bool, Fault> {
-        match self.capture.add(item).await {
+    /// Returns whether the item was within reach. If it takes longer than `until`, the segments go on without it.
+    async fn add(&mut self, item: Item, until: Instant) -> Result<bool, Fault> {
+        let (id, mut capture) = (item.id(), self.shared.capture(&self.link));
+        let mut sending = AbortOnDropHandle::new(tokio::spawn(async move {
+            let added = capture.add(&item).await;
+            (capture, added)
+        }));
+        let (capture, added) = loop {
+            tokio::select! {
+                biased;
+                sent = &mut sending => break sent.map_err(io::Error::other)?,
+                () = async { sleep_until(until).await; self.next_tick().await } => {
+                    // Rows that were added a moment ago may be later than the tick.
+                    self.append(self.shared.cx.log.state().position(), Instant::now()).await?;
+                    self.report(self.position.at_ms);
+                }
+            }
+        };
+        self.capture.merge(capture).await?;
+
+        match added {
             Ok(()) => {
-                self.missing.remove(&item.id());
-                Arc::make_mut(&mut self.coverage).items.insert(item.id());
+                self.missing.remove(&id);
+                Arc::make_mut(&mut self.coverage).items.insert(id);
                 Ok(true)
             }
             Err(Fault::Source(why)) => {
-                self.missing.insert(item.id(), Some(Instant::now()));
-                self.failure = why;
+                self.missing.insert(id, Some(Instant::now()));
+                self.item_failure = why;
                 Ok(false)
             }
             Err(fault) => Err(fault),
         }
     }
 
-    /// Writes a segment that ends at `position`, and the head.
-    async fn append(&mut self, position: v1::LogPosition) -> Result<(), Fault> {
+    /// Writes a segment that ends at `position`, where the log ended at `taken_at`, and the head.
+    async fn append(&mut self, position: v1::LogPosition, taken_at: Instant) -> Result<(), Fault> {
         let items = take(&mut self.capture.items);
         if position.index > self.position.index || items.encoded_len() > 0 {
             self.damaged_forums += items.rows.iter().filter(|rows| rows.is_damaged).count();
@@ -297,6 +336,7 @@ impl Writer {
             (head.position, head.holders) = (Some(self.position), self.tick.borrow().holders.clone());
         }
         self.last_answer = self.capture.upload.flush(self.head.as_ref()).await?;
+        self.synced_at = taken_at;
         Ok(())
     }
 
@@ -318,7 +358,8 @@ impl Writer {
             None => self.shared.cx.log.state().copy_with_position(),
         };
         let (epoch, scrubbed_as_of_ms) = (state.archive_epoch(), scrubbed_as_of_ms(&state));
-        let mut writing = self.begin_base(state).await?;
+        let hubs = self.shared.cx.mesh.group.all().len();
+        let mut writing = self.begin_base(state, hubs).await?;
         let base = loop {
             tokio::select! {
                 biased;
@@ -334,14 +375,15 @@ impl Writer {
             }
         }
         self.read_back().await?;
-        self.failure.clear();
+        self.generation_failure.clear();
         self.append_with_items().await?;
 
         let generation = self.load().await?;
         self.link.retain(&generation.pieces).await?;
         self.last_answer = self.capture.upload.flush(None).await?;
         self.capture.upload.sent_bytes = 0;
-        self.written = Some(Written { at: Instant::now(), bytes: self.last_answer.bytes, scrubbed_as_of_ms });
+        self.written =
+            Some(Written { at: Instant::now(), bytes: self.last_answer.bytes, scrubbed_as_of_ms, hubs });
         self.report(self.position.at_ms);
         Ok(())
     }
@@ -350,6 +392,7 @@ impl Writer {
     async fn begin_base(
         &mut self,
         state: HubState,
+        hubs: usize,
     ) -> Result<AbortOnDropHandle<Result<v1::Blob, Fault>>, Fault> {
         let items = self.find_missing(Arc::new(Coverage::NONE), state.clone()).await?;
         // From here on, only what both generations have counts as covered.
@@ -365,7 +408,7 @@ impl Writer {
             let mut capture = shared.capture(&link);
             capture.upload.known = link.list(true).await?;
             let previous = shared.generation(&link).await?;
-            let (group_id, hubs) = (shared.cx.log.group_id(), shared.cx.mesh.group.all().len() as u32);
+            let (group_id, hubs) = (shared.cx.log.group_id(), u32::try_from(hubs).unwrap_or(u32::MAX));
             let settings = v1::ArchiveSettings { group_id, hubs, ..shared.settings.clone() };
             capture.base((state, index), items, settings, previous).await
         })))
@@ -399,8 +442,8 @@ impl Writer {
             (copy.at_ms, copy.bytes) = (at_ms.max(self.position.at_ms), self.last_answer.bytes);
             copy.lacking = u32::try_from(self.missing.len() + self.damaged_forums).unwrap_or(u32::MAX);
             copy.failure = match self.damaged_forums {
-                0 if self.missing.is_empty() && !self.is_generation_due() => String::new(),
-                0 => self.failure.clone(),
+                0 if self.missing.values().any(Option::is_some) => self.item_failure.clone(),
+                0 => self.generation_failure.clone(),
                 forums => format!("{forums} forums are damaged on all their peers: run `hubctl check`"),
             };
             if let Some(written) = &self.written {
@@ -411,7 +454,7 @@ impl Writer {
             {
                 copy.verified_index = self.written.as_ref().map_or(0, |_| self.position.index);
                 copy.set_condition(ArchiveCondition::Current);
-                progress.synced_at = Instant::now();
+                progress.synced_at = self.synced_at;
             }
         });
     }

@@ -23,6 +23,8 @@ use super::{
 };
 use crate::backend::{BackendError, Progress, Scope};
 
+/// Why a file cannot be written on a full disk.
+pub const NO_ROOM: &str = "the disk has no room for a checkpoint";
 /// Progress is told after so many bytes.
 const TELL_BYTES: u64 = 1 << 20;
 
@@ -50,9 +52,58 @@ pub fn export(
     file: &Path,
     progress: &(dyn Fn(Progress) + Sync),
 ) -> Result<v1::CheckpointHeader, BackendError> {
+    match scope {
+        Scope::Forum(forum) => {
+            write_file(file, forum.get(), cursor, progress, |sql| write_forum(sql, rows, forum.get()))
+        }
+        Scope::Directory => write_file(file, 0, cursor, progress, |sql| {
+            rows.each_user(&rows.user_ids()?, |user| {
+                sql.user(&user)?;
+                sql.digester.add(Kind::UserStored(user));
+                Ok::<_, BackendError>(())
+            })
+        }),
+    }
+}
+
+/// The same for some rows of a forum: its own, subscriptions, users and messages, in this order. Returns the file's size.
+pub fn export_rows(
+    file: &Path,
+    forum: u32,
+    cursor: u64,
+    rows: impl Iterator<Item = Result<Kind, BackendError>>,
+) -> Result<u64, BackendError> {
+    let write = |sql: &mut Sql<'_>| {
+        for row in rows {
+            let row = row?;
+            match &row {
+                Kind::ForumStored(forum) => sql.forum(forum)?,
+                Kind::SubscriptionStored(subscription) => sql.subscription(subscription)?,
+                Kind::MessageStored(message) => sql.message(message)?,
+                Kind::UserStored(user) => {
+                    // A forum's digest does not cover its users.
+                    sql.user(user)?;
+                    continue;
+                }
+                _ => continue,
+            }
+            sql.digester.add(row);
+        }
+        Ok(())
+    };
+    Ok(write_file(file, forum, cursor, &|_| {}, write)?.bytes)
+}
+
+fn write_file(
+    file: &Path,
+    forum_id: u32,
+    cursor: u64,
+    progress: &(dyn Fn(Progress) + Sync),
+    write_rows: impl FnOnce(&mut Sql<'_>) -> Result<(), BackendError>,
+) -> Result<v1::CheckpointHeader, BackendError> {
     let written = open(file).map_err(|error| failed(file, &error)).and_then(|out| {
         let mut sql = Sql::new(file, out, progress);
-        write_all(&mut sql, rows, scope, cursor)
+        write_all(&mut sql, forum_id, cursor, write_rows)
     });
     if written.is_err() {
         let _ = fs::remove_file(file);
@@ -68,33 +119,20 @@ pub fn open(file: &Path) -> io::Result<File> {
 
 /// Why a file cannot be written.
 pub fn failed(file: &Path, error: &io::Error) -> BackendError {
-    if error.kind() == io::ErrorKind::StorageFull {
-        return BackendError::Unavailable("the disk has no room for a checkpoint");
+    if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
+        return BackendError::Unavailable(NO_ROOM);
     }
     BackendError::Fatal(format!("cannot write {}: {error}", file.display()))
 }
 
 fn write_all(
     sql: &mut Sql<'_>,
-    rows: &Snapshot,
-    scope: Scope,
+    forum_id: u32,
     cursor: u64,
+    write_rows: impl FnOnce(&mut Sql<'_>) -> Result<(), BackendError>,
 ) -> Result<v1::CheckpointHeader, BackendError> {
-    let forum_id = match scope {
-        Scope::Forum(forum) => forum.get(),
-        Scope::Directory => 0,
-    };
     sql.raw(format!("{MARK}format={FORMAT} forum={forum_id} cursor={cursor}\n{PREAMBLE}").as_bytes())?;
-    match scope {
-        Scope::Forum(forum) => write_forum(sql, rows, forum.get())?,
-        Scope::Directory => {
-            rows.each_user(&rows.user_ids()?, |user| {
-                sql.user(&user)?;
-                sql.digester.add(Kind::UserStored(user));
-                Ok::<_, BackendError>(())
-            })?;
-        }
-    }
+    write_rows(sql)?;
     sql.end_statement()?;
     let digest = std::mem::take(&mut sql.digester).finish();
     let hex = HEXLOWER.encode(&digest.sha256);

@@ -24,6 +24,7 @@ use tokio::sync::oneshot;
 use super::{EmbeddedBackend, joining::Invited, store::Change};
 use crate::backend::{BackendError, Digest, InstallError, Progress, Scope};
 pub use dump::{ImportOptions, TextEncoding, UnknownEncoding};
+pub(crate) use export::{NO_ROOM, export_rows};
 pub use for_hubs::ForHubs;
 pub use import::{ImportFailure, ImportOutcome, ImportReport, Imported, LeftOut, WatchImport};
 use install::{Watcher, check_bytes, length, refused};
