@@ -82,7 +82,10 @@ impl PeerRows {
         loop {
             if !candidates.is_empty() && (asked.is_empty() || Instant::now() >= overdue) {
                 let (peer, at) = self.take_better(&mut candidates);
-                overdue = Instant::now() + self.mesh.rtt_to(&at) + hedge_delay(&at);
+                // A silent peer looks slower each time that it is overtaken, and must not be waited for ever longer.
+                let delays = candidates.iter().map(|(_, other)| hedge_delay(other));
+                let delay = delays.fold(hedge_delay(&at), Duration::min);
+                overdue = Instant::now() + self.mesh.rtt_to(&at) + delay;
                 asked.push(self.ask_one(peer, at, request.clone()));
             }
             if asked.is_empty() {
