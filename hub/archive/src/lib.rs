@@ -19,6 +19,7 @@ pub use cipher::{Cipher, Piece};
 pub use error::Error;
 pub use generation::Generation;
 pub use key::{KeyError, RecoveryKey};
-pub use rebuild::{Rebuilt, files_of, mark_of};
+pub use rebuild::{Rebuilt, mark_of};
+pub use selection::files_of;
 pub use store::{Folder, Store};
 pub use verify::{Verified, verify};

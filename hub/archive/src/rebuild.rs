@@ -12,8 +12,8 @@ use std::{
 
 use bytes::Bytes;
 use loop_peer::backend::embedded::Rebuild;
-use loop_proto::{content::ContentHash, ids::ForumId, uploads::Variant, v1};
-use loop_raft_store::machine::{self, ContentFile, Event, HubState, Salvaged, level, snapshot};
+use loop_proto::{content::ContentHash, ids::ForumId, v1};
+use loop_raft_store::machine::{self, Event, HubState, Salvaged, level, snapshot};
 use prost::Message;
 use sha2::{Digest, Sha256};
 
@@ -178,19 +178,6 @@ fn apply(state: &mut HubState, command: Bytes, spool: &mut impl Write) -> Result
         }
     }
     Ok(())
-}
-
-/// The published files and sizes of images that are `wanted`, each with its path.
-pub fn files_of(
-    state: &HubState,
-    wanted: impl Fn(&ContentFile) -> bool + Copy,
-) -> impl Iterator<Item = (String, &ContentFile)> {
-    let published = state.manifest().after("").filter(move |(_, file)| wanted(file));
-    let images = state.uploads().after(None).flat_map(move |(name, image)| {
-        let sizes = [(Variant::Small, &image.small), (Variant::Large, &image.large)].into_iter();
-        sizes.filter(move |(_, file)| wanted(file)).map(move |(size, file)| (name.path(size), file))
-    });
-    published.map(|(path, file)| (path.clone(), file)).chain(images)
 }
 
 /// What a state at this Raft index is compared by.

@@ -4,10 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use loop_proto::{content::ContentHash, ids::ForumId};
-use loop_raft_store::machine::{HubState, Salvaged};
+use loop_proto::{content::ContentHash, ids::ForumId, uploads::Variant};
+use loop_raft_store::machine::{ContentFile, HubState, Salvaged};
 
-use crate::{generation::Generation, rebuild::files_of};
+use crate::generation::Generation;
 
 /// A database with its indexes takes about so many times the size of its rows.
 const DATABASE_FACTOR: u64 = 3;
@@ -56,6 +56,19 @@ pub fn select(
         };
     }
     salvaged
+}
+
+/// The published files and sizes of images that are `wanted`, each with its path.
+pub fn files_of(
+    state: &HubState,
+    wanted: impl Fn(&ContentFile) -> bool + Copy,
+) -> impl Iterator<Item = (String, &ContentFile)> {
+    let published = state.manifest().after("").filter(move |(_, file)| wanted(file));
+    let images = state.uploads().after(None).flat_map(move |(name, image)| {
+        let sizes = [(Variant::Small, &image.small), (Variant::Large, &image.large)].into_iter();
+        sizes.filter(move |(_, file)| wanted(file)).map(move |(size, file)| (name.path(size), file))
+    });
+    published.map(|(path, file)| (path.clone(), file)).chain(images)
 }
 
 /// All that is needed, and of the others those that fit beside it, in their order.

@@ -6,7 +6,7 @@ use loop_peer::backend::embedded::Salvage;
 use loop_proto::{ids::ForumId, v1::fact::Kind};
 use loop_raft_store::machine::{HubState, KnownMessages, Salvaged};
 
-use crate::{error::Error, rebuild::files_of};
+use crate::{error::Error, selection::files_of};
 
 /// What the comparison has found.
 #[derive(Debug, Default)]

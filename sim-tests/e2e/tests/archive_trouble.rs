@@ -189,7 +189,7 @@ async fn a_damaged_forum_does_not_keep_the_others_out_of_the_archive() -> Result
 #[tokio::test(flavor = "multi_thread")]
 async fn the_old_key_brings_back_a_server_that_was_lost_right_after_a_change_of_secret() -> Result<()> {
     let (mut hub, scrap) = (Installation::standalone().await?, tempfile::tempdir()?);
-    let (old_key, peer) = (Key::of(&hub).await?, hub.add_volunteer("vera").await?);
+    let (old_key, mut peer) = (Key::of(&hub).await?, hub.add_volunteer("vera").await?);
     let (folder, ann) = (peer.data_dir(), Person::new(&hub.url, "Ann", 1)?);
     ann.write("tea", "before").await?;
     settled(&hub, 2).await?;
@@ -200,6 +200,9 @@ async fn the_old_key_brings_back_a_server_that_was_lost_right_after_a_change_of_
     reports(&hub, 5, "the group secret has changed").await;
 
     lose(&mut hub, scrap.path()).await?;
+    // Until it restarts, a peer accepts the old key too.
+    peer.kill().await?;
+    peer.start("")?;
     let said = old_key.recover(&hub, "--wait-s 1").await?;
     assert!(
         said.code == Some(1) && said.err.contains("give the old key, and a peer's data folder"),
