@@ -1,4 +1,4 @@
-"""The limit for `uncached.mjs`: prints how many lists of 25 rows a second one thread reads from a peer's database, forum by forum."""
+"""The limit for `uncached.mjs`: prints the lists of 25 rows a second that one thread reads from a peer's database."""
 
 import itertools
 import sqlite3

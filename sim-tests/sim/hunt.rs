@@ -29,6 +29,7 @@ const USERS: &[&str] = &["one user per session"];
 const LIES: (&str, &[&str]) = ("liars", &[ANSWERS]);
 const LOSS: (&str, &[&str]) = ("lost-hubs", &["the archive brings the server back"]);
 const RACE: (&str, &[&str]) = ("one-name", DRAFTS);
+const SNAPSHOTS: (&str, &[&str]) = ("from-snapshots", ONE_STATE);
 
 /// The story in which a bug shows soonest, and the rules that are there to notice it, as what is printed of a breach begins.
 /// If another one notices, that is luck: it shows nothing about the net.
@@ -66,9 +67,8 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
             ("nats-7564", &["nobody stops without a reason", "hubs hold one state", "one log"])
         }
         Breakage::LeadRestored => ("leader-restart", ONE_STATE),
-        Breakage::IdReuseAfterFailover
-        | Breakage::SnapshotForgetsRequests
-        | Breakage::SnapshotForgetsSessions => ("from-snapshots", ONE_STATE),
+        Breakage::IdReuseAfterFailover | Breakage::SnapshotForgetsRequests => SNAPSHOTS,
+        Breakage::SnapshotForgetsSessions => SNAPSHOTS,
         Breakage::TimeFalls => ("clocks", &["ids are dense and increase"]),
         Breakage::UnfencedRead => ("cut-off-leader", &[FORUMS]),
         Breakage::UnconfirmedLead => ("outvoted-leader", &[FORUMS]),

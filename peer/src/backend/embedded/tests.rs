@@ -362,11 +362,11 @@ fn records_are_applied_to_a_forum_while_its_old_messages_are_read_from_disk() {
     for number in 0..10 {
         peer.say("aaa", &format!("m{number}"));
     }
-    let begin = |window: &ForumWindow| Ok(page::begin(window, None, 1000));
-    let begun = peer.backend.forums.read(&peer.backend.store, FORUM, begin).unwrap();
+    let overlay = peer.backend.overlay(forum()).unwrap();
     peer.say("aaa", "meanwhile");
-    let page = begun.end(FORUM, &peer.backend.store, None).unwrap();
-    let expected: Vec<u32> = (2867..=2876).rev().collect();
+    peer.backend.flush().unwrap();
+    let page = page::newest(&peer.backend.store, &overlay, (FORUM, None), None, 1000).unwrap();
+    let expected: Vec<u32> = (2867..=2877).rev().collect();
     assert_eq!((ids(&page), page.complete), (expected, true));
 }
 

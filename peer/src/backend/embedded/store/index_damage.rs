@@ -207,7 +207,10 @@ mod tests {
         for (case, (harm, meet)) in cases.iter().enumerate() {
             let (dir, store) = harmed_copy(intact.path(), harm);
             meet(&store);
-            assert!(store.finds_all_names().unwrap() && !store.repair_index(FORUM).unwrap(), "{case}");
+            assert!(
+                store.read(search_index::exists).unwrap() && !store.repair_index(FORUM).unwrap(),
+                "{case}"
+            );
             assert!(finds_all(&store), "{case}");
             assert_eq!(Salvage::of_folder(dir.path()).damage, None, "{case}");
         }
