@@ -45,7 +45,7 @@ export async function timed(work) {
 export async function startHub(data, ...more) {
   const [port, grpc, ops] = [await freePort(), await freePort(), await freePort()];
   const listen = Object.entries({ http: port, grpc, ops }).map(([name, number]) => `--${name}-listen=127.0.0.1:${number}`);
-  const limits = ['session', 'address', 'forum'].map((per) => `--${per}-messages-per-min=0`);
+  const limits = [...['session', 'address', 'forum'].map((per) => `--${per}-messages-per-min=0`), '--session-reads-per-min=0'];
   const all = ['--standalone', `--data-dir=${data}`, '--log=warn', ...listen, ...limits, ...flags, ...more];
   const child = spawn(join(programs, 'loop-hub'), all, { stdio: 'inherit' });
   const ended = once(child, 'exit');

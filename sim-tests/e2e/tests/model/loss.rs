@@ -26,7 +26,7 @@ use crate::archive::{Key, lose, settled};
 /// Dials a server that is being recovered with a true head, and answers every request for a piece with other bytes.
 async fn lie(address: String, head: Vec<u8>) -> Result<()> {
     let (sender, mut receiver) = mpsc::unbounded_channel();
-    let say = |kind| sender.send(v1::PeerToHub { kind: Some(kind) });
+    let say = |kind| sender.send(v1::PeerToHub { kind: Some(kind) }).ok().context("the stream has ended");
     say(peer_to_hub::Kind::Hello(v1::Hello {
         capabilities: vec![v1::Capability::Archive.into()],
         ..Default::default()
