@@ -92,8 +92,9 @@ async fn volunteers_never_get_what_is_confined() -> Result<()> {
     hub.hubctl("peer drain ann").await?;
     let stuck = hub.hubctl("peer drain p1").await?;
     assert!(format!("{stuck:?}").contains("may not hold confined forums"), "{stuck:?}");
-    let later = show(&guest, &open, 6, json!({})).await;
-    assert!(later.is_err(), "no machine that may keep a new image takes one");
+    // An anchor that drains still takes new images, and keeps those that are confined.
+    let later = show(&guest, &confined, 6, json!({})).await?;
+    let markers = [markers, vec![&later.0, &later.1]].concat();
     hub.until("the anchor has only what is confined", "peers", |said| said["peers"][0]["forums"] == 3).await;
     assert_apart(&volunteers, &[&public.0, &public.1], &markers).await;
 

@@ -88,7 +88,9 @@ async fn whatever_clients_do_they_get_a_clear_answer_and_disturb_nobody() -> Res
     let mut system = System::start_with(|config| config.hub_args = PATIENT.map(str::to_owned).into()).await?;
     let all = &system;
     let requests = async {
-        beside_an_honest_visitor("requests that no browser makes", all, odd_requests(all)).await;
+        // Boxed, because an unoptimised build copies a future onto the stack at each level.
+        let odd = Box::pin(odd_requests(all));
+        beside_an_honest_visitor("requests that no browser makes", all, odd).await;
         let large = large_bodies(all);
         beside_an_honest_visitor("bodies of 10 MB are refused without being kept", all, large).await;
         let idle = ten_thousand_idle_connections_disturb_nobody(all, files);

@@ -70,18 +70,21 @@ async fn every_word_and_name_is_found_after_a_kill_while_the_index_was_built() -
     hub.start("--standalone --memory-mib 512")?;
     hub.ready().await;
     import_forum(&hub).await?;
+    let database = Connection::open(hub.data_dir().join("anchor/loop.sqlite3"))?;
+    wait_for_queue_below(&database, u32::MAX).await;
     hub.kill().await?;
 
     // As an earlier release leaves it.
-    let database = Connection::open(hub.data_dir().join("anchor/loop.sqlite3"))?;
     database.execute_batch(
         "DROP TRIGGER search_insert; DROP TRIGGER search_update; DROP TRIGGER search_delete; \
-         DROP TABLE search_index; DROP TABLE search_queue",
+         DROP TABLE search_index; DROP TABLE search_queue; \
+         DROP TRIGGER name_insert; DROP TRIGGER name_delete; DROP TABLE name_spellings; DROP INDEX ssshout_by_name",
     )?;
     hub.start("")?;
     wait_for_queue_below(&database, MESSAGES - 2000).await;
     hub.kill().await?;
     assert!(hub.starts().await?);
+    assert_eq!(mark_for(&hub, "Writer 20999").await?, "➁", "names do not wait for the search index");
     wait_for_queue_below(&database, 256).await;
 
     let found = get(&hub, &format!("search?forum={FORUM}&q=HUBAR")).await?;

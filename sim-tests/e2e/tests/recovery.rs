@@ -3,7 +3,7 @@
 
 use std::{fs, path::PathBuf};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use loop_peer::backend::embedded::Salvage;
 use loop_sim_tests::{
     damage::{Harm, History, Kept, NEW, PROTECTED, TEA, copy_folder, post},
@@ -13,6 +13,7 @@ use loop_sim_tests::{
     small_server::{ANCHOR_MIB, SmallServer},
     system::binary,
 };
+use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use crate::erasure::files_with;
@@ -75,7 +76,11 @@ async fn a_copy_of_a_running_server_says_why_it_does_not_start_and_recovers() ->
     let _volunteer = hub.add_volunteer("bob").await?;
     let has_all = |said: &serde_json::Value| said["peers"][1]["forums"].as_u64() >= Some(3);
     hub.until("copies at the volunteer", "peers", has_all).await;
+    // An entry that is appended during the copy would tear the log itself, which is another kind of damage.
+    let pid = hub.pid().and_then(|pid| Pid::from_raw(pid.cast_signed())).context("it does not run")?;
+    kill_process(pid, Signal::STOP)?;
     copy_folder(&hub.data_dir().join("log"), &folder.path().join("log"))?;
+    kill_process(pid, Signal::CONT)?;
     history.write("latest", 3, false).await?;
     hub.done("check").await?;
     hub.kill().await?;

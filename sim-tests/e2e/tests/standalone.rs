@@ -33,7 +33,11 @@ async fn standalone_keeps_what_it_acknowledged_when_killed() -> Result<()> {
     let mut hub = Installation::standalone().await?;
     assert!(hub.log().contains(&format!("<script src=\"{}/embed.js\"", hub.url)), "{}", hub.log());
     let status = hub.hubctl("status").await?;
-    assert_eq!((status.code, status.out.matches("one copy").count()), (Some(0), 1), "{status:?}");
+    assert_eq!(
+        (status.code, status.out.matches("would cost everything").count()),
+        (Some(0), 1),
+        "{status:?}"
+    );
 
     let load = Load { messages: 60, pause: Duration::ZERO, ..Load::new("ajps_alone", "alone") };
     let mut writing = Writing::start(&load, &[hub.url.clone()]).await?;

@@ -3,7 +3,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use loop_hub::placement::balance::{ForumRate, Usage};
+use loop_hub::placement::{
+    balance::{ForumRate, Usage},
+    space::OWNERS_MIN,
+};
 use loop_proto::{
     ids::{ForumId, PeerId, TaskId},
     v1::{self, command, outcome},
@@ -291,7 +294,9 @@ impl World {
     fn check_taken(&mut self, id: ForumId, peer: PeerId) {
         let Some(forum) = self.state.forum(id) else { return };
         let was_live = self.is_live(forum, peer);
-        let wanted = wanted(forum);
+        // A peer that has no room left gives up its copy as soon as two owners have one.
+        let is_full = self.usage.spaces.get(&peer).is_some_and(|space| space.is_critical());
+        let wanted = if is_full { wanted(forum).min(OWNERS_MIN) } else { wanted(forum) };
         let others = self.live(forum).filter(|other| plan_adapter::is_confirmed(forum, *other)).count();
         if was_live && others < wanted {
             let what =

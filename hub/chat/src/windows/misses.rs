@@ -172,11 +172,11 @@ async fn a_reader_who_joins_a_smaller_load_gets_the_rest_too() {
 
 #[tokio::test]
 async fn windows_shrink_before_they_go_and_keep_their_names() {
-    let hub = Hub::new(200_000, false);
+    let hub = Hub::new(300_000, false);
     for number in 0..FORUMS {
         hub.post(number).await;
         hub.list(number, 99).await;
-        assert!(hub.windows.bytes() <= 200_000);
+        assert!(hub.windows.bytes() <= 300_000);
     }
     let counts = hub.counts();
     assert!(counts.contains(&Some(1)) && counts.last() > Some(&Some(99)), "{counts:?}");
