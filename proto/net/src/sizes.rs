@@ -21,9 +21,10 @@ impl ResourceUsage {
 /// Hears how much a machine keeps.
 pub type TellSizes = dyn Fn(&[ResourceUsage]) + Send + Sync;
 
-/// The memory of this process. Linux tells it in pages, 4 KiB each on the machines this runs on; elsewhere it is unknown.
+/// The memory of this process, on Linux; elsewhere it is unknown.
 pub fn resident_bytes() -> Option<u64> {
-    const PAGE_BYTES: u64 = 4096;
-    let statm = std::fs::read_to_string("/proc/self/statm").ok()?;
-    Some(statm.split_ascii_whitespace().nth(1)?.parse::<u64>().ok()?.saturating_mul(PAGE_BYTES))
+    // Not `statm`, which counts pages: on ARM they have 4, 16 or 64 KiB.
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+    Some(line.split_ascii_whitespace().next()?.parse::<u64>().ok()?.saturating_mul(1024))
 }
