@@ -35,6 +35,12 @@ COMMIT ?= $(shell git rev-parse --short=8 HEAD)
 # For `make storm`.
 SOCKETS ?= 5000
 
+# For `make dist` and `make dist-test`: this machine's architecture, or arm64. An exported ARCH is usually meant for something else.
+HOST_ARCH := $(shell dpkg --print-architecture 2>/dev/null)
+ARCH = $(HOST_ARCH)
+FOREIGN_ARCH = $(filter-out $(HOST_ARCH),$(ARCH))
+CROSS_TARGET = $(if $(FOREIGN_ARCH),aarch64-unknown-linux-gnu)
+
 # For `make vm` and `make vm-test`.
 FORMATS ?=
 VARIANT ?= small
@@ -254,23 +260,30 @@ storm-million: ## The same with 1,000,000 clients; needs root, 13 GiB of free me
 
 ### Packages and images
 
-dist: ## Build the Debian packages, an archive of the programs, and lists of their components, in target/dist
-	@scripts/install-tools.sh dist
-	cargo build --locked --profile dist --package loop-hub --package loop-hubctl --package loop-peer --package loop-device --bins
-	@rm -f target/dist/*.deb target/dist/*.tar.gz
-	@deb/build --programs $(TARGET)/dist --out target/dist --sbom
+dist: ## Build the Debian packages, an archive of the programs, and lists of their components, in target/dist: ARCH=arm64
+	@scripts/install-tools.sh dist $(FOREIGN_ARCH)
+	$(if $(CROSS_TARGET),CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc) cargo build --locked --profile dist \
+	    $(addprefix --package loop-,hub hubctl peer device) --bins $(addprefix --target ,$(CROSS_TARGET)) $(ARGS)
+	@rm -f target/dist/*_$(ARCH).{deb,cdx.json} target/dist/*-$(ARCH).tar.gz
+	@deb/build --programs $(TARGET)/$(addsuffix /,$(CROSS_TARGET))dist --arch $(ARCH) --out target/dist --sbom
 
-dist-test: ## Install the packages of `make dist` on a fresh Debian, as in the guides, and use them
-	@scripts/install-tools.sh dist-test
+dist-test: ## Install the packages of `make dist` on a fresh Debian, as in the guides, and use them; ARCH=arm64 emulates those
+	@scripts/install-tools.sh dist-test $(FOREIGN_ARCH)
+ifeq ($(FOREIGN_ARCH),)
 	@$(AS_ROOT) deb/try
+else
+	@cargo build --locked --profile test --workspace --bins
+	@deb/try-arm64 target/dist $(TARGET)/debug
+endif
 
 vm: ## Build the volunteers' virtual machine in target/vm: FORMATS=qcow2,ova VARIANT=full
 	@scripts/install-tools.sh vm
 	cargo build --locked --release --package loop-peer --package loop-console --bins
 	@release=$(TARGET)/release; \
 	cargo tree --locked --package loop-peer --package loop-console --edges normal --prefix none >$$release/vm.crates; \
+	scripts/licenses loop-peer loop-console >$$release/vm.licenses; \
 	$(AS_ROOT) vm/build --peer $$release/loop-peer --console $$release/loop-console --crates $$release/vm.crates --out target/vm --variant $(VARIANT) $(if $(FORMATS),--formats $(FORMATS)) \
-	    $(if $(KEY),--key $(KEY) --updates $(UPDATES))
+	    --licenses $$release/vm.licenses $(if $(KEY),--key $(KEY) --updates $(UPDATES))
 
 vm-twice: ## Build the virtual machine twice, and check that the files are identical
 	@$(MAKE) --no-print-directory vm

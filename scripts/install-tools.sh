@@ -2,15 +2,15 @@
 # Installs what the tests need and is missing, on Debian. Quick when nothing is. Needs root or sudo only to install.
 #   scripts/install-tools.sh         everything `make test` uses
 #   scripts/install-tools.sh build   only what a build needs (a C compiler and make, for SQLite and jemalloc)
-#   scripts/install-tools.sh dist    that and what `make dist` uses
-#   scripts/install-tools.sh dist-test  only what `make dist-test` uses
+#   scripts/install-tools.sh dist    that and what `make dist` uses; with `arm64` after it, also to cross-compile
+#   scripts/install-tools.sh dist-test  only what `make dist-test` uses; with `arm64` after it, to emulate
 #   scripts/install-tools.sh verify  everything and what `make verify` uses
 #   scripts/install-tools.sh browsers  everything and Firefox
 #   scripts/install-tools.sh bench   only what `make bench` uses
 #   scripts/install-tools.sh vm      only what `make vm` and `make vm-test` use
 set -euo pipefail
 cd "$(dirname "$0")/.."
-wanted=${1:-test}
+wanted=${1:-test} foreign=${2:-}
 
 say() { printf 'install-tools: %s\n' "$*" >&2; }
 fail() { say "$*"; exit 1; }
@@ -23,6 +23,7 @@ case $wanted in
 build | dist | dist-test | test | verify | browsers | bench | vm) ;;
 *) fail "unknown argument '$wanted' (build, dist, dist-test, test, verify, browsers, bench or vm)" ;;
 esac
+[ "${foreign:-arm64}" = arm64 ] || fail "cannot cross-compile for '$foreign': use ARCH=arm64, or leave it out for this machine's"
 have cargo || fail "cargo is missing: install Rust (https://rustup.rs), stable 1.95 or newer, then run this again"
 
 missing=()
@@ -40,7 +41,13 @@ need_venv() {
     need python3 python3
     python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
 }
-if [ "$wanted" = bench ]; then
+if [ "$wanted" = dist ]; then need python3 python3; fi
+if [ -n "$foreign" ]; then
+    need aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu
+    if [ ! -e /usr/aarch64-linux-gnu/include/stdlib.h ]; then missing+=(libc6-dev-arm64-cross); fi
+    need qemu-aarch64 qemu-user
+    if [ "$wanted" = dist-test ]; then need curl curl; need jq jq; fi
+elif [ "$wanted" = bench ]; then
     need etcd etcd-server
     if [ ! -e /usr/lib/nginx/modules/ngx_nchan_module.so ]; then missing+=(libnginx-mod-nchan); fi
     if [ ! -x /usr/sbin/nginx ]; then need nginx nginx; fi
@@ -54,6 +61,7 @@ if [ "$wanted" = bench ]; then
 elif [ "$wanted" = dist-test ]; then
     need mmdebstrap mmdebstrap
     need systemd-nspawn systemd-container
+    need node nodejs
     need pgrep procps
     if [ ! -e /usr/share/keyrings/debian-archive-keyring.gpg ]; then missing+=(debian-archive-keyring); fi
 elif [ "$wanted" = vm ]; then
@@ -130,6 +138,10 @@ cargo_tool() {
     say "building $1 $2 (once; takes some minutes)"
     cargo install --locked --quiet "$1" --version "$2"
 }
+arm=aarch64-unknown-linux-gnu
+if [ "$wanted $foreign" = "dist arm64" ] && [ ! -d "$(rustc --print target-libdir --target $arm)" ]; then
+    rustup target add $arm || fail "Rust lacks the target $arm: put a toolchain that has it first on PATH"
+fi
 case $wanted in
 build | dist-test | vm) exit 0 ;;
 # It runs for a second: to optimise it would take longer.

@@ -6,7 +6,9 @@ make_root() {
     local packages suite=bookworm
     # Each variant has what is in the small one.
     packages=$(sed -e 's/#.*//' -e '/^[[:space:]]*$/d' "$VM/small/packages" "$VM/$VARIANT/packages" | LC_ALL=C sort -u | paste -sd,)
-    mkdir -p "$WORK/boot"
+    mkdir -p "$WORK/boot" "$WORK/doc"
+    cp "$VM/../LICENSE" "$WORK/doc/copyright"
+    if [ -n "$LICENSES" ]; then cp "$LICENSES" "$WORK/doc/third-party-licenses.txt"; fi
     {
         describe_self
         if [ -n "$KEY" ]; then printf 'key = "%s"\nupdates = "%s"\n' "$KEY" "$UPDATES"; fi
