@@ -212,9 +212,7 @@ impl Parts {
             duties.push(spawn(self.mesh.realtime.clone().storm(self.shutdown.clone())));
         }
         duties.extend(self.people.mailer.clone().map(|mailer| spawn(mailer.run())));
-        let in_mails = self.config.scripts.mail.as_ref().map(|mail| mail.public_url.clone());
-        let (io, base_url) =
-            (self.env.plain().clone(), in_mails.unwrap_or_else(|| self.config.public_base_url()));
+        let (io, base_url) = (self.env.plain().clone(), self.config.public_url());
         duties.push(spawn(loop_hub_chat::webhooks::run(self.sites().0, self.raft.clone(), io, base_url)));
         let key = self.env.tls().map(|tls| tls.key());
         duties.extend(

@@ -14,6 +14,7 @@ pub mod hub_folder;
 pub mod ids;
 pub mod import_file;
 pub mod limits;
+pub mod peer_downloads;
 pub mod php_params;
 pub mod pieces;
 pub mod plugins;

@@ -178,6 +178,8 @@ pub enum Command {
     Peer(PeerCommand),
     /// Create a join code, with which somebody's machine becomes a peer
     ///
+    /// Prints the code, and a link to a page that tells the volunteer what to do with it.
+    ///
     /// The code is shown only once: hubs do not store it. A machine that has joined has its own secret, which
     /// is valid until `hubctl peer remove`, or until the machine has been away for 30 days.
     Invite(Invite),
@@ -444,6 +446,7 @@ mod tests {
             "hubctl invite --owner ann --expires 12h --uses 3 --json",
             "hubctl invite list --json",
             "hubctl invite revoke c3",
+            "hubctl invite publish target/dist target/vm",
             "hubctl bounds show --wide",
             "hubctl bounds set records=2000000 session-age=90d --json",
         ] {

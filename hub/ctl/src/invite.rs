@@ -1,6 +1,6 @@
 //! `hubctl invite` as it is typed.
 
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand};
 use loop_proto::{ids::typed, v1::BoundUnit};
@@ -23,10 +23,10 @@ pub struct Invite {
     /// The machine keeps only the encrypted archive, and gets nothing that it could read
     #[arg(long)]
     pub archive_only: bool,
-    /// Also show it as a QR code, for a phone's camera
+    /// Also show the link as a QR code, for a phone's camera
     #[arg(long)]
     pub qr: bool,
-    /// List or revoke join codes
+    /// List or revoke join codes, or publish the downloads of their page
     #[command(subcommand)]
     pub command: Option<InviteCommand>,
 }
@@ -41,6 +41,15 @@ pub enum InviteCommand {
         /// The code's number, such as `3` or `c3`
         #[arg(value_name = "CODE", value_parser = number)]
         code: u32,
+    },
+    /// Publish the downloads that the invitation page offers: `hubctl invite publish target/dist target/vm`
+    ///
+    /// Takes from a folder the peer's packages, the archives of the programs, and loop-peer-small.ova. Name other images
+    /// of the virtual machine as files. Each file replaces the download for the same system.
+    Publish {
+        /// Folders or files that `make dist` and `make vm` have written
+        #[arg(value_name = "PATH", required = true)]
+        paths: Vec<PathBuf>,
     },
 }
 

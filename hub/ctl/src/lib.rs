@@ -30,6 +30,7 @@ mod import;
 mod invite;
 mod local_hub;
 mod names;
+mod peer_downloads;
 mod plan;
 mod progress;
 mod publish;

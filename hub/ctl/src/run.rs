@@ -29,7 +29,7 @@ use super::{
     ids::AccountRef,
     import::import,
     invite::{Invite, InviteCommand},
-    local_hub,
+    local_hub, peer_downloads,
     progress::awaited,
     publish::{self, Publish},
     restore::Restore,
@@ -388,6 +388,10 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                 self.print(&if invite.qr { made.with_qr() } else { made })
             }
             Some(InviteCommand::List) => self.print(&JoinCodesView::from(self.admin.join_codes().await?)),
+            Some(InviteCommand::Publish { ref paths }) => {
+                let view = peer_downloads::publish(&self.admin, paths, self.is_watched()).await?;
+                self.print(&view)
+            }
             Some(InviteCommand::Revoke { code }) => {
                 self.admin.revoke_join_code(code).await?;
                 self.print(&CodeRevoked { code })

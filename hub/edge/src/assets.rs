@@ -35,7 +35,7 @@ const STYLES: [&str; 5] = [
 const FAVICON: &[u8] = include_bytes!("../../web/favicon.svg");
 
 /// Files compiled in: path, content.
-const ASSETS: [(&str, &[u8]); 12] = [
+const ASSETS: [(&str, &[u8]); 15] = [
     ("/front/refused.js", include_bytes!("../../web/front/refused.js")),
     ("/front/close.js", include_bytes!("../../web/front/close.js")),
     ("/front/popup.js", include_bytes!("../../web/front/popup.js")),
@@ -46,6 +46,9 @@ const ASSETS: [(&str, &[u8]); 12] = [
     ("/front/realtime.js", include_bytes!("../../web/front/realtime.js")),
     ("/front/realtime.css", include_bytes!("../../web/front/realtime.css")),
     ("/front/multi.js", include_bytes!("../../web/front/multi.js")),
+    ("/front/join/main.js", include_bytes!("../../web/join/main.js")),
+    ("/front/join/commands.js", include_bytes!("../../web/join/commands.js")),
+    ("/front/join/style.css", include_bytes!("../../web/join/style.css")),
     ("/favicon.svg", FAVICON),
     ("/favicon.ico", FAVICON),
 ];

@@ -117,6 +117,17 @@ pub fn privacy() -> Answer {
     own_page(include_str!("../../web/privacy.html").to_owned(), HeaderValue::from_static(policy))
 }
 
+/// `/join`: explains an invitation to a volunteer. It is the same for all, because its script reads the code.
+pub fn join() -> Answer {
+    let policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; \
+                  form-action 'none'; frame-ancestors 'none'";
+    answer::private_page(
+        StatusCode::OK,
+        include_str!("../../web/join/page.html"),
+        HeaderValue::from_static(policy),
+    )
+}
+
 fn own_page(page: String, policy: HeaderValue) -> Answer {
     let mut answer = answer::with_body(StatusCode::OK, answer::HTML, page);
     answer.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);

@@ -1,7 +1,7 @@
 //! `/readyz`: the hub's health as a status for load balancers; for operators also as text, or as JSON for programs.
 
 use http::{HeaderMap, Method, StatusCode, header::ACCEPT, request::Parts};
-use loop_proto::v1;
+use loop_proto::{peer_downloads, v1};
 use serde::Serialize;
 
 use super::{
@@ -14,10 +14,18 @@ use crate::gateway::CallError;
 pub const RESTORING: CallError =
     CallError::NotNow("this server is being restored from a backup: try again soon");
 
-/// Whether a request gets that answer. All but probes and preflights do.
+/// Whether a request gets that answer. All do but probes, preflights and the invitation page: a large backup needs volunteers first.
 pub fn waits_for_restore(parts: &Parts) -> bool {
-    let route = RequestPath::of(parts.uri.path()).route(false);
-    parts.method != Method::OPTIONS && !matches!(route, Route::Health | Route::Ready)
+    let place = RequestPath::of(parts.uri.path());
+    let path = place.decoded.as_deref().unwrap_or_default();
+    let is_exempt = match place.route(false) {
+        Route::Health | Route::Ready | Route::Join => true,
+        Route::File => ["/front/join/", "/front/site.css", peer_downloads::FOLDER]
+            .iter()
+            .any(|start| path.starts_with(start)),
+        _ => false,
+    };
+    parts.method != Method::OPTIONS && !is_exempt
 }
 
 /// The report, with the names `hubctl status --json` has for it.

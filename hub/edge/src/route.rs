@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use loop_net::join_code;
 use loop_proto::{php_params::Params, plugins, v1::Endpoint};
 use percent_encoding::percent_decode;
 
@@ -34,6 +35,8 @@ pub enum Route {
     Site,
     /// `/sites`: the page of sites' owners and moderators.
     SitesPage,
+    /// `/join`: the page to which a volunteer's invitation leads.
+    Join,
     /// `upload-photo.php`.
     Upload,
     /// `image-exists.php`.
@@ -109,6 +112,7 @@ impl<'a> RequestPath<'a> {
             "/revise" => Route::Revise,
             "/site" => Route::Site,
             "/sites" => Route::SitesPage,
+            join_code::PAGE => Route::Join,
             "/chat-privacy" if !self.api => Route::PrivacyPage,
             "/unread" => Route::Unread,
             "/download" => Route::Peer(Endpoint::Download),
@@ -246,6 +250,7 @@ pub fn label(route: Route) -> &'static str {
         Route::Unread => "unread",
         Route::Site => "site",
         Route::SitesPage => "sites_page",
+        Route::Join => "join",
         Route::Upload => "upload",
         Route::ImageExists | Route::MissingImage => "image",
         Route::Front | Route::PrivacyPage => "front",

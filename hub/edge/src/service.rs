@@ -1,5 +1,6 @@
 //! One request, from head to answer. Owns the order of things; the parts know the rules.
 
+mod join;
 mod typed;
 
 use std::{io, net::IpAddr, sync::Arc};
@@ -9,6 +10,7 @@ use futures::stream::StreamExt;
 use http::{Method, Request, StatusCode, header::UPGRADE, request::Parts};
 use hyper::body::{Body, Incoming};
 use loop_atomjump::Answer as Made;
+use loop_net::buckets::Buckets;
 use loop_proto::{ids::ForumKey, v1::Endpoint};
 use tokio::{
     sync::SemaphorePermit,
@@ -54,6 +56,7 @@ pub struct Edge {
     watching: Watching,
     services: Option<Services>,
     answers: measure::Answers,
+    join_checks: Buckets<IpAddr>,
 }
 
 /// An answer, and what is noted about it.
@@ -90,6 +93,7 @@ impl Edge {
             slots: Slots::new(config.requests_max),
             watching,
             answers: measure::Answers::default(),
+            join_checks: join::new_checks(),
             config,
             gateway,
             mounts,
@@ -209,6 +213,7 @@ impl Edge {
             Route::File => self.file(parts, &head).await,
             Route::Front => pages::front(&self.config, &head.base_url, &self.gateway.hub_http_addrs()),
             Route::Site => return self.site(parts, &head, body).await,
+            Route::Join => return self.join(parts, &head, body).await,
             Route::SitesPage => {
                 pages::sites(&head.base_url, &self.gateway.hub_http_addrs(), mail_links::language(parts))
             }

@@ -46,6 +46,11 @@ pub trait ChatAdmin: Send + Sync {
         Vec::new()
     }
 
+    /// The address at which people open this service, without a slash at its end.
+    fn public_url(&self) -> Option<&str> {
+        None
+    }
+
     /// The clients that are rate-limited now, most often refused first.
     fn held_back(&self) -> Vec<HeldBack>;
 }

@@ -4,6 +4,7 @@
 pub mod chat_admin;
 pub mod desk;
 mod errors;
+mod invitation;
 mod messages;
 mod refusal;
 
@@ -23,6 +24,7 @@ use loop_proto::{
 
 pub use self::{
     errors::{CallError, ForumError},
+    invitation::Invitation,
     messages::{Anchor, EventCursor, Events, MessageError, Sent, SharedEvent, Span},
     refusal::AccessRefusal,
 };
@@ -383,6 +385,11 @@ pub trait Gateway: Send + Sync + 'static {
     /// Whether accounts can make sites.
     fn has_sites(&self) -> bool {
         false
+    }
+
+    /// What the join code with this hash is good for now.
+    fn invitation(&self, _code: [u8; 32], _within: Duration) -> BoxFuture<'_, Result<Invitation, CallError>> {
+        Box::pin(async { Err(CallError::Upgrading) })
     }
 
     /// HTTP addresses of all hubs, this one first.

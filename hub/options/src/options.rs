@@ -157,7 +157,7 @@ pub struct Options {
     /// Sender of e-mails: "My site <chat@example.org>"
     #[arg(long, env = "LOOP_HUB_MAIL_FROM", help_heading = MAIL)]
     pub mail_from: Option<String>,
-    /// Address of this service for browsers, used for links in e-mails: `https://chat.example.org`
+    /// Address of this service for browsers, used for links in e-mails and invitations: `https://chat.example.org`
     #[arg(long, env = "LOOP_HUB_PUBLIC_URL", help_heading = MAIL)]
     pub public_url: Option<String>,
     /// Addresses and networks to which sites' webhooks may go although they are not public, also without TLS:

@@ -21,6 +21,8 @@ pub struct HubChatAdmin {
     pub sites: Sites,
     /// This hub's address for browsers.
     pub base_url: String,
+    /// The address in links that are sent to people.
+    pub public_url: String,
 }
 
 impl ChatAdmin for HubChatAdmin {
@@ -63,6 +65,10 @@ impl ChatAdmin for HubChatAdmin {
 
     fn link_keys(&self) -> Vec<Vec<u8>> {
         self.accounts.link_keys()
+    }
+
+    fn public_url(&self) -> Option<&str> {
+        Some(&self.public_url)
     }
 
     fn held_back(&self) -> Vec<HeldBack> {

@@ -13,19 +13,23 @@ use loop_hub_chat::{
 };
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_edge::gateway::{
-    CallError, Change, ClientCall, FollowedLink, Gateway, Identified, LinkOutcome, Published, UploadError,
+    CallError, Change, ClientCall, FollowedLink, Gateway, Identified, Invitation, LinkOutcome, Published,
+    UploadError,
 };
 use loop_hub_fleet::{content::Content, mesh::Mesh};
-use loop_hub_ops::health::Health;
+use loop_hub_ops::{admin::hubs_in_join_code, health::Health};
 use loop_hub_projection::{Live, Wants};
 use loop_net::io::Io;
 use loop_proto::{
     ids::ForumKey,
+    peer_downloads::{FOLDER, PeerDownload},
     uploads::UploadName,
     v1::{self, Endpoint},
 };
 use loop_raft_store::machine::{ContentFile, HubState};
 use tokio::time::{Instant, timeout};
+
+use super::BundledPeer;
 
 /// The hub's own gateway.
 pub struct HubGateway {
@@ -49,6 +53,8 @@ pub struct HubGateway {
     pub health: Arc<Health>,
     /// Where reads and files are noted, if there is a database to show them in.
     pub live: Option<Arc<Live>>,
+    /// The peer's package, if this hub's package has brought it.
+    pub bundled_peer: Option<BundledPeer>,
     /// The outside.
     pub io: Io,
 }
@@ -180,7 +186,9 @@ impl Gateway for HubGateway {
     }
 
     fn published(&self, path: &str) -> Option<Published> {
-        self.log.read(|state| published(state, path)).inspect(|file| self.content.note_read(file.hash))
+        let file = self.log.read(|state| published(state, path));
+        file.inspect(|file| self.content.note_read(file.hash))
+            .or_else(|| self.bundled_peer.as_ref()?.at(path))
     }
 
     fn uploaded<'a>(
@@ -199,6 +207,9 @@ impl Gateway for HubGateway {
         file: &'a Published,
         within: Duration,
     ) -> BoxFuture<'a, Result<Bytes, CallError>> {
+        if let Some(bundled) = self.bundled_peer.as_ref().filter(|peer| peer.download.sha256 == file.hash) {
+            return Box::pin(bundled.read());
+        }
         let served = async move {
             let known = self.log.read(|state| file_at(state, &file.path).cloned());
             // Another file may have taken its place in this moment; the browser asks again.
@@ -232,6 +243,29 @@ impl Gateway for HubGateway {
 
     fn has_sites(&self) -> bool {
         self.log.read(|state| state.sites().policy().is_some_and(|policy| policy.enabled))
+    }
+
+    fn invitation(&self, code: [u8; 32], within: Duration) -> BoxFuture<'_, Result<Invitation, CallError>> {
+        Box::pin(async move {
+            // The code may have been made, used or revoked through another hub a moment ago.
+            self.log.fresh(Instant::now() + within).await?;
+            let now = self.log.now();
+            let mut invitation = Invitation::default();
+            invitation.hubs = hubs_in_join_code(&self.mesh);
+            self.log.read(|state| {
+                if let Some((number, code)) = state.join_codes().of_hash(&code) {
+                    invitation.state = code.state(now);
+                    invitation.owner.clone_from(&code.owner);
+                    invitation.expires_at_ms = code.expires_at.0;
+                    invitation.is_archive_only = state.archive().only_codes.contains(&number);
+                }
+                let paths = state.manifest().after(FOLDER).map(|(path, _)| path);
+                let paths = paths.take_while(|path| path.starts_with(FOLDER));
+                invitation.downloads = paths.filter_map(|path| PeerDownload::published_at(path)).collect();
+            });
+            invitation.downloads.extend(self.bundled_peer.as_ref().map(|peer| peer.download.clone()));
+            Ok(invitation)
+        })
     }
 
     fn hub_http_addrs(&self) -> Vec<String> {

@@ -1,6 +1,7 @@
 //! What a hub offers over gRPC to operators and to other hubs, and to its HTTP server, behind which are browsers and programs.
 
 mod assist_door;
+mod bundled_peer;
 mod chat_admin;
 mod doors;
 mod forums;
@@ -8,6 +9,7 @@ mod gateway;
 mod metrics;
 
 pub use assist_door::{AssistDoor, AssistGate, FugitiveDoor};
+pub use bundled_peer::BundledPeer;
 pub use chat_admin::HubChatAdmin;
 pub use doors::{DevicesDoor, RealtimeAdmission, RealtimeDoor};
 pub use gateway::HubGateway;

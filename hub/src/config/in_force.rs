@@ -36,7 +36,7 @@ impl HubConfig {
             webhook_networks: listed(&self.scripts.webhook_networks),
             smtp_url: self.scripts.mail.as_ref().map(|mail| mail.url_masked.clone()),
             mail_from: self.scripts.mail.as_ref().map(|mail| mail.from.to_string()),
-            public_url: self.scripts.mail.as_ref().map(|mail| mail.public_url.clone()),
+            public_url: (self.scripts.mail.is_some() || self.origin.is_some()).then(|| self.public_url()),
             session_messages_per_min: Some(self.limits.messages.session),
             address_messages_per_min: Some(self.limits.messages.address),
             forum_messages_per_min: Some(self.limits.messages.forum),

@@ -18,10 +18,8 @@ const PUBLIC_URL_BYTES_MAX: usize = 256;
 /// What the options say; none: no mail is sent.
 pub(super) fn read(options: &Options) -> Result<Option<MailConfig>, ConfigError> {
     let Some(url) = &options.smtp_url else {
-        if options.mail_from.is_some() || options.public_url.is_some() {
-            return invalid(
-                "--mail-from and --public-url are for mail, which needs a server: give --smtp-url too",
-            );
+        if options.mail_from.is_some() {
+            return invalid("--mail-from is for mail, which needs a server: give --smtp-url too");
         }
         return Ok(None);
     };
@@ -45,6 +43,17 @@ pub(super) fn read(options: &Options) -> Result<Option<MailConfig>, ConfigError>
         );
     }
     Ok(Some(MailConfig { server, url_masked: masked(url), from, public_url: public_url.to_owned() }))
+}
+
+/// `--public-url` of a hub that sends no mail. With mail, it is a part of that configuration.
+pub(super) fn public_url_without_mail(options: &Options) -> Result<Option<String>, ConfigError> {
+    let url = options.public_url.as_deref().filter(|_| options.smtp_url.is_none());
+    match url.map(|url| url.trim_end_matches('/')) {
+        Some(url) if !is_origin(url) => invalid(
+            "--public-url is not an address such as https://chat.example.org or https://example.org/chat",
+        ),
+        url => Ok(url.map(str::to_owned)),
+    }
 }
 
 /// An error never says what was given: there is a password in it.

@@ -112,7 +112,7 @@ pub struct HubConfig {
     pub shared_options: Secret,
     /// Its secrets are in its data folder, so it tells operators on its machine how to reach it. No option sets it.
     pub is_self_contained: bool,
-    /// The address that visitors open, if `--domain` has named it.
+    /// The address that visitors open, if `--domain` or `--public-url` has named it.
     pub origin: Option<String>,
     /// Replicas of a new forum.
     pub replicas: usize,
@@ -303,13 +303,14 @@ impl TryFrom<Options> for HubConfig {
         let insecure = options.insecure_plaintext.unwrap_or(false);
         let (hub_id, Listen { http, grpc, hubs, operators }, cluster) = read_group(&options, insecure)?;
         let memory = MemoryBudget::read(options.memory_mib)?;
+        let domain = options.domain.as_ref().map(|_| presets::origin(&cluster[&hub_id.get()].http));
         let config = Self {
             hub_id,
             memory,
             anchor: AnchorConfig::read(&options)?,
             shared_options: options.shared().to_toml().or_else(|error| invalid(error.to_string()))?.into(),
             is_self_contained: false,
-            origin: options.domain.as_ref().map(|_| presets::origin(&cluster[&hub_id.get()].http)),
+            origin: mail::public_url_without_mail(&options)?.or(domain),
             scripts: ScriptsConfig::read(&options)?,
             limits: limits::read(&options)?,
             projection: projection::read(&options, insecure)?,

@@ -45,7 +45,7 @@ fn at_domain(options: Options, typed: &str) -> Result<Options, ConfigError> {
         http_listen: Some(http),
         grpc_listen: Some(grpc),
         acme: (options.tls_cert.is_none() && !http.ip().is_loopback()).then_some(true),
-        // It is only allowed together with mail.
+        // Mail needs it. It is shared with new hubs, so without mail each keeps its own name.
         public_url: options.smtp_url.is_some().then(|| origin(&format!("{name}:{port}"))),
         ..Options::default()
     };

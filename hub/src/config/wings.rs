@@ -19,6 +19,11 @@ impl HubConfig {
         }
     }
 
+    /// The address in links that leave this hub: in mails, webhooks and invitations.
+    pub(crate) fn public_url(&self) -> String {
+        self.scripts.mail.as_ref().map_or_else(|| self.public_base_url(), |mail| mail.public_url.clone())
+    }
+
     pub(crate) fn consensus(&self) -> ConsensusConfig {
         ConsensusConfig {
             hub_id: self.hub_id,

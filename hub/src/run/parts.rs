@@ -43,7 +43,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{beside::beside, following::follow_leader, mounts, people::People};
 use crate::{
-    api::{HubChatAdmin, HubGateway},
+    api::{BundledPeer, HubChatAdmin, HubGateway},
     config::HubConfig,
     environment::Environment,
     error::HubError,
@@ -249,6 +249,7 @@ impl Parts {
             mesh: self.mesh.clone(),
             health: self.health.clone(),
             live: self.projection.as_ref().map(|projection| projection.live()),
+            bundled_peer: BundledPeer::find(),
             io,
         }
     }
@@ -334,6 +335,7 @@ impl Parts {
                 limits: self.limits.clone(),
                 sites: self.sites(),
                 base_url: self.config.public_base_url(),
+                public_url: self.config.public_url(),
             }),
             allowance: self.allowance.clone(),
             content: self.content.clone(),

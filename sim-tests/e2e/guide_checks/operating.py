@@ -140,7 +140,7 @@ def drain_a_peer(guides: Guides, system: LocalSystem) -> None:
 
 def join_as_volunteer(guides: Guides, system: LocalSystem) -> Process:
     shell, page = system.shell, "docs/volunteers/peer.md"
-    invite, list_codes, revoke = guides.commands("docs/operators/join-codes.md", "hubctl invite")
+    invite, list_codes, revoke = guides.commands("docs/operators/join-codes.md", "hubctl invite list")
     code = re.search(r"\S+/(\w{5}-){9}\w{5}", shell.run(invite))
     assert code, "hubctl invite prints no join code"
 

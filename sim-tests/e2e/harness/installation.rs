@@ -51,6 +51,11 @@ impl Installation {
         Self::new("loop-hub", listen + HURRIED, format!("http://127.0.0.1:{}", ports[0]))
     }
 
+    /// A peer, not started yet.
+    pub fn peer() -> Result<Self> {
+        Self::new("loop-peer", String::new(), String::new())
+    }
+
     /// The same with more flags for each start.
     pub fn with(mut self, flags: &str) -> Self {
         self.arguments = format!("{} {flags}", self.arguments);

@@ -35,6 +35,7 @@ mod hostile_connections;
 mod hostile_peer;
 mod integrity;
 mod inventory;
+mod join_page;
 mod kill;
 mod last_hub;
 mod local;

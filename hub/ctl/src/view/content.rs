@@ -142,6 +142,28 @@ impl View for PublishedView {
     }
 }
 
+/// What `hubctl invite publish` has done.
+#[derive(Debug, Serialize)]
+pub struct DownloadsView {
+    /// The changes.
+    #[serde(flatten)]
+    pub published: PublishedView,
+    /// Images that were in a folder, and are published only if they are named.
+    pub left_out: Vec<String>,
+}
+
+impl View for DownloadsView {
+    fn text_within(&self, now_ms: u64, width: Width) -> String {
+        let mut text = self.published.text_within(now_ms, width);
+        if !self.left_out.is_empty() {
+            text +=
+                &width.wrap("These images were left out to save space. To offer one, publish it by name:", 0);
+            text.extend(self.left_out.iter().map(|file| format!("  hubctl invite publish {file}\n")));
+        }
+        text
+    }
+}
+
 /// What `hubctl static remove` has removed.
 #[derive(Debug, Serialize)]
 pub struct RemovedView {

@@ -17,6 +17,9 @@ use super::{
 pub struct InviteView {
     /// Hubs, a slash, and the code.
     join_code: String,
+    /// The page for the volunteer, with the join code behind its `#`. Hubs of earlier releases have none.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    link: String,
     /// The same for a camera, if that was asked for.
     #[serde(skip)]
     qr: Option<String>,
@@ -54,6 +57,7 @@ impl From<v1::MakeJoinCodeReply> for InviteView {
     fn from(reply: v1::MakeJoinCodeReply) -> Self {
         Self {
             join_code: reply.code,
+            link: reply.link,
             qr: None,
             is_archive_only: false,
             lacks_archive: false,
@@ -65,7 +69,7 @@ impl From<v1::MakeJoinCodeReply> for InviteView {
 impl InviteView {
     /// The same with a QR code. If not even one of the addresses has room in it, there is none.
     pub fn with_qr(self) -> Self {
-        Self { qr: qr(&self.join_code), ..self }
+        Self { qr: qr(if self.link.is_empty() { &self.join_code } else { &self.link }), ..self }
     }
 
     /// The same with what there is to say about the archive.
@@ -92,7 +96,7 @@ impl View for InviteView {
         let within = long(expires_at_ms.saturating_sub(*made_at_ms));
         let first = format!("This join code lets in {machines} of {} within {within}:", clean(owner));
         let next = format!(
-            "The volunteer enters it in the virtual machine, or starts `loop-peer --join-token` with it. Whoever reads it out \
+            "The virtual machine and `loop-peer --join-token` take the code by itself. Whoever reads it out \
              needs only one of the addresses before the slash. `hubctl invite revoke c{code}` takes it back."
         );
         let here = "Other machines cannot reach these addresses: give the hubs ones that they can, with --domain or --cluster.";
@@ -106,7 +110,12 @@ impl View for InviteView {
         let advice = "The archive is off. After `hubctl archive on`, your peers and one key can bring back a lost server.";
         let advice = if self.lacks_archive { width.wrap(advice, 0) } else { String::new() };
         let [first, next, truth] = [&first, &next, truth].map(|text| width.wrap(text, 0));
-        format!("{first}\n{}\n{qr}\n{next}{truth}{advice}{here}", self.join_code)
+        let send = "Send the volunteer this link. Its page has the code, the downloads, and the steps for their computer:";
+        let link = match self.link.as_str() {
+            "" => String::new(),
+            link => format!("\n{}\n{link}\n", width.wrap(send, 0)),
+        };
+        format!("{first}\n{}\n{link}{qr}\n{next}{truth}{advice}{here}", self.join_code)
     }
 }
 
@@ -232,9 +241,11 @@ mod tests {
         let reply = |hubs: &str| v1::MakeJoinCodeReply {
             code: format!("{hubs}/{code}"),
             info: Some(info(3, JoinCodeState::Good)),
+            link: format!("https://chat.example/join#{hubs}/{code}"),
         };
         let view = InviteView::from(reply("hub1.example:9080,127.0.0.1:9080"));
         assert!(view.text(0).lines().any(|line| line == view.join_code));
+        assert!(view.text(0).lines().any(|line| line == view.link));
         let text = view.text_within(0, Width::WIDE);
         assert!(
             text.contains("30 machines") && text.contains("7 days") && text.contains("revoke c3"),

@@ -58,7 +58,7 @@ pub use changed::{
 pub use check::CheckView;
 pub use clock::ClockView;
 pub use confinement::ConfinementView;
-pub use content::{Change, ContentView, PublishedView, RemovedView};
+pub use content::{Change, ContentView, DownloadsView, PublishedView, RemovedView};
 pub use doctor::DoctorView;
 pub use drain::{DrainView, Moving};
 pub use erasure::{ErasedView, RetentionView, ScrubView};

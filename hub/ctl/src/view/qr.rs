@@ -10,9 +10,9 @@ const MARGINS: usize = 2 * 4;
 const INK: &str = "\x1b[38;5;16;48;5;231m";
 const NO_INK: &str = "\x1b[0m";
 
-/// The code with the hubs before it; with fewer of them where there is no room for all, since one is enough.
+/// The code with the hubs before it, or its link; with fewer of them where there is no room for all, since one is enough.
 pub fn qr(join_code: &str) -> Option<String> {
-    let (hubs, code) = join_code.split_once('/')?;
+    let (hubs, code) = join_code.rsplit_once('/')?;
     let hubs: Vec<&str> = hubs.split(',').collect();
     let drawn = (1..=hubs.len()).rev().find_map(|count| {
         let text = format!("{}/{code}", hubs[..count].join(","));

@@ -1,6 +1,7 @@
 //! Join codes: made for somebody's machines, listed, taken back. A code is told once, to whoever has it made.
 
-use loop_net::join_code::{JoinCode, SECRET_BYTES, hash_of_hub_token};
+use loop_hub_fleet::mesh::Mesh;
+use loop_net::join_code::{JoinCode, PAGE, SECRET_BYTES, hash_of_hub_token};
 use loop_proto::{
     ids::{HubTime, PeerId},
     v1::{self, JoinCodeState, command::Body},
@@ -33,7 +34,9 @@ pub(super) async fn make(
     }
     let made = propose(cx, cx.log.new_request(), make, Asked::JoinCode, None).await?;
     tracing::info!(number = made.number, owner, uses, "an operator has made a join code");
-    Ok(reply(cx, &code, made, v1::MakeJoinCodeRequest { owner, valid_ms, uses }))
+    let reply = reply(cx, &code, made, v1::MakeJoinCodeRequest { owner, valid_ms, uses });
+    let link = cx.chat.public_url().map(|url| format!("{url}{PAGE}#{}", reply.code)).unwrap_or_default();
+    Ok(v1::MakeJoinCodeReply { link, ..reply })
 }
 
 pub(super) async fn make_for_hub(cx: &AdminContext, valid_ms: u64) -> Result<v1::MakeJoinCodeReply, Status> {
@@ -74,8 +77,6 @@ fn reply(
     made: v1::JoinCodeMade,
     asked: v1::MakeJoinCodeRequest,
 ) -> v1::MakeJoinCodeReply {
-    let hubs = cx.mesh.group.all().into_iter().map(|hub| hub.grpc_addr).filter(|at| !at.is_empty());
-    let hubs: Vec<String> = hubs.take(HUBS_MAX).collect();
     let info = v1::JoinCodeInfo {
         number: made.number,
         owner: asked.owner,
@@ -85,7 +86,17 @@ fn reply(
         made_at_ms: made.expires_at_ms.saturating_sub(asked.valid_ms),
         expires_at_ms: made.expires_at_ms,
     };
-    v1::MakeJoinCodeReply { code: format!("{}/{code}", hubs.join(",")), info: Some(info) }
+    v1::MakeJoinCodeReply {
+        code: format!("{}/{code}", hubs_in_join_code(&cx.mesh)),
+        info: Some(info),
+        link: String::new(),
+    }
+}
+
+/// The addresses before a join code's slash.
+pub fn hubs_in_join_code(mesh: &Mesh) -> String {
+    let hubs = mesh.group.all().into_iter().map(|hub| hub.grpc_addr).filter(|at| !at.is_empty());
+    hubs.take(HUBS_MAX).collect::<Vec<_>>().join(",")
 }
 
 pub(super) fn list(cx: &AdminContext) -> v1::ListJoinCodesReply {

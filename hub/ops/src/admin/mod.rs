@@ -46,4 +46,5 @@ pub use context::AdminContext;
 pub use desk::desk;
 pub use enrolment::Enrolment;
 pub use guard::{Guard, Refused};
+pub use join_codes::hubs_in_join_code;
 pub use service::mount;

@@ -2,6 +2,9 @@
 
 use crate::typography::{fold, is_blank, is_quote};
 
+/// The path of the page to which an invitation link leads.
+pub const PAGE: &str = "/join";
+
 /// The lines of the text without their quoting (`>`) and indentation, joined by `\n`.
 pub(super) fn unquoted_lines(text: &str) -> String {
     let lines = text.split(['\n', '\r']).map(|line| {
@@ -13,7 +16,17 @@ pub(super) fn unquoted_lines(text: &str) -> String {
 /// The text of a join code in ASCII, and once only.
 pub(super) fn plain(text: &str) -> String {
     let text = unquoted_lines(&fold(text)).replace("=\n", "\n").replace("\\\n", "\n");
-    without_link_targets(&text.replace("%2F", "/").replace("%2f", "/"))
+    without_page(without_link_targets(&text.replace("%2F", "/").replace("%2f", "/")))
+}
+
+/// Of an invitation link, what follows its `#`. The page's host may be a proxy, which peers cannot dial.
+fn without_page(text: String) -> String {
+    let ends_page = |at: &usize| text[..*at].replace('\n', "").ends_with(PAGE);
+    let Some(at) = text.match_indices('#').map(|(at, _)| at).find(ends_page) else { return text };
+    // The addresses begin right there, so a line break in them cannot be the end of a word.
+    let fragment = &text[at + 1..];
+    let (hubs, code) = fragment.split_at(fragment.find('/').unwrap_or(0));
+    hubs.replace('\n', "") + code
 }
 
 /// The plain form of a link repeats its text: `text<http://text>`, `[text](http://text)`, `<http://text|text>`.

@@ -42,6 +42,22 @@ fn a_mangled_join_code_is_restored() {
 }
 
 #[test]
+fn an_invitation_link_is_its_join_code() {
+    let clean = format!("{HUBS}/{}", code());
+    for page in ["https://chat.example/join", "http://[::1]:8080/loop-server/join"] {
+        let link = format!("{page}#{clean}");
+        let wrapped = (1..link.len()).map(|at| format!("> {}\r\n> {}", &link[..at], &link[at..]));
+        let framed =
+            [format!("Order #3, see {link}."), format!("{link} <{link}>"), format!("[Join]({link})")];
+        for text in wrapped.chain(framed) {
+            assert_eq!(restore(&text), Ok(clean.clone()), "{text}");
+        }
+        assert_eq!(restore(&link[..link.len() - 12]), Err(Mistyped::Groups(8)));
+    }
+    assert_eq!(restore("to/join#ken"), Ok("to/join#ken".to_owned()), "another token stays as it is");
+}
+
+#[test]
 fn a_word_before_the_address_never_becomes_part_of_it() {
     for before in ["Code\n", "Hi,\n", "Thanks.\n", "www.site.example\n", "use "] {
         let restored = restore(&format!("{before}hub1.example/{}", code())).unwrap();

@@ -12,6 +12,7 @@ use std::fmt;
 use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 
+pub use self::envelope::PAGE;
 use crate::{
     tls::{GroupKey, MARK},
     typography::fold,
@@ -184,8 +185,8 @@ impl JoinCode {
     }
 }
 
-/// A join code or string as the hubs handed it out, without what mail and chat programs did to it: `hubs/code`. Any
-/// other token stays as it is.
+/// A join code or string as the hubs handed it out, without what mail and chat programs did to it: `hubs/code`. An
+/// invitation link becomes its code. Any other token stays as it is.
 pub fn restore(pasted: &str) -> Result<String, Mistyped> {
     let Some((before, code)) = JoinCode::find(pasted)? else {
         let string = (pasted.len() <= BYTES_MAX).then(|| restore_join_string(pasted)).flatten();

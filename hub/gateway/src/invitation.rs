@@ -1,0 +1,21 @@
+//! What the invitation page shows to whoever has a join code.
+
+use loop_proto::{peer_downloads::PeerDownload, v1::JoinCodeState};
+
+/// A join code as its holder may see it.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Invitation {
+    /// Whether it still admits a machine; unspecified if the hubs do not know it.
+    pub state: JoinCodeState,
+    /// Whose machines it admits.
+    pub owner: String,
+    /// When it expires, in Unix milliseconds.
+    pub expires_at_ms: u64,
+    /// Whether its machines get nothing but the encrypted archive.
+    pub is_archive_only: bool,
+    /// Where peers dial the hubs, with commas between the addresses.
+    pub hubs: String,
+    /// The programs that this hub offers. Of two of a kind, the first counts.
+    pub downloads: Vec<PeerDownload>,
+}
