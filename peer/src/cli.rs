@@ -14,13 +14,14 @@ use loop_peer::{
     identity::Identity,
     io::{Io, disk_space},
     limits::{Limits, Size},
+    said::PAUSED,
     standing::Standing,
     zone::Zone,
 };
 use loop_proto::{disk_space::is_short, ids::PeerId, time::spelt};
 use rusqlite::{Connection, OpenFlags};
 
-use crate::{php::PhpCommand, update::Update};
+use crate::{part::Part, php::PhpCommand, update::Update};
 
 /// What stands below the options, where whoever asked for help looks first.
 const TO_BEGIN: &str = "\
@@ -52,11 +53,24 @@ pub struct Cli {
 /// What to do instead of running. The list of all shows the first paragraph of each.
 #[derive(Subcommand)]
 pub enum Command {
-    /// Show whether this peer runs and is connected, what it stores, and what it uses of its limits.
+    /// Show whether this peer is connected, what it stores and has given, and whether it is safe to switch off.
     Status {
         /// As JSON.
         #[arg(long)]
         json: bool,
+        /// Do not ask the hubs again if their last answer is at most this old. For programs that ask often.
+        #[arg(long, value_name = "SECONDS", default_value_t = 0)]
+        max_age: u64,
+    },
+    /// Hand everything over to other peers, in order to leave for good.
+    ///
+    /// The peer must run meanwhile. The command shows what is left, and ends when forums, files and the
+    /// archive are on other peers. If you interrupt it, the handover goes on; only the hubs' operator can
+    /// cancel that. Exit code 1: it cannot finish, and says why.
+    Leave {
+        /// Only start the handover. `status` shows how far it is.
+        #[arg(long)]
+        no_wait: bool,
     },
     /// Check what keeps this peer from working, and say how to fix it.
     ///
@@ -169,6 +183,7 @@ pub fn status(
     limits: &Limits,
     obstacles: Option<Vec<String>>,
     json: bool,
+    max_age: Duration,
 ) -> anyhow::Result<String> {
     let identity = Identity::load(dir)?;
     let kept = kept(dir)?;
@@ -181,10 +196,11 @@ pub fn status(
     let joined = identity.as_ref().map_or(0, |identity| identity.joined_at_ms);
     let disk = disk_space(dir).map(|disk| (disk.free, limits.kept_free(disk.total)));
     let (runs, now_ms) = (is_in_use(dir)?, Io::real().net.now_ms());
+    let part = Part::read(dir, limits, max_age, runs, now_ms);
     let standing = Standing::load(dir).unwrap_or_default();
     let (received, sent) = standing.traffic(now_ms);
     if json {
-        let status = serde_json::json!({
+        let mut status = serde_json::json!({
             "data_dir": dir.display().to_string(),
             "runs": runs,
             "hub": standing.hub.filter(|_| runs),
@@ -202,6 +218,7 @@ pub fn status(
             "is_short_of_disk": disk.is_some_and(|(free, kept_free)| is_short(free, kept_free, false)),
             "own_server_obstacles": obstacles,
         });
+        part.add_to(&mut status);
         return Ok(format!("{status:#}\n"));
     }
     let of_kept = |said: fn(&Kept) -> String| kept.as_ref().map_or("none yet".to_owned(), said);
@@ -211,13 +228,16 @@ pub fn status(
         ("peer", peer_id.map_or("has not joined yet".to_owned(), |id| format!("p{id}"))),
         ("forums", of_kept(|kept| kept.forums.to_string())),
         ("users", of_kept(|kept| kept.users.to_string())),
+    ];
+    let usage = [
         ("space", space(standing.kept_bytes, limits.disk_bytes)),
         ("traffic", format!("{} received and {} sent today (UTC)", Size(received), Size(sent))),
+        ("this month", part.month(now_ms)),
         ("disk", disk.map_or("unknown".to_owned(), |(free, kept_free)| left(free, kept_free))),
         ("cursor", of_kept(|kept| format!("{}, the last task it has viewed", kept.cursor))),
     ];
     let own_server = obstacles.map(|obstacles| ("AtomJump", own_server(obstacles)));
-    let rows = rows.into_iter().chain(own_server);
+    let rows = rows.into_iter().chain(part.rows()).chain(usage).chain(own_server);
     Ok(rows.map(|(name, value)| format!("{name:<13}{value}\n")).collect())
 }
 
@@ -228,6 +248,7 @@ fn state(runs: bool, standing: &Standing, now_ms: u64) -> String {
         (false, _, None) => "stopped".to_owned(),
         (false, _, Some(trouble)) => format!("stopped; its last trouble: {trouble}"),
         (true, Some(hub), _) => format!("runs, connected to {hub} for {since}"),
+        (true, None, Some(trouble)) if trouble.starts_with(PAUSED) => trouble.clone(),
         (true, None, Some(trouble)) => format!("runs, without a hub for {since}: {trouble}"),
         (true, None, None) => "runs, and looks for a hub".to_owned(),
     }

@@ -3,6 +3,7 @@
 //! Never knows Raft, nor other peers. Dials out to a hub, never in.
 
 pub mod config;
+pub mod contribution;
 mod doctor;
 mod error;
 mod hubs_key;
@@ -16,6 +17,7 @@ mod run;
 pub mod said;
 mod serve;
 pub mod standing;
+mod traffic;
 mod web_folder;
 pub mod zone;
 

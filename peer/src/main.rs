@@ -2,8 +2,10 @@
 
 mod cli;
 mod copies;
+mod part;
 mod php;
 mod reset;
+mod review;
 mod update;
 
 use std::{
@@ -76,9 +78,11 @@ fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
     let dir = &config.data_dir;
     let mut code = ExitCode::SUCCESS;
     let printed = match cli.command {
-        Some(Command::Status { json }) => {
-            Some(cli::status(dir, &config.limits, php::obstacles(&config)?, json)?)
+        Some(Command::Status { json, max_age }) => {
+            let max_age = Duration::from_secs(max_age);
+            Some(cli::status(dir, &config.limits, php::obstacles(&config)?, json, max_age)?)
         }
+        Some(Command::Leave { no_wait }) => Some(review::leave(dir, !no_wait, &mut io::stdout())?),
         Some(Command::Export(export)) => Some(copies::export(dir, export)?),
         Some(Command::Import(import)) => {
             let (printed, is_readable) = copies::import(dir, import)?;

@@ -20,5 +20,7 @@ pub const NO_STREAM: &str = "no work stream";
 pub const NO_CONNECTION: &str = "no connection";
 /// It can keep nothing more.
 pub const DISK_FULL: &str = "the disk is full";
+/// It has used its monthly traffic.
+pub const PAUSED: &str = "paused";
 /// What is in its way, if one of these is in what it has said last.
 pub const TROUBLES: [&str; 4] = [NOT_JOINED, NO_STREAM, NO_CONNECTION, DISK_FULL];

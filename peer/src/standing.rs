@@ -6,24 +6,30 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::Arc,
     time::Duration,
 };
 
 use futures::future::BoxFuture;
 use loop_net::io::{BoxedConnection, Io};
+use loop_proto::{time::millis, v1};
 use parking_lot::Mutex;
+use prost::Message;
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
-use tokio_util::io::{InspectReader, InspectWriter};
+use tokio::time::{Instant, sleep};
 
-const FILE: &str = "standing.json";
+use crate::{
+    contribution::{Contribution, FILE, Request},
+    said::PAUSED,
+    traffic::{DAY_MS, Meter},
+};
+
 /// How often the file is written while nothing but numbers change.
 const WRITTEN_EVERY: Duration = Duration::from_secs(60);
-const DAY_MS: u64 = 24 * 60 * 60 * 1000;
+/// It is also written after one part in so many of the monthly limit, so that a crash forgets little of that.
+const UNWRITTEN_PART: u64 = 100;
+/// How often a paused peer looks at the calendar. The machine may sleep, or its clock be set.
+const PAUSE_CHECK: Duration = Duration::from_secs(10);
 
 /// How a peer stood when it said so last.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,39 +65,53 @@ impl Standing {
 
 /// Says how the peer of this process stands.
 pub struct Teller {
-    path: PathBuf,
+    dir: PathBuf,
     clock: Io,
-    /// Received and sent, and not in the file yet.
-    bytes: Arc<[AtomicU64; 2]>,
-    /// With the time at which it was written.
-    now: Mutex<(Standing, Instant)>,
+    meter: Arc<Meter>,
+    now: Mutex<Told>,
+}
+
+/// The content of the file.
+#[derive(Serialize)]
+struct Told {
+    #[serde(flatten)]
+    standing: Standing,
+    #[serde(flatten)]
+    given: Contribution,
+    #[serde(skip)]
+    written_at: Instant,
 }
 
 impl Teller {
     /// For a peer that begins in the data folder `dir`.
     pub fn new(dir: &Path, clock: &Io) -> Self {
+        Self::with_limit(dir, clock, 0)
+    }
+
+    /// The same with a monthly limit of traffic; 0: none.
+    pub(crate) fn with_limit(dir: &Path, clock: &Io, monthly_bytes: u64) -> Self {
         let before = Standing::load(dir).unwrap_or_default();
-        let now = Standing { hub: None, since_ms: clock.now_ms(), trouble: None, ..before };
-        let teller = Self {
-            path: dir.join(FILE),
-            clock: clock.clone(),
-            bytes: Arc::default(),
-            now: Mutex::new((now, Instant::now())),
-        };
-        teller.write(&mut teller.now.lock());
+        let standing = Standing { hub: None, since_ms: clock.now_ms(), trouble: None, ..before };
+        let mut given = Contribution::load(dir);
+        given.traffic.limit = monthly_bytes;
+        // It was meant for an earlier process, which may have been another peer.
+        Request::Leave.take(dir);
+        let now = Mutex::new(Told { standing, given, written_at: Instant::now() });
+        let teller = Self { dir: dir.to_owned(), clock: clock.clone(), meter: Arc::default(), now };
+        teller.save();
         teller
     }
 
-    /// `io`, whose connections are counted.
+    /// `io`, whose connections are counted. It makes none while the monthly traffic is spent.
     pub fn counting(&self, io: Io) -> Io {
-        let (bytes, plain) = (Arc::clone(&self.bytes), io.clone());
+        let (meter, plain) = (Arc::clone(&self.meter), io.clone());
         io.with_dial(Arc::new(move |authority: String| {
-            let (received, sent, plain) = (Arc::clone(&bytes), Arc::clone(&bytes), plain.clone());
+            let (meter, plain) = (Arc::clone(&meter), plain.clone());
             let dialled: BoxFuture<'static, std::io::Result<BoxedConnection>> = Box::pin(async move {
-                let io = plain.dial(authority).await?;
-                let io = InspectReader::new(io, move |piece: &[u8]| add(&received[0], piece));
-                let io = InspectWriter::new(io, move |piece: &[u8]| add(&sent[1], piece));
-                Ok(Box::new(io) as BoxedConnection)
+                if meter.is_spent() {
+                    return Err(std::io::Error::other(format!("{PAUSED} at the limit of --max-traffic")));
+                }
+                Ok(meter.on(plain.dial(authority).await?))
             });
             dialled
         }))
@@ -100,51 +120,123 @@ impl Teller {
     /// It is connected to this hub.
     pub fn connected(&self, hub: &str) {
         let mut now = self.now.lock();
-        now.0.hub = Some(hub.to_owned());
-        now.0.since_ms = self.clock.now_ms();
-        now.0.trouble = None;
+        self.count(&mut now);
+        now.standing.hub = Some(hub.to_owned());
+        now.standing.since_ms = self.clock.now_ms();
+        now.standing.trouble = None;
         self.write(&mut now);
     }
 
     /// It is connected to no hub, because of this.
     pub fn parted(&self, why: &str) {
         let mut now = self.now.lock();
-        if now.0.hub.take().is_some() {
-            now.0.since_ms = self.clock.now_ms();
-        } else if now.0.trouble.as_deref() == Some(why) {
+        if now.standing.hub.is_some() {
+            self.count(&mut now);
+            (now.standing.hub, now.standing.since_ms) = (None, self.clock.now_ms());
+        } else if now.standing.trouble.as_deref() == Some(why) && !self.is_write_due(&now) {
             return;
         }
-        now.0.trouble = Some(why.to_owned());
+        now.standing.trouble = Some(why.to_owned());
         self.write(&mut now);
     }
 
     /// It has so many bytes on its disk. To be said often.
     pub fn keeps(&self, bytes: u64) {
         let mut now = self.now.lock();
-        now.0.kept_bytes = bytes;
-        if now.1.elapsed() >= WRITTEN_EVERY {
+        now.standing.kept_bytes = bytes;
+        if self.is_write_due(&now) {
             self.write(&mut now);
         }
     }
 
-    fn write(&self, (now, written_at): &mut (Standing, Instant)) {
-        let day = self.clock.now_ms() / DAY_MS;
-        if now.day != day {
-            (now.day, now.received, now.sent) = (day, 0, 0);
+    /// Changes the totals. The next write has them.
+    pub(crate) fn note(&self, change: impl FnOnce(&mut Contribution)) {
+        change(&mut self.now.lock().given);
+    }
+
+    /// What `status` or `leave` wants the hub to be asked.
+    pub(crate) fn take_request(&self) -> Option<v1::ReviewRequest> {
+        let [review, leave] = [Request::Review, Request::Leave].map(|request| request.take(&self.dir));
+        (review || leave).then(|| v1::ReviewRequest { asked_at_ms: self.clock.now_ms(), leave })
+    }
+
+    /// The hub has answered.
+    pub(crate) fn reviewed(&self, review: v1::Review) {
+        self.note(|given| given.review = Some(review.encode_to_vec()));
+        self.save();
+    }
+
+    /// Whether the monthly traffic is spent.
+    pub(crate) fn must_pause(&self) -> bool {
+        self.meter.is_spent()
+    }
+
+    /// As in `PeerStatus`.
+    pub(crate) fn pauses_until_ms(&self) -> u64 {
+        let mut traffic = self.now.lock().given.traffic;
+        traffic.bytes += self.meter.uncounted();
+        if traffic.is_nearly_spent() { traffic.ends_at_ms } else { 0 }
+    }
+
+    /// Returns when there is traffic left.
+    pub(crate) async fn pause(&self) {
+        self.save();
+        let traffic = self.now.lock().given.traffic;
+        let Some(why) = traffic.warning(self.clock.now_ms()).filter(|_| traffic.is_spent()) else { return };
+        tracing::warn!("{why}. To go on sooner, raise the limit and restart this peer");
+        self.parted(&why);
+        while self.now.lock().given.traffic.at(self.clock.now_ms()).is_spent() {
+            sleep(PAUSE_CHECK).await;
         }
-        let [received, sent] = self.bytes.each_ref().map(|bytes| bytes.swap(0, Ordering::Relaxed));
-        now.received = now.received.saturating_add(received);
-        now.sent = now.sent.saturating_add(sent);
+        tracing::info!("a new month has begun: the pause is over");
+        self.now.lock().standing.trouble = None;
+        self.save();
+    }
+
+    /// Writes the file now.
+    pub(crate) fn save(&self) {
+        self.write(&mut self.now.lock());
+    }
+
+    fn is_write_due(&self, now: &Told) -> bool {
+        let limit = now.given.traffic.limit;
+        now.written_at.elapsed() >= WRITTEN_EVERY
+            || limit > 0 && self.meter.uncounted() > limit / UNWRITTEN_PART
+    }
+
+    /// Adds the time and the bytes since the last call to the totals.
+    fn count(&self, Told { standing, given, written_at }: &mut Told) {
+        let (now_ms, [received, sent]) = (self.clock.now_ms(), self.meter.take());
+        if standing.day != now_ms / DAY_MS {
+            (standing.day, standing.received, standing.sent) = (now_ms / DAY_MS, 0, 0);
+        }
+        standing.received = standing.received.saturating_add(received);
+        standing.sent = standing.sent.saturating_add(sent);
+        if standing.hub.is_some() {
+            given.online_ms = given.online_ms.saturating_add(millis(written_at.elapsed()));
+        }
         *written_at = Instant::now();
-        let beside = self.path.with_extension("new");
+
+        let before = given.traffic.at(now_ms);
+        given.traffic = before;
+        given.traffic.bytes = before.bytes.saturating_add(received + sent);
+        self.meter.allow(given.traffic);
+        if !before.is_nearly_spent()
+            && !given.traffic.is_spent()
+            && let Some(warning) = given.traffic.warning(now_ms)
+        {
+            tracing::warn!("{warning}");
+        }
+    }
+
+    fn write(&self, now: &mut Told) {
+        self.count(now);
+        let path = self.dir.join(FILE);
+        let beside = path.with_extension("new");
         let text = serde_json::to_vec(now).unwrap_or_default();
         // Whoever asks then learns what was before. The peer does without.
-        let _ = fs::write(&beside, text).and_then(|()| fs::rename(&beside, &self.path));
+        let _ = fs::write(&beside, text).and_then(|()| fs::rename(&beside, &path));
     }
-}
-
-fn add(bytes: &AtomicU64, piece: &[u8]) {
-    bytes.fetch_add(piece.len() as u64, Ordering::Relaxed);
 }
 
 #[cfg(test)]
@@ -185,5 +277,20 @@ mod tests {
         Teller::new(dir.path(), &outside);
         let next = Standing::load(dir.path()).unwrap();
         assert_eq!((next.trouble, next.received, next.sent), (None, 2, 5), "the process after it");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_connected_time_counts_and_a_restart_keeps_it() {
+        let (dir, minute) = (tempfile::tempdir().unwrap(), Duration::from_secs(60));
+        for _ in 0..2 {
+            let teller = Teller::new(dir.path(), &Io::system());
+            sleep(minute).await;
+            teller.connected("hub:1");
+            sleep(minute * 2).await;
+            teller.parted("it has gone");
+            sleep(minute).await;
+            teller.save();
+        }
+        assert_eq!(Contribution::load(dir.path()).online_ms, millis(minute * 4));
     }
 }

@@ -37,6 +37,7 @@ pub struct File {
     pub max_memory: Option<Size>,
     #[serde(alias = "max_bandwidth")]
     pub max_bandwidth: Option<Size>,
+    pub max_traffic: Option<Size>,
     pub quiet_hours: Option<QuietHours>,
     #[serde(alias = "max_forums")]
     pub max_forums: Option<u32>,

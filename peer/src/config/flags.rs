@@ -72,6 +72,10 @@ pub struct Flags {
     /// [default: no limit].
     #[arg(long, env = "LOOP_PEER_MAX_BANDWIDTH", value_name = "SIZE", help_heading = GIVES)]
     pub max_bandwidth: Option<Size>,
+    /// Maximum traffic with the hubs in a calendar month (UTC), in both directions together, such as 50G. At
+    /// this limit, the peer pauses until the next month [default: no limit].
+    #[arg(long, env = "LOOP_PEER_MAX_TRAFFIC", value_name = "SIZE", help_heading = GIVES)]
+    pub max_traffic: Option<Size>,
     /// Hours in which copying forums uses only 16K per second, so that you have the connection to yourself;
     /// new messages are still handled. With your time zone: "18:00-23:00 Europe/Berlin" [default: none].
     #[arg(long, env = "LOOP_PEER_QUIET_HOURS", value_name = "HOURS", value_parser = QuietHours::read, help_heading = GIVES)]

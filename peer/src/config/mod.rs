@@ -106,6 +106,7 @@ impl Config {
             disk_bytes: size(flags.max_disk, file.max_disk),
             memory_bytes: size(flags.max_memory, file.max_memory),
             bytes_per_second: size(flags.max_bandwidth, file.max_bandwidth),
+            monthly_bytes: size(flags.max_traffic, file.max_traffic),
             quiet_hours: flags.quiet_hours.or(file.quiet_hours),
             forums: flags.max_forums.or(file.max_forums).unwrap_or(0),
             forum_bytes: size(flags.max_forum_size, file.max_forum_size),
@@ -187,6 +188,7 @@ impl Config {
             ("--max-disk", limits.disk_bytes, 1 << 20),
             ("--max-memory", limits.memory_bytes, 1 << 20),
             ("--max-forum-size", limits.forum_bytes, 16 << 10),
+            ("--max-traffic", limits.monthly_bytes, 16 << 10),
             ("--min-free", limits.free_bytes.unwrap_or(0), 16 << 10),
         ];
         let tiny = sizes.into_iter().find(|(_, bytes, least)| (1..*least).contains(bytes));
@@ -220,6 +222,7 @@ impl Config {
             min_free: Option<u64>,
             max_memory: u64,
             max_bandwidth: u64,
+            max_traffic: u64,
             quiet_hours: Option<String>,
             max_forums: u32,
             max_forum_size: u64,
@@ -252,6 +255,7 @@ impl Config {
             min_free: self.limits.free_bytes,
             max_memory: self.limits.memory_bytes,
             max_bandwidth: self.limits.bytes_per_second,
+            max_traffic: self.limits.monthly_bytes,
             quiet_hours: self.limits.quiet_hours.map(|hours| hours.to_string()),
             max_forums: self.limits.forums,
             max_forum_size: self.limits.forum_bytes,

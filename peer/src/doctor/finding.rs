@@ -29,6 +29,8 @@ pub enum Finding {
     Disk { free: u64, kept_free: u64 },
     /// What else this machine is short of.
     Shortage(Line),
+    /// That it pauses at its monthly limit of traffic, or soon will.
+    Traffic { warning: String, is_spent: bool },
     /// Whose the folder is.
     Identity(Whose),
     /// The database in it.
@@ -80,6 +82,14 @@ impl Finding {
             Self::Folder(folder) => folder.line("peer"),
             Self::Disk { free, kept_free } => {
                 disk(*free, *kept_free, "this peer gets no more forums", "--min-free")
+            }
+            Self::Traffic { warning, is_spent } => {
+                let remedy = "to give more, raise --max-traffic and restart the peer";
+                if *is_spent {
+                    Line::wrong("traffic", warning, remedy)
+                } else {
+                    Line::note("traffic", warning, remedy)
+                }
             }
             Self::Identity(whose) => identity(whose),
             Self::Database(found) => database(found),

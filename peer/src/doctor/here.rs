@@ -9,6 +9,7 @@ use super::finding::{Finding, Whose};
 use crate::{
     backend::embedded::{is_in_use, look_over},
     config::Config,
+    contribution::Contribution,
     identity::{Identity, PeerSecret},
     io::{Io, open_files_max},
     signing_key,
@@ -27,6 +28,12 @@ pub fn look(config: &Config, io: &Io) -> (Vec<Finding>, Option<(PeerId, PeerSecr
         disk.map(|disk| Finding::Disk { free: disk.free, kept_free: config.limits.kept_free(disk.total) }),
     );
     found.extend(short_of.into_iter().map(Finding::Shortage));
+    let (in_use, now_ms) = (is_in_use(dir), io.net.now_ms());
+    let traffic =
+        Contribution::load(dir).traffic_at(now_ms, matches!(in_use, Ok(true)), config.limits.monthly_bytes);
+    found.extend(
+        traffic.warning(now_ms).map(|warning| Finding::Traffic { warning, is_spent: traffic.is_spent() }),
+    );
     let (whose, member) = match Identity::load(dir) {
         Ok(Some(Identity { peer_id: Some(id), secret, .. })) => {
             (Whose::Peer(id, signing_key::load(dir).map(|signer| signer.key())), Some((id, secret)))
@@ -38,7 +45,7 @@ pub fn look(config: &Config, io: &Io) -> (Vec<Finding>, Option<(PeerId, PeerSecr
     found.extend([
         Finding::Identity(whose),
         Finding::Database(look_over(dir, LOOKS_WITHIN)),
-        Finding::InUse(is_in_use(dir)),
+        Finding::InUse(in_use),
         Finding::OpenFiles(open_files_max()),
     ]);
     (found, member)

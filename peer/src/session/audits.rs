@@ -13,24 +13,30 @@ pub const REPORTS_MAX: usize = 64;
 /// Nobody waits longer for a report.
 const WAITED_FOR: Duration = Duration::from_secs(600);
 
-/// The newest report of each forum, oldest first.
+/// The newest report of each forum, oldest first, each with whether a hub has called it passed.
 #[derive(Default)]
-pub struct Reported(VecDeque<(Instant, v1::AuditReport)>);
+pub struct Reported(VecDeque<(Instant, v1::AuditReport, bool)>);
 
 impl Reported {
     /// Takes note of a report made `now`.
     pub fn note(&mut self, report: v1::AuditReport, now: Instant) {
-        self.0.retain(|(_, earlier)| earlier.forum_id != report.forum_id);
+        self.0.retain(|(_, earlier, _)| earlier.forum_id != report.forum_id);
         if self.0.len() == REPORTS_MAX {
             self.0.pop_front();
         }
-        self.0.push_back((now, report));
+        self.0.push_back((now, report, false));
     }
 
     /// What somebody may still wait for.
     pub fn lately(&mut self, now: Instant) -> Vec<v1::AuditReport> {
-        self.0.retain(|(at, _)| now.duration_since(*at) < WAITED_FOR);
-        self.0.iter().map(|(_, report)| report.clone()).collect()
+        self.0.retain(|(at, ..)| now.duration_since(*at) < WAITED_FOR);
+        self.0.iter().map(|(_, report, _)| report.clone()).collect()
+    }
+
+    /// A hub says that the audits of these records were passed. Returns how many of them are news: a report may be heard twice.
+    pub fn pass(&mut self, records: &[u64]) -> u64 {
+        let passed = self.0.iter_mut().filter(|(_, report, _)| records.contains(&report.record_id));
+        passed.map(|(.., is_passed)| u64::from(!std::mem::replace(is_passed, true))).sum()
     }
 
     /// Reports kept.
@@ -56,6 +62,13 @@ mod tests {
         assert_eq!(reported.lately(start + WAITED_FOR / 2), [report(2, 11), report(1, 12)]);
         assert_eq!(reported.lately(start + WAITED_FOR), [report(1, 12)]);
         assert_eq!(reported.lately(start + WAITED_FOR * 2), []);
+    }
+
+    #[tokio::test]
+    async fn a_passed_audit_counts_once() {
+        let mut reported = Reported::default();
+        reported.note(report(1, 10), Instant::now());
+        assert_eq!([reported.pass(&[9]), reported.pass(&[10, 11]), reported.pass(&[10])], [0, 1, 0]);
     }
 
     #[tokio::test]

@@ -8,7 +8,10 @@ use std::{
     fs::{self, File},
     io,
     path::PathBuf,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -111,13 +114,25 @@ pub struct CheckpointExport {
     kept: KeptCopies,
     turns: Arc<Semaphore>,
     applied: watch::Sender<u64>,
+    served_bytes: AtomicU64,
 }
 
 impl CheckpointExport {
     /// None yet.
     pub fn new(transfer: Arc<CheckpointTransfer>) -> Arc<Self> {
         let turns = Arc::new(Semaphore::new(AT_ONCE));
-        Arc::new(Self { transfer, kept: KeptCopies::default(), turns, applied: watch::Sender::new(0) })
+        Arc::new(Self {
+            transfer,
+            kept: KeptCopies::default(),
+            turns,
+            applied: watch::Sender::new(0),
+            served_bytes: AtomicU64::new(0),
+        })
+    }
+
+    /// Bytes of copies that were given since the last call.
+    pub fn take_served_bytes(&self) -> u64 {
+        self.served_bytes.swap(0, Ordering::Relaxed)
     }
 
     /// Everything up to here is applied.
@@ -264,6 +279,7 @@ impl CheckpointExport {
                 return Ok(());
             }
             offset += length;
+            self.served_bytes.fetch_add(length, Ordering::Relaxed);
         }
         Ok(())
     }

@@ -15,6 +15,7 @@ mod first_page;
 mod forgotten;
 mod gauge;
 mod giving;
+mod greeting;
 mod hubs;
 mod leftovers;
 pub(crate) mod link;
@@ -86,17 +87,6 @@ use work::{Ended, Worker};
 
 /// Work streams that break before a single record, in a row, after which records are polled instead.
 const EARLY_BREAKS_MAX: u32 = 3;
-const CAPABILITIES: &[v1::Capability] = &[
-    v1::Capability::KeptInPages,
-    v1::Capability::NormalizedSearch,
-    v1::Capability::CompleteText,
-    v1::Capability::DraftedWrites,
-    v1::Capability::Scrub,
-    v1::Capability::SearchIndex,
-    v1::Capability::IndexCheck,
-    v1::Capability::Archive,
-    v1::Capability::Eviction,
-];
 /// Refusals in a row that only a person can end, after which it asks seldom. One may be a hub's error, for a moment.
 const REFUSED_MAX: u32 = 3;
 /// A stream that lived this long works, even if no record came.
@@ -132,14 +122,16 @@ impl Session {
         // Nought is that of a peer that does not say.
         let run_id = rng.random::<u64>().max(1);
         let plain = io.net.clone();
-        let teller = Arc::new(Teller::new(&config.data_dir, &plain));
+        let teller = Arc::new(Teller::with_limit(&config.data_dir, &plain, config.limits.monthly_bytes));
         let io = secured(Io { net: teller.counting(io.net), ..io }, &config);
         Self { config, io, plain, hubs, said: Seldom::default(), teller, run_id, shutdown }
     }
 
     /// Runs until shutdown (`Ok`) or until the process cannot go on.
     pub async fn run(mut self, backend: Arc<dyn Backend>) -> Result<(), PeerError> {
-        self.live(backend).await.inspect_err(|error| self.teller.parted(&error.to_string()))
+        let ended = self.live(backend).await.inspect_err(|error| self.teller.parted(&error.to_string()));
+        self.teller.save();
+        ended
     }
 
     async fn live(&mut self, backend: Arc<dyn Backend>) -> Result<(), PeerError> {
@@ -159,6 +151,10 @@ impl Session {
     async fn serve(&mut self, peer: &mut Peer, broken: &mut mpsc::Receiver<String>) -> Result<(), PeerError> {
         let (mut early_breaks, mut refused) = (0, 0);
         while !self.shutdown.is_cancelled() {
+            if self.teller.must_pause() {
+                self.shutdown.run_until_cancelled(self.teller.pause()).await;
+                continue;
+            }
             if peer.backend.is_saturated() {
                 self.sleep(ROOM_EVERY).await;
                 continue;
@@ -285,6 +281,8 @@ impl Session {
         identity.peer_id = Some(me);
         identity.joined_at_ms = self.io.net.now_ms();
         identity.store(&dir)?;
+        // The last review was of the peer that this folder was before.
+        self.teller.note(|given| given.review = None);
         tracing::info!(peer = %me, "joined");
         Ok(Some((me, identity)))
     }
@@ -357,22 +355,8 @@ impl Session {
         hub: &HubAddr,
         broken: &mut mpsc::Receiver<String>,
     ) -> Result<Went, PeerError> {
-        let cursor = peer.backend.durable_cursor();
-        let hello = v1::Hello {
-            cursor,
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            restarted: !peer.has_answered,
-            missing_from: peer.mark.missing_from().unwrap_or(0),
-            limits: Some(self.config.limits.into()),
-            run_id: self.run_id,
-            in_parts: true,
-            key: peer.signer.key(),
-            hides_nothing: !peer.backend.may_hide(),
-            name: if self.config.is_named { self.config.name.clone() } else { String::new() },
-            network: self.config.network.clone(),
-            keeps_outdated: true,
-            capabilities: CAPABILITIES.iter().copied().map(i32::from).collect(),
-        };
+        let hello = greeting::hello(&self.config, peer, self.run_id);
+        let cursor = hello.cursor;
         let opening = async {
             let mut link = Link::dial(&self.io, hub).await?;
             Ok::<_, LinkError>(link.work(peer.transfer.me(), hello).await)
@@ -412,6 +396,7 @@ impl Session {
             tracing::warn!(%error, "cannot keep where the hubs are");
         }
         self.said = Seldom::default();
+        self.teller.note(|given| given.hub_reviews = Some(stream.welcome.reviews));
         self.teller.connected(hub.as_str());
         tracing::info!(hub = %stream.hub, addr = %hub, cursor, newest = stream.welcome.newest, "connected");
         peer.hub.send_replace(Some(Reached { addr: hub.clone(), pulse: stream.pulse.clone() }));
@@ -498,6 +483,10 @@ impl Session {
         match ended {
             Ended::Shutdown => {
                 tracing::info!(addr = %hub, "disconnected: shutting down");
+                return Ok(Went::Well);
+            }
+            Ended::Paused => {
+                self.teller.parted(said::PAUSED);
                 return Ok(Went::Well);
             }
             Ended::GoAway(reason) => {

@@ -61,6 +61,7 @@ pub struct Reader {
     signer: Arc<Signer>,
     broken: mpsc::Sender<String>,
     answered: AtomicU64,
+    served_bytes: AtomicU64,
 }
 
 impl Reader {
@@ -87,12 +88,18 @@ impl Reader {
             signer,
             broken,
             answered: AtomicU64::new(0),
+            served_bytes: AtomicU64::new(0),
         }
     }
 
     /// Reads answered since the process began.
     pub fn answered(&self) -> u64 {
         self.answered.load(Ordering::Relaxed)
+    }
+
+    /// Bytes of messages, files and the archive that were given since the last call.
+    pub fn take_served_bytes(&self) -> u64 {
+        self.served_bytes.swap(0, Ordering::Relaxed)
     }
 
     /// Published files on this machine.
@@ -171,7 +178,10 @@ impl Reader {
 
     /// Says what was found, or that there is nothing to say.
     async fn reply(&self, id: u64, found: Option<v1::RowsReply>, outbox: &Outbox) {
-        if found.is_some() {
+        if let Some(found) = &found {
+            let rows: usize = found.messages.iter().map(prost::Message::encoded_len).sum();
+            let files = found.content.len() + found.archive.as_ref().map_or(0, |archive| archive.data.len());
+            self.served_bytes.fetch_add((rows + files) as u64, Ordering::Relaxed);
             self.answered.fetch_add(1, Ordering::Relaxed);
         }
         // A closed outbox means the connection is gone, and with it whoever asked.

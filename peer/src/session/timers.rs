@@ -3,7 +3,10 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use loop_net::rtt::{self, RTT_MAX};
-use loop_proto::{ids::ForumId, limits::MESSAGE_WITHIN};
+use loop_proto::{
+    ids::ForumId,
+    limits::{MESSAGE_WITHIN, PEER_HEARTBEAT_MS},
+};
 use tokio::time::Instant;
 
 /// Shortest time between two statuses sent because the cursor moved.
@@ -46,6 +49,8 @@ pub enum Due {
 /// The clocks of one connection.
 pub struct Timers {
     heartbeat: Duration,
+    /// By how much heartbeats are further apart, because the hub says that this peer is idle.
+    idle: Duration,
     /// To the hub, as that has measured it.
     rtt: Option<Duration>,
     /// The time stamp of the hub's last heartbeat and when it arrived, until it is echoed.
@@ -65,6 +70,7 @@ impl Timers {
     pub fn new(heartbeat: Duration, now: Instant) -> Self {
         let mut timers = Self {
             heartbeat,
+            idle: Duration::ZERO,
             rtt: None,
             stamp: None,
             heartbeat_at: now,
@@ -86,7 +92,7 @@ impl Timers {
 
     /// How long the hub may be silent.
     pub fn silence(&self) -> Duration {
-        self.patience() - self.rtt.map_or(Duration::ZERO, |_| self.heartbeat)
+        self.patience() - self.rtt.map_or(Duration::ZERO, |_| self.heartbeat) + self.idle
     }
 
     /// The round trip to the hub; zero if it is not known.
@@ -103,6 +109,15 @@ impl Timers {
     /// Something of what the hub says came at this time. On a slow line a long message takes longer than anybody may be silent.
     pub fn heard_part(&mut self, at: Instant) {
         self.silence_at = self.silence_at.max((at + self.silence()).min(self.whole_by));
+    }
+
+    /// The hub sets the pace, as in `HubHeartbeat.idle_ms`. It waits for a sign of life as soon as it ends an idle time.
+    pub fn set_idle(&mut self, idle_ms: u32, now: Instant) {
+        let interval = Duration::from_millis(idle_ms.min(*PEER_HEARTBEAT_MS.end()).into());
+        let idle = interval.saturating_sub(self.heartbeat);
+        if std::mem::replace(&mut self.idle, idle) > idle {
+            self.heartbeat_at = now;
+        }
     }
 
     /// A heartbeat of the hub has arrived, with its time stamp and the round trip that it has measured.
@@ -153,7 +168,7 @@ impl Timers {
             return Some(Due::Silence);
         }
         if self.heartbeat_at <= now {
-            self.heartbeat_at = now + self.heartbeat;
+            self.heartbeat_at = now + self.heartbeat + self.idle;
             self.status_at = None;
             self.status_sent = now;
             return Some(Due::Heartbeat);
@@ -212,6 +227,21 @@ mod tests {
         timers.heard(now + Duration::from_millis(50));
         assert_ne!(timers.due(now + Duration::from_millis(449)), Some(Due::Silence));
         assert_eq!(timers.due(now + Duration::from_millis(450)), Some(Due::Silence));
+    }
+
+    #[test]
+    fn an_idle_peer_speaks_seldom_and_at_once_when_it_is_woken() {
+        let now = Instant::now();
+        let at = |ms| now + Duration::from_millis(ms);
+        let mut timers = Timers::new(Duration::from_millis(250), now);
+        timers.set_idle(2500, now);
+        timers.heard_heartbeat(1, 0, now);
+        assert_eq!(timers.due(now), Some(Due::Heartbeat));
+        assert_eq!((timers.heartbeat_at, timers.silence_at), (at(2500), at(3250)));
+        timers.set_idle(0, at(100));
+        timers.heard_heartbeat(2, 0, at(100));
+        assert_eq!(timers.due(at(100)), Some(Due::Heartbeat));
+        assert_eq!((timers.heartbeat_at, timers.silence_at), (at(350), at(1100)));
     }
 
     #[test]

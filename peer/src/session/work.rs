@@ -13,7 +13,7 @@ use loop_proto::{
 use prost::Message;
 use tokio::{
     sync::{mpsc, oneshot, watch},
-    time::{Instant, timeout},
+    time::{Instant, sleep, timeout},
 };
 use tokio_util::sync::CancellationToken;
 
@@ -50,6 +50,8 @@ const ANSWERS_TOGETHER: usize = 16;
 pub enum Ended {
     /// We were asked to stop.
     Shutdown,
+    /// The monthly traffic is spent.
+    Paused,
     /// The hub asked us to go elsewhere.
     GoAway(String),
     /// This hub cannot be worked with as things are; another one, or this one a little later.
@@ -123,7 +125,7 @@ impl<'a> Worker<'a> {
             Ok(()) => self.report_again().await,
             Err(ended) => Err(ended),
         };
-        let mut ended = match begun {
+        let ended = match begun {
             Ok(()) => self.select(&mut inbound, broken, shutdown).await,
             Err(ended) => ended,
         };
@@ -132,8 +134,13 @@ impl<'a> Worker<'a> {
             tracing::error!(%error, "the core refused a disconnect");
         }
         while let Ok(Some(_)) = self.peer.driver.next() {}
-        if matches!(ended, Ended::Shutdown) {
-            ended = self.farewell(inbound).await;
+        self.note_totals();
+        if matches!(ended, Ended::Paused) && self.send_status().await.is_ok() {
+            // The hub passes it on to the others with its next heartbeat, and any of them may have to tell the operator.
+            sleep(FAREWELL).await;
+        }
+        if matches!(ended, Ended::Shutdown | Ended::Paused) {
+            self.farewell(inbound).await;
         }
         ended
     }
@@ -172,6 +179,9 @@ impl<'a> Worker<'a> {
             if let Err(ended) = step {
                 return ended;
             }
+            if self.peer.teller.must_pause() {
+                return Ended::Paused;
+            }
         }
     }
 
@@ -207,12 +217,11 @@ impl<'a> Worker<'a> {
             }
             Some(hub_to_peer::Kind::GoAway(away)) => Err(Ended::GoAway(Quoted(&away.reason).to_string())),
             Some(hub_to_peer::Kind::Welcome(_)) => Err(broken(decode::Malformed("a second welcome"))),
-            Some(hub_to_peer::Kind::Heartbeat(heartbeat)) => {
-                self.timers.heard_heartbeat(heartbeat.sent_us, heartbeat.rtt_us, Instant::now());
-                if !heartbeat.hubs.is_empty() {
-                    self.newer_hubs = Some(heartbeat.hubs);
-                }
-                self.renew(heartbeat.next_secret).await
+            Some(hub_to_peer::Kind::Heartbeat(heartbeat)) => self.on_heartbeat(heartbeat).await,
+            Some(hub_to_peer::Kind::Review(review)) => {
+                self.note_totals();
+                self.peer.teller.reviewed(review);
+                Ok(())
             }
             Some(hub_to_peer::Kind::Export(asked)) => {
                 self.give(asked).await;
@@ -238,6 +247,27 @@ impl<'a> Worker<'a> {
         }
     }
 
+    async fn on_heartbeat(&mut self, heartbeat: v1::HubHeartbeat) -> Step {
+        self.timers.set_idle(heartbeat.idle_ms, Instant::now());
+        self.timers.heard_heartbeat(heartbeat.sent_us, heartbeat.rtt_us, Instant::now());
+        if !heartbeat.hubs.is_empty() {
+            self.newer_hubs = Some(heartbeat.hubs);
+        }
+        let passed = self.peer.reported.pass(&heartbeat.passed_audits);
+        self.peer.teller.note(|given| given.checks_passed += passed);
+        self.renew(heartbeat.next_secret).await
+    }
+
+    /// Brings up to date what `loop-peer status` shows.
+    fn note_totals(&self) {
+        let Peer { reader, giving, teller, .. } = &*self.peer;
+        teller.note(|given| {
+            given.served_bytes += reader.take_served_bytes() + giving.take_served_bytes();
+            given.file_bytes = reader.content().store.bytes();
+            given.archive_bytes = reader.content().archive.bytes();
+        });
+    }
+
     async fn on_clock(&mut self) -> Step {
         let now = Instant::now();
         self.timers.heard_part(self.pulse.heard_at());
@@ -247,6 +277,7 @@ impl<'a> Worker<'a> {
                 Due::Heartbeat => {
                     self.disk_bytes = self.peer.transfer.space.used();
                     self.disk_limit = self.peer.transfer.space.limit(self.disk_bytes);
+                    self.note_totals();
                     self.peer.teller.keeps(self.disk_bytes);
                     self.free_bytes = self.peer.transfer.space.look();
                     self.memory_bytes = (self.peer.transfer.io.memory_bytes)();
@@ -255,7 +286,12 @@ impl<'a> Worker<'a> {
                     self.send_status().await?;
                 }
                 Due::Status => self.send_status().await?,
-                Due::Tick => self.push(Input::Tick).await?,
+                Due::Tick => {
+                    self.push(Input::Tick).await?;
+                    if let Some(request) = self.peer.teller.take_request().filter(|_| self.welcome.reviews) {
+                        self.send(peer_to_hub::Kind::Review(request)).await?;
+                    }
+                }
                 Due::Later(Later::Retry(forum)) => self.push(Input::RetryDue(forum)).await?,
                 Due::Later(Later::Resend(forum)) => self.push(Input::ResendDue(forum)).await?,
             }
@@ -459,6 +495,7 @@ impl<'a> Worker<'a> {
             scrubbed_as_of_ms,
             has_leftovers: !leftovers.is_empty(),
             leftovers: leftovers.into_iter().map(i32::from).collect(),
+            pauses_until_ms: self.peer.teller.pauses_until_ms(),
             echo_us: self.timers.take_echo(Instant::now()),
         };
         self.send(peer_to_hub::Kind::Status(status)).await
@@ -481,14 +518,13 @@ impl<'a> Worker<'a> {
     }
 
     /// Ends our side of the stream after all that is queued, and waits a moment for the hub to end its own.
-    async fn farewell(&mut self, mut inbound: tonic::Streaming<v1::HubToPeer>) -> Ended {
+    async fn farewell(&mut self, mut inbound: tonic::Streaming<v1::HubToPeer>) {
         let (closed, nothing) = Outbox::new();
         drop(nothing);
         self.reads = Reads::new(self.peer.reader.clone(), closed.clone());
         self.outbox = closed;
         let drained = async { while let Ok(Some(_)) = inbound.message().await {} };
         let _ = timeout(FAREWELL + self.timers.rtt(), drained).await;
-        Ended::Shutdown
     }
 }
 

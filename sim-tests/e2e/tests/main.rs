@@ -76,6 +76,7 @@ mod truth;
 mod uploads;
 mod users;
 mod visitors;
+mod volunteering;
 mod watching;
 mod ways_in;
 mod webhooks;

@@ -81,8 +81,9 @@ impl Pace {
         patience: 3,
     };
 
-    /// How long a machine may be gone before every hub knows: four silent heartbeats, and what a leader takes to look.
+    /// How long a machine may be gone before every hub knows: an idle peer's heartbeat, three more of the usual ones, and what a
+    /// leader takes to look.
     pub fn known_within(self) -> Duration {
-        Duration::from_millis(4 * self.peer_heartbeat_ms + 4 * self.heartbeat_ms + 1800)
+        Duration::from_millis(2500 + 3 * self.peer_heartbeat_ms + 4 * self.heartbeat_ms + 1800)
     }
 }

@@ -11,6 +11,7 @@ pub(super) fn filter(message: Kind) -> Option<Kind> {
         Kind::Welcome(welcome) => Some(Kind::Welcome(v1::Welcome { trimmed_through: 0, ..welcome })),
         Kind::Rows(v1::RowsRequest { kind: Some(rows_request::Kind::Archive(_)), .. })
         | Kind::Heartbeat(_)
+        | Kind::Review(_)
         | Kind::GoAway(_)
         | Kind::Scrub(_) => Some(message),
         _ => None,

@@ -1,9 +1,9 @@
 //! Operators that wait for replicas' digests: brings them the reports of peers that are connected to any hub.
 //!
-//! Soft state of the hub that was asked. Never compares.
+//! Soft state of the hub that was asked. It compares digests only so that volunteers can be told of the checks that they have passed.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
     time::Duration,
 };
@@ -34,6 +34,26 @@ struct Inner {
     listeners: BTreeMap<u64, (ForumId, mpsc::Sender<(PeerId, v1::AuditReport)>)>,
     /// A peer's newest of each forum, oldest first.
     kept: VecDeque<(Instant, PeerId, v1::AuditReport)>,
+    /// The newest reports of all hubs' peers, oldest first.
+    recent: VecDeque<(PeerId, v1::AuditReport)>,
+    /// Those of them that equal another peer's, each by its record, until their peer is told.
+    passed: BTreeSet<(PeerId, u64)>,
+}
+
+impl Inner {
+    fn compare(&mut self, peer: PeerId, report: &v1::AuditReport) {
+        for (other, theirs) in &self.recent {
+            if *other != peer && theirs.record_id == report.record_id && theirs.digest == report.digest {
+                self.passed.extend([(peer, report.record_id), (*other, report.record_id)]);
+            }
+        }
+        self.recent.push_back((peer, report.clone()));
+        if self.recent.len() > KEPT_MAX
+            && let Some((peer, oldest)) = self.recent.pop_front()
+        {
+            self.passed.remove(&(peer, oldest.record_id));
+        }
+    }
 }
 
 /// Hears all reports of one forum, of whichever audit, until it is dropped.
@@ -88,9 +108,17 @@ impl Audits {
         (self.0.lock().kept.len(), KEPT_MAX)
     }
 
+    /// The records of the audits that a peer has passed since this was last called.
+    pub(crate) fn take_passed(&self, peer: PeerId) -> Vec<u64> {
+        let passed = &mut self.0.lock().passed;
+        passed.extract_if((peer, 0)..=(peer, u64::MAX), |_| true).map(|(_, record)| record).collect()
+    }
+
     /// A peer has reported, here or on another hub.
     pub fn heard(&self, peer: PeerId, report: &v1::AuditReport) {
-        for (forum, tx) in self.0.lock().listeners.values() {
+        let mut inner = self.0.lock();
+        inner.compare(peer, report);
+        for (forum, tx) in inner.listeners.values() {
             if forum.get() == report.forum_id {
                 // A listener that has more reports than replicas waiting needs no further one.
                 let _ = tx.try_send((peer, report.clone()));
@@ -144,6 +172,18 @@ mod tests {
             audits.keep(peer(3), &report(u32::try_from(forum).unwrap(), 9), now);
         }
         assert_eq!(audits.kept(), (KEPT_MAX, KEPT_MAX));
+    }
+
+    #[test]
+    fn a_peer_passes_an_audit_only_if_another_one_has_its_digest() {
+        let (audits, peer) = (Audits::default(), |id| PeerId::new(id).unwrap());
+        for (id, record_id, digest) in
+            [(1, 9, "good"), (2, 9, "bad"), (2, 9, "bad"), (3, 9, "good"), (2, 10, "good")]
+        {
+            audits
+                .heard(peer(id), &v1::AuditReport { record_id, digest: digest.into(), ..Default::default() });
+        }
+        assert_eq!([1, 2, 3, 1].map(|id| audits.take_passed(peer(id))), [vec![9], vec![], vec![9], vec![]]);
     }
 
     #[test]

@@ -23,7 +23,13 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{archive_only, aside::Aside, news::News, process::Process};
+use super::{
+    archive_only,
+    aside::Aside,
+    news::News,
+    pace::{self, Beat, IDLE_HEARTBEAT, Pace},
+    process::Process,
+};
 
 /// Kilobytes of records that may wait for a slow peer. Beyond it the peer's feed stands still: it reads the log from where
 /// it is, and holds on to nothing that the log has let go.
@@ -83,6 +89,11 @@ pub struct PeerConnection {
     sent: AtomicU64,
     latency_us: AtomicU32,
     rtt: Mutex<RttEstimator>,
+    /// Held while a heartbeat that changes it is queued, so that the peer hears the changes in their order.
+    pace: Mutex<Pace>,
+    /// What its volunteer has asked, until that is taken up.
+    review_request: Mutex<Option<v1::ReviewRequest>>,
+    review_requested: Notify,
     pub(super) limits: v1::PeerLimits,
     /// Where it is connected from; `None`: that says nothing.
     pub(super) place: Option<IpAddr>,
@@ -133,6 +144,9 @@ impl PeerConnection {
             sent: AtomicU64::new(cursor),
             latency_us: AtomicU32::new(0),
             rtt: Mutex::default(),
+            pace: Mutex::new(Pace::new(Instant::now())),
+            review_request: Mutex::default(),
+            review_requested: Notify::new(),
             limits: hello.limits.unwrap_or_default(),
             place,
             status: Mutex::default(),
@@ -217,6 +231,71 @@ impl PeerConnection {
         self.rtt.lock().min().map(|rtt| rtt.min(RTT_MAX))
     }
 
+    /// It has work, which ends an idle time.
+    pub(crate) fn keep_awake(&self) {
+        let mut pace = self.pace.lock();
+        if pace.work(Instant::now(), || self.rtt.lock().current().unwrap_or_default()) {
+            let (sent_us, rtt_us) = (self.stamp(), self.rtt().map_or(0, rtt::to_wire));
+            // Ahead of the work, which may take seconds on a slow line. A stream that is full or gone ends anyway.
+            let _ = self.queue_heartbeat(v1::HubHeartbeat { sent_us, rtt_us, ..Default::default() });
+        }
+    }
+
+    /// What is due at a tick of the usual `heartbeat`. An anchor is never idle, because its heartbeats cost nobody anything.
+    pub(crate) fn beat(&self, heartbeat: Duration) -> Beat {
+        let may_idle =
+            self.capabilities.contains(&v1::Capability::Idle) && !self.is_anchor.load(Ordering::Relaxed);
+        if may_idle { self.pace.lock().beat(Instant::now(), heartbeat) } else { Beat::Busy }
+    }
+
+    /// Sends a heartbeat, which tells the peer if it is idle.
+    pub(crate) async fn send_heartbeat(
+        &self,
+        beat: v1::HubHeartbeat,
+        heartbeat: Duration,
+    ) -> Result<(), Gone> {
+        if self.outgoing.is_full() {
+            self.keep_awake();
+        }
+        if self.beat(heartbeat) != Beat::Busy {
+            let (mut pace, now) = (self.pace.lock(), Instant::now());
+            // Work may have come since the lock was last held.
+            if pace.beat(now, heartbeat) != Beat::Busy {
+                pace.told_idle(now);
+                let idle_ms = u32::try_from(IDLE_HEARTBEAT.as_millis()).unwrap_or(u32::MAX);
+                return self.queue_heartbeat(v1::HubHeartbeat { idle_ms, ..beat });
+            }
+        }
+        self.send(v1::hub_to_peer::Kind::Heartbeat(beat)).await
+    }
+
+    fn queue_heartbeat(&self, beat: v1::HubHeartbeat) -> Result<(), Gone> {
+        self.outgoing.try_send_small(v1::HubToPeer { kind: Some(v1::hub_to_peer::Kind::Heartbeat(beat)) })
+    }
+
+    /// When its silence begins to count, if it was last heard at `heard_at`.
+    pub(crate) fn silent_from(&self, heard_at: Instant, heartbeat: Duration) -> Instant {
+        self.pace.lock().silent_from(heard_at, heartbeat)
+    }
+
+    /// Its volunteer asks. This replaces a request that still waits, but not its wish to leave.
+    pub(crate) fn request_review(&self, request: v1::ReviewRequest) {
+        let mut waiting = self.review_request.lock();
+        let leave = request.leave || waiting.is_some_and(|earlier| earlier.leave);
+        *waiting = Some(v1::ReviewRequest { leave, ..request });
+        self.review_requested.notify_one();
+    }
+
+    /// Waits until its volunteer asks.
+    pub(crate) async fn next_review_request(&self) -> v1::ReviewRequest {
+        loop {
+            self.review_requested.notified().await;
+            if let Some(request) = self.review_request.lock().take() {
+                return request;
+            }
+        }
+    }
+
     /// Requests for rows it has been sent and has not answered.
     pub fn executing(&self) -> u32 {
         u32::try_from(self.unanswered.lock().len()).unwrap_or(u32::MAX)
@@ -234,13 +313,13 @@ impl PeerConnection {
 
     /// Sends, waiting while the stream is full. An error: the stream is gone.
     pub async fn send(&self, kind: v1::hub_to_peer::Kind) -> Result<(), Gone> {
-        let Some(kind) = self.permitted(kind) else { return Ok(()) };
+        let Some(kind) = self.admit(kind) else { return Ok(()) };
         self.outgoing.send(v1::HubToPeer { kind: Some(kind) }).await
     }
 
     /// Sends if there is room at once.
     pub fn try_send(&self, kind: v1::hub_to_peer::Kind) -> Result<(), Gone> {
-        self.outgoing.try_send_small(v1::HubToPeer { kind: Some(self.permitted(kind).ok_or(Gone)?) })
+        self.outgoing.try_send_small(v1::HubToPeer { kind: Some(self.admit(kind).ok_or(Gone)?) })
     }
 
     /// From here on it is sent nothing that it could read.
@@ -248,8 +327,14 @@ impl PeerConnection {
         self.is_archive_only.store(true, Ordering::Relaxed);
     }
 
-    fn permitted(&self, kind: v1::hub_to_peer::Kind) -> Option<v1::hub_to_peer::Kind> {
-        if self.is_archive_only.load(Ordering::Relaxed) { archive_only::filter(kind) } else { Some(kind) }
+    /// What it may get of a message. It is woken if that is work.
+    fn admit(&self, kind: v1::hub_to_peer::Kind) -> Option<v1::hub_to_peer::Kind> {
+        let kind =
+            if self.is_archive_only.load(Ordering::Relaxed) { archive_only::filter(kind)? } else { kind };
+        if pace::is_work(&kind) {
+            self.keep_awake();
+        }
+        Some(kind)
     }
 
     /// It has been greeted, and told which forums it holds.
@@ -338,7 +423,7 @@ impl PeerConnection {
     }
 
     /// Its last heartbeat; `None` before the first.
-    pub(super) fn status(&self) -> Option<v1::PeerStatus> {
+    pub(crate) fn status(&self) -> Option<v1::PeerStatus> {
         self.status.lock().clone()
     }
 

@@ -11,6 +11,7 @@ mod keep;
 mod links;
 mod meetings;
 pub mod news;
+pub(crate) mod pace;
 mod parts;
 pub mod presence;
 mod process;

@@ -152,6 +152,8 @@ struct Inner {
     copied: BTreeMap<PeerId, Instant>,
     /// Whether each peer hid nothing when it was last seen. Only registered peers connect, so their limit bounds this.
     hides_nothing: BTreeMap<PeerId, bool>,
+    /// Until when each peer was going to pause at its limit of traffic, when it was last seen; 0: it was not near it. Bounded likewise.
+    pauses_until_ms: BTreeMap<PeerId, u64>,
     next_serial: u64,
 }
 
@@ -180,6 +182,9 @@ impl Presence {
         let mut inner = self.inner.lock();
         if inner.here.get(&connection.peer).is_some_and(|current| current.serial == connection.serial) {
             inner.here.remove(&connection.peer);
+            inner
+                .pauses_until_ms
+                .extend(connection.status().map(|status| (connection.peer, status.pauses_until_ms)));
         }
         connection.news.end();
         drop(inner);
@@ -199,6 +204,9 @@ impl Presence {
         let mut inner = self.inner.lock();
         inner.told_at.insert(hub, Instant::now());
         inner.hides_nothing.extend(peers.iter().map(|(id, peer)| (*id, peer.hides_nothing)));
+        inner
+            .pauses_until_ms
+            .extend(peers.iter().filter_map(|(id, peer)| Some((*id, peer.status.as_ref()?.pauses_until_ms))));
         let before = inner.there.entry(hub).or_default();
         let same = before.keys().eq(peers.keys());
         *before = peers;
@@ -279,6 +287,16 @@ impl Presence {
     /// Whether a peer had no plugins when this hub last saw it, here or on another hub. It may be away now.
     pub fn is_without_plugins(&self, peer: PeerId) -> bool {
         self.inner.lock().hides_nothing.get(&peer) == Some(&true)
+    }
+
+    /// The peers that have used all or nearly all of this month's traffic, also those that have gone since they said so.
+    pub(crate) fn near_traffic_limit(&self, now_ms: u64) -> Vec<PeerId> {
+        let inner = self.inner.lock();
+        let mut until_ms = inner.pauses_until_ms.clone();
+        until_ms.extend(
+            inner.here.iter().filter_map(|(peer, here)| Some((*peer, here.status()?.pauses_until_ms))),
+        );
+        until_ms.into_iter().filter(|(_, until_ms)| *until_ms > now_ms).map(|(peer, _)| peer).collect()
     }
 
     /// The connection of a peer on this hub.

@@ -1,11 +1,14 @@
 //! A volunteer's folder on two machines. The peer that is connected stays; the one that comes is told what to do, and asks again later:
 //! when the first machine is gone for good, it takes its place.
 
-use loop_proto::ids::PeerId;
+use std::time::Duration;
+
+use loop_proto::{ids::PeerId, v1};
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 
 use super::context::PeersContext;
+use crate::mesh::pace::IDLE_HEARTBEAT;
 
 /// How long a sign of life is waited for, heartbeats: another hub's peer gives one each, and that hub tells of it each.
 const LOOK_HEARTBEATS: u32 = 3;
@@ -17,6 +20,12 @@ const LOOKS: u32 = 8;
 pub(super) async fn refuse_copy(cx: &PeersContext, peer: PeerId, run_id: u64) -> Result<(), Status> {
     let (presence, heartbeat) = (&cx.mesh.presence, cx.config.peer_heartbeat);
     let came = Instant::now();
+    // An idle peer takes longer to give a sign of life. The wait ends early when the hubs drop a dead one.
+    let may_idle = presence.find(peer).is_some_and(|at| at.can(v1::Capability::Idle));
+    let idle_time = if may_idle { IDLE_HEARTBEAT.saturating_sub(heartbeat) } else { Duration::ZERO };
+    if let Some(connection) = presence.here(peer) {
+        connection.keep_awake();
+    }
     while let Some(other) = presence.other_process(peer, run_id) {
         let ago = came.elapsed();
         if other.lives_beside(ago, heartbeat) {
@@ -27,7 +36,7 @@ pub(super) async fn refuse_copy(cx: &PeersContext, peer: PeerId, run_id: u64) ->
                  `loop-peer reset-identity`, and start it again"
             )));
         }
-        if ago >= heartbeat * LOOK_HEARTBEATS {
+        if ago >= heartbeat * LOOK_HEARTBEATS + idle_time {
             break;
         }
         sleep(heartbeat / LOOKS).await;

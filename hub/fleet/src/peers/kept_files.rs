@@ -2,7 +2,12 @@
 //!
 //! Every message is complete for the hashes that it covers, so a list that breaks off never makes a peer delete what is needed.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    hash::{DefaultHasher, Hash, Hasher},
+    sync::Arc,
+    time::Duration,
+};
 
 use loop_hub_consensus::log::{AgreedLog, PROPOSE_WITHIN};
 use loop_proto::{
@@ -21,6 +26,9 @@ use crate::mesh::connection::PeerConnection;
 
 /// How often the list is sent.
 const TOLD_EVERY: Duration = Duration::from_secs(3600);
+/// While neither the list nor the peer's files change, only two of so many are sent: with 10,000 files, they would take more traffic
+/// than the heartbeats. It takes two, because the first may have come while the peer still spared a file.
+const UNCHANGED_CYCLE: u32 = 7 * 24;
 /// A peer spares what has come within the last hour, so a list must not be nearly that old when it arrives.
 const STALE_AFTER: Duration = Duration::from_secs(1800);
 /// Hashes of one page, about 140 KB.
@@ -33,11 +41,16 @@ pub(super) async fn tell(cx: PeersContext, connection: Arc<PeerConnection>) {
     let in_pages = connection.capabilities.contains(&v1::Capability::KeptInPages);
     let mut gone = connection.gone.subscribe();
     let mut has_told = false;
+    let (mut last_seen, mut unchanged) = (None, 0);
     loop {
         // A group without files has nothing to tell, unless it had some.
         let has_files = |state: &HubState| !state.manifest().is_empty() || !state.uploads().is_empty();
         if has_told || cx.log.read(has_files) {
-            has_told |= tell_once(&cx, &connection, in_pages).await;
+            let seen = Some(summary(&cx, &connection).await);
+            unchanged = if last_seen == seen { (unchanged + 1) % UNCHANGED_CYCLE } else { 0 };
+            let is_known = unchanged >= 2 || tell_once(&cx, &connection, in_pages).await;
+            last_seen = seen.filter(|_| is_known);
+            has_told |= is_known;
         }
         tokio::select! {
             biased;
@@ -45,6 +58,14 @@ pub(super) async fn tell(cx: PeersContext, connection: Arc<PeerConnection>) {
             () = sleep(TOLD_EVERY) => {}
         }
     }
+}
+
+/// Changes when the list does, or what the peer has on its disk.
+async fn summary(cx: &PeersContext, connection: &PeerConnection) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    kept_by(cx, connection.peer).await.iter().for_each(|file| file.0.hash(&mut hasher));
+    connection.status().map(|status| status.disk_bytes).hash(&mut hasher);
+    hasher.finish()
 }
 
 /// Whether all was told. A hub that may not know of everything says nothing.

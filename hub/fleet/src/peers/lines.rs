@@ -34,28 +34,32 @@ impl Lines {
     }
 
     /// Waits for a message of the peer. An error: nothing at all has come for as long as `silence`, or the message takes too long. Whoever
-    /// lets it trickle gains nothing: meanwhile its tasks go to others, and so do readers.
+    /// lets it trickle gains nothing: meanwhile its tasks go to others, and so do readers. `silent_from` says when the silence after a
+    /// sign of life begins to count, which is later for an idle peer.
     pub async fn wait_for<T>(
         &self,
         message: impl Future<Output = T>,
         silence: Duration,
+        silent_from: impl Fn(Instant) -> Instant,
     ) -> Result<T, &'static str> {
         let mut message = pin!(message);
-        let mut until = Instant::now() + silence;
-        let latest = until.max(Instant::now() + MESSAGE_WITHIN);
+        let began_at = Instant::now();
+        let mut until = began_at + silence;
+        let latest = until.max(began_at + MESSAGE_WITHIN);
         loop {
             if let Ok(message) = timeout_at(until, message.as_mut()).await {
                 return Ok(message);
             }
-            let heard_at = self.0.lock().iter().map(Pulse::heard_at).max();
-            let silent_at = heard_at.map_or(until, |heard_at| heard_at + silence);
+            let heard_at = self.0.lock().iter().map(Pulse::heard_at).fold(began_at, Instant::max);
+            let silent_at = silent_from(heard_at) + silence;
             if silent_at <= until {
                 return Err("the peer was silent");
             }
             if until == latest {
                 return Err("the peer has taken too long for one message");
             }
-            until = silent_at.min(latest);
+            // Work for an idle peer brings the end of the wait forward.
+            until = silent_at.min(latest).min(until + silence / 2);
         }
     }
 }
@@ -89,7 +93,7 @@ mod tests {
         let whole = async { near.read_exact(&mut message).await.map(drop).unwrap() };
         let began_at = Instant::now();
         let came = tokio::select! {
-            came = lines.wait_for(whole, SILENCE) => came,
+            came = lines.wait_for(whole, SILENCE, |at| at) => came,
             () = peer => unreachable!("it stays connected"),
         };
         (came, began_at.elapsed().as_secs())
@@ -118,11 +122,12 @@ mod tests {
                 near.read_u8().await.unwrap();
             }
         };
-        let (heard, ()) = tokio::join!(lines.wait_for(sleep(Duration::from_secs(9)), SILENCE), copied);
+        let (heard, ()) =
+            tokio::join!(lines.wait_for(sleep(Duration::from_secs(9)), SILENCE, |at| at), copied);
         assert_eq!(heard, Ok(()));
         lines.end(&copy);
         assert_eq!(
-            (lines.calls(), lines.wait_for(std::future::pending::<()>(), SILENCE).await.is_err()),
+            (lines.calls(), lines.wait_for(std::future::pending::<()>(), SILENCE, |at| at).await.is_err()),
             (1, true)
         );
     }

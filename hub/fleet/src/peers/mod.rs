@@ -19,6 +19,7 @@ mod open_tasks;
 mod outgoing;
 mod partition;
 mod reports;
+mod reviews;
 mod scrub_orders;
 mod service;
 mod turn;

@@ -27,14 +27,19 @@ use super::{
     catch_up::CatchUp,
     context::PeersContext,
     feed::{self, FeedBatch, HeldForums, Trimmed},
-    kept_files, open_tasks, partition, scrub_orders,
+    kept_files, open_tasks, partition, reviews, scrub_orders,
 };
-use crate::mesh::connection::PeerConnection;
+use crate::{
+    mesh::{connection::PeerConnection, pace::Beat},
+    placement::liveness::LAG_MAX,
+};
 
 /// Most looks at whether a peer should have another secret, in the time for which it keeps one: each answer is an entry of the log.
 const RENEWALS_MAX: u32 = 100_000;
 /// So many forums fit into a greeting. A peer saves the others as if the hubs had forgotten them.
 const REMEMBERED_MAX: usize = 100_000;
+/// An idle peer is told at once of so many records that are for others, or it would soon count as behind.
+const UNTOLD_MAX: u64 = LAG_MAX / 16;
 
 /// What a peer may do on one connection.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -137,16 +142,29 @@ async fn send_all(
         }
         tokio::select! {
             () = connection.woken() => {}
-            _ = heartbeat.tick() => {
-                // A gap is told with the heartbeat: others' traffic must not cost this peer a message each.
-                if told != Some(at) {
-                    told = Some(at);
-                    connection.send(Kind::Records(v1::RecordBatch { records: Vec::new(), through: at })).await?;
-                }
-                connection.send(Kind::Heartbeat(beat())).await?;
-            }
+            _ = heartbeat.tick() => on_tick(cx, connection, at, &mut told, &mut beat).await?,
         }
     }
+}
+
+/// Sends the heartbeat, if one is due. The feed is `at` this record, and the peer was `told` of the log up to that one.
+async fn on_tick(
+    cx: &PeersContext,
+    connection: &PeerConnection,
+    at: u64,
+    told: &mut Option<u64>,
+    beat: impl FnOnce() -> v1::HubHeartbeat,
+) -> Result<(), Gone> {
+    let is_due = connection.beat(cx.config.peer_heartbeat) != Beat::Skipped;
+    // A gap is told with the heartbeat: others' traffic must not cost this peer a message each.
+    if told.is_none_or(|told| told != at && (is_due || at >= told + UNTOLD_MAX)) {
+        *told = Some(at);
+        connection.send(Kind::Records(v1::RecordBatch { records: Vec::new(), through: at })).await?;
+    }
+    if is_due {
+        connection.send_heartbeat(beat(), cx.config.peer_heartbeat).await?;
+    }
+    Ok(())
 }
 
 /// Describes the peer's forums, and starts what may only be said after that.
@@ -161,6 +179,7 @@ async fn finish_greeting(
     }
     connection.was_greeted();
     tokio::spawn(kept_files::tell(cx.clone(), connection.clone()));
+    tokio::spawn(reviews::answer(cx.clone(), connection.clone()));
     tokio::spawn(scrub_orders::tell(cx.clone(), connection.clone()));
     Ok(())
 }
@@ -191,7 +210,17 @@ fn next_heartbeat(
     let hubs = changed_hubs(cx, told_hubs);
     let next_secret = renewal(cx, connection, renews_at);
     let (sent_us, rtt_us) = (connection.stamp(), connection.rtt().map_or(0, rtt::to_wire));
-    v1::HubHeartbeat { newest, at_ms: cx.io.now_ms(), hubs, next_secret, sent_us, rtt_us }
+    let passed_audits = cx.mesh.audits.take_passed(connection.peer);
+    v1::HubHeartbeat {
+        newest,
+        at_ms: cx.io.now_ms(),
+        hubs,
+        next_secret,
+        sent_us,
+        rtt_us,
+        idle_ms: 0,
+        passed_audits,
+    }
 }
 
 /// The hash of the secret that is to follow the one that the peer has had for long; empty: none is known yet. `None`: it keeps the one it
@@ -296,6 +325,7 @@ fn greet(cx: &PeersContext, state: &HubState, peer: PeerId, cursor: u64) -> v1::
         newest: state.newest(),
         hubs: hub_addrs(cx),
         is_rescue: false,
+        reviews: true,
         forgotten,
         remembered_forums: remembered.map(|forum| forum.id.get()).take(REMEMBERED_MAX).collect(),
     }

@@ -162,12 +162,13 @@ async fn receive(
     let mut gone = connection.gone.subscribe();
     // The peer says nothing until the welcome has reached it, at a distance that is not known yet.
     let mut rtt = RTT_MAX;
+    let silent_from = |heard_at| connection.silent_from(heard_at, cx.config.peer_heartbeat);
     loop {
         let message = tokio::select! {
             biased;
             () = cx.shutdown.cancelled() => return "this hub is shutting down",
             _ = gone.wait_for(|gone| *gone) => return "replaced by a newer one, or broken",
-            message = lines.wait_for(incoming.message(), silence + rtt * 3) => message,
+            message = lines.wait_for(incoming.message(), silence + rtt * 3, silent_from) => message,
         };
         rtt = connection.rtt().unwrap_or_default();
         let kind = match message {
@@ -187,6 +188,12 @@ async fn receive(
             Ok(Err(_)) => return "it broke",
             Err(why) => return why,
         };
+        // Any call beside this stream carries a copy.
+        if let peer_to_hub::Kind::Status(status) = &kind
+            && (status.executing > 0 || !status.seeding.is_empty() || lines.calls() > 1)
+        {
+            connection.keep_awake();
+        }
         // The answer's parts are shared with it, not copied: it is what its peer is held to.
         let answer = match &kind {
             peer_to_hub::Kind::Answer(answer) => Some(answer.clone()),
@@ -232,6 +239,7 @@ async fn take(
         peer_to_hub::Kind::Seeded(seeded) => reports::seeded(cx, connection, seeded).await?,
         peer_to_hub::Kind::Audit(report) => reports::audited(cx, connection, report)?,
         peer_to_hub::Kind::Renewal(renewal) => reports::renewed(cx, connection, renewal).await?,
+        peer_to_hub::Kind::Review(request) => connection.request_review(request),
         peer_to_hub::Kind::ExportRefused(refused) => cx.transfer.relays.refused(connection.peer, &refused),
     }
     Ok(())

@@ -1,11 +1,13 @@
 //! Which peers hold which forum: where new ones go, and what is to be moved. Decides only; the log makes it so.
 
 mod choose;
+pub(crate) mod dependents;
 mod drains;
 pub(crate) mod file_moves;
 pub(crate) mod full;
 
 pub use choose::{Placement, takes_forums};
+pub use dependents::add_traffic_limits;
 pub use drains::stuck_drains;
 pub use full::is_out_of_room;
 pub use loop_hub_placement::{balance, demand, liveness, space};

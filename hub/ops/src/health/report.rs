@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use loop_hub_consensus::group::is_off;
-use loop_hub_fleet::placement::{balance::PeerLoad, stuck_drains, takes_forums};
+use loop_hub_fleet::placement::{add_traffic_limits, balance::PeerLoad, stuck_drains, takes_forums};
 use loop_proto::{
     breakage::{self, Breakage},
     ids::{ForumId, PeerId},
@@ -77,6 +77,7 @@ impl Health {
         if report.quorum {
             self.add_copies(&mut report, facts.peers_connected > 0);
             self.add_storage(&mut report);
+            add_traffic_limits(&mut report, &self.log, &self.mesh.presence);
         }
         if let Some(clocks) = self.log.clocks().filter(|_| report.quorum) {
             self.log.read(|state| clock::add_to(&mut report, state, clocks));

@@ -1,0 +1,132 @@
+//! Answers a volunteer's question of what depends on their peer, and starts its drain if they want to leave.
+//!
+//! The request names no peer: it is about the one whose stream it came on. The drain itself is the leader's, as for an operator.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use loop_hub_consensus::log::PROPOSE_WITHIN;
+use loop_proto::{
+    ids::PeerId,
+    v1::{self, ArchiveCondition, command, hub_to_peer::Kind},
+};
+use loop_raft_store::machine::{ContentFile, HubState, Peer, PeerState};
+use tokio::time::{Instant, sleep};
+
+use super::context::PeersContext;
+use crate::{
+    content::{COPIES_MIN, short_of_copies},
+    mesh::{connection::PeerConnection, presence::PeerLocation},
+    placement::{
+        balance::{Forecast, Load},
+        dependents::dependents,
+    },
+};
+
+/// An answer walks over all that the peer holds. It is paid for by a pause of so many times its length, however often the peer asks.
+const PAUSE_FACTOR: u32 = 10;
+const PAUSE_MIN: Duration = Duration::from_millis(250);
+
+/// Runs until the connection ends.
+pub(super) async fn answer(cx: PeersContext, connection: Arc<PeerConnection>) {
+    let mut gone = connection.gone.subscribe();
+    loop {
+        let request = tokio::select! {
+            biased;
+            _ = gone.wait_for(|gone| *gone) => return,
+            request = connection.next_review_request() => request,
+        };
+        if prepare(&cx, connection.peer, request.leave).await.is_none() {
+            continue;
+        }
+        let began_at = Instant::now();
+        if let Some(review) = review(&cx, connection.peer, request.asked_at_ms).await {
+            // The volunteer asks again if it is lost.
+            let _ = connection.try_send(Kind::Review(review));
+        }
+        sleep(PAUSE_MIN.max(began_at.elapsed() * PAUSE_FACTOR)).await;
+    }
+}
+
+/// `None`: this hub may be behind the others, and so must not call anything safe.
+async fn prepare(cx: &PeersContext, peer: PeerId, leaves: bool) -> Option<()> {
+    let fresh = || cx.log.fresh(Instant::now() + PROPOSE_WITHIN);
+    fresh().await.ok()?;
+    if leaves && cx.log.read(|state| state.peer(peer).is_some_and(Peer::stays)) {
+        let drain = v1::SetPeerState { peer_id: peer.get(), state: v1::PeerState::Draining.into() };
+        cx.log.propose(command::Body::SetPeerState(drain), PROPOSE_WITHIN).await.ok()?;
+        tracing::info!(%peer, "a volunteer leaves: the peer is drained");
+        fresh().await.ok()?;
+    }
+    Some(())
+}
+
+async fn review(cx: &PeersContext, peer: PeerId, asked_at_ms: u64) -> Option<v1::Review> {
+    let cursors = cx.mesh.presence.cursors();
+    let (sole, drains) = cx.log.read(|state| {
+        let drains = state.peer(peer).is_some_and(|known| known.state == PeerState::Draining);
+        (dependents(state, cursors, [peer].into()), drains)
+    });
+    let handover = drains.then(|| handover(cx, peer));
+    let walk =
+        move || v1::Review { asked_at_ms, sole: Some(sole()), handover: handover.map(|count| count()) };
+    cx.work.run(walk).await.ok()
+}
+
+/// Forums and files are left by the same rules as in `hubctl peer drain --watch`. The returned function counts them without a lock.
+fn handover(cx: &PeersContext, peer: PeerId) -> impl FnOnce() -> v1::Handover + use<> {
+    let (config, connected, now_ms) = (cx.config.clone(), cx.mesh.presence.everyone(), cx.log.now().0);
+    let (state, published, images, files_left) = cx.log.read(|state| {
+        let files_left = short_of_copies(state, peer, COPIES_MIN);
+        (state.holders_only(), state.manifest().clone(), state.uploads().clone(), files_left)
+    });
+    move || {
+        let forums = state.forums_of(peer).count() as u64;
+        let copied_forums = forums.saturating_sub(state.holdings(peer).replicas as u64);
+        // The leader deletes the copy when another peer has a current one.
+        let archive = state.archive().copies.iter().any(|copy| copy.peer_id == peer.get() && copy.at_ms > 0);
+        let left = v1::Dependents { forums, files: files_left(), archive };
+
+        let load = Load::of_connected(&connected, now_ms);
+        let blocked = Forecast::new(&state, &load, &config.policy).stuck_on(&[peer]);
+        let blocked: BTreeSet<_> = blocked.iter().map(|(_, blocked)| blocked.forum).collect();
+        let rooms = rooms(&state, &connected);
+        let can_move = |file: &ContentFile, is_confined: bool| {
+            let takes = |(other, room): &(PeerId, u64)| {
+                *room >= file.size
+                    && !file.holders.contains(other)
+                    && (!is_confined || state.is_trusted(*other))
+            };
+            file.holders.contains(&peer) && rooms.iter().any(takes)
+        };
+        let any_can_move = published.held_by(peer).any(|file| can_move(file, false))
+            || images.of_holder(peer).any(|image| {
+                image.files().into_iter().any(|file| can_move(file, state.needs_trusted_peer(Some(image))))
+            });
+        let stuck = v1::Dependents {
+            forums: blocked.len() as u64,
+            files: if any_can_move { 0 } else { left.files },
+            archive: archive
+                && state.has_archive()
+                && !connected.iter().any(|(other, at)| takes_archive(&state, *other, at)),
+        };
+        v1::Handover { left: Some(left), stuck: Some(stuck), copied_forums, by_hand: !config.balance }
+    }
+}
+
+/// The peers that take more files, with the bytes that fit.
+fn rooms(state: &HubState, connected: &[(PeerId, PeerLocation)]) -> Vec<(PeerId, u64)> {
+    let room = |(peer, at): &(PeerId, PeerLocation)| {
+        let status = at.status().unwrap_or_default();
+        let takes = state.peer(*peer)?.state == PeerState::Active && !status.disk_short;
+        takes.then_some((*peer, status.image_room.unwrap_or(u64::MAX)))
+    };
+    connected.iter().filter_map(room).collect()
+}
+
+fn takes_archive(state: &HubState, peer: PeerId, at: &PeerLocation) -> bool {
+    let is_full =
+        |copy: &v1::ArchiveCopy| copy.peer_id == peer.get() && copy.condition() == ArchiveCondition::NoRoom;
+    state.peer(peer).is_some_and(|known| known.stays() && known.anchor_of.is_none())
+        && at.can(v1::Capability::Archive)
+        && !state.archive().copies.iter().any(is_full)
+}

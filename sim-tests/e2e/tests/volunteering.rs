@@ -1,0 +1,147 @@
+//! What a volunteer sees and controls: `loop-peer status`, `leave`, and the monthly limit of traffic.
+
+use std::fs;
+
+use anyhow::{Context, Result, anyhow, ensure};
+use loop_sim_tests::{
+    expect::eventually,
+    images::{fetch, noise, upload},
+    installation::{Installation, PATIENCE},
+    site::Person,
+    small_server::large_noise,
+};
+use serde_json::{Value, json};
+
+use crate::archive::Key;
+
+/// The first status of which `holds` is true.
+async fn status_when(peer: &Installation, what: &str, holds: impl Fn(&Value) -> bool) -> Value {
+    eventually(what, PATIENCE, || async {
+        let status = peer.run("status --json").await?.json()?;
+        ensure!(holds(&status), "{status:#}");
+        Ok(status)
+    })
+    .await
+}
+
+async fn operator_reads(hub: &Installation, text: &str) {
+    eventually(text, PATIENCE, || async {
+        let said = hub.hubctl("status").await?;
+        ensure!(said.out.contains(text), "{said:?}");
+        Ok(())
+    })
+    .await;
+}
+
+/// A hub without an anchor, so that everything depends on volunteers.
+async fn bare_hub() -> Result<Installation> {
+    let mut hub = Installation::hub()?;
+    hub.start("--standalone --anchor false --replicas 2")?;
+    hub.ready().await;
+    Ok(hub)
+}
+
+/// Shows an image in the forum `garden`, and returns its path.
+async fn share(person: &Person, file: &[u8]) -> Result<String> {
+    let url = upload(&person.hub, &person.session, file).await.map_err(|told| anyhow!(told))?;
+    person.write("garden", &url).await?;
+    Ok(url.replace(&person.hub, ""))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_volunteer_sees_their_part_and_leaves_once_others_have_everything() -> Result<()> {
+    let hub = bare_hub().await?;
+    let mut ann = hub.add_volunteer("ann").await?;
+    status_when(&ann, "nothing to keep", |status| status["safe_to_switch_off"] == true).await;
+    let person = Person::new(&hub.url, "Pat", 1)?;
+    person.write("garden", "the roses are out").await?;
+    let image = share(&person, &noise(1)?).await?;
+    Key::of(&hub).await?;
+    let needed =
+        "not now: 1 forum, 2 files and the encrypted archive would be out of reach without this peer";
+    let alone = status_when(&ann, "all is here alone", |status| status["switch_off"] == needed).await;
+    assert_eq!(
+        (&alone["safe_to_switch_off"], &alone["files"], &alone["leaving"]),
+        (&json!(false), &json!(2), &Value::Null)
+    );
+
+    let stuck = ann.run("leave --no-wait").await?;
+    let reason = "no other peer can take over 1 forum, 2 files and the encrypted archive";
+    assert!(stuck.code == Some(1) && stuck.err.contains(reason), "{stuck:?}");
+
+    let _others = (hub.add_volunteer("ben").await?, hub.add_volunteer("cleo").await?);
+    status_when(&ann, "handed over", |status| status["leaving"] == "done").await;
+    let left = ann.run("leave").await?;
+    assert!(left.code == Some(0) && left.out.contains("Done"), "{left:?}");
+    let before = status_when(&ann, "checked", |status| status["checks_passed"].as_u64() > Some(0)).await;
+    assert!(before["safe_to_switch_off"] == true && before["served_bytes"].as_u64() > Some(0), "{before:#}");
+
+    ann.kill().await?;
+    assert_eq!(ann.run("status --json").await?.json()?["safe_to_switch_off"], Value::Null);
+    fetch(&hub.url, &image).await?;
+    hub.done("archive wait").await?;
+    hub.done("verify f178").await?;
+    ann.start("")?;
+    let after = status_when(&ann, "back", |status| status["safe_to_switch_off"] == true).await;
+    for total in ["online_ms", "checks_passed", "served_bytes", "traffic_month_bytes"] {
+        assert!(after[total].as_u64() >= before[total].as_u64(), "{total}: {before:#} {after:#}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_archive_keeps_an_archive_only_peer_until_another_has_it() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let first = hub.add_peer("--archive-only", "", None).await?;
+    Key::of(&hub).await?;
+    status_when(&first, "needed", |status| status["safe_to_switch_off"] == false).await;
+    let stuck = first.run("leave --no-wait").await?;
+    assert!(stuck.code == Some(1) && stuck.err.contains("take over the encrypted archive"), "{stuck:?}");
+
+    let second = hub.add_peer("--archive-only", "", None).await?;
+    status_when(&first, "handed over", |status| status["leaving"] == "done" && status["archive_bytes"] == 0)
+        .await;
+    let stays = status_when(&second, "needed", |status| status["safe_to_switch_off"] == false).await;
+    assert_eq!(stays["leaving"], Value::Null);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn at_its_monthly_limit_a_peer_pauses_until_the_next_month_and_everybody_is_told() -> Result<()> {
+    let hub = bare_hub().await?;
+    let mut ann = hub.add_peer("--owner ann", "--max-traffic 100M", None).await?;
+    status_when(&ann, "connected", |status| status["safe_to_switch_off"] == true).await;
+    let person = Person::new(&hub.url, "Pat", 1)?;
+    person.write("garden", "the roses are out").await?;
+    let file = ann.data_dir().join("standing.json");
+    let restart_with = async |ann: &mut Installation, field: &str, value: u64| {
+        ann.kill().await?;
+        let mut stored: Value = serde_json::from_slice(&fs::read(&file)?)?;
+        *stored["traffic"].get_mut(field).context("no such field")? = value.into();
+        fs::write(&file, stored.to_string())?;
+        ann.start("")
+    };
+
+    restart_with(&mut ann, "bytes", 99 << 20).await?;
+    operator_reads(&hub, "with the only reachable copies of 1 forums").await;
+    let mut images = 0;
+    while share(&person, &large_noise(images)?).await.is_ok() {
+        images += 1;
+        ensure!(images < 20, "a megabyte was left");
+    }
+    status_when(&ann, "paused", |status| status["paused_until_ms"].is_u64() && status["hub"].is_null()).await;
+    operator_reads(&hub, "away at or near the monthly limit of traffic").await;
+    let doctor = ann.run("doctor").await?;
+    assert!(doctor.code == Some(1) && doctor.out.contains("paused until"), "{doctor:?}");
+
+    ann.kill().await?;
+    ann.start("")?;
+    eventually("still paused", PATIENCE, || async { ann.log().find("paused until").context("not yet") })
+        .await;
+    restart_with(&mut ann, "ends_at_ms", 1).await?;
+    status_when(&ann, "a new month", |status| {
+        status["hub"].is_string() && status["paused_until_ms"].is_null()
+    })
+    .await;
+    Ok(())
+}
