@@ -1,6 +1,6 @@
 //! `loop-peer php check`: says of a volunteer's own AtomJump server what keeps it from executing, and what to do. Leaves nothing there.
 
-use std::path::Path;
+use std::{fs, path::Path};
 
 use loop_net::doctor::Line;
 use mysql_async::{Conn, prelude::Queryable};
@@ -19,6 +19,10 @@ const SESSION: &str = "loop-peer-check";
 /// What all of it belongs to.
 const WHAT: &str = "own AtomJump server";
 
+/// The script of AtomJump that deletes messages, and its statement that overwrites all texts with one of them.
+const DELETING_SCRIPT: &str = "classes/cls.ssshout.php";
+const OVERWRITES_TEXTS: &str = "$msg = str_replace(\"MSG_ID\"";
+
 /// Looks at the database, and at the PHP and the `folder` of its scripts if it is said where those are.
 pub async fn check(database: &Database, php: Option<&PhpPlace>, folder: Option<&Path>) -> Vec<Line> {
     let mut found = Vec::new();
@@ -34,7 +38,23 @@ pub async fn check(database: &Database, php: Option<&PhpPlace>, folder: Option<&
         None => fine("PHP: not looked at, because neither --php-url nor --php-fpm says where it is"),
     });
     found.extend(folder.and_then(outdated).map(|said| Line::note(WHAT, said, "")));
+    found.extend(folder.and_then(fails_to_report_deletions));
     found
+}
+
+/// A note only, because the row is gone before the script fails. Nothing if this process may not read the script.
+fn fails_to_report_deletions(folder: &Path) -> Option<Line> {
+    let script = fs::read(folder.join(DELETING_SCRIPT)).ok()?;
+    String::from_utf8_lossy(&script).contains(OVERWRITES_TEXTS).then(|| {
+        Line::note(
+            WHAT,
+            format!(
+                "on PHP 8, {DELETING_SCRIPT} ends with a TypeError after it has deleted a message. The message is gone, but the \
+                 administrator gets no mail about it"
+            ),
+            "in `deactivate_shout`, rename each `$msg` that has no `[` behind it to `$text`, from the line with MSG_ID on",
+        )
+    })
 }
 
 fn fine(said: impl Into<String>) -> Line {
@@ -106,4 +126,20 @@ async fn answers(conn: &mut Conn, php: &PhpPlace) -> Result<Line, Trouble> {
             answer.body.len()
         )),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_script_that_fails_on_deletions_is_named_until_it_is_mended() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::create_dir(folder.path().join("classes")).unwrap();
+        for (variable, is_named) in [("$msg", true), ("$text", false)] {
+            let script = format!("<?php {variable} = str_replace(\"MSG_ID\", $id, $msg['check']);");
+            fs::write(folder.path().join(DELETING_SCRIPT), script).unwrap();
+            assert_eq!(fails_to_report_deletions(folder.path()).is_some(), is_named, "{variable}");
+        }
+    }
 }
