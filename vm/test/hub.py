@@ -4,6 +4,7 @@ import json
 import os
 import re
 import secrets
+import shutil
 import socket
 import subprocess
 import time
@@ -27,12 +28,14 @@ class Hub:
         folder.mkdir(parents=True)
         self.process, self.has_begun, self.more, self.peers = None, False, [], []
 
+    def command(self) -> list[str]:
+        group = ["--node-id", "1", "--cluster", f"1=127.0.0.1:{self.grpc}/127.0.0.1:{self.http}"]
+        return [str(self.programs / "loop-hub"), "--data-dir", str(self.folder / "data"),
+                "--http-listen", f"127.0.0.1:{self.http}", "--grpc-listen", f"127.0.0.1:{self.grpc}",
+                "--ops-listen", f"127.0.0.1:{self.ops}", *([] if "--standalone" in self.more else group), *self.more]
+
     def start(self):
-        addresses = f"127.0.0.1:{self.grpc}/127.0.0.1:{self.http}"
-        words = [self.programs / "loop-hub", "--node-id", "1", "--data-dir", self.folder / "data",
-                 "--http-listen", f"127.0.0.1:{self.http}", "--grpc-listen", f"127.0.0.1:{self.grpc}",
-                 "--ops-listen", f"127.0.0.1:{self.ops}", "--cluster", f"1={addresses}", *self.more,
-                 *([] if self.has_begun else ["--bootstrap"])]
+        words = [*self.command(), *([] if self.has_begun else ["--bootstrap"])]
         self.has_begun = True
         environment = os.environ | {"LOOP_HUB_JOIN_TOKEN": self.token, "LOOP_HUB_ADMIN_TOKEN": self.admin,
                                     "LOOP_HUB_GROUP_SECRET": self.group,
@@ -58,6 +61,26 @@ class Hub:
         """Starts it again with more options."""
         self.more = options
         self.stop()
+        self.start()
+
+    def lose(self) -> None:
+        """Kills it, and deletes its data."""
+        self.process.kill()
+        self.process.wait()
+        shutil.rmtree(self.folder / "data")
+
+    def rebuild(self) -> None:
+        """Starts another group, with another key, at the address of the lost one."""
+        self.group, self.has_begun = secrets.token_hex(16), False
+        self.start()
+
+    def recover(self, key: str, *options: str) -> None:
+        """Brings the lost one back from the archive of the peers that dial in, as docs/operators/archive.md says."""
+        (self.folder / "key.txt").write_text(key)
+        self.more = ["--standalone", *options]
+        words = [*self.command(), "recover", "--key-file", self.folder / "key.txt", "--yes"]
+        with open(self.folder / "hub.log", "ab") as log:
+            subprocess.run(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log, timeout=600, check=True)
         self.start()
 
     def add_peer(self, name):

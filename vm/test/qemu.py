@@ -13,6 +13,15 @@ from pathlib import Path
 
 FIRMWARE = Path("/usr/share/OVMF")
 
+# The keys that give a character, by QEMU's names, which are those of the US layout. Other letters and digits have their own key.
+US = {" ": "spc", "\n": "ret", "\t": "tab", "\b": "backspace", "\x1b": "esc", "-": "minus", "/": "slash", ".": "dot", "=": "equal", ";": "semicolon",
+      ",": "comma", ">": "shift+dot", ":": "shift+semicolon", "_": "shift+minus", "<": "shift+comma", "&": "shift+7",
+      "?": "shift+slash", "$": "shift+4", '"': "shift+apostrophe", "|": "shift+backslash", "#": "shift+3"}
+GERMAN = US | {"y": "z", "z": "y", "-": "slash", "/": "shift+7", ":": "shift+dot", "#": "backslash"}
+FRENCH = US | {digit: f"shift+{digit}" for digit in "0123456789"} | {
+    "a": "q", "q": "a", "w": "z", "z": "w", "m": "semicolon", "-": "6", ",": "m", ".": "shift+comma", ":": "dot", "/": "shift+dot",
+    "#": "alt_r+3"}
+
 
 class Toolbox:
     """Where QEMU is: on this machine, or in a folder with a small Debian of its own, which takes the place of `/`."""
@@ -99,16 +108,16 @@ class Vm:
             shutil.copy(box.root / str(FIRMWARE).lstrip("/") / name, self.folder / "vars.fd")
 
     def start(self, hub_port, fw_cfg=None, volume=None, web_port=None):
-        """Power on. The guest finds the hub at 10.0.2.100:9080, a web server at port 80 if there is one, and nothing else."""
+        """Power on. The guest finds the hub at 10.0.2.100:9080 and 10.0.2.106:9080, a web server at port 80 if there is one, and nothing else."""
         inside = self.box.inside
         web = f",guestfwd=tcp:10.0.2.100:80-cmd:socat - TCP:127.0.0.1:{web_port}" if web_port else ""
+        hub = "".join(f",guestfwd=tcp:10.0.2.{host}:9080-cmd:socat - TCP:127.0.0.1:{hub_port}" for host in (100, 106))
         words = ["qemu-system-x86_64", *self.box.accelerator(self.counts), "-smp", 1 if self.counts else 2,
                  "-m", self.memory, "-display", "none", "-vga", "std",
                  "-qmp", f"unix:{inside(self.folder / 'qmp')},server=on,wait=off",
                  "-serial", f"unix:{inside(self.folder / 'serial')},server=on,wait=off",
                  "-device", f"{self.card},netdev=net", "-device", "virtio-balloon-pci,id=balloon",
-                 "-netdev", "user,id=net,restrict=on,guestfwd=tcp:10.0.2.100:9080-cmd:"
-                            f"socat - TCP:127.0.0.1:{hub_port}{web}"]
+                 "-netdev", f"user,id=net,restrict=on{hub}{web}"]
         words += self.drive_words() + self.firmware_words()
         if self.behind_h:
             clock = time.gmtime(time.time() - 3600 * self.behind_h)
@@ -178,17 +187,12 @@ class Vm:
         """Types on the serial line."""
         self.serial.sendall(text.encode())
 
-    def press(self, text):
-        """Types on the keyboard, whose layout is American: letters, digits and some marks."""
-        names = {" ": "spc", "\n": "ret", "-": "minus", "/": "slash", ".": "dot", "=": "equal", ";": "semicolon", ",": "comma"}
-        shifted = {">": "dot", ":": "semicolon", "_": "minus", "<": "comma", "&": "7", "?": "slash", "$": "4", '"': "apostrophe",
-                   "|": "backslash"}
+    def press(self, text: str, layout: dict[str, str] = US) -> None:
+        """Types on a keyboard of this layout: letters, digits and some marks."""
         for character in text:
-            if character in shifted or character.isupper():
-                keys = ["shift", shifted.get(character, character.lower())]
-            else:
-                keys = [names.get(character, character)]
-            self.qmp("send-key", keys=[{"type": "qcode", "data": key} for key in keys])
+            keys = ["shift"] * character.isupper() + layout.get(character.lower(), character.lower()).split("+")
+            # A key that is held while the guest waits for a processor would repeat.
+            self.qmp("send-key", keys=[{"type": "qcode", "data": key} for key in keys], **{"hold-time": 1})
             time.sleep(0.1)
 
     def qmp(self, command, **arguments):

@@ -2,9 +2,12 @@
 
 use std::net::SocketAddr;
 
-use loop_peer::limits::Size;
+use loop_peer::{limits::Size, said::PAUSED};
 
-use super::stage::{Stage, Trouble};
+use super::{
+    stage::{Stage, Trouble},
+    status::{Status, counted},
+};
 
 /// The narrowest screen it is made for, columns.
 pub const COLUMNS: usize = 80;
@@ -49,7 +52,7 @@ pub struct Asked<'a> {
     pub wrong: Option<&'a str>,
 }
 
-/// The lines of the screen.
+/// The upper lines of the screen: how far the machine is.
 pub fn lines(seen: &Seen, stage: &Stage, asked: Asked<'_>) -> Vec<String> {
     let mut lines = head(&seen.version);
     match stage {
@@ -60,6 +63,68 @@ pub fn lines(seen: &Seen, stage: &Stage, asked: Asked<'_>) -> Vec<String> {
         Stage::Copied => refused(COPIED, asked.wrong, &mut lines),
         Stage::Forgotten => refused(FORGOTTEN, asked.wrong, &mut lines),
     }
+    lines
+}
+
+/// What follows those lines once the machine has a join code: the volunteer's part, or where it tries to join, and the keys.
+pub(crate) fn details(seen: &Seen, stage: &Stage, status: &Status, addresses: &str) -> Vec<String> {
+    let mut lines = Vec::new();
+    let keys = match stage {
+        Stage::Unknown | Stage::Refused { .. } => return lines,
+        Stage::Joining { .. } => {
+            row("Address", addresses, &mut lines);
+            "n new code or address".to_owned()
+        }
+        Stage::Copied | Stage::Forgotten => {
+            row("Keeps", &status.kept(seen.forums), &mut lines);
+            "n new code or address   x become a new volunteer (asks first)".to_owned()
+        }
+        Stage::Member { .. } => {
+            contribution(seen, status, &mut lines);
+            let x = if status.leaving_text.is_some() { "" } else { "   x leave" };
+            format!("p pause   l limits   d check-up   n new code or address{x}")
+        }
+    };
+    lines.extend([String::new(), format!("  Keys: {keys}")]);
+    lines
+}
+
+fn contribution(seen: &Seen, status: &Status, lines: &mut Vec<String>) {
+    // Zeros would be wrong where the peer has not said anything.
+    if seen.forums.is_some() {
+        row("Online", &format!("{} in all", duration(status.online_ms / 1000)), lines);
+        row("Keeps", &status.kept(seen.forums), lines);
+        row("Checks", &format!("{} passed", status.checks_passed), lines);
+        row("Served", &Size(status.served_bytes).to_string(), lines);
+        row("Traffic", &status.traffic(), lines);
+    }
+    match &status.leaving_text {
+        Some(text) if status.leaving.as_deref() == Some("done") => {
+            row("Leaving", &format!("{text}. You can shut this machine down, and delete it"), lines);
+        }
+        Some(text) => row("Leaving", &format!("{text}. Let this machine run"), lines),
+        None => row("Switch off", status.switch_off.as_deref().unwrap_or("unknown"), lines),
+    }
+}
+
+/// The line that names the keyboard's layout.
+pub(crate) fn keyboard(layout: &str) -> String {
+    format!("  Keyboard: {layout}. Press Tab if keys give the wrong characters.")
+}
+
+/// What has gone wrong, below a screen that has no place for it.
+pub(crate) fn warning(text: &str) -> Vec<String> {
+    wrap(&format!("! {text}"), COLUMNS - 4).into_iter().map(|line| format!("  {line}")).collect()
+}
+
+/// A question that Esc takes back.
+pub(crate) fn dialog(version: &str, paragraphs: &[String], asked: Asked<'_>) -> Vec<String> {
+    let mut lines = head(version);
+    for text in paragraphs.iter().cloned().chain(asked.wrong.map(|wrong| format!("! {wrong}"))) {
+        paragraph(&text, &mut lines);
+    }
+    lines.push("  Type it and press Enter, or press Esc to change nothing:".to_owned());
+    lines.extend([String::new(), prompt(asked.line)]);
     lines
 }
 
@@ -104,12 +169,12 @@ fn prompt(line: &str) -> String {
 
 fn ask(seen: &Seen, asked: Asked<'_>, lines: &mut Vec<String>) {
     paragraph(
-        "This machine will keep forums of AtomJump pages for a group of hubs. To begin, it needs the join code that the \
-         group's operator gave you, or their join string. It is one line and looks like one of these:",
+        "This machine will keep forums of AtomJump pages for a group of hubs. To begin, it needs the invitation link, join code or \
+         join string that the group's operator gave you. It is one line, such as:",
         lines,
     );
+    lines.push("      https://chat.example/join#hub.example:9080/7KQ3M-9XW2B-4TRPC-...".to_owned());
     lines.push("      hub.example:9080/7KQ3M-9XW2B-4TRPC-0HJ8E-... (ten groups)".to_owned());
-    lines.push("      hub.example:9080/token.tls.0123456789abcdef0123456789abcdef".to_owned());
     lines.push(String::new());
     if !seen.has_network {
         paragraph(
@@ -122,7 +187,7 @@ fn ask(seen: &Seen, asked: Asked<'_>, lines: &mut Vec<String>) {
         paragraph(&format!("! {wrong}"), lines);
     } else {
         paragraph(
-            "It may then fill four fifths of its disk, and take a megabyte a second of your line. Once it has joined, press l \
+            "It may then fill its disk, and take a megabyte a second of your line. Once it has joined, press l \
              to change that.",
             lines,
         );
@@ -139,20 +204,18 @@ fn joining(seen: &Seen, trouble: Option<&str>, lines: &mut Vec<String>) {
     } else if let Some(trouble) = trouble {
         paragraph(&format!("! So far: {trouble}. It is tried again and again."), lines);
     }
-    lines.push("  Press n to type another join code.".to_owned());
 }
 
 const COPIED: &str = "There is another machine that is the same volunteer as this one: one of the two is a copy. The other one is \
                       at work, so this one waits. It takes over by itself if the other one is gone.";
-const FORGOTTEN: &str = "The hubs do not know this machine any more. They may have lost their data. Ask their operator for a new \
-                         join code: this machine asks for it when it is a new volunteer.";
+const FORGOTTEN: &str = "The hubs do not know this machine any more. They may have lost their data: tell their operator what it \
+                         keeps. If they cannot recover, ask for a new join code.";
 
 fn refused(why: &str, wrong: Option<&str>, lines: &mut Vec<String>) {
     paragraph(why, lines);
     if let Some(wrong) = wrong {
         paragraph(&format!("! {wrong}"), lines);
     }
-    lines.push("  Press n to make this machine a new volunteer.".to_owned());
 }
 
 fn health(seen: &Seen, trouble: Option<&Trouble>) -> String {
@@ -162,6 +225,9 @@ fn health(seen: &Seen, trouble: Option<&Trouble>) -> String {
     let said = match (trouble, seen.has_network, seen.hubs.is_empty()) {
         (Some(Trouble::Stopped(said)), ..) => {
             return format!("the peer has stopped and is started again. It said: {said}");
+        }
+        (Some(Trouble::NoHub(said)), ..) if said.starts_with(PAUSED) => {
+            return format!("{said}. Press l to change the limit");
         }
         (_, false, _) => "there is no network; it goes on by itself when there is one",
         (Some(Trouble::NoHub(said)), ..) => return format!("looking for a hub. So far: {said}"),
@@ -175,36 +241,23 @@ fn health(seen: &Seen, trouble: Option<&Trouble>) -> String {
 }
 
 fn member(seen: &Seen, trouble: Option<&Trouble>, lines: &mut Vec<String>) {
-    paragraph("This machine keeps forums of AtomJump pages. Thank you for lending it.", lines);
+    paragraph("Thank you for lending this machine. It also runs without this window.", lines);
     let hubs = seen.hubs.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let unknown = || "not known now".to_owned();
     row("Health", &health(seen, trouble), lines);
-    row("Known as", &seen.peer.map_or_else(unknown, |peer| format!("p{peer}")), lines);
-    row("Hub", if hubs.is_empty() { "none" } else { &hubs }, lines);
-    row("Forums", &seen.forums.map_or_else(unknown, |forums| format!("{forums} on this disk")), lines);
-    row(
-        "Record",
-        &seen.cursor.map_or_else(unknown, |cursor| format!("{cursor} is the last one on this disk")),
-        lines,
-    );
+    if let Some(said) = &seen.own_server {
+        row("AtomJump", said, lines);
+    }
+    let at = if hubs.is_empty() { String::new() } else { format!(", at {hubs}") };
+    row("Known as", &seen.peer.map_or_else(unknown, |peer| format!("p{peer}{at}")), lines);
     row(
         "Disk",
         &seen.disk.map_or_else(unknown, |(used, all)| format!("{} of {} used", Size(used), Size(all))),
         lines,
     );
-    let (received, sent) = seen.traffic;
-    row("Network", &format!("{} received and {} sent since the start", Size(received), Size(sent)), lines);
-    row("Running for", &seen.uptime_s.map_or_else(unknown, duration), lines);
-    if let Some(said) = &seen.own_server {
-        row("AtomJump", said, lines);
-    }
-    lines.push(String::new());
-    paragraph(
-        "You may close this window and let the machine run. To stop it, shut it down as you would any computer; if its \
-         power is cut, nothing is lost either.",
-        lines,
-    );
-    lines.push("  Press p to have your line for yourself, l for limits, d for a check-up.".to_owned());
+    let (received, sent) = (Size(seen.traffic.0), Size(seen.traffic.1));
+    let running = |seconds| format!("{}: {received} received and {sent} sent", duration(seconds));
+    row("Running for", &seen.uptime_s.map_or_else(unknown, running), lines);
 }
 
 fn row(name: &str, value: &str, lines: &mut Vec<String>) {
@@ -248,7 +301,7 @@ fn duration(seconds: u64) -> String {
     match (days, hours) {
         (0, 0) => format!("{minutes} min"),
         (0, _) => format!("{hours} h {minutes} min"),
-        _ => format!("{days} d {hours} h"),
+        _ => format!("{} {hours} h", counted(days, "day")),
     }
 }
 
@@ -259,7 +312,24 @@ mod tests {
     use super::*;
 
     fn text(seen: &Seen, stage: &Stage, asked: Asked<'_>) -> String {
-        lines(seen, stage, asked).join("\n")
+        [lines(seen, stage, asked), details(seen, stage, &status(), "a:1")].concat().join("\n")
+    }
+
+    fn status() -> Status {
+        let said = r#"{"online_ms": 1051200000, "files": 340, "archive_bytes": 1, "checks_passed": 57, "served_bytes": 2254857830,
+            "switch_off": "safe: nothing depends on this peer alone", "traffic_month_bytes": 3221225472,
+            "max_traffic_bytes": 53687091200, "leaving_text": null}"#;
+        serde_json::from_str(said).unwrap()
+    }
+
+    #[test]
+    fn a_peer_that_says_nothing_is_not_called_safe_and_one_that_leaves_says_how_far_it_is() {
+        let member = Stage::Member { trouble: None };
+        let shown = details(&Seen::default(), &member, &Status::default(), "").join("\n");
+        assert!(shown.contains("Switch off  unknown") && !shown.contains("passed"), "{shown}");
+        let leaving = Status { leaving_text: Some("2 forums are left".into()), ..status() };
+        let shown = details(&a_member(), &member, &leaving, "").join("\n");
+        assert!(shown.contains("Leaving     2 forums are left") && !shown.contains("x leave"), "{shown}");
     }
 
     #[test]
@@ -311,7 +381,7 @@ mod tests {
             "all is well",
             "p4",
             "10.0.2.100:9080",
-            "12 on this disk",
+            "12 forums, 340 files",
             "61.0 MB of 7.4 GB used",
             "1.3 MB received and 999 bytes sent",
             "2 h 5 min",
@@ -356,7 +426,7 @@ mod tests {
 
     #[test]
     fn times_are_as_people_say_them() {
-        assert_eq!([59, 60, 3_600, 90_061].map(duration), ["0 min", "1 min", "1 h 0 min", "1 d 1 h"]);
+        assert_eq!([59, 60, 3_600, 90_061].map(duration), ["0 min", "1 min", "1 h 0 min", "1 day 1 h"]);
     }
 
     proptest! {

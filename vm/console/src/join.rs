@@ -3,7 +3,11 @@
 
 use std::str::FromStr;
 
-use loop_net::{join_code::restore, typography::unquote};
+use loop_net::{
+    join_code::{JoinCode, restore},
+    tls::GroupKey,
+    typography::unquote,
+};
 use loop_peer::config::{HUBS_MAX, HubAddr, JoinToken, Mistyped, TOKEN_BYTES_MAX};
 
 /// No join string is longer, bytes.
@@ -96,6 +100,21 @@ impl FromStr for Join {
     }
 }
 
+impl Join {
+    /// The key by which the hubs are known, if the token has one.
+    pub(crate) fn key(&self) -> Option<GroupKey> {
+        let token = self.token.expose();
+        JoinCode::read(token).ok()?.map(|code| code.key()).or_else(|| GroupKey::split(token).ok()?.1)
+    }
+}
+
+/// The addresses in a text that has nothing else. A word or a join code alone is a valid host name, and is not meant as one.
+pub(crate) fn addresses(text: &str) -> Option<Vec<HubAddr>> {
+    let address = |hub: &str| HubAddr::typed(hub.trim()).filter(|_| hub.contains(['.', ':']));
+    let hubs = text.split(',').map(address).collect();
+    if JoinCode::read(text) == Ok(None) { hubs } else { None }
+}
+
 /// Mail programs and configuration files put quotes around it.
 pub(crate) fn unquoted(text: &str) -> &str {
     unquote(text).map_or(text, str::trim)
@@ -163,6 +182,18 @@ mod tests {
             (&many, NotAJoin::TooManyHubs),
         ] {
             assert_eq!(parsed(text), Err(wrong), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn an_address_alone_is_told_from_a_word_and_from_a_code() {
+        let read =
+            |text: &str| addresses(text).map(|hubs| hubs.iter().map(ToString::to_string).collect::<Vec<_>>());
+        assert_eq!(read("a.example, b:1"), Some(vec!["a.example:9080".to_owned(), "b:1".to_owned()]));
+        let code = JoinCode::new([7; 9], GroupKey::of(b"a public key"));
+        for text in ["delete", "a.example/t", "a.example,", &format!("{code}."), &format!("a.example-{code}")]
+        {
+            assert_eq!(read(text), None, "{text}");
         }
     }
 

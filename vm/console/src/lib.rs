@@ -2,8 +2,10 @@
 //!
 //! Never speaks to a hub: the peer does. Never runs where no image put it.
 
+mod decision;
 pub mod frame;
 pub mod join;
+mod keyboard;
 pub mod line;
 pub mod machine;
 pub mod proc;
@@ -12,3 +14,4 @@ pub mod screen;
 pub mod seed;
 pub mod settings;
 pub mod stage;
+mod status;

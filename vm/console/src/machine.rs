@@ -4,29 +4,39 @@
 use std::{
     fs::{self, File},
     io::{self, Read},
+    os::unix::{fs::MetadataExt, process::CommandExt},
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::{Command, Output, Stdio},
     thread,
     time::Duration,
 };
 
 use anyhow::Context;
-use loop_peer::{identity::Identity, image};
-use serde::Deserialize;
+use loop_peer::{
+    config::{Config, Flags, HubAddr, JoinToken},
+    identity::Identity,
+    image,
+    limits::Limits,
+    said::ENDED,
+};
 
 use super::{
     frame::Seen,
     join::Join,
+    keyboard::Layout,
     proc, seed,
     seed::Seed,
     settings,
-    stage::{Stage, Unit, judge},
+    stage::{Stage, Trouble, Unit, judge},
+    status::Status,
 };
 
 /// The peer's unit.
 const UNIT: &str = "loop-peer.service";
 /// The unit that makes the peer's folder that of a new one. To the console it is closed.
 const RESET: &str = "loop-reset.service";
+/// The file beside the settings that names the keyboard's keymap.
+const KEYMAP: &str = "keymap";
 /// The unit that looks for what keeps the peer from working, and the file of its runtime folder in which it says what it has found.
 const DOCTOR: &str = "loop-doctor.service";
 const DOCTOR_SAID: &str = "doctor";
@@ -49,6 +59,8 @@ const VOLUMES: [(&str, &str, &[&str]); 4] = [
 ];
 /// What copies of forums may take of the volunteer's line: 8 Mbit/s, which leaves room for others on most.
 const COPIES_BYTES_PER_SECOND: u32 = 1 << 20;
+/// How old the hubs' word on switching off may be, seconds. Each question costs traffic.
+const STATUS_AGE_S: &str = "30";
 /// Lines of the peer's log that are looked at.
 const WORDS_MAX: &str = "20";
 /// How often it is looked whether a new system is well, how often it must be so in a row, and how often it is looked at most: a quarter
@@ -64,15 +76,6 @@ pub struct Machine {
     runtime: PathBuf,
     peer: PathBuf,
     version: String,
-}
-
-/// What `loop-peer status --json` says.
-#[derive(Deserialize, Default)]
-struct Status {
-    cursor: Option<u64>,
-    forums: Option<u64>,
-    #[serde(default)]
-    is_short_of_disk: bool,
 }
 
 impl Machine {
@@ -124,8 +127,9 @@ impl Machine {
         }
         let mut trial = Trial::default();
         let is_kept = loop {
-            let (stage, seen) = self.look();
-            if let Some(is_kept) = trial.look(stage.is_well(!seen.hubs.is_empty()), seen.is_paused) {
+            let (stage, seen, status) = self.look_with_status();
+            let is_paused = seen.is_paused || status.paused_until_ms.is_some();
+            if let Some(is_kept) = trial.look(stage.is_well(!seen.hubs.is_empty()), is_paused) {
                 break is_kept;
             }
             thread::sleep(SETTLES_EVERY);
@@ -157,13 +161,13 @@ impl Machine {
         left
     }
 
-    /// Four fifths of the disk, half of the memory and a part of the line, unless the volunteer said otherwise.
+    /// The disk but for what the peer keeps free, half of the memory and a part of the line, unless the volunteer said otherwise.
     fn write_limits(&self) -> anyhow::Result<()> {
         let mut text = String::new();
         let said = settings::said(&self.settings).unwrap_or_default();
         let is_said = |key: &str| said.contains_key(key);
         if let Some((_, all)) = disk(&self.settings).filter(|_| !is_said("max-disk")) {
-            text.push_str(&format!("LOOP_PEER_MAX_DISK={}\n", all / 5 * 4));
+            text.push_str(&format!("LOOP_PEER_MAX_DISK={}\n", all - Limits::default().kept_free(all)));
         }
         if let Some(all) = proc::memory(&read("/proc/meminfo")).filter(|_| !is_said("max-memory")) {
             text.push_str(&format!("LOOP_PEER_MAX_MEMORY={}\n", all / 2));
@@ -183,10 +187,78 @@ impl Machine {
     /// Takes a join string from the screen, and starts the peer with it.
     pub fn join(&self, join: Join) -> Result<(), String> {
         self.keep(&join.into())?;
+        self.restart();
+        Ok(())
+    }
+
+    /// Has the peer go on at other addresses, with its identity and its data.
+    pub(crate) fn redirect(&self, hubs: &[HubAddr], token: Option<&JoinToken>) -> Result<(), String> {
+        settings::redirect(&self.settings, hubs, token).map_err(|error| error.to_string())?;
+        self.restart();
+        Ok(())
+    }
+
+    fn restart(&self) {
         self.unsay();
+        // There is none unless it was paused.
+        let _ = fs::remove_file(self.paused());
         run("systemctl", &["reset-failed", UNIT]);
         run("systemctl", &["--no-block", "restart", UNIT]);
-        Ok(())
+    }
+
+    fn config(&self) -> Option<Config> {
+        let (config, data_dir) = (Some(settings::path(&self.settings)), Some(self.data.clone()));
+        Config::read(Flags { config, data_dir, ..Flags::default() }, "vm").ok()
+    }
+
+    /// The addresses that the peer dials, between commas.
+    pub(crate) fn addresses(&self) -> String {
+        let hubs = self.config().map(|config| config.hubs).unwrap_or_default();
+        hubs.iter().map(HubAddr::as_str).collect::<Vec<_>>().join(", ")
+    }
+
+    /// Whether a code has the key of the hubs that this machine has joined.
+    pub(crate) fn is_for_its_hubs(&self, join: &Join) -> bool {
+        let known = self.config().and_then(|config| config.hubs_key);
+        known.zip(join.key()).is_some_and(|(known, key)| [known.given, known.now].contains(&key))
+    }
+
+    /// Deletes the forums, and joins as a new peer: with this code, or else with the one it has.
+    pub(crate) fn reset(&self, join: Option<&Join>) -> Result<(), String> {
+        // First, so that nothing is deleted for a code that the peer cannot run with.
+        if let Some(Join { hubs, token }) = join {
+            settings::redirect(&self.settings, hubs, Some(token)).map_err(|error| error.to_string())?;
+        }
+        // The original of a copied machine has the same name.
+        if self.setting("name").is_some_and(|name| name.starts_with("vm-")) {
+            settings::change(&self.settings, &[("name", Some(&machine_name()))])
+                .map_err(|error| error.to_string())?;
+        }
+        let _ = fs::remove_file(self.paused());
+        self.become_another()
+    }
+
+    /// Has the peer hand everything over. Only the hubs' operator can take that back.
+    pub(crate) fn leave(&self) -> Result<(), String> {
+        let output = self.ask_peer(&["leave", "--no-wait"]).map_err(|error| error.to_string())?;
+        // It also fails if the handover has begun and is stuck, which the status says.
+        if output.status.success() || self.status().leaving_text.is_some() {
+            return Ok(());
+        }
+        Err(String::from_utf8_lossy(&output.stderr).replace(ENDED, "It cannot leave now: "))
+    }
+
+    /// The keyboard's layout.
+    pub(crate) fn layout(&self) -> &'static Layout {
+        Layout::of_keymap(&read(self.settings.join(KEYMAP)))
+    }
+
+    /// Has the kernel read the keyboard by this layout, also after a restart.
+    pub(crate) fn set_layout(&self, layout: &Layout) -> Result<(), String> {
+        run("loadkeys", &["--quiet", "--unicode", layout.keymap])
+            .ok_or_else(|| format!("The layout {} cannot be loaded.", layout.name))?;
+        fs::write(self.settings.join(KEYMAP), layout.keymap)
+            .map_err(|error| format!("The layout {} cannot be saved: {error}", layout.name))
     }
 
     /// What the volunteer has said of one of the peer's settings.
@@ -225,8 +297,7 @@ impl Machine {
         match is_done {
             true => Ok(()),
             false => {
-                Err("That has not worked. Shut this machine down, start it again, and press n once more."
-                    .into())
+                Err("That has not worked. Shut this machine down, start it again, and try once more.".into())
             }
         }
     }
@@ -268,6 +339,12 @@ impl Machine {
 
     /// How far it has come, and all else that a screen tells.
     pub fn look(&self) -> (Stage, Seen) {
+        let (stage, seen, _) = self.look_with_status();
+        (stage, seen)
+    }
+
+    /// The same, with all that the peer says of itself.
+    pub(crate) fn look_with_status(&self) -> (Stage, Seen, Status) {
         let identity = self.identity();
         let peer = identity.and_then(|identity| identity.peer_id).map(|id| id.get());
         let user = owner(&self.data);
@@ -280,8 +357,13 @@ impl Machine {
         let has_settings = settings::path(&self.settings).exists();
         let is_well = peer.is_some() && !hubs.is_empty();
         let (unit, words) = if has_settings { peer_unit(is_well) } else { (Unit::default(), Vec::new()) };
-        let stage = judge(has_settings, peer.is_some(), unit, &words);
-        let status = if matches!(stage, Stage::Member { .. }) { self.status() } else { Status::default() };
+        let mut stage = judge(has_settings, peer.is_some(), unit, &words);
+        let status = if peer.is_some() && has_settings { self.status() } else { Status::default() };
+        if let (Stage::Member { trouble: trouble @ (None | Some(Trouble::NoHub(_))) }, Some(_)) =
+            (&mut stage, status.paused_until_ms)
+        {
+            *trouble = status.trouble.clone().map(Trouble::NoHub);
+        }
         let seen = Seen {
             version: self.version.clone(),
             has_network: proc::has_route(&read("/proc/net/route"))
@@ -299,19 +381,26 @@ impl Machine {
             traffic: proc::traffic(&read("/proc/net/dev")),
             uptime_s: proc::uptime(&read("/proc/uptime")),
         };
-        (stage, seen)
+        (stage, seen, status)
     }
 
     fn identity(&self) -> Option<Identity> {
         Identity::load(&self.data).ok().flatten()
     }
 
-    /// By the volunteer's own settings: they say how much of the disk is to stay free.
     fn status(&self) -> Status {
-        let settings = settings::path(&self.settings);
-        let [peer, data, settings] = [&self.peer, &self.data, &settings].map(|path| path.to_string_lossy());
-        let said = run(&peer, &["--config", &settings, "--data-dir", &data, "status", "--json"]);
-        said.and_then(|said| serde_json::from_str(&said).ok()).unwrap_or_default()
+        let said = self.ask_peer(&["status", "--json", "--max-age", STATUS_AGE_S]).ok();
+        said.and_then(|said| serde_json::from_slice(&said.stdout).ok()).unwrap_or_default()
+    }
+
+    /// Runs a command of the peer as its user, because it writes into the data folder. That user cannot read the settings, so those
+    /// on which the status depends are passed as flags.
+    fn ask_peer(&self, arguments: &[&str]) -> io::Result<Output> {
+        let folder = fs::metadata(&self.data)?;
+        let flags = ["min-free", "max-traffic"].map(|key| Some(format!("--{key}={}", self.setting(key)?)));
+        let mut command = Command::new(&self.peer);
+        command.uid(folder.uid()).gid(folder.gid()).args(flags.into_iter().flatten());
+        command.arg("--data-dir").arg(&self.data).args(arguments).stdin(Stdio::null()).output()
     }
 }
 
@@ -413,7 +502,6 @@ fn disk(path: &Path) -> Option<(u64, u64)> {
 }
 
 fn owner(path: &Path) -> Option<u32> {
-    use std::os::unix::fs::MetadataExt;
     fs::metadata(path).ok().map(|metadata| metadata.uid())
 }
 
@@ -449,10 +537,16 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let [data, settings, peer] = ["data", "settings", "peer"].map(|name| dir.path().join(name));
         // A peer that knows of two forums if it is asked in the right way.
-        let asked = format!("--config {}/peer.toml --data-dir {}", settings.display(), data.display());
+        let asked = format!("--min-free=1G --data-dir {}", data.display());
+        for folder in [&data, &settings] {
+            fs::create_dir(folder).unwrap();
+        }
+        fs::write(settings::path(&settings), "min-free = '1G'").unwrap();
         fs::write(
             &peer,
-            format!("#!/bin/sh\n[ \"$*\" = '{asked} status --json' ] && echo '{{\"forums\":2}}'\n"),
+            format!(
+                "#!/bin/sh\n[ \"$*\" = '{asked} status --json --max-age 30' ] && echo '{{\"forums\":2}}'\n"
+            ),
         )
         .unwrap();
         fs::set_permissions(&peer, fs::Permissions::from_mode(0o700)).unwrap();

@@ -10,10 +10,10 @@ struct Question {
     wrong: fn(&str) -> Option<String>,
 }
 
-const QUESTIONS: [Question; 3] = [
+const QUESTIONS: [Question; 4] = [
     Question {
         key: "max-disk",
-        text: "How much of this machine's disk may forums take? For example 10G, or `usual`: four fifths of it.",
+        text: "How much of this machine's disk may forums take? For example 10G, or `usual`: all but a small reserve.",
         nothing: "usual",
         wrong: |text| text.parse::<Size>().err().map(|wrong| wrong.to_string()),
     },
@@ -29,6 +29,12 @@ const QUESTIONS: [Question; 3] = [
                `none`.",
         nothing: "none",
         wrong: |text| QuietHours::read(text).err(),
+    },
+    Question {
+        key: "max-traffic",
+        text: "How much may it send and receive in a month? At this limit it pauses until the next month. For example 50G, or `none`.",
+        nothing: "none",
+        wrong: |text| text.parse::<Size>().err().map(|wrong| wrong.to_string()),
     },
 ];
 
@@ -91,8 +97,13 @@ mod tests {
     fn enter_leaves_all_as_it_was_and_a_wrong_answer_is_asked_for_again() {
         let said = |key: &str| (key == "max-disk").then(|| "10G".to_owned());
         let mut questions = Questions::new(said);
-        let as_it_was = [("max-disk", Some("10G")), ("max-bandwidth", None), ("quiet-hours", None)];
-        for is_last in [false, false, true] {
+        let as_it_was = [
+            ("max-disk", Some("10G")),
+            ("max-bandwidth", None),
+            ("quiet-hours", None),
+            ("max-traffic", None),
+        ];
+        for is_last in [false, false, false, true] {
             let answer = questions.answer().to_owned();
             assert_eq!(questions.take(&answer), Ok(is_last));
         }
@@ -103,11 +114,13 @@ mod tests {
         assert!(wrong.contains("`fast` is not a size") && questions.answer() == "fast", "{wrong}");
         assert_eq!(questions.take(" 500K "), Ok(false));
         assert!(questions.take("in the evening").unwrap_err().contains("18:00-23:00"));
-        assert_eq!(questions.take("18:00-23:00 Europe/Berlin"), Ok(true));
+        assert_eq!(questions.take("18:00-23:00 Europe/Berlin"), Ok(false));
+        assert_eq!(questions.take("50G"), Ok(true));
         let changed = [
             ("max-disk", None),
             ("max-bandwidth", Some("500K")),
             ("quiet-hours", Some("18:00-23:00 Europe/Berlin")),
+            ("max-traffic", Some("50G")),
         ];
         assert_eq!(questions.settings(), changed);
     }

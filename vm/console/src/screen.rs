@@ -1,6 +1,7 @@
 //! The terminal: keys in, frames out, and what follows from either. Never knows how anything is found out.
 
 use std::{
+    fs,
     io::{self, Write},
     time::Duration,
 };
@@ -11,11 +12,15 @@ use rustix::{
 };
 
 use super::{
+    decision::{Action, Decision},
     frame::{self, Asked, Seen},
+    join::{self, Join, NotAJoin},
+    keyboard::{self, LAYOUTS},
     line::{Line, Typed},
     machine::Machine,
     questions::Questions,
     stage::Stage,
+    status::Status,
 };
 
 /// How often the machine is looked at while somebody waits for it to join.
@@ -31,6 +36,8 @@ const LOOK_RARELY: Duration = Duration::from_secs(60);
 const PIECES_WITHIN: Duration = Duration::from_millis(100);
 /// Bytes of it that are looked at.
 const PASTED_MAX: usize = 4096;
+/// The key that leaves a question. Alone it begins no sequence.
+const ESC: &[u8] = b"\x1b";
 
 /// A terminal that hands over each key at once, as it was before when this is dropped.
 struct Terminal {
@@ -90,7 +97,7 @@ impl Drop for Terminal {
 /// Runs until the terminal is gone.
 pub fn run(machine: &Machine) -> anyhow::Result<()> {
     let terminal = Terminal::take()?;
-    let mut screen = Screen { machine, line: Line::default(), wrong: None, page: Page::Machine };
+    let mut screen = Screen::new(machine);
     let (mut stage, mut seen) = screen.look();
     let mut shown = Vec::new();
     let mut since_key = ATTENDED_FOR;
@@ -141,6 +148,10 @@ enum Page {
     Examined(String),
     /// What the volunteer is asked.
     Limits(Questions),
+    /// A machine that has a join code asks for another one, or for an address.
+    Code,
+    /// What is done only after a typed word.
+    Decision(Decision),
 }
 
 struct Screen<'a> {
@@ -148,11 +159,26 @@ struct Screen<'a> {
     line: Line,
     wrong: Option<String>,
     page: Page,
+    status: Status,
+    /// Keys come from the machine's own keyboard. Over a serial line they come as characters, whatever the layout is.
+    has_keyboard: bool,
 }
 
-impl Screen<'_> {
+impl<'a> Screen<'a> {
+    fn new(machine: &'a Machine) -> Self {
+        let terminal = fs::read_link("/proc/self/fd/0").unwrap_or_default();
+        let number = terminal.to_str().and_then(|terminal| terminal.strip_prefix("/dev/tty"));
+        let has_keyboard = number.is_some_and(|number| number.parse::<u8>().is_ok());
+        let layout = machine.layout();
+        let wrong =
+            if has_keyboard && *layout != LAYOUTS[0] { machine.set_layout(layout).err() } else { None };
+        let (line, status) = (Line::default(), Status::default());
+        Self { machine, line, wrong, page: Page::Machine, status, has_keyboard }
+    }
+
     fn look(&mut self) -> (Stage, Seen) {
-        let (stage, seen) = self.machine.look();
+        let (stage, seen, status) = self.machine.look_with_status();
+        self.status = status;
         let Stage::Refused { why } = &stage else { return (stage, seen) };
         if let Err(wrong) = self.machine.start_over(why) {
             self.wrong = Some(wrong);
@@ -161,17 +187,39 @@ impl Screen<'_> {
     }
 
     fn lines(&self, stage: &Stage, seen: &Seen) -> Vec<String> {
-        match &self.page {
-            Page::Machine => {
-                let wrong = self.wrong.clone().or_else(|| self.machine.said());
-                frame::lines(seen, stage, self.asked(wrong.as_deref()))
+        let asked = self.asked(self.wrong.as_deref());
+        let mut lines = match &self.page {
+            Page::Machine => self.overview(stage, seen),
+            Page::Examining => return frame::report(&seen.version, None),
+            Page::Examined(found) => return frame::report(&seen.version, Some(found)),
+            Page::Limits(questions) => frame::question(&seen.version, questions.text(), asked),
+            Page::Code => {
+                let paragraphs = [
+                    format!("This machine looks for its hubs at {}.", self.machine.addresses()),
+                    "If they have moved, type their new address, such as hub.example:9080. Or type a new invitation link or join \
+                     code. Nothing is deleted without another question."
+                        .to_owned(),
+                ];
+                frame::dialog(&seen.version, &paragraphs, asked)
             }
-            Page::Examining => frame::report(&seen.version, None),
-            Page::Examined(found) => frame::report(&seen.version, Some(found)),
-            Page::Limits(questions) => {
-                frame::question(&seen.version, questions.text(), self.asked(self.wrong.as_deref()))
+            Page::Decision(decision) => {
+                frame::dialog(&seen.version, &decision.question(seen, &self.status), asked)
             }
+        };
+        if self.has_keyboard {
+            lines.extend([String::new(), frame::keyboard(self.machine.layout().name)]);
         }
+        lines
+    }
+
+    fn overview(&self, stage: &Stage, seen: &Seen) -> Vec<String> {
+        let wrong = self.wrong.clone().or_else(|| self.machine.said());
+        let mut lines = frame::lines(seen, stage, self.asked(wrong.as_deref()));
+        lines.extend(frame::details(seen, stage, &self.status, &self.machine.addresses()));
+        if let (Stage::Joining { .. } | Stage::Member { .. }, Some(wrong)) = (stage, &self.wrong) {
+            lines.extend(frame::warning(wrong));
+        }
+        lines
     }
 
     fn asked<'b>(&'b self, wrong: Option<&'b str>) -> Asked<'b> {
@@ -182,35 +230,62 @@ impl Screen<'_> {
     fn take(&mut self, stage: &Stage, keys: &[u8]) -> bool {
         match (&self.page, stage) {
             (Page::Examining, _) => {}
-            (Page::Examined(_), _) => self.page = Page::Machine,
-            (Page::Limits(_), _) => {
-                if let Typed::Done(answer) = self.line.push(keys) {
-                    self.answer(&answer);
-                    return true;
+            (Page::Examined(_), _) => self.open(Page::Machine),
+            _ if self.has_keyboard && keys.iter().all(|key| *key == b'\t') => {
+                self.wrong = self.machine.set_layout(self.machine.layout().after(keys.len())).err();
+            }
+            (Page::Limits(_) | Page::Code | Page::Decision(_), _) if keys == ESC => self.open(Page::Machine),
+            (Page::Limits(_) | Page::Code | Page::Decision(_), _)
+            | (Page::Machine, Stage::Unknown | Stage::Refused { .. }) => {
+                let Typed::Done(text) = self.line.push(keys) else { return false };
+                match &self.page {
+                    Page::Limits(_) => self.answer(&text),
+                    Page::Decision(decision) => self.decide(decision.answer(&text)),
+                    _ => self.enter(text),
                 }
+                return true;
             }
-            (Page::Machine, Stage::Unknown | Stage::Refused { .. }) => {
-                if let Typed::Done(text) = self.line.push(keys) {
-                    self.join(&text);
-                    return true;
-                }
-            }
-            (Page::Machine, Stage::Joining { .. }) if is_for_another(keys) => {
-                self.wrong = self.machine.start_over("").err();
-            }
-            (Page::Machine, Stage::Copied | Stage::Forgotten) if is_for_another(keys) => {
-                self.wrong = self.machine.become_another().err();
-            }
-            (Page::Machine, Stage::Member { .. }) => match keys {
-                b"p" => self.machine.pause(),
-                b"a" => self.machine.fetch_own_server(),
-                b"d" => self.page = Page::Examining,
-                b"l" => self.ask(Questions::new(|key| self.machine.setting(key))),
-                _ => {}
-            },
-            (Page::Machine, Stage::Joining { .. } | Stage::Copied | Stage::Forgotten) => {}
+            (Page::Machine, _) => self.choose(stage, menu_key(keys)),
         }
         false
+    }
+
+    /// A key of the menu. None of them deletes anything.
+    fn choose(&mut self, stage: &Stage, key: Option<u8>) {
+        self.wrong = None;
+        match (stage, key) {
+            (_, Some(b'n')) => self.open(Page::Code),
+            (Stage::Copied | Stage::Forgotten, Some(b'x')) => self.open(Page::Decision(Decision::Reset)),
+            (Stage::Member { .. }, Some(key)) => match key {
+                b'p' => self.machine.pause(),
+                // Unlike `j`, `a` is elsewhere on a French keyboard.
+                b'j' | b'a' => self.machine.fetch_own_server(),
+                b'd' => self.open(Page::Examining),
+                b'l' => self.ask(Questions::new(|key| self.machine.setting(key))),
+                b'x' if self.status.leaving_text.is_none() => self.open(Page::Decision(Decision::Leave)),
+                _ => {}
+            },
+            _ => {}
+        }
+    }
+
+    fn open(&mut self, page: Page) {
+        (self.page, self.wrong) = (page, None);
+        self.line.set("");
+    }
+
+    fn decide(&mut self, action: Option<Action>) {
+        let done = match action {
+            Some(Action::Leave) => self.machine.leave(),
+            Some(Action::Reset(join)) => self.machine.reset(join.as_ref()),
+            Some(Action::Keep(join)) => self.machine.redirect(&join.hubs, Some(&join.token)),
+            None => {
+                self.wrong = Some("That is not the word. Nothing was changed.".to_owned());
+                return;
+            }
+        };
+        self.open(Page::Machine);
+        self.wrong = done.err();
     }
 
     /// Asks the next question, with the answer that there is.
@@ -236,16 +311,53 @@ impl Screen<'_> {
         self.ask(questions);
     }
 
-    /// What is wrong stays, to be mended.
-    fn join(&mut self, text: &str) {
-        let joined = text.parse().map_err(|wrong: super::join::NotAJoin| wrong.to_string());
-        match joined.and_then(|join| self.machine.join(join)) {
-            Ok(()) => self.wrong = None,
+    /// Takes a code or an address. What is wrong stays, to be mended.
+    fn enter(&mut self, mut text: String) {
+        // It may have joined, or been refused, while this was typed.
+        let (stage, _) = self.look();
+        let entered = self.adopt_keyboard(&mut text).and_then(|()| self.join(&stage, &text));
+        match entered {
+            Ok(page) => self.open(page),
             Err(wrong) => {
                 self.wrong = Some(wrong);
-                self.line.set(text);
+                self.line.set(&text);
             }
         }
+    }
+
+    /// If a code was typed on another keyboard, switches to its layout and corrects the text. Fails if the volunteer must check it.
+    fn adopt_keyboard(&self, text: &mut String) -> Result<(), String> {
+        let is_open = self.has_keyboard && *self.machine.layout() == LAYOUTS[0];
+        let Some(guess) = keyboard::guess(text).filter(|_| is_open) else { return Ok(()) };
+        self.machine.set_layout(guess.layout)?;
+        *text = guess.text;
+        if guess.is_certain {
+            return Ok(());
+        }
+        Err(format!(
+            "This fits several keyboards. If {text} is right, press Enter. If not, choose your keyboard with Tab, and type it again."
+        ))
+    }
+
+    /// Returns the page that follows.
+    fn join(&self, stage: &Stage, text: &str) -> Result<Page, String> {
+        if let Some(hubs) = join::addresses(text).filter(|_| *stage != Stage::Unknown) {
+            return self.machine.redirect(&hubs, None).map(|()| Page::Machine);
+        }
+        let join: Join = text.parse().map_err(|wrong: NotAJoin| wrong.to_string())?;
+        match stage {
+            Stage::Unknown | Stage::Refused { .. } => self.machine.join(join)?,
+            Stage::Joining { .. } => self.machine.redirect(&join.hubs, Some(&join.token))?,
+            Stage::Member { .. }
+                if self.status.leaving_text.is_none() && self.machine.is_for_its_hubs(&join) =>
+            {
+                self.machine.redirect(&join.hubs, Some(&join.token))?;
+            }
+            Stage::Member { .. } | Stage::Copied | Stage::Forgotten => {
+                return Ok(Page::Decision(Decision::Rejoin(join)));
+            }
+        }
+        Ok(Page::Machine)
     }
 }
 
@@ -259,10 +371,9 @@ fn look_within(stage: &Stage, is_well: bool, since_key: Duration) -> Duration {
     }
 }
 
-/// Whether somebody asks to type another join string, which ends the attempt with this one, or to make this machine another volunteer:
-/// the key alone, not a text that has it.
-fn is_for_another(keys: &[u8]) -> bool {
-    keys == b"n"
+/// The key of the menu that was pressed, also with Caps Lock: a key alone, not a text that has it.
+fn menu_key(keys: &[u8]) -> Option<u8> {
+    if let [key] = keys { Some(key.to_ascii_lowercase()) } else { None }
 }
 
 /// The first piece with those that follow it without a pause. `more`: the next one; empty after a pause, none without a terminal.
@@ -310,9 +421,9 @@ mod tests {
             let first = pieces.next().unwrap();
             pasted(first, || Ok(Some(pieces.next().unwrap_or_default()))).unwrap()
         };
-        assert!(is_for_another(&read("n")));
-        for text in ["\nanother line\n", "n\n", "nn", "\x1b[1n", "x"] {
-            assert!(!is_for_another(&read(text)), "{text:?}");
+        assert_eq!([menu_key(&read("n")), menu_key(&read("N"))], [Some(b'n'); 2]);
+        for text in ["\nanother line\n", "n\n", "nn", "\x1b[1n"] {
+            assert_eq!(menu_key(&read(text)), None, "{text:?}");
         }
         assert_eq!(read(&"n".repeat(2 * PASTED_MAX)).len(), PASTED_MAX);
         assert_eq!(pasted(vec![1], || Ok(None)).unwrap(), [1], "the terminal is gone");

@@ -17,7 +17,7 @@ const WRAPPED_LINES_MAX: usize = 8;
 pub const BYTES_MAX: usize = 64 * 1024;
 
 /// Settings of the peer that can be left beside the join string, by their names in its own configuration file.
-pub const KEYS: [&str; 10] = [
+pub const KEYS: [&str; 11] = [
     "name",
     "owner",
     "network",
@@ -25,6 +25,7 @@ pub const KEYS: [&str; 10] = [
     "min-free",
     "max-memory",
     "max-bandwidth",
+    "max-traffic",
     "quiet-hours",
     "max-forums",
     "max-forum-size",
@@ -236,7 +237,7 @@ mod tests {
         let seed = read(&examples).unwrap().unwrap();
         let example = "hub.example:9080/token.tls.0123456789abcdef0123456789abcdef";
         assert_eq!(seed.join, example.parse().unwrap());
-        assert_eq!(seed.settings.len(), 5);
+        assert_eq!(seed.settings.len(), 6);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use loop_peer::config::{Config, ConfigError, Flags};
+use loop_peer::config::{Config, ConfigError, Flags, HubAddr, JoinToken};
 
 use super::seed::{KEYS, Seed};
 
@@ -72,6 +72,18 @@ pub fn change(folder: &Path, settings: &[(&str, Option<&str>)]) -> Result<(), Se
     keep(folder, &table)?;
     leave(folder, table);
     Ok(())
+}
+
+/// Has the peer dial other addresses, and with another token if one is given. Its name and its limits stay.
+pub(crate) fn redirect(
+    folder: &Path,
+    hubs: &[HubAddr],
+    token: Option<&JoinToken>,
+) -> Result<(), SettingsError> {
+    let mut table = said(folder)?;
+    table.insert("hub".to_owned(), hubs.iter().map(HubAddr::as_str).collect::<Vec<_>>().into());
+    table.extend(token.map(|token| ("join-token".to_owned(), token.expose().into())));
+    keep(folder, &table)
 }
 
 /// Notes what outlasts a join string: what the volunteer lets the peer have. The name does not, because this may be the copy of another
@@ -183,6 +195,7 @@ mod tests {
             let value = match key {
                 "name" | "owner" | "network" => "x",
                 "quiet-hours" => "18:00-23:00 Europe/Berlin",
+                "max-traffic" => "50G",
                 _ => "2000000",
             };
             write(folder.path(), &seed(&format!("join = a:1/tKEY\n{key} = {value}")), "vm-1").unwrap();
@@ -202,6 +215,19 @@ mod tests {
         assert_eq!((config.limits.disk_bytes, config.limits.bytes_per_second), (0, 2 << 20));
         assert_eq!((config.name.as_str(), config.owner.as_str()), ("vm-1", "ann"));
         assert_eq!(config.join_token.unwrap().expose(), "t");
+    }
+
+    #[test]
+    fn a_new_address_or_code_leaves_the_name_and_the_limits() {
+        let folder = tempfile::tempdir().unwrap();
+        write(folder.path(), &seed("join = a:1/oldKEY\nmax-disk = 1G"), "vm-1").unwrap();
+        let new = seed("b:1,c:2/newKEY").join;
+        for (token, expected) in [(None, "old"), (Some(&new.token), "new")] {
+            redirect(folder.path(), &new.hubs, token).unwrap();
+            let config = read(folder.path());
+            assert_eq!((&config.hubs, config.join_token.unwrap().expose()), (&new.hubs, expected));
+            assert_eq!((config.name.as_str(), config.limits.disk_bytes), ("vm-1", 1 << 30));
+        }
     }
 
     #[test]
