@@ -10,10 +10,10 @@ use clap::{Args, Parser, Subcommand};
 use loop_peer::{
     backend::embedded::TextEncoding,
     backend::embedded::is_in_use,
-    config::Flags,
+    config::{Arguments, Settings},
     identity::Identity,
     io::{Io, disk_space},
-    limits::{Limits, Size},
+    limits::Size,
     said::PAUSED,
     standing::Standing,
     zone::Zone,
@@ -38,7 +38,7 @@ finds the problem and says how to fix it.";
 pub struct Cli {
     /// Settings.
     #[command(flatten)]
-    pub flags: Flags,
+    pub arguments: Arguments,
     /// Print the effective configuration, with secrets masked, and exit.
     #[arg(long)]
     pub print_config: bool,
@@ -179,12 +179,12 @@ pub fn machine_name() -> String {
 
 /// What `status` prints of a folder whose volunteer gives so much, and whose own AtomJump server, if there is one, has these `obstacles`.
 pub fn status(
-    dir: &Path,
-    limits: &Limits,
+    settings: &Settings,
     obstacles: Option<Vec<String>>,
     json: bool,
     max_age: Duration,
 ) -> anyhow::Result<String> {
+    let (dir, limits) = (settings.config.data_dir.as_path(), &settings.config.limits);
     let identity = Identity::load(dir)?;
     let kept = kept(dir)?;
     anyhow::ensure!(
@@ -196,7 +196,7 @@ pub fn status(
     let joined = identity.as_ref().map_or(0, |identity| identity.joined_at_ms);
     let disk = disk_space(dir).map(|disk| (disk.free, limits.kept_free(disk.total)));
     let (runs, now_ms) = (is_in_use(dir)?, Io::real().net.now_ms());
-    let part = Part::read(dir, limits, max_age, runs, now_ms);
+    let part = Part::read(dir, settings.monthly_bytes, max_age, runs, now_ms);
     let standing = Standing::load(dir).unwrap_or_default();
     let (received, sent) = standing.traffic(now_ms);
     if json {

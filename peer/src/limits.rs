@@ -24,8 +24,6 @@ pub struct Limits {
     pub memory_bytes: u64,
     /// Bytes per second of copies, both ways together.
     pub bytes_per_second: u64,
-    /// Bytes to and from the hubs in a calendar month. Then the peer pauses.
-    pub monthly_bytes: u64,
     /// When copies travel as slowly as is of any use.
     pub quiet_hours: Option<QuietHours>,
     /// Forums held, those on their way included.

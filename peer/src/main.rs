@@ -22,8 +22,7 @@ use loop_net::{
     settings, systemd,
 };
 use loop_peer::{
-    config::{Config, Flags},
-    examine,
+    config::{Flags, Settings},
     io::Io,
     said::ENDED,
 };
@@ -61,17 +60,18 @@ fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
         clap_mangen::generate_to(Cli::command(), dir).with_context(|| dir.display().to_string())?;
         return Ok(ExitCode::SUCCESS);
     }
-    let config = Config::read(cli.flags, &cli::machine_name());
-    let config = config.and_then(|config| config.check_units().map(|()| config));
+    let settings = Settings::read(cli.arguments, &cli::machine_name());
+    let settings = settings.and_then(|settings| settings.check_units().map(|()| settings));
     if let Some(Command::Doctor { json }) = cli.command {
-        let report = match &config {
-            Ok(config) => look_after(config)?,
+        let report = match &settings {
+            Ok(settings) => look_after(settings)?,
             Err(error) => Report::without_settings(error),
         };
         print!("{}", if json { format!("{:#}\n", report.json()) } else { report.to_string() });
         return Ok(if report.is_fine() { ExitCode::SUCCESS } else { ExitCode::FAILURE });
     }
-    let config = config?;
+    let settings = settings?;
+    let config = &settings.config;
     for warning in &config.warnings {
         let _ = writeln!(io::stderr(), "loop-peer: {warning}");
     }
@@ -80,7 +80,7 @@ fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
     let printed = match cli.command {
         Some(Command::Status { json, max_age }) => {
             let max_age = Duration::from_secs(max_age);
-            Some(cli::status(dir, &config.limits, php::obstacles(&config)?, json, max_age)?)
+            Some(cli::status(&settings, php::obstacles(config)?, json, max_age)?)
         }
         Some(Command::Leave { no_wait }) => Some(review::leave(dir, !no_wait, &mut io::stdout())?),
         Some(Command::Export(export)) => Some(copies::export(dir, export)?),
@@ -91,7 +91,7 @@ fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
             }
             Some(printed)
         }
-        Some(Command::Php { command }) => Some(php::run(&config, &command)?),
+        Some(Command::Php { command }) => Some(php::run(config, &command)?),
         Some(Command::ResetIdentity) => Some(reset::reset(dir)?),
         Some(Command::Update(what)) => Some(update::run(&what)?),
         Some(Command::Doctor { .. } | Command::ManPages { .. }) | None => None,
@@ -101,33 +101,33 @@ fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
         return Ok(code);
     }
     if cli.print_config {
-        print!("{}", config.print());
+        print!("{}", settings.print());
         return Ok(ExitCode::SUCCESS);
     }
     start_log(&config.log, LogFormat::Text)
         .with_context(|| format!("--log `{}` is no filter", config.log))?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let ended = runtime.block_on(serve(config));
+    let ended = runtime.block_on(serve(settings));
     // A read that is still on its way to the disk must not hold up the end.
     runtime.shutdown_timeout(Duration::from_millis(100));
     ended
 }
 
 /// What keeps a peer of these settings from working.
-fn look_after(config: &Config) -> anyhow::Result<Report> {
+fn look_after(settings: &Settings) -> anyhow::Result<Report> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let report = runtime.block_on(examine(config, &Io::real()));
+    let report = runtime.block_on(settings.examine(&Io::real()));
     // The system may look for a name for much longer than anybody waits.
     runtime.shutdown_timeout(Duration::ZERO);
     Ok(report)
 }
 
 /// Runs until a signal stops it.
-async fn serve(config: Config) -> anyhow::Result<ExitCode> {
+async fn serve(settings: Settings) -> anyhow::Result<ExitCode> {
     let shutdown = CancellationToken::new();
     stop_on_signal(shutdown.clone())?;
     tokio::spawn(systemd::tell());
-    loop_peer::serve(&config, &Io::real, &shutdown).await?;
+    settings.serve(&Io::real, &shutdown).await?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -4,7 +4,7 @@ use std::{fs, path::Path, time::Duration};
 
 use loop_peer::{
     contribution::{Contribution, MonthlyTraffic, Request},
-    limits::{Limits, Size},
+    limits::Size,
 };
 use loop_proto::time::spelt;
 use serde_json::{Value, json};
@@ -24,14 +24,14 @@ pub struct Part {
 
 impl Part {
     /// Asks the hubs, unless their last answer is at most `max_age` old.
-    pub fn read(dir: &Path, limits: &Limits, max_age: Duration, runs: bool, now_ms: u64) -> Self {
+    pub fn read(dir: &Path, monthly_bytes: u64, max_age: Duration, runs: bool, now_ms: u64) -> Self {
         let (is_safe, switch_off) = review::switch_off(review::ask(dir, Request::Review, max_age).as_ref());
         // Only now, because the peer writes its totals with the answer.
         let given = Contribution::load(dir);
         let entries = fs::read_dir(dir.join("content")).into_iter().flatten().flatten();
         let files = entries.filter(|entry| entry.path().extension().is_none()).count() as u64;
         let leaving = given.review().as_ref().and_then(review::leaving);
-        let traffic = given.traffic_at(now_ms, runs, limits.monthly_bytes);
+        let traffic = given.traffic_at(now_ms, runs, monthly_bytes);
         Self { given, files, traffic, runs, is_safe, switch_off, leaving }
     }
 

@@ -12,9 +12,9 @@ use crate::{
         embedded::{EmbeddedBackend, EmbeddedConfig, is_format_1, set_aside},
         php::{Database, PATIENCE, PhpBackend, note_filled, note_whether_filled, outdated},
     },
-    config::Config,
+    config::{Config, Settings},
     io::Io,
-    run::run,
+    run::run_with,
 };
 
 /// Runs until `shutdown`. A damaged database does not end it, because other peers have what was in it. Each start gets a new `io`.
@@ -24,14 +24,26 @@ pub fn serve<'a>(
     io: &'a dyn Fn() -> Io,
     shutdown: &'a CancellationToken,
 ) -> LocalBoxFuture<'a, anyhow::Result<()>> {
-    Box::pin(serve_until(config, io, shutdown))
+    Settings::from(config.clone()).serve(io, shutdown)
+}
+
+impl Settings {
+    /// Like [`serve`].
+    pub fn serve<'a>(
+        self,
+        io: &'a dyn Fn() -> Io,
+        shutdown: &'a CancellationToken,
+    ) -> LocalBoxFuture<'a, anyhow::Result<()>> {
+        Box::pin(serve_until(self, io, shutdown))
+    }
 }
 
 async fn serve_until(
-    config: &Config,
+    settings: Settings,
     io: &dyn Fn() -> Io,
     shutdown: &CancellationToken,
 ) -> anyhow::Result<()> {
+    let config = &settings.config;
     tracing::info!(version = env!("CARGO_PKG_VERSION"), data = %config.data_dir.display(), "peer starting");
     if is_format_1(&config.data_dir) {
         let aside = set_aside(&config.data_dir, "format-1")?.unwrap_or_default();
@@ -41,7 +53,7 @@ async fn serve_until(
              peer then gets its forums from the hubs again"
         );
     }
-    while let Some(damage) = live(config, io(), shutdown).await? {
+    while let Some(damage) = live(settings.clone(), io(), shutdown).await? {
         let aside = set_aside(&config.data_dir, "damaged")?.unwrap_or_default();
         tracing::error!(
             damage, aside = %aside.display(),
@@ -59,11 +71,12 @@ pub fn serve_until_damaged<'a>(
     io: Io,
     shutdown: &'a CancellationToken,
 ) -> LocalBoxFuture<'a, anyhow::Result<Option<String>>> {
-    Box::pin(live(config, io, shutdown))
+    Box::pin(live(config.clone().into(), io, shutdown))
 }
 
 /// One life. `Some`: its database is damaged, and how.
-async fn live(config: &Config, io: Io, shutdown: &CancellationToken) -> anyhow::Result<Option<String>> {
+async fn live(settings: Settings, io: Io, shutdown: &CancellationToken) -> anyhow::Result<Option<String>> {
+    let config = &settings.config;
     let backend = match opened(config, shutdown).await {
         Ok(Some(backend)) => Arc::new(backend),
         Ok(None) => return Ok(None),
@@ -77,7 +90,7 @@ async fn live(config: &Config, io: Io, shutdown: &CancellationToken) -> anyhow::
             {
                 tracing::warn!(%trouble, "cannot tell whether AtomJump's tables still have messages");
             }
-            run(config.clone(), io, backend.clone(), shutdown.clone()).await
+            run_with(settings.clone(), io, backend.clone(), shutdown.clone()).await
         }
         Some((server, database)) => {
             if let Some(said) = config.server_dir.as_deref().and_then(outdated) {
@@ -86,7 +99,7 @@ async fn live(config: &Config, io: Io, shutdown: &CancellationToken) -> anyhow::
             let (dir, plugins) = (&config.data_dir, config.serve_plugins);
             let php = PhpBackend::start(dir, backend.clone(), server, database, PATIENCE, plugins).await?;
             note_filled(dir, database).with_context(|| format!("data folder {}", dir.display()))?;
-            let ended = run(config.clone(), io, php.clone(), shutdown.clone()).await;
+            let ended = run_with(settings.clone(), io, php.clone(), shutdown.clone()).await;
             php.finish().await;
             ended
         }

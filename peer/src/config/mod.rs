@@ -22,7 +22,7 @@ use crate::{
 };
 pub use error::ConfigError;
 use file::{File, read_file};
-pub use flags::{Executor, Flags};
+pub use flags::{Arguments, Executor, Flags};
 pub use hubs::{HUBS_MAX, HubAddr, JoinToken, TOKEN_BYTES_MAX, keep_hubs};
 use hubs::{kept_hubs, named_host, taken_apart};
 
@@ -76,14 +76,56 @@ pub struct Config {
     pub warnings: Vec<String>,
 }
 
+/// All that `loop-peer` is set to. Programs may name every field of [`Config`], so new settings are added here.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Settings {
+    /// The settings of release 0.2.0.
+    pub config: Config,
+    /// Bytes to and from the hubs in a calendar month, after which the peer pauses; 0: no limit.
+    pub monthly_bytes: u64,
+}
+
+impl From<Config> for Settings {
+    fn from(config: Config) -> Self {
+        Self { config, monthly_bytes: 0 }
+    }
+}
+
+impl Settings {
+    /// Like [`Config::read`].
+    pub fn read(Arguments { flags, max_traffic }: Arguments, machine: &str) -> Result<Self, ConfigError> {
+        let (file, warnings) = flags.config.as_deref().map(read_file).transpose()?.unwrap_or_default();
+        let monthly_bytes = max_traffic.or(file.max_traffic).map_or(0, |size| size.0);
+        Ok(Self { config: Config::merge(flags, file, warnings, machine)?, monthly_bytes })
+    }
+
+    /// Like [`Config::check_units`].
+    pub fn check_units(&self) -> Result<(), ConfigError> {
+        if (1..16 << 10).contains(&self.monthly_bytes) {
+            return Err(ConfigError::NoUnit("--max-traffic", self.monthly_bytes));
+        }
+        self.config.check_units()
+    }
+
+    /// Like [`Config::print`].
+    pub fn print(&self) -> String {
+        format!("{}max-traffic = {}\n", self.config.print(), self.monthly_bytes)
+    }
+}
+
 impl Config {
     /// Flags (with the environment behind them), else the file they name, else defaults. `machine` is the name to use
-    /// when none is given.
+    /// when none is given. A file with a setting that only [`Settings`] can hold is refused.
     pub fn read(flags: Flags, machine: &str) -> Result<Self, ConfigError> {
-        let (file, warnings) = match &flags.config {
-            Some(path) => read_file(path)?,
-            None => (File::default(), Vec::new()),
-        };
+        let path = flags.config.clone().unwrap_or_default();
+        match Settings::read(flags.into(), machine)? {
+            Settings { config, monthly_bytes: 0 } => Ok(config),
+            _ => Err(ConfigError::File { path, reason: "this program cannot apply `max-traffic`".to_owned() }),
+        }
+    }
+
+    fn merge(flags: Flags, file: File, warnings: Vec<String>, machine: &str) -> Result<Self, ConfigError> {
         let mut hubs = if flags.hub.is_empty() { file.hub } else { flags.hub };
         let mut handed_out = flags.join_token.or(file.join_token).as_deref().map(restore).transpose()?;
         if let Some((named, token)) = handed_out.as_deref().filter(|_| hubs.is_empty()).and_then(taken_apart)
@@ -106,7 +148,6 @@ impl Config {
             disk_bytes: size(flags.max_disk, file.max_disk),
             memory_bytes: size(flags.max_memory, file.max_memory),
             bytes_per_second: size(flags.max_bandwidth, file.max_bandwidth),
-            monthly_bytes: size(flags.max_traffic, file.max_traffic),
             quiet_hours: flags.quiet_hours.or(file.quiet_hours),
             forums: flags.max_forums.or(file.max_forums).unwrap_or(0),
             forum_bytes: size(flags.max_forum_size, file.max_forum_size),
@@ -188,7 +229,6 @@ impl Config {
             ("--max-disk", limits.disk_bytes, 1 << 20),
             ("--max-memory", limits.memory_bytes, 1 << 20),
             ("--max-forum-size", limits.forum_bytes, 16 << 10),
-            ("--max-traffic", limits.monthly_bytes, 16 << 10),
             ("--min-free", limits.free_bytes.unwrap_or(0), 16 << 10),
         ];
         let tiny = sizes.into_iter().find(|(_, bytes, least)| (1..*least).contains(bytes));
@@ -222,7 +262,6 @@ impl Config {
             min_free: Option<u64>,
             max_memory: u64,
             max_bandwidth: u64,
-            max_traffic: u64,
             quiet_hours: Option<String>,
             max_forums: u32,
             max_forum_size: u64,
@@ -255,7 +294,6 @@ impl Config {
             min_free: self.limits.free_bytes,
             max_memory: self.limits.memory_bytes,
             max_bandwidth: self.limits.bytes_per_second,
-            max_traffic: self.limits.monthly_bytes,
             quiet_hours: self.limits.quiet_hours.map(|hours| hours.to_string()),
             max_forums: self.limits.forums,
             max_forum_size: self.limits.forum_bytes,

@@ -12,13 +12,24 @@ use loop_net::doctor::Report;
 use self::finding::Finding;
 use crate::{
     backend::php::{Database, check},
-    config::Config,
+    config::{Config, Settings},
     io::Io,
 };
 
 /// Looks at this machine, and at the way to each hub.
 pub async fn examine(config: &Config, io: &Io) -> Report {
-    let (mut found, member) = here::look(config, io);
+    look(config, 0, io).await
+}
+
+impl Settings {
+    /// Like [`examine`].
+    pub async fn examine(&self, io: &Io) -> Report {
+        look(&self.config, self.monthly_bytes, io).await
+    }
+}
+
+async fn look(config: &Config, monthly_bytes: u64, io: &Io) -> Report {
+    let (mut found, member) = here::look(config, monthly_bytes, io);
     if let Some((server, database)) = config.php() {
         let looked =
             check(&Database::new(database.clone()), Some(server), config.server_dir.as_deref()).await;

@@ -52,7 +52,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     backend::{Backend, ROOM_EVERY},
-    config::{Config, HubAddr, keep_hubs},
+    config::{Config, HubAddr, Settings, keep_hubs},
     error::PeerError,
     hubs_key::HubsKey,
     identity::{Identity, IdentityError, PeerSecret},
@@ -114,7 +114,7 @@ pub struct Session {
 
 impl Session {
     /// Nothing is dialled yet.
-    pub fn new(mut config: Config, io: Io, shutdown: CancellationToken) -> Self {
+    pub fn new(Settings { mut config, monthly_bytes }: Settings, io: Io, shutdown: CancellationToken) -> Self {
         // A session before this one may have learnt by which key the hubs are known since the configuration was read.
         config.hubs_key = config.hubs_key.and_then(|key| HubsKey::known(&config.data_dir, Some(key.given)));
         let mut rng = StdRng::from_seed(io.seed);
@@ -122,7 +122,7 @@ impl Session {
         // Nought is that of a peer that does not say.
         let run_id = rng.random::<u64>().max(1);
         let plain = io.net.clone();
-        let teller = Arc::new(Teller::with_limit(&config.data_dir, &plain, config.limits.monthly_bytes));
+        let teller = Arc::new(Teller::with_limit(&config.data_dir, &plain, monthly_bytes));
         let io = secured(Io { net: teller.counting(io.net), ..io }, &config);
         Self { config, io, plain, hubs, said: Seldom::default(), teller, run_id, shutdown }
     }
