@@ -5,7 +5,13 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 
-use crate::{backend::Backend, config::{Config, Settings}, error::PeerError, io::Io, session::Session};
+use crate::{
+    backend::Backend,
+    config::{Config, Settings},
+    error::PeerError,
+    io::Io,
+    session::Session,
+};
 
 /// Runs a peer until `shutdown` is cancelled (`Ok`) or it cannot go on. The backend is flushed and closed either way. Boxed: as a public
 /// `async fn` it would have a whole peer compiled for this crate's unit tests, which start none.

@@ -121,7 +121,9 @@ impl Config {
         let path = flags.config.clone().unwrap_or_default();
         match Settings::read(flags.into(), machine)? {
             Settings { config, monthly_bytes: 0 } => Ok(config),
-            _ => Err(ConfigError::File { path, reason: "this program cannot apply `max-traffic`".to_owned() }),
+            _ => {
+                Err(ConfigError::File { path, reason: "this program cannot apply `max-traffic`".to_owned() })
+            }
         }
     }
 

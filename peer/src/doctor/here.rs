@@ -29,8 +29,7 @@ pub fn look(config: &Config, monthly_bytes: u64, io: &Io) -> (Vec<Finding>, Opti
     );
     found.extend(short_of.into_iter().map(Finding::Shortage));
     let (in_use, now_ms) = (is_in_use(dir), io.net.now_ms());
-    let traffic =
-        Contribution::load(dir).traffic_at(now_ms, matches!(in_use, Ok(true)), monthly_bytes);
+    let traffic = Contribution::load(dir).traffic_at(now_ms, matches!(in_use, Ok(true)), monthly_bytes);
     found.extend(
         traffic.warning(now_ms).map(|warning| Finding::Traffic { warning, is_spent: traffic.is_spent() }),
     );

@@ -114,7 +114,11 @@ pub struct Session {
 
 impl Session {
     /// Nothing is dialled yet.
-    pub fn new(Settings { mut config, monthly_bytes }: Settings, io: Io, shutdown: CancellationToken) -> Self {
+    pub fn new(
+        Settings { mut config, monthly_bytes }: Settings,
+        io: Io,
+        shutdown: CancellationToken,
+    ) -> Self {
         // A session before this one may have learnt by which key the hubs are known since the configuration was read.
         config.hubs_key = config.hubs_key.and_then(|key| HubsKey::known(&config.data_dir, Some(key.given)));
         let mut rng = StdRng::from_seed(io.seed);

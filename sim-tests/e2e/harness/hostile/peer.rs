@@ -233,6 +233,7 @@ impl<'a> Hostile<'a> {
             | FromHub::Scrub(_)
             | FromHub::FilesDeleted(_)
             | FromHub::ContentKept(_)
+            | FromHub::Review(_)
             | FromHub::ContentKeptPage(_) => {}
         }
         Ok(())
