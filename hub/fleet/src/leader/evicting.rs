@@ -116,10 +116,8 @@ impl Evicting {
     fn targets<'a>(&self, cx: &LeaderContext, state: &'a HubState) -> Targets<'a> {
         let patience = cx.config.policy.patience(state);
         let is_firm = |peer: &&Peer| {
-            let is_lost =
-                peer.attendance.away_ms(patience.now).is_some_and(|ms| ms >= patience.grace_ms(peer));
             let is_proven = patience.is_proven(peer) && !patience.is_doubted(peer);
-            is_proven && peer.stays() && !is_lost && !self.failed_at.contains_key(&peer.id)
+            is_proven && peer.stays() && !patience.is_lost(peer) && !self.failed_at.contains_key(&peer.id)
         };
         let firm = |peer: &Peer| {
             let Some(at) = cx.mesh.presence.find(peer.id) else { return Firm::Away };

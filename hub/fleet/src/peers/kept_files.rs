@@ -63,7 +63,7 @@ pub(super) async fn tell(cx: PeersContext, connection: Arc<PeerConnection>) {
 /// Changes when the list does, or what the peer has on its disk.
 async fn summary(cx: &PeersContext, connection: &PeerConnection) -> u64 {
     let mut hasher = DefaultHasher::new();
-    kept_by(cx, connection.peer).await.iter().for_each(|file| file.0.hash(&mut hasher));
+    kept_in(&cx.log, connection.peer).await.iter().for_each(|file| file.0.hash(&mut hasher));
     connection.status().map(|status| status.disk_bytes).hash(&mut hasher);
     hasher.finish()
 }
@@ -74,7 +74,7 @@ pub(super) async fn tell_once(cx: &PeersContext, connection: &PeerConnection, in
     if cx.log.fresh(begun + PROPOSE_WITHIN).await.is_err() {
         return false;
     }
-    let kept = kept_by(cx, connection.peer).await;
+    let kept = kept_in(&cx.log, connection.peer).await;
     for (at, message) in messages(&kept, in_pages).enumerate() {
         if at > 0 {
             sleep(PAGE_PAUSE).await;
@@ -87,11 +87,6 @@ pub(super) async fn tell_once(cx: &PeersContext, connection: &PeerConnection, in
 }
 
 /// Ascending. There may be millions, so they are collected without the state's lock, and with pauses.
-pub(super) async fn kept_by(cx: &PeersContext, peer: PeerId) -> Vec<ContentHash> {
-    kept_in(&cx.log, peer).await
-}
-
-/// The same for whoever has only the log.
 pub(crate) async fn kept_in(log: &AgreedLog, peer: PeerId) -> Vec<ContentHash> {
     let (published, images) = log.read(|state| (state.manifest().clone(), state.uploads().clone()));
     let mut kept = BTreeSet::new();

@@ -74,7 +74,7 @@ fn is_up_to_date(state: &HubState, peer: PeerId) -> bool {
 async fn send(cx: &PeersContext, connection: &PeerConnection, order: v1::ScrubOrder) -> Option<()> {
     kept_files::tell_once(cx, connection, true).await.then_some(())?;
     let (sites, kept) =
-        (cx.log.read(|state| state.sites().clone()), kept_files::kept_by(cx, connection.peer).await);
+        (cx.log.read(|state| state.sites().clone()), kept_files::kept_in(&cx.log, connection.peer).await);
     let now_ms = cx.log.now().0;
     let deleted = sites.of_kind(Scope::GROUP, EntryKind::DeletedFile).filter_map(|entry| {
         let Value::DeletedFile(file) = &entry.value else { return None };

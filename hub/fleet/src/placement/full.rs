@@ -28,8 +28,7 @@ pub fn is_out_of_room(state: &HubState, forum: &Forum, presence: &Presence, poli
 
     let patience = policy.patience(state);
     let counts = |peer: &&Peer| {
-        let is_lost = peer.attendance.away_ms(patience.now).is_some_and(|ms| ms >= patience.grace_ms(peer));
-        !full.contains(&peer.id) && peer.stays() && !is_lost && patience.is_proven(peer)
+        !full.contains(&peer.id) && peer.stays() && !patience.is_lost(peer) && patience.is_proven(peer)
     };
     let holders = forum.serving().chain(forum.joining().map(|joining| joining.peer));
     must_stay || !are_enough(holders.filter_map(|peer| state.peer(peer)).filter(counts))

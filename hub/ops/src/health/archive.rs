@@ -51,12 +51,13 @@ impl Facts {
                 date(at_ms)
             );
         }
+        let lacking =
+            if self.is_on { "no peer has the archive yet, and there is" } else { "there is no archive and" };
         let cost = match self.backup_at_ms {
             0 if self.has_volunteers => {
-                "all accounts, sites, confined forums and images: there is no archive and no backup"
-                    .to_owned()
+                format!("all accounts, sites, confined forums and images: {lacking} no backup")
             }
-            0 => "everything: there is no archive and no backup".to_owned(),
+            0 => format!("everything: {lacking} no backup"),
             at_ms => format!(
                 "all since the backup of {}, and that too unless it is on another machine",
                 date(at_ms)

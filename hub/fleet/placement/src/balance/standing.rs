@@ -45,6 +45,11 @@ impl Patience {
         })
     }
 
+    /// Whether a peer has been away for longer than it is waited for.
+    pub fn is_lost(&self, peer: &Peer) -> bool {
+        peer.attendance.away_ms(self.now).is_some_and(|ms| ms >= self.grace_ms(peer))
+    }
+
     /// Whether a peer's copies count: it has been there for long enough, and for most of the time, and is no stranger.
     pub fn is_proven(&self, peer: &Peer) -> bool {
         breakage::is_on(Breakage::NewcomerCounts)
