@@ -59,6 +59,9 @@ pub struct Edge {
     join_checks: Buckets<IpAddr>,
 }
 
+/// Addresses whose checks of invitations are counted.
+const JOIN_ADDRESSES_MAX: usize = 65_536;
+
 /// An answer, and what is noted about it.
 struct Answered {
     answer: Answer,
@@ -93,7 +96,7 @@ impl Edge {
             slots: Slots::new(config.requests_max),
             watching,
             answers: measure::Answers::default(),
-            join_checks: join::new_checks(),
+            join_checks: Buckets::new(JOIN_ADDRESSES_MAX),
             config,
             gateway,
             mounts,
@@ -214,13 +217,12 @@ impl Edge {
             Route::Front => pages::front(&self.config, &head.base_url, &self.gateway.hub_http_addrs()),
             Route::Site => return self.site(parts, &head, body).await,
             Route::Join => return self.join(parts, &head, body).await,
-            Route::SitesPage => {
+            Route::EmbedPage if parts.uri.query() == Some("forum") || !self.gateway.has_sites() => {
+                pages::embed(&head.base_url, &self.gateway.hub_http_addrs())
+            }
+            Route::SitesPage | Route::EmbedPage => {
                 pages::sites(&head.base_url, &self.gateway.hub_http_addrs(), mail_links::language(parts))
             }
-            Route::EmbedPage if parts.uri.query() != Some("forum") && self.gateway.has_sites() => {
-                pages::sites(&head.base_url, &self.gateway.hub_http_addrs(), mail_links::language(parts))
-            }
-            Route::EmbedPage => pages::embed(&head.base_url, &self.gateway.hub_http_addrs()),
             Route::PrivacyPage => pages::privacy(),
             Route::Hubs => pages::hubs(&head.base_url, &self.gateway.hub_http_addrs()),
             Route::AssistNames if self.mounts.assist.is_some() => self.names(parts, &head).await,

@@ -202,6 +202,11 @@ impl AnchorConfig {
     }
 }
 
+fn origin(options: &Options, own_http: &str) -> Result<Option<String>, ConfigError> {
+    let domain = options.domain.as_ref().map(|_| presets::origin(own_http));
+    Ok(mail::public_url_without_mail(options)?.or(domain))
+}
+
 fn window_bytes(mib: Option<u64>, memory: MemoryBudget) -> usize {
     mib.map_or(memory.windows(), |mib| usize::try_from(mib.saturating_mul(MIB)).unwrap_or(usize::MAX))
 }
@@ -303,14 +308,13 @@ impl TryFrom<Options> for HubConfig {
         let insecure = options.insecure_plaintext.unwrap_or(false);
         let (hub_id, Listen { http, grpc, hubs, operators }, cluster) = read_group(&options, insecure)?;
         let memory = MemoryBudget::read(options.memory_mib)?;
-        let domain = options.domain.as_ref().map(|_| presets::origin(&cluster[&hub_id.get()].http));
         let config = Self {
             hub_id,
             memory,
             anchor: AnchorConfig::read(&options)?,
             shared_options: options.shared().to_toml().or_else(|error| invalid(error.to_string()))?.into(),
             is_self_contained: false,
-            origin: mail::public_url_without_mail(&options)?.or(domain),
+            origin: origin(&options, &cluster[&hub_id.get()].http)?,
             scripts: ScriptsConfig::read(&options)?,
             limits: limits::read(&options)?,
             projection: projection::read(&options, insecure)?,

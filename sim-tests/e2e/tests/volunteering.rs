@@ -37,7 +37,8 @@ async fn operator_reads(hub: &Installation, text: &str) {
 async fn bare_hub() -> Result<Installation> {
     let mut hub = Installation::hub()?;
     hub.start("--standalone --anchor false --replicas 2")?;
-    hub.ready().await;
+    // It gets ready only with its first peer.
+    eventually("invitations", PATIENCE, || hub.done("invite list")).await;
     Ok(hub)
 }
 

@@ -401,7 +401,7 @@ mod tests {
         let short = Seen { is_short_of_disk: true, ..seen.clone() };
         assert!(text(&short, &Stage::Member { trouble: None }, Asked::default()).contains("nearly full"));
         assert!(text(&seen, &Stage::Copied, Asked::default()).contains("so this one waits"));
-        assert!(text(&seen, &Stage::Forgotten, Asked::default()).contains("for a new join code"));
+        assert!(text(&seen, &Stage::Forgotten, Asked::default()).contains("ask for a new"));
         let alone = Seen { hubs: Vec::new(), ..seen };
         assert!(
             text(&alone, &Stage::Member { trouble: None }, Asked::default()).contains("looking for a hub")

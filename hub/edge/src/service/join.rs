@@ -2,12 +2,12 @@
 //!
 //! Browsers never send what follows the `#`, so the page posts it. Thus no log of a proxy has the code.
 
-use std::{net::IpAddr, time::Duration};
+use std::time::Duration;
 
 use http::{Method, StatusCode, request::Parts};
 use hyper::body::Incoming;
 use loop_net::{
-    buckets::{Buckets, Pace, seconds},
+    buckets::{Pace, seconds},
     callers::counted,
     join_code::{JoinCode, Mistyped},
 };
@@ -26,13 +26,6 @@ use crate::{
 
 /// Checks from one address: enough for a room of people who open their links together. Each costs a round of the hubs.
 const CHECKS: Pace = Pace { burst: 30, every: Duration::from_secs(2) };
-/// Addresses for which that is counted.
-const ADDRESSES_MAX: usize = 65_536;
-
-/// Counts the checks of each address.
-pub(super) fn new_checks() -> Buckets<IpAddr> {
-    Buckets::new(ADDRESSES_MAX)
-}
 
 impl Edge {
     pub(super) async fn join(&self, parts: &Parts, head: &Head<'_>, body: Incoming) -> Answered {
