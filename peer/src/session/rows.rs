@@ -313,6 +313,11 @@ impl Reads {
         self.parked.len() + self.jobs.len()
     }
 
+    /// Forgets the reads that are answered, which [`Self::count`] includes until then.
+    pub fn reap(&mut self) {
+        while self.jobs.try_join_next().is_some() {}
+    }
+
     /// What waits or runs, and the most that may.
     pub fn held(&self) -> [(&'static str, (usize, usize)); 2] {
         let kilobytes = READ_KILOBYTES_MAX - self.room.available_permits();
@@ -326,7 +331,7 @@ impl Reads {
 
     /// Takes a read of `bytes` on the wire. Gives back a reply if it cannot be answered here.
     pub fn accept(&mut self, read: Read, bytes: usize, replica: &Replica) -> Option<v1::RowsReply> {
-        while self.jobs.try_join_next().is_some() {}
+        self.reap();
         let kilobytes = u32::try_from(bytes / 1024 + 1).unwrap_or(u32::MAX);
         let room = Arc::clone(&self.room).try_acquire_many_owned(kilobytes);
         let Ok(room) =

@@ -277,6 +277,8 @@ impl<'a> Worker<'a> {
                 Due::Heartbeat => {
                     self.disk_bytes = self.peer.transfer.space.used();
                     self.disk_limit = self.peer.transfer.space.limit(self.disk_bytes);
+                    // Else the hub would take this peer for busy, and never let it be idle.
+                    self.reads.reap();
                     self.note_totals();
                     self.peer.teller.keeps(self.disk_bytes);
                     self.free_bytes = self.peer.transfer.space.look();

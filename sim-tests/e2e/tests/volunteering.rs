@@ -1,6 +1,6 @@
 //! What a volunteer sees and controls: `loop-peer status`, `leave`, and the monthly limit of traffic.
 
-use std::fs;
+use std::{fs, time::Duration};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use loop_sim_tests::{
@@ -65,6 +65,19 @@ async fn a_volunteer_sees_their_part_and_leaves_once_others_have_everything() ->
         (&alone["safe_to_switch_off"], &alone["files"], &alone["leaving"]),
         (&json!(false), &json!(2), &Value::Null)
     );
+
+    // A busy peer exchanges 500 bytes a second, and the second status takes 200.
+    eventually("quiet after its work", PATIENCE, || async {
+        let traffic = async || {
+            ann.run("status --json").await?.json()?["traffic_month_bytes"].as_u64().context("no traffic")
+        };
+        let before = traffic().await?;
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        let bytes = traffic().await? - before;
+        ensure!(bytes < 1000, "{bytes} bytes in five seconds");
+        Ok(())
+    })
+    .await;
 
     let stuck = ann.run("leave --no-wait").await?;
     let reason = "no other peer can take over 1 forum, 2 files and the encrypted archive";
