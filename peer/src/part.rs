@@ -30,7 +30,12 @@ impl Part {
         let given = Contribution::load(dir);
         let entries = fs::read_dir(dir.join("content")).into_iter().flatten().flatten();
         let files = entries.filter(|entry| entry.path().extension().is_none()).count() as u64;
-        let leaving = given.review().as_ref().and_then(review::leaving);
+        let leaving =
+            given.review().and_then(|review| review::leaving(dir, &review)).map(|last| match is_safe {
+                Some(_) => last,
+                // The operator may have cancelled it since.
+                None => (Stage::Unknown, "only the hubs can say how far the handover is".to_owned()),
+            });
         let traffic = given.traffic_at(now_ms, runs, monthly_bytes);
         Self { given, files, traffic, runs, is_safe, switch_off, leaving }
     }

@@ -94,15 +94,22 @@ pub enum Stage {
     UnderWay,
     Stuck,
     Done,
+    Unknown,
 }
 
-/// How far the handover is, and the same in words; `None`: the peer stays.
-pub fn leaving(review: &v1::Review) -> Option<(Stage, String)> {
+/// How far the handover of the data folder `dir` is, and the same in words; `None`: the peer stays.
+pub fn leaving(dir: &Path, review: &v1::Review) -> Option<(Stage, String)> {
     let (handover, nothing) = (review.handover?, v1::Dependents::default());
     let (left, stuck) = (handover.left.unwrap_or_default(), handover.stuck.unwrap_or_default());
     // What is handed over may still depend on this peer, if its new holders have gone since.
     let left = if left == nothing { review.sole? } else { left };
-    Some(if left == nothing {
+    Some(if left == nothing && dir.join("forgotten").exists() {
+        let remedy = "the hubs' operator has to fetch it, or to run `hubctl archive discard`";
+        (
+            Stage::Stuck,
+            format!("the folder `forgotten` may have the last copy of what the hubs have lost: {remedy}"),
+        )
+    } else if left == nothing {
         (Stage::Done, "everything is handed over".to_owned())
     } else if stuck != nothing {
         let remedy = "the hubs' operator has to add or start a peer";
@@ -160,7 +167,7 @@ pub fn leave(dir: &Path, waits: bool, out: &mut impl Write) -> anyhow::Result<St
         };
         request = Request::Review;
 
-        let Some((stage, text)) = leaving(&review) else {
+        let Some((stage, text)) = leaving(dir, &review) else {
             bail!("the hubs' operator has cancelled the handover, so this peer stays");
         };
         match stage {
@@ -181,7 +188,7 @@ pub fn leave(dir: &Path, waits: bool, out: &mut impl Write) -> anyhow::Result<St
                 ));
             }
             Stage::UnderWay => hopeful_at = Instant::now(),
-            Stage::Stuck => {}
+            Stage::Stuck | Stage::Unknown => {}
         }
         if told.is_empty() {
             writeln!(out, "Leaving. Keep this peer running. The handover goes on if you end this command.")?;
@@ -240,7 +247,7 @@ mod tests {
 
     #[test]
     fn a_handover_is_done_when_nothing_is_left_and_nothing_depends_on_the_peer() {
-        let none = of(0, 0, false);
+        let (none, dir) = (of(0, 0, false), tempfile::tempdir().unwrap());
         for (sole, left, stuck, by_hand, stage) in [
             (none, none, none, true, Stage::Done),
             (of(0, 1, false), none, none, false, Stage::UnderWay),
@@ -250,7 +257,11 @@ mod tests {
         ] {
             let handover = v1::Handover { left: Some(left), stuck: Some(stuck), copied_forums: 0, by_hand };
             let review = v1::Review { asked_at_ms: 1, sole: Some(sole), handover: Some(handover) };
-            assert_eq!(leaving(&review).unwrap().0, stage, "{review:?}");
+            assert_eq!(leaving(dir.path(), &review).unwrap().0, stage, "{review:?}");
         }
+
+        std::fs::create_dir(dir.path().join("forgotten")).unwrap();
+        let done = v1::Review { asked_at_ms: 1, sole: Some(none), handover: Some(v1::Handover::default()) };
+        assert_eq!(leaving(dir.path(), &done).unwrap().0, Stage::Stuck);
     }
 }

@@ -91,7 +91,8 @@ async fn a_volunteer_sees_their_part_and_leaves_once_others_have_everything() ->
     assert!(before["safe_to_switch_off"] == true && before["served_bytes"].as_u64() > Some(0), "{before:#}");
 
     ann.kill().await?;
-    assert_eq!(ann.run("status --json").await?.json()?["safe_to_switch_off"], Value::Null);
+    let stopped = ann.run("status --json").await?.json()?;
+    assert_eq!((&stopped["safe_to_switch_off"], &stopped["leaving"]), (&Value::Null, &json!("unknown")));
     fetch(&hub.url, &image).await?;
     hub.done("archive wait").await?;
     hub.done("verify f178").await?;
@@ -111,6 +112,8 @@ async fn the_last_archive_keeps_an_archive_only_peer_until_another_has_it() -> R
     status_when(&first, "needed", |status| status["safe_to_switch_off"] == false).await;
     let stuck = first.run("leave --no-wait").await?;
     assert!(stuck.code == Some(1) && stuck.err.contains("take over the encrypted archive"), "{stuck:?}");
+    Person::new(&hub.url, "Pat", 1)?.write("garden", "this reaches the archive all the same").await?;
+    hub.done("archive wait").await?;
 
     let second = hub.add_peer("--archive-only", "", None).await?;
     status_when(&first, "handed over", |status| status["leaving"] == "done" && status["archive_bytes"] == 0)

@@ -17,7 +17,7 @@ const WRAPPED_LINES_MAX: usize = 8;
 pub const BYTES_MAX: usize = 64 * 1024;
 
 /// Settings of the peer that can be left beside the join string, by their names in its own configuration file.
-pub const KEYS: [&str; 11] = [
+pub const KEYS: [&str; 10] = [
     "name",
     "owner",
     "network",
@@ -25,18 +25,22 @@ pub const KEYS: [&str; 11] = [
     "min-free",
     "max-memory",
     "max-bandwidth",
-    "max-traffic",
     "quiet-hours",
     "max-forums",
     "max-forum-size",
 ];
+
+/// All such settings. The length of [`KEYS`] is a part of its released type.
+pub(crate) fn keys() -> impl Iterator<Item = &'static str> {
+    KEYS.into_iter().chain(["max-traffic"])
+}
 
 /// A join string and what else was said.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Seed {
     /// Where to join.
     pub join: Join,
-    /// Key of [`KEYS`] and value, in order.
+    /// Key and value, in order.
     pub settings: Vec<(&'static str, String)>,
 }
 
@@ -56,7 +60,7 @@ pub enum NotASeed {
     #[error("it is not a text of a few lines")]
     NoText,
     /// A key that says nothing here.
-    #[error("line {line}: `{key}` is no setting; there are join, {}", KEYS.join(", "))]
+    #[error("line {line}: `{key}` is no setting; there are join, {}", keys().collect::<Vec<_>>().join(", "))]
     UnknownKey {
         /// Which line, from 1.
         line: usize,
@@ -112,7 +116,7 @@ pub fn parse(bytes: &[u8]) -> Result<Option<Seed>, NotASeed> {
             }
             continue;
         }
-        let Some(known) = KEYS.into_iter().find(|known| *known == key) else {
+        let Some(known) = keys().find(|known| *known == key) else {
             return Err(NotASeed::UnknownKey { line: at, key: key.chars().take(40).collect() });
         };
         if settings.iter().any(|(said, _)| *said == known) {
@@ -151,7 +155,7 @@ fn is_ours(line: &str, is_in_own_block: &mut bool) -> bool {
     }
     *is_in_own_block = line.trim_end() == OWN_BLOCK;
     key_and_value(line)
-        .is_some_and(|(key, value)| !value.is_empty() && (key == "join" || KEYS.contains(&key.as_str())))
+        .is_some_and(|(key, value)| !value.is_empty() && (key == "join" || keys().any(|known| known == key)))
 }
 
 /// `name = attic`, `name: attic`; `hub:9080/t` is neither, for want of a blank after the colon.

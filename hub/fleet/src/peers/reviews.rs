@@ -96,7 +96,11 @@ fn handover(cx: &PeersContext, peer: PeerId) -> impl FnOnce() -> v1::Handover + 
                     && !file.holders.contains(other)
                     && (!is_confined || state.is_trusted(*other))
             };
-            file.holders.contains(&peer) && rooms.iter().any(takes)
+            let counts =
+                |holder: &&PeerId| state.peer(**holder).is_some_and(|one| one.stays() && one.is_present());
+            let is_left =
+                file.holders.contains(&peer) && file.holders.iter().filter(counts).count() < COPIES_MIN;
+            is_left && rooms.iter().any(takes)
         };
         let any_can_move = published.held_by(peer).any(|file| can_move(file, false))
             || images.of_holder(peer).any(|image| {

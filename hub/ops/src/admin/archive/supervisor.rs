@@ -16,7 +16,7 @@ use loop_proto::{
 };
 use loop_raft_store::{
     log_store::Sink,
-    machine::{HubState, Peer},
+    machine::{HubState, Peer, PeerState},
 };
 use tokio::{
     sync::watch,
@@ -157,7 +157,7 @@ pub(super) fn chosen(cx: &AdminContext) -> BTreeSet<PeerId> {
         Some(copy) if copy.condition() == ArchiveCondition::Spare => Standing::HasOlderCopy,
         Some(_) => Standing::Written,
     };
-    holders::choose(cx.log.read(|state| {
+    let mut chosen = holders::choose(cx.log.read(|state| {
         let capable =
             connected.iter().filter(|(_, at)| state.has_archive() && at.can(v1::Capability::Archive));
         let peers = capable
@@ -170,7 +170,23 @@ pub(super) fn chosen(cx: &AdminContext) -> BTreeSet<PeerId> {
             standing: standing(peer.id),
         };
         peers.map(candidate).collect()
-    }))
+    }));
+
+    // A peer that is being drained may have the only archive, which must not grow old while it waits for a successor.
+    let with_copy = || copies.iter().filter_map(|copy| Some((PeerId::new(copy.peer_id)?, copy)));
+    if !with_copy()
+        .any(|(peer, copy)| chosen.contains(&peer) && copy.condition() == ArchiveCondition::Current)
+    {
+        let is_draining = |peer: PeerId| {
+            let drains = |known: &Peer| known.state == PeerState::Draining;
+            cx.log.read(|state| state.has_archive() && state.peer(peer).is_some_and(drains))
+                && connected.iter().any(|(other, _)| *other == peer)
+        };
+        chosen.extend(
+            with_copy().filter(|(peer, copy)| copy.at_ms > 0 && is_draining(*peer)).map(|(peer, _)| peer),
+        );
+    }
+    chosen
 }
 
 /// What is known of a peer that has been sent nothing.
