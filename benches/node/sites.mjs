@@ -168,7 +168,11 @@ async function measureDesks(hub, act) {
   }
   const history = async (/** @type {string} */ id) => (await (await fetch(`${hub}/api/v1/messages?forum=${id}/chat`, { headers: { 'loop-session': `${id}0` } })).json()).messages;
   const inbox = async (/** @type {string} */ id) => (await act(id, { list_conversations: {} })).conversations;
-  for (const ask of [inbox, history]) {
+  const search = async (/** @type {string} */ id) => (await act(id, { search_conversations: { q: 'KX1042' } })).conversations;
+  for (const id of desks) {
+    await post(`${hub}/api/v1/messages`, JSON.stringify({ forum: `${id}/chat`, name: 'Ann', text: 'My order is KX1042' }), { headers: { 'content-type': 'application/json', 'loop-session': `${id}1` } });
+  }
+  for (const ask of [inbox, history, search]) {
     const waits = desks.map(() => /** @type {number[]} */ ([]));
     for (let round = 0; round < 2 * ROUNDS; round += 1) {
       const begun = performance.now();

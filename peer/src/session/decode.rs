@@ -84,6 +84,8 @@ pub enum Wanted {
         /// At most so many.
         limit: usize,
     },
+    /// Which of these forums, each with its newest record, have a message that somebody searches for.
+    Matching { forums: Vec<(ForumId, u64)>, sought: Sought },
     /// Who uses which name in a forum's older messages.
     Names {
         /// Which forum.
@@ -261,6 +263,7 @@ pub fn read(asked: v1::RowsRequest) -> Result<Read, Malformed> {
         Some(v1::rows_request::Kind::IndexCheck(check)) => {
             Wanted::IndexCheck(ForumId::new(check.forum_id).ok_or(Malformed("no forum is to be checked"))?)
         }
+        Some(v1::rows_request::Kind::Matching(asked)) => matching(&asked)?,
         Some(v1::rows_request::Kind::Archive(call)) => Wanted::Archive(call),
         Some(v1::rows_request::Kind::Sizes(asked)) => {
             Wanted::Sizes(asked.forum_ids.into_iter().filter_map(ForumId::new).collect())
@@ -296,6 +299,15 @@ fn forum_rows(asked: v1::ForumRows) -> Result<Wanted, Malformed> {
             None => Wanted::Unknown,
         },
     })
+}
+
+fn matching(asked: &v1::MatchingForums) -> Result<Wanted, Malformed> {
+    const FORUMS_MAX: usize = 4096;
+    let version = |forum: &v1::ForumVersion| Some((ForumId::new(forum.forum_id)?, forum.newest_record));
+    let forums = asked.forums.iter().map(version).collect::<Option<Vec<_>>>();
+    let forums =
+        forums.filter(|all| all.len() <= FORUMS_MAX).ok_or(Malformed("these forums cannot be searched"))?;
+    Ok(Sought::read(&asked.containing).map_or(Wanted::Unknown, |sought| Wanted::Matching { forums, sought }))
 }
 
 fn published(sha256: &[u8], size: u64, offset: u64, path: &str) -> Result<ContentHash, Malformed> {

@@ -16,6 +16,7 @@ const CAPABILITIES: &[Capability] = &[
     Capability::Archive,
     Capability::Eviction,
     Capability::Idle,
+    Capability::MatchingForums,
 ];
 
 /// `run_id` tells this process from others of the same peer.

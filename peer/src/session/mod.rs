@@ -19,6 +19,7 @@ mod greeting;
 mod hubs;
 mod leftovers;
 pub(crate) mod link;
+mod matching;
 mod mark;
 mod outbox;
 mod parts;

@@ -26,6 +26,7 @@ use super::{
     decode::{Read, Wanted},
     departures::Departures,
     finding::find,
+    matching::Filters,
     outbox::Outbox,
     space::Space,
 };
@@ -53,6 +54,7 @@ pub struct Reader {
     backend: Arc<dyn Backend>,
     departures: Arc<Departures>,
     content: Content,
+    pub(super) filters: Arc<Filters>,
     page_turns: Semaphore,
     file_turns: Semaphore,
     search_turns: Semaphore,
@@ -80,6 +82,7 @@ impl Reader {
             backend,
             departures,
             content,
+            filters: Arc::default(),
             page_turns,
             file_turns,
             search_turns,
@@ -123,7 +126,7 @@ impl Reader {
             Wanted::Forum { .. } | Wanted::ById { .. } | Wanted::User(_) => &self.page_turns,
             // A write waits for it, and it is short.
             Wanted::Names { which: Some(Names::Like(_)), .. } => &self.page_turns,
-            Wanted::Found { .. } | Wanted::Names { .. } => &self.search_turns,
+            Wanted::Found { .. } | Wanted::Matching { .. } | Wanted::Names { .. } => &self.search_turns,
             _ => &self.file_turns,
         };
         // Held until the answer has left: it is in memory for so long.
@@ -149,6 +152,15 @@ impl Reader {
                 let read = move |backend: &dyn Backend| {
                     let page = |before, limit| backend.search_candidates(forum, &sought, before, limit);
                     find(&sought, before, limit, page).map(page_reply)
+                };
+                self.look(read).await
+            }
+            Wanted::Matching { forums, sought } => {
+                let filters = Arc::clone(&self.filters);
+                let read = move |backend: &dyn Backend| {
+                    let rows = |forum, limit| backend.forum_rows(forum, None, limit);
+                    let matching_forums = filters.matching(&forums, &sought, rows)?;
+                    Ok(v1::RowsReply { matching_forums, ..Default::default() })
                 };
                 self.look(read).await
             }
@@ -381,6 +393,9 @@ impl Reads {
             | Wanted::ById { forum, .. }
             | Wanted::Found { forum, .. }
             | Wanted::Names { forum, .. } => replica.epoch_of(forum).is_some(),
+            Wanted::Matching { ref forums, .. } => {
+                forums.iter().all(|(forum, _)| replica.epoch_of(*forum).is_some())
+            }
             _ => true,
         };
         if !has_rows {

@@ -17,6 +17,7 @@ pub fn tell(peer: &Peer, outbox: &Outbox, reads: &Reads) {
         ("audits", audits),
         ("audits_reported", reported),
         ("copies_kept", peer.giving.held()),
+        ("forum_filters", peer.reader.filters.held()),
         ("forums_warming", peer.driver.warming().held()),
     ];
     let all = peer.driver.replica().held().into_iter();

@@ -19,6 +19,7 @@ mod capacity;
 mod clock;
 mod closing;
 mod confinement;
+mod conversation_search;
 mod conversations;
 mod damage;
 mod desks;

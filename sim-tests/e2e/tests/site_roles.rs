@@ -93,6 +93,7 @@ async fn each_action_takes_its_role_in_this_very_site() -> Result<()> {
                 "set_slow_mode",
                 "list_moderation",
                 "list_conversations",
+                "search_conversations",
                 "show_conversation",
                 "resolve_conversation",
                 "set_topics",

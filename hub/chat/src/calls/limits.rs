@@ -117,6 +117,7 @@ impl Limits {
                 | Action::ExportData(_)
                 | Action::ExportSite(_)
                 | Action::ListConversations(_)
+                | Action::SearchConversations(_)
                 | Action::ListModeration(_)
                 | Action::ShowConversation(_)
                 | Action::PreviewRetention(_)

@@ -30,6 +30,7 @@ pub use readers::Readers;
 pub use refused::not_agreed;
 pub(crate) use refused::not_changed;
 pub use search::search_turns;
+pub(crate) use search::trusted_for_search;
 pub(crate) use write::Committed;
 pub use write::WAITING_MAX;
 

@@ -54,7 +54,7 @@ pub fn search_turns() -> Turns {
 }
 
 /// The trusted peers of a forum that is too long to be looked through, or of which the hubs do not know all messages.
-fn trusted_for_search(state: &HubState, forum: ForumId) -> Vec<PeerId> {
+pub(crate) fn trusted_for_search(state: &HubState, forum: ForumId) -> Vec<PeerId> {
     let is_short = state
         .known_messages(forum)
         .is_some_and(|known| known.count() <= LOOKED_THROUGH_MIN && known.is_complete());

@@ -18,7 +18,7 @@ use crate::{access::Grant, describe::Describer, inbox_items::conversation_id};
 
 const NO_CONVERSATION: SiteError = SiteError::NotFound("the site has no such conversation");
 
-fn at(sites: &Sites, key: &Key) -> Option<v1::Conversation> {
+pub(super) fn at(sites: &Sites, key: &Key) -> Option<v1::Conversation> {
     let Value::Conversation(conversation) = &sites.get(key)?.value else { return None };
     Some((**conversation).clone())
 }
@@ -45,7 +45,7 @@ pub(super) async fn list(cx: &Context<'_>, asked: v1::ListConversations) -> Repl
     Ok(v1::SiteReply { conversations, more, counts: Some(counts), ..Default::default() })
 }
 
-async fn info(
+pub(super) async fn info(
     cx: &Context<'_>,
     key: Key,
     conversation: v1::Conversation,

@@ -12,6 +12,7 @@ mod notifications;
 mod ownership;
 mod personal_data;
 mod retention;
+mod search;
 mod service;
 mod settings;
 mod staff;

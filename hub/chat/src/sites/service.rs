@@ -18,7 +18,7 @@ use super::{
     bots, confinement,
     context::{Context, Reply},
     conversations, export, inbox, members, moderation, notifications, ownership, personal_data, retention,
-    staff, takedown, visitors, webhooks,
+    search, staff, takedown, visitors, webhooks,
 };
 use crate::{
     access::{own_forum, resumed_session},
@@ -216,6 +216,7 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::EntrustPeer(asked) => confinement::entrust(cx, asked).await,
         Action::ListModeration(page) => inbox::list(cx, page, false).await,
         Action::ListConversations(asked) => conversations::list(cx, asked).await,
+        Action::SearchConversations(asked) => search::search(cx, asked).await,
         Action::ShowConversation(asked) => conversations::show(cx, asked).await,
         Action::ResolveConversation(asked) => conversations::resolve(cx, asked).await,
         Action::SetTopics(topics) => notifications::set_topics(cx, topics).await,

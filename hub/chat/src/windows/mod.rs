@@ -15,6 +15,7 @@ mod in_turn;
 mod liars;
 mod list;
 mod loading;
+mod matching;
 #[cfg(test)]
 mod misses;
 mod need;

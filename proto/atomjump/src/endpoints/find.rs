@@ -8,7 +8,11 @@ use std::{collections::BTreeSet, fmt::Display};
 
 use loop_proto::{content::ContentHash, uploads::UploadName, v1};
 
-use super::{Answer, JSON, said, search};
+use super::{
+    Answer, JSON,
+    query::{self, Query},
+    said, search,
+};
 use crate::{
     call::Call,
     json, normalize,
@@ -27,11 +31,14 @@ const NAMED: usize = 2;
 /// Longest search, characters.
 const CHARS_MAX: usize = 100;
 
-/// What somebody looks for: all of these words, each anywhere in a message, also within another word.
+/// What somebody looks for: all of these words, each anywhere in a message, also within another word. Those in quotes
+/// must stand together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sought {
     typed: String,
     words: Vec<String>,
+    /// Only hubs compare these, so that peers of all versions can be asked for the words.
+    phrases: Vec<String>,
     /// Whether texts are compared by [`normalize::for_search`], and not only without case.
     is_normalized: bool,
 }
@@ -45,9 +52,9 @@ impl Sought {
     /// The same; unless `is_normalized`, it finds what release 6f0cca18 finds.
     pub fn read_as(typed: &str, is_normalized: bool) -> Option<Self> {
         let text = if is_normalized { normalize::for_search(typed) } else { folded(typed) };
-        let words: Vec<String> = text.split_whitespace().map(str::to_owned).collect();
+        let Query { words, phrases } = Query::parse(&text);
         let fits = text.chars().count() <= CHARS_MAX;
-        (!words.is_empty() && fits).then(|| Self { typed: typed.to_owned(), words, is_normalized })
+        (!words.is_empty() && fits).then(|| Self { typed: typed.to_owned(), words, phrases, is_normalized })
     }
 
     /// The same search for peers that do not normalise.
@@ -60,23 +67,29 @@ impl Sought {
         self.is_normalized
     }
 
-    /// The same as one text, which can be read again.
+    /// Its words as one text, which can be read again.
     pub fn text(&self) -> String {
         self.words.join(" ")
     }
 
-    /// Whether a message has all of it. Its author's name is a part of it. Machines of all versions must find the same by this.
+    /// Whether a message has all of its words. Its author's name is a part of it. Machines of all versions must find the same by this.
     pub fn is_in(&self, message: &v1::MessageStored) -> bool {
-        self.is_in_text(&message.text)
+        self.has_words(&self.fold(&message.text))
     }
 
     /// Whether a reader sees all of it there. Most addresses of pictures have the name of the site in them.
-    fn is_seen_in(&self, message: &v1::MessageStored) -> bool {
-        self.is_in(message) && self.is_in_text(&without_pictures(&message.text))
+    pub fn is_seen_in(&self, message: &v1::MessageStored) -> bool {
+        self.is_in(message) && {
+            let seen = self.fold(&without_pictures(&message.text));
+            self.has_words(&seen) && self.phrases.iter().all(|phrase| query::plain(&seen).contains(phrase))
+        }
     }
 
-    fn is_in_text(&self, text: &str) -> bool {
-        let text = if self.is_normalized { normalize::for_search(text) } else { folded(text) };
+    fn fold(&self, text: &str) -> String {
+        if self.is_normalized { normalize::for_search(text) } else { folded(text) }
+    }
+
+    fn has_words(&self, text: &str) -> bool {
         self.words.iter().all(|word| text.contains(word.as_str()))
     }
 }

@@ -11,6 +11,7 @@ pub mod index_page;
 pub mod logged_status;
 pub mod message_buttons;
 pub mod options;
+mod query;
 pub mod said;
 pub mod search;
 pub mod shout;

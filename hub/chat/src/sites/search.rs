@@ -1,0 +1,163 @@
+//! Searches a site's conversations. Peers rule out the forums without a match, and the hub reads the others, checked as always.
+
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    net::Ipv4Addr,
+    time::Duration,
+};
+
+use futures::{StreamExt, stream};
+use loop_atomjump::{Message, State, find::Sought};
+use loop_hub_gateway::{CallError, SiteError};
+use loop_proto::{
+    ids::{ForumId, ForumKey},
+    sites::Scope,
+    v1,
+};
+use loop_raft_store::machine::{
+    HubState,
+    sites::{Key, SiteRole, Value},
+};
+use tokio::time::Instant;
+
+use super::{
+    context::{Context, Reply},
+    conversations,
+    inbox::{TEXTS_AT_ONCE, TEXTS_WITHIN},
+};
+use crate::{
+    access::Grant,
+    calls::trusted_for_search,
+    windows::{CheckedRow, Source, Walk},
+};
+
+/// Conversations in a reply.
+const PAGE: usize = 20;
+/// Conversations of which peers are asked at once. The first time, a peer reads each of them.
+const BATCH: usize = 2500;
+/// Pages that are read of one forum.
+const PAGES_MAX: usize = 20;
+/// After this, what was found so far is shown.
+const SEARCH_WITHIN: Duration = Duration::from_secs(5);
+
+/// The messages of a forum that have what is sought, the newest first.
+struct Matches {
+    rows: Vec<v1::MessageStored>,
+    is_complete: bool,
+}
+
+/// A conversation and its newest match.
+struct Hit {
+    key: Key,
+    conversation: v1::Conversation,
+    row: v1::MessageStored,
+}
+
+struct Search<'a> {
+    cx: &'a Context<'a>,
+    sought: Sought,
+    is_desk: bool,
+    until: Instant,
+    /// Outside desks, many conversations share a forum.
+    read: BTreeMap<ForumId, Matches>,
+    hits: Vec<Hit>,
+    /// Conversations with a match may be missing.
+    is_incomplete: bool,
+}
+
+/// Open conversations come first, and among those the most recently active.
+pub(super) async fn search(cx: &Context<'_>, asked: v1::SearchConversations) -> Reply {
+    let (site, record) = cx.require_site(SiteRole::Moderator)?;
+    let sought = Sought::read(&asked.q).ok_or_else(|| {
+        SiteError::Invalid("q must say what to look for, in at most 100 characters".to_owned())
+    })?;
+    let until = cx.deadline.min(Instant::now() + SEARCH_WITHIN);
+    let (read, hits) = Default::default();
+    let mut search = Search { cx, sought, is_desk: record.desk, until, read, hits, is_incomplete: false };
+    let end = (asked.offset as usize).saturating_add(PAGE);
+    search.run(site, end).await?;
+
+    let (more, until) = (search.hits.len() > end, cx.deadline.min(Instant::now() + TEXTS_WITHIN));
+    let describe = async |Hit { key, conversation, row }| v1::ConversationInfo {
+        text: Message::from_row(&row).text.to_owned(),
+        found_message_id: row.id,
+        ..conversations::info(cx, key, conversation, until).await
+    };
+    let infos: Vec<_> = search.hits.into_iter().take(end).skip(asked.offset as usize).map(describe).collect();
+    let conversations = stream::iter(infos).buffered(TEXTS_AT_ONCE).collect().await;
+    Ok(v1::SiteReply { conversations, more, unsearched: search.is_incomplete, ..Default::default() })
+}
+
+impl Search<'_> {
+    /// Goes on until it has more than `wanted` hits.
+    async fn run(&mut self, site: Scope, wanted: usize) -> Result<(), CallError> {
+        let (cx, windows) = (self.cx, &self.cx.calls.windows);
+        let from = cx.call.visitor.as_ref().map_or(Ipv4Addr::UNSPECIFIED.into(), |visitor| visitor.from);
+        let _turn = cx.calls.searches.wait(from, self.until).await.ok_or(CallError::Timeout)?;
+        let keys: Vec<Key> = cx.read(|state| {
+            [false, true].into_iter().flat_map(|is_done| state.sites().conversations(site, is_done)).collect()
+        });
+
+        for batch in keys.chunks(BATCH) {
+            let (keys, grants): (Vec<Key>, Vec<Grant>) =
+                cx.read(|state| batch.iter().filter_map(|key| Some((*key, grant_of(state, key)?))).unzip());
+            let ruled_out = windows.rule_out(&grants, &self.sought, self.until).await;
+            self.is_incomplete |= ruled_out.is_doubtful;
+
+            for (key, grant) in keys.into_iter().zip(grants) {
+                if ruled_out.forums.contains(&grant.forum().get()) {
+                    continue;
+                }
+                if Instant::now() >= self.until {
+                    self.is_incomplete = true;
+                    return Ok(());
+                }
+                if let Entry::Vacant(unread) = self.read.entry(grant.forum()) {
+                    let walk = Walk::down(windows, grant, (u32::MAX.into(), 0)).for_client(from, self.until);
+                    unread.insert(matches_of(cx, walk, grant.forum(), &self.sought).await);
+                }
+                self.look_at(key, grant.forum());
+                if self.hits.len() > wanted {
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn look_at(&mut self, key: Key, forum: ForumId) {
+        let Some(conversation) = self.cx.read(|state| conversations::at(state.sites(), &key)) else { return };
+        let matches = &self.read[&forum];
+        match matches.rows.iter().find(|row| belongs_to(&conversation, row, self.is_desk)) {
+            Some(row) => self.hits.push(Hit { key, conversation, row: row.clone() }),
+            None => self.is_incomplete |= !matches.is_complete || conversation.is_truncated && !self.is_desk,
+        }
+    }
+}
+
+fn grant_of(state: &HubState, key: &Key) -> Option<Grant> {
+    let Value::Conversation(conversation) = &state.sites().get(key)?.value else { return None };
+    Grant::of_site(state, key.scope, ForumKey::from_bytes(&conversation.forum_key)?)
+}
+
+/// A conversation lists only its newest messages. At a desk the older ones are known all the same: they are its forum's public ones.
+fn belongs_to(conversation: &v1::Conversation, row: &v1::MessageStored, is_desk: bool) -> bool {
+    conversation.message_ids.contains(&row.id) || is_desk && !Message::from_row(row).is_private()
+}
+
+async fn matches_of<'a>(cx: &Context<'_>, mut walk: Walk<'a>, forum: ForumId, sought: &'a Sought) -> Matches {
+    let trusted = cx.calls.windows.indexed(cx.read(|state| trusted_for_search(state, forum)));
+    if !trusted.is_empty() {
+        walk.source = Source::Search(sought, Some(trusted));
+    }
+
+    let mut rows = Vec::new();
+    for _ in 0..PAGES_MAX {
+        let Ok(Some(page)) = walk.next().await else { break };
+        let page = page.into_iter().map(CheckedRow::into_inner);
+        rows.extend(
+            page.filter(|row| Message::from_row(row).state == State::Published && sought.is_seen_in(row)),
+        );
+    }
+    Matches { rows, is_complete: walk.is_over() && walk.is_verified() }
+}
