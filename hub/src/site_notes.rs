@@ -108,11 +108,13 @@ pub fn is_noted(key: &Key) -> bool {
     KINDS.contains(&key.kind) && (key.kind, key.scope) != (Kind::Restoration, Scope::GROUP)
 }
 
-/// An entry as it is written. The file follows an erasure only after a pause, so it has no names of visitors.
+/// An entry as it is written. The file follows an erasure only after a pause, so it has no names or ids of visitors.
 pub fn written(entry: &Entry) -> v1::SiteEntry {
     let mut wire = entry.to_wire();
-    if let Some(Value::Ban(ban)) = &mut wire.value {
-        ban.name.clear();
+    match &mut wire.value {
+        Some(Value::Ban(ban)) => ban.name.clear(),
+        Some(Value::Identity(identity)) => identity.sub.clear(),
+        _ => {}
     }
     wire
 }
@@ -123,7 +125,9 @@ impl SiteNotes {
         let entries: BTreeMap<_, _> = noted.map(|entry| (entry.key, entry.clone())).collect();
 
         let visitor = |entry: &Arc<Entry>| match &entry.value {
-            Value::Forum(forum) if state.sites().of_identity(forum.visitor).is_none() => Some(forum.visitor),
+            Value::Forum(forum) if state.sites().of_identity(forum.holder()).is_none() => {
+                Some(forum.holder())
+            }
             _ => None,
         };
         let visitors: BTreeSet<u32> = entries.values().filter_map(visitor).collect();

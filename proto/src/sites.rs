@@ -180,8 +180,8 @@ impl v1::SiteEntry {
             Some(Value::AddressChange(change)) => vec![&mut change.user_id],
             Some(Value::Purge(purge)) => purge.users.iter_mut().collect(),
             Some(Value::Erasure(erasure)) => vec![&mut erasure.user_id],
-            Some(Value::Forum(forum)) => vec![&mut forum.visitor],
-            Some(Value::FormerSite(forum)) => vec![&mut forum.visitor],
+            Some(Value::Forum(forum)) => vec![&mut forum.visitor, &mut forum.heir],
+            Some(Value::FormerSite(forum)) => vec![&mut forum.visitor, &mut forum.heir],
             Some(Value::Conversation(conversation)) => vec![&mut conversation.user_id],
             Some(Value::Contact(contact)) => vec![&mut contact.user_id],
             // No backup has these.
@@ -194,9 +194,21 @@ impl v1::SiteEntry {
     }
 }
 
+impl v1::SiteForum {
+    /// Whose it is now, at a desk; 0 before its first message.
+    pub const fn holder(&self) -> u32 {
+        if self.heir == 0 { self.visitor } else { self.heir }
+    }
+}
+
 impl v1::Conversation {
     /// The most messages that one lists. Older ones stay in its forum.
     pub const MESSAGES_MAX: usize = 1000;
+
+    /// Whether its newest message is the team's.
+    pub fn is_answered(&self) -> bool {
+        self.message_ids.last().copied().unwrap_or(0) != self.question_id
+    }
 
     /// With the messages of both. The one with the newer question says whether it is done; of equals, `other` does.
     #[must_use]

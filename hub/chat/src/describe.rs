@@ -1,8 +1,8 @@
-//! Rows as the API has them, with what only the hubs know: the roles of authors, and the hashes of images.
+//! Rows as the API has them, with what only the hubs know: who their authors are, and the hashes of images.
 
 use std::collections::BTreeSet;
 
-use loop_atomjump::{ForumWindow, Message, People};
+use loop_atomjump::{ForumWindow, Message, People, display_name};
 use loop_proto::{
     ids::ForumKey,
     sites::Scope,
@@ -30,7 +30,7 @@ impl<'a> Describer<'a> {
     pub fn message(&self, row: &v1::MessageStored) -> v1::ChatMessage {
         let mut message = Message::from_row(row).to_wire(self.people);
         if let Some(author) = &mut message.author {
-            author.role = self.role(author.id).map(str::to_owned);
+            self.identify(author);
         }
         let image = |name: UploadName| {
             let file = self.state.uploads().get(name, Variant::Small)?;
@@ -45,12 +45,72 @@ impl<'a> Describer<'a> {
         message
     }
 
+    /// Adds what the hubs know of an author. Staff who have given no name get their saved one, or else their site's.
+    pub fn identify(&self, author: &mut v1::MessageAuthor) {
+        author.role = self.role(author.id).map(str::to_owned);
+        let site = self.scope.and_then(|scope| Some((scope, self.state.sites().site(scope)?)));
+        let Some((scope, record)) = site else { return };
+        if author.role.is_none() {
+            author.signed_on = self.state.sites().sub(scope, author.id).map(|_| true);
+        } else if is_made_up(&author.name) {
+            let saved = self.state.accounts().of_user(author.id).map(|account| &account.name);
+            let of_site = record.settings.as_ref().map(|settings| &settings.name);
+            if let Some(name) = saved.filter(|name| !is_made_up(name)).or(of_site) {
+                author.name.clone_from(name);
+                author.mark = None;
+            }
+        }
+    }
+
     /// `None` for a visitor.
     pub fn role(&self, user: u32) -> Option<&'static str> {
         match self.state.user_role(self.scope.filter(|_| user != 0)?, user) {
             SiteRole::Visitor => self.bots.contains(&user).then_some("bot"),
             role => Some(role.name()),
         }
+    }
+}
+
+/// Such a name is shown with its user's number.
+fn is_made_up(name: &str) -> bool {
+    display_name(name, Some(0)) == "Anon 0"
+}
+
+/// What a site's team may know of a user.
+#[derive(Clone, Debug, Default, serde::Serialize)]
+pub(crate) struct Known {
+    pub signed_on: bool,
+    /// The site's id for them.
+    pub sub: String,
+    /// Their address, if they show it or the site has given it.
+    pub email: String,
+}
+
+impl Known {
+    pub fn of(state: &HubState, site: Scope, user: u32) -> Self {
+        let sites = state.sites();
+        // A bot has an identity too.
+        let sub = sites.sub(site, user).filter(|_| state.bots(site).all(|(bot, _)| bot != user));
+        let shown = sites.contact(site, user).filter(|contact| contact.is_shown && contact.is_confirmed);
+        Self {
+            signed_on: sub.is_some(),
+            sub: sub.unwrap_or_default().to_owned(),
+            email: shown.map(|contact| contact.email.clone()).unwrap_or_default(),
+        }
+    }
+}
+
+/// An address for a caller who may be the team's own page or server.
+pub(crate) fn masked(email: &str) -> String {
+    email.chars().take(1).chain("…@…".chars()).collect()
+}
+
+/// A contact's address as its user is told it. A site's server can sign on as an heir, and must not learn what the guest has hidden.
+pub(crate) fn told_address(contact: &v1::Contact) -> String {
+    if contact.source() == v1::ContactSource::Guest && !contact.is_shown {
+        masked(&contact.email)
+    } else {
+        contact.email.clone()
     }
 }
 

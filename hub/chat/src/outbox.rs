@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 use crate::{
     access::Grant,
-    describe::Describer,
+    describe::{Describer, Known},
     inbox_items::{conversation_id, item_id},
     screening::origins,
     windows::Windows,
@@ -41,6 +41,8 @@ pub(crate) struct Subject {
     pub conversation: Option<ConversationState>,
     /// On which it was written, if that is known.
     pub page: Option<String>,
+    /// Its author.
+    pub visitor: Known,
 }
 
 #[derive(Clone, Debug)]
@@ -113,7 +115,8 @@ fn in_state(state: &HubState, site: Scope, notification: &v1::Notification) -> O
     if state.tombstones().of_user(author) == Some(UserTombstone::Everything) {
         return None;
     }
-    let mut subject = Subject { topic: notification.topic(), message_id, ..Default::default() };
+    let visitor = Known::of(state, site, author);
+    let mut subject = Subject { topic: notification.topic(), message_id, visitor, ..Default::default() };
     if let Some(key) = item_of(site, notification) {
         let entry = sites.get(&key)?;
         subject.item = Some(item_id(entry));
@@ -130,14 +133,15 @@ fn in_state(state: &HubState, site: Scope, notification: &v1::Notification) -> O
     let conversation =
         sites.conversation(site, author, key).filter(|one| one.message_ids.contains(&message_id));
     subject.conversation = conversation.map(|one| ConversationState {
-        id: conversation_id(&Key::of_conversation(site, author, key)),
+        id: conversation_id(&Key::of_conversation(site, one.user_id, key)),
         is_done: one.is_done,
     });
     Some(subject)
 }
 
 fn of_held(held: &v1::HeldMessage, subject: Subject) -> Subject {
-    let author = Some(v1::MessageAuthor { id: held.user_id, name: held.name.clone(), ..Default::default() });
+    let (name, signed_on) = (held.name.clone(), subject.visitor.signed_on.then_some(true));
+    let author = Some(v1::MessageAuthor { id: held.user_id, name, signed_on, ..Default::default() });
     let (at, text, private) = (held.at_s, held.text.clone(), held.to_staff);
     Subject {
         forum: held.forum.clone(),
@@ -156,7 +160,7 @@ pub(crate) fn page_of(state: &HubState, site: Scope, user: u32, forum: ForumKey)
         .filter(|member| member.page_forum == forum.prefix())
         .map(|member| &member.page);
     let page = last.or_else(|| Some(&sites.conversation(site, user, forum)?.page))?;
-    origins::own_page(&sites.site(site)?.settings.as_ref()?.origins, page)
+    origins::kept_page(&sites.site(site)?.settings.as_ref()?.origins, page)
 }
 
 impl Subject {

@@ -6,7 +6,7 @@
 use std::net::IpAddr;
 
 use http::{HeaderValue, Method, StatusCode, header::ACCEPT_LANGUAGE, request::Parts};
-use loop_atomjump::Words;
+use loop_atomjump::{Words, escape::attr};
 use loop_proto::{
     php_params::{Limits, Params},
     v1::Endpoint,
@@ -50,7 +50,8 @@ pub fn followed(parts: &Parts, form: &[u8], from: IpAddr) -> Result<FollowedLink
 }
 
 /// The page. No text of ours has a character that a page would take for something else.
-pub fn page(parts: &Parts, outcome: LinkOutcome) -> Answer {
+/// `back` gives the address of a conversation to go on with, once all is done.
+pub fn page(parts: &Parts, outcome: LinkOutcome, back: impl FnOnce() -> Option<String>) -> Answer {
     let words = language(parts);
     let texts = |kind| names(kind).map(|name| words.say(name));
     let (status, title, text, form) = match outcome {
@@ -66,7 +67,9 @@ pub fn page(parts: &Parts, outcome: LinkOutcome) -> Answer {
         }
         LinkOutcome::Done(kind) => {
             let [title, _, _, done] = texts(kind);
-            (StatusCode::OK, title, done, String::new())
+            let link =
+                |url: String| format!("<p><a href=\"{}\">{}</a></p>", attr(&url), words.say("link-back"));
+            (StatusCode::OK, title, done, back().map(link).unwrap_or_default())
         }
     };
     let page = include_str!("../../web/mail-link.html")
@@ -144,7 +147,7 @@ mod tests {
     #[tokio::test]
     async fn its_page_speaks_the_readers_language_and_has_a_button_until_it_is_done() {
         let shown = async |outcome| {
-            let answer = page(&parts("GET", "/link.php?d=01"), outcome);
+            let answer = page(&parts("GET", "/link.php?d=01"), outcome, || None);
             let status = answer.status().as_u16();
             let body = answer.into_body().collect().await.unwrap().to_bytes();
             (status, String::from_utf8(body.to_vec()).unwrap())

@@ -552,10 +552,10 @@ impl Edge {
             Ok(link) => link,
             Err(refusal) => return simple(answer::refused(refusal), label, unread),
         };
-        let within = self.config.write_within;
+        let (within, token) = (self.config.write_within, link.token.clone());
         let followed = self.gateway.follow(link, within);
         let answer = match in_time(followed, within, CallError::Indeterminate).await {
-            Ok(outcome) => mail_links::page(parts, outcome),
+            Ok(outcome) => mail_links::page(parts, outcome, || self.gateway.link_back(&token)),
             Err(error) => answer::unserved(&error),
         };
         simple(answer, label, unread)

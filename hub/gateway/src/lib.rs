@@ -311,6 +311,11 @@ pub trait Gateway: Send + Sync + 'static {
         Box::pin(std::future::ready(Ok(LinkOutcome::Void)))
     }
 
+    /// The address of the conversation for which a link with this token has confirmed an e-mail address.
+    fn link_back(&self, _token: &str) -> Option<String> {
+        None
+    }
+
     /// What the call's list is, and from then on how it changes, until the hub cannot know any more. Nothing is told at first
     /// to a browser that has been told all `through` the newest record.
     fn watch(

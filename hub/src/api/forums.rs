@@ -250,7 +250,8 @@ impl Forums for HubGateway {
                         return self.accounts.change_address(visitor, asked, Instant::now() + within).await;
                     }
                     Some(Action::Resume(asked)) => {
-                        return self.accounts.resume(visitor, &asked.token, Instant::now() + within).await;
+                        let deadline = Instant::now() + within;
+                        return self.accounts.resume_in(&call.request, visitor, &asked.token, deadline).await;
                     }
                     Some(Action::LeaveAddress(_)) => self.accounts.spend_mail(visitor.from)?,
                     _ => {}

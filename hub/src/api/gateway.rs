@@ -128,6 +128,10 @@ impl Gateway for HubGateway {
         self.accounts.follow(link, Instant::now() + within)
     }
 
+    fn link_back(&self, token: &str) -> Option<String> {
+        self.accounts.link_back(token)
+    }
+
     fn watch(
         &self,
         mut call: ClientCall,

@@ -18,6 +18,7 @@ import { startActivity } from './view/activity.js';
 import { attachments } from './view/attachments.js';
 import { composer } from './view/composer.js';
 import { focusField, showTitle, startFrame } from './view/frame.js';
+import { startIdentity } from './view/identity.js';
 import { startModeration } from './view/moderation.js';
 import { startPanels } from './view/panels.js';
 import { drawPending } from './view/pending.js';
@@ -36,6 +37,7 @@ async function start() {
   await account.checkPerson();
   composer.start(brought?.draft);
   focusField();
+  await site.showPass();
   await site.signIn();
   site.signInError ||= brought?.signInError ?? '';
   if (site.signInError) {
@@ -54,6 +56,7 @@ async function start() {
   reportSeen();
   drawPending();
   startSupport();
+  startIdentity();
   startActions();
   startPointer();
   startModeration();

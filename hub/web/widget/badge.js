@@ -37,6 +37,18 @@ export function stored(name, value) {
 }
 
 /**
+ * Removes all that is stored under names with this beginning.
+ * @param {string} name
+ */
+export function forget(name) {
+  try {
+    Object.keys(localStorage).filter((key) => key.startsWith(`loop-widget${name}`)).forEach((key) => localStorage.removeItem(key));
+  } catch {
+    // There is no storage.
+  }
+}
+
+/**
  * Polls every few seconds at first, and every half minute on a page that has been open for long.
  * @param {string} forum
  * @param {(marker?: Marker) => Marker | undefined} markerOf Reads the visitor's marker in it, or stores one.

@@ -1,6 +1,6 @@
 // One chat on a page: its frame, which exists only while it is open, and its API.
 
-import { poll, stored } from './badge.js';
+import { forget, poll, stored } from './badge.js';
 import { createView, h, MARK } from './view.js';
 
 /** A frame that has not started by then is tried on another hub. */
@@ -35,6 +35,27 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   /** Negative once the frame has answered. */
   let timer = 0;
 
+  /** What leads back to a desk's conversation when the frame has lost its storage. @type {(next?: { way: string }) => string} */
+  const wayBack = (next) => stored(`~${forum.slice(0, 16)}`, next)?.way ?? '';
+
+  /**
+   * Whether the chat was open on the page before, in this tab, for this person or for the guest that they were.
+   * @param {boolean} [stays] Stores this.
+   */
+  function wasOpen(stays) {
+    const key = `loop-widget/${options.forum}`;
+    try {
+      if (stays) {
+        sessionStorage[key] = subject;
+      } else if (stays === false) {
+        sessionStorage.removeItem(key);
+      }
+      return ['', subject].includes(sessionStorage[key]);
+    } catch {
+      return false;
+    }
+  }
+
   /** @param {typeof unread} next */
   function show(next) {
     const isNew = next.count !== unread.count || next.isForYou !== unread.isForYou;
@@ -54,12 +75,16 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     home = [...document.querySelectorAll('script')].some(({ src }) => src === `${stored('')}/embed.js`) ? String(stored('')) : hubs[0];
     const all = [...new Set([home, ...hubs, ...marker?.hubs ?? []])];
     const server = all[attempt % all.length];
-    // What stands behind the `?` of somebody's page may be nobody else's business.
+    // What stands behind the `?` of somebody's page may be nobody else's business, unless its canonical link has it.
+    const canonical = /** @type {HTMLLinkElement | null} */ (document.querySelector('link[rel=canonical][href*="?"]'))?.href.split('#')[0];
     const query = new URLSearchParams({
       uniqueFeedbackId: forum, server, clientremoteurl: location.origin + location.pathname, widget: target ? 'inline' : 'popup',
       read: (markerOf() ?? marker)?.read ?? '', no_cookie: '1', mid: link.get('mid') ?? '', ...(isUnasked && { unasked: '1' }), ...view.parameters,
+      since: `${Math.floor(performance.timeOrigin)}`, ...(canonical?.startsWith(`${location.origin}/`) && { canonical }),
     });
-    const src = `${server}/search-secure.php?${query}${options.token ? `#token=${options.token}` : link.has('resume') ? `#resume=${link.get('resume')}` : ''}`;
+    const ofLink = ['resume', 'login'].map((name) => link.has(name) && `${name}=${encodeURIComponent(`${link.get(name)}`)}`);
+    const secrets = [options.token && `token=${options.token}`, ...ofLink, wayBack()].filter(Boolean).join('&');
+    const src = `${server}/search-secure.php?${query}${secrets && `#${secrets}`}`;
     const next = /** @type {HTMLIFrameElement} */ (h('iframe', { title: view.label, loading: target ? 'lazy' : 'eager', src, allow: 'fullscreen' }));
     unload();
     const retry = () => { timer = window.setTimeout(load, READY_WITHIN_MS * (attempt + 1), attempt + 1); };
@@ -106,7 +131,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
 
   function dismiss() {
     if (!target) {
-      rest();
+      api.close();
       opener.focus();
     }
   }
@@ -123,6 +148,13 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
       link = new URLSearchParams();
     } else if (data.close) {
       dismiss();
+    } else if (data.stays !== undefined) {
+      wasOpen(data.stays && !target && !isUnasked);
+      if (data.way !== undefined && data.way !== wayBack()) {
+        wayBack({ way: data.way });
+      }
+    } else if (data.left) {
+      forget(`@${data.left}/${forum.slice(0, 16)}`);
     } else if (data.message) {
       api.dispatchEvent(new CustomEvent('message', { detail: data.message }));
     } else if (data.unread) {
@@ -149,7 +181,12 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
         stored('', home);
       }
     },
-    close: () => frame && rest(),
+    close() {
+      if (frame) {
+        wasOpen(false);
+        rest();
+      }
+    },
     /** @param {string} name */
     setForum(name) {
       if (name && name !== forum) {
@@ -176,8 +213,10 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   opener.onclick = () => (frame ? api.close() : api.open());
   addEventListener('message', hear);
   view.showUnread(unread);
+  // On a phone, an open chat would cover the page that the visitor has asked for.
+  isUnasked = !(wasOpen() && matchMedia('(min-width:513px) and (min-height:481px)').matches);
   // A column of text, and the chat beside it.
-  if (target || isOpen || ('open' in options && matchMedia('(min-width:1184px)').matches)) {
+  if (target || isOpen || !isUnasked || ('open' in options && matchMedia('(min-width:1184px)').matches)) {
     load(0);
   } else {
     rest();

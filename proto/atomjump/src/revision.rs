@@ -90,6 +90,12 @@ impl<'a> Reviser<'a> {
         Some(Self { request: &call.request, viewer, may_write })
     }
 
+    /// The same person, who also sees this private message.
+    #[must_use]
+    pub const fn seeing(&self, row: &v1::MessageStored) -> Self {
+        Self { viewer: Viewer { group: row.whisper_to_id, ..self.viewer }, ..*self }
+    }
+
     /// The row after the revision; `None` if it is so already.
     pub fn revise(
         &self,

@@ -71,15 +71,17 @@ impl HubState {
                 at_s,
                 ..Default::default()
             };
-            let (user_id, question_id) = match turn(row, at_desk, is_of_team) {
-                Turn::Question => (author, row.id),
-                Turn::Answer(visitor) => (visitor, 0),
-                Turn::Personal(recipient) => {
-                    items.push(v1::MessageReference { recipient, ..item });
-                    continue;
-                }
-                Turn::Unrelated => continue,
-            };
+            let is_heir = entry.heir != 0 && author == entry.heir;
+            let (user_id, question_id) =
+                match turn(row, at_desk.map(|first| if is_heir { author } else { first }), is_of_team) {
+                    Turn::Question => (self.sites.first_visitor(site, author, forum), row.id),
+                    Turn::Answer(visitor) => (visitor, 0),
+                    Turn::Personal(recipient) => {
+                        items.push(v1::MessageReference { recipient, ..item });
+                        continue;
+                    }
+                    Turn::Unrelated => continue,
+                };
             let (forum_key, message_ids) = (item.forum_key.clone(), vec![row.id]);
             let added =
                 v1::Conversation { user_id, forum_key, message_ids, question_id, at_s, ..Default::default() };

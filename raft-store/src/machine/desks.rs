@@ -19,9 +19,17 @@ impl HubState {
 
     /// The name of the forum in which a visitor has a conversation at a desk.
     pub fn conversation_forum(&self, desk: Scope, session_id: &str) -> Option<&str> {
-        self.sites.conversations_of(desk, self.session(session_id)?.user_id).find_map(|conversation| {
-            Some(&*self.sites.forum(desk, ForumKey::from_bytes(&conversation.forum_key)?)?.name)
-        })
+        self.forum_of_visitor(desk, self.session(session_id)?.user_id, None)
+    }
+
+    /// The same for a user. An heir may have several, and gets the `wanted` one, or else the one in which they have asked last.
+    /// An answer does not change that, so that a page goes on writing where it reads.
+    pub fn forum_of_visitor(&self, desk: Scope, user: u32, wanted: Option<ForumKey>) -> Option<&str> {
+        let open = self.sites.conversations_of(desk, user).filter_map(|conversation| {
+            let key = ForumKey::from_bytes(&conversation.forum_key)?;
+            Some(((Some(key) == wanted, conversation.question_id), &*self.sites.forum(desk, key)?.name))
+        });
+        open.max_by_key(|(rank, _)| *rank).map(|(_, name)| name)
     }
 
     /// The name of the forum that a visitor's first message at a desk opens.
@@ -69,5 +77,5 @@ impl HubState {
 /// Until its first message, a visitor's forum has nothing to hide, and only they know its name.
 fn is_open_to(forum: &v1::SiteForum, user: Option<u32>) -> bool {
     forum.name.get(16..).is_some_and(|path| path.starts_with(VISITORS))
-        && (forum.visitor == 0 || Some(forum.visitor) == user)
+        && (forum.visitor == 0 || Some(forum.holder()) == user)
 }

@@ -122,8 +122,10 @@ pub const CLOSED_REALTIME: u32 = 25;
 pub const ARCHIVE: u32 = 26;
 /// From here on a file can leave a peer without a successor, and a restore can give public images to volunteers.
 pub const EVICTION: u32 = 26;
+/// From here on a guest's conversation can pass to an account or a user of single sign-on, and the team can see a visitor's id and address.
+pub const HEIRS: u32 = 27;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 26;
+pub const KNOWN: u32 = 27;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;
@@ -291,8 +293,23 @@ const fn closes_realtime(mut entries: &[v1::SiteEntry]) -> bool {
     false
 }
 
+const fn has_entry_of_heirs(mut entries: &[v1::SiteEntry]) -> bool {
+    use v1::site_entry::Value::{Contact, FormerSite, Forum, Identity};
+    while let [entry, rest @ ..] = entries {
+        match &entry.value {
+            Some(Forum(forum)) if forum.heir != 0 => return true,
+            Some(FormerSite(forum)) if forum.heir != 0 => return true,
+            Some(Identity(identity)) if !identity.sub.is_empty() => return true,
+            Some(Contact(contact)) if contact.is_shown || contact.source != 0 => return true,
+            _ => entries = rest,
+        }
+    }
+    false
+}
+
 const fn of_change(store: &[v1::SiteEntry]) -> u32 {
     match store {
+        _ if has_entry_of_heirs(store) => HEIRS,
         _ if closes_realtime(store) => CLOSED_REALTIME,
         _ if has_entry_of_faithful_restores(store) => FAITHFUL_RESTORES,
         _ if has_entry_of_outbox(store) => OUTBOX,

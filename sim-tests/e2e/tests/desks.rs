@@ -14,6 +14,11 @@ pub async fn create_desk(owner: &Person) -> Result<String> {
     Ok(owner.act("", "", create).await?["sites"][0]["id"].as_str().context("no id")?.to_owned())
 }
 
+/// A site's key for single sign-on.
+pub async fn key_of(owner: &Person, site: &str) -> Result<Value> {
+    Ok(owner.act(site, "", json!({"show": {}})).await?["sites"][0]["keys"][0].take())
+}
+
 pub async fn conversations(staff: &Person, site: &str) -> Result<Value> {
     Ok(staff.act(site, "", json!({"list_conversations": {}})).await?["conversations"].take())
 }

@@ -21,6 +21,7 @@ mod closing;
 mod confinement;
 mod conversation_search;
 mod conversations;
+mod customers;
 mod damage;
 mod desks;
 mod distance;

@@ -3,11 +3,11 @@
 mod grant;
 mod names;
 mod replies;
+mod resumption;
 mod routing;
 
 pub(crate) use grant::Grant;
 pub(crate) use names::is_mistyped_site;
-pub(crate) use replies::{Original, recipient_of_reply};
-pub(crate) use routing::{
-    can_resume, check_route, forum_of_recipient, key_in_site, own_forum, resumed_session,
-};
+pub(crate) use replies::{Original, is_shared_with, recipient_of_reply};
+pub(crate) use resumption::{Resumed, Way, can_resume, pass_of, read_pass};
+pub(crate) use routing::{check_route, forum_of_recipient, own_forum};

@@ -3,7 +3,7 @@
 use loop_atomjump::{Audience, Message, post::Recipient};
 use loop_hub_gateway::{AccessRefusal, CallError};
 use loop_proto::{ids::ForumKey, v1};
-use loop_raft_store::machine::HubState;
+use loop_raft_store::machine::{HubState, sites::SiteRole};
 
 /// The message that a post answers.
 #[derive(Default)]
@@ -19,6 +19,22 @@ pub(crate) enum Original {
     Visible(Box<v1::MessageStored>),
     /// It is private to others.
     Hidden(Box<v1::MessageStored>),
+}
+
+/// Whether a private message is in a conversation, and a session is of the staff who share that.
+pub(crate) fn is_shared_with(
+    state: &HubState,
+    session_id: &str,
+    forum: ForumKey,
+    row: &v1::MessageStored,
+) -> bool {
+    let site = state.sites().of_forum(forum);
+    site.filter(|site| state.site_role(*site, session_id) >= SiteRole::Moderator).is_some_and(|site| {
+        let mut readers = [row.author_id, row.whisper_to_id].into_iter().flatten();
+        readers.any(|user| {
+            state.sites().conversation(site, user, forum).is_some_and(|one| one.message_ids.contains(&row.id))
+        })
+    })
 }
 
 /// Whom a reply is for that names no recipient.
@@ -44,9 +60,15 @@ pub(crate) fn recipient_of_reply(
 
     let Message { author, audience, .. } = Message::from_row(row);
     let conversation = site.zip(user).and_then(|(site, user)| state.sites().conversation(site, user, forum));
+    let is_answer = |visitor| {
+        let answered = site.and_then(|site| state.sites().conversation(site, visitor, forum));
+        answered.is_some_and(|one| one.message_ids.contains(&row.id))
+    };
     let recipient = match audience {
         Audience::Everybody => Some(Recipient::Everybody),
         _ if conversation.is_some_and(|own| own.message_ids.contains(&row.id)) => Some(Recipient::Staff),
+        // Whoever quotes a colleague's answer writes to the same visitor.
+        Audience::User(visitor) if author.id != user && is_answer(visitor) => Some(Recipient::User(visitor)),
         _ if author.id != user => author.id.map(Recipient::User),
         Audience::Subscribers => Some(Recipient::Staff),
         Audience::User(other) => Some(Recipient::User(other)),

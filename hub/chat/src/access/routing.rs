@@ -1,21 +1,16 @@
-//! Which forum and which session stand in for those that a call names, and which calls lead nowhere.
+//! Which forum stands in for the one that a call names, and which calls lead nowhere.
 
 use std::sync::Arc;
 
-use data_encoding::HEXLOWER;
 use loop_atomjump::post::Recipient;
 use loop_hub_gateway::{AccessRefusal, ClientCall};
 use loop_proto::{
     credentials::SITE,
     ids::{ForumKey, HubTime},
     sites::Scope,
-    v1::{self, Endpoint},
+    v1::Endpoint,
 };
-use loop_raft_store::machine::{
-    Exclusion, HubState, Principal,
-    sites::{Kind, SiteRole},
-};
-use sha2::{Digest, Sha256};
+use loop_raft_store::machine::{Exclusion, HubState, Principal, sites::SiteRole};
 
 /// Refuses what only the name of a call's forum, or the site that it states, can tell. `named` is the site whose id begins that name.
 pub(crate) fn check_route(
@@ -55,12 +50,18 @@ pub(crate) fn check_route(
 }
 
 /// The name of a session's forum; `None`: the site is no desk, or the session is of its team.
-pub(crate) fn own_forum(state: &HubState, site: Scope, session_id: &str) -> Option<String> {
+pub(crate) fn own_forum(
+    state: &HubState,
+    site: Scope,
+    session_id: &str,
+    wanted: Option<ForumKey>,
+) -> Option<String> {
     if !state.sites().is_desk(site) || state.is_of_team(site, session_id) {
         return None;
     }
     state
-        .conversation_forum(site, session_id)
+        .session(session_id)
+        .and_then(|session| state.forum_of_visitor(site, session.user_id, wanted))
         .map(str::to_owned)
         .or_else(|| state.first_forum(site, session_id))
         // Robots have no session. They get a name that is closed to all visitors.
@@ -77,35 +78,9 @@ pub(crate) fn forum_of_recipient(
     let desk =
         sites.site(site).filter(|desk| desk.desk && state.is_of_team(site, &call.request.session_id))?;
     let Recipient::User(user) = recipient else { return None };
-    let conversation =
-        sites.conversations_of(site, user).find(|_| SiteRole::of(desk, user) == SiteRole::Visitor)?;
-    Some(sites.forum(site, ForumKey::from_bytes(&conversation.forum_key)?)?.name.clone())
-}
-
-/// The key of the session that a link has given a browser.
-///
-/// The page that a link opens can read its token. No browser's id hashes to this key, and only hubs can compute it. So the guest's
-/// other sites, and an account that they make later, stay out of that page's reach.
-pub(crate) fn key_in_site(site: &v1::SiteRecord, session_id: &str) -> String {
-    let hash = Sha256::new()
-        .chain_update("resumed in ")
-        .chain_update(&site.secret)
-        .chain_update(session_id)
-        .finalize();
-    HEXLOWER.encode(&hash[..16])
-}
-
-/// The session that stands in for a browser's own in a site, for as long as the guest has a confirmed address there.
-pub(crate) fn resumed_session(state: &HubState, site: Scope, session_id: &str) -> Option<String> {
-    if state.sites().usage(site, Kind::Contact).0 == 0 {
-        return None;
-    }
-    let key = key_in_site(state.sites().site(site)?, session_id);
-    let user = state.session(&key)?.user_id;
-    (state.sites().contact(site, user)?.is_confirmed && can_resume(state, user)).then_some(key)
-}
-
-/// A link in a mail must not stand in for a password, or for a site's single sign-on.
-pub(crate) fn can_resume(state: &HubState, user: u32) -> bool {
-    state.accounts().of_user(user).is_none() && state.sites().of_identity(user).is_none()
+    // The team may still know them as the guest that they were.
+    let named = call.forum.and_then(|key| sites.conversation(site, user, key));
+    let user = named.map_or_else(|| sites.successor(site, user), |named| sites.holder(site, named));
+    let forum = state.forum_of_visitor(site, user, call.forum);
+    forum.filter(|_| SiteRole::of(desk, user) == SiteRole::Visitor).map(str::to_owned)
 }

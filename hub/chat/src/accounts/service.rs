@@ -27,7 +27,7 @@ use super::{
     tries::{Target, Tries},
     visit::Visit,
 };
-use crate::{calls::not_agreed, config::AssistedForums, windows::Windows};
+use crate::{calls::not_agreed, config::AssistedForums, sites::succession, windows::Windows};
 
 /// How often a log-in is tried anew whose account has changed in this moment.
 const LOG_INS_MAX: usize = 3;
@@ -106,8 +106,7 @@ impl Accounts {
         }
         match call.request.endpoint() {
             Endpoint::Logout => {
-                let session_id = visit.session_id.clone();
-                self.propose(Body::LogOut(v1::LogOut { session_id }), visit.deadline).await?;
+                succession::log_out(&self.log, &visit.session_id).await?;
                 Ok(Answer::empty())
             }
             Endpoint::Session => Ok(self.standing(visit).await?.answer()),
@@ -249,9 +248,13 @@ impl Accounts {
             name: name.cloned().unwrap_or_default(),
             language: if all_know(level::CONVERSATIONS) { visit.language.into() } else { String::new() },
         };
+        // The login ends the guest's session, so their conversations go first, unless the account is yet to be made.
+        let guests = self.log.read(|state| succession::guests_of(state, &visit.session_id));
+        succession::to_account(&self.log, &guests, address, visit.deadline).await?;
         let v1::SessionUser { user_id: user } = self.propose(log_in, visit.deadline).await?;
         visit.go_on();
         if opens {
+            succession::to_account(&self.log, &guests, address, visit.deadline).await?;
             self.ask_mail(address, v1::MailKind::Address, visit.language).await;
             return Ok(Outcome::NewUser(Some(user)));
         }

@@ -2,11 +2,14 @@
 
 use loop_atomjump::{Message, State, post::Post, viewer};
 use loop_hub_gateway::{AccessRefusal, CallError, ClientCall};
-use loop_proto::{ids::MessageId, v1::Endpoint};
+use loop_proto::{
+    ids::MessageId,
+    v1::{self, Endpoint},
+};
 use tokio::time::Instant;
 
 use super::parts::{Calls, decoded};
-use crate::access::{Original, forum_of_recipient, recipient_of_reply};
+use crate::access::{Original, forum_of_recipient, is_shared_with, recipient_of_reply};
 
 /// What a write says. That of a deletion is empty.
 #[derive(Default)]
@@ -80,10 +83,16 @@ impl Calls {
         };
         let row = self.windows.row(grant, id.get(), deadline).await?;
         Ok(Some(match row.filter(|row| Message::from_row(row).state == State::Published) {
-            Some(row) if viewer.sees(&row) => Original::Visible(Box::new(row)),
+            Some(row) if viewer.sees(&row) || self.shares(call, &row) => Original::Visible(Box::new(row)),
             Some(row) => Original::Hidden(Box::new(row)),
             None => Original::Missing,
         }))
+    }
+
+    /// Whether the caller reads a private message as one of the staff.
+    pub(super) fn shares(&self, call: &ClientCall, row: &v1::MessageStored) -> bool {
+        let session_id = &call.request.session_id;
+        call.forum.is_some_and(|key| self.log.read(|state| is_shared_with(state, session_id, key, row)))
     }
 
     /// Makes a reply without a recipient as private as its original.

@@ -110,7 +110,10 @@ impl Calls {
         let mut unverified = None;
         while Instant::now() < deadline {
             let row = self.windows.row(grant, id.get(), deadline).await?.ok_or(RevisionError::NotFound)?;
-            let Some(message) = reviser.revise(&row, revision)? else { return Ok(()) };
+            let sharing = self.shares(call, &row).then(|| reviser.seeing(&row));
+            let Some(message) = sharing.as_ref().unwrap_or(reviser).revise(&row, revision)? else {
+                return Ok(());
+            };
             self.screen_revision(call, revision, Some(&row))?;
             if matches!(revision, Revision::Edit(_)) {
                 self.unpin(call, id, deadline).await?;

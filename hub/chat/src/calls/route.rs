@@ -1,4 +1,4 @@
-//! Leads the visitors of a support desk to their own forums, and guests who have followed a mail's link to their session in that site,
+//! Leads the visitors of a support desk to their own forums, and guests who have shown a link or a pass to their session in that site,
 //! before anything else looks at their calls.
 
 use loop_hub_gateway::{CallError, ClientCall};
@@ -7,7 +7,7 @@ use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
 
 use super::parts::Calls;
-use crate::access::{check_route, own_forum, resumed_session};
+use crate::access::{Resumed, check_route, own_forum};
 
 impl Calls {
     /// Changes the session and the forum of a call where its site has others for this visitor, and refuses it where its chat is closed.
@@ -35,9 +35,10 @@ impl Calls {
 
     async fn lead(&self, call: &mut ClientCall, site: Scope, deadline: Instant) -> Result<(), CallError> {
         let session_id = &call.request.session_id;
+        let resumed_key = |state: &HubState| Resumed::of(state, site, session_id).map(|resumed| resumed.key);
         // A conversation stays where it is. Anything else may have changed a moment ago, through another hub.
         let look = |state: &HubState| {
-            let resumed = resumed_session(state, site, session_id);
+            let resumed = resumed_key(state);
             let has_conversation =
                 || state.conversation_forum(site, resumed.as_ref().unwrap_or(session_id)).is_some();
             (state.sites().site(site).is_some_and(|record| !record.desk || has_conversation()), resumed)
@@ -45,7 +46,7 @@ impl Calls {
         let (is_settled, mut resumed) = self.log.read(look);
         if !is_settled {
             Box::pin(self.log.fresh(deadline)).await?;
-            resumed = self.log.read(|state| resumed_session(state, site, session_id));
+            resumed = self.log.read(resumed_key);
         }
         // Accounts and passwords are the business of the browser's own session.
         if !matches!(call.request.endpoint(), Endpoint::Confirm | Endpoint::Logout)
@@ -53,7 +54,7 @@ impl Calls {
         {
             call.request.session_id = resumed;
         }
-        match self.log.read(|state| own_forum(state, site, &call.request.session_id)) {
+        match self.log.read(|state| own_forum(state, site, &call.request.session_id, call.forum)) {
             // The page keeps the name that it was asked for, because only its script knows the session.
             Some(_) if call.request.endpoint() == Endpoint::ChatPage => call.forum = None,
             Some(name) => call.set_forum(&name),

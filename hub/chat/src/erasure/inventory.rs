@@ -12,6 +12,8 @@ use loop_raft_store::machine::{
     sites::{Destination, Entry, Key, Kind, Queue, SiteRole, Value},
 };
 
+use crate::describe::told_address;
+
 /// Stands for an address in a site's log whose account is gone, if its user is not known.
 const REMOVED_ACCOUNT: &str = "(removed account)";
 
@@ -102,8 +104,21 @@ impl Fate {
     }
 }
 
-/// What a removal leaves of an entry among its [keys](Removal::keys).
+/// What a removal leaves of an entry among its [keys](Removal::keys). An erasure also covers the guests that its user was in that site.
 pub(crate) fn fate(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fate {
+    let own = fate_for_one(state, entry, removal);
+    let Removal::User { user, keeps_messages } = removal else { return own };
+    // A conversation goes by whose it is now.
+    if own != Fate::Keep || entry.key.kind == Kind::Conversation {
+        return own;
+    }
+    let guests = state.sites().inherited(user).filter(|(site, ..)| *site == entry.key.scope);
+    let mut fates =
+        guests.map(|(.., user)| fate_for_one(state, entry, Removal::User { user, keeps_messages }));
+    fates.find(|fate| *fate != Fate::Keep).unwrap_or(Fate::Keep)
+}
+
+fn fate_for_one(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fate {
     let (scope, is_erased) = (entry.key.scope, |user| removal.erased() == Some(user));
     // Nobody moderates a forum whose owner has no account.
     let is_ownerless = || {
@@ -148,7 +163,7 @@ pub(crate) fn fate(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fat
             removal.without_account() == Some(change.user_id)
                 || matches!(removal, Removal::Address { user, .. } if user == change.user_id),
         ),
-        Value::Conversation(conversation) => of_conversation(state, conversation, removal),
+        Value::Conversation(conversation) => of_conversation(state, scope, conversation, removal),
         Value::Contact(contact) => Fate::removed_if(removal.without_account() == Some(contact.user_id)),
         Value::Notification(notification) => Fate::removed_if(
             is_erased(notification.author) && !matches!(removal, Removal::User { keeps_messages: true, .. })
@@ -172,8 +187,14 @@ pub(crate) fn fate(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fat
 }
 
 /// Messages that their author leaves stay in the inbox, without the page.
-fn of_conversation(state: &HubState, conversation: &v1::Conversation, removal: Removal<'_>) -> Fate {
-    let v1::Conversation { user_id, ref forum_key, at_s, .. } = *conversation;
+fn of_conversation(
+    state: &HubState,
+    site: Scope,
+    conversation: &v1::Conversation,
+    removal: Removal<'_>,
+) -> Fate {
+    let v1::Conversation { ref forum_key, at_s, .. } = *conversation;
+    let user_id = state.sites().holder(site, conversation);
     match removal.erased() {
         _ if removal.takes_item(state, user_id, ForumKey::from_bytes(forum_key), at_s) => Fate::Remove,
         Some(user) if user == user_id => Fate::Replace(Value::Conversation(Box::new(v1::Conversation {
@@ -269,15 +290,17 @@ pub(crate) fn describe(state: &HubState, entry: &Entry, user: u32) -> Option<(&'
             return (member.user_id == user).then(|| ("member", text()));
         }
         Value::Conversation(conversation) => {
-            ("conversation", conversation.user_id == user, &*conversation.page)
+            ("conversation", state.sites().holder(entry.key.scope, conversation) == user, &*conversation.page)
         }
-        Value::Contact(contact) => ("contact", contact.user_id == user, &*contact.email),
+        Value::Contact(contact) => {
+            return (contact.user_id == user).then(|| ("contact", told_address(contact)));
+        }
         Value::Notification(_) => ("notification", reader(entry) == Some(user), ""),
         Value::Ban(ban) => ("ban", ban.user_id == user, &*ban.name),
         Value::Block(block) => {
             return (block.blocker == user).then(|| ("block", format!("user {}", block.blocked)));
         }
-        Value::Identity(identity) => ("sign-on", identity.user_id == user, ""),
+        Value::Identity(identity) => ("sign-on", identity.user_id == user, &*identity.sub),
         Value::Held(held) => ("held", held.user_id == user, &*held.text),
         Value::Report(item) => ("report", item.reporter == user, &*item.reason),
         Value::Invitation(invitation) => ("invitation", invitation.user_id == user, ""),
@@ -354,7 +377,7 @@ mod tests {
             Value::Member(v1::SiteMember { user_id, name: text(), ..Default::default() }),
             Value::Ban(v1::SiteBan { user_id, name: text(), ..Default::default() }),
             Value::Block(v1::SiteBlock { blocker: user_id, blocked: 1 }),
-            Value::Identity(v1::SiteIdentity { user_id }),
+            Value::Identity(v1::SiteIdentity { user_id, sub: text() }),
             Value::Held(Box::new(v1::HeldMessage { user_id, text: text(), ..Default::default() })),
             Value::Report(Box::new(v1::MessageReference {
                 reporter: user_id,

@@ -3,7 +3,10 @@
 //! Like a purge, the job is an entry in the replicated state, and each step can be repeated: any hub can begin it, and any leader finish it.
 //! It reads only the forums that the index of authors lists, from the user's first message on.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use futures::{StreamExt, stream};
 use loop_atomjump::{Message, traces};
@@ -45,6 +48,42 @@ pub(crate) fn check(state: &HubState, user: u32) -> Result<(), SiteError> {
     }
 }
 
+/// A forum in which a user may have written.
+#[derive(Clone, Copy)]
+pub(crate) struct Written {
+    pub forum: ForumId,
+    key: ForumKey,
+    /// All their messages have higher ids.
+    pub after: u32,
+    /// The guest whose conversation it was. In this forum only, that user is the same person.
+    pub guest: Option<u32>,
+    /// They were that guest, and have an heir.
+    pub is_handed_over: bool,
+}
+
+/// All such forums, by id.
+pub(crate) async fn written_in(calls: &Calls, user: u32) -> Vec<Written> {
+    let mut all = BTreeMap::new();
+    for portion in calls.log.read(|state| state.authors().clone()).forums_of(user).chunks(PORTION) {
+        calls.log.read(|state| {
+            for &(forum, after) in portion {
+                let Some(key) = state.forum(forum).map(|forum| forum.key) else { continue };
+                let entry = state.sites().of_forum(key).and_then(|site| state.sites().forum(site, key));
+                let is_handed_over = entry.is_some_and(|entry| entry.visitor == user && entry.heir != 0);
+                all.insert(forum, Written { forum, key, after, guest: None, is_handed_over });
+            }
+        });
+        yield_now().await;
+    }
+    calls.log.read(|state| {
+        for (_, key, guest) in state.sites().inherited(user) {
+            let Some(forum) = state.forum_by_key(key) else { continue };
+            all.insert(forum, Written { forum, key, after: 0, guest: Some(guest), is_handed_over: false });
+        }
+    });
+    all.into_values().collect()
+}
+
 /// Goes through what is not `done`. A forum that fails does not keep the others waiting.
 pub(crate) async fn run(
     calls: &Calls,
@@ -58,19 +97,11 @@ pub(crate) async fn run(
         }
         done.insert(HUBS);
     }
-    let mut left = Vec::new();
-    for portion in calls.log.read(|state| state.authors().clone()).forums_of(job.user_id).chunks(PORTION) {
-        calls.log.read(|state| {
-            let keyed =
-                portion.iter().filter_map(|(forum, after)| Some((state.forum(*forum)?.key, *forum, *after)));
-            left.extend(keyed.filter(|(key, ..)| !done.contains(key)));
-        });
-        yield_now().await;
-    }
+    let mut left = written_in(calls, job.user_id).await;
+    left.retain(|one| !done.contains(&one.key));
     let mut result = Ok(());
-    let mut passes = stream::iter(left)
-        .map(|(key, forum, after)| erase_from_forum(calls, *job, key, forum, after))
-        .buffer_unordered(FORUMS_AT_ONCE);
+    let mut passes =
+        stream::iter(left).map(|one| erase_written(calls, *job, one)).buffer_unordered(FORUMS_AT_ONCE);
     while let Some(passed) = passes.next().await {
         result = result.and(passed.map(|key| _ = done.insert(key)));
     }
@@ -170,6 +201,13 @@ async fn erase(
         _ => {}
     }
     Ok(())
+}
+
+async fn erase_written(calls: &Calls, job: v1::UserErasure, one: Written) -> Result<ForumKey, DeletionError> {
+    if let Some(user_id) = one.guest {
+        erase_from_forum(calls, v1::UserErasure { user_id, ..job }, one.key, one.forum, one.after).await?;
+    }
+    erase_from_forum(calls, job, one.key, one.forum, one.after).await
 }
 
 /// Returns the forum's key once nothing of the user is left in it.

@@ -26,7 +26,7 @@ use tokio::{
 use super::follow::{Batch, Follower, HEARTBEAT_EVERY, REPLAYED_MAX, Wake, follow};
 use crate::{
     calls::{Calls, decoded},
-    describe::people_of,
+    describe::{Describer, people_of},
     sites::status_of,
     watchers::{
         Place,
@@ -251,7 +251,9 @@ impl ForumFollower {
                 return Ok(None);
             }
             log.read(|state| journal.update(state, (group_id, key), || people_of(view.window)));
-            let typing = journal.typing(view.window);
+            let typing = journal.typing(view.window, |author| {
+                log.read(|state| Describer::new(state, Some(key), &Default::default()).identify(author));
+            });
             let changes = match viewer(&self.asked, session, view).zip(forum) {
                 _ if !is_valid => None,
                 Some((viewer, forum)) if newest_facts > cursor.record => {

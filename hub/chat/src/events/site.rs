@@ -42,6 +42,8 @@ use crate::{
 
 /// A position beyond the log, which gets a reset.
 const LOST: u64 = u64::MAX;
+/// The sites of one person that a stream counts, and shows them present in.
+const SITES_MAX: usize = 100;
 
 struct SiteFollower {
     calls: Arc<Calls>,
@@ -57,8 +59,12 @@ struct SiteFollower {
     inbox: (BTreeSet<String>, Option<u64>),
     /// The table as of the last look, to find the conversations that have changed.
     sites: Sites,
-    /// Tells a desk's visitors that somebody of the team is there.
-    _seat: Seat,
+    /// The user of a person, who is also told of their other sites; `None`: a bot.
+    person: Option<u32>,
+    /// How many conversations wait in these, and the newest question, as they were told.
+    unanswered: (u32, u32),
+    /// Tell the visitors of their desks that somebody of the team is there.
+    _seats: Vec<Seat>,
 }
 
 impl Calls {
@@ -84,12 +90,18 @@ impl Calls {
             let record =
                 cursor.map_or(now.record, |cursor| if is_valid(cursor) { cursor.record } else { LOST });
             let rows_version = place.shared().rows_version;
-            let (mut seat, _) = self.company.seat(key_of_site(site), None);
-            let (sites, is_person) = self.log.read(|state| {
+            let (sites, person) = self.log.read(|state| {
                 let is_staff = state.site_role(site, &session_id) >= SiteRole::Moderator;
-                (state.sites().clone(), is_staff && state.bot(site, &session_id).is_none())
+                let is_person = is_staff && state.bot(site, &session_id).is_none();
+                (state.sites().clone(), state.user_of(&session_id).filter(|_| is_person))
             });
-            seat.shows(is_person);
+            let others = sites_of(&sites, person).filter(|other| *other != site && sites.is_desk(*other));
+            let seat = |site| {
+                let (mut seat, _) = self.company.seat(key_of_site(site), None);
+                seat.shows(person.is_some());
+                seat
+            };
+            let seats = others.chain([site]).map(seat).collect();
             let mut follower = SiteFollower {
                 calls: self,
                 group_id,
@@ -100,7 +112,9 @@ impl Calls {
                 rows_version,
                 inbox: Default::default(),
                 sites,
-                _seat: seat,
+                person,
+                unanswered: (0, 0),
+                _seats: seats,
             };
             let mut first = follower.look(deadline).await?;
             first.push(follower.heartbeat());
@@ -108,6 +122,10 @@ impl Calls {
             Ok(stream::iter([Ok(first)]).chain(following).boxed())
         })
     }
+}
+
+fn sites_of(sites: &Sites, person: Option<u32>) -> impl Iterator<Item = Scope> {
+    person.into_iter().flat_map(|user| sites.of_staff(user)).take(SITES_MAX)
 }
 
 impl Follower for SiteFollower {
@@ -178,6 +196,7 @@ impl SiteFollower {
             events.extend(items.into_iter().filter(|(id, _)| !told.contains(id)).map(|(_, event)| event));
         }
         events.extend(self.conversations()?);
+        events.extend(self.unanswered());
         Ok(events.into_iter().map(SharedEvent::new).collect())
     }
 
@@ -188,6 +207,14 @@ impl SiteFollower {
         let is_own = |key: &Key| is_told && key.scope == self.site && key.kind == Kind::Conversation;
         let told = |key| v1::ForumEvent { item: Some(conversation_id(&key)), ..event("conversation", None) };
         Ok(self.sites.changed_since(&before).filter(is_own).map(told).collect())
+    }
+
+    /// Other sites wake nobody here, so their questions come with the next heartbeat.
+    fn unanswered(&mut self) -> Option<v1::ForumEvent> {
+        let each = sites_of(&self.sites, self.person).map(|site| self.sites.unanswered(site));
+        let now = each.fold((0, 0), |(sum, newest), (count, question)| (sum + count, question.max(newest)));
+        (std::mem::replace(&mut self.unanswered, now) != now)
+            .then(|| v1::ForumEvent { count: Some(now.0), ..event("unanswered", None) })
     }
 
     fn role(&self, state: &HubState) -> Result<SiteRole, SiteError> {

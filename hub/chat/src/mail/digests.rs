@@ -22,7 +22,6 @@ use super::{
     letters::Letters,
 };
 use crate::{
-    access::can_resume,
     accounts::Allows,
     outbox::{self, Subject},
     windows::Windows,
@@ -243,29 +242,12 @@ impl Digests {
     }
 
     fn link_to(&self, to: &Recipient, subject: &Subject, letters: &Letters) -> String {
-        let base_url = letters.links.public_url();
         if to.is_staff {
-            return subject.link_for_team(base_url, to.site);
+            return subject.link_for_team(letters.links.public_url(), to.site);
         }
-        let key = ForumKey::of_name(subject.forum.as_bytes());
-        let (page, is_desk, is_guest) = self.log.read(|state| {
-            (
-                outbox::page_of(state, to.site, to.user, key),
-                state.sites().is_desk(to.site),
-                can_resume(state, to.user),
-            )
-        });
-        // Any name leads a desk's visitor to their own forum, so the widget keeps the one that it has.
-        let forum = if is_desk { format!("{}/", to.site.site_id()) } else { subject.forum.clone() };
-        let link = outbox::chat_link(base_url, page.as_deref(), &forum, subject.message_id);
-        // Only calls that name the site are led to a resumed session.
-        if !is_guest || Scope::of_prefix(forum.as_bytes()).is_none() {
-            return link;
-        }
-        // Behind the `#`, the token is in no server's log.
-        let token =
-            letters.links.token(Allows::Resume(to.user), EmailKey(to.site.0), &to.email, self.log.now());
-        format!("{link}{}resume={token}", if page.is_some() { '&' } else { '#' })
+        let (reader, place) = ((to.site, to.user), (&*subject.forum, subject.message_id));
+        let now = self.log.now();
+        self.log.read(|state| letters.links.to_chat(state, reader, &to.email, place, now))
     }
 }
 

@@ -6,6 +6,8 @@ use url::Url;
 /// Stands for `*` while an address is parsed.
 const WILDCARD: &str = "wildcard-";
 const PAGE_BYTES_MAX: usize = 500;
+/// The fragment by which a client says that an address is a page's canonical one, whose query is no secret.
+const CANONICAL: &str = "canonical";
 
 /// The origin as browsers write it. Takes any address of a page there, also without its scheme.
 pub fn normalize(typed: &str) -> Option<String> {
@@ -22,12 +24,18 @@ pub fn normalize(typed: &str) -> Option<String> {
     (is_plain && url.username().is_empty() && origin.len() <= 300).then_some(origin)
 }
 
-/// A page's address for links, if it has one of these origins. Its query and fragment may be secret, so they go.
+/// A page's address for links, if it has one of these origins. Its query and fragment may be secret, so they go, unless it is canonical.
 pub fn own_page(allowed: &[String], address: &str) -> Option<String> {
     let url = Url::parse(address).ok().filter(|url| matches!(url.scheme(), "http" | "https"))?;
     let origin = url.origin().ascii_serialization();
-    let page = format!("{origin}{}", url.path());
+    let query = url.query().filter(|_| url.fragment() == Some(CANONICAL));
+    let page = format!("{origin}{}{}", url.path(), query.map_or(String::new(), |query| format!("?{query}")));
     (!allowed.is_empty() && allows(allowed, &origin) && page.len() <= PAGE_BYTES_MAX).then_some(page)
+}
+
+/// A page that [`own_page`] has given, if it still has one of these origins.
+pub(crate) fn kept_page(allowed: &[String], page: &str) -> Option<String> {
+    own_page(allowed, &format!("{page}#{CANONICAL}"))
 }
 
 /// The origins, each followed by its twin with or without `www.`: most websites answer at both.
@@ -91,6 +99,7 @@ mod tests {
         let allowed = ["https://*.example.org".to_owned()];
         for (address, page) in [
             ("https://ann:pw@Shop.example.org/a b?token=1#x", Some("https://shop.example.org/a%20b")),
+            ("https://shop.example.org/p.php?id=42#canonical", Some("https://shop.example.org/p.php?id=42")),
             ("https://shop.example.org@evil.example/", None),
             ("https://evil.example/.example.org", None),
             ("https://evil.example\\.example.org", None),

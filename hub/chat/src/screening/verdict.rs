@@ -196,12 +196,12 @@ impl<'a> Screening<'a> {
         let name = if self.is_signed_in(session_id) { kept.to_owned() } else { post.shown_name(kept) };
         let desk = self.site.filter(|site| site.desk).and(call.forum);
         let asks_desk = desk.is_some() && !self.state.is_of_team(self.scope, session_id);
-        let visitor =
-            desk.and_then(|key| self.state.sites().forum(self.scope, key)).map(|forum| forum.visitor);
+        let own = desk.and_then(|key| self.state.sites().forum(self.scope, key));
+        let is_visitor = |user| own.is_some_and(|forum| [forum.visitor, forum.holder()].contains(&user));
         let to_all_staff = post.recipient == Recipient::Staff || asks_desk;
         let recipient = match post.recipient {
             // All of the team read what is between a desk and its visitor.
-            Recipient::User(user) if !asks_desk && Some(user) != visitor => user,
+            Recipient::User(user) if !asks_desk && !is_visitor(user) => user,
             _ => 0,
         };
         let is_staff = self.site.is_some_and(|site| SiteRole::of(site, recipient) > SiteRole::Visitor);

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use crate::{
     calls::{Calls, actor, not_changed},
+    describe::told_address,
     screening,
 };
 
@@ -64,11 +65,16 @@ impl<'a> Context<'a> {
     pub fn mail_status(&self, state: &HubState, site: Scope, user: Option<u32>) -> v1::MailStatus {
         let (topics, mailbox) =
             (state.mail_topics(site, user.unwrap_or(0)), user.and_then(|user| state.mailbox(site, user)));
+        let left = user.and_then(|user| state.sites().contact(site, user));
+        let left = left.filter(|_| mailbox.is_some_and(|mailbox| !mailbox.is_account));
+        let of_account = || mailbox.map(|mailbox| mailbox.email.to_owned()).unwrap_or_default();
         v1::MailStatus {
             available: self.calls.sends_mail && topics.is_some(),
-            email: mailbox.map(|mailbox| mailbox.email.to_owned()).unwrap_or_default(),
+            email: left.map_or_else(of_account, told_address),
             confirmed: mailbox.is_some_and(|mailbox| mailbox.is_confirmed),
             topics,
+            shown: left.is_some_and(|contact| contact.is_shown),
+            from_token: left.is_some_and(|contact| contact.source() == v1::ContactSource::Token),
         }
     }
 

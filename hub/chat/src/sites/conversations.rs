@@ -14,7 +14,11 @@ use super::{
     context::{Context, Reply, page},
     inbox::{self, TEXTS_AT_ONCE, TEXTS_WITHIN},
 };
-use crate::{access::Grant, describe::Describer, inbox_items::conversation_id};
+use crate::{
+    access::Grant,
+    describe::{Describer, Known},
+    inbox_items::conversation_id,
+};
 
 const NO_CONVERSATION: SiteError = SiteError::NotFound("the site has no such conversation");
 
@@ -36,13 +40,21 @@ pub(super) async fn list(cx: &Context<'_>, asked: v1::ListConversations) -> Repl
     let until = cx.deadline.min(Instant::now() + TEXTS_WITHIN);
     let infos: Vec<_> =
         keys.into_iter().filter_map(|key| Some(info(cx, key, at(&sites, &key)?, until))).collect();
-    let counts = v1::InboxCounts {
-        open: sites.conversation_count(site, false),
-        done: sites.conversation_count(site, true),
-        moderation: inbox::items(&sites, (site, cx.user()), false).len() as u32,
-    };
+    let counts = counts(&sites, site, cx.user());
     let conversations = stream::iter(infos).buffered(TEXTS_AT_ONCE).collect().await;
     Ok(v1::SiteReply { conversations, more, counts: Some(counts), ..Default::default() })
+}
+
+/// What waits in a site for one of its staff.
+pub(super) fn counts(sites: &Sites, site: Scope, user: Option<u32>) -> v1::InboxCounts {
+    let (unanswered, newest_question_id) = sites.unanswered(site);
+    v1::InboxCounts {
+        open: sites.conversation_count(site, false),
+        done: sites.conversation_count(site, true),
+        moderation: inbox::items(sites, (site, user), false).len() as u32,
+        unanswered,
+        newest_question_id,
+    }
 }
 
 pub(super) async fn info(
@@ -51,11 +63,13 @@ pub(super) async fn info(
     conversation: v1::Conversation,
     until: Instant,
 ) -> v1::ConversationInfo {
-    let (site, user_id) = (key.scope, conversation.user_id);
+    let site = key.scope;
     let question =
         message(cx, site, &conversation, conversation.question_id, until).await.unwrap_or_default();
     let last_message_id = conversation.message_ids.last().copied().unwrap_or(0);
     cx.read(|state| {
+        let user_id = state.sites().holder(site, &conversation);
+        let Known { signed_on, sub, email } = Known::of(state, site, user_id);
         let forum =
             ForumKey::from_bytes(&conversation.forum_key).and_then(|key| state.sites().forum(site, key));
         let known =
@@ -65,14 +79,20 @@ pub(super) async fn info(
             id: conversation_id(&key),
             forum: forum.map(|forum| forum.name.clone()).unwrap_or_default(),
             user_id,
-            name: Some(question.name).filter(|name| !name.is_empty()).unwrap_or_else(known),
+            // The name that a guest has typed must not stand beside their heir's mark.
+            name: Some(question.name).filter(|_| question.user_id == user_id).unwrap_or_else(known),
+            answered: conversation.is_answered(),
+            guest_id: if conversation.user_id == user_id { 0 } else { conversation.user_id },
             page: conversation.page,
             at_s: conversation.at_s,
             done: conversation.is_done,
-            answered: last_message_id != conversation.question_id,
             last_message_id,
             text: question.text,
             gets_mail: mail.available && mail.confirmed && mail.topics.is_some_and(|topics| topics.replies),
+            signed_on,
+            sub,
+            email,
+            found_message_id: 0,
         }
     })
 }
@@ -105,22 +125,51 @@ pub(super) fn site_message(
     row: &v1::MessageStored,
 ) -> Option<v1::SiteMessage> {
     let message = Some(Message::from_row(row)).filter(|message| message.state == State::Published)?;
-    let (user_id, people) = (message.author.id.unwrap_or(0), People::default());
+    let mut author = message.author.to_wire();
+    Describer::new(state, Some(forum), &People::default()).identify(&mut author);
+    let shown = if author.name == message.author.name { message.author.shown } else { &author.name };
+    let home = home_of(state.sites(), forum, row);
+    let answered = home.as_ref().filter(|home| ![home.guest, home.holder].contains(&author.id));
     let reaction =
         |one: &v1::Reaction| v1::SiteReaction { emoji: one.emoji.clone(), user_ids: one.user_ids.clone() };
     Some(v1::SiteMessage {
         id: message.id,
         at_s: message.at_s,
-        user_id,
-        name: inbox::shown(message.author.shown, user_id),
-        role: Describer::new(state, Some(forum), &people).role(user_id).unwrap_or_default().to_owned(),
+        user_id: author.id,
+        name: inbox::shown(shown, author.id),
+        role: author.role.clone().unwrap_or_default(),
         text: message.text.to_owned(),
         private: message.is_private(),
         reply_to: message.reply_to().unwrap_or(0),
         edited: message.is_edited,
         reactions: message.reactions.iter().map(reaction).collect(),
         unavailable: false,
+        to: answered.map(|home| home.holder).or(row.whisper_to_id.filter(|_| home.is_none())).unwrap_or(0),
+        conversation: home.map(|home| conversation_id(&home.key)).unwrap_or_default(),
+        signed_on: author.signed_on.is_some(),
     })
+}
+
+/// The conversation that a message is in.
+struct Home {
+    key: Key,
+    /// Who has begun it, and whose it is now.
+    guest: u32,
+    holder: u32,
+}
+
+fn home_of(sites: &Sites, forum: ForumKey, row: &v1::MessageStored) -> Option<Home> {
+    let site = sites.of_forum(forum)?;
+    let found = if sites.is_desk(site) && row.whisper_to_address.is_empty() {
+        sites.conversation(site, sites.forum(site, forum)?.visitor, forum)
+    } else {
+        let readers = [row.author_id, row.whisper_to_id].into_iter().flatten();
+        readers
+            .filter_map(|user| sites.conversation(site, user, forum))
+            .find(|one| one.message_ids.contains(&row.id))
+    }?;
+    let (guest, holder) = (found.user_id, sites.holder(site, found));
+    Some(Home { key: Key::of_conversation(site, guest, forum), guest, holder })
 }
 
 pub(super) async fn show(cx: &Context<'_>, asked: v1::ShowConversation) -> Reply {

@@ -30,6 +30,7 @@ use super::context::{Context, Reply, page};
 use crate::{
     access::Grant,
     calls::Committed,
+    describe::Known,
     inbox_items::{KINDS, arrival, item_id, item_key},
 };
 
@@ -85,7 +86,20 @@ async fn item(
     (at_s, kind, entry): (u64, &'static str, Arc<Entry>),
     until: Instant,
 ) -> v1::InboxItem {
-    let item = v1::InboxItem { id: item_id(&entry), kind: kind.to_owned(), at_s, ..Default::default() };
+    let author = match &entry.value {
+        Value::Held(held) => held.user_id,
+        Value::Report(reference) | Value::Private(reference) => reference.user_id,
+        _ => 0,
+    };
+    let Known { signed_on, sub, .. } = cx.read(|state| Known::of(state, entry.key.scope, author));
+    let item = v1::InboxItem {
+        id: item_id(&entry),
+        kind: kind.to_owned(),
+        at_s,
+        signed_on,
+        sub,
+        ..Default::default()
+    };
     let reference = match entry.value.clone() {
         Value::Held(held) => {
             let v1::HeldMessage { forum, user_id, name, text, reason, to_staff, .. } = *held;
@@ -163,11 +177,17 @@ pub(super) async fn approve(cx: &Context<'_>, id: &str) -> Reply {
         return Err(SiteError::Invalid("only held messages are approved".to_owned()));
     };
     let mut call = replay(held, RequestId(entry.key.id));
-    if cx.read(|state| state.user_of(&held.session_id)) != Some(held.user_id) && held.user_id != 0 {
+    let key = ForumKey::of_name(held.forum.as_bytes());
+    // Only its heir can write in the forum that a guest has handed over.
+    let user_id = cx.read(|state| {
+        let own = state.sites().forum(scope, key).filter(|forum| forum.visitor == held.user_id);
+        own.map_or(held.user_id, v1::SiteForum::holder)
+    });
+    if cx.read(|state| state.user_of(&held.session_id)) != Some(user_id) && user_id != 0 {
         // A login, a restore or old age has ended the session. No browser has a session with the new key.
         call.request.session_id = HEXLOWER.encode(&entry.key.id);
         let next_session_id = call.request.session_id.clone();
-        let resume = v1::SignInUser { user_id: held.user_id, next_session_id, ..Default::default() };
+        let resume = v1::SignInUser { user_id, next_session_id, ..Default::default() };
         cx.sign_in(resume).await?;
     }
     if held.to_staff && !site.desk {
@@ -176,7 +196,6 @@ pub(super) async fn approve(cx: &Context<'_>, id: &str) -> Reply {
             one => set_recipient(&mut call.request, one),
         }
     }
-    let key = ForumKey::of_name(held.forum.as_bytes());
     if cx.read(|state| crate::screening::scope_of(state, key, Some(held.forum.as_bytes()))) != Some(scope) {
         return Err(SiteError::Conflict("its forum has left the site".to_owned()));
     }

@@ -26,7 +26,11 @@ pub(super) async fn list(cx: &Context<'_>, asked: v1::ListPage) -> Reply {
     );
 
     let mut names = moderation::names_in_sessions(cx, &users).await;
-    let member = |user_id| v1::MemberInfo { user_id, name: names.remove(&user_id).unwrap_or_default() };
+    let member = |user_id| v1::MemberInfo {
+        user_id,
+        name: names.remove(&user_id).unwrap_or_default(),
+        sub: sites.sub(site, user_id).unwrap_or_default().to_owned(),
+    };
     Ok(v1::SiteReply { members: users.into_iter().map(member).collect(), more, ..Default::default() })
 }
 

@@ -19,6 +19,7 @@ use super::{
 use crate::{
     access::Grant,
     calls::not_changed,
+    describe::Known,
     erasure::{
         inventory::{self, Removal},
         purge, rows, sweep,
@@ -49,6 +50,8 @@ impl Person {
 
     /// Refuses the staff, so that no moderator can lock out or silence another one.
     fn find(state: &HubState, scope: Scope, user: u32) -> Result<Self, SiteError> {
+        // A guest's messages keep their author, who has become somebody else since.
+        let user = state.sites().successor(scope, user);
         if state.user_role(scope, user) > SiteRole::Visitor {
             return Err(SiteError::Forbidden("this is an owner or a moderator"));
         }
@@ -87,7 +90,8 @@ impl Person {
     /// With the users who are taken for the same person.
     fn users(&self, state: &HubState, scope: Scope) -> BTreeSet<u32> {
         let aliases = self.neighbours(state, scope).filter(|other| self.is_also(state, other));
-        aliases.map(|other| other.user).chain([self.user]).collect()
+        let guests = state.sites().inherited(self.user).filter(|(site, ..)| *site == scope);
+        aliases.map(|other| other.user).chain(guests.map(|(.., guest)| guest)).chain([self.user]).collect()
     }
 
     fn shown(&self) -> String {
@@ -103,7 +107,8 @@ pub(super) fn show_user(cx: &Context<'_>, user: u32) -> Reply {
     let scope = cx.require(SiteRole::Moderator)?;
     cx.read(|state| {
         let person = Person::find(state, scope, user)?;
-        let users = person.users(state, scope);
+        let (users, user) = (person.users(state, scope), person.user);
+        let Known { signed_on, sub, .. } = Known::of(state, scope, user);
         let (aliases, others): (Vec<_>, Vec<_>) = person
             .neighbours(state, scope)
             .filter(|other| other.user != user)
@@ -118,6 +123,8 @@ pub(super) fn show_user(cx: &Context<'_>, user: u32) -> Reply {
             neighbours: others.iter().map(|other| other.user).collect::<BTreeSet<_>>().len() as u32,
             is_address_shared: person.address != 0
                 && (is_staff_there || person.address == visitors::address(cx, state, scope)),
+            signed_on,
+            sub,
         };
         Ok(v1::SiteReply { user: Some(info), ..Default::default() })
     })
@@ -179,11 +186,14 @@ pub(super) async fn ban(cx: &Context<'_>, asked: v1::BanUser) -> Reply {
 
 pub(super) async fn unban(cx: &Context<'_>, user: u32) -> Reply {
     let scope = cx.require(SiteRole::Moderator)?;
-    let entry = cx.read(|state| state.sites().get(&Key::new(scope, Kind::Ban, user.into())).cloned());
+    let entry = cx.read(|state| {
+        let ban_of = |user: u32| state.sites().get(&Key::new(scope, Kind::Ban, user.into())).cloned();
+        ban_of(user).or_else(|| ban_of(state.sites().successor(scope, user)))
+    });
     let (entry, ban) = entry
         .and_then(|entry| Some((entry.to_wire(), ban_info(&entry)?)))
         .ok_or(SiteError::NotFound("this user is not banned"))?;
-    let person = Person { user, name: ban.name, ..Person::default() };
+    let person = Person { user: ban.user_id, name: ban.name, ..Person::default() };
     cx.change(scope, 0, cx.event(scope, "unban", person.label()), vec![entry]).await?;
     Ok(v1::SiteReply::default())
 }

@@ -91,15 +91,19 @@ pub(super) async fn leave_address(cx: &Context<'_>, asked: v1::LeaveAddress) -> 
     // What waits was meant for the address before.
     let mut remove: Vec<_> =
         cx.read(|state| state.sites().queued(confirmations).map(|entry| entry.to_wire()).collect());
+    let entry = |contact| Entry::of(site, Value::Contact(contact));
     if account.is_none() && asked.email.trim().is_empty() {
-        remove.extend(before.map(|contact| Entry::of(site, Value::Contact(contact)).to_wire()));
-        cx.change(site, 0, [], remove).await?;
+        // A site's next token would bring its address again, so that one stays, and gets no mail.
+        let of_token = before.clone().filter(|contact| contact.source() == v1::ContactSource::Token);
+        let silenced = of_token.map(|contact| v1::Contact { topics: Some(v1::Topics::default()), ..contact });
+        remove.extend(before.filter(|_| silenced.is_none()).map(|contact| entry(contact).to_wire()));
+        cx.change(site, 0, silenced.map(entry), remove).await?;
         return Ok(v1::SiteReply::default());
     }
     cx.read(|state| check_asker(cx, state, site, user_id))?;
     if let Some(account) = account {
         if cx.role == SiteRole::Visitor {
-            remove.extend(before.map(|contact| Entry::of(site, Value::Contact(contact)).to_wire()));
+            remove.extend(before.map(|contact| entry(contact).to_wire()));
             cx.change(site, 0, [], remove).await?;
         }
         if !account.is_confirmed {
@@ -112,18 +116,15 @@ pub(super) async fn leave_address(cx: &Context<'_>, asked: v1::LeaveAddress) -> 
     }
     let email = normalize::address(&asked.email).filter(|email| email.parse::<lettre::Address>().is_ok());
     let email = email.ok_or_else(|| SiteError::Invalid("this is no e-mail address".to_owned()))?;
-    if before.is_some_and(|before| before.is_confirmed && before.email == email) {
+    if let Some(before) = before.filter(|before| before.is_confirmed && before.email == email) {
+        let is_shown = asked.show || before.source() == v1::ContactSource::Token;
+        cx.change(site, 0, [entry(v1::Contact { is_shown, topics: None, ..before })], Vec::new()).await?;
         return Ok(v1::SiteReply::default());
     }
-    let contact = Value::Contact(v1::Contact { user_id, email, language, ..Default::default() });
+    let contact = v1::Contact { user_id, email, language, is_shown: asked.show, ..Default::default() };
     let confirmation = cx.read(|state| state.next_in(confirmations, cx.now, v1::Notification::default()));
-    cx.change(
-        site,
-        0,
-        [Entry::of(site, contact).until(cx.now.seconds() + UNCONFIRMED_S), confirmation],
-        remove,
-    )
-    .await?;
+    cx.change(site, 0, [entry(contact).until(cx.now.seconds() + UNCONFIRMED_S), confirmation], remove)
+        .await?;
     Ok(v1::SiteReply { pending: true, ..Default::default() })
 }
 

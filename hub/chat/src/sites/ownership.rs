@@ -16,7 +16,7 @@ use loop_raft_store::machine::{
 use super::{
     confinement,
     context::{Context, NO_SITE, Reply, page},
-    inbox, retention, settings,
+    conversations, inbox, retention, settings,
 };
 use crate::{
     calls::not_changed,
@@ -170,6 +170,7 @@ fn info(cx: &Context<'_>, state: &HubState, scope: Scope, role: SiteRole) -> Opt
         keys: if role >= SiteRole::Owner { site.keys.clone() } else { Vec::new() },
         forums: count(Kind::Forum),
         inbox: inbox::count(state, scope),
+        counts: Some(conversations::counts(state.sites(), scope, state.user_of(cx.session_id()))),
         bots: list_bots(state, scope),
         desk: site.desk,
         support: Some(site.support.clone().unwrap_or_default()),

@@ -14,7 +14,12 @@ use super::{
 };
 use crate::{
     access::Grant,
-    erasure::{inventory, purge::PORTION, sweep, users},
+    erasure::{
+        inventory,
+        purge::PORTION,
+        sweep,
+        users::{self, Written},
+    },
 };
 
 /// A part of an export ends after so many pages of rows, or after so long.
@@ -129,8 +134,10 @@ async fn add_forums(
     forums: &mut Vec<v1::PersonalForum>,
 ) -> Result<Option<v1::ExportPosition>, SiteError> {
     let (until, mut pages) = (Instant::now() + PART_WITHIN, 0);
-    let listed = cx.read(|state| state.authors().clone()).forums_of(user);
-    for (forum, first) in listed.into_iter().filter(|(forum, _)| forum.get() >= from.forum_id) {
+    let listed = users::written_in(cx.calls, user).await;
+    // What a guest has handed over is their heir's, and no longer for whoever has their session.
+    let is_theirs = |one: &Written| one.forum.get() >= from.forum_id && !one.is_handed_over;
+    for Written { forum, after: first, guest, .. } in listed.into_iter().filter(is_theirs) {
         let after = if forum.get() == from.forum_id { from.after_message_id.max(first) } else { first };
         let mut walk = cx.calls.walk(Grant::of_hub(forum), after).for_client(client, cx.deadline);
         let (row, subscribers) = cx.calls.windows.head(forum, cx.deadline).await?;
@@ -141,7 +148,9 @@ async fn add_forums(
         };
         // Each part reads at least one page, so that the export comes to its end.
         while !walk.is_over() && (pages == 0 || pages < PART_PAGES && Instant::now() < until) {
-            walk.next().await?.iter().flatten().for_each(|row| add_message(&mut part, row, user));
+            for row in walk.next().await?.iter().flatten() {
+                guest.into_iter().chain([user]).for_each(|user| add_message(&mut part, row, user));
+            }
             pages += 1;
         }
         // An unindexed forum is read for people who may never have been in it.

@@ -18,11 +18,12 @@ use super::{
     bots, confinement,
     context::{Context, Reply},
     conversations, export, inbox, members, moderation, notifications, ownership, personal_data, retention,
-    search, staff, takedown, visitors, webhooks,
+    search, sign_on, staff, takedown, visitors, webhooks,
 };
 use crate::{
-    access::{own_forum, resumed_session},
+    access::{Resumed, Way, own_forum, pass_of},
     calls::Calls,
+    describe::masked,
     erasure::{duties, users},
     screening,
 };
@@ -53,12 +54,11 @@ impl Sites {
             if self.0.log.read(HubState::level) < level_of(&action) {
                 return Err(CallError::Upgrading.into());
             }
-            let is_resumed = self.0.log.read(|state| route(state, &mut call, &action))?;
-            let mut reply = dispatch(&Context::new(&self.0, &call, deadline), action).await?;
-            let mail = reply.status.as_mut().and_then(|status| status.mail.as_mut());
-            // The team's own page can read a link's token, and the team is not to see the address.
-            if let Some(mail) = mail.filter(|_| is_resumed) {
-                mail.email = mail.email.chars().take(1).chain("…@…".chars()).collect();
+            let resumed = self.0.log.read(|state| route(state, &mut call, &action))?;
+            let cx = Context::new(&self.0, &call, deadline);
+            let mut reply = dispatch(&cx, action).await?;
+            if let Some(status) = &mut reply.status {
+                add_for_browser(&cx, status, resumed);
             }
             Ok(reply)
         })
@@ -93,9 +93,21 @@ impl Sites {
     }
 }
 
-/// Changes a visitor's session and forum as [`Calls::route`] does. Whether the session is a resumed one.
-fn route(state: &HubState, call: &mut SiteCall, action: &Action) -> Result<bool, SiteError> {
-    let Some(visitor) = call.visitor.as_mut() else { return Ok(false) };
+/// What a status has that depends on how the browser has come by its session.
+fn add_for_browser(cx: &Context<'_>, status: &mut v1::ForumStatus, resumed: Option<Way>) {
+    // The team's own page can read a link's token and a pass, and the team is not to see the address.
+    if let Some(mail) = status.mail.as_mut().filter(|mail| resumed.is_some() && !mail.email.is_empty()) {
+        mail.email = masked(&mail.email);
+    }
+    if let Some((desk, site)) = status.desk.as_mut().zip(cx.scope) {
+        let way = resumed.unwrap_or(Way::Pass);
+        desk.pass = cx.read(|state| pass_of(state, site, cx.session_id(), way)).unwrap_or_default();
+    }
+}
+
+/// Changes a visitor's session and forum as [`Calls::route`] does. Returns the way in which the session is a resumed one.
+fn route(state: &HubState, call: &mut SiteCall, action: &Action) -> Result<Option<Way>, SiteError> {
+    let Some(visitor) = call.visitor.as_mut() else { return Ok(None) };
     let named = Scope::of_prefix(call.request.forum.as_bytes());
     let site = match call.request.site.as_str() {
         "" => named,
@@ -103,7 +115,7 @@ fn route(state: &HubState, call: &mut SiteCall, action: &Action) -> Result<bool,
             Scope::of_site(id.as_bytes()).filter(|site| call.request.forum.is_empty() || named == Some(*site))
         }
     };
-    let resumed_in = |site| resumed_session(state, site, &visitor.session_id);
+    let resumed_in = |site| Resumed::of(state, site, &visitor.session_id);
     let is_only_resumed = || {
         state.session(&visitor.session_id).is_none()
             && state.sites().all().any(|site| resumed_in(site).is_some())
@@ -126,14 +138,15 @@ fn route(state: &HubState, call: &mut SiteCall, action: &Action) -> Result<bool,
         ) => resumed,
         _ => None,
     };
-    let is_resumed = resumed.is_some();
+    let way = resumed.as_ref().map(|resumed| resumed.way);
     if let Some(resumed) = resumed {
-        visitor.session_id = resumed;
+        visitor.session_id = resumed.key;
     }
-    if let Some(own) = named.and_then(|site| own_forum(state, site, &visitor.session_id)) {
+    let wanted = Some(ForumKey::of_name(call.request.forum.as_bytes()));
+    if let Some(own) = named.and_then(|site| own_forum(state, site, &visitor.session_id, wanted)) {
         call.request.forum = own;
     }
-    Ok(is_resumed)
+    Ok(way)
 }
 
 /// The feature level that an action needs.
@@ -145,6 +158,7 @@ const fn level_of(action: &Action) -> u32 {
         }
         Action::ExportData(_) | Action::SetRetention(_) => level::ERASURE,
         Action::RemoveMember(_) => level::MEMBERSHIPS,
+        Action::LeaveAddress(v1::LeaveAddress { show: true, .. }) => level::HEIRS,
         Action::CreateBot(_) | Action::RevokeBot(_) => level::BOTS,
         Action::InviteModerator(_) => level::INVITATIONS,
         Action::SetConfinement(_) | Action::EntrustPeer(_) => level::CONFINEMENT,
@@ -166,7 +180,7 @@ const fn level_of(action: &Action) -> u32 {
 async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
     match action {
         Action::Status(_) => visitors::status(cx),
-        Action::SignIn(asked) => visitors::sign_in(cx, &asked.token).await,
+        Action::SignIn(asked) => sign_on::sign_in(cx, &asked).await,
         Action::Report(asked) => visitors::report(cx, asked).await,
         Action::Block(asked) => visitors::block(cx, asked).await,
         Action::Create(asked) => ownership::create(cx, asked).await,

@@ -6,7 +6,7 @@ use jsonwebtoken::{
     errors::ErrorKind,
     signature::{Error as BadSignature, Verifier},
 };
-use loop_atomjump::{NAME_CHARS_MAX, clean_name};
+use loop_atomjump::{NAME_CHARS_MAX, clean_name, normalize};
 use ring::hmac;
 use serde::Deserialize;
 use serde_json::Value;
@@ -16,12 +16,18 @@ use sha2::{Digest, Sha256};
 const LEEWAY_S: f64 = 30.0;
 /// A token is in a page's source, so it must not be worth much for long.
 const LIFETIME_S_MAX: f64 = 86_400.0;
+/// OpenID Connect's limit. A longer `sub` still names its user, and is not shown to the team.
+const SUB_BYTES_MAX: usize = 255;
 
 /// Who a token says the visitor is.
 pub(super) struct Identity {
     /// A hash of `sub`, which may be an e-mail address.
     pub subject: [u8; 16],
+    /// `sub` itself; empty: it is too long to keep.
+    pub sub: String,
     pub name: String,
+    /// Their address, if the site says that it has verified it.
+    pub email: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -34,11 +40,15 @@ struct Claims {
     exp: Value,
     #[serde(default)]
     nbf: Value,
+    #[serde(default)]
+    email: Value,
+    #[serde(default)]
+    email_verified: Value,
 }
 
 /// The error tells a site's developer what is wrong, and nothing of the token.
 pub(super) fn verify(token: &str, keys: &[String], site: &str, now_s: u64) -> Result<Identity, &'static str> {
-    let Claims { sub, name, exp, nbf } = decode(token, keys, site)?;
+    let Claims { sub, name, exp, nbf, email, email_verified } = decode(token, keys, site)?;
     let seconds =
         |claim: Value, wrong| if claim.is_null() { Ok(None) } else { claim.as_f64().map(Some).ok_or(wrong) };
     let exp = seconds(exp, "exp must be a number of seconds, without quotes")?.ok_or("exp is missing")?;
@@ -61,7 +71,16 @@ pub(super) fn verify(token: &str, keys: &[String], site: &str, now_s: u64) -> Re
     let name = if name.is_null() { None } else { Some(name.as_str().ok_or("name must be a string")?) };
     let name = name.filter(|name| name.chars().count() <= NAME_CHARS_MAX).map(clean_name);
     let name = name.filter(|name| !name.trim().is_empty()).ok_or("name must have 1 to 100 characters")?;
-    Ok(Identity { subject: subject(site, &sub), name })
+    let subject = subject(site, &sub);
+    let sub = if sub.len() <= SUB_BYTES_MAX { sub } else { String::new() };
+    Ok(Identity { subject, sub, name, email: verified_address(&email, &email_verified) })
+}
+
+/// An address that cannot be used keeps nobody from signing on. Some libraries and databases write `true` as a text or a number.
+fn verified_address(email: &Value, is_verified: &Value) -> Option<String> {
+    let is_verified = *is_verified == true || *is_verified == "true" || *is_verified == 1;
+    let email = normalize::address(email.as_str().filter(|_| is_verified)?)?;
+    email.parse::<lettre::Address>().is_ok().then_some(email)
 }
 
 /// What the hubs keep of a token's `sub`.
@@ -156,6 +175,21 @@ mod tests {
         let [text, number, other] = [json!("7"), json!(7), json!("8")]
             .map(|sub| check(&sign("HS256", KEY, &claims("sub", sub))).unwrap());
         assert!(text == number && text != other);
+    }
+
+    #[test]
+    fn only_a_verified_address_counts() {
+        for (email, is_verified, counts) in [
+            (json!("ann@example.org"), json!(true), true),
+            (json!("ann@example.org"), json!("true"), true),
+            (json!("ann@example.org"), json!(1), true),
+            (json!("ann@example.org"), json!("false"), false),
+            (json!("ann@example.org"), Value::Null, false),
+            (json!("ann@"), json!(true), false),
+            (json!(7), json!(true), false),
+        ] {
+            assert_eq!(verified_address(&email, &is_verified).is_some(), counts, "{email} {is_verified}");
+        }
     }
 
     #[test]

@@ -1,10 +1,11 @@
-//! What any visitor asks of a site: their status, single sign-on, reports and blocks.
+//! What any visitor asks of a site: their status, reports and blocks.
 
 use std::net::IpAddr;
 
 use loop_atomjump::{Viewer, fake_ip};
 use loop_hub_gateway::{CallError, SiteCall, SiteError, SiteVisitor};
 use loop_proto::{
+    ids::ForumKey,
     sites::{Denial, Scope},
     v1,
 };
@@ -19,7 +20,6 @@ use super::{
     context::{Context, NO_MESSAGE, Reply},
     inbox,
     ownership::staff,
-    token,
 };
 use crate::{access::Grant, calls::Calls, screening::address_hash, watchers::key_of_site};
 
@@ -102,7 +102,7 @@ pub(super) fn status(cx: &Context<'_>) -> Reply {
             status.has_origins = !settings.origins.is_empty();
             status.mail = Some(cx.mail_status(state, scope, user));
             status.has_conversation = user.is_some_and(|user| sites.conversation(scope, user, key).is_some());
-            status.desk = site.filter(|site| site.desk).map(|site| desk_status(cx, scope, site));
+            status.desk = site.filter(|site| site.desk).map(|site| desk_status(cx, state, (scope, site), key));
         }
         if access.is_ok() {
             status.staff = staff(state, scope, SiteRole::Visitor);
@@ -120,45 +120,34 @@ pub(super) fn status(cx: &Context<'_>) -> Reply {
     Ok(v1::SiteReply { status: Some(status), ..Default::default() })
 }
 
-fn desk_status(cx: &Context<'_>, scope: Scope, site: &v1::SiteRecord) -> v1::DeskStatus {
+fn desk_status(
+    cx: &Context<'_>,
+    state: &HubState,
+    (scope, site): (Scope, &v1::SiteRecord),
+    key: ForumKey,
+) -> v1::DeskStatus {
     let v1::SupportSettings { greeting, away_notice, .. } = site.support.clone().unwrap_or_default();
-    let away = cx.calls.company.total(key_of_site(scope)) == 0;
-    v1::DeskStatus { forum: cx.call.request.forum.clone(), greeting, away_notice, away }
-}
-
-pub(super) async fn sign_in(cx: &Context<'_>, token: &str) -> Reply {
-    let (scope, site) = cx.require_site(SiteRole::Visitor)?;
-    let visitor = cx.call.visitor.as_ref().ok_or(SiteError::Forbidden("operators do not sign in"))?;
-    let identity = token::verify(token.trim(), &site.keys, &scope.site_id(), cx.now.seconds());
-    let token::Identity { subject, name } =
-        identity.map_err(|why| SiteError::Unauthenticated(format!("the token is refused: {why}")))?;
-    let key = Key { scope, kind: Kind::Identity, id: subject };
-    let is_signed_in = |state: &HubState| {
-        let entry = state.sites().get(&key);
-        let session = state.session(&visitor.session_id)?;
-        matches!(&entry?.value, Value::Identity(identity) if identity.user_id == session.user_id)
-            .then(|| session.name == name)
+    let (sites, user) = (state.sites(), state.user_of(cx.session_id()).filter(|user| *user != 0));
+    let other = |conversation: &v1::Conversation| {
+        let other = ForumKey::from_bytes(&conversation.forum_key).filter(|other| *other != key)?;
+        Some(v1::OtherConversation {
+            forum: sites.forum(scope, other)?.name.clone(),
+            at_s: conversation.at_s,
+        })
     };
-    // Each load of a page signs in, and most change nothing.
-    let (before, session_id) = (cx.read(is_signed_in), visitor.session_id.clone());
-    if before != Some(true) {
-        let (scope, subject, next_session_id) =
-            (scope.to_bytes(), subject.to_vec().into(), visitor.next_session_id.clone());
-        let sign_in = v1::SignInUser {
-            scope,
-            subject,
-            name,
-            session_id: session_id.clone(),
-            next_session_id,
-            ..Default::default()
-        };
-        cx.sign_in(sign_in).await?;
+    v1::DeskStatus {
+        forum: cx.call.request.forum.clone(),
+        greeting,
+        away_notice,
+        away: cx.calls.company.total(key_of_site(scope)) == 0,
+        guest_id: sites.forum(scope, key).filter(|own| Some(own.heir) == user).map_or(0, |own| own.visitor),
+        others: user
+            .into_iter()
+            .flat_map(|user| sites.conversations_of(scope, user))
+            .filter_map(other)
+            .collect(),
+        pass: String::new(),
     }
-    let is_new = cx.read(|state| state.session(&visitor.next_session_id).is_some());
-    Ok(v1::SiteReply {
-        session: if is_new { visitor.next_session_id.clone() } else { session_id },
-        ..Default::default()
-    })
 }
 
 pub(super) async fn report(cx: &Context<'_>, asked: v1::ReportMessage) -> Reply {

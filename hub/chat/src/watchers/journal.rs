@@ -242,8 +242,12 @@ impl Journal {
         Some((runs.map(event_of).collect(), self.through.max(after)))
     }
 
-    /// Who types where all can see it.
-    pub fn typing(&mut self, window: Option<&ForumWindow>) -> Arc<SharedEvent> {
+    /// Who types where all can see it. `identify` adds what the hubs know of each.
+    pub fn typing(
+        &mut self,
+        window: Option<&ForumWindow>,
+        identify: impl Fn(&mut v1::MessageAuthor),
+    ) -> Arc<SharedEvent> {
         let work_out = || {
             let rows = window.into_iter().flat_map(|window| window.active_before(None));
             let notices = rows.filter(|row| row.status() == v1::MessageStatus::Typing).map(Message::from_row);
@@ -253,6 +257,7 @@ impl Journal {
             typing.dedup_by_key(|author| author.id);
             let count = u32::try_from(typing.len()).ok();
             typing.truncate(TYPING_NAMED_MAX);
+            typing.iter_mut().for_each(identify);
             SharedEvent::new(v1::ForumEvent { typing, count, ..event("typing", None) })
         };
         self.typing.get_or_insert_with(work_out).clone()

@@ -51,6 +51,7 @@ impl Event<'_> {
                 .into_iter()
                 .filter_map(|(name, value)| Some((name, value?)))
                 .for_each(|(name, value)| data[name] = value.into());
+            data["visitor"] = json!(subject.visitor);
             (data["forum"], data["message"]) = (json!(subject.forum), json!(subject.message));
         } else if self.notification.count > 0 {
             data["count"] = self.notification.count.into();
@@ -78,8 +79,16 @@ impl Event<'_> {
             .flat_map(|message| message.text.split(['\n', '\r']))
             .map(|line| format!("> {}", inert(line)));
         let first = format!("{}: {heading}", inert(self.site_name));
-        let lines: Vec<_> =
-            [first].into_iter().chain(quote).chain([String::new(), escaped(&self.link)]).collect();
+        // In a line of its own, which no name and no quote can imitate.
+        let signed_on = self.subject.as_ref().map(|subject| &subject.visitor).filter(|one| one.signed_on);
+        let mark =
+            signed_on.map(|one| format!("Signed on: {}", inert(&one.sub.replace(char::is_control, " "))));
+        let lines: Vec<_> = [first]
+            .into_iter()
+            .chain(quote)
+            .chain(mark)
+            .chain([String::new(), escaped(&self.link)])
+            .collect();
         json!({"text": lines.join("\n"), "mrkdwn": false, "unfurl_links": false, "unfurl_media": false})
             .to_string()
     }

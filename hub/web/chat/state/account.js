@@ -130,7 +130,13 @@ export const account = {
   },
 
   /** @param {Message} message */
-  wrote: (message) => written.has(message.id) || (account.user > 0 && message.author.user === account.user),
+  mayChange: (message) => written.has(message.id) || (account.user > 0 && message.author.user === account.user),
+
+  /**
+   * Also as the guest that they were before they logged in.
+   * @param {Message} message
+   */
+  wrote: (message) => account.mayChange(message) || (message.author.user > 0 && message.author.user === site.status.desk?.guest_id),
 
   /**
    * Whether somebody else's message is private, mentions the visitor or answers them.
@@ -194,6 +200,10 @@ export const account = {
     const answer = await post('logout.php', identity());
     if (answer.status !== 200) {
       return refusalOf(answer);
+    }
+    // A refresh notices by itself that an account has left.
+    if (!account.standing?.email) {
+      account.forget();
     }
     setUser(0);
     account.setName('');

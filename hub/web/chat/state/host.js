@@ -6,7 +6,8 @@ import { account } from './account.js';
 import { session } from './api.js';
 import { failover } from './failover.js';
 import { feed } from './feed.js';
-import { tellParent, text } from './page.js';
+import { page, tellParent, text } from './page.js';
+import { site } from './site.js';
 import { isStored, kept } from './storage.js';
 import { unread } from './unread.js';
 
@@ -32,6 +33,19 @@ function tellUnread() {
 }
 
 /**
+ * Whether the chat stays open on the next page, and what leads back to a desk's conversation if this frame loses its storage, as it does in
+ * WebKit when the browser quits.
+ */
+function tellConversation() {
+  if (!site.isKnown || !account.standing) {
+    return;
+  }
+  const { desk, has_conversation: hasConversation } = site.status;
+  const way = desk?.pass ? `pass=${desk.pass}` : hasConversation && account.standing.email ? 'login=account' : '';
+  tellParent({ stays: site.isAtDesk() || Boolean(hasConversation), ...(desk && !page.subject && !page.token && { way }) });
+}
+
+/**
  * Any site can frame any forum, so it is told only the texts that everybody can read.
  * @param {import('../core/timeline.js').Message} message
  */
@@ -45,6 +59,8 @@ function tellMessage(message) {
 export function connectWidget() {
   unread.changed.on(tellUnread);
   kept.on(tellUnread);
+  site.changed.on(tellConversation);
+  account.changed.on(tellConversation);
   feed.changed.on((arrived) => arrived.forEach(tellMessage));
   window.addEventListener('message', ({ data }) => data === 'loaded' && tellParent({ ready: true }));
   tellParent({ ready: true });

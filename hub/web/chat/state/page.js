@@ -17,9 +17,9 @@ const variables = variablesOf(document);
 
 export const form = /** @type {HTMLFormElement} */ (document.getElementById('shout-form'));
 
-/** The tokens of single sign-on and of a link in a mail stand behind the `#`, which no server sees. */
-const token = /^#token=(.*)/.exec(window.location.hash)?.[1] ?? '';
-const resumeToken = /^#resume=(\w+)/.exec(window.location.hash)?.[1] ?? '';
+/** The token of single sign-on, that of a link in a mail and a desk's pass stand behind the `#`, which no server sees. */
+const secrets = new URLSearchParams(window.location.hash.slice(1));
+const token = secrets.get('token') ?? '';
 
 /** Unverified, and only to recognise a token of the same person. */
 function subjectOfToken() {
@@ -44,7 +44,11 @@ export const page = {
   /** The site in which the embed line means its forum to be; empty: it states none. */
   statedSite: new URLSearchParams(window.location.search).get('site')?.replace(/[^!-~]/g, '?') ?? '',
   token,
-  resumeToken,
+  resumeToken: secrets.get('resume') ?? '',
+  /** What the widget has kept of a guest at this desk. */
+  pass: secrets.get('pass') ?? '',
+  /** Where the visitor's conversation is, by a link or by the widget: in an `account`, or behind the `site`'s own login. */
+  login: secrets.get('login') ?? '',
   /** Whom the page's token names; empty: nobody. */
   subject: subjectOfToken(),
 };
@@ -61,6 +65,11 @@ export async function fetchTitle() {
 
 /** @param {string} name */
 export const field = (name) => /** @type {HTMLInputElement} */ (form.elements.namedItem(name));
+
+// Links in mails keep the query of a page's canonical address, and of no other.
+if (page.options.get('canonical')) {
+  field('clientremoteurl').value = `${page.options.get('canonical')}#canonical`;
+}
 
 /**
  * The form's fields, some with other values.
@@ -98,7 +107,8 @@ export function onThisHub(address) {
 }
 
 /**
- * Tells the page around this one. That may be any site, so it learns nothing that lets it read or write for the visitor.
+ * Tells the page around this one. That may be any site, so it learns nothing that lets it read or write for the visitor. Only a desk's pass
+ * does that, and a hub gives one only where none but the desk's own pages can frame the chat.
  * @param {object} news
  */
 export function tellParent(news) {

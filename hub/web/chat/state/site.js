@@ -1,13 +1,15 @@
 // What the forum's site says: who its staff are, what is pinned, and whether the visitor may write. Also single sign-on.
 
 import { Signal } from '../core/signal.js';
-import { get, keepVisitor, localRefusal, refusalOf, session, sessionChanged, setSiteSession, write } from './api.js';
+import { get, hasActed, keepVisitor, localRefusal, refusalOf, session, sessionChanged, setCookie, setSiteSession, write } from './api.js';
 import { feed } from './feed.js';
-import { page, text } from './page.js';
-import { store } from './storage.js';
+import { page, tellParent, text } from './page.js';
+import { forgetPerson, store } from './storage.js';
 import { stream } from './stream.js';
 
 /**
+ * @typedef {{ forum: string, greeting: string, away_notice: string, away: boolean, guest_id?: number, pass?: string,
+ *   others?: { forum: string, at_s: number }[] }} Desk
  * @typedef {object} Status `ForumStatus` of `sites.proto`.
  * @property {string} site
  * @property {string} role
@@ -23,8 +25,8 @@ import { stream } from './stream.js';
  * @property {boolean} [volunteers_can_read]
  * @property {string} [privacy_url]
  * @property {boolean} [members_only]
- * @property {{ forum: string, greeting: string, away_notice: string, away: boolean } | null} [desk]
- * @property {{ available: boolean, email: string, confirmed: boolean, topics: { replies: boolean } | null } | null} [mail]
+ * @property {Desk | null} [desk]
+ * @property {{ available: boolean, email: string, confirmed: boolean, topics: { replies: boolean } | null, shown?: boolean, from_token?: boolean } | null} [mail]
  * @property {boolean} [has_conversation]
  * @property {boolean} [has_origins]
  */
@@ -33,6 +35,7 @@ import { stream } from './stream.js';
 const REFRESH_MS = 15_000;
 /** All readers hear of a change at once, and must not all ask at once. */
 const JITTER_MS = 1000;
+const PASS_AGAIN_MS = 2000;
 
 /** @type {Status} */
 const NO_SITE = { site: '', role: 'visitor', staff: [], pinned_message_id: 0, refusal: '', until_s: 0, blocked: [], held: 0, signed_in: false, slow_mode_s: 0, inbox: 0 };
@@ -53,9 +56,48 @@ function refreshSoon() {
  */
 const ask = (action, asWhom = session()) => write('POST', 'site', { action }, { 'loop-session': asWhom });
 
+const slot = page.forum.split('/')[0];
+/** Who was signed on here last, as this page began. */
+const former = { session: store.get(`session/${slot}`), subject: store.get(`subject/${slot}`), at: store.get(`signed-on/${slot}`) ?? 0 };
+
+/** @param {string} asWhom */
+async function askSignIn(asWhom) {
+  const answer = await ask({ sign_in: { token: page.token, language: page.language } }, asWhom);
+  // A hub of an earlier release knows no language.
+  return answer.status === 400 ? ask({ sign_in: { token: page.token } }, asWhom) : answer;
+}
+
+/** Whether the browser's ordinary session is a guest with a conversation at this desk. */
+async function isGuestHere() {
+  const status = hasActed() ? (await ask({ status: {} })).value?.status : null;
+  return Boolean(status?.desk && status.has_conversation) && (await get('session', [['ses', session()]])).value?.email === '';
+}
+
+/** A desk's page that was loaded after somebody signed on, and lacks their token, says that they have logged out of the site. */
+function forgetFormer() {
+  const isLater = Number(page.options.get('since')) > former.at;
+  if (!former.session || former.subject === page.subject || !site.status.desk || !isLater || site.signInError) {
+    return;
+  }
+  fetch('logout.php', { method: 'POST', body: new URLSearchParams({ ses: former.session, no_cookie: '1' }), keepalive: true }).catch(() => {});
+  forgetPerson(former.subject, slot);
+  if (store.get(`session/${slot}`) === former.session) {
+    ['session', 'subject', 'signed-on'].forEach((name) => store.set(`${name}/${slot}`, null));
+  }
+  if (store.get('user')?.[0] === former.session) {
+    store.set('user', null);
+  }
+  tellParent({ left: former.subject });
+  former.session = '';
+}
+
 export const site = {
   changed: new Signal(),
   status: NO_SITE,
+  /** Whether the hub has told the status. */
+  isKnown: false,
+  /** The session of a guest who has written at this desk, in this browser, while the page is signed on; empty: there is none. */
+  guest: '',
   /** Why the page's token was refused; empty: it was not. */
   signInError: '',
 
@@ -76,6 +118,8 @@ export const site = {
     if (status && number === requests) {
       site.status = { ...NO_SITE, ...status };
       site.status.refusal ||= page.statedSite && status.site !== page.statedSite ? 'CLOSED' : '';
+      site.isKnown = true;
+      forgetFormer();
       site.changed.emit();
     }
   },
@@ -118,12 +162,42 @@ export const site = {
     return answer.value ? '' : answer.status === 401 ? text('resume-void') : refusalOf(answer);
   },
 
+  /** Goes on as the guest whose pass the widget has kept, if this frame has forgotten them. */
+  async showPass() {
+    // Until the hub has answered, a message would make a second guest.
+    while (page.pass) {
+      let answer = await ask({ status: {} });
+      if (answer.value && !answer.value.status.has_conversation) {
+        keepVisitor();
+        answer = await ask({ resume: { token: page.pass } });
+      }
+      if (answer.status && answer.status !== 429 && answer.status < 500) {
+        return;
+      }
+      await new Promise((resolve) => { setTimeout(resolve, PASS_AGAIN_MS); });
+    }
+  },
+
+  /** Makes that guest's conversation the signed-on visitor's. Resolves with why that was not possible. */
+  async takeOver() {
+    const answer = await askSignIn(site.guest);
+    if (!answer.value) {
+      return refusalOf(answer);
+    }
+    setSiteSession(slot, answer.value.session);
+    forgetPerson('', slot);
+    store.set('name', null);
+    setCookie('your_name', '');
+    return '';
+  },
+
   async signIn() {
     const { token, subject } = page;
     if (!token) {
       return;
     }
-    const slot = page.forum.split('/')[0];
+    // Signing in with that session would take its conversation along, so that waits until the visitor says that it is theirs.
+    site.guest = await isGuestHere() ? session() : '';
     const before = store.get(`session/${slot}`) ?? '';
     const isSamePerson = before && store.get(`subject/${slot}`) === subject;
     // Owners and moderators log in with their accounts, and stay so.
@@ -131,8 +205,9 @@ export const site = {
       setSiteSession(slot, before);
       return;
     }
-    const answer = await ask({ sign_in: { token } }, before);
+    const answer = await askSignIn(before);
     if (answer.value) {
+      store.set(`signed-on/${slot}`, Date.now());
       setSiteSession(slot, answer.value.session);
     } else if (isSamePerson) {
       // The page has been open for longer than its token lasts.

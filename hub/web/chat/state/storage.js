@@ -87,10 +87,15 @@ export function usePerson(subject) {
   personStore.prefix = `${storeOf(subject).prefix}${page.forum}/`;
 }
 
-/** Removes what the person who has left had stored, in all forums. */
-export function forgetPerson() {
-  const own = storeOf(page.subject);
-  own.names(PERSONAL).forEach((name) => own.set(name, null));
+/**
+ * Removes what a person who has left had stored.
+ * @param {string} [subject]
+ * @param {string} [site] Only in this site's forums.
+ */
+export function forgetPerson(subject = page.subject, site = '') {
+  const own = storeOf(subject);
+  const isPersonal = (/** @type {string} */ name) => PERSONAL.test(name) || /\/\w+-dismissed$/.test(name);
+  own.names(/./).filter((name) => name.startsWith(site) && isPersonal(name)).forEach((name) => own.set(name, null));
 }
 
 export const kept = new Signal();

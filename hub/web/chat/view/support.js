@@ -1,6 +1,7 @@
-// What a site's support adds to the chat: a desk's greeting and away notice, and the address to which answers are mailed.
+// What a site's support adds to the chat: a desk's greeting and away notice, a guest's name, and the address to which answers are mailed.
 
 import { account } from '../state/account.js';
+import { outbox } from '../state/outbox.js';
 import { page, text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { personStore } from '../state/storage.js';
@@ -15,24 +16,29 @@ import { scroll } from './scroll.js';
 function contactForm(id, more) {
   const input = h('input', { id, type: 'text', inputMode: 'email', dir: 'ltr', autocomplete: 'email', autocapitalize: 'none', spellcheck: false, required: true });
   const [state, said] = [h('p', {}), h('p', { role: 'status' })];
+  const shows = h('input', { type: 'checkbox' });
+  const choice = h('label', { className: 'choice' }, shows, text('contact-show'));
   const leave = async (/** @type {string} */ email) => {
-    const { error } = await site.act({ leave_address: { email, language: page.language } });
+    const { error } = await site.act({ leave_address: { email, language: page.language, ...(shows.checked && { show: true }) } });
     scroll.keep(() => say(said, error, true));
   };
   const [label, submit] = [h('label', { htmlFor: id }, text('contact-offer')), h('button', { type: 'submit' }, text('contact-submit'))];
   const forget = button('link', () => leave(''), text('contact-forget'));
-  const form = h('form', { className: 'contact' }, label, state, h('div', { className: 'line' }, input, submit, forget, ...more), said);
+  const form = h('form', { className: 'contact' }, label, state, h('div', { className: 'line' }, input, submit, forget, ...more), choice, said);
   form.onsubmit = (event) => {
     event.preventDefault();
-    leave(input.value);
+    leave(site.status.mail?.from_token && site.status.mail.email || input.value);
   };
   const draw = () => {
-    const { email = '', confirmed = false, topics = null } = site.status.mail ?? {};
+    const { email = '', confirmed = false, topics = null, shown = false, from_token: isFromToken = false } = site.status.mail ?? {};
     const [hasAccount, isMailed] = [Boolean(account.standing?.email), confirmed && topics?.replies];
-    const isAsked = hasAccount ? !isMailed : !email;
+    // An account and a token bring their own address.
+    const isGiven = hasAccount || (isFromToken && Boolean(email));
+    const isAsked = isGiven ? !isMailed : !email;
     state.textContent = isMailed ? text('contact-confirmed', isolated(email)) : email && !confirmed ? text('contact-pending', isolated(email)) : '';
-    [label.hidden, input.hidden, input.disabled] = Array(3).fill(hasAccount || !isAsked);
-    [submit.hidden, forget.hidden] = [!isAsked, hasAccount || !email];
+    state.append(isMailed && shown ? ` ${text('contact-shown')}` : '');
+    [label.hidden, input.hidden, input.disabled, choice.hidden] = Array(4).fill(isGiven || !isAsked);
+    [submit.hidden, forget.hidden] = [!isAsked, hasAccount || isAsked];
   };
   return { form, draw };
 }
@@ -42,35 +48,38 @@ function drawDesk() {
   const [greeting, away] = [byId('greeting'), byId('away')];
   const isTeams = Boolean(desk) && site.isStaff() && !desk?.forum.includes('/~');
   document.body.classList.toggle('desk', Boolean(desk));
+  document.body.classList.toggle('away', site.isAtDesk() && Boolean(desk?.away));
   greeting.hidden = !site.isAtDesk() && !isTeams;
   const inbox = h('a', { href: site.managePage(), target: '_blank', rel: 'noopener' }, text('manage-site'));
   greeting.replaceChildren(...(isTeams ? [`${text('desk-staff')} `, inbox] : [desk?.greeting || text('desk-greeting')]));
   Object.assign(away, { hidden: !site.isAtDesk() || !desk?.away, textContent: desk?.away_notice || text('desk-away') });
 }
 
-/** A link from a mail asks first, because somebody may pass on their own to read what its next reader writes. */
-function offerResume() {
-  window.history.replaceState(null, '', window.location.pathname + window.location.search);
-  const said = h('p', { role: 'status' });
-  let isSettled = false;
-  const settle = () => {
-    isSettled = true;
-    scroll.keep(() => offer.remove());
+/** A desk asks a guest for a name, until a message has carried one. Nobody has to give it. */
+function askName() {
+  const input = h('input', { id: 'guest-name', type: 'text', dir: 'auto', maxLength: 100, autocomplete: 'name' });
+  const form = h('form', { className: 'contact', hidden: true }, h('label', { htmlFor: input.id }, text('guest-name')), h('div', { className: 'line' }, input));
+  const draw = () => {
+    const isGuest = site.isAtDesk() && Boolean(account.standing) && !account.standing?.email && !site.status.signed_in && !site.signInError;
+    const isHidden = !isGuest || (!input.value && (Boolean(account.name) || Boolean(site.status.has_conversation)));
+    scroll.keep(() => { form.hidden = isHidden; });
   };
-  const resume = button('', async () => {
-    const error = await site.resume();
-    scroll.keep(() => say(said, error, true));
-    if (!error) {
-      settle();
-      await account.refresh();
-    }
-  }, text('resume-confirm'));
-  const offer = h('div', { id: 'resume', className: 'contact' }, h('p', {}, text('resume-offer')), h('div', { className: 'line' }, resume, button('link', settle, text('close'))), said);
-  // The device on which the guest wrote needs no link.
-  site.changed.on(() => (isSettled || site.status.mail?.confirmed ? settle() : offer.isConnected || scroll.keep(() => byId('contact').before(offer))));
+  const clear = () => {
+    input.value = '';
+    draw();
+  };
+  input.onchange = () => account.setName(input.value.trim());
+  form.onsubmit = (event) => {
+    event.preventDefault();
+    byId('message').focus();
+  };
+  byId('contact').before(form);
+  [outbox.confirmed, account.left].forEach((signal) => signal.on(clear));
+  [site.changed, account.changed].forEach((signal) => signal.on(draw));
 }
 
 export function startSupport() {
+  askName();
   const dismiss = button('link', () => {
     personStore.set('contact-dismissed', true);
     isDismissed = true;
@@ -92,9 +101,6 @@ export function startSupport() {
     });
   }
 
-  if (page.resumeToken) {
-    offerResume();
-  }
   site.changed.on(draw);
   account.changed.on(draw);
 }

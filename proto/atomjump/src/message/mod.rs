@@ -37,7 +37,13 @@ impl<'a> Author<'a> {
     /// As the API has it, without a role.
     pub fn to_wire(&self) -> v1::MessageAuthor {
         let mark = Some(self.mark()).filter(|mark| !mark.is_empty()).map(str::to_owned);
-        v1::MessageAuthor { id: self.id.unwrap_or(0), name: self.name.to_owned(), mark, role: None }
+        v1::MessageAuthor {
+            id: self.id.unwrap_or(0),
+            name: self.name.to_owned(),
+            mark,
+            role: None,
+            signed_on: None,
+        }
     }
 }
 

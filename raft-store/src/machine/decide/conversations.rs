@@ -33,7 +33,7 @@ impl Arrival<'_> {
         let at_desk = state.sites.forum(site, forum).filter(|_| state.sites.is_desk(site));
         // At a desk, whatever the team writes into a visitor's forum is for that visitor.
         let recipient = match at_desk {
-            Some(forum) if self.is_of_team && sender.recipient == 0 => forum.visitor,
+            Some(forum) if self.is_of_team && sender.recipient == 0 => forum.holder(),
             _ => sender.recipient,
         };
         let mut entries = Vec::new();
@@ -63,7 +63,8 @@ impl Arrival<'_> {
     /// Robots share user 0, and nobody could answer them.
     fn question(&self, state: &HubState) -> Option<Entry> {
         let begun = || {
-            let (user_id, forum_key) = (self.author, self.forum.0.to_vec().into());
+            let user_id = state.sites.first_visitor(self.site, self.author, self.forum);
+            let forum_key = self.forum.0.to_vec().into();
             let is_possible = user_id != 0 && state.has_room_in(self.site, Kind::Conversation, 0);
             is_possible.then(|| v1::Conversation { user_id, forum_key, ..Default::default() })
         };
@@ -115,12 +116,16 @@ pub(super) fn is_outdated(state: &HubState, proposed: &Entry) -> bool {
     newest != copy.message_ids.last() && !is_extended
 }
 
-/// Whether a hub has changed a copy of an address or a conversation whose user has been erased since.
+/// Whether a hub has changed a copy of an address, an identity or a conversation whose user has been erased since.
 pub(super) fn is_erased(state: &HubState, proposed: &Entry) -> bool {
     match &proposed.value {
         Value::Contact(contact) => state.tombstones().of_user(contact.user_id).is_some(),
+        Value::Identity(identity) => {
+            !identity.sub.is_empty() && state.tombstones().of_user(identity.user_id).is_some()
+        }
         Value::Conversation(copy) => {
-            state.tombstones().of_user(copy.user_id) == Some(UserTombstone::Everything)
+            let holder = state.sites.holder(proposed.key.scope, copy);
+            state.tombstones().of_user(holder) == Some(UserTombstone::Everything)
         }
         _ => false,
     }

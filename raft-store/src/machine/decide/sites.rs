@@ -287,7 +287,7 @@ fn sign_in(state: &HubState, key: Key, name: String, session: SessionKey, next: 
     check_room_for_work(state)?;
     let mut identity = None;
     let mut begun = match state.sites.get(&key).map(|entry| &entry.value) {
-        Some(Value::Identity(v1::SiteIdentity { user_id })) => {
+        Some(Value::Identity(v1::SiteIdentity { user_id, .. })) => {
             match state.live_session(&session).filter(|record| record.user_id == *user_id) {
                 Some(record) => BegunSession::known(session, Arc::clone(record)),
                 None => BegunSession::known(next, sessions::new(&next, *user_id, state.newest(), state.now)),
@@ -296,7 +296,8 @@ fn sign_in(state: &HubState, key: Key, name: String, session: SessionKey, next: 
         _ if !state.has_room_in(key.scope, Kind::Identity, 0) => return Err(full(Kind::Identity.limits().0)),
         _ => {
             let begun = BegunSession::with_new_user(state, next)?;
-            let value = Value::Identity(v1::SiteIdentity { user_id: begun.record.user_id });
+            let value =
+                Value::Identity(v1::SiteIdentity { user_id: begun.record.user_id, sub: String::new() });
             identity = Some(stored(Entry::new(key.scope, key.id, value)));
             begun
         }

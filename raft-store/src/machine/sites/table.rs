@@ -71,6 +71,11 @@ pub struct Sites {
     /// Conversations by site and whether they are done, then by their newest message.
     by_activity: OrdSet<((Scope, bool), u32, [u8; 16])>,
     conversations: OrdMap<(Scope, bool), u32>,
+    /// The open conversations that wait for an answer, by their newest question; and how many they are.
+    by_question: OrdSet<(Scope, u32, [u8; 16])>,
+    unanswered: OrdMap<Scope, u32>,
+    /// By heir, the forums that they have taken over, each with its guest.
+    by_heir: OrdMap<(u32, Scope, ForumKey), u32>,
     /// The lengths of those that are not empty.
     queues: OrdMap<Queue, u32>,
 }
@@ -198,26 +203,73 @@ impl Sites {
         !self.desks.is_empty()
     }
 
+    /// All of them.
+    pub fn desks(&self) -> impl Iterator<Item = Scope> {
+        self.desks.iter().copied()
+    }
+
     /// Whether this one is.
     pub fn is_desk(&self, site: Scope) -> bool {
         self.desks.contains(&site)
     }
 
-    /// A visitor's conversation in a forum.
+    /// The site's id for a user of its single sign-on; empty: it is not known. `None`: they are none.
+    pub fn sub(&self, site: Scope, user: u32) -> Option<&str> {
+        let key = self.by_identity.get(&user).filter(|key| key.scope == site)?;
+        let Value::Identity(identity) = &self.get(key)?.value else { return None };
+        Some(&identity.sub)
+    }
+
+    /// The forums that a user has taken over, each with its site and its guest. Without a site, a forum is its own scope.
+    pub fn inherited(&self, heir: u32) -> impl Iterator<Item = (Scope, ForumKey, u32)> {
+        let [first, last] = [0, u8::MAX].map(|byte| (heir, Scope([byte; 16]), ForumKey([byte; 16])));
+        self.by_heir.range(first..=last).map(|((_, site, forum), guest)| (*site, *forum, *guest))
+    }
+
+    /// The user under whom a visitor's conversation in a forum is stored: the guest, if they are its heir. So its id never changes.
+    pub(in super::super) fn first_visitor(&self, site: Scope, visitor: u32, forum: ForumKey) -> u32 {
+        self.by_heir.get(&(visitor, site, forum)).copied().unwrap_or(visitor)
+    }
+
+    /// Whose a conversation is now.
+    pub fn holder(&self, site: Scope, conversation: &v1::Conversation) -> u32 {
+        let key = ForumKey::from_bytes(&conversation.forum_key).filter(|_| !self.by_heir.is_empty());
+        let forum = key.and_then(|key| self.forum(site, key)).filter(|forum| forum.heir != 0);
+        forum.map_or(conversation.user_id, |forum| forum.heir)
+    }
+
+    /// A visitor's conversation in a forum. Both its guest and its heir find it.
     pub fn conversation(&self, site: Scope, visitor: u32, forum: ForumKey) -> Option<&v1::Conversation> {
-        let Value::Conversation(found) = &self.get(&Key::of_conversation(site, visitor, forum))?.value else {
-            return None;
-        };
+        let key = Key::of_conversation(site, self.first_visitor(site, visitor, forum), forum);
+        let Value::Conversation(found) = &self.get(&key)?.value else { return None };
         Some(found)
     }
 
-    /// All conversations of a visitor.
-    pub fn conversations_of(&self, site: Scope, visitor: u32) -> impl Iterator<Item = &v1::Conversation> {
+    fn begun_by(&self, site: Scope, visitor: u32) -> impl Iterator<Item = &v1::Conversation> {
         let [first, last] =
             [0, u8::MAX].map(|byte| Key::of_conversation(site, visitor, ForumKey([byte; 16])));
         self.between(first, last).filter_map(|entry| {
             if let Value::Conversation(found) = &entry.value { Some(&**found) } else { None }
         })
+    }
+
+    /// All conversations that are a visitor's now.
+    pub fn conversations_of(&self, site: Scope, visitor: u32) -> impl Iterator<Item = &v1::Conversation> {
+        let own = self.begun_by(site, visitor).filter(move |one| self.holder(site, one) == visitor);
+        let inherited = self.inherited(visitor).filter(move |(of, ..)| *of == site);
+        own.chain(inherited.filter_map(move |(_, forum, guest)| self.conversation(site, guest, forum)))
+    }
+
+    /// Whom the team means by a user: the heir of a guest who has no conversation of their own any more, or else that user.
+    pub fn successor(&self, site: Scope, user: u32) -> u32 {
+        let holders = self.begun_by(site, user).map(|one| self.holder(site, one));
+        holders.min_by_key(|holder| *holder != user).unwrap_or(user)
+    }
+
+    /// How many open conversations wait for an answer, and the newest question among them.
+    pub fn unanswered(&self, site: Scope) -> (u32, u32) {
+        let newest = self.by_question.range((site, 0, [0; 16])..=(site, u32::MAX, [u8::MAX; 16])).next_back();
+        (self.unanswered.get(&site).copied().unwrap_or(0), newest.map_or(0, |(_, question, _)| *question))
     }
 
     /// A site's open conversations or its done ones, the most recently active first.
@@ -387,7 +439,11 @@ impl Sites {
                     toggle(&mut self.by_staff, (*user, scope), enters);
                 }
             }
-            Value::Forum(_) => assign(&mut self.by_forum, ForumKey(id), scope, enters),
+            Value::Forum(forum) => {
+                assign(&mut self.by_forum, ForumKey(id), scope, enters);
+                self.index_heir(forum, scope, ForumKey(id), enters);
+            }
+            Value::FormerSite(forum) => self.index_heir(forum, scope, ForumKey(scope.0), enters),
             Value::Identity(identity) => assign(&mut self.by_identity, identity.user_id, entry.key, enters),
             Value::Ban(ban) if ban.identity != 0 => {
                 toggle(&mut self.by_address, (ban.identity, entry.key), enters)
@@ -401,6 +457,10 @@ impl Sites {
                 let (list, newest) = ((scope, conversation.is_done), conversation.message_ids.last());
                 toggle(&mut self.by_activity, (list, newest.copied().unwrap_or(0), id), enters);
                 tally(&mut self.conversations, list, enters);
+                if !conversation.is_done && !conversation.is_answered() {
+                    toggle(&mut self.by_question, (scope, conversation.question_id, id), enters);
+                    tally(&mut self.unanswered, scope, enters);
+                }
             }
             Value::Notification(_) => {
                 Queue::of(&entry.key).into_iter().for_each(|queue| tally(&mut self.queues, queue, enters))
@@ -410,6 +470,12 @@ impl Sites {
                 toggle(&mut self.retaining, scope, enters)
             }
             _ => {}
+        }
+    }
+
+    fn index_heir(&mut self, forum: &v1::SiteForum, scope: Scope, key: ForumKey, enters: bool) {
+        if forum.heir != 0 {
+            assign(&mut self.by_heir, (forum.heir, scope, key), forum.visitor, enters);
         }
     }
 

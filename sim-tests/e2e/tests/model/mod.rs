@@ -5,6 +5,7 @@
 
 mod actions;
 mod continuity;
+mod identity;
 mod loss;
 mod reference;
 mod world;
@@ -67,4 +68,9 @@ async fn everybody_sees_what_the_model_says_and_nothing_deleted_stays() -> Resul
 #[tokio::test(flavor = "multi_thread")]
 async fn private_sites_stay_private_and_whole_through_restores_and_recoveries() -> Result<()> {
     with_each_seed(STEPS / 5, continuity::run).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_conversation_follows_its_person_through_logins_bans_and_erasures() -> Result<()> {
+    with_each_seed(STEPS / 2, identity::run).await
 }

@@ -300,8 +300,7 @@ impl Model {
     pub fn has(&self, marker: &str) -> bool {
         self.people.iter().enumerate().any(|(who, someone)| {
             let is_named = someone.exit != Some(Exit::Erased) && someone.name == marker;
-            let is_addressed =
-                someone.exit.is_none() && someone.kind == Kind::Account && someone.identity == marker;
+            let is_addressed = someone.exit.is_none() && someone.identity == marker;
             let is_kept = matches!(someone.exit, None | Some(Exit::AccountRemoved));
             let is_own = is_kept && (someone.page == marker || someone.contact == marker);
             is_named

@@ -1,0 +1,174 @@
+// How a conversation follows its person: by a link in a mail, into an account or a sign-on, and off this device. Each is asked first,
+// because a browser may be shared, and somebody may pass on their own link to read what its next reader writes.
+
+import { account } from '../state/account.js';
+import { read } from '../state/api.js';
+import { form, page, text } from '../state/page.js';
+import { site } from '../state/site.js';
+import { personStore } from '../state/storage.js';
+import { button, byId, h, say } from './dom.js';
+import { scroll } from './scroll.js';
+
+/**
+ * A sentence and its buttons, above the message field.
+ * @param {string} id
+ * @param {string} sentence
+ * @param {HTMLElement[]} buttons
+ */
+function notice(id, sentence, buttons) {
+  const said = h('p', { role: 'status' });
+  const box = h('div', { id, className: 'contact' }, h('p', {}, sentence), h('div', { className: 'line' }, ...buttons), said);
+  return {
+    /** @param {boolean} isShown */
+    show: (isShown) => isShown === box.isConnected || scroll.keep(() => (isShown ? byId('contact').before(box) : box.remove())),
+    /** @param {string} error */
+    complain: (error) => scroll.keep(() => say(said, error, true)),
+  };
+}
+
+/** Resolves once the hub has said who the visitor is. */
+function known() {
+  return new Promise((resolve) => {
+    const look = () => site.isKnown && account.standing && resolve(undefined);
+    [site.changed, account.changed].forEach((signal) => signal.on(look));
+  });
+}
+
+/** Whether the visitor can read the message that the page's link leads to. */
+const hasLinkedMessage = async () => Boolean(Number(page.options.get('mid')) && (await read(`messages/${Number(page.options.get('mid'))}`)).value);
+
+async function offerResume() {
+  const { pathname, search } = window.location;
+  window.history.replaceState(null, '', pathname + search + (page.token && `#token=${page.token}`));
+  const held = new AbortController();
+  const settle = () => {
+    held.abort();
+    offer.show(false);
+  };
+  const resume = button('', async () => {
+    const isHeir = site.status.signed_in || account.standing?.email;
+    const error = await site.resume();
+    offer.complain(error);
+    if (!error && isHeir) {
+      window.location.reload();
+    } else if (!error) {
+      settle();
+      await account.refresh();
+    }
+  }, text('resume-confirm'));
+  const offer = notice('resume', text('resume-offer'), [resume, button('link', settle, text('close'))]);
+
+  // A message that is sent before the answer would be a new guest's.
+  const hold = (/** @type {Event} */ event) => {
+    if (event instanceof KeyboardEvent ? event.key === 'Enter' && !event.shiftKey && event.target === byId('message') : event.target === form) {
+      event.preventDefault();
+      event.stopPropagation();
+      offer.complain(text('resume-first'));
+    }
+  };
+  ['keydown', 'submit'].forEach((type) => document.addEventListener(type, hold, { capture: true, signal: held.signal }));
+
+  await known();
+  // The device on which the guest wrote needs no link.
+  if (site.status.desk ? await hasLinkedMessage() : site.status.mail?.confirmed) {
+    settle();
+  } else {
+    offer.show(true);
+  }
+}
+
+/** A link cannot stand in for a login, so the chat says which one is missing. */
+async function askForLogin() {
+  const isOfSite = page.login === 'site';
+  const buttons = isOfSite ? [] : [button('', () => byId('settings-open').click(), text('log-in'))];
+  const hint = notice('login-hint', text(isOfSite ? 'resume-site' : 'resume-account'), buttons);
+  await known();
+  const isLoggedIn = () => (isOfSite ? site.status.signed_in : Boolean(account.standing?.email));
+  if (!isLoggedIn() && !await hasLinkedMessage()) {
+    hint.show(true);
+    account.changed.on(() => isLoggedIn() && hint.show(false));
+  }
+}
+
+function offerGuestsConversation() {
+  const take = button('', async () => {
+    const error = await site.takeOver();
+    offer.complain(error);
+    if (!error) {
+      window.location.reload();
+    }
+  }, text('guest-confirm'));
+  const decline = button('link', () => {
+    personStore.set('guest-dismissed', true);
+    offer.show(false);
+  }, text('guest-decline'));
+  const offer = notice('guest-offer', text('guest-offer'), [take, decline]);
+  offer.show(true);
+}
+
+/** In the settings, a guest ends their conversation on this device, or says at a login that it is somebody else's. */
+function addGuestsChoices() {
+  const leave = async () => {
+    const error = await account.logOut();
+    say(byId('settings-said'), error || text('logged-out'), Boolean(error));
+    return !error;
+  };
+  const card = h('section', { id: 'guest-device', className: 'card', hidden: true },
+    h('h3', {}, text('guest-leave-title')), h('p', {}, text('guest-leave-hint')), button('', leave, text('guest-leave')));
+  byId('account').after(card);
+
+  const login = /** @type {HTMLFormElement} */ (byId('login-form'));
+  const isOwn = h('input', { id: 'guest-along', type: 'checkbox', checked: true });
+  const choice = h('label', { className: 'choice', hidden: true }, isOwn, text('guest-along'));
+  login.lastElementChild?.before(choice);
+  document.addEventListener('submit', async (event) => {
+    if (event.target === login && !choice.hidden && !isOwn.checked) {
+      event.preventDefault();
+      event.stopPropagation();
+      if (await leave()) {
+        isOwn.checked = true;
+        login.requestSubmit();
+      }
+    }
+  }, { capture: true });
+
+  const draw = () => {
+    const isGuest = site.isAtDesk() && site.status.has_conversation && !site.status.signed_in && !account.standing?.email;
+    card.hidden = choice.hidden = !isGuest;
+  };
+  [site.changed, account.changed].forEach((signal) => signal.on(draw));
+}
+
+/** Whoever had a conversation before they took a guest's along has both. */
+function linkOtherConversations() {
+  const list = h('div', { id: 'others', className: 'contact', hidden: true });
+  const link = (/** @type {{ forum: string, at_s: number }} */ { forum, at_s: at }) => {
+    const url = new URL(window.location.href);
+    url.searchParams.set('uniqueFeedbackId', forum);
+    ['mid', 'read'].forEach((name) => url.searchParams.delete(name));
+    const date = new Intl.DateTimeFormat(page.language, { dateStyle: 'medium', timeStyle: 'short' }).format(1000 * at);
+    return h('p', {}, h('a', { href: url.href }, text('other-conversation', date)));
+  };
+  let shown = '[]';
+  byId('contact').before(list);
+  site.changed.on(() => {
+    const others = site.status.desk?.others ?? [];
+    if (JSON.stringify(others) !== shown) {
+      shown = JSON.stringify(others);
+      scroll.keep(() => Object.assign(list, { hidden: !others.length }).replaceChildren(...others.map(link)));
+    }
+  });
+}
+
+export function startIdentity() {
+  if (page.resumeToken) {
+    offerResume();
+  } else if (page.login) {
+    askForLogin();
+  }
+  if (site.guest && !site.signInError && !personStore.get('guest-dismissed')) {
+    offerGuestsConversation();
+  }
+  addGuestsChoices();
+  linkOtherConversations();
+}

@@ -1,0 +1,317 @@
+//! A desk's team knows who writes, and a conversation follows its person.
+
+use anyhow::{Context, Result};
+use loop_sim_tests::{
+    client::client,
+    expect::eventually,
+    installation::{Installation, PATIENCE},
+    site::Person,
+};
+use serde_json::{Value, json};
+
+use crate::{
+    access::texts,
+    desks::{conversations, create_desk, key_of},
+    erasure::files_with,
+    sink::{Sink, link_in},
+    sites::token,
+};
+
+struct Shop {
+    sink: Sink,
+    hub: Installation,
+    owner: Person,
+    site: String,
+    forum: String,
+}
+
+impl Shop {
+    async fn open() -> Result<Self> {
+        let sink = Sink::start().await?;
+        let hub = sink.hub().await?;
+        let owner = Person::with_account(&hub.url, "Olga", 1).await?;
+        let site = create_desk(&owner).await?;
+        owner.act(&site, "", json!({"set_support": {"mail": true, "mail_delay_s": 1}})).await?;
+        Ok(Self { sink, hub, owner, forum: format!("{site}/chat"), site })
+    }
+
+    fn guest(&self, name: &str, address: u16) -> Result<Person> {
+        Person::new(&self.hub.url, name, address)
+    }
+
+    /// That browser after it has shown a token with these claims.
+    async fn sign_on(&self, browser: &Person, claims: Value) -> Result<Person> {
+        let request = token(&key_of(&self.owner, &self.site).await?, claims, 600)?;
+        let reply = browser.act(&self.site, "", request).await?;
+        let mut signed_on = browser.clone();
+        reply["session"].as_str().context("no session")?.clone_into(&mut signed_on.session);
+        Ok(signed_on)
+    }
+
+    /// Returns the conversation as the team then sees it.
+    async fn ask(&self, visitor: &Person, text: &str) -> Result<Value> {
+        let page = "https://shop.example/product.php?id=42#canonical";
+        let message = json!({"forum": self.forum, "text": text, "name": visitor.name, "page_url": page});
+        visitor.call("POST messages", message).await?;
+        self.newest().await
+    }
+
+    async fn newest(&self) -> Result<Value> {
+        Ok(conversations(&self.owner, &self.site).await?[0].take())
+    }
+
+    async fn answer(&self, conversation: &Value, text: &str) -> Result<()> {
+        let message = json!({"forum": conversation["forum"], "to": conversation["user_id"], "text": text});
+        self.owner.call("POST messages", message).await.map(drop)
+    }
+
+    async fn leave_address(&self, guest: &Person, request: Value) -> Result<()> {
+        guest.act("", &self.forum, json!({"leave_address": request})).await?;
+        self.sink.follow(request["email"].as_str().context("no address")?, "link.php").await
+    }
+
+    async fn status(&self, visitor: &Person) -> Result<Value> {
+        Ok(visitor.act("", &self.forum, json!({"status": {}})).await?["status"].take())
+    }
+
+    async fn resume(&self, browser: &Person, token: &str) -> Result<u16> {
+        Ok(browser.ask("", &self.forum, &json!({"resume": {"token": token}})).await?.status)
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_signed_on_customer_is_marked_and_answered_at_the_tokens_address() -> Result<()> {
+    const ADDRESS: &str = "sam@home.example";
+    let shop = Shop::open().await?;
+    let hook = json!({"create_webhook": {"url": format!("{}/hook/shop", shop.sink.url)}});
+    let hook = shop.owner.act(&shop.site, "", hook).await?["sites"][0]["webhooks"][0].take();
+    let claims = |is_verified| json!({"sub": "c-7007", "name": "Sam", "email": ADDRESS, "email_verified": is_verified});
+    let known = |one: &Value| json!([one["signed_on"], one["sub"], one["email"]]);
+
+    let namesake = shop.ask(&shop.guest("Sam", 2)?, "Send it elsewhere").await?;
+    assert_eq!(known(&namesake), json!([false, "", ""]));
+    let sam = shop.sign_on(&shop.guest("Sam", 3)?, claims(false)).await?;
+    assert_eq!(known(&shop.ask(&sam, "My invoice?").await?), json!([true, "c-7007", ""]));
+    let sam = shop.sign_on(&sam, claims(true)).await?;
+    let conversation = shop.newest().await?;
+    assert_eq!(known(&conversation), json!([true, "c-7007", ADDRESS]));
+
+    let events = eventually("called twice", PATIENCE, || async {
+        Some(shop.sink.events(&hook).await?).filter(|events| events.len() == 2).context("not yet")
+    })
+    .await;
+    let marks = events.iter().map(|event| &event["body"]["data"]).map(|data| {
+        json!([data["visitor"]["signed_on"], data["visitor"]["sub"], data["message"]["author"]["signed_on"]])
+    });
+    assert_eq!(Vec::from_iter(marks), [json!([false, "", null]), json!([true, "c-7007", true])]);
+
+    // The owner has given no name.
+    shop.answer(&conversation, "On its way").await?;
+    let mail = shop.sink.mail_with(ADDRESS, "> On its way").await;
+    assert!(mail.contains("Tea has written"), "{mail}");
+    let link = link_in(&mail, "login=site")?;
+    assert!(
+        link.starts_with("https://shop.example/product.php?id=42#loop-chat?") && !link.contains("resume")
+    );
+
+    // No token brings the mails back that she has ended.
+    shop.sink.follow(ADDRESS, "unsubscribe.php").await?;
+    let sam = shop.sign_on(&sam, claims(true)).await?;
+    assert_eq!(shop.newest().await?["gets_mail"], false);
+
+    assert!(sam.act("", "", json!({"export_data": {}})).await?.to_string().contains("c-7007"));
+    sam.act("", "", json!({"erase_self": {}})).await?;
+    shop.hub.done("erase wait").await?;
+    assert!(
+        ["c-7007", ADDRESS].iter().all(|text| files_with(&shop.hub.data_dir(), text.as_bytes()).is_empty())
+    );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_team_sees_a_guests_address_only_by_her_choice() -> Result<()> {
+    let shop = Shop::open().await?;
+    let (ann, bea) = (shop.guest("Ann", 2)?, shop.guest("Bea", 3)?);
+    shop.ask(&bea, "Hello").await?;
+    bea.act("", &shop.forum, json!({"leave_address": {"email": "bea@home.example", "show": true}})).await?;
+    assert_eq!(shop.newest().await?["email"], "", "it may be a stranger's");
+    let confirmation = shop.sink.mail_with("bea@home.example", "link.php").await;
+    let page = client(PATIENCE).post(link_in(&confirmation, "link.php")?).send().await?.text().await?;
+    assert!(
+        page.contains(r#"href="https://shop.example/product.php?id=42#loop-chat?"#)
+            && page.contains("resume=")
+    );
+    assert_eq!(shop.newest().await?["email"], "bea@home.example");
+
+    shop.ask(&ann, "Hello").await?;
+    shop.leave_address(&ann, json!({"email": "ann@home.example"})).await?;
+    // The site's server can sign on as her, too.
+    let ann = shop.sign_on(&ann, json!({"sub": "7", "name": "Ann Ames"})).await?;
+    let conversation = shop.newest().await?;
+    let export = ann.act("", "", json!({"export_data": {}})).await?;
+    for told in [&conversation, &shop.status(&ann).await?, &export] {
+        assert!(!told.to_string().contains("ann@home"), "{told}");
+    }
+    assert_eq!(conversation["name"], "Ann Ames");
+    shop.answer(&conversation, "Still mailed").await?;
+    shop.sink.mail_with("ann@home.example", "> Still mailed").await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_heir_keeps_both_conversations_through_a_restore_and_loses_both_to_a_purge() -> Result<()> {
+    let shop = Shop::open().await?;
+    let at_home = shop.sink.confirmed(&shop.hub, "Ann", 2).await?;
+    let older = shop.ask(&at_home, "Last year").await?;
+    let mut ann = shop.guest("Ann", 3)?;
+    let newer = shop.ask(&ann, "I cannot log in").await?;
+    ann.log_in(&at_home.email()).await?;
+    shop.answer(&newer, "A voucher").await?;
+    shop.answer(&older, "Late news").await?;
+    let mail = shop.sink.mail_with(&at_home.email(), "> Late news").await;
+    assert!(mail.contains("login=account") && mail.contains("%2F%7E"), "it names the older forum: {mail}");
+    let desk = shop.status(&at_home).await?["desk"].take();
+    assert_eq!((&desk["guest_id"], &desk["others"][0]["forum"]), (&newer["user_id"], &older["forum"]));
+    let found = shop.owner.act(&shop.site, "", json!({"search_conversations": {"q": "cannot"}})).await?;
+    let found = &found["conversations"][0];
+    assert_eq!((&found["id"], &found["user_id"]), (&newer["id"], &older["user_id"]));
+
+    let (folder, restored) = (tempfile::tempdir()?, Installation::standalone().await?);
+    let backup = folder.path().join("backup");
+    shop.hub.done(&format!("backup {}", backup.display())).await?;
+    restored.done(&format!("restore {}", backup.display())).await?;
+    let (ann, owner) = (at_home.at(&restored.url), shop.owner.at(&restored.url));
+    assert_eq!(texts(&ann, &shop.forum).await?, ["I cannot log in", "A voucher"]);
+    assert_eq!(texts(&ann, older["forum"].as_str().context("no forum")?).await?, ["Last year", "Late news"]);
+
+    owner.act(&shop.site, "", json!({"delete_messages": {"user_id": older["user_id"]}})).await?;
+    assert_eq!(conversations(&owner, &shop.site).await?, json!([]));
+    assert_eq!(texts(&owner, newer["forum"].as_str().context("no forum")?).await?, ["A voucher"]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sign_on_takes_nothing_of_the_guests_other_sites() -> Result<()> {
+    let shop = Shop::open().await?;
+    let (guest, other) = (shop.guest("Ann", 2)?, format!("{}/chat", create_desk(&shop.owner).await?));
+    shop.ask(&guest, "Here").await?;
+    guest.write(&other, "Elsewhere").await?;
+    let ann = shop.sign_on(&guest, json!({"sub": "7", "name": "Ann"})).await?;
+    for (person, has, lacks) in [(&ann, "Here", "Elsewhere"), (&guest, "Elsewhere", "Here")] {
+        let export = person.act("", "", json!({"export_data": {}})).await?.to_string();
+        assert!(export.contains(has) && !export.contains(lacks), "{export}");
+    }
+    assert!(texts(&guest, &shop.forum).await?.is_empty());
+    ann.act("", "", json!({"erase_self": {}})).await?;
+    assert_eq!(texts(&guest, &other).await?, ["Elsewhere"]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pass_and_a_link_lead_back_until_a_logout() -> Result<()> {
+    let shop = Shop::open().await?;
+    let (ann, restarted, phone) = (shop.guest("Ann", 2)?, shop.guest("Ann", 3)?, shop.guest("Ann", 4)?);
+    let conversation = shop.ask(&ann, "In stock?").await?;
+    let pass = shop.status(&ann).await?["desk"]["pass"].as_str().context("no pass")?.to_owned();
+    let customer = shop.sign_on(&shop.guest("Sam", 5)?, json!({"sub": "7", "name": "Sam"})).await?;
+    assert_eq!(shop.resume(&restarted, &pass.replace("kept", "resumed")).await?, 401);
+    assert_eq!((shop.resume(&customer, &pass).await?, shop.resume(&restarted, &pass).await?), (409, 200));
+    assert_eq!(texts(&restarted, &shop.forum).await?, ["In stock?"]);
+    assert_eq!(restarted.ask("", &shop.forum, &json!({"export_data": {}})).await?.status, 403);
+
+    shop.leave_address(&ann, json!({"email": "ann@home.example"})).await?;
+    shop.answer(&conversation, "Two are left").await?;
+    let mail = shop.sink.mail_with("ann@home.example", "> Two are left").await;
+    let token = link_in(&mail, "resume=")?.rsplit('=').next().context("no token")?;
+    assert_eq!(shop.resume(&phone, token).await?, 200);
+    for browser in [&phone, &restarted, &ann] {
+        assert_eq!(texts(browser, &shop.forum).await?.len(), 2);
+        browser.form("logout.php", &[], &[]).await?;
+        assert!(texts(browser, &shop.forum).await?.is_empty());
+    }
+    assert_eq!(shop.resume(&restarted, &pass).await?, 401);
+
+    // The link gives a customer the conversation, and its address gets none of their answers.
+    assert_eq!(shop.resume(&customer, token).await?, 200);
+    assert_eq!(texts(&customer, &shop.forum).await?.len(), 2);
+    assert_eq!((shop.resume(&phone, token).await?, &shop.newest().await?["gets_mail"]), (401, &json!(false)));
+
+    // Any page could frame this desk's chat.
+    shop.owner.act(&shop.site, "", json!({"configure": {"name": "Tea"}})).await?;
+    shop.ask(&phone, "Hello").await?;
+    assert_eq!(shop.status(&phone).await?["desk"]["pass"], "");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_stream_counts_the_questions_of_all_sites_and_is_present_in_them() -> Result<()> {
+    let shop = Shop::open().await?;
+    let (club, ann) = (shop.owner.create_site(json!({})).await?, shop.guest("Ann", 2)?);
+    assert_eq!(shop.status(&ann).await?["desk"]["away"], true);
+    let mut stream = shop.owner.follow(&format!("site={club}")).await?;
+    assert_eq!(shop.status(&ann).await?["desk"]["away"], false);
+
+    let counts = async || {
+        let mut shown = shop.owner.act(&shop.site, "", json!({"show": {}})).await?;
+        anyhow::Ok(shown["sites"][0]["counts"].take())
+    };
+    let conversation = shop.ask(&ann, "In stock?").await?;
+    assert_eq!(stream.next(&["unanswered"]).await?["count"], 1);
+    shop.answer(&conversation, "How many?").await?;
+    assert_eq!(counts().await?["unanswered"], 0);
+    let follow_up = shop.ask(&ann, "Three").await?;
+    let waiting = counts().await?;
+    assert_eq!(
+        (&waiting["unanswered"], &waiting["newest_question_id"]),
+        (&json!(1), &follow_up["last_message_id"])
+    );
+    shop.owner
+        .act(&shop.site, "", json!({"resolve_conversation": {"id": follow_up["id"], "done": true}}))
+        .await?;
+    assert_eq!(counts().await?["unanswered"], 0);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_team_shares_a_conversation_in_a_public_chat_and_its_export_names_it() -> Result<()> {
+    let site = crate::moderation::Site::new(json!({})).await?;
+    let crate::moderation::Site { id, forum, ian, lan, owner, hub } = &site;
+    let (mona, bot) =
+        (Person::with_account(&hub.url, "Mona", 3).await?, owner.create_bot(id, "Helper", "moderate").await?);
+    owner.invite(id, &mona).await?;
+    mona.form("confirm.php", &[("email-opt", &mona.email()), ("your-name-opt", "Mona Lisa")], &[]).await?;
+    let send = async |author: &Person, mut message: Value| {
+        message["forum"] = json!(forum);
+        anyhow::Ok(author.call("POST messages", message).await?["id"].take())
+    };
+    let get =
+        async |reader: &Person, id: &Value| reader.api(&format!("GET messages/{id}?forum={forum}"), "").await;
+
+    let question = send(ian, json!({"text": "Do you ship?", "to_staff": true})).await?;
+    let aside = send(ian, json!({"text": "Between us", "to": owner.user().await?})).await?;
+    let answer = send(&bot, json!({"text": "Yes", "to": ian.user().await?, "reply_to": question})).await?;
+    let added = send(&mona, json!({"text": "On Mondays", "reply_to": answer})).await?;
+    mona.call(&format!("PUT messages/{question}/reactions/👍?forum={forum}"), "").await?;
+    for (reader, id, status) in
+        [(&bot, &question, 200), (&mona, &answer, 200), (&mona, &aside, 404), (lan, &question, 404)]
+    {
+        assert_eq!(get(reader, id).await?.status, status, "{} and {id}", reader.name);
+    }
+    assert_eq!(get(ian, &added).await?.json()["author"]["name"], "Mona Lisa");
+
+    let (conversation, visitor) = (conversations(owner, id).await?[0]["id"].take(), ian.user().await?);
+    let export = owner.act(id, "", json!({"export_site": {}})).await?;
+    let messages = export["export"]["forums"][0]["messages"].as_array().context("no messages")?;
+    let told = messages
+        .iter()
+        .filter(|one| one["private"] == true)
+        .map(|one| json!([one["to"], one["conversation"]]));
+    let expected = [
+        json!([0, conversation]),
+        json!([owner.user().await?, ""]),
+        json!([visitor, conversation]),
+        json!([visitor, conversation]),
+    ];
+    assert_eq!(Vec::from_iter(told), expected);
+    Ok(())
+}
