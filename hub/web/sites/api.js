@@ -2,6 +2,7 @@
 
 /**
  * The messages of `sites.proto` that this page reads.
+ * @typedef {{ open: number, done: number, moderation: number, unanswered: number, newest_question_id: number }} Counts
  * @typedef {{ name: string, origins: string[], slow_mode_s: number, accounts_only: boolean, hold_first: boolean, hold_links: boolean,
  *   hold_words: string[], allow_floods: boolean, privacy_url?: string }} Settings
  * @typedef {{ user_id: number, role: string, name: string, email: string, unconfirmed: boolean }} StaffMember
@@ -9,7 +10,7 @@
  *   bots: { user_id: number, name: string, right: string }[], invitations: { id: string, until_s: number }[], desk: boolean,
  *   support: { mail: boolean, mail_delay_s: number, greeting: string, away_notice: string }, webhooks: Webhook[],
  *   mail: { available: boolean, email: string, confirmed: boolean, topics: Topics | null }, sendsMail: boolean,
- *   confinement?: { members_only: boolean } }} Site
+ *   confinement?: { members_only: boolean }, counts?: Counts }} Site
  * @typedef {Record<string, boolean>} Topics
  * @typedef {{ id: number, url: string, topics: Topics, format: string, secret: string, waiting: number }} Webhook
  * @typedef {(site: Site, redraw: () => Promise<void>) => Promise<HTMLElement[]>} Panel
@@ -86,12 +87,12 @@ export const ask = (site, action, forum = '') => call('POST', 'site', { site, fo
  * @param {string} site
  * @param {(offset: number) => object} action
  * @param {string} name Of the reply's field.
- * @param {number} [pages]
+ * @param {{ pages?: number, step?: number }} [extent] How many pages, and how many items each has.
  */
-export async function collect(site, action, name, pages = Infinity) {
+export async function collect(site, action, name, { pages = Infinity, step = PAGE } = {}) {
   const items = [];
   for (let page = 1; ; page += 1) {
-    const reply = await ask(site, action((page - 1) * PAGE));
+    const reply = await ask(site, action((page - 1) * step));
     items.push(...reply[name]);
     if (!reply.more || page >= pages) {
       return { items, reply };
@@ -108,6 +109,15 @@ export const openEvents = (site, signal) => fetch(`api/v1/events?site=${site}`, 
 
 /** @param {string} forum */
 export const chatAddress = (forum) => `search-secure.php?${new URLSearchParams({ uniqueFeedbackId: forum })}`;
+
+/** Removes the drafts and waiting answers that the chat has stored for somebody who has logged out. */
+export function forgetDrafts() {
+  try {
+    Object.keys(localStorage).filter((key) => /^loop-chat\/.*\/(draft|waiting)(\/\d+)?$/.test(key)).forEach((key) => localStorage.removeItem(key));
+  } catch {
+    // There is no storage.
+  }
+}
 
 /** Has the open chats of this browser ask who their visitor is now. */
 export function tellChats() {

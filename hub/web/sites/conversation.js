@@ -1,110 +1,100 @@
-// One conversation: its history, its page, and the field for the answer.
+// One conversation: who writes and from which page, and below that the chat page itself, in a frame.
 
-import { cleanName, isMadeUp } from '../chat/core/people.js';
-import { h, isolated, isTouch } from '../chat/view/dom.js';
+import { h, isolated } from '../chat/view/dom.js';
 import { link } from '../chat/view/parts.js';
-import { ask, call, chatAddress, collect, script } from './api.js';
-import { button, hint, line, onSubmit } from './dom.js';
-import { banButton, markRead, nameOf, renderMessage } from './messages.js';
-import { text } from './texts.js';
+import { ask, chatAddress } from './api.js';
+import { button, hint, line } from './dom.js';
+import { banButton, markOf, nameOf } from './messages.js';
+import { language, text } from './texts.js';
 
 /**
  * `ConversationInfo` of `sites.proto`.
  * @typedef {{ id: string, forum: string, user_id: number, name: string, page: string, at_s: number, done: boolean, answered: boolean,
- *   last_message_id: number, text: string, gets_mail: boolean }} Conversation
+ *   last_message_id: number, text: string, gets_mail: boolean, signed_on: boolean, sub: string, email: string, guest_id: number,
+ *   found_message_id: number }} Conversation
  */
 
-/** @type {Map<string, string>} Unsent answers by their conversations, for as long as the page is open. */
-const drafts = new Map();
-
-export const forgetDrafts = () => drafts.clear();
+/** A page beyond the last message: the reply has only what is known about the conversation. */
+const NO_MESSAGES = 2 ** 31;
 
 /**
- * @param {string} id
- * @param {() => Conversation} current
- * @param {() => Promise<void>} sent
+ * `chat/state/inbox.js` reads what the element says.
+ * @param {import('./api.js').Site} site
+ * @param {Conversation} conversation
+ * @param {number} shownFirst A message's id; 0: the first unread one.
  */
-function answerForm(id, current, sent) {
-  const input = h('textarea', { rows: 2, required: true, dir: 'auto', value: drafts.get(id) ?? '', placeholder: text('write') });
-  const name = h('input', { hidden: true, maxLength: 100, dir: 'auto', autocomplete: 'name', placeholder: text('your-name'), ariaLabel: text('your-name') });
-  // Without a name, visitors would be answered by "Anon". If the hub does not say, the field stays away.
-  script('session', {}).then(JSON.parse).then((own) => { name.hidden = Boolean(own.name) && !isMadeUp(own.name); }, () => {});
-  const form = h('form', { className: 'answer' }, name, input, h('button', {}, text('send')));
-  // The hub recognises by this key an answer that is sent again after an error.
-  let key = '';
-  input.oninput = () => drafts.set(id, input.value);
-  input.onkeydown = (event) => {
-    if (event.key === 'Enter' && !event.shiftKey && !event.isComposing && !isTouch()) {
-      event.preventDefault();
-      form.requestSubmit();
-    }
-  };
-  onSubmit(form, async () => {
-    const [{ forum, user_id: to }, typed] = [current(), input.value];
-    await call('POST', 'messages', { forum, to, text: typed, name: cleanName(name.value), idempotency_key: key ||= `${Date.now()}-${Math.random()}` });
-    // What was typed meanwhile stays.
-    [key, input.value] = ['', input.value.startsWith(typed) ? input.value.slice(typed.length) : input.value];
-    name.hidden ||= Boolean(cleanName(name.value));
-    drafts.set(id, input.value);
-    await sent();
-  });
-  return { form, input };
+function chatFrame(site, { id, forum, user_id: visitor, guest_id: guest = 0 }, shownFirst) {
+  const frame = h('iframe', { src: `${chatAddress(forum)}&lang=${language}${shownFirst ? `&mid=${shownFirst}` : ''}` });
+  Object.assign(frame.dataset, { conversation: id, visitor, guest, kind: site.desk ? 'desk' : 'private' });
+  return frame;
+}
+
+/** @param {Conversation} conversation */
+function factsOf({ sub, email, page, gets_mail: getsMail }) {
+  const facts = [
+    sub && [`${text('customer-id')} `, h('code', {}, sub)],
+    email && [h('a', { href: `mailto:${encodeURIComponent(email).replace('%40', '@')}`, dir: 'ltr' }, email)],
+    page && [`${text('written-on')} `, Object.assign(link(page, page), { dir: 'ltr' })],
+    [text(getsMail ? 'gets-mail' : 'gets-no-mail')],
+  ];
+  return h('ul', { className: 'facts' }, ...facts.flatMap((fact) => (fact ? h('li', {}, ...fact) : [])));
 }
 
 /**
- * @param {string} site
- * @param {string} id
+ * @param {import('./api.js').Site} site
+ * @param {{ id: string, found_message_id?: number }} wanted
  * @param {{ refresh: () => Promise<void>, close: () => Promise<void> }} inbox
  */
-export function conversationView(site, id, inbox) {
-  const [head, history] = [h('header', {}), h('div', { className: 'history', role: 'log', tabIndex: 0, ariaLabel: text('messages') })];
-  /** @type {Conversation} */
+export function conversationView(site, { id, found_message_id: found = 0 }, inbox) {
+  const back = Object.assign(button('', inbox.close, 'plain back'), { ariaLabel: text('back'), title: text('back') });
+  const [head, body] = [h('header', {}, line(back)), h('div', { className: 'chat' })];
+  const options = h('details', { className: 'menu' });
+  /** @type {Conversation | undefined} */
   let info;
-  let [pages, looks, shown] = [1, 0, ''];
-  const { form, input } = answerForm(id, () => info, inbox.refresh);
-  const older = button(text('show-older'), () => {
-    pages += 1;
-    return refresh();
-  });
+  /** @type {HTMLIFrameElement | null} */
+  let frame = null;
+  let looks = 0;
 
-  function drawHead() {
-    const resolve = button(text(info.done ? 'reopen' : 'dismiss'), async () => {
-      await ask(site, { resolve_conversation: { id, done: !info.done, last_message_id: info.last_message_id } });
-      await (info.done ? inbox.refresh() : inbox.close());
-    });
+  /**
+   * @param {Conversation} now
+   * @param {boolean} isTruncated
+   */
+  function drawHead(now, isTruncated) {
+    const label = text(now.done ? 'reopen' : 'dismiss');
+    const resolve = button(label, async () => {
+      await ask(site.id, { resolve_conversation: { id, done: !now.done, last_message_id: now.last_message_id } });
+      await (now.done ? inbox.refresh() : inbox.close());
+    }, `plain resolve${now.done ? ' reopen' : ''}`);
+    // A phone shows a symbol in place of the label.
+    resolve.ariaLabel = label;
+    const hasMore = now.forum && !site.desk;
+    options.replaceChildren(h('summary', { ariaLabel: text('more-options'), title: text('more-options') }, '⋯'), h('div', {},
+      ...(hasMore ? [link(chatAddress(now.forum), text('open-chat'))] : []), banButton(site.id, now, inbox.close)));
     head.replaceChildren(
-      line(button(text('back'), inbox.close, 'plain back'), h('h2', {}, h('bdi', {}, nameOf(info))), resolve),
-      ...(info.page ? [h('p', { className: 'hint' }, `${text('written-on')} `, link(info.page, info.page))] : []),
-      hint(text(info.gets_mail ? 'gets-mail' : 'gets-no-mail')),
-      h('details', {}, h('summary', {}, text('more-options')), line(
-        ...(info.forum ? [link(chatAddress(info.forum), text('open-chat'))] : []), banButton(site, info, inbox.close),
-      )),
+      line(back, h('div', { className: 'person' }, h('h2', {}, h('bdi', {}, nameOf(now))), ...markOf(now)), resolve, options),
+      factsOf(now),
+      ...(hasMore && isTruncated ? [hint(text('older-in-chat', isolated(text('open-chat'))))] : []),
     );
-    input.ariaLabel = text('answer-to', nameOf(info));
-    form.hidden = !info.forum;
   }
 
   async function refresh() {
     const look = ++looks;
-    const { items, reply } = await collect(site, (offset) => ({ show_conversation: { id, offset } }), 'messages', pages);
-    // What is not shown must not count as read.
-    if (look !== looks || !history.isConnected) {
+    const reply = await ask(site.id, { show_conversation: { id, offset: NO_MESSAGES } });
+    /** @type {Conversation} */
+    const now = reply.conversations[0];
+    if (look !== looks || JSON.stringify(now) === JSON.stringify(info)) {
       return;
     }
-    const [before, isAtEnd] = [JSON.stringify(info), history.scrollHeight - history.scrollTop - history.clientHeight < 40];
-    [info] = reply.conversations;
-    if (JSON.stringify(info) !== before) {
-      drawHead();
+    drawHead(now, reply.truncated);
+    // A guest who logs in is another user from then on.
+    if (now.forum !== info?.forum || now.user_id !== info.user_id) {
+      frame = now.forum ? chatFrame(site, now, found) : null;
+      body.replaceChildren(frame ?? hint(text('deleted')));
     }
-    if (JSON.stringify(items) !== shown) {
-      shown = JSON.stringify(items);
-      const rows = items.map((message) => (message.unavailable ? hint(text('unavailable')) : renderMessage(message))).reverse();
-      const top = reply.more ? [older] : reply.truncated ? [hint(text('older-in-chat', isolated(text('open-chat'))))] : [];
-      history.replaceChildren(...top, ...(rows.length ? rows : [hint(text('deleted'))]));
-      history.scrollTop = isAtEnd ? history.scrollHeight : history.scrollTop;
-    }
-    markRead(site, { message_ids: items.filter((message) => !message.unavailable).map((message) => message.id) });
+    frame?.setAttribute('title', text('answer-to', nameOf(now)));
+    frame?.contentWindow?.postMessage('changed', window.location.origin);
+    info = now;
   }
 
-  return { id, element: h('section', { className: 'conversation' }, head, history, form), refresh, focus: () => input.focus() };
+  return { id, element: h('section', { className: 'conversation' }, head, body), refresh, focus: () => frame?.focus() };
 }

@@ -24,8 +24,9 @@ export async function forums(site, redraw) {
 
 /** @type {Panel} */
 export async function members(site, redraw) {
-  const render = (/** @type {{ user_id: number, name: string }} */ member) => [
+  const render = (/** @type {{ user_id: number, name: string, sub?: string }} */ member) => [
     h('b', { dir: 'auto' }, nameOf(member)),
+    ...(member.sub ? [h('p', { className: 'hint' }, `${text('customer-id')} `, h('code', {}, member.sub))] : []),
     line(danger(text('remove'), () => text('remove-member-question', isolated(nameOf(member))),
       () => ask(site.id, { remove_member: { user_id: member.user_id } }).then(redraw))),
   ];

@@ -1,4 +1,5 @@
-// Follows a site's events while the page is open, also in a hidden tab. That is what tells a desk's visitors that somebody is there.
+// Follows a site's events while the page is open, also in a hidden tab. That is what tells visitors that somebody is there, at all of the
+// person's desks.
 
 import { Signal } from '../chat/core/signal.js';
 import { openEvents } from './api.js';
@@ -19,6 +20,8 @@ let timer = 0;
 export const live = {
   /** The inbox may have changed. */
   changed: new Signal(),
+  /** The hub is there, and has nothing to tell of this site. */
+  idle: new Signal(),
   /** @type {Signal<boolean>} Whether the stream is open. */
   connected: new Signal(),
 
@@ -62,8 +65,11 @@ async function read(site, signal) {
     for (let rest = '', chunk; reader && !(chunk = await reader.read()).done;) {
       const lines = (rest + chunk.value).split('\n');
       rest = lines.pop() ?? '';
-      if (lines.some((one) => one.startsWith('data:') && !IGNORED.includes(JSON.parse(one.slice(5)).type))) {
+      const types = lines.filter((one) => one.startsWith('data:')).map((one) => JSON.parse(one.slice(5)).type);
+      if (types.some((type) => !IGNORED.includes(type))) {
         changeSoon();
+      } else if (types.includes('heartbeat')) {
+        live.idle.emit();
       }
       clearTimeout(watchdog);
       watchdog = window.setTimeout(abort, SILENT_MS);

@@ -1,14 +1,15 @@
 // The page of sites' owners and moderators: logging in, making a site, and choosing a site and one of its panels.
 
 import { h, inputById } from '../chat/view/dom.js';
-import { ask, script, tellChats } from './api.js';
-import { forgetDrafts } from './conversation.js';
+import { alertChoices, alertOfNews, waitingIn } from './alerts.js';
+import { ask, collect, forgetDrafts, script, tellChats } from './api.js';
 import { attempt, button, onSubmit } from './dom.js';
 import { embed } from './embed.js';
-import { countsOf, createInbox } from './inbox.js';
+import { createInbox } from './inbox.js';
 import { bans, forums, log, members } from './lists.js';
 import { live } from './live.js';
 import { mailWarnings, notifications } from './notifications.js';
+import { fetchProfile, nameForm } from './profile.js';
 import { settings } from './settings.js';
 import { bots, team } from './team.js';
 import { language, text } from './texts.js';
@@ -20,10 +21,10 @@ const NEW = 'new';
 const PANELS = { forums, members, bans, embed, notifications, settings, team, bots, log };
 const FOR_OWNERS = ['members', 'settings', 'team', 'bots', 'log'];
 
-let panel = '';
-let draws = 0;
-/** Brings the counts up to date, and the inbox if it is shown. */
-let refresh = async () => {};
+let [shownSite, panel] = ['', ''];
+let [draws, looks] = [0, 0];
+/** @type {ReturnType<typeof createInbox> | null} While it is shown. */
+let inbox = null;
 
 /** @param {Record<string, unknown>} parts By their ids: whether each is shown. */
 const show = (parts) => Object.entries(parts).forEach(([id, isShown]) => { inputById(id).hidden = !isShown; });
@@ -31,14 +32,54 @@ const show = (parts) => Object.entries(parts).forEach(([id, isShown]) => { input
 /** The site and the token of the invitation whose link has led here. */
 const invitation = () => /^#join=(\w+)\.(\w+)/.exec(window.location.hash)?.slice(1);
 
+/** @param {number} count */
+const badge = (count) => (count ? [' ', h('span', { className: 'count' }, String(count))] : []);
+
+/** @param {Site[]} sites */
+function showElsewhere(sites) {
+  const bar = inputById('elsewhere');
+  const focused = bar.contains(document.activeElement) && document.activeElement?.getAttribute('value');
+  bar.replaceChildren(...sites.map((site) => {
+    const control = Object.assign(button('', () => choose(site.id)), { value: site.id });
+    control.append(h('bdi', {}, site.settings.name), ...badge(waitingIn(site)));
+    return control;
+  }));
+  [...bar.querySelectorAll('button')].find(({ value }) => value === focused)?.focus();
+}
+
 /**
- * @param {Site | undefined} site
- * @param {import('./inbox.js').Counts} [counts]
+ * The title counts what waits in all sites, and each other site in which something waits has a button.
+ * @param {Site[]} sites
  */
-function showCount(site, counts) {
-  const waiting = counts ? counts.open + counts.moderation : 0;
-  document.title = `${waiting ? `(${waiting}) ` : ''}${site?.settings.name ?? text('title')}`;
-  inputById('tabs').firstElementChild?.replaceChildren(text('inbox'), ...(waiting ? [' ', h('span', { className: 'count' }, String(waiting))] : []));
+function showCounts(sites) {
+  const site = sites.find(({ id }) => id === shownSite);
+  const total = sites.reduce((sum, one) => sum + waitingIn(one), 0);
+  document.title = `${total ? `(${total}) ` : ''}${site?.settings.name ?? text('title')}`;
+  inputById('tabs').firstElementChild?.replaceChildren(text('inbox'), ...badge(site ? waitingIn(site) : 0));
+  showElsewhere(sites.filter((one) => one !== site && waitingIn(one)));
+  if (site?.counts) {
+    inbox?.showCounts(site.counts);
+  }
+  alertOfNews(sites);
+}
+
+const listSites = () => collect('', (offset) => ({ list_sites: { offset } }), 'sites');
+
+async function refreshCounts() {
+  const look = ++looks;
+  const { items } = await listSites();
+  if (look === looks) {
+    showCounts(items);
+  }
+}
+
+/** @param {import('./profile.js').Profile} profile */
+function showProfile(profile) {
+  const saved = async () => showProfile(await fetchProfile());
+  inputById('who').textContent = profile.name || profile.email;
+  inputById('own-address').textContent = profile.email;
+  inputById('own-name').replaceChildren(nameForm(profile, saved));
+  inputById('nameless').replaceChildren(...(inbox && !profile.name ? [h('span', {}, text('nameless')), nameForm(profile, saved)] : []));
 }
 
 /** @param {string[]} names */
@@ -56,11 +97,11 @@ function drawTabs(names) {
 
 async function draw() {
   const number = ++draws;
-  const [{ email }, listed] = await Promise.all([script('session', {}).then(JSON.parse), ask('', { list_sites: {} })]);
-  const [sites, mayCreate] = [/** @type {Site[]} */ (listed.sites), listed.policy.enabled && listed.policy.creators !== 'operator'];
+  const [profile, { items, reply: listed }] = await Promise.all([fetchProfile(), listSites()]);
+  const [{ email }, sites, mayCreate] = [profile, /** @type {Site[]} */ (items), listed.policy.enabled && listed.policy.creators !== 'operator'];
   const [wanted, place = ''] = window.location.hash.slice(1).split('/');
-  const id = wanted === NEW ? undefined : (sites.find((one) => one.id === wanted) ?? sites[0])?.id;
-  const [shown, counts] = id ? await Promise.all([ask(id, { show: {} }), countsOf(id)]) : [];
+  const { id = '', counts = null } = (wanted === NEW ? null : sites.find((one) => one.id === wanted) ?? sites[0]) ?? {};
+  const shown = id ? await ask(id, { show: {} }) : undefined;
   /** @type {Site | undefined} */
   const site = shown && { ...shown.sites[0], sendsMail: listed.sends_mail };
   // A desk's forums are its conversations.
@@ -71,18 +112,18 @@ async function draw() {
   if (number !== draws) {
     return;
   }
-  const inbox = site && panel === 'inbox' && createInbox(site, place || (!counts?.open && counts?.moderation ? 'moderation' : ''), (now) => showCount(site, now));
+  [shownSite, looks] = [id, looks + 1];
+  inbox = site && panel === 'inbox' ? createInbox(site, place || (!counts?.open && counts?.moderation ? 'moderation' : '')) : null;
   show({ 'invited': !email && invitation(), 'login': !email, 'account': email, 'chooser': sites.length, 'create': email && !site && mayCreate });
   show({ 'closed': email && !site && !mayCreate, 'tabs': site, 'without-site': !site && !listed.policy.sites_only });
-  inputById('who').textContent = email;
+  showProfile(profile);
   inputById('site').replaceChildren(...sites.map((one) => new Option(one.settings.name, one.id)), new Option(`${text('new-site')}…`, NEW));
-  inputById('site').value = id ?? NEW;
+  inputById('site').value = id || NEW;
   drawTabs(names);
-  showCount(site, counts);
-  inputById('panel').replaceChildren(...(inbox ? [...mailWarnings(site), inbox.element] : content));
-  refresh = inbox ? inbox.refresh : async () => showCount(site, id ? await countsOf(id) : undefined);
-  live.follow(id ?? '');
-  await (inbox && inbox.refresh());
+  showCounts(sites);
+  inputById('panel').replaceChildren(...(site && inbox ? [...mailWarnings(site), inbox.element] : content));
+  live.follow(id);
+  await inbox?.refresh();
 }
 
 /** @param {string} id */
@@ -121,7 +162,23 @@ inputById('forgot').onclick = () => attempt(async () => {
   }
   return JSON.parse((await script('clear-pass-phone.php', { email: inputById('email').value.trim(), lang: language })).replace(/^\((.*)\)$/s, '$1'));
 });
-inputById('logout').onclick = () => attempt(() => script('logout.php', {}).then(forgetDrafts).then(tellChats).then(draw));
+inputById('logout').onclick = () => attempt(async () => {
+  await script('logout.php', {});
+  inputById('account').removeAttribute('open');
+  // A conversation stores its draft as it goes.
+  inputById('panel').replaceChildren();
+  forgetDrafts();
+  tellChats();
+  await draw();
+});
+inputById('alerts').append(...alertChoices());
+// A menu closes with Escape, and when something else is pressed. A press in the conversation's frame only takes the focus from this window.
+const closeMenus = (/** @type {Event} */ { target }) => document.querySelectorAll('.menu[open]').forEach((menu) => {
+  menu.toggleAttribute('open', target instanceof Node ? menu.contains(target) : !document.hasFocus());
+});
+window.addEventListener('pointerdown', closeMenus);
+window.addEventListener('blur', closeMenus);
+window.addEventListener('keydown', ({ key }) => key === 'Escape' && /** @type {HTMLElement | null} */ (document.querySelector('.menu[open] summary'))?.click());
 inputById('site').onchange = () => attempt(() => choose(inputById('site').value));
 onSubmit(inputById('create'), async () => {
   const [name, origin] = [inputById('new-name'), inputById('new-origin')];
@@ -131,8 +188,10 @@ onSubmit(inputById('create'), async () => {
 });
 
 // A look that fails is repeated with the next event, or when the stream is back.
-const refreshQuietly = () => refresh().catch(() => {});
+const refreshQuietly = () => Promise.all([refreshCounts(), inbox?.refresh()]).catch(() => {});
 live.changed.on(refreshQuietly);
+// Of the other sites, the stream tells only of unanswered conversations. Held messages and reports are asked for.
+live.idle.on(() => refreshCounts().catch(() => {}));
 live.connected.on((isConnected) => show({ offline: !isConnected }));
 document.addEventListener('visibilitychange', () => document.hidden || refreshQuietly());
 window.addEventListener('hashchange', () => attempt(enter));

@@ -1,4 +1,4 @@
-// A message as the team reads it, made of the chat's own parts, and the ban of its author.
+// A message that waits for a moderator, made of the chat's own parts, and the ban of its author.
 
 import { format } from '../chat/core/format.js';
 import { isUploaded } from '../chat/core/links.js';
@@ -9,7 +9,13 @@ import { ask, chatAddress } from './api.js';
 import { danger } from './dom.js';
 import { dates, text } from './texts.js';
 
-/** @typedef {{ user_id: number, name: string, at_s: number, text: string, role?: string, edited?: boolean }} Message */
+/** @typedef {{ user_id: number, name: string, at_s: number, text: string, signed_on: boolean, sub: string }} Message */
+
+/**
+ * The mark of a customer for whom the site has vouched. It is an element of its own, so no name can look like it.
+ * @param {{ signed_on: boolean, sub: string }} author
+ */
+export const markOf = (author) => (author.signed_on ? [h('span', { className: 'role signed-on', title: author.sub }, text('signed-on'))] : []);
 
 /** @param {{ user_id: number, name: string }} author */
 export const nameOf = ({ user_id: user, name }) => displayName({ user, shown: name || 'Anon 0' }, text('nobody'));
@@ -31,8 +37,7 @@ function renderAddress(part) {
  * @param {HTMLElement} [inPlaceOfText]
  */
 export function renderMessage(message, inPlaceOfText) {
-  const badge = message.role ? [h('span', { className: 'role' }, text(`role-${message.role}`))] : [];
-  const by = h('div', { className: 'by' }, h('b', {}, h('bdi', {}, nameOf(message))), ...badge, renderTime(message.at_s, dates), message.edited ? text('edited') : '');
+  const by = h('div', { className: 'by' }, h('b', {}, h('bdi', {}, nameOf(message))), ...markOf(message), renderTime(message.at_s, dates));
   const words = inPlaceOfText ?? renderParts(format(message.text, {}), renderAddress);
   return h('div', { className: 'message' }, avatar({ user: message.user_id, shown: message.name || 'Anon 0' }), by, words);
 }
@@ -63,16 +68,4 @@ export function banButton(site, author, done) {
   return danger(text(user ? 'ban-and-delete' : 'ban-robots'), question, () => (
     ask(site, { ban: { user_id: user, address: user > 0, delete_messages: true } }).then(done)
   ));
-}
-
-/**
- * What has been shown in a visible tab is not mailed.
- * @param {string} site
- * @param {{ message_ids?: number[], items?: string[] }} seen The newest first.
- */
-export function markRead(site, { message_ids: ids = [], items = [] }) {
-  if (document.visibilityState === 'visible' && ids.length + items.length) {
-    // Otherwise there is one mail too many.
-    ask(site, { mark_read: { message_ids: ids.slice(0, 500), items: items.slice(0, 500) } }).catch(() => {});
-  }
 }

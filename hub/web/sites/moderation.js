@@ -3,12 +3,12 @@
 import { h, isolated } from '../chat/view/dom.js';
 import { ask, call, collect } from './api.js';
 import { button, danger, hint, line, onSubmit } from './dom.js';
-import { banButton, forumLink, markRead, nameOf, renderMessage } from './messages.js';
+import { banButton, forumLink, nameOf, renderMessage } from './messages.js';
 import { text } from './texts.js';
 
 /**
  * @typedef {{ id: string, kind: string, forum: string, at_s: number, user_id: number, author: string, text: string, message_id: number,
- *   reason: string, state: string }} Item
+ *   reason: string, state: string, signed_on: boolean, sub: string }} Item
  * @typedef {(action: object) => Promise<void>} Act
  */
 
@@ -64,6 +64,29 @@ function render(site, item, refresh) {
 }
 
 /**
+ * Keeps the items that come on the screen of a visible tab out of the next mail. The result takes all rows anew.
+ * @param {string} site
+ */
+function watchReading(site) {
+  /** @type {Map<Element, Item>} */
+  let items = new Map();
+  const told = new Set();
+  const observer = new IntersectionObserver(async (entries) => {
+    const seen = entries.flatMap(({ target, isIntersecting }) => (isIntersecting && items.get(target)) || []).filter(({ id }) => !told.has(id));
+    if (seen.length && !document.hidden) {
+      const messages = seen.filter(({ kind }) => kind === 'private').map((item) => item.message_id);
+      // After a failure they are told with the next look.
+      await ask(site, { mark_read: { items: seen.map(({ id }) => id), message_ids: messages } }).then(() => seen.forEach(({ id }) => told.add(id)), () => {});
+    }
+  }, { threshold: 0.1 });
+  return (/** @type {Map<Element, Item>} */ now) => {
+    items = now;
+    observer.disconnect();
+    items.forEach((_, row) => observer.observe(row));
+  };
+}
+
+/**
  * @param {string} site
  * @param {() => Promise<void>} changed
  */
@@ -72,6 +95,7 @@ export function moderationView(site, changed) {
   /** @type {Map<string, HTMLElement>} Rows that stay keep their focus, and what is typed into them. */
   let rows = new Map();
   let [pages, looks, isAimedAt] = [1, 0, false];
+  const watch = watchReading(site);
   const more = button(text('find-more'), () => {
     pages += 1;
     return refresh();
@@ -82,9 +106,8 @@ export function moderationView(site, changed) {
 
   async function refresh() {
     const look = ++looks;
-    const { items, reply } = await collect(site, (offset) => ({ list_moderation: { offset } }), 'inbox', pages);
-    // What is not shown must not count as read.
-    if (look !== looks || !list.isConnected) {
+    const { items, reply } = await collect(site, (offset) => ({ list_moderation: { offset } }), 'inbox', { pages });
+    if (look !== looks) {
       return;
     }
     const before = rows;
@@ -93,7 +116,7 @@ export function moderationView(site, changed) {
     // New items go below the others while a mouse is there, so that no click lands on another message.
     [...rows.values()].forEach((row, at) => row.parentNode || list.insertBefore(row, isAimedAt ? null : list.children[at] ?? null));
     [empty.hidden, more.hidden, discardAll.hidden] = [items.length > 0, !reply.more, items.filter(({ kind }) => kind === 'held').length < 2];
-    markRead(site, { items: items.map(({ id }) => id), message_ids: items.filter(({ kind }) => kind === 'private').map((item) => item.message_id) });
+    watch(new Map([...rows].map(([key, row]) => [row, JSON.parse(key)])));
   }
 
   return { element: h('div', { className: 'moderation' }, empty, list, line(more, discardAll)), refresh };

@@ -16,6 +16,15 @@ export const text = (name, value = '') => (texts[`admin-${name}`] ?? texts[name]
 
 export const dates = new Intl.DateTimeFormat(language, { dateStyle: 'medium', timeStyle: 'short' });
 
+const clock = new Intl.DateTimeFormat(language, { timeStyle: 'short' });
+const calendar = new Intl.DateTimeFormat(language, { dateStyle: 'short' });
+
+/**
+ * The style for a narrow list: today's time, or else the date.
+ * @param {number} seconds
+ */
+export const briefly = (seconds) => (new Date(1000 * seconds).toDateString() === new Date().toDateString() ? clock : calendar);
+
 /** @param {number} seconds */
 export const when = (seconds) => dates.format(1000 * seconds);
 

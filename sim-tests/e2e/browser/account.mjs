@@ -82,6 +82,7 @@ export default async (person, { email }) => {
   await ben.fills('a draft of his');
   await ben.page.goto(`${hubs[2]}/sites`);
   assert.ok(await ben.page.evaluate(() => JSON.stringify(localStorage).includes('a draft of his')));
+  await ben.page.locator('#account summary').click();
   await ben.page.locator('#logout').click();
   await ben.page.locator('#login').waitFor();
   await ben.open(3);

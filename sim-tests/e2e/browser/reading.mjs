@@ -18,9 +18,9 @@ export default async (person) => {
   const below = await ann.place.evaluate(() => document.documentElement.scrollHeight - window.innerHeight);
   assert.ok(below <= 0, `only the messages scroll, not the page, by ${below} pixels`);
 
-  await ann.looksFor('NUMBER 1.');
-  await ann.place.locator('#found > li').filter({ hasText: 'number 1.' }).waitFor();
-  assert.equal(await ann.place.locator('#search-said').innerText(), 'Found: 4', 'and 11, 21 and 31');
+  await ann.looksFor('"NUMBER 3"');
+  await ann.place.locator('#found > li').filter({ hasText: 'number 3.' }).waitFor();
+  assert.equal(await ann.place.locator('#search-said').innerText(), 'Found: 4', 'and 30, 31 and 32');
   // Without words there is nothing that was found.
   await ann.place.locator('#search-words').press('Escape');
   await ann.place.locator('#found > li').first().waitFor({ state: 'detached' });

@@ -83,8 +83,9 @@ export default async (person, { email }) => {
   await page.getByText('Held:').waitFor({ state: 'detached' });
   await press('Open (1)');
   await press('do you ship?');
-  await page.getByLabel('Answer to Ben').fill('we do');
-  await press('Send');
+  desk.place = page.frameLocator('.conversation iframe');
+  await desk.sees('do you ship?');
+  await desk.say('we do');
   await ben.sees('we do');
   await press('Back');
 
@@ -95,6 +96,7 @@ export default async (person, { email }) => {
   await ben.page.goto('about:blank');
   await ben.page.goto(link);
   await ben.sees('welcome');
+  await ben.closesChat();
 
   // The site's server vouches for a name.
   await ben.visits(shop(` data-token="${token(key, { sub: 7, name: 'Benedict' })}"`));

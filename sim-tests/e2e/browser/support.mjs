@@ -7,12 +7,12 @@ import { faults } from './accessible.mjs';
 import { hubs, PATIENCE } from './people.mjs';
 
 const { LOOP_SINK: SINK, SCREENSHOTS } = process.env;
-const PHONE = { width: 360, height: 740 };
-const DESKTOP = { width: 1280, height: 800 };
+export const PHONE = { width: 360, height: 740 };
+export const DESKTOP = { width: 1280, height: 800 };
 const QUESTION = 'Do you ship to <b>Mill Lane 7</b>?';
 
 /** The link with these words in a mail that has come, or will. */
-async function linkIn(address, words, link = words) {
+export async function linkIn(address, words, link = words) {
   for (const until = Date.now() + PATIENCE; Date.now() < until; await sleep(200)) {
     const mail = (await (await fetch(`${SINK}/mails`)).json()).findLast(({ to, text }) => to[0] === address && text.includes(words));
     if (mail) {
@@ -22,7 +22,7 @@ async function linkIn(address, words, link = words) {
   throw new Error(`${address} has no mail with ${words}`);
 }
 
-async function confirms(someone, address) {
+export async function confirms(someone, address) {
   const page = await someone.page.context().newPage();
   await page.goto(await linkIn(address, 'link.php'));
   await page.getByRole('button').click();
@@ -31,7 +31,7 @@ async function confirms(someone, address) {
 }
 
 /** The view has no fault, and is no wider than the screen. */
-async function isFine(someone, name, sizes = [PHONE, DESKTOP]) {
+export async function isFine(someone, name, sizes = [PHONE, DESKTOP]) {
   for (const size of sizes) {
     await someone.page.setViewportSize(size);
     if (SCREENSHOTS) {
@@ -107,16 +107,18 @@ export default async (person) => {
 
   await page.setViewportSize(PHONE);
   await page.goto(await linkIn('olga@example.org', QUESTION, '/sites#'));
-  await page.locator('.history').getByText(QUESTION).waitFor();
+  olga.place = page.frameLocator('.conversation iframe');
+  await olga.sees(QUESTION);
   await page.getByRole('link', { name: shopPage }).waitFor();
   assert.equal(await page.title(), '(1) Tea <shop>');
   const events = await (await fetch(`${SINK}/hook/shop`, { method: 'PUT', body: secret })).json();
   assert.deepEqual(events.map(({ body }) => [body.type, body.data.message?.text]), [['test', undefined], ['message.private', QUESTION]]);
-  await page.getByLabel('Your name').fill('Olga');
+  await page.locator('#nameless input').fill('Olga');
+  await page.locator('#nameless input').press('Enter');
+  await olga.place.locator('#who').filter({ hasText: 'Olga' }).waitFor({ state: 'attached' });
   await isFine(olga, 'answer');
-  await page.getByLabel('Answer to Ann').fill('We **do**, on Mondays.');
-  await press('Send');
-  await page.locator('.history strong').waitFor();
+  await olga.say('We **do**, on Mondays.');
+  await olga.place.locator('#messages strong').waitFor();
 
   await annAtHome.page.goto(await linkIn('ann@home.example', 'on Mondays', 'resume='));
   annAtHome.place = annAtHome.page.frameLocator('iframe');
@@ -126,7 +128,7 @@ export default async (person) => {
   assert.match(await annAtHome.item('on Mondays').innerText(), /Olga/);
   assert.equal(annAtHome.page.url(), shopPage);
   await annAtHome.say('Thank you!');
-  await page.locator('.message').filter({ hasText: 'Thank you!' }).filter({ hasText: 'Ann' }).waitFor();
+  await olga.item('Thank you!').filter({ hasText: 'Ann' }).waitFor();
   await isFine(annAtHome, 'guest-again', [DESKTOP]);
 
   await ben.visits(shop);
@@ -141,7 +143,7 @@ export default async (person) => {
   await press('Mark as done');
   await page.getByRole('button', { name: 'Done (1)' }).waitFor();
   await page.emulateMedia({ colorScheme: 'dark' });
-  await isFine(olga, 'inbox');
+  await isFine(olga, 'dark');
   await page.emulateMedia({ colorScheme: 'light' });
 
   for (const [tab, heading] of [['Bans', 'Banned people'], ['Team', 'Team'], ['Bots', 'Bots'], ['Log', 'Log']]) {
@@ -153,8 +155,4 @@ export default async (person) => {
   const [file] = await Promise.all([page.waitForEvent('download'), press('Export the site')]);
   const exported = JSON.parse(await readFile(await file.path(), 'utf8'));
   assert.deepEqual(exported.forums.map(({ messages }) => messages.length), [3, 1]);
-  await page.goto(`${hubs[0]}/sites?lang=ar`);
-  await page.locator('html[dir=rtl] .row').click();
-  await page.locator('.history .message').waitFor();
-  await isFine(olga, 'arabic');
 };

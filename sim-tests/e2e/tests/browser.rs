@@ -86,3 +86,17 @@ async fn a_question_reaches_the_owner_and_the_answer_reaches_the_guest() -> Resu
     browser::tell_standalone("support", &hub.url, &[("LOOP_SINK", &sink.url)]).await?;
     browser::tell_standalone("closed", &hub.url, &[]).await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_conversation_follows_its_person_and_no_stranger() -> Result<()> {
+    let sink = Sink::start().await?;
+    let hub = sink.hub().await?;
+    browser::tell_standalone("following", &hub.url, &[("LOOP_SINK", &sink.url)]).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_staff_work_through_the_inboxes_of_a_desk_and_a_public_chat() -> Result<()> {
+    let sink = Sink::start().await?;
+    let hub = sink.hub().await?;
+    browser::tell_standalone("inbox", &hub.url, &[("LOOP_SINK", &sink.url)]).await
+}

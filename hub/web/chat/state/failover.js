@@ -6,6 +6,7 @@
 import { get, hasActed, keepVisitor, session, setSiteSession, signedInSite } from './api.js';
 import { connection } from './connection.js';
 import { feed } from './feed.js';
+import { inbox } from './inbox.js';
 import { withoutFolder } from './page.js';
 import { personStore, store, usePerson } from './storage.js';
 
@@ -68,7 +69,8 @@ export const failover = {
    */
   async consider(pack) {
     // Where all hubs are in the same trouble, the page does not wander for ever at the same pace.
-    if (isLooking || connection.troubleMs() < LEAVE_AFTER_MS * 2 ** Math.min(moves, 5)) {
+    // A conversation stays with its inbox: on another hub, the page would not know whom it answers.
+    if (isLooking || inbox.conversation || connection.troubleMs() < LEAVE_AFTER_MS * 2 ** Math.min(moves, 5)) {
       return;
     }
     isLooking = true;

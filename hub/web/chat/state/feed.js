@@ -4,6 +4,7 @@ import { Signal } from '../core/signal.js';
 import { compare, END, messageOf, START, Timeline } from '../core/timeline.js';
 import { read, sessionChanged } from './api.js';
 import { connection } from './connection.js';
+import { inbox, listConversation } from './inbox.js';
 import { stream } from './stream.js';
 
 /**
@@ -114,6 +115,8 @@ async function fill() {
   isFilling = false;
 }
 
+const listNewest = () => (inbox.isPrivate ? listConversation() : read('messages', { limit: Math.min(PAGE, timeline.messages.length + NEWEST) }));
+
 /** @param {MessagePage} page */
 function takeNewest(page) {
   const [oldest, newest, wasLoaded] = [timeline.messages[0], timeline.messages.at(-1), feed.isLoaded];
@@ -122,7 +125,7 @@ function takeNewest(page) {
   feed.gap = wanted && compare(floor.place, wanted) > 0 ? wanted : null;
   feed.isLoaded = true;
   cursor = page.cursor;
-  if (wasLoaded) {
+  if (wasLoaded && cursor) {
     feed.relisted.emit();
   }
   announce(arrived);
@@ -167,7 +170,7 @@ function schedule() {
     // Asked again even if this one is never answered.
     timer = window.setTimeout(schedule, POLL_HIDDEN_MS);
     feed.read();
-  }, document.visibilityState === 'hidden' ? POLL_HIDDEN_MS : slowed);
+  }, document.visibilityState === 'hidden' || inbox.isPrivate ? POLL_HIDDEN_MS : slowed);
 }
 
 /** Pages that nobody looks at need no connection. */
@@ -238,7 +241,7 @@ export const feed = {
     const late = setTimeout(() => connection.state === 'connected' && connection.set('slow'), SLOW_MS);
     const silent = setTimeout(() => connection.failed.emit(), SILENT_MS);
     reads += 1;
-    const answer = await (after ? read('events/poll', { cursor }) : read('messages', { limit: Math.min(PAGE, timeline.messages.length + NEWEST) }));
+    const answer = await (after ? read('events/poll', { cursor }) : listNewest());
     reads -= 1;
     [late, silent].forEach(clearTimeout);
     failures = answer.value ? 0 : failures + 1;
@@ -287,6 +290,8 @@ document.addEventListener('visibilitychange', () => {
     feed.read();
   }
 });
+// The inbox hears of a new message at once. Edits and reactions wait for the next poll.
+window.addEventListener('message', ({ data }) => inbox.isPrivate && data === 'changed' && feed.read());
 window.addEventListener('offline', feed.read);
 // On another network or after a sleep, the old connection may be dead, and no browser notices that.
 window.addEventListener('online', () => {

@@ -1,40 +1,46 @@
-// Tells the hub which messages the visitor has read, so that they are not mailed.
+// Tells the hub which messages have been on the visitor's screen, so that they are not mailed.
 
 import { account } from './account.js';
-import { timeline } from './feed.js';
 import { site } from './site.js';
-import { unread } from './unread.js';
+
+/** @typedef {import('../core/timeline.js').Message} Message */
 
 /** Shorter than the shortest delay of a mail, and a busy chat shares a request among its messages. */
 const GATHER_MS = 500;
 /** The most that one request takes. */
 const IDS_MAX = 500;
 
-/** @type {Set<number>} */
-let told = new Set();
+/** @type {Map<number, { message: Message, isTold: boolean }>} The last ones. They wait here, because a guest may leave an address later. */
+const seen = new Map();
 let timer = 0;
+
+/** @param {Message} message */
+const mayBeMailed = (message) => !account.wrote(message) && (site.isStaff() || site.isAtDesk() || message.replyTo > 0 || account.isAddressed(message));
 
 async function tell() {
   const { mail } = site.status;
-  if (mail?.available && mail.email && unread.marker && document.visibilityState === 'visible') {
-    const mayBeMailed = (/** @type {import('../core/timeline.js').Message} */ message) => (
-      !account.wrote(message) && (site.isStaff() || site.isAtDesk() || message.replyTo > 0 || account.isAddressed(message))
-    );
-    const read = timeline.messages.slice(0, timeline.indexAfter(unread.marker)).filter(mayBeMailed).map(({ id }) => id).slice(-IDS_MAX);
-    const news = read.filter((id) => !told.has(id));
-    if (news.length && !(await site.ask({ mark_read: { message_ids: news } })).error) {
-      told = new Set(read);
-      // More may have been read meanwhile.
-      timer = window.setTimeout(tell, GATHER_MS);
-      return;
-    }
+  const news = mail?.available && mail.email ? [...seen.values()].filter(({ message, isTold }) => !isTold && mayBeMailed(message)) : [];
+  if (news.length && !(await site.ask({ mark_read: { message_ids: news.map(({ message }) => message.id) } })).error) {
+    news.forEach((one) => { one.isTold = true; });
+    // More may have been seen meanwhile.
+    timer = window.setTimeout(tell, GATHER_MS);
+  } else {
+    timer = 0;
   }
-  timer = 0;
+}
+
+function tellSoon() {
+  timer ||= window.setTimeout(tell, GATHER_MS);
+}
+
+/** @param {Message[]} messages They are on the screen now. */
+export function noteSeen(messages) {
+  messages.forEach((message) => seen.has(message.id) || seen.set(message.id, { message, isTold: false }));
+  [...seen.keys()].slice(0, -IDS_MAX).forEach((id) => seen.delete(id));
+  tellSoon();
 }
 
 export function reportSeen() {
-  const soon = () => { timer ||= window.setTimeout(tell, GATHER_MS); };
-  unread.changed.on(soon);
-  site.changed.on(soon);
-  document.addEventListener('visibilitychange', soon);
+  site.changed.on(tellSoon);
+  account.left.on(() => seen.clear());
 }

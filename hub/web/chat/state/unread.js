@@ -5,6 +5,7 @@ import { compare, START } from '../core/timeline.js';
 import { account } from './account.js';
 import { get, identity } from './api.js';
 import { feed, timeline } from './feed.js';
+import { inbox } from './inbox.js';
 import { page } from './page.js';
 import { personStore } from './storage.js';
 
@@ -76,7 +77,9 @@ export const unread = {
     }
     const { marker } = unread;
     if (!marker || marker.at < 0) {
-      const last = timeline.messages.findLast((one) => !marker || one.id <= marker.id);
+      // A first visit begins at the end, and in an inbox at the first message that has no answer.
+      const isQuestion = (/** @type {Message} */ { author }) => inbox.conversation && [inbox.visitor, inbox.guest].includes(author.user);
+      const last = timeline.messages.findLast((one) => (marker ? one.id <= marker.id : !isQuestion(one)));
       // If the message that was read last is gone, what is loaded counts as unread.
       const before = marker && feed.hasOlder && timeline.messages.length ? { at: timeline.messages[0].at - 1, id: marker.id } : START;
       unread.marker = last ? { at: last.at, id: last.id } : before;

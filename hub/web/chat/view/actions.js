@@ -3,6 +3,7 @@
 import { account } from '../state/account.js';
 import { react, remove } from '../state/changes.js';
 import { feed, timeline } from '../state/feed.js';
+import { inbox } from '../state/inbox.js';
 import { page, text } from '../state/page.js';
 import { site } from '../state/site.js';
 import { composer, recipientOf } from './composer.js';
@@ -100,13 +101,13 @@ function attach({ target }) {
   if (!item || item === toolbar.parentElement) {
     return;
   }
-  const isOwn = account.wrote(message);
+  const [isOwn, mayChange] = [account.wrote(message), account.mayChange(message)];
   permalink.setAttribute('href', linkTo(message));
   const mayWrite = account.mayWrite();
   // The reply to a private message goes to its author.
   replyButton.hidden = !mayWrite || (message.isPrivate && (isOwn || !message.author.user));
-  editButton.hidden = !mayWrite || !isOwn;
-  deleteButton.hidden = !(account.standing?.owner || site.isStaff() || isOwn);
+  editButton.hidden = !mayWrite || !mayChange;
+  deleteButton.hidden = !(account.standing?.owner || site.isStaff() || mayChange);
   labelModeration(moderateButton, message);
   showPicker(false);
   askDeletion(false);
@@ -190,6 +191,8 @@ export function startActions() {
       linked = 0;
     }
   });
+  // The forum's own page does not show a private conversation to all of the team.
+  permalink.hidden = inbox.isPrivate;
   picker.append(...QUICK.map((emoji) => Object.assign(button('emoji', () => {}, emoji), { value: emoji, tabIndex: -1 })));
   scroller.addEventListener('click', click);
   scroller.addEventListener('pointerover', (event) => picker.hidden && attach(event));

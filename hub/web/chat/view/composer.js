@@ -8,6 +8,7 @@ import { account } from '../state/account.js';
 import { edit } from '../state/changes.js';
 import { loadDraft, saveDraft } from '../state/drafts.js';
 import { timeline } from '../state/feed.js';
+import { inbox } from '../state/inbox.js';
 import { outbox } from '../state/outbox.js';
 import { field, form, formFields, page, text } from '../state/page.js';
 import { site } from '../state/site.js';
@@ -95,7 +96,7 @@ function showContext() {
   byId('whisper-text').textContent = whisperTo ? text('private-to', whisperTo.name) : '';
   byId('whisper-banner').hidden = !whisperTo;
   showVolunteers();
-  byId('audience').hidden = Boolean(whisperTo || replyTo || editing || site.status.desk) || !(page.hasOwners || (site.status.site && !site.isStaff()));
+  byId('audience').hidden = Boolean(whisperTo || replyTo || editing || site.status.desk || inbox.conversation) || !(page.hasOwners || (site.status.site && !site.isStaff()));
   byId('context').hidden = !(replyTo || editing);
   byId('context-text').textContent = editing ? text('editing') : `${text('replying-to', isolated(answered))}: ${isolated(replyTo?.excerpt)}`;
   document.body.classList.toggle('whispering', Boolean(whisperTo));
@@ -148,7 +149,8 @@ function commit() {
     // The recipient is fixed now, and must not change while the message is on its way.
     const { number, sid } = typing.finish();
     const reply = replyTo && { reply_to: String(replyTo.id), reply_name: replyTo.name };
-    const fields = formFields({ typing: 'off', msg_id: number, message: words(), ...reply });
+    const answer = inbox.isPrivate ? { whisper_to: `:${inbox.visitor}` } : null;
+    const fields = formFields({ typing: 'off', msg_id: number, message: words(), ...reply, ...answer });
     outbox.add({ number, sid, words: words(), isPrivate: Boolean(whisperTo), fields });
     say(notice, '');
     show({ text: '', whisperTo, pictures: [] });
@@ -195,8 +197,8 @@ export const composer = {
     typing.pause();
     // Others must not learn of a private message by a reply to it.
     replyTo = replyTo?.isPrivate && recipient?.address !== whisperTo?.address ? null : replyTo;
-    // At a desk, all of the team read every message.
-    whisperTo = site.isAtDesk() ? null : recipient;
+    // At a desk and in an inbox, all of the team read every message.
+    whisperTo = site.isAtDesk() || inbox.conversation ? null : recipient;
     showContext();
     composer.save();
     entry.focus();
@@ -235,7 +237,7 @@ form.addEventListener('submit', (event) => {
 });
 entry.addEventListener('input', () => {
   // Everybody sees a notice, so a private message has none.
-  if (hasSession && entry.value && !editing && !whisperTo) {
+  if (hasSession && entry.value && !editing && !whisperTo && !inbox.isPrivate) {
     typing.continue();
   } else {
     typing.pause();
@@ -246,7 +248,7 @@ entry.addEventListener('input', () => {
   changed();
 });
 entry.addEventListener('keydown', (event) => {
-  const own = event.key === 'ArrowUp' && !entry.value && timeline.messages.findLast(account.wrote);
+  const own = event.key === 'ArrowUp' && !entry.value && timeline.messages.findLast(account.mayChange);
   if (mentionKey(event)) {
     // The list of names has taken it.
   } else if (event.key === 'Enter' && !event.shiftKey && (!(isTouch() || isInCodeBlock()) || event.ctrlKey || event.metaKey)) {

@@ -1,6 +1,7 @@
 // What surrounds the messages: title, colours, the state of the connection, and the keys of the whole page.
 
 import { connection } from '../state/connection.js';
+import { inbox } from '../state/inbox.js';
 import { page, tellParent, text } from '../state/page.js';
 import { byId, isTouch } from './dom.js';
 
@@ -30,6 +31,7 @@ export function startFrame() {
   classList.toggle('framed', page.isFramed && !widget);
   classList.toggle('inline', widget === 'inline');
   classList.toggle('keyed', page.options.has('cssFeedback'));
+  document.body.classList.toggle('in-inbox', Boolean(inbox.conversation));
   if (/^[0-9a-f]{6}$/i.test(color) && CSS.supports('color: oklch(from red l c h)')) {
     style.setProperty('--own', `#${color}`);
     classList.add('coloured');
@@ -56,7 +58,7 @@ export function focusField() {
   const focus = () => document.activeElement === document.body && !isTouch() && byId(page.isLocked ? 'forumpass' : 'message').focus({ preventScroll: true });
   window.addEventListener('focus', focus, { once: true });
   // The frame may have got the focus before its script.
-  if (page.options.has('widget') && document.hasFocus()) {
+  if ((page.options.has('widget') || inbox.conversation) && document.hasFocus()) {
     focus();
   }
 }

@@ -232,6 +232,16 @@ export const list = {
    */
   messageAt: (target) => (target instanceof Element ? rows.get(Number(target.closest('#messages > li')?.getAttribute('data-id')))?.message : undefined),
 
+  /** The messages of whose text a line is in view. */
+  inView() {
+    const [found, bottom] = [/** @type {Message[]} */ ([]), scroll.edge('bottom') - ROW_HEIGHT_MIN / 2];
+    const isAbove = (/** @type {Element} */ item) => (item.querySelector('.words') ?? item).getBoundingClientRect().top < bottom;
+    for (let item = /** @type {Element | null | undefined} */ (scroll.itemAt('top')); item && isAbove(item); item = item.nextElementSibling) {
+      found.push(...[list.messageAt(item) ?? []].flat());
+    }
+    return found;
+  },
+
   /** Who has written here, the latest first. */
   people() {
     const authors = timeline.messages.flatMap(({ author }) => (author.shown ? author : [])).reverse();

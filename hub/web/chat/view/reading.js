@@ -3,6 +3,7 @@
 import { account } from '../state/account.js';
 import { feed, timeline } from '../state/feed.js';
 import { page, text } from '../state/page.js';
+import { noteSeen } from '../state/seen.js';
 import { unread } from '../state/unread.js';
 import { byId } from './dom.js';
 import { excerptOf, list } from './list.js';
@@ -28,7 +29,8 @@ const visited = new Set();
 let unheard = [];
 let announcer = 0;
 
-const isWatching = () => scroll.isAtEnd && !scroll.isHidden() && document.visibilityState === 'visible';
+const isOnScreen = () => !scroll.isHidden() && document.visibilityState === 'visible';
+const isWatching = () => scroll.isAtEnd && isOnScreen();
 const addressed = () => unread.messages.filter((message) => account.isAddressed(message) && !visited.has(message.id));
 
 /**
@@ -82,6 +84,9 @@ function update() {
   if (isWatching() && !feed.gap) {
     unread.markThrough(timeline.messages.at(-1));
     isLineOld = true;
+  }
+  if (isOnScreen()) {
+    noteSeen(list.inView());
   }
   showCounts();
 }

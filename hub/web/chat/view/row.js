@@ -3,6 +3,7 @@
 import { isLong } from '../core/text.js';
 import { continues } from '../core/timeline.js';
 import { account } from '../state/account.js';
+import { inbox } from '../state/inbox.js';
 import { page, text } from '../state/page.js';
 import { h } from './dom.js';
 import { badgeOf, nameOf, privateLabel, renderWords } from './message.js';
@@ -46,11 +47,14 @@ export function unfold(item, isOpen) {
 
 /** @param {Message} message */
 export function renderRow(message) {
-  const { author, isPrivate } = message;
+  const { author } = message;
+  // In an inbox every message is private, so none is marked.
+  const isPrivate = message.isPrivate && !inbox.conversation;
   const name = nameOf(author);
   const className = /^[ -ÿ]{0,16}$/.test(name) ? 'author' : 'author long';
   // Only a user can be written to.
-  const signature = author.user ? h('button', { type: 'button', className, title: text('write-privately', name) }, name) : h('b', { className }, name);
+  const isRecipient = author.user && !inbox.conversation;
+  const signature = isRecipient ? h('button', { type: 'button', className, title: text('write-privately', name) }, name) : h('b', { className }, name);
   const by = h('div', { className: 'by' }, signature, ...(isPrivate ? [privateLabel()] : []), renderTime(message.at, clock));
   const item = h('li', { className: isPrivate ? 'message whisper' : 'message', tabIndex: -1 }, avatar(author), by);
   item.dataset.id = String(message.id);

@@ -1,0 +1,55 @@
+// The conversation that this page shows in a site's inbox, which has the page in a frame.
+//
+// The inbox describes it on the frame's element. Only a page of the same origin can do that, so no link decides whom the team writes to.
+
+import { write } from './api.js';
+import { personStore } from './storage.js';
+
+/**
+ * @typedef {import('./api.js').Answer} Answer
+ * @typedef {{ id: number, at_s: number, user_id: number, name: string, role: string, unavailable: boolean, text: string }} SiteMessage Of `sites.proto`.
+ */
+
+const described = /** @type {HTMLElement | null} */ (window.frameElement)?.dataset ?? {};
+
+export const inbox = {
+  /** Its id; empty: the page is in no inbox. */
+  conversation: described.conversation ?? '',
+  visitor: Number(described.visitor ?? 0),
+  /** Who the visitor was before they logged in; 0: nobody else. */
+  guest: Number(described.guest ?? 0),
+  /** At a desk, a conversation is a whole forum. In a public chat, it is the private messages between one visitor and the team. */
+  isPrivate: described.kind === 'private',
+};
+
+/** Lists follow one another, so that none undoes a newer one. */
+let newest = /** @type {Promise<unknown>} */ (Promise.resolve());
+
+/** @returns {Promise<Answer>} */
+async function listAll() {
+  /** @type {SiteMessage[]} */
+  const all = [];
+  for (let offset = 0; ; offset += 100) {
+    const answer = await write('POST', 'site', { action: { show_conversation: { id: inbox.conversation, offset } } });
+    if (!answer.value) {
+      return answer;
+    }
+    all.push(...answer.value.messages);
+    if (!answer.value.more) {
+      const messages = all.filter((one) => !one.unavailable).map((one) => ({ ...one, at: one.at_s, author: { id: one.user_id, name: one.name, role: one.role } }));
+      return { ...answer, value: { messages, incomplete: messages.length < all.length, cursor: '' } };
+    }
+  }
+}
+
+/** A private conversation as one page of messages. It has no events of its own, so the page has no cursor. */
+export function listConversation() {
+  const listed = newest.then(listAll);
+  newest = listed;
+  return listed;
+}
+
+// The conversations of a public chat share its forum, but no draft and no read marker.
+if (inbox.isPrivate) {
+  personStore.prefix += `${inbox.conversation}/`;
+}
