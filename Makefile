@@ -122,12 +122,13 @@ stories: simulations ## The same, and the tests of complete systems at full size
 	@cargo build-tests
 	@SIM_PART=all scripts/nextest --workspace -E 'binary(/^e2e/)'
 
-browsers: ## Tell the browser stories with hubs 150 ms apart, in Chromium and in Firefox
+browsers: ## Tell the browser stories with hubs 150 ms apart, in Chromium and in Firefox; and a shop's in WebKit
 	@scripts/install-tools.sh browsers
 	@cargo build-tests
 	@for firefox in "" "$$(command -v firefox-esr)"; do \
 	    FIREFOX=$$firefox HUB_RTT_MS=150 cargo nextest run --locked --workspace --no-capture -E 'binary(=e2e) & test(/^browser::/)'; \
 	done
+	@xvfb-run --auto-servernum node sim-tests/e2e/browser/webkit.mjs $(TARGET)/debug
 
 sim: ## Simulate clusters with faults: SEEDS=100 SCENARIO=chaos (or list); one run: SEED=7 TRACE=1 BREAK=bug
 	@cargo build --locked --profile sim --package loop-sim-tests --bin sim

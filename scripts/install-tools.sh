@@ -5,7 +5,7 @@
 #   scripts/install-tools.sh dist    that and what `make dist` uses; with `arm64` after it, also to cross-compile
 #   scripts/install-tools.sh dist-test  only what `make dist-test` uses; with `arm64` after it, to emulate
 #   scripts/install-tools.sh verify  everything and what `make verify` uses
-#   scripts/install-tools.sh browsers  everything and Firefox
+#   scripts/install-tools.sh browsers  everything, Firefox and WebKit
 #   scripts/install-tools.sh bench   only what `make bench` uses
 #   scripts/install-tools.sh vm      only what `make vm` and `make vm-test` use
 set -euo pipefail
@@ -80,7 +80,12 @@ elif [ "$wanted" = vm ]; then
     if [ ! -e /usr/share/keyrings/debian-archive-keyring.gpg ]; then missing+=(debian-archive-keyring); fi
 elif [ "$wanted" != build ] && [ "$wanted" != dist ]; then
     if [ "$wanted" = verify ]; then need lintian lintian; fi
-    if [ "$wanted" = browsers ]; then need firefox-esr firefox-esr; fi
+    if [ "$wanted" = browsers ]; then
+        need firefox-esr firefox-esr
+        need WebKitWebDriver webkit2gtk-driver
+        need xvfb-run xvfb
+        need xauth xauth
+    fi
     # What vm/check and deb/check look with.
     need shellcheck shellcheck
     need xmllint libxml2-utils

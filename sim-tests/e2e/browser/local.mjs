@@ -1,4 +1,4 @@
-// A hub with a peer, and a browser, for scripts that are no tests: the README's picture, and the chat page's benchmark.
+// A hub with a peer, and a browser, for scripts that run by themselves: the README's picture, the chat page's benchmark, and WebKit's story.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -32,25 +32,32 @@ async function hubAddress(output) {
 
 /**
  * @param {string} programs The folder with `loop-local`.
- * @param {(hub: string, browser: Browser) => Promise<void>} use
+ * @param {(hub: string) => Promise<void>} use
  */
-export async function withHubAndBrowser(programs, use) {
+export async function withHub(programs, use) {
   const data = await mkdtemp(join(tmpdir(), 'loop-browser-'));
   const flags = ['--hubs', '1', '--peers', '1', '--http-port', '0', '--grpc-port', '0', '--data-dir', data];
   const system = spawn(join(programs, 'loop-local'), flags, { stdio: ['ignore', 'pipe', 'inherit'] });
   const ended = once(system, 'exit');
   try {
-    const hub = await hubAddress(system.stdout);
-    const executablePath = process.env.CHROMIUM ?? '/usr/bin/chromium';
-    const browser = await chromium.launch({ executablePath, args: ['--disable-features=LocalNetworkAccessChecks'] });
-    try {
-      await use(hub, browser);
-    } finally {
-      await browser.close();
-    }
+    await use(await hubAddress(system.stdout));
   } finally {
     system.kill('SIGINT');
     await ended;
     await rm(data, { recursive: true });
   }
 }
+
+/**
+ * @param {string} programs
+ * @param {(hub: string, browser: Browser) => Promise<void>} use
+ */
+export const withHubAndBrowser = (programs, use) => withHub(programs, async (hub) => {
+  const executablePath = process.env.CHROMIUM ?? '/usr/bin/chromium';
+  const browser = await chromium.launch({ executablePath, args: ['--disable-features=LocalNetworkAccessChecks'] });
+  try {
+    await use(hub, browser);
+  } finally {
+    await browser.close();
+  }
+});
