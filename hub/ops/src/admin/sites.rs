@@ -66,6 +66,15 @@ pub(super) fn entries(
             "this server has support desks or webhooks, which a backup by this hubctl would lack: use the hubctl of the hubs' version",
         ));
     }
+    let has_heirs = |state: &HubState| {
+        let mut forums = state.sites().desks().flat_map(|desk| state.sites().of_kind(desk, Kind::Forum));
+        forums.any(|entry| matches!(&entry.value, Value::Forum(forum) if forum.heir != 0))
+    };
+    if request.level < level::HEIRS && request.after.is_none() && cx.log.read(has_heirs) {
+        return Err(Status::failed_precondition(
+            "guests here have logged in, and a backup by this hubctl would take their conversations from them: use the hubctl of the hubs' version",
+        ));
+    }
     let after = request.after.and_then(Entry::from_wire).map(|entry| entry.key);
     let mut bytes = 0;
     let has_room = |entry: &&Arc<Entry>| {
