@@ -110,6 +110,17 @@ impl Reader {
         &self.content
     }
 
+    /// Kinds of reads wait apart, so that slow ones keep no page waiting.
+    const fn turns_for(&self, wanted: &Wanted) -> &Semaphore {
+        match wanted {
+            Wanted::Forum { .. } | Wanted::ById { .. } | Wanted::User(_) => &self.page_turns,
+            // A write waits for it, and it is short.
+            Wanted::Names { which: Some(Names::Like(_)), .. } => &self.page_turns,
+            Wanted::Found { .. } | Wanted::Matching { .. } | Wanted::Names { .. } => &self.search_turns,
+            _ => &self.file_turns,
+        }
+    }
+
     /// Answers with what is applied, which is at least everything up to `as_of`.
     async fn answer(&self, read: Read, as_of: u64, departed: u64, begun: &Arc<BegunFiles>, outbox: &Outbox) {
         if let Wanted::Plugin(call) = read.wanted {
@@ -122,15 +133,8 @@ impl Reader {
             let found = self.look(move |backend| backend.repair_index(forum).map(reply)).await;
             return self.reply(id, self.unless_broken(found), outbox).await;
         }
-        let turns = match read.wanted {
-            Wanted::Forum { .. } | Wanted::ById { .. } | Wanted::User(_) => &self.page_turns,
-            // A write waits for it, and it is short.
-            Wanted::Names { which: Some(Names::Like(_)), .. } => &self.page_turns,
-            Wanted::Found { .. } | Wanted::Matching { .. } | Wanted::Names { .. } => &self.search_turns,
-            _ => &self.file_turns,
-        };
         // Held until the answer has left: it is in memory for so long.
-        let Ok(_turn) = turns.acquire().await else { return };
+        let Ok(_turn) = self.turns_for(&read.wanted).acquire().await else { return };
         let signs = match read.wanted {
             Wanted::Forum { forum, before, ref extras, .. } if !extras.unsigned => {
                 Some((forum, Start::Newest(before)))

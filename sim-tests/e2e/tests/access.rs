@@ -120,8 +120,9 @@ async fn a_member_who_is_put_out_gets_no_more_events_or_mail_and_cannot_come_bac
     let (bob, sam) = (sign_on(&hub.url, &club, "Bob").await?, sign_on(&hub.url, &club, "Sam").await?);
     let members =
         async || anyhow::Ok(owner.act(site, "", json!({"list_members": {}})).await?["members"].take());
-    let (user_id, sams) = (bob.user().await?, json!({"user_id": sam.user().await?, "name": "Sam"}));
-    assert_eq!(members().await?, json!([sams, {"user_id": user_id, "name": "Bob"}]));
+    let (user_id, sams) =
+        (bob.user().await?, json!({"user_id": sam.user().await?, "name": "Sam", "sub": "Sam"}));
+    assert_eq!(members().await?, json!([sams, {"user_id": user_id, "name": "Bob", "sub": "Bob"}]));
     sign_on(&hub.url, &club, "Eve").await?;
     assert_eq!(
         owner.act(site, "", json!({"remove_member": {"sub": "Eve"}})).await?["bans"][0]["name"],

@@ -224,7 +224,9 @@ async fn moderators_see_first_whom_a_ban_and_a_deletion_cover() -> Result<()> {
     let show = async |person: &Person| {
         anyhow::Ok(site.act(json!({"show_user": {"user_id": person.user().await?}})).await?["user"].take())
     };
-    let expected = json!({"name": "Ian", "aliases": 1, "alias_names": ["ian"], "neighbours": 1, "is_address_shared": false});
+    let expected = json!({
+        "name": "Ian", "aliases": 1, "alias_names": ["ian"], "neighbours": 1, "is_address_shared": false, "signed_on": false, "sub": "",
+    });
     assert_eq!(show(ian).await?, expected);
 
     // Behind a proxy that hides addresses, the owner has that of every visitor.

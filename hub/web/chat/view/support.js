@@ -61,7 +61,9 @@ function askName() {
   const form = h('form', { className: 'contact', hidden: true }, h('label', { htmlFor: input.id }, text('guest-name')), h('div', { className: 'line' }, input));
   const draw = () => {
     const isGuest = site.isAtDesk() && Boolean(account.standing) && !account.standing?.email && !site.status.signed_in && !site.signInError;
-    const isHidden = !isGuest || (!input.value && (Boolean(account.name) || Boolean(site.status.has_conversation)));
+    // Whoever comes back to a conversation has been asked.
+    const isKnown = Boolean(account.name || site.status.has_conversation || page.resumeToken || page.login);
+    const isHidden = !isGuest || (isKnown && !input.value);
     scroll.keep(() => { form.hidden = isHidden; });
   };
   const clear = () => {
