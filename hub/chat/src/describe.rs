@@ -92,6 +92,8 @@ impl Known {
         // A bot has an identity too.
         let sub = sites.sub(site, user).filter(|_| state.bots(site).all(|(bot, _)| bot != user));
         let shown = sites.contact(site, user).filter(|contact| contact.is_shown && contact.is_confirmed);
+        // An account has no way to take back what its guest has shown.
+        let shown = shown.filter(|_| state.accounts().of_user(user).is_none());
         Self {
             signed_on: sub.is_some(),
             sub: sub.unwrap_or_default().to_owned(),

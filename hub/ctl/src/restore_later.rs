@@ -149,6 +149,7 @@ fn decision(entry: &v1::SiteEntry) -> Option<&'static str> {
         Value::Confinement(_) if Scope::of_site(&entry.scope).is_some() => "confinement",
         Value::Forum(forum) if Scope::of_prefix(forum.name.as_bytes()).is_none() => "forums",
         Value::Forum(forum) if forum.pinned_message_id != 0 => "pinned messages",
+        Value::Forum(forum) if forum.heir != 0 => "conversations that guests have taken along",
         Value::Retention(_) => "retention",
         Value::Ban(_) | Value::Block(_) => "bans and blocks",
         Value::Identity(_) => "members",

@@ -148,7 +148,7 @@ async function enter() {
 
 onSubmit(inputById('login'), async () => {
   const address = inputById('email').value.trim();
-  const answer = await script('confirm.php', { 'email-opt': address, 'pd': inputById('password').value, 'lang': language });
+  const answer = await script('confirm.php', { 'email-opt': address, 'pd': inputById('password').value, 'lang': language, 'leave_guest': '1' });
   if (!/LOGGED_IN|NEW_USER,/.test(answer)) {
     throw new Error(text('short-password', 8));
   }

@@ -5,7 +5,7 @@ use loop_sim_tests::{
     client::client,
     expect::eventually,
     installation::{Installation, PATIENCE},
-    site::Person,
+    site::{PASSWORD, Person},
 };
 use serde_json::{Value, json};
 
@@ -153,6 +153,8 @@ async fn the_team_sees_a_guests_address_only_by_her_choice() -> Result<()> {
         assert!(!told.to_string().contains("ann@home"), "{told}");
     }
     assert_eq!(conversation["name"], "Ann Ames");
+    let found = shop.owner.act(&shop.site, "", json!({"search_conversations": {"q": "ames"}})).await?;
+    assert_eq!(found["conversations"][0]["id"], conversation["id"]);
     shop.answer(&conversation, "Still mailed").await?;
     shop.sink.mail_with("ann@home.example", "> Still mailed").await;
     Ok(())
@@ -187,6 +189,23 @@ async fn an_heir_keeps_both_conversations_through_a_restore_and_loses_both_to_a_
     owner.act(&shop.site, "", json!({"delete_messages": {"user_id": older["user_id"]}})).await?;
     assert_eq!(conversations(&owner, &shop.site).await?, json!([]));
     assert_eq!(texts(&owner, newer["forum"].as_str().context("no forum")?).await?, ["A voucher"]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_outside_the_desks_chat_takes_no_conversation_along() -> Result<()> {
+    let shop = Shop::open().await?;
+    let email = Person::with_account(&shop.hub.url, "Ben", 2).await?.email();
+    let pages =
+        [(("passcode", "garden"), false), (("leave_guest", "1"), false), (("passcode", &*shop.forum), true)];
+    for (address, (page, is_taken)) in (3..).zip(pages) {
+        let browser = shop.guest("Ann", address)?;
+        let asked = shop.ask(&browser, "Is it in stock?").await?;
+        let answer =
+            browser.form("confirm.php", &[("email-opt", &email), ("pd", PASSWORD), page], &[]).await?;
+        assert!(answer.body.contains("LOGGED_IN"), "{answer:?}");
+        assert_eq!(shop.newest().await?["user_id"] != asked["user_id"], is_taken, "{page:?}");
+    }
     Ok(())
 }
 
@@ -230,6 +249,9 @@ async fn a_pass_and_a_link_lead_back_until_a_logout() -> Result<()> {
         assert!(texts(browser, &shop.forum).await?.is_empty());
     }
     assert_eq!(shop.resume(&restarted, &pass).await?, 401);
+    let next = shop.ask(&ann, "The next person at this browser").await?;
+    assert_eq!(shop.resume(&restarted, &pass).await?, 401);
+    shop.owner.act(&shop.site, "", json!({"resolve_conversation": {"id": next["id"], "done": true}})).await?;
 
     // The link gives a customer the conversation, and its address gets none of their answers.
     assert_eq!(shop.resume(&customer, token).await?, 200);

@@ -77,8 +77,12 @@ pub(crate) fn can_resume(state: &HubState, user: u32) -> bool {
     state.accounts().of_user(user).is_none() && state.sites().of_identity(user).is_none()
 }
 
-fn signing_key(site: &v1::SiteRecord) -> hmac::Key {
-    hmac::Key::new(hmac::HMAC_SHA256, &[b"pass in ".as_slice(), &site.secret[..]].concat())
+/// A browser keeps its session's id through a logout, so the key is one user's.
+fn signing_key(site: &v1::SiteRecord, user: u32) -> hmac::Key {
+    hmac::Key::new(
+        hmac::HMAC_SHA256,
+        &[b"pass in ".as_slice(), &site.secret[..], &user.to_be_bytes()].concat(),
+    )
 }
 
 /// The pass of a guest's session. It names that session, so it ends with it. A session from a link stays one in its pass.
@@ -87,9 +91,13 @@ fn signing_key(site: &v1::SiteRecord) -> hmac::Key {
 pub(crate) fn pass_of(state: &HubState, site: Scope, session_id: &str, way: Way) -> Option<String> {
     let record = state.sites().site(site)?;
     let has_origins = !record.settings.as_ref()?.origins.is_empty();
-    (has_origins && way.leads_to(state, site, state.session(session_id)?.user_id)).then(|| {
+    let user = state.session(session_id)?.user_id;
+    (has_origins && way.leads_to(state, site, user)).then(|| {
         let said = format!("{}.{session_id}", way.name());
-        format!("{said}.{}", HEXLOWER.encode(hmac::sign(&signing_key(record), said.as_bytes()).as_ref()))
+        format!(
+            "{said}.{}",
+            HEXLOWER.encode(hmac::sign(&signing_key(record, user), said.as_bytes()).as_ref())
+        )
     })
 }
 
@@ -97,9 +105,9 @@ pub(crate) fn pass_of(state: &HubState, site: Scope, session_id: &str, way: Way)
 pub(crate) fn read_pass(state: &HubState, site: Scope, pass: &str) -> Option<(u32, Way)> {
     let (said, code) = pass.rsplit_once('.')?;
     let code = HEXLOWER.decode(code.as_bytes()).ok()?;
-    hmac::verify(&signing_key(state.sites().site(site)?), said.as_bytes(), &code).ok()?;
     let (name, session_id) = said.split_once('.')?;
     let way = Way::ALL.into_iter().find(|way| way.name() == name)?;
     let user = state.session(session_id)?.user_id;
+    hmac::verify(&signing_key(state.sites().site(site)?, user), said.as_bytes(), &code).ok()?;
     way.leads_to(state, site, user).then_some((user, way))
 }

@@ -249,7 +249,8 @@ impl Accounts {
             language: if all_know(level::CONVERSATIONS) { visit.language.into() } else { String::new() },
         };
         // The login ends the guest's session, so their conversations go first, unless the account is yet to be made.
-        let guests = self.log.read(|state| succession::guests_of(state, &visit.session_id));
+        let mut guests = self.log.read(|state| succession::guests_of(state, &visit.session_id));
+        guests.retain(|guest| visit.desks.include(guest.site));
         succession::to_account(&self.log, &guests, address, visit.deadline).await?;
         let v1::SessionUser { user_id: user } = self.propose(log_in, visit.deadline).await?;
         visit.go_on();

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use loop_atomjump::words_of;
 use loop_hub_gateway::ClientCall;
-use loop_proto::ids::ForumId;
+use loop_proto::{ids::ForumId, sites::Scope};
 use tokio::time::Instant;
 
 /// One call of a browser or program that says who it is, or what is to become of its forum.
@@ -21,8 +21,33 @@ pub(super) struct Visit {
     pub language: &'static str,
     /// Where it is; `None`: in no forum that somebody has opened.
     pub forum: Option<ForumId>,
+    /// At which desks a login takes a guest's conversation along.
+    pub desks: Desks,
     /// Nobody waits for an answer after that.
     pub deadline: Instant,
+}
+
+/// A browser may be shared, and only a desk's own chat asks whose its conversation is. A program has a session for each person.
+#[derive(Clone, Copy)]
+pub(super) enum Desks {
+    All,
+    Only(Option<Scope>),
+}
+
+impl Desks {
+    fn of(call: &ClientCall) -> Self {
+        match call.forum_name() {
+            None if !call.params.has("leave_guest") => Self::All,
+            name => Self::Only(name.and_then(Scope::of_prefix)),
+        }
+    }
+
+    pub fn include(self, desk: Scope) -> bool {
+        match self {
+            Self::All => true,
+            Self::Only(named) => named == Some(desk),
+        }
+    }
 }
 
 impl Visit {
@@ -30,7 +55,17 @@ impl Visit {
     pub fn of(call: &ClientCall, next: String, deadline: Instant) -> Self {
         let (session_id, from) = (call.request.session_id.clone(), call.from);
         let language = words_of(&call.request, &call.params).code();
-        Self { session_id, next: Some(next), has_gone_on: false, from, language, forum: None, deadline }
+        let desks = Desks::of(call);
+        Self {
+            session_id,
+            next: Some(next),
+            has_gone_on: false,
+            from,
+            language,
+            forum: None,
+            desks,
+            deadline,
+        }
     }
 
     /// It has been agreed that the session goes on as the next one.

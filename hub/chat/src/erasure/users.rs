@@ -119,9 +119,24 @@ async fn propose(calls: &Calls, command: Body) -> Result<(), ProposeError> {
     calls.log.propose(command, PROPOSE_WITHIN).await
 }
 
+/// Whether a guest has written nothing but what this heir has taken over.
+pub(crate) fn is_absorbed(state: &HubState, guest: u32, heir: u32) -> bool {
+    let is_inherited = |key| state.sites().inherited(heir).any(|(_, forum, _)| forum == key);
+    let forums = state.authors().forums_of(guest);
+    forums.into_iter().filter_map(|(forum, _)| state.forum(forum)).all(|forum| is_inherited(forum.key))
+}
+
+/// A user's images, with those of the guests that they were and nothing else.
+pub(crate) fn images_of(state: &HubState, group: u64, user: u32) -> Vec<UploadName> {
+    let guests = state.sites().inherited(user).map(|(.., guest)| guest);
+    let users: BTreeSet<u32> =
+        guests.filter(|guest| is_absorbed(state, *guest, user)).chain([user]).collect();
+    users.into_iter().flat_map(|one| own_images(state, group, one)).collect()
+}
+
 /// The images that are certainly a user's. Those of another group's backup keep their names, and so that group's user ids. Where these
 /// overlap with ours, an image goes only with its messages.
-pub(crate) fn images_of(state: &HubState, group: u64, user: u32) -> Vec<UploadName> {
+fn own_images(state: &HubState, group: u64, user: u32) -> Vec<UploadName> {
     let overlaps = |entry: &Arc<Entry>| {
         matches!(&entry.value, Value::Restoration(of) if of.users_raised != 0
             && (of.user_first..=of.user_last).contains(&user)

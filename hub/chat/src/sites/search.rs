@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, btree_map::Entry},
     net::Ipv4Addr,
+    sync::Arc,
     time::Duration,
 };
 
@@ -16,7 +17,7 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     HubState,
-    sites::{Key, SiteRole, Value},
+    sites::{self, Key, Kind, SiteRole, Value},
 };
 use tokio::time::Instant;
 
@@ -46,11 +47,11 @@ struct Matches {
     is_complete: bool,
 }
 
-/// A conversation and its newest match.
+/// A conversation and its newest match; `None`: its visitor's name matches, which is in none of its messages.
 struct Hit {
     key: Key,
     conversation: v1::Conversation,
-    row: v1::MessageStored,
+    row: Option<v1::MessageStored>,
 }
 
 struct Search<'a> {
@@ -78,10 +79,12 @@ pub(super) async fn search(cx: &Context<'_>, asked: v1::SearchConversations) -> 
     search.run(site, end).await?;
 
     let (more, until) = (search.hits.len() > end, cx.deadline.min(Instant::now() + TEXTS_WITHIN));
-    let describe = async |Hit { key, conversation, row }| v1::ConversationInfo {
-        text: Message::from_row(&row).text.to_owned(),
-        found_message_id: row.id,
-        ..conversations::info(cx, key, conversation, until).await
+    let describe = async |Hit { key, conversation, row }| {
+        let mut info = conversations::info(cx, key, conversation, until).await;
+        if let Some(row) = row {
+            (info.text, info.found_message_id) = (Message::from_row(&row).text.to_owned(), row.id);
+        }
+        info
     };
     let infos: Vec<_> = search.hits.into_iter().take(end).skip(asked.offset as usize).map(describe).collect();
     let conversations = stream::iter(infos).buffered(TEXTS_AT_ONCE).collect().await;
@@ -98,6 +101,8 @@ impl Search<'_> {
             [false, true].into_iter().flat_map(|is_done| state.sites().conversations(site, is_done)).collect()
         });
 
+        let mut by_name = cx.read(|state| self.heirs_named(state, site));
+
         for batch in keys.chunks(BATCH) {
             let (keys, grants): (Vec<Key>, Vec<Grant>) =
                 cx.read(|state| batch.iter().filter_map(|key| Some((*key, grant_of(state, key)?))).unzip());
@@ -105,6 +110,13 @@ impl Search<'_> {
             self.is_incomplete |= ruled_out.is_doubtful;
 
             for (key, grant) in keys.into_iter().zip(grants) {
+                if self.hits.len() > wanted {
+                    return Ok(());
+                }
+                if let Some(conversation) = by_name.remove(&key) {
+                    self.hits.push(Hit { key, conversation, row: None });
+                    continue;
+                }
                 if ruled_out.forums.contains(&grant.forum().get()) {
                     continue;
                 }
@@ -117,19 +129,32 @@ impl Search<'_> {
                     unread.insert(matches_of(cx, walk, grant.forum(), &self.sought).await);
                 }
                 self.look_at(key, grant.forum());
-                if self.hits.len() > wanted {
-                    return Ok(());
-                }
+            }
+            if self.hits.len() > wanted {
+                break;
             }
         }
         Ok(())
+    }
+
+    /// A guest's messages do not have the name under which the inbox shows their heir.
+    fn heirs_named(&self, state: &HubState, site: Scope) -> BTreeMap<Key, v1::Conversation> {
+        let sites = state.sites();
+        let named = |entry: &Arc<sites::Entry>| {
+            let Value::Forum(forum) = &entry.value else { return None };
+            let text = sites.member(site, Some(forum.heir).filter(|heir| *heir != 0)?)?.name.clone();
+            let key = Key::of_conversation(site, forum.visitor, ForumKey(entry.key.id));
+            let is_named = self.sought.is_seen_in(&v1::MessageStored { text, ..Default::default() });
+            Some((key, conversations::at(sites, &key).filter(|_| is_named)?))
+        };
+        sites.of_kind(site, Kind::Forum).filter_map(named).collect()
     }
 
     fn look_at(&mut self, key: Key, forum: ForumId) {
         let Some(conversation) = self.cx.read(|state| conversations::at(state.sites(), &key)) else { return };
         let matches = &self.read[&forum];
         match matches.rows.iter().find(|row| belongs_to(&conversation, row, self.is_desk)) {
-            Some(row) => self.hits.push(Hit { key, conversation, row: row.clone() }),
+            Some(row) => self.hits.push(Hit { key, conversation, row: Some(row.clone()) }),
             None => self.is_incomplete |= !matches.is_complete || conversation.is_truncated && !self.is_desk,
         }
     }

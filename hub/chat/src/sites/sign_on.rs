@@ -16,6 +16,7 @@ use super::{
     succession::{self, Guest, Heir},
     token,
 };
+use crate::erasure::users::is_absorbed;
 
 pub(super) async fn sign_in(cx: &Context<'_>, asked: &v1::SignIn) -> Reply {
     let (scope, site) = cx.require_site(SiteRole::Visitor)?;
@@ -115,9 +116,8 @@ async fn take_along(cx: &Context<'_>, site: Scope, session: &str) -> Result<(), 
         succession::hand_over(&cx.calls.log, *guest, &heir, cx.deadline).await?;
     }
     // Whoever uses this browser next must not be the author of these messages.
-    let is_over = |guest: &Guest| {
-        guest.way.is_none() && cx.read(|state| succession::is_absorbed(state, guest.user, &heir))
-    };
+    let is_over =
+        |guest: &Guest| guest.way.is_none() && cx.read(|state| is_absorbed(state, guest.user, heir.user));
     if guests.iter().any(is_over) {
         succession::log_out(&cx.calls.log, cx.session_id()).await?;
         cx.catch_up().await?;

@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use crate::{
     access::{Resumed, Way, can_resume},
     calls::not_agreed,
-    erasure::{inventory::banned_identity, sweep},
+    erasure::{inventory::banned_identity, sweep, users::is_absorbed},
 };
 
 /// A guest of one site.
@@ -33,7 +33,7 @@ pub(crate) struct Guest {
 
 /// Whom a guest turns out to be.
 pub(crate) struct Heir {
-    user: u32,
+    pub user: u32,
     name: String,
 }
 
@@ -86,6 +86,12 @@ pub(crate) async fn hand_over(
     let changed = log.propose(Body::ChangeSites(change), within).await;
     changed.map_err(|error| not_agreed(&error, |_| CallError::Overloaded))?;
     log.fresh(deadline).await?;
+
+    // The browser in which the guest began must not go on as them, or a deletion of either would reach the other's messages.
+    if guest.way.is_some() && log.read(|state| is_absorbed(state, guest.user, heir.user)) {
+        let ended = sweep::log_out(log, sweep::sessions_of(log, guest.user).await).await;
+        ended.map_err(|error| not_agreed(&error, |_| CallError::Overloaded))?;
+    }
     Ok(true)
 }
 
@@ -94,13 +100,6 @@ pub(crate) async fn log_out(log: &AgreedLog, session_id: &str) -> Result<(), Cal
     let mut sessions = log.read(|state| Resumed::keys(state, session_id));
     sessions.push(session_id.to_owned());
     sweep::log_out(log, sessions).await.map_err(|error| not_agreed(&error, |_| CallError::Overloaded))
-}
-
-/// Whether a guest has written nothing but what this heir has taken over, so that their session has no further use.
-pub(super) fn is_absorbed(state: &HubState, guest: u32, heir: &Heir) -> bool {
-    let is_inherited = |key| state.sites().inherited(heir.user).any(|(_, forum, _)| forum == key);
-    let forums = state.authors().forums_of(guest);
-    forums.into_iter().filter_map(|(forum, _)| state.forum(forum)).all(|forum| is_inherited(forum.key))
 }
 
 fn change(state: &HubState, guest: Guest, heir: &Heir) -> Option<v1::ChangeSites> {

@@ -40,6 +40,8 @@ const PASS_AGAIN_MS = 2000;
 /** @type {Status} */
 const NO_SITE = { site: '', role: 'visitor', staff: [], pinned_message_id: 0, refusal: '', until_s: 0, blocked: [], held: 0, signed_in: false, slow_mode_s: 0, inbox: 0 };
 
+/** The session in which this page was signed on at a desk. Another tab may end it, and then this one must not go on as a guest. */
+let signedOnAs = '';
 let requests = 0;
 let timer = 0;
 
@@ -118,6 +120,11 @@ export const site = {
     if (status && number === requests) {
       site.status = { ...NO_SITE, ...status };
       site.status.refusal ||= page.statedSite && status.site !== page.statedSite ? 'CLOSED' : '';
+      if (status.signed_in && status.desk) {
+        signedOnAs = session();
+      } else if (signedOnAs && signedOnAs === session()) {
+        site.status.refusal ||= 'MEMBERS_ONLY';
+      }
       site.isKnown = true;
       forgetFormer();
       site.changed.emit();
