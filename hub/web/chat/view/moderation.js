@@ -210,7 +210,8 @@ async function showPinned() {
 function showNotice() {
   const { refusal, until_s: until, held } = site.status;
   const signIn = site.signInError && `${text('sign-in-failed')} ${site.signInError}`;
-  const standing = refusal ? denialOf(refusal, until) : signIn || (held && !byId('waiting').childElementCount ? text('held-count', held) : '');
+  const denial = () => (refusal === 'MEMBERS_ONLY' && page.token && !site.status.members_only ? text('resume-site') : denialOf(refusal, until));
+  const standing = refusal ? denial() : signIn || (held && !byId('waiting').childElementCount ? text('held-count', held) : '');
   const sentence = [standing, feed.isIncomplete && text('incomplete')].filter(Boolean).join(' ');
   if (byId('site-said').textContent !== sentence) {
     byId('site-said').textContent = sentence;
