@@ -96,7 +96,8 @@ def hub_is_recovered(story: Story) -> None:
     sees(story, "all is well.*this month, of 50.0 GB")
 
     answers(story, "x", "to leave", "exit")
-    sees(story, "Leaving no other peer can take over 1 forum")
+    # The recovered hub's anchor takes the forum.
+    sees(story, "Leaving no other peer can take over the encrypted archive")
     story.picture("leaving")
     story.hub.add_peer("successor")
     sees(story, "Leaving everything is handed over")
