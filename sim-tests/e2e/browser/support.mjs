@@ -9,11 +9,13 @@ import { hubs, PATIENCE } from './people.mjs';
 const { LOOP_SINK: SINK, SCREENSHOTS } = process.env;
 export const PHONE = { width: 360, height: 740 };
 export const DESKTOP = { width: 1280, height: 800 };
+/** A hub mails one address at most once in this time. */
+const DIGESTS_APART_MS = 60_000;
 const QUESTION = 'Do you ship to <b>Mill Lane 7</b>?';
 
 /** The link with these words in a mail that has come, or will. */
 export async function linkIn(address, words, link = words) {
-  for (const until = Date.now() + PATIENCE; Date.now() < until; await sleep(200)) {
+  for (const until = Date.now() + DIGESTS_APART_MS + PATIENCE; Date.now() < until; await sleep(200)) {
     const mail = (await (await fetch(`${SINK}/mails`)).json()).findLast(({ to, text }) => to[0] === address && text.includes(words));
     if (mail) {
       return mail.text.split('\n').find((line) => line.startsWith('http') && line.includes(link));

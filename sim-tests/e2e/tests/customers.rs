@@ -96,6 +96,9 @@ async fn a_signed_on_customer_is_marked_and_answered_at_the_tokens_address() -> 
     let conversation = shop.newest().await?;
     assert_eq!(known(&conversation), json!([true, "c-7007", ADDRESS]));
 
+    let found = shop.owner.act(&shop.site, "", json!({"search_conversations": {"q": "c-7007"}})).await?;
+    assert_eq!(found["conversations"][0]["id"], conversation["id"]);
+
     let events = eventually("called twice", PATIENCE, || async {
         Some(shop.sink.events(&hook).await?).filter(|events| events.len() == 2).context("not yet")
     })

@@ -47,7 +47,7 @@ struct Matches {
     is_complete: bool,
 }
 
-/// A conversation and its newest match; `None`: its visitor's name matches, which is in none of its messages.
+/// A conversation and its newest match; `None`: its visitor's name or id matches.
 struct Hit {
     key: Key,
     conversation: v1::Conversation,
@@ -101,7 +101,7 @@ impl Search<'_> {
             [false, true].into_iter().flat_map(|is_done| state.sites().conversations(site, is_done)).collect()
         });
 
-        let mut by_name = cx.read(|state| self.heirs_named(state, site));
+        let mut by_visitor = cx.read(|state| self.by_visitor(state, site));
 
         for batch in keys.chunks(BATCH) {
             let (keys, grants): (Vec<Key>, Vec<Grant>) =
@@ -113,7 +113,7 @@ impl Search<'_> {
                 if self.hits.len() > wanted {
                     return Ok(());
                 }
-                if let Some(conversation) = by_name.remove(&key) {
+                if let Some(conversation) = by_visitor.remove(&key) {
                     self.hits.push(Hit { key, conversation, row: None });
                     continue;
                 }
@@ -137,17 +137,29 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// A guest's messages do not have the name under which the inbox shows their heir.
-    fn heirs_named(&self, state: &HubState, site: Scope) -> BTreeMap<Key, v1::Conversation> {
+    /// What the inbox shows of a visitor may be in no message: the site's id for them, or the name of a guest's heir.
+    fn by_visitor(&self, state: &HubState, site: Scope) -> BTreeMap<Key, v1::Conversation> {
         let sites = state.sites();
-        let named = |entry: &Arc<sites::Entry>| {
-            let Value::Forum(forum) = &entry.value else { return None };
-            let text = sites.member(site, Some(forum.heir).filter(|heir| *heir != 0)?)?.name.clone();
-            let key = Key::of_conversation(site, forum.visitor, ForumKey(entry.key.id));
-            let is_named = self.sought.is_seen_in(&v1::MessageStored { text, ..Default::default() });
-            Some((key, conversations::at(sites, &key).filter(|_| is_named)?))
+        let label = |entry: &Arc<sites::Entry>| match &entry.value {
+            Value::Identity(identity) => Some((identity.user_id, identity.sub.clone())),
+            Value::Forum(forum) if forum.heir != 0 => {
+                Some((forum.heir, sites.member(site, forum.heir)?.name.clone()))
+            }
+            _ => None,
         };
-        sites.of_kind(site, Kind::Forum).filter_map(named).collect()
+        let matching = |(user, text)| {
+            self.sought.is_seen_in(&v1::MessageStored { text, ..Default::default() }).then_some(user)
+        };
+        let keyed = |one: &v1::Conversation| {
+            Some((
+                Key::of_conversation(site, one.user_id, ForumKey::from_bytes(&one.forum_key)?),
+                one.clone(),
+            ))
+        };
+
+        let entries = sites.of_kind(site, Kind::Identity).chain(sites.of_kind(site, Kind::Forum));
+        let users = entries.filter_map(label).filter_map(matching);
+        users.flat_map(|user| sites.conversations_of(site, user)).filter_map(keyed).collect()
     }
 
     fn look_at(&mut self, key: Key, forum: ForumId) {

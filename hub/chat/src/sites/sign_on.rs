@@ -71,7 +71,7 @@ async fn keep_claims(
         store.push(Entry::new(site, key.id, Value::Identity(known)));
     }
 
-    let verified = identity.email.clone().filter(|_| cx.calls.sends_mail).map(|email| v1::Contact {
+    let verified = identity.email.clone().map(|email| v1::Contact {
         user_id,
         email,
         is_confirmed: true,
