@@ -116,9 +116,18 @@ def describe(server: Server, names: dict[str, str]) -> dict[str, Any]:
     }
 
 
+def correct_staff_names(seen: dict[str, Any]) -> None:
+    """Release 0.2.0 has shown an owner without a name as "Anon 03". Such messages have their site's name."""
+    authors = [message["author"] for messages in seen["guests"] for message in messages]
+    for author in authors:
+        if author.get("role") == "owner" and author["name"].startswith("Anon "):
+            author["name"] = seen["sites"][0]["settings"]["name"]
+
+
 def check(programs: Path, release: Path, work: Path) -> None:
     folder = unpack(release / "standalone.tar.xz", work / "standalone")
     recorded = json.loads((folder / "contents.json").read_text())
+    correct_staff_names(recorded["seen"])
     with serve(programs, folder / "data") as server:
         check_whole(server, recorded)
     with serve(programs, folder / "restored") as server:
