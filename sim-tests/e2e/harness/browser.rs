@@ -70,7 +70,7 @@ fn begin(
     variables: &[(&str, &str)],
 ) -> Result<Child> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("e2e/browser");
-    for package in ["playwright-core", "axe-core", "simple-peer"] {
+    for package in ["playwright-core", "axe-core", "simple-peer", "http_ece", "jose"] {
         ensure!(
             folder.join("node_modules").join(package).is_dir(),
             "{package}, which stories need, is missing: run scripts/install-tools.sh"
