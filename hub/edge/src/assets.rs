@@ -35,7 +35,7 @@ const STYLES: [&str; 5] = [
 const FAVICON: &[u8] = include_bytes!("../../web/favicon.svg");
 
 /// Files compiled in: path, content.
-const ASSETS: [(&str, &[u8]); 15] = [
+const ASSETS: [(&str, &[u8]); 19] = [
     ("/front/refused.js", include_bytes!("../../web/front/refused.js")),
     ("/front/close.js", include_bytes!("../../web/front/close.js")),
     ("/front/popup.js", include_bytes!("../../web/front/popup.js")),
@@ -49,6 +49,11 @@ const ASSETS: [(&str, &[u8]); 15] = [
     ("/front/join/main.js", include_bytes!("../../web/join/main.js")),
     ("/front/join/commands.js", include_bytes!("../../web/join/commands.js")),
     ("/front/join/style.css", include_bytes!("../../web/join/style.css")),
+    ("/front/sites-192.png", include_bytes!("../../web/sites/app/icon-192.png")),
+    ("/front/sites-512.png", include_bytes!("../../web/sites/app/icon-512.png")),
+    // A service worker's scope is within the folder of its script.
+    ("/sites-worker.js", include_bytes!("../../web/sites/app/worker.js")),
+    ("/sites.webmanifest", include_bytes!("../../web/sites/app/manifest.json")),
     ("/favicon.svg", FAVICON),
     ("/favicon.ico", FAVICON),
 ];

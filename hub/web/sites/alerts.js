@@ -1,6 +1,8 @@
 // Calls for attention when something new waits in one of a person's sites: by a sound and by a notification, as chosen in this browser.
+// Where a push does that, the page keeps quiet.
 
 import { attempt, checkbox, field } from './dom.js';
+import { ownDevice, rings } from './push.js';
 import { text } from './texts.js';
 
 /** @typedef {import('./api.js').Site} Site */
@@ -67,20 +69,33 @@ async function allowNotifications() {
   throw new Error(text('notify-refused'));
 }
 
+/**
+ * Whether a push about this news will come to this browser.
+ * @param {string} site
+ * @param {boolean} isQuestion
+ */
+async function isPushed(site, isQuestion) {
+  const device = await ownDevice(site);
+  return rings(device) && (isQuestion || (device?.topics.held && device.topics.reports));
+}
+
 /** @param {Site[]} sites With their counts. What waits at the first look is no news. */
-export function alertOfNews(sites) {
+export async function alertOfNews(sites) {
   const before = known;
   known = new Map(sites.map(({ id, counts }) => [id, {
     question: Math.max(counts?.newest_question_id ?? 0, before.get(id)?.question ?? 0), moderation: counts?.moderation ?? 0,
   }]));
-  const news = sites.filter(({ id }) => {
-    const [then, now] = [before.get(id), known.get(id)];
-    return then && now && (now.question > then.question || now.moderation > then.moderation);
+  const news = sites.flatMap((site) => {
+    const [then, now] = [before.get(site.id), known.get(site.id)];
+    return then && now && (now.question > then.question || now.moderation > then.moderation) ? { site, isQuestion: now.question > then.question } : [];
   });
-  if (news.length) {
+  const pushed = await Promise.all(news.map(({ site, isQuestion }) => isPushed(site.id, isQuestion)));
+  const unpushed = news.filter((_, at) => !pushed[at]);
+  // While this page is visible, a push makes no sound.
+  if ((document.hidden ? unpushed : news).length) {
     chime();
-    news.forEach(notify);
   }
+  unpushed.forEach(({ site }) => notify(site));
 }
 
 /** The two choices. Each is tried out as it is switched on. */

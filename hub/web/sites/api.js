@@ -9,10 +9,12 @@
  * @typedef {{ id: string, role: string, settings: Settings, staff: StaffMember[], keys: string[], inbox: number, forums: number, embed: string,
  *   bots: { user_id: number, name: string, right: string }[], invitations: { id: string, until_s: number }[], desk: boolean,
  *   support: { mail: boolean, mail_delay_s: number, greeting: string, away_notice: string }, webhooks: Webhook[],
- *   mail: { available: boolean, email: string, confirmed: boolean, topics: Topics | null }, sendsMail: boolean,
+ *   mail: { available: boolean, email: string, confirmed: boolean, refused: boolean, topics: Topics | null }, sendsMail: boolean, device?: import('./push.js').Device,
+ *   reply_to: { email: string, confirmed: boolean, refused: boolean } | null,
  *   confinement?: { members_only: boolean }, counts?: Counts }} Site
  * @typedef {Record<string, boolean>} Topics
- * @typedef {{ id: number, url: string, topics: Topics, format: string, secret: string, waiting: number }} Webhook
+ * @typedef {{ id: number, url: string, topics: Topics, format: string, secret: string, waiting: number, failed: number, off: boolean }} Webhook
+ * @typedef {{ at_s: number, id: string, type: string, delivered: boolean, outcome: string }} Delivery
  * @typedef {(site: Site, redraw: () => Promise<void>) => Promise<HTMLElement[]>} Panel
  */
 
@@ -105,7 +107,7 @@ export async function collect(site, action, name, { pages = Infinity, step = PAG
  * @param {string} site
  * @param {AbortSignal} signal
  */
-export const openEvents = (site, signal) => fetch(`api/v1/events?site=${site}`, { signal, headers: { 'accept': 'text/event-stream', 'loop-session': session } });
+export const openEvents = (site, signal) => fetch(`api/v1/events?site=${site}`, { signal, headers: { 'loop-session': session } });
 
 /** @param {string} forum */
 export const chatAddress = (forum) => `search-secure.php?${new URLSearchParams({ uniqueFeedbackId: forum })}`;

@@ -10,7 +10,7 @@ import { language, text } from './texts.js';
 /**
  * `ConversationInfo` of `sites.proto`.
  * @typedef {{ id: string, forum: string, user_id: number, name: string, page: string, at_s: number, done: boolean, answered: boolean,
- *   last_message_id: number, text: string, gets_mail: boolean, signed_on: boolean, sub: string, email: string, guest_id: number,
+ *   last_message_id: number, text: string, gets_mail: boolean, mail_refused: boolean, signed_on: boolean, sub: string, email: string, guest_id: number,
  *   found_message_id: number }} Conversation
  */
 
@@ -30,12 +30,12 @@ function chatFrame(site, { id, forum, user_id: visitor, guest_id: guest = 0 }, s
 }
 
 /** @param {Conversation} conversation */
-function factsOf({ sub, email, page, gets_mail: getsMail }) {
+function factsOf({ sub, email, page, gets_mail: getsMail, mail_refused: isRefused }) {
   const facts = [
     sub && [`${text('customer-id')} `, h('code', {}, sub)],
     email && [h('a', { href: `mailto:${encodeURIComponent(email).replace('%40', '@')}`, dir: 'ltr' }, email)],
     page && [`${text('written-on')} `, Object.assign(link(page, page), { dir: 'ltr' })],
-    [text(getsMail ? 'gets-mail' : 'gets-no-mail')],
+    [isRefused ? h('span', { className: 'failed' }, text('visitor-refused')) : text(getsMail ? 'gets-mail' : 'gets-no-mail')],
   ];
   return h('ul', { className: 'facts' }, ...facts.flatMap((fact) => (fact ? h('li', {}, ...fact) : [])));
 }

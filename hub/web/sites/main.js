@@ -8,8 +8,9 @@ import { embed } from './embed.js';
 import { createInbox } from './inbox.js';
 import { bans, forums, log, members } from './lists.js';
 import { live } from './live.js';
-import { mailWarnings, notifications } from './notifications.js';
+import { notifications, warnings } from './notifications.js';
 import { fetchProfile, nameForm } from './profile.js';
+import { forgetDevice, ownDevice } from './push.js';
 import { settings } from './settings.js';
 import { bots, team } from './team.js';
 import { language, text } from './texts.js';
@@ -101,9 +102,11 @@ async function draw() {
   const [{ email }, sites, mayCreate] = [profile, /** @type {Site[]} */ (items), listed.policy.enabled && listed.policy.creators !== 'operator'];
   const [wanted, place = ''] = window.location.hash.slice(1).split('/');
   const { id = '', counts = null } = (wanted === NEW ? null : sites.find((one) => one.id === wanted) ?? sites[0]) ?? {};
-  const shown = id ? await ask(id, { show: {} }) : undefined;
+  const [shown, devices] = await Promise.all([id ? ask(id, { show: {} }) : undefined, Promise.all(sites.map((one) => ownDevice(one.id)))]);
   /** @type {Site | undefined} */
-  const site = shown && { ...shown.sites[0], sendsMail: listed.sends_mail };
+  const site = shown && { ...shown.sites[0], sendsMail: listed.sends_mail, device: devices[sites.findIndex((one) => one.id === id)] };
+  // Somebody else's session may have lapsed here without a log-out.
+  await (email && forgetDevice((other) => !sites.some((one) => one.id === other)));
   // A desk's forums are its conversations.
   const names = ['inbox', ...Object.keys(PANELS)].filter((name) => (site?.role === 'owner' || !FOR_OWNERS.includes(name)) && !(site?.desk && name === 'forums'))
     .filter((name) => name !== 'members' || site?.confinement?.members_only);
@@ -121,7 +124,7 @@ async function draw() {
   inputById('site').value = id || NEW;
   drawTabs(names);
   showCounts(sites);
-  inputById('panel').replaceChildren(...(site && inbox ? [...mailWarnings(site), inbox.element] : content));
+  inputById('panel').replaceChildren(...(site && inbox ? [...warnings(site, draw), inbox.element] : content));
   live.follow(id);
   await inbox?.refresh();
 }
@@ -164,6 +167,7 @@ inputById('forgot').onclick = () => attempt(async () => {
 });
 inputById('logout').onclick = () => attempt(async () => {
   await script('logout.php', {});
+  await forgetDevice(() => true);
   inputById('account').removeAttribute('open');
   // A conversation stores its draft as it goes.
   inputById('panel').replaceChildren();
@@ -195,4 +199,7 @@ live.idle.on(() => refreshCounts().catch(() => {}));
 live.connected.on((isConnected) => show({ offline: !isConnected }));
 document.addEventListener('visibilitychange', () => document.hidden || refreshQuietly());
 window.addEventListener('hashchange', () => attempt(enter));
+// The service worker says where a notification leads that was tapped.
+navigator.serviceWorker?.addEventListener('message', ({ data: place }) => attempt(() => choose(place)));
+navigator.serviceWorker?.startMessages();
 attempt(enter);

@@ -45,7 +45,7 @@ function rulesForm(site) {
   const [accounts, first, links, limit] = [settings.accounts_only, settings.hold_first, settings.hold_links, !settings.allow_floods].map(checkbox);
   const typed = () => ({
     name: fields.name.value, origins: fields.origins.value.split(/[\s,]+/), slow_mode_s: Number(fields.slowMode.value), accounts_only: accounts.checked,
-    hold_first: first.checked, hold_links: links.checked, hold_words: fields.words.value.split(/[\n,]/), allow_floods: !limit.checked,
+    hold_first: first.checked, hold_links: links.checked, hold_words: fields.words.value.split(/[\n,;，；、､،؛]/).map((word) => word.trim()), allow_floods: !limit.checked,
     privacy_url: fields.privacy.value,
   });
   // What is written to the team is never held for its words.

@@ -192,6 +192,7 @@ async function hearsOfOtherSites({ olga, max, desk, club }) {
   await page.evaluate(() => { document.hasFocus = () => false; });
   await (await customer(desk, 'Dev')).writes('When do you open?');
   await hasTitle(olga, '(3) Tea Club');
+  await page.waitForFunction(() => window.alerts.length > 1);
   assert.deepEqual(await alerts(), ['sound', 'Mill Lane Tea: Waiting for you: 3']);
   await page.getByRole('button', { name: 'Mill Lane Tea 3' }).waitFor();
   assert.equal((await cleo.status()).desk.away, false);

@@ -100,3 +100,10 @@ async fn two_staff_work_through_the_inboxes_of_a_desk_and_a_public_chat() -> Res
     let hub = sink.hub().await?;
     browser::tell_standalone("inbox", &hub.url, &[("LOOP_SINK", &sink.url)]).await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_service_worker_shows_a_push_and_the_pages_tell_of_what_has_failed() -> Result<()> {
+    let sink = Sink::start().await?;
+    let hub = sink.hub().await?;
+    browser::tell_standalone("notified", &hub.url, &[("LOOP_SINK", &sink.url)]).await
+}

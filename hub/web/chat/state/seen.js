@@ -1,4 +1,4 @@
-// Tells the hub which messages have been on the visitor's screen, so that they are not mailed.
+// Tells the hub which messages have been on the visitor's screen, so that they are not mailed or pushed.
 
 import { account } from './account.js';
 import { site } from './site.js';
@@ -19,7 +19,7 @@ const mayBeMailed = (message) => !account.wrote(message) && (site.isStaff() || s
 
 async function tell() {
   const { mail } = site.status;
-  const news = mail?.available && mail.email ? [...seen.values()].filter(({ message, isTold }) => !isTold && mayBeMailed(message)) : [];
+  const news = site.isStaff() || (mail?.available && mail.email) ? [...seen.values()].filter(({ message, isTold }) => !isTold && mayBeMailed(message)) : [];
   if (news.length && !(await site.ask({ mark_read: { message_ids: news.map(({ message }) => message.id) } })).error) {
     news.forEach((one) => { one.isTold = true; });
     // More may have been seen meanwhile.

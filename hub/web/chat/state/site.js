@@ -26,7 +26,8 @@ import { stream } from './stream.js';
  * @property {string} [privacy_url]
  * @property {boolean} [members_only]
  * @property {Desk | null} [desk]
- * @property {{ available: boolean, email: string, confirmed: boolean, topics: { replies: boolean } | null, shown?: boolean, from_token?: boolean } | null} [mail]
+ * @property {{ available: boolean, email: string, confirmed: boolean, topics: { replies: boolean } | null, shown?: boolean, from_token?: boolean,
+ *   refused?: boolean } | null} [mail]
  * @property {boolean} [has_conversation]
  * @property {boolean} [has_origins]
  */

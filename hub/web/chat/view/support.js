@@ -8,6 +8,9 @@ import { personStore } from '../state/storage.js';
 import { button, byId, h, isolated, say } from './dom.js';
 import { scroll } from './scroll.js';
 
+/** No event says that the mail server has refused an address, so the page asks. */
+const VERDICT_AFTER_MS = [3000, 10_000, 70_000];
+
 /**
  * The offer to be mailed, and what has become of it. The chat has one above its field, and one in its settings.
  * @param {string} id
@@ -21,6 +24,7 @@ function contactForm(id, more) {
   const leave = async (/** @type {string} */ email) => {
     const { error } = await site.act({ leave_address: { email, language: page.language, ...(shows.checked && { show: true }) } });
     scroll.keep(() => say(said, error, true));
+    VERDICT_AFTER_MS.forEach((ms) => setTimeout(site.refresh, ms));
   };
   const [label, submit] = [h('label', { htmlFor: id }, text('contact-offer')), h('button', { type: 'submit' }, text('contact-submit'))];
   const forget = button('link', () => leave(''), text('contact-forget'));
@@ -30,15 +34,16 @@ function contactForm(id, more) {
     leave(site.status.mail?.from_token && site.status.mail.email || input.value);
   };
   const draw = () => {
-    const { email = '', confirmed = false, topics = null, shown = false, from_token: isFromToken = false } = site.status.mail ?? {};
-    const [hasAccount, isMailed] = [Boolean(account.standing?.email), confirmed && topics?.replies];
+    const { email = '', confirmed = false, refused = false, topics = null, shown = false, from_token: isFromToken = false } = site.status.mail ?? {};
+    const [hasAccount, isMailed] = [Boolean(account.standing?.email), confirmed && !refused && topics?.replies];
     // An account and a token bring their own address.
     const isGiven = hasAccount || (isFromToken && Boolean(email));
-    const isAsked = isGiven ? !isMailed : !email;
-    state.textContent = isMailed ? text('contact-confirmed', isolated(email)) : email && !confirmed ? text('contact-pending', isolated(email)) : '';
+    const isAsked = isGiven ? !isMailed : !email || refused;
+    const status = refused ? 'contact-refused' : isMailed ? 'contact-confirmed' : email && !confirmed && 'contact-pending';
+    say(state, status ? text(status, isolated(email)) : '', refused);
     state.append(isMailed && shown ? ` ${text('contact-shown')}` : '');
     [label.hidden, input.hidden, input.disabled, choice.hidden] = Array(4).fill(isGiven || !isAsked);
-    [submit.hidden, forget.hidden] = [!isAsked, hasAccount || isAsked];
+    [submit.hidden, forget.hidden] = [!isAsked, hasAccount || (isAsked && !refused)];
   };
   return { form, draw };
 }
@@ -83,11 +88,11 @@ function askName() {
 export function startSupport() {
   askName();
   const dismiss = button('link', () => {
-    personStore.set('contact-dismissed', true);
-    isDismissed = true;
+    dismissed = site.status.mail?.refused ? 'refusal' : true;
+    personStore.set('contact-dismissed', dismissed);
     draw();
   }, text('close'));
-  let isDismissed = Boolean(personStore.get('contact-dismissed'));
+  let dismissed = personStore.get('contact-dismissed');
   const [bar, card] = [contactForm('contact-email', [dismiss]), contactForm('contact-setting', [])];
   byId('contact').append(bar.form);
   byId('contact-card').append(card.form);
@@ -95,10 +100,12 @@ export function startSupport() {
   function draw() {
     const { mail, has_conversation: hasConversation } = site.status;
     const isOffered = Boolean(mail?.available && account.user) && !site.isStaff();
+    // Whoever has closed the offer still hears that their address is wrong.
+    const isDismissed = mail?.refused ? dismissed === 'refusal' : Boolean(dismissed);
     scroll.keep(() => {
       drawDesk();
       [bar, card].forEach((one) => one.draw());
-      byId('contact').hidden = !isOffered || !hasConversation || isDismissed || Boolean(mail?.confirmed);
+      byId('contact').hidden = !isOffered || !hasConversation || isDismissed || Boolean(mail?.confirmed && !mail.refused);
       byId('contact-card').hidden = !isOffered;
     });
   }

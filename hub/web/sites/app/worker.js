@@ -1,0 +1,44 @@
+// The service worker of `/sites`: shows what the hub pushes, and opens it on a tap. It serves no request, and stores nothing.
+
+/**
+ * What is used here of a service worker's types, which cannot be loaded beside those of pages.
+ * @typedef {{ url: string, visibilityState: string, focus(): Promise<unknown>, postMessage(message: string): void }} Page
+ * @typedef {{ waitUntil(work: Promise<unknown>): void, data: { json(): Notice }, notification: Notification }} WorkerEvent
+ * @typedef {{ title: string, body: string, link: string, tag: string }} Notice
+ * @type {{ registration: ServiceWorkerRegistration, skipWaiting(): void, addEventListener(type: string, listener: (event: WorkerEvent) => void): void,
+ *   clients: { matchAll(options: object): Promise<Page[]>, openWindow(url: string): Promise<unknown> } }}
+ */
+const worker = /** @type {any} */ (self);
+
+const INBOX = new URL('sites', location.href);
+
+/** @param {URL} url */
+const isInbox = ({ origin, pathname }) => origin === INBOX.origin && pathname === INBOX.pathname;
+
+const openInboxes = async () => (await worker.clients.matchAll({ type: 'window', includeUncontrolled: true })).filter(({ url }) => isInbox(new URL(url)));
+
+/**
+ * Each push is shown, because browsers end a subscription that stays invisible.
+ * @param {Notice} notice
+ */
+async function show({ title, body, link, tag }) {
+  // A visible page plays its own sound.
+  const silent = (await openInboxes()).some(({ visibilityState }) => visibilityState === 'visible');
+  // All sites of a hub share the tags.
+  const options = { body, silent, tag: `${worker.registration.scope} ${tag}`, renotify: true, icon: 'front/sites-192.png', data: new URL(link, INBOX).href };
+  await worker.registration.showNotification(title, options);
+}
+
+/** @param {URL} link */
+async function follow(link) {
+  const [page] = isInbox(link) ? await openInboxes() : [];
+  page?.postMessage(link.hash.slice(1));
+  await (page ? page.focus() : worker.clients.openWindow(link.href));
+}
+
+worker.addEventListener('install', () => worker.skipWaiting());
+worker.addEventListener('push', (event) => event.waitUntil(show(event.data.json())));
+worker.addEventListener('notificationclick', (event) => {
+  event.notification.close();
+  event.waitUntil(follow(new URL(event.notification.data)));
+});

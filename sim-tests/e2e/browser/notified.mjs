@@ -1,0 +1,222 @@
+// Olga has her phone notified, behind a proxy's folder. The hub's push is decrypted, and DevTools hand it to the real service worker. Then a
+// webhook fails, and a guest mistypes her address. With SCREENSHOTS=folder, each view is saved there.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer, request } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { clientOf, PASSWORD } from './api.mjs';
+import { FIREFOX, hubs, PATIENCE } from './people.mjs';
+import { listen } from './push_service.mjs';
+import { confirms, isFine, PHONE } from './support.mjs';
+
+const { LOOP_SINK: SINK } = process.env;
+const OLGA = 'olga@tea.example';
+
+const { api, guest, account } = clientOf(hubs[0]);
+
+async function eventually(what, look) {
+  for (const until = Date.now() + PATIENCE; Date.now() < until; await sleep(200)) {
+    const found = await look();
+    if (found) {
+      return found;
+    }
+  }
+  throw new Error(`never: ${what}`);
+}
+
+async function startProxy() {
+  const proxy = createServer((asked, answer) => {
+    if (!asked.url.startsWith('/chat/')) {
+      return answer.writeHead(404).end();
+    }
+    const passed = request(hubs[0] + asked.url.slice('/chat'.length), { method: asked.method, headers: asked.headers });
+    passed.on('response', (reply) => reply.pipe(answer.writeHead(reply.statusCode, reply.headers))).on('error', () => answer.destroy());
+    answer.on('close', () => passed.destroy());
+    return asked.pipe(passed);
+  }).listen(0, '127.0.0.1').unref();
+  await once(proxy, 'listening');
+  return `http://127.0.0.1:${proxy.address().port}/chat`;
+}
+
+/** A real subscription would be made at Google's service. The page's own alerts are recorded. */
+function standInForService() {
+  if (window.location.href === 'about:blank') {
+    return;
+  }
+  const subscription = (json) => json && { endpoint: json.endpoint, toJSON: () => json, unsubscribe: async () => localStorage.removeItem('push') };
+  PushManager.prototype.getSubscription = async () => subscription(JSON.parse(localStorage.getItem('push')));
+  PushManager.prototype.subscribe = async function subscribe({ applicationServerKey }) {
+    localStorage.setItem('push', JSON.stringify(await window.subscribeAtService(applicationServerKey)));
+    return this.getSubscription();
+  };
+  window.alerts = [];
+  window.Notification = new Proxy(Notification, { construct: (_, [title]) => ({ at: window.alerts.push(title) }) });
+  document.hasFocus = () => false;
+}
+
+async function logsIn({ olga: { page }, front, desk }, address = OLGA) {
+  await page.setViewportSize(PHONE);
+  await page.goto(`${front}/sites#${desk.id}`);
+  await page.locator('#email').fill(address);
+  await page.locator('#password').fill(PASSWORD);
+  await page.locator('#password').press('Enter');
+  await page.locator('#account').waitFor();
+}
+
+async function turnsItOn({ olga, endpoint }) {
+  const { page } = olga;
+  await page.context().grantPermissions(['notifications']);
+  await page.exposeFunction('subscribeAtService', async (body) => {
+    const keys = await (await fetch(endpoint, { method: 'PUT', body })).json();
+    return { endpoint, keys };
+  });
+  await page.addInitScript(standInForService);
+  await page.reload();
+  await page.locator('#account summary').click();
+  await page.getByLabel('Show a notification').check();
+  await page.keyboard.press('Escape');
+  await page.locator('#tabs').getByRole('button', { name: 'Notifications' }).click();
+  await page.getByRole('switch').click();
+  await page.getByRole('button', { name: 'Send a test' }).click();
+  await page.getByText('The push service has taken the test').waitFor();
+  await isFine(olga, 'devices');
+}
+
+async function canInstall({ devTools, front }) {
+  const { errors, manifest } = await devTools.send('Page.getAppManifest');
+  assert.deepEqual([errors, manifest.startUrl], [[], `${front}/sites`]);
+  const types = await Promise.all(manifest.icons.map(async ({ url }) => (await fetch(url)).headers.get('content-type')));
+  assert.deepEqual(types, ['image/png', 'image/png']);
+}
+
+async function isToldOnce({ olga, devTools, front, desk, endpoint }) {
+  const { page } = olga;
+  const registered = new Promise((resolve) => {
+    devTools.on('ServiceWorker.workerRegistrationUpdated', ({ registrations }) => registrations.forEach(resolve));
+  });
+  await devTools.send('ServiceWorker.enable');
+  await page.evaluate(() => { window.alerts.length = 0; });
+  await api(await guest(), 'messages', { forum: `${desk.id}/chat`, name: 'Ann', text: 'Do you have <b>sencha</b>?' });
+  const { notice } = await eventually('pushed', async () => (await (await fetch(endpoint)).json())[1]);
+  const { registrationId } = await registered;
+  await devTools.send('ServiceWorker.deliverPushMessage', { origin: new URL(front).origin, registrationId, data: JSON.stringify(notice) });
+  const worker = await eventually('a worker', () => page.context().serviceWorkers().at(-1));
+  const shown = () => worker.evaluate(async () => (await self.registration.getNotifications()).map(({ title, body }) => [title, body]));
+  assert.deepEqual(await eventually('shown', async () => (await shown())[0]), ['Ann · Tea', 'Do you have <b>sencha</b>?']);
+  await page.waitForFunction(() => document.title === '(1) Tea');
+
+  // Nothing can press a notification without a screen, and a made-up event may not open or focus a window.
+  const tap = () => worker.evaluate(async () => {
+    let [work, opened] = [];
+    self.clients.openWindow = async (url) => { opened = url; };
+    const [notification] = await self.registration.getNotifications();
+    self.dispatchEvent(Object.assign(new NotificationEvent('notificationclick', { notification }), { waitUntil: (promise) => { work = promise; } }));
+    await work.catch(() => {});
+    return opened;
+  });
+  // Reading cancels a push, so it is told also in a site without mail.
+  await desk.act({ set_support: { mail: false } });
+  const isRead = page.waitForRequest((asked) => /"mark_read"/.test(asked.postData()));
+  assert.equal(await tap(), undefined, 'the open page is used');
+  olga.place = page.frameLocator('.conversation iframe');
+  await olga.sees('sencha');
+  assert.deepEqual(await page.evaluate(() => window.alerts), [], 'the page has left the alert to the push');
+
+  await isRead;
+  await desk.act({ set_support: { mail: true } });
+
+  const conversation = page.url();
+  await page.goto(`${front}/chat-privacy`);
+  await devTools.send('ServiceWorker.deliverPushMessage', { origin: new URL(front).origin, registrationId, data: JSON.stringify(notice) });
+  await eventually('shown without the page', async () => (await shown())[0]);
+  assert.equal(await tap(), conversation);
+}
+
+async function mendsAWebhook({ olga, front, desk }) {
+  const { page } = olga;
+  const press = (name) => page.getByRole('button', { name, exact: true }).click();
+  const answers = (status) => fetch(`${SINK}/status`, { method: 'PUT', body: String(status) });
+  const hook = async () => (await desk.act({ show: {} })).sites[0].webhooks[0];
+  await desk.act({ create_webhook: { url: `${SINK}/hook/shop` } });
+  for (const [status, hasFailed] of [[422, ({ failed }) => failed], [410, ({ off }) => off]]) {
+    await answers(status);
+    await api(await guest(), 'messages', { forum: `${desk.id}/chat`, name: 'Ben', text: `Order ${status}` });
+    await eventually(`failed with ${status}`, async () => hasFailed(await hook()));
+  }
+  await page.goto(`${front}/sites#${desk.id}`);
+  await page.getByText('A webhook has failed').waitFor();
+  await press('Notifications');
+  await page.getByLabel('Address for replies').fill('help@tea.example');
+  await press('Set');
+  await page.getByText('Then replies go there').waitFor();
+  await isFine(olga, 'failures');
+  await confirms(olga, 'help@tea.example');
+  await answers(200);
+  await press('Switch on again');
+  await page.getByText('Replies go to').waitFor();
+  await press('Send again');
+  const { secret } = await hook();
+  await eventually('sent again', async () => {
+    const events = await (await fetch(`${SINK}/hook/shop`, { method: 'PUT', body: secret })).json();
+    return events.some(({ status, body }) => status === 200 && body.data.message.text === 'Order 422');
+  });
+}
+
+async function hearsOfATypo({ olga, cleo, desk }) {
+  await cleo.page.setViewportSize(PHONE);
+  await cleo.page.goto(`${hubs[0]}/search-secure.php?uniqueFeedbackId=${desk.id}/chat`);
+  await cleo.say('Is there matcha?');
+  await cleo.page.locator('#contact-email').fill('unknown@home.example');
+  await cleo.page.locator('#contact-email').press('Enter');
+  await cleo.page.locator('#contact').getByText('could not be delivered').waitFor();
+  await isFine(cleo, 'typo', [PHONE]);
+  await olga.page.locator('#tabs button').first().click();
+  await olga.page.locator('.row').filter({ hasText: 'matcha' }).click();
+  await olga.page.getByText('Mail to their address could not be delivered').waitFor();
+  await olga.sees('matcha');
+  await isFine(olga, 'typo-for-team');
+  await cleo.page.locator('#contact-email').fill('cleo@home.example');
+  await cleo.page.locator('#contact-email').press('Enter');
+  await cleo.page.locator('#contact').getByText('Follow the link in our mail').waitFor();
+}
+
+/** Her session is lost without a log-out, and a stranger logs in. */
+async function sharesTheBrowser(day) {
+  const { page } = day.olga;
+  const registrations = () => page.evaluate(async () => (await navigator.serviceWorker.getRegistrations()).length);
+  assert.equal(await registrations(), 1);
+  await page.context().clearCookies();
+  await page.goto('about:blank');
+  await logsIn(day, 'ben@tea.example');
+  assert.equal(await registrations(), 0);
+  await page.context().clearCookies();
+  await page.goto('about:blank');
+  await logsIn(day);
+  await page.locator('#tabs').getByRole('button', { name: 'Notifications' }).click();
+  await page.getByRole('switch').click();
+  await page.getByText('This device', { exact: true }).waitFor();
+  assert.equal(await registrations(), 1);
+}
+
+async function logsOut({ olga: { page }, desk }) {
+  assert.equal((await desk.act({ show_push: {} })).push.devices.length, 1);
+  await page.locator('#account summary').click();
+  await page.locator('#logout').click();
+  await page.locator('#login').waitFor();
+  assert.deepEqual((await desk.act({ show_push: {} })).push.devices, []);
+  assert.equal(await page.evaluate(async () => (await navigator.serviceWorker.getRegistrations()).length), 0);
+}
+
+export default async (person) => {
+  const session = await account(OLGA);
+  const [desk] = (await api(session, 'site', { action: { create: { name: 'Tea', desk: true } } })).sites;
+  desk.act = (action) => api(session, 'site', { site: desk.id, action });
+  await desk.act({ configure: { name: 'Tea', allow_floods: true } });
+  const [olga, cleo, front, service] = [await person('Olga'), await person('Cleo'), await startProxy(), (await listen(0)).unref()];
+  // Firefox's driver cannot hand a push to a service worker.
+  const devTools = !FIREFOX && await olga.page.context().newCDPSession(olga.page);
+  const day = { olga, cleo, front, desk, devTools, endpoint: `http://127.0.0.1:${service.address().port}/phone` };
+  for (const part of [logsIn, ...(devTools ? [turnsItOn, canInstall, isToldOnce, sharesTheBrowser, logsOut, logsIn] : []), mendsAWebhook, hearsOfATypo]) {
+    await part(day);
+  }
+};
