@@ -90,6 +90,25 @@ impl fmt::Debug for SessionKey {
     }
 }
 
+/// A client's idempotency key, bound to its session. Only that client can make it again, so secrets can be derived from it.
+#[derive(Clone, Copy)]
+pub struct IdempotencyKey([u8; 32]);
+
+impl IdempotencyKey {
+    /// The key as a client has sent it in a session.
+    pub fn new(session: SessionSecret<'_>, key: &[u8]) -> Self {
+        // No session id has a colon.
+        Self(Sha256::digest([b"idempotency:", session.0.as_bytes(), b":", key].concat()).into())
+    }
+
+    /// Bytes that only this key, purpose and data give.
+    pub fn derive(self, purpose: &str, data: &[u8]) -> [u8; 16] {
+        let hash =
+            Sha256::new().chain_update(self.0).chain_update(purpose).chain_update(":").chain_update(data);
+        *hash.finalize().first_chunk().expect("SHA-256 has 32 bytes")
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -205,7 +205,9 @@ pub fn crowded() -> Answer {
 /// again, and 504 where the outcome is open.
 pub fn unserved(error: &CallError) -> Answer {
     if let Some(refusal) = AccessRefusal::of(error) {
-        let mut answer = sentence(StatusCode::FORBIDDEN, error.to_string());
+        let is_reused = refusal == AccessRefusal::KeyReused;
+        let status = if is_reused { StatusCode::UNPROCESSABLE_ENTITY } else { StatusCode::FORBIDDEN };
+        let mut answer = sentence(status, error.to_string());
         answer.headers_mut().insert("loop-reason", HeaderValue::from_static(refusal.reason()));
         return answer;
     }

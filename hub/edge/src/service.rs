@@ -131,13 +131,14 @@ impl Edge {
             return self.lasting(route::label(Route::Assist), from, self.introduce(request).await);
         }
         let (parts, body) = request.into_parts();
-        let Answered { mut answer, label, forum, unread } = match &self.services {
+        let Answered { answer, label, forum, unread } = match &self.services {
             Some(services) if route::is_api(parts.uri.path()) => {
                 let mut unread = Some(body);
                 simple(self.api(services, &parts, &mut unread).await, "api", unread)
             }
             _ => self.dispatch(&parts, body).await,
         };
+        let (status, mut answer) = (answer.status().as_u16(), watching::outlasting(&parts, answer));
         let by_https = base_url::is_https(&parts, &self.config.trusted_proxies);
         answer::guard_cookies(&mut answer, by_https);
         if let Some(hsts) = self.config.hsts.filter(|_| by_https && base_url::is_of_one_host(&parts)) {
@@ -147,7 +148,7 @@ impl Edge {
         {
             self.bodies.discard(body).await;
         }
-        self.answers.note(label, answer.status().as_u16(), forum, began.elapsed());
+        self.answers.note(label, status, forum, began.elapsed());
         answer::finish(answer, parts.method == Method::HEAD, self.env.unix_seconds())
     }
 

@@ -2,9 +2,16 @@
 
 use std::{net::IpAddr, time::Duration};
 
-use http::{HeaderValue, Method, StatusCode, header::CONTENT_SECURITY_POLICY, request::Parts};
+use http::{HeaderMap, HeaderValue, Method, StatusCode, header::CONTENT_SECURITY_POLICY, request::Parts};
 use loop_atomjump::{escape::attr, words_of};
-use loop_proto::{credentials::SESSION, php_params::Params, sites::allows_origin, v1};
+use loop_proto::{
+    credentials::SESSION,
+    ids::is_session_id,
+    php_params::Params,
+    session::{IdempotencyKey, SessionSecret},
+    sites::allows_origin,
+    v1,
+};
 
 use crate::{
     answer::{self, Answer, in_time},
@@ -20,17 +27,26 @@ pub struct Client<'a> {
     pub session: &'a [u8],
     /// The key of a bot's session, which has no id.
     pub bot_key: Option<String>,
+    /// Its idempotency key.
+    pub key: Option<IdempotencyKey>,
     /// Its address.
     pub from: IpAddr,
     /// This hub's address.
     pub base_url: String,
 }
 
+/// The idempotency key among these headers. Without a session, it would be everybody's.
+pub fn idempotency_key(headers: &HeaderMap, session: &[u8]) -> Option<IdempotencyKey> {
+    let key = headers.get("idempotency-key").filter(|key| !key.is_empty())?;
+    let session = str::from_utf8(session).ok().filter(|id| is_session_id(id.as_bytes()))?;
+    Some(IdempotencyKey::new(SessionSecret::new(session), key.as_bytes()))
+}
+
 /// Serves a client's request.
 pub async fn serve(
     forums: &dyn Forums,
     request: v1::SiteRequest,
-    Client { session, bot_key, from, base_url }: Client<'_>,
+    Client { session, bot_key, key, from, base_url }: Client<'_>,
     env: &dyn Environment,
     within: Duration,
 ) -> Result<v1::SiteReply, SiteError> {
@@ -40,12 +56,12 @@ pub async fn serve(
     let sessions = [choose(&named), choose(&none)];
     let session_id = bot_key.unwrap_or_else(|| sessions[0].key());
     let visitor = Some(SiteVisitor { session_id, next_session_id: sessions[1].key(), from });
-    let mut reply = in_time(
-        forums.site(SiteCall { request, visitor, base_url }, within),
-        within,
-        CallError::Indeterminate,
-    )
-    .await?;
+    let call = SiteCall { request, visitor, base_url };
+    let served = match key {
+        Some(key) => forums.site_once(call, key, within),
+        None => forums.site(call, within),
+    };
+    let mut reply = in_time(served, within, CallError::Indeterminate).await?;
     // Behind the edge, a session is known only by its key.
     let given = sessions.iter().find(|session| session.key() == reply.session);
     reply.session = given.map(|session| session.secret().expose().to_owned()).unwrap_or_default();
@@ -73,7 +89,8 @@ pub async fn answer(
     let under_api =
         parts.uri.path().ends_with("/api/site").then(|| head.base_url.strip_suffix("/api")).flatten();
     let base_url = under_api.unwrap_or(&head.base_url).to_owned();
-    let client = Client { session, bot_key: None, from: head.from, base_url };
+    let key = idempotency_key(&parts.headers, session);
+    let client = Client { session, bot_key: None, key, from: head.from, base_url };
     let error = match serve(forums, request, client, env, within).await {
         Ok(reply) => {
             return answer::json(

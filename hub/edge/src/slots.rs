@@ -34,7 +34,7 @@ impl Wanted {
         match path.rsplit('/').next() {
             Some(
                 "Read" | "Watch" | "ListMessages" | "GetMessage" | "SearchMessages" | "CountMessages"
-                | "Follow" | "Poll",
+                | "Follow" | "Poll" | "WhoAmI",
             ) => Self::Look,
             _ => Self::Change,
         }

@@ -18,7 +18,7 @@ use loop_net::{
     buckets::{Buckets, Pace, seconds},
     callers::counted,
 };
-use loop_proto::php_params;
+use loop_proto::{php_params, session::IdempotencyKey};
 use multer::Multipart;
 use serde::Serialize;
 use tokio::sync::Semaphore;
@@ -95,7 +95,7 @@ impl Uploads {
         };
         let sent = picture_in(&parts.headers, form.bytes.clone()).await;
         let Some(sent) = sent else { return told(None, "") };
-        match self.store(sent, &session.key(), head.from).await {
+        match self.store(sent, &session.key(), None, head.from).await {
             Ok(path) => told(Some(&format!("{}{path}", head.base_url)), "The picture has been uploaded."),
             Err(UploadError::Refused(why)) => told(None, &why),
             Err(UploadError::Unserved(error)) => answer::unserved(&error),
@@ -114,13 +114,23 @@ impl Uploads {
     }
 
     /// Stores a picture for the session with this key. Returns its path.
-    pub async fn store(&self, picture: Bytes, key: &str, from: IpAddr) -> Result<String, UploadError> {
+    pub async fn store(
+        &self,
+        picture: Bytes,
+        key: &str,
+        once: Option<IdempotencyKey>,
+        from: IpAddr,
+    ) -> Result<String, UploadError> {
         // Only now: whoever sends slowly keeps no place from others.
         let _place = self.places.try_acquire().map_err(|_| CallError::Overloaded)?;
         // Others may have come from there meanwhile.
         let from = counted(from).map(|from| (from, PACE));
         self.taken.take(1, from.as_slice()).map_err(|wait| CallError::TooFast(seconds(wait)))?;
-        answer::in_time(self.gateway.upload(key, picture, self.within), self.within, CallError::Timeout).await
+        let stored = match once {
+            Some(once) => self.gateway.upload_once(key, picture, once, self.within),
+            None => self.gateway.upload(key, picture, self.within),
+        };
+        answer::in_time(stored, self.within, CallError::Timeout).await
     }
 }
 
@@ -158,7 +168,7 @@ pub fn missing() -> Answer {
 }
 
 /// The first picture of a form, whatever it says of its name and type.
-async fn picture_in(headers: &HeaderMap, form: Bytes) -> Option<Bytes> {
+pub async fn picture_in(headers: &HeaderMap, form: Bytes) -> Option<Bytes> {
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let sent = match multer::parse_boundary(kind) {
         Ok(boundary) => in_parts(boundary, form).await?,
@@ -167,12 +177,12 @@ async fn picture_in(headers: &HeaderMap, form: Bytes) -> Option<Bytes> {
     Some(of_data_url(sent))
 }
 
-/// Of a form in parts: what is in the field `images`, or in a field that holds a file.
+/// Of a form in parts: what is in the field `images` or `file`, or in a field that holds a file.
 async fn in_parts(boundary: String, form: Bytes) -> Option<Bytes> {
     let mut fields = Multipart::new(stream::iter([Ok::<Bytes, Infallible>(form)]), boundary);
     while let Some(mut field) = fields.next_field().await.ok()? {
-        let is_picture =
-            field.file_name().is_some() || field.name().is_some_and(|name| name.starts_with(FIELD));
+        let is_picture = field.file_name().is_some()
+            || field.name().is_some_and(|name| name.starts_with(FIELD) || name == "file");
         // The whole form is there, so a field comes in one piece.
         let content = field.chunk().await.ok()??;
         if is_picture && !content.is_empty() {

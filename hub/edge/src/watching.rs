@@ -11,7 +11,11 @@ use std::{
 
 use bytes::Bytes;
 use futures::stream::{self, BoxStream, StreamExt};
-use http::HeaderMap;
+use http::{
+    HeaderMap, Method,
+    header::{ACCEPT, RETRY_AFTER},
+    request::Parts,
+};
 use loop_net::{
     places::{self, Places},
     timed_io::UntilClosed,
@@ -20,7 +24,10 @@ use loop_proto::v1;
 use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
-use super::measure::Held;
+use super::{
+    answer::{self, Answer},
+    measure::Held,
+};
 use crate::gateway::{Change, Events, SharedEvent};
 
 /// Without a change for so long, a sign of life is sent: less than the minute after which common proxies drop what is silent.
@@ -84,6 +91,24 @@ impl Place {
 /// Through which record the browser says it has been told everything: what it sends by itself when it comes back.
 pub fn through(headers: &HeaderMap) -> Option<u64> {
     std::str::from_utf8(headers.get("last-event-id")?.as_bytes()).ok()?.parse().ok()
+}
+
+/// Any status but 200 ends an `EventSource` for good. So "not now" is told to one as a stream that says when to come back, and ends.
+pub fn outlasting(parts: &Parts, refusal: Answer) -> Answer {
+    let is_event_source = || {
+        parts.method == Method::GET
+            && parts.headers.get(ACCEPT).is_some_and(|accepted| accepted == "text/event-stream")
+            && matches!(parts.uri.path().rsplit('/').next(), Some("events" | "watch"))
+    };
+    if !matches!(refusal.status().as_u16(), 429 | 503 | 504) || !is_event_source() {
+        return refusal;
+    }
+    let seconds = refusal.headers().get(RETRY_AFTER).and_then(|seconds| seconds.to_str().ok()?.parse().ok());
+    let pause_ms = seconds.map_or(BACK_AFTER_MS, |seconds: u64| seconds.saturating_mul(1000));
+    let text = format!(": {}\nretry: {pause_ms}\n\n", refusal.status());
+    let mut answer = answer::event_stream(stream::iter([text.into()]).boxed());
+    answer::show_to_all_sites(answer.headers_mut());
+    answer
 }
 
 /// The changes as a browser reads them, until they end or the hub does.

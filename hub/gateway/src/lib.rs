@@ -18,6 +18,7 @@ use loop_proto::{
     content::ContentHash,
     ids::{ForumKey, MessageId, RequestId},
     php_params::Params,
+    session::IdempotencyKey,
     uploads::UploadName,
     v1,
 };
@@ -25,7 +26,7 @@ use loop_proto::{
 pub use self::{
     errors::{CallError, ForumError},
     invitation::Invitation,
-    messages::{Anchor, EventCursor, Events, MessageError, Sent, SharedEvent, Span},
+    messages::{Anchor, EventCursor, Events, FINGERPRINT_MARK, MessageError, Sent, SharedEvent, Span},
     refusal::AccessRefusal,
 };
 
@@ -367,6 +368,17 @@ pub trait Gateway: Send + Sync + 'static {
         within: Duration,
     ) -> BoxFuture<'a, Result<String, UploadError>>;
 
+    /// The same, but a picture that comes again with this idempotency key keeps its path.
+    fn upload_once<'a>(
+        &'a self,
+        session: &'a str,
+        sent: Bytes,
+        _key: IdempotencyKey,
+        within: Duration,
+    ) -> BoxFuture<'a, Result<String, UploadError>> {
+        self.upload(session, sent, within)
+    }
+
     /// The bytes of a published file, from some peer; of its size and hash, or none.
     fn content<'a>(
         &'a self,
@@ -547,6 +559,26 @@ pub trait Forums: Send + Sync + 'static {
     /// Serves a request about a site.
     fn site(&self, _call: SiteCall, _within: Duration) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
         Box::pin(async { Err(CallError::Upgrading.into()) })
+    }
+
+    /// The same, but a change that comes again with this key is answered without being done again.
+    fn site_once(
+        &self,
+        call: SiteCall,
+        _key: IdempotencyKey,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
+        self.site(call, within)
+    }
+
+    /// Logs out, or mails a link to a new password, as the call's endpoint says.
+    fn manage_account(&self, _call: ClientCall, _within: Duration) -> BoxFuture<'_, Result<(), SiteError>> {
+        Box::pin(async { Err(CallError::Upgrading.into()) })
+    }
+
+    /// Who the call's session is.
+    fn who_is(&self, _: ClientCall, _: Duration) -> BoxFuture<'_, Result<v1::WhoAmIReply, CallError>> {
+        Box::pin(async { Err(CallError::Upgrading) })
     }
 
     /// The same as [`Gateway::account`] does for whoever logs in or gives a forum's password.

@@ -15,6 +15,10 @@ use loop_proto::{
 
 use crate::errors::{CallError, ForumError};
 
+/// Begins the `msg_id` of a typed post with an idempotency key. The rest is a hash of what its request id does not cover. A receipt echoes
+/// the `msg_id`, so it tells a repeat from another post with the same key and text.
+pub const FINGERPRINT_MARK: &str = "~#";
+
 /// Why a call about a message is refused.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -97,7 +101,8 @@ pub enum Span {
 pub struct EventCursor {
     /// The client has every change through this record of the log.
     pub record: u64,
-    /// The forum's id then, for it may be closed and opened anew; 0: it was not open.
+    /// The forum's id then, for it may be closed and opened anew; 0: it was not open. In a site's events: a digest of its
+    /// conversations.
     pub forum: u32,
     /// Some bits of the group's id, for a server that was restored counts its records anew; 0: any group.
     pub group: u32,

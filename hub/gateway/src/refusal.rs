@@ -1,4 +1,4 @@
-//! Final refusals that keep something private from becoming public.
+//! Final refusals. Most of them keep something private from becoming public.
 
 use crate::errors::CallError;
 
@@ -16,13 +16,19 @@ pub enum AccessRefusal {
     WeakSession,
     /// It answers a private message, and the hubs cannot tell whom the answer is for.
     PrivateReply,
+    /// A plugin has hidden the message.
+    Hidden,
+    /// Its idempotency key is that of another request.
+    KeyReused,
 }
 
 impl AccessRefusal {
     /// The refusal that an error carries.
     pub fn of(error: &CallError) -> Option<Self> {
-        let all =
-            [Self::Closed, Self::UnknownSite, Self::MistypedSite, Self::WeakSession, Self::PrivateReply];
+        use AccessRefusal::{
+            Closed, Hidden, KeyReused, MistypedSite, PrivateReply, UnknownSite, WeakSession,
+        };
+        let all = [Closed, UnknownSite, MistypedSite, WeakSession, PrivateReply, Hidden, KeyReused];
         all.into_iter().find(|refusal| CallError::from(*refusal) == *error)
     }
 
@@ -32,6 +38,8 @@ impl AccessRefusal {
             Self::Closed | Self::UnknownSite | Self::MistypedSite => "CLOSED",
             Self::WeakSession => "WEAK_SESSION",
             Self::PrivateReply => "PRIVATE_REPLY",
+            Self::Hidden => "HIDDEN",
+            Self::KeyReused => "KEY_REUSED",
         }
     }
 }
@@ -51,6 +59,10 @@ impl From<AccessRefusal> for CallError {
             }
             AccessRefusal::PrivateReply => {
                 "a reply to this private or deleted message must name its recipient"
+            }
+            AccessRefusal::Hidden => "a filter of this forum has hidden the message",
+            AccessRefusal::KeyReused => {
+                "this idempotency key was used for another request: give each request a key of its own"
             }
         })
     }

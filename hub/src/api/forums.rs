@@ -6,12 +6,13 @@ use futures::future::BoxFuture;
 use loop_atomjump::{Revision, Unread, find::Wanted, options::Outcome, post::Post};
 use loop_hub_chat::sites::Sites;
 use loop_hub_edge::gateway::{
-    AccessRefusal, CallError, ClientCall, EventCursor, Events, Followed, ForumError, Forums, Identified,
-    MessageError, ReviseError, Sent, SiteCall, SiteError, Span,
+    AccessRefusal, CallError, ClientCall, EventCursor, Events, Followed, ForumError, Forums, Gateway,
+    Identified, MessageError, ReviseError, Sent, SiteCall, SiteError, Span,
 };
 use loop_proto::{
     bots::BotToken,
     ids::MessageId,
+    session::IdempotencyKey,
     v1::{self, site_request::Action},
 };
 use tokio::time::Instant;
@@ -241,23 +242,37 @@ impl Forums for HubGateway {
     }
 
     fn site(&self, call: SiteCall, within: Duration) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
+        Box::pin(self.serve_site(call, None, Instant::now() + within))
+    }
+
+    fn site_once(
+        &self,
+        call: SiteCall,
+        key: IdempotencyKey,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
+        Box::pin(self.serve_site(call, Some(key), Instant::now() + within))
+    }
+
+    fn manage_account(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<(), SiteError>> {
         Box::pin(async move {
-            if let Some(visitor) = &call.visitor {
-                self.limits.site(&call.request, visitor)?;
-                // Passwords and links are the accounts' business.
-                match &call.request.action {
-                    Some(Action::ChangeAddress(asked)) => {
-                        return self.accounts.change_address(visitor, asked, Instant::now() + within).await;
-                    }
-                    Some(Action::Resume(asked)) => {
-                        let deadline = Instant::now() + within;
-                        return self.accounts.resume_in(&call.request, visitor, &asked.token, deadline).await;
-                    }
-                    Some(Action::LeaveAddress(_)) => self.accounts.spend_mail(visitor.from)?,
-                    _ => {}
-                }
+            if call.request.endpoint() == v1::Endpoint::ClearPass && !self.accounts.sends_mail() {
+                let why = "this server sends no mail: ask its operator for a new password";
+                return Err(SiteError::Conflict(why.to_owned()));
             }
-            Sites(self.calls.clone()).serve(call, Instant::now() + within).await
+            // Neither gains a right, so there is no next session.
+            Ok(Gateway::account(self, call, String::new(), within).await.answer.map(drop)?)
+        })
+    }
+
+    fn who_is(
+        &self,
+        call: ClientCall,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<v1::WhoAmIReply, CallError>> {
+        Box::pin(async move {
+            self.limits.read(&call)?;
+            self.accounts.who_is(&call.request.session_id, Instant::now() + within).await
         })
     }
 
@@ -268,5 +283,32 @@ impl Forums for HubGateway {
                 Err(error) => Identified::as_before(Err(error)),
             }
         })
+    }
+}
+
+impl HubGateway {
+    async fn serve_site(
+        &self,
+        call: SiteCall,
+        key: Option<IdempotencyKey>,
+        deadline: Instant,
+    ) -> Result<v1::SiteReply, SiteError> {
+        if let Some(visitor) = &call.visitor {
+            self.limits.site(&call.request, visitor)?;
+            // Passwords and links are the accounts' business.
+            match &call.request.action {
+                Some(Action::ChangeAddress(asked)) => {
+                    return self.accounts.change_address(visitor, asked, deadline).await;
+                }
+                Some(Action::Resume(asked)) => {
+                    return self.accounts.resume_in(&call.request, visitor, &asked.token, deadline).await;
+                }
+                Some(Action::LeaveAddress(_) | Action::SetReplyTo(_)) => {
+                    self.accounts.spend_mail(visitor.from)?
+                }
+                _ => {}
+            }
+        }
+        Sites(self.calls.clone()).serve_once(call, key, deadline).await
     }
 }

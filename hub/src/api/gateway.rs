@@ -23,6 +23,7 @@ use loop_net::io::Io;
 use loop_proto::{
     ids::ForumKey,
     peer_downloads::{FOLDER, PeerDownload},
+    session::IdempotencyKey,
     uploads::UploadName,
     v1::{self, Endpoint},
 };
@@ -231,6 +232,16 @@ impl Gateway for HubGateway {
         within: Duration,
     ) -> BoxFuture<'a, Result<String, UploadError>> {
         Box::pin(self.uploads.store(session, sent, Instant::now() + within))
+    }
+
+    fn upload_once<'a>(
+        &'a self,
+        session: &'a str,
+        sent: Bytes,
+        key: IdempotencyKey,
+        within: Duration,
+    ) -> BoxFuture<'a, Result<String, UploadError>> {
+        Box::pin(self.uploads.store_once(session, sent, key, Instant::now() + within))
     }
 
     fn health(&self) -> v1::HealthReport {

@@ -181,3 +181,25 @@ fn what_a_group_begins_with_is_never_changed() {
         }"#]]
     .assert_eq(&format!("{:#?}", Bounds::STANDARD));
 }
+
+#[test]
+fn a_receipt_lets_one_change_through() {
+    use loop_proto::sites::Scope;
+    use loop_raft_store::machine::sites::{Entry, Value};
+
+    let create = |site: u8| {
+        let scope = Scope::new_site([site; 16]);
+        let receipt = Entry::new(Scope::GROUP, [7; 16], Value::Receipt(Default::default()));
+        let store =
+            [Entry::of(scope, Value::Site(Default::default())), receipt].map(|entry| entry.to_wire()).into();
+        Body::ChangeSites(v1::ChangeSites { scope: scope.to_bytes(), store, ..Default::default() })
+    };
+    let raise = |level| Body::RaiseLevel(v1::RaiseLevel { level });
+    let mut state = HubState::new(Bounds::default());
+    let steps =
+        [(raise(level::HEIRS), 0), (create(1), 0), (raise(level::PUSH), 0), (create(2), 1), (create(3), 1)];
+    for (number, (body, sites)) in (1..).zip(steps) {
+        crate::story::apply_nth(&mut state, number, number, body);
+        assert_eq!(state.sites().all().len(), sites, "step {number}");
+    }
+}

@@ -144,6 +144,17 @@ impl Person {
         self.send(self.api_request(line)?.body(body.to_string())).await
     }
 
+    /// The same with more headers, and any bytes.
+    pub async fn api_with(
+        &self,
+        line: &str,
+        headers: &[(&str, &str)],
+        body: impl Into<Vec<u8>>,
+    ) -> Result<Response> {
+        let request = self.api_request(line)?.body(body.into());
+        self.send(headers.iter().fold(request, |request, (name, value)| request.header(*name, *value))).await
+    }
+
     /// The reply to such a call, which must succeed.
     pub async fn call(&self, line: &str, body: impl ToString) -> Result<Value> {
         let answer = self.api(line, body).await?;

@@ -40,6 +40,9 @@ API: dict[str, dict[str, object]] = {
     **{line: {} for line in ["GET messages", "GET events", "POST images"]},
     "POST site": {"forum": FORUM, "action": {"status": {}}},
     "POST login": {"email": "ann@example.org", "password": "correct horse"},
+    "GET me": {},
+    "POST password-reset": {"email": "ann@example.org"},
+    "POST logout": {},
 }
 OPERATORS_PATHS = ["/", "/healthz", "/readyz", "/api/summary", "/api/forums", "/api/plan", "/api/titles"]
 

@@ -19,11 +19,13 @@ use loop_sim_tests::{
     expect::{self, eventually, unique},
     installation::Installation,
     operator, oracle,
+    site::Person,
     source::repository,
     stories::tell,
     system::{System, binary},
     writers::{Load, Promises, Writing},
 };
+use serde_json::json;
 use tempfile::TempDir;
 use tokio::{
     process::{Child, Command},
@@ -155,6 +157,7 @@ async fn a_forum_comes_to_a_volunteers_own_server_and_goes_and_nothing_is_lost_w
     let moves = comes_and_goes(&system, &server, &forum, &mut kept);
     tell("a forum comes to a PHP and goes, while people write", moves).await;
     tell("its PHP executes what is written there", its_php_executes(&system, &server, &forum)).await;
+    tell("a program is told that a plugin has hidden its message", a_plugin_hides(&system, &forum)).await;
     let falls = each_part_falls(&mut system, &mut server, &forum, &mut kept);
     tell("PHP, database and peer fall in the middle of writing", falls).await;
     tell("a plugin's script answers a browser", a_plugins_script_answers(&system, &forum)).await;
@@ -306,6 +309,21 @@ async fn each_part_falls(
         kept.push((load, writing.finish().await?));
     }
     is_whole(system, server, forum, kept).await
+}
+
+/// A PHP that was too slow is left alone for a while, and then the message is written.
+async fn a_plugin_hides(system: &System, forum: &str) -> Result<()> {
+    let ann = Person::new(&system.hub(0), "Ann", 1)?;
+    let post = eventually("hidden", SOON, || async {
+        let typing = ann.call("POST typing", json!({"forum": forum})).await?["typing_id"].take();
+        let post = json!({"forum": forum, "text": "casino", "typing_id": typing, "idempotency_key": typing.to_string()});
+        let answer = ann.api("POST messages", &post).await?;
+        ensure!(answer.status == 403, "{answer:?}");
+        Ok(post)
+    })
+    .await;
+    assert_eq!(ann.api("POST messages", &post).await?.json()["code"], "HIDDEN");
+    Ok(())
 }
 
 async fn a_plugins_script_answers(system: &System, forum: &str) -> Result<()> {

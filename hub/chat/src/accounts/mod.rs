@@ -6,6 +6,7 @@
 pub(crate) mod address;
 mod by_mail;
 mod contacts;
+mod identity;
 mod links;
 mod passwords;
 mod refused;

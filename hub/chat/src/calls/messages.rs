@@ -17,7 +17,6 @@ use super::{
     parts::{Calls, decoded},
     posts::Write,
     programs::Place,
-    write::Committed,
 };
 use crate::{
     access::{Grant, Original},
@@ -48,15 +47,7 @@ impl Calls {
             let answered = post.reply_to;
             let mut write = self.prepare(&mut call, post, answered, deadline).await?;
             self.resolve(&mut call, &mut write, deadline).await?;
-            match self.execute(call, &mut write, deadline).await? {
-                Committed::Held => Ok(Sent::Held),
-                Committed::Answered(_, receipt) if receipt.sid_json.is_some() => {
-                    Ok(Sent::Published(write.post.id_in(&receipt).ok_or(CallError::Indeterminate)?))
-                }
-                _ if write.post.is_typing => Ok(Sent::Ignored),
-                Committed::Answered(..) => Err(ForumError::ReadOnly.into()),
-                Committed::Nothing(_) => Err(ForumError::ShutOut.into()),
-            }
+            Ok(self.publish(call, &mut write, deadline).await?)
         })
     }
 

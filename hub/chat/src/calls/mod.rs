@@ -13,6 +13,7 @@ mod programs;
 mod read;
 mod readers;
 mod refused;
+mod repeats;
 mod revisions;
 mod route;
 mod screen;

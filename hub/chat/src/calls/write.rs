@@ -411,6 +411,17 @@ impl Calls {
             {
                 Ok(None)
             }
+            // It is in the log for another forum, and a resend is answered from its receipt.
+            Err(ProposeError::Rejected(no))
+                if no.code() == RejectionCode::Malformed
+                    && self
+                        .log
+                        .find(deadline, |state| state.request(call.request_id).map(drop))
+                        .await?
+                        .is_some() =>
+            {
+                Err(CallError::Pending)
+            }
             Err(error) => Err(not_appended(&error)),
         }
     }
@@ -470,8 +481,10 @@ fn text_rules(agreed_level: u32, call: &ClientCall) -> Result<u32, CallError> {
     if agreed_level < level::CONVERSATIONS && call.params.non_empty("reply_to").is_some() {
         return Err(CallError::Upgrading);
     }
-    if agreed_level >= level::COMPLETE_TEXT {
-        return Ok(TextRules::NEWEST);
+    match agreed_level {
+        level::PUSH.. => return Ok(TextRules::NEWEST),
+        level::COMPLETE_TEXT.. => return Ok(2),
+        _ => {}
     }
     let [message, name] = ["message", "your_name"].map(|field| call.params.text(field).unwrap_or_default());
     let name = php_params::text(&php_params::decode(name.as_bytes())).chars().count().max("Anon 07".len());

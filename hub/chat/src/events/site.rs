@@ -22,12 +22,16 @@ use loop_proto::{
     v1,
 };
 use loop_raft_store::machine::{
-    HubState, Record,
+    HubState, Record, level,
     sites::{Entry, Key, Kind, SiteRole, Sites, Value},
 };
+use prost::Message as _;
 use tokio::time::Instant;
 
-use super::follow::{Batch, Follower, REPLAYED_MAX, Wake, follow};
+use super::{
+    conversations::{digest, missed},
+    follow::{Batch, Follower, REPLAYED_MAX, Wake, follow},
+};
 use crate::{
     calls::Calls,
     describe::people_of,
@@ -59,6 +63,12 @@ struct SiteFollower {
     inbox: (BTreeSet<String>, Option<u64>),
     /// The table as of the last look, to find the conversations that have changed.
     sites: Sites,
+    /// That of the conversations which it knows; 0 for a reader who is told of none.
+    digest: u32,
+    /// No hub would take the digest in a cursor for a forum's id.
+    has_digest: bool,
+    /// It has come with a cursor, and has not looked yet.
+    is_resuming: bool,
     /// The user of a person, who is also told of their other sites; `None`: a bot.
     person: Option<u32>,
     /// How many conversations wait in these, and the newest question, as they were told.
@@ -85,15 +95,16 @@ impl Calls {
             let group_id = self.log.group_id();
             let now = EventCursor::new(self.log.read(HubState::newest), None, group_id);
             let is_valid = |cursor: EventCursor| {
-                cursor.leads_to(now) && !self.watchers.were_rows_replaced_after(cursor.record)
+                cursor.leads_to(EventCursor::new(now.record, ForumId::new(cursor.forum), group_id))
+                    && !self.watchers.were_rows_replaced_after(cursor.record)
             };
             let record =
                 cursor.map_or(now.record, |cursor| if is_valid(cursor) { cursor.record } else { LOST });
             let rows_version = place.shared().rows_version;
-            let (sites, person) = self.log.read(|state| {
+            let (sites, is_staff, person) = self.log.read(|state| {
                 let is_staff = state.site_role(site, &session_id) >= SiteRole::Moderator;
                 let is_person = is_staff && state.bot(site, &session_id).is_none();
-                (state.sites().clone(), state.user_of(&session_id).filter(|_| is_person))
+                (state.sites().clone(), is_staff, state.user_of(&session_id).filter(|_| is_person))
             });
             let others = sites_of(&sites, person).filter(|other| *other != site && sites.is_desk(*other));
             let seat = |site| {
@@ -102,6 +113,12 @@ impl Calls {
                 seat
             };
             let seats = others.chain([site]).map(seat).collect();
+            let has_digest = self.log.read(HubState::level) >= level::PUSH;
+            let digest = match cursor {
+                _ if !is_staff => 0,
+                Some(cursor) => cursor.forum,
+                None => digest(sites.of_kind(site, Kind::Conversation).map(Arc::as_ref)),
+            };
             let mut follower = SiteFollower {
                 calls: self,
                 group_id,
@@ -112,6 +129,9 @@ impl Calls {
                 rows_version,
                 inbox: Default::default(),
                 sites,
+                digest,
+                has_digest,
+                is_resuming: has_digest && cursor.is_some(),
                 person,
                 unanswered: (0, 0),
                 _seats: seats,
@@ -149,7 +169,9 @@ impl Follower for SiteFollower {
 
 impl SiteFollower {
     fn cursor(&self) -> EventCursor {
-        EventCursor::new(self.record, None, self.group_id)
+        let mut cursor = EventCursor::new(self.record, None, self.group_id);
+        cursor.forum = if self.has_digest { self.digest } else { 0 };
+        cursor
     }
 
     fn heartbeat(&self) -> Arc<SharedEvent> {
@@ -173,16 +195,28 @@ impl SiteFollower {
             people.insert(forum, found.unwrap_or_default());
         }
         let version = Some(self.place.shared().status_version);
-        let (changes, inbox, newest) = log.read(|state| {
-            let has_inbox = self.role(state)? >= SiteRole::Moderator && self.inbox.1 != version;
+        let (changes, inbox, conversations, (newest, sites)) = log.read(|state| {
+            let moderates = self.role(state)? >= SiteRole::Moderator;
             Ok::<_, SiteError>((
                 self.changes(state, people),
-                has_inbox.then(|| self.items(state)),
-                state.newest(),
+                (moderates && self.inbox.1 != version).then(|| self.items(state)),
+                moderates.then(|| self.is_resuming.then(|| self.written(state))),
+                (state.newest(), state.sites().clone()),
             ))
         })?;
-        self.record = newest;
-        let mut events = changes.unwrap_or_else(|| vec![event("reset", None)]);
+        let before = std::mem::replace(&mut self.sites, sites);
+        (self.record, self.is_resuming) = (newest, false);
+        let conversations = match conversations {
+            Some(Some(written)) => self.missed_conversations(&written),
+            Some(None) => Some(self.changed_conversations(&before)),
+            None => Some(BTreeSet::new()),
+        };
+
+        let reset = (changes.is_none() || conversations.is_none()).then(|| event("reset", None));
+        let told = |key| v1::ForumEvent { item: Some(conversation_id(&key)), ..event("conversation", None) };
+        let conversations = conversations.into_iter().flatten().map(told);
+        let mut events: Vec<_> =
+            reset.into_iter().chain(conversations).chain(changes.into_iter().flatten()).collect();
         // The events are ordered only within each forum, so only the last one can move the cursor.
         if let Some(last) = events.last_mut() {
             last.cursor = Some(self.cursor().to_string());
@@ -195,18 +229,33 @@ impl SiteFollower {
             );
             events.extend(items.into_iter().filter(|(id, _)| !told.contains(id)).map(|(_, event)| event));
         }
-        events.extend(self.conversations()?);
         events.extend(self.unanswered());
         Ok(events.into_iter().map(SharedEvent::new).collect())
     }
 
-    /// An event for each conversation that has changed since the last look.
-    fn conversations(&mut self) -> Result<Vec<v1::ForumEvent>, SiteError> {
-        let (role, now) = self.calls.log.read(|state| (self.role(state), state.sites().clone()));
-        let (before, is_told) = (std::mem::replace(&mut self.sites, now), role? >= SiteRole::Moderator);
-        let is_own = |key: &Key| is_told && key.scope == self.site && key.kind == Kind::Conversation;
-        let told = |key| v1::ForumEvent { item: Some(conversation_id(&key)), ..event("conversation", None) };
-        Ok(self.sites.changed_since(&before).filter(is_own).map(told).collect())
+    /// The conversations that have changed since the last look.
+    fn changed_conversations(&mut self, before: &Sites) -> BTreeSet<Key> {
+        let is_own = |key: &Key| key.scope == self.site && key.kind == Kind::Conversation;
+        let changed: BTreeSet<_> = self.sites.changed_since(before).filter(is_own).collect();
+        let versions = changed.iter().flat_map(|key| [before.get(key), self.sites.get(key)]).flatten();
+        self.digest ^= digest(versions.map(Arc::as_ref));
+        changed
+    }
+
+    /// Those that have changed since its cursor; `None`: that cannot be told.
+    fn missed_conversations(&mut self, written: &BTreeSet<u32>) -> Option<BTreeSet<Key>> {
+        let all: Vec<_> = self.sites.of_kind(self.site, Kind::Conversation).map(Arc::as_ref).collect();
+        missed(&all, std::mem::replace(&mut self.digest, digest(all.iter().copied())), written)
+    }
+
+    /// The messages that were stored behind the cursor, also those that the reader sees only in a conversation.
+    fn written(&self, state: &HubState) -> BTreeSet<u32> {
+        let records = self.records(state).into_iter().flat_map(BTreeMap::into_values).flatten();
+        let facts = records.filter_map(|record| v1::Facts::decode(record.facts()?.facts.clone()).ok());
+        let id = |fact: v1::Fact| {
+            if let v1::fact::Kind::MessageStored(row) = fact.kind? { Some(row.id) } else { None }
+        };
+        facts.flat_map(|facts| facts.facts).filter_map(id).collect()
     }
 
     /// Other sites wake nobody here, so their questions come with the next heartbeat.

@@ -30,7 +30,7 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateBot) -> Reply {
         return Err(SiteError::Invalid("a bot needs a name".to_owned()));
     }
     Post::new(name, name).check().map_err(|error| SiteError::Invalid(error.to_string()))?;
-    let token = BotToken::new(scope, cx.random());
+    let token = BotToken::new(scope, cx.token_secret());
     let bot = v1::SiteBot {
         name: name.to_owned(),
         right: right.into(),

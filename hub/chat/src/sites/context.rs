@@ -3,14 +3,16 @@
 use loop_hub_gateway::{CallError, SiteCall, SiteError};
 use loop_proto::{
     ids::{ForumKey, HubTime},
+    session::IdempotencyKey,
     sites::Scope,
     v1::{self, command::Body},
 };
 use loop_raft_store::machine::{
-    HubState,
+    HubState, Mailbox,
     command::SITE_BATCH_MAX,
-    sites::{Entry, SiteRole},
+    sites::{Entry, Key, Kind, SiteRole, Value},
 };
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::{
@@ -21,6 +23,8 @@ use crate::{
 
 /// Items in a page of a list.
 const PAGE: usize = 100;
+/// For so long a repeat is recognised, as that of a message is.
+const RECEIPT_S: u64 = 15 * 60;
 
 pub(crate) const NO_SITE: SiteError = SiteError::NotFound("there is no such site, or you have no role in it");
 pub(super) const NO_MESSAGE: SiteError = SiteError::NotFound("there is no such message in this forum");
@@ -36,6 +40,40 @@ pub(super) struct Context<'a> {
     pub role: SiteRole,
     pub now: HubTime,
     pub deadline: Instant,
+    /// `None`: it has no idempotency key, or needs no receipt.
+    pub claim: Option<Claim>,
+}
+
+/// What a request with an idempotency key leaves for its repeats.
+pub(super) struct Claim {
+    pub key: IdempotencyKey,
+    /// Where its receipt stands.
+    pub place: Key,
+    pub nonce: u64,
+    /// The receipt goes with the first change that has an entry of this kind; `None`: with the first one.
+    pub carrier: Option<Kind>,
+    /// The receipt, until a change has stored it.
+    pub unstored: Mutex<Option<v1::SiteReceipt>>,
+}
+
+impl Claim {
+    /// The receipt, if this change is to store it. It notes what a repeat's answer needs of each change.
+    fn receipt_for(&self, site: Scope, store: &[Entry], remove: &[v1::SiteEntry]) -> Option<v1::SiteReceipt> {
+        let mut unstored = self.unstored.lock();
+        let receipt = unstored.as_mut()?;
+        receipt.site = site.site_id();
+        if let Some(Value::Ban(ban)) = store.first().map(|entry| &entry.value) {
+            receipt.user_id = ban.user_id;
+        }
+
+        let removed = remove.iter().filter_map(|wire| Some(Entry::from_wire(wire.clone())?.key.kind));
+        let mut kinds = store.iter().map(|entry| entry.key.kind).chain(removed);
+        self.carrier.is_none_or(|carrier| kinds.any(|kind| kind == carrier)).then(|| receipt.clone())
+    }
+
+    pub fn entry(&self, receipt: v1::SiteReceipt, now: HubTime) -> Entry {
+        Entry::new(Scope::GROUP, self.place.id, Value::Receipt(receipt)).until(now.seconds() + RECEIPT_S)
+    }
 }
 
 impl<'a> Context<'a> {
@@ -54,7 +92,7 @@ impl<'a> Context<'a> {
             };
             (scope, role)
         });
-        Self { calls, call, scope, role, now: calls.log.now(), deadline }
+        Self { calls, call, scope, role, now: calls.log.now(), deadline, claim: None }
     }
 
     pub fn read<T>(&self, look: impl FnOnce(&HubState) -> T) -> T {
@@ -63,6 +101,7 @@ impl<'a> Context<'a> {
 
     /// Whether a user is mailed in a site.
     pub fn mail_status(&self, state: &HubState, site: Scope, user: Option<u32>) -> v1::MailStatus {
+        let user = user.filter(|user| *user != Mailbox::OF_SITE);
         let (topics, mailbox) =
             (state.mail_topics(site, user.unwrap_or(0)), user.and_then(|user| state.mailbox(site, user)));
         let left = user.and_then(|user| state.sites().contact(site, user));
@@ -72,6 +111,7 @@ impl<'a> Context<'a> {
             available: self.calls.sends_mail && topics.is_some(),
             email: left.map_or_else(of_account, told_address),
             confirmed: mailbox.is_some_and(|mailbox| mailbox.is_confirmed),
+            refused: mailbox.is_some_and(|mailbox| mailbox.is_refused),
             topics,
             shown: left.is_some_and(|contact| contact.is_shown),
             from_token: left.is_some_and(|contact| contact.source() == v1::ContactSource::Token),
@@ -80,6 +120,14 @@ impl<'a> Context<'a> {
 
     pub fn random(&self) -> [u8; 16] {
         self.calls.log.new_request().0
+    }
+
+    /// The secret of a token that hubs do not store. A repeat of the request gets the same.
+    pub fn token_secret(&self) -> [u8; 16] {
+        match &self.claim {
+            Some(claim) => claim.key.derive("token", &claim.nonce.to_be_bytes()),
+            None => self.random(),
+        }
     }
 
     /// Empty for operators.
@@ -138,24 +186,38 @@ impl<'a> Context<'a> {
         store: impl IntoIterator<Item = Entry>,
         remove: Vec<v1::SiteEntry>,
     ) -> Result<(), SiteError> {
-        let store = store.into_iter().map(|entry| entry.to_wire()).collect();
+        let store: Vec<_> = store.into_iter().collect();
+        // A new site's id is not that of its request.
+        let is_of_site = store.iter().any(|entry| entry.key.kind == Kind::Site);
+        let site = self.scope.filter(|_| !is_of_site).unwrap_or(scope);
+        let receipt =
+            self.claim.as_ref().and_then(|claim| Some((claim, claim.receipt_for(site, &store, &remove)?)));
         let mut batches = remove.chunks(SITE_BATCH_MAX).map(<[_]>::to_vec);
-        let first = v1::ChangeSites {
+        let mut changes = vec![v1::ChangeSites {
             scope: scope.to_bytes(),
             expected_version,
-            store,
+            store: store.iter().map(Entry::to_wire).collect(),
             remove: batches.next().unwrap_or_default(),
-        };
-        let rest: Vec<_> = batches
-            .map(|remove| v1::ChangeSites { scope: scope.to_bytes(), remove, ..Default::default() })
-            .collect();
-        for change in std::iter::once(first).chain(rest) {
+        }];
+        changes.extend(batches.map(|remove| v1::ChangeSites {
+            scope: scope.to_bytes(),
+            remove,
+            ..Default::default()
+        }));
+        if let Some(((claim, receipt), last)) = receipt.clone().zip(changes.last_mut()) {
+            last.store.push(claim.entry(receipt, self.now).to_wire());
+        }
+
+        for change in changes {
             let within = self.deadline.saturating_duration_since(Instant::now());
             self.calls
                 .log
                 .propose(Body::ChangeSites(change), within)
                 .await
                 .map_err(|error| not_changed(&error))?;
+        }
+        if let Some((claim, _)) = receipt {
+            *claim.unstored.lock() = None;
         }
         self.catch_up().await
     }

@@ -11,6 +11,8 @@ mod moderation;
 mod notifications;
 mod ownership;
 mod personal_data;
+mod push;
+mod receipts;
 mod retention;
 mod search;
 mod service;

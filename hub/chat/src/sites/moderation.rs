@@ -228,7 +228,7 @@ pub(super) async fn delete_messages(cx: &Context<'_>, user: u32) -> Reply {
     Ok(rows::attempt(cx.deadline, purge::run(cx.calls, &entry, &mut BTreeSet::new())).await)
 }
 
-fn ban_info(entry: &Entry) -> Option<v1::BanInfo> {
+pub(super) fn ban_info(entry: &Entry) -> Option<v1::BanInfo> {
     let Value::Ban(v1::SiteBan { user_id, name, address, mute, at_s, .. }) = entry.value.clone() else {
         return None;
     };

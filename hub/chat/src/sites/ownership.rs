@@ -7,7 +7,7 @@ use loop_atomjump::{escape::attr, normalize, post::Post};
 use loop_hub_gateway::SiteError;
 use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
-    Account, HubState,
+    Account, HubState, Mailbox,
     command::SITE_BATCH_MAX,
     level,
     sites::{Destination, Entry, Key, Kind, Queue, SiteRole, Value},
@@ -176,6 +176,9 @@ fn info(cx: &Context<'_>, state: &HubState, scope: Scope, role: SiteRole) -> Opt
         support: Some(site.support.clone().unwrap_or_default()),
         mail: Some(cx.mail_status(state, scope, state.session(cx.session_id()).map(|one| one.user_id))),
         webhooks: if role >= SiteRole::Owner { list_webhooks(state, scope, site) } else { Vec::new() },
+        reply_to: state.mailbox(scope, Mailbox::OF_SITE).filter(|_| role >= SiteRole::Owner).map(|to| {
+            v1::ReplyAddressInfo { email: to.email.to_owned(), confirmed: to.is_confirmed, refused: to.is_refused }
+        }),
         confinement: Some(state.sites().confinement(scope).unwrap_or_default().into()),
         invitations: state
             .sites()
@@ -197,6 +200,8 @@ fn list_webhooks(state: &HubState, site: Scope, record: &v1::SiteRecord) -> Vec<
         format: if hook.is_text { "text" } else { "json" }.to_owned(),
         secret: hook.secret.clone(),
         waiting: state.sites().queue_length(Queue { site, to: Destination::Webhook(hook.id) }),
+        failed: state.sites().queue_length(Queue { site, to: Destination::Failed(hook.id) }),
+        off: hook.is_off,
     };
     record.webhooks.iter().map(info).collect()
 }
@@ -251,6 +256,22 @@ pub(super) async fn configure(cx: &Context<'_>, typed: v1::SiteSettings) -> Repl
         Ok(settings::changes(&site.settings.replace(new.clone()).unwrap_or_default(), &new))
     };
     update(cx, (SiteRole::Owner, "configure"), edit).await
+}
+
+/// What somebody else changes in the same moment stays: this change is then made again, on top of theirs.
+pub(super) async fn change_settings(cx: &Context<'_>, change: &v1::SettingsChange) -> Reply {
+    loop {
+        let version = cx.require_site(SiteRole::Owner)?.1.version;
+        let reply = update(cx, (SiteRole::Owner, "configure"), |site| settings::apply(change, site)).await;
+        if !matches!(reply, Err(SiteError::Conflict(_))) {
+            return reply;
+        }
+        // The deadline ends this.
+        cx.catch_up().await?;
+        if cx.require_site(SiteRole::Owner)?.1.version == version {
+            return reply;
+        }
+    }
 }
 
 pub(super) async fn set_slow_mode(cx: &Context<'_>, seconds: u32) -> Reply {

@@ -8,6 +8,7 @@ use loop_hub_gateway::{CallError, SiteCall, SiteError};
 use loop_proto::{
     bots::BotToken,
     ids::ForumKey,
+    session::IdempotencyKey,
     sites::Scope,
     v1::{self, site_request::Action},
 };
@@ -17,8 +18,9 @@ use tokio::time::Instant;
 use super::{
     bots, confinement,
     context::{Context, Reply},
-    conversations, export, inbox, members, moderation, notifications, ownership, personal_data, retention,
-    search, sign_on, staff, takedown, visitors, webhooks,
+    conversations, export, inbox, members, moderation, notifications, ownership, personal_data, push,
+    receipts::Once,
+    retention, search, sign_on, staff, takedown, visitors, webhooks,
 };
 use crate::{
     access::{Resumed, Way, own_forum, pass_of},
@@ -41,7 +43,17 @@ impl Sites {
     /// Serves a request, at the latest at `deadline`.
     pub fn serve(
         &self,
+        call: SiteCall,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
+        self.serve_once(call, None, deadline)
+    }
+
+    /// The same, but a change that comes again with its idempotency key is only answered.
+    pub fn serve_once(
+        &self,
         mut call: SiteCall,
+        key: Option<IdempotencyKey>,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
         Box::pin(async move {
@@ -54,8 +66,18 @@ impl Sites {
             if self.0.log.read(HubState::level) < level_of(&action) {
                 return Err(CallError::Upgrading.into());
             }
+            // At a desk, the routing may change the request's forum between two attempts.
+            let keyed = key.map(|key| (key, call.request.clone()));
             let resumed = self.0.log.read(|state| route(state, &mut call, &action))?;
-            let cx = Context::new(&self.0, &call, deadline);
+            let mut cx = Context::new(&self.0, &call, deadline);
+            if let Some(once) = keyed.and_then(|(key, request)| Once::of(&cx, key, &request)) {
+                if let Some(reply) = once.repeat(&mut cx).await {
+                    return reply;
+                }
+                once.begin(&mut cx)?;
+                let reply = Box::pin(dispatch(&cx, action)).await;
+                return once.end(&mut cx, reply).await;
+            }
             let mut reply = dispatch(&cx, action).await?;
             if let Some(status) = &mut reply.status {
                 add_for_browser(&cx, status, resumed);
@@ -157,6 +179,10 @@ const fn level_of(action: &Action) -> u32 {
             level::ERASURE
         }
         Action::ExportData(_) | Action::SetRetention(_) => level::ERASURE,
+        Action::ResumeWebhook(_) | Action::ResendFailed(_) | Action::DiscardFailed(_) => level::PUSH,
+        Action::SubscribePush(_) | Action::UnsubscribePush(_) | Action::TestPush(_) => level::PUSH,
+        Action::SetReplyTo(_) | Action::ShowPush(v1::ShowPush { prepare: true }) => level::PUSH,
+        Action::ChangeSettings(_) => level::OUTBOX,
         Action::RemoveMember(_) => level::MEMBERSHIPS,
         Action::LeaveAddress(v1::LeaveAddress { show: true, .. }) => level::HEIRS,
         Action::CreateBot(_) | Action::RevokeBot(_) => level::BOTS,
@@ -197,6 +223,7 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::Dismiss(item) => inbox::dismiss(cx, &item.id).await,
         Action::DismissHeld(_) => inbox::dismiss_held(cx).await,
         Action::Configure(settings) => ownership::configure(cx, settings).await,
+        Action::ChangeSettings(change) => ownership::change_settings(cx, &change).await,
         Action::AddModerator(account) => staff::add_moderator(cx, &account.email).await,
         Action::RemoveModerator(asked) => staff::remove_moderator(cx, asked.user_id).await,
         Action::AddForum(_) => ownership::add_forum(cx).await,
@@ -228,6 +255,16 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::ShowConfinement(_) => confinement::show(cx).await,
         Action::SetConfinement(asked) => confinement::set(cx, asked).await,
         Action::EntrustPeer(asked) => confinement::entrust(cx, asked).await,
+        Action::ListMembers(page) => members::list(cx, page).await,
+        Action::RemoveMember(asked) => members::remove(cx, asked).await,
+        Action::ExportSite(from) => export::part(cx, from).await,
+        action => dispatch_support(cx, action).await,
+    }
+}
+
+/// The same for conversations, and for mail, webhooks and push.
+async fn dispatch_support(cx: &Context<'_>, action: Action) -> Reply {
+    match action {
         Action::ListModeration(page) => inbox::list(cx, page, false).await,
         Action::ListConversations(asked) => conversations::list(cx, asked).await,
         Action::SearchConversations(asked) => search::search(cx, asked).await,
@@ -241,9 +278,15 @@ async fn dispatch(cx: &Context<'_>, action: Action) -> Reply {
         Action::RemoveWebhook(asked) => webhooks::remove(cx, asked.id).await,
         Action::TestWebhook(asked) => webhooks::test(cx, asked.id).await,
         Action::ListDeliveries(asked) => webhooks::list_deliveries(cx, asked.id),
-        Action::ExportSite(from) => export::part(cx, from).await,
-        Action::ListMembers(page) => members::list(cx, page).await,
-        Action::RemoveMember(asked) => members::remove(cx, asked).await,
-        Action::ChangeAddress(_) | Action::Resume(_) => Err(FOR_VISITORS),
+        Action::ResumeWebhook(asked) => webhooks::resume(cx, asked.id).await,
+        Action::ResendFailed(asked) => webhooks::resend_failed(cx, asked.id).await,
+        Action::DiscardFailed(asked) => webhooks::discard_failed(cx, asked.id).await,
+        Action::SetReplyTo(asked) => notifications::set_reply_to(cx, asked).await,
+        Action::ShowPush(asked) => push::show(cx, asked.prepare).await,
+        Action::SubscribePush(asked) => push::subscribe(cx, asked).await,
+        Action::UnsubscribePush(asked) => push::unsubscribe(cx, asked.id).await,
+        Action::TestPush(asked) => push::test(cx, asked.id).await,
+        // `change_address` and `resume`.
+        _ => Err(FOR_VISITORS),
     }
 }

@@ -15,6 +15,7 @@ use loop_hub_gateway::{CallError, UploadError};
 use loop_net::io::Io;
 use loop_proto::{
     ids::PeerId,
+    session::IdempotencyKey,
     uploads::{UNNAMED_PATH, UploadName, Variant},
     v1,
 };
@@ -46,6 +47,31 @@ impl Uploads {
 
     /// Takes a picture for whoever has this session. Where it is served from now on, on every hub.
     pub async fn store(&self, session: &str, sent: Bytes, deadline: Instant) -> Result<String, UploadError> {
+        let mut number = [0; 8];
+        self.io.fill_random(&mut number);
+        self.store_as(session, sent, u64::from_be_bytes(number), deadline).await
+    }
+
+    /// The same under a number that follows from the key and the picture. The log stores nothing new for a number that its user has.
+    pub async fn store_once(
+        &self,
+        session: &str,
+        sent: Bytes,
+        key: IdempotencyKey,
+        deadline: Instant,
+    ) -> Result<String, UploadError> {
+        let number = u128::from_be_bytes(key.derive("image", &hash_of(&sent).0)) as u64;
+        self.log.fresh(deadline).await.map_err(CallError::from)?;
+        self.store_as(session, sent, number, deadline).await
+    }
+
+    async fn store_as(
+        &self,
+        session: &str,
+        sent: Bytes,
+        number: u64,
+        deadline: Instant,
+    ) -> Result<String, UploadError> {
         if self.log.read(HubState::level) < level::UPLOADS {
             return Err(UploadError::refused(
                 "Pictures can be shared once all hubs of this server are upgraded.",
@@ -57,11 +83,11 @@ impl Uploads {
         if !self.content.has_peers() {
             return Err(CallError::NoPeer.into());
         }
-        self.check_limits(session, 0)?;
+        self.check_limits(session, number, 0)?;
         // A copy of what was served would be encoded once more, and get another hash.
         self.check_allowed([hash_of(&sent)])?;
         let Picture { small, large } = self.preparer.prepare(sent, deadline).await?;
-        self.check_limits(session, (small.len() + large.len()) as u64)?;
+        self.check_limits(session, number, (small.len() + large.len()) as u64)?;
         let [small, large] = [small, large].map(|jpeg| Upload {
             path: UNNAMED_PATH.to_owned(),
             hash: hash_of(&jpeg),
@@ -77,9 +103,6 @@ impl Uploads {
                 "No machine that is connected has room for pictures at the moment: try again later.",
             ));
         }
-        let mut number = [0; 8];
-        self.io.fill_random(&mut number);
-        let number = u64::from_be_bytes(number);
         let stored = self.log.propose(
             v1::StoreUpload {
                 session_id: session.to_owned(),
@@ -112,9 +135,14 @@ impl Uploads {
     }
 
     /// Spares the work and the peers' disks for a picture that the log would refuse.
-    fn check_limits(&self, session: &str, bytes: u64) -> Result<(), UploadError> {
-        let checked =
-            self.log.read(|state| state.check_upload(state.session(session).map(Arc::as_ref), bytes));
+    fn check_limits(&self, session: &str, number: u64, bytes: u64) -> Result<(), UploadError> {
+        let checked = self.log.read(|state| {
+            let is_stored = |user| state.uploads().upload(UploadName { user, number }).is_some();
+            match state.user_of(session).is_some_and(is_stored) {
+                true => Ok(()),
+                false => state.check_upload(state.session(session).map(Arc::as_ref), bytes),
+            }
+        });
         checked.map_err(|(limit, most)| limit_reached(limit, most))
     }
 }

@@ -19,10 +19,11 @@ impl Arguments {
     pub fn of(found: &Found<'_>, parts: &Parts, body: &[u8]) -> Result<Self, Status> {
         let operation = found.operation;
         let mut arguments = Self(match body {
-            [] => Map::new(),
+            [] | b"null" => Map::new(),
             json => serde_json::from_slice(json)
                 .map_err(|error| invalid(format!("the body must be a JSON object: {error}")))?,
         });
+        tidy(&mut arguments.0, SCHEMA.request_fields(operation.rpc));
         for (name, value) in &found.fields {
             arguments.add(operation, name, percent_decode_str(value).collect())?;
         }
@@ -87,6 +88,27 @@ impl Arguments {
     /// The request of a handler.
     pub fn typed<T: DeserializeOwned>(self) -> Result<T, Status> {
         serde_path_to_error::deserialize(Value::Object(self.0)).map_err(|error| invalid(error.to_string()))
+    }
+}
+
+/// Takes what generated clients send: `null` for a field that is not set, and a number as a string, as protobuf's JSON allows.
+fn tidy(object: &mut Map<String, Value>, fields: &[Field]) {
+    for field in fields {
+        let holder = match &field.oneof {
+            Some(oneof) => object.get_mut(oneof).and_then(Value::as_object_mut),
+            None => Some(&mut *object),
+        };
+        let Some(holder) = holder else { continue };
+        match (holder.get_mut(&field.name), &field.kind) {
+            (Some(Value::Null), _) => drop(holder.remove(&field.name)),
+            (Some(Value::Object(inner)), Kind::Message(name)) => tidy(inner, &SCHEMA.messages[name].fields),
+            (Some(value), Kind::Number(_)) => {
+                if let Some(number) = value.as_str().and_then(|text| text.parse::<u64>().ok()) {
+                    *value = number.into();
+                }
+            }
+            _ => {}
+        }
     }
 }
 

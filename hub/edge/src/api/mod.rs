@@ -3,6 +3,7 @@
 //! Cookies never count here, so pages of all sites may call, and none can act for its visitor.
 
 mod arguments;
+mod constraints;
 mod openapi;
 mod operations;
 mod problem;
@@ -37,12 +38,13 @@ use self::{
 use crate::{
     answer::{self, Answer},
     body::{Bodies, Form, waits_for_continue},
+    forms,
     gateway::{CallError, UploadError},
     programs::{ForumRpc, Way, status},
     readiness, route,
     shim::{self, Head, Rules},
     slots::{Slots, Wanted},
-    uploads::Uploads,
+    uploads::{self, Uploads},
     watching,
 };
 
@@ -138,6 +140,9 @@ impl Api<'_> {
         Ok(match action {
             Action::OpenSession => reply(StatusCode::CREATED, &rpc.open_session(request.typed()?).await?),
             Action::LogIn => ok(&rpc.log_in(request.typed()?).await?),
+            Action::LogOut => ok(&rpc.log_out(request.typed()?).await?),
+            Action::WhoAmI => ok(&rpc.who_am_i(request.typed()?).await?),
+            Action::RequestPasswordReset => ok(&rpc.request_password_reset(request.typed()?).await?),
             Action::SendMessage => {
                 let sent = rpc.send_message(request.typed()?).await?;
                 reply(if sent.get_ref().held { StatusCode::ACCEPTED } else { StatusCode::CREATED }, &sent)
@@ -178,11 +183,18 @@ impl Api<'_> {
         unread: &mut Option<Incoming>,
     ) -> Result<Answer, Status> {
         let Way { base_url, from, .. } = request.way.clone();
-        let key = self.rpc.writer(&request.typed::<v1::NoArguments>()?).await?.session_key();
+        let caller = self.rpc.writer(&request.typed::<v1::NoArguments>()?).await?;
         self.uploads.check_pace(from).map_err(|error| status::unserved(&error))?;
         let body = unread.take().expect("nothing has read the body");
-        let image = self.uploads.read(body, parts, from).await.map_err(problem::of_body)?;
-        match self.uploads.store(image.bytes.clone(), &key, from).await {
+        let sent = self.uploads.read(body, parts, from).await.map_err(problem::of_body)?;
+        // curl calls any body a form in pairs, so only one in parts counts as a form.
+        let image = match forms::Kind::of(&parts.headers) {
+            forms::Kind::Parts(_) => uploads::picture_in(&parts.headers, sent.bytes.clone())
+                .await
+                .ok_or_else(|| Status::invalid_argument("the form has no file: send the image as `file`"))?,
+            _ => sent.bytes.clone(),
+        };
+        match self.uploads.store(image, &caller.session_key(), caller.key, from).await {
             Ok(path) => Ok(answer::json(
                 StatusCode::CREATED,
                 json!({ "url": format!("{base_url}{path}") }).to_string(),

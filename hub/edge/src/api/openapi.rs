@@ -1,11 +1,15 @@
 //! `/openapi.json`, made of the table of routes and the `.proto` files, so that it cannot differ from what is served.
 
-use std::{collections::BTreeMap, sync::LazyLock};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::LazyLock,
+};
 
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
 use super::{
+    constraints,
     operations::{Action, OPERATIONS, Operation},
     problem,
     schema::{Field, Kind, Message, SCHEMA},
@@ -15,7 +19,10 @@ use crate::route::API_ROOT;
 const ABOUT: &str = "Messages, events and sites. Send a session in the header loop-session, or a bot's token as a bearer token. \
     With a site's id in the header loop-site, a call is refused unless its forum is in that site. \
     Without either, a call reads what everybody may see, and a post begins a session. Cookies do not count. Times are seconds of Unix time. \
-    Replies and events may gain fields and types.";
+    Replies and events may gain fields, and their enums may gain values.";
+
+const WEBHOOK_TYPES: [&str; 6] =
+    ["message.private", "message.held", "message.reported", "message.public", "events.dropped", "test"];
 
 pub fn document() -> Bytes {
     static DOCUMENT: LazyLock<Bytes> = LazyLock::new(|| describe().to_string().into());
@@ -35,11 +42,17 @@ fn describe() -> Value {
     let properties = json!({ "title": text, "status": number, "code": text, "detail": text });
     schemas.0.insert("Problem".to_owned(), json!({ "type": "object", "properties": properties, "required": ["title", "status", "code", "detail"] }));
     let refusal = |(status, meaning): (http::StatusCode, &str)| {
-        (
-            status.as_str().to_owned(),
-            json!({ "description": meaning, "content": { problem::MEDIA_TYPE: { "schema": reference("Problem") } } }),
-        )
+        let mut refusal = response(meaning, problem::MEDIA_TYPE, &reference("Problem"));
+        match status.as_u16() {
+            403 | 429 | 503 | 504 => {
+                refusal["headers"] = json!({ "Retry-After": { "description": "Seconds.", "schema": number } })
+            }
+            428 => refusal["headers"] = json!({ "loop-challenge": { "schema": text } }),
+            _ => {}
+        }
+        (status.as_str().to_owned(), refusal)
     };
+    let webhooks = json!({ "event": { "post": schemas.webhook() } });
     json!({
         "openapi": "3.1.0",
         "info": { "title": "loop-server-p2p", "version": "1", "description": ABOUT },
@@ -47,6 +60,7 @@ fn describe() -> Value {
         "servers": [{ "url": "." }],
         "security": [{}, { "session": [] }, { "bot": [] }],
         "paths": paths,
+        "webhooks": webhooks,
         "components": {
             "schemas": schemas.0,
             "responses": problem::STATUSES.into_iter().map(refusal).collect::<Map<_, _>>(),
@@ -70,6 +84,48 @@ fn header(name: &str, description: &str) -> Value {
     json!({ "name": name, "in": "header", "description": description, "schema": { "type": "string" } })
 }
 
+/// The request headers of an operation, beside its credentials.
+fn headers(operation: &Operation) -> Vec<Value> {
+    let mut headers = match operation.action {
+        Action::SendMessage => vec![
+            header("Idempotency-Key", "The same as the field idempotency_key."),
+            header(
+                "loop-proof",
+                "The solution of loop-challenge. Send any value to be given a challenge in a flood.",
+            ),
+        ],
+        Action::ManageSite => {
+            vec![header("Idempotency-Key", "A change that comes again within 15 minutes is done once.")]
+        }
+        Action::UploadImage => vec![header("Idempotency-Key", "The same key and image get the same URL.")],
+        Action::FollowEvents | Action::PollEvents => {
+            vec![header("Last-Event-ID", "Replaces the parameter cursor.")]
+        }
+        _ => Vec::new(),
+    };
+    let names_forum = SCHEMA.request_fields(operation.rpc).iter().any(|field| field.name == "forum");
+    if names_forum && !matches!(operation.action, Action::ManageSite | Action::LogIn) {
+        headers
+            .push(header("loop-site", "A site's id. The call is refused unless its forum is in that site."));
+    }
+    headers
+}
+
+/// The messages that a request can have in it.
+static IN_REQUESTS: LazyLock<BTreeSet<&str>> = LazyLock::new(|| {
+    let (mut found, mut next) =
+        (BTreeSet::new(), Vec::from_iter(SCHEMA.rpcs.values().map(|rpc| rpc.request.as_str())));
+    while let Some(name) = next.pop() {
+        if found.insert(name) {
+            let kinds = SCHEMA.messages[name].fields.iter().map(|field| &field.kind);
+            next.extend(kinds.filter_map(|kind| {
+                if let Kind::Message(inner) = kind { Some(inner.as_str()) } else { None }
+            }));
+        }
+    }
+    found
+});
+
 /// The messages that the operations have named so far.
 #[derive(Default)]
 struct Schemas(BTreeMap<String, Value>);
@@ -87,15 +143,7 @@ impl Schemas {
         let (in_url, in_body): (Vec<_>, Vec<_>) = fields.partition(is_in_url);
         let mut parameters: Vec<Value> =
             in_url.iter().map(|field| self.parameter(operation, field)).collect();
-        match operation.action {
-            Action::SendMessage => {
-                parameters.push(header("Idempotency-Key", "The same as the field idempotency_key."))
-            }
-            Action::FollowEvents | Action::PollEvents => {
-                parameters.push(header("Last-Event-ID", "Replaces the parameter cursor."))
-            }
-            _ => {}
-        }
+        parameters.extend(headers(operation));
         let mut described = json!({
             "operationId": format!("{:?}", operation.action),
             "description": match operation.action {
@@ -107,11 +155,12 @@ impl Schemas {
             "responses": self.responses(operation),
         });
         if operation.action == Action::UploadImage {
-            let bytes = json!({ "schema": { "type": "string", "format": "binary" } });
-            described["requestBody"] =
-                json!({ "required": true, "content": { "application/octet-stream": bytes } });
+            let bytes = json!({ "type": "string", "format": "binary" });
+            let form = json!({ "type": "object", "properties": { "file": bytes }, "required": ["file"] });
+            let content = json!({ "application/octet-stream": { "schema": bytes }, "multipart/form-data": { "schema": form } });
+            described["requestBody"] = json!({ "required": true, "content": content });
         } else if !in_body.is_empty() {
-            let mut schema = self.object(&in_body, false);
+            let mut schema = self.object(operation.request(), &in_body, false);
             let required =
                 operation.required.iter().filter(|name| !in_url.iter().any(|field| field.name == **name));
             (schema["required"], schema["additionalProperties"]) =
@@ -128,7 +177,7 @@ impl Schemas {
             "name": field.name,
             "in": if is_in_path { "path" } else { "query" },
             "required": is_in_path || operation.required.contains(&field.name.as_str()),
-            "schema": self.field(field, false),
+            "schema": self.field(operation.request(), field, false),
         })
     }
 
@@ -146,8 +195,9 @@ impl Schemas {
             }
             Action::OpenSession | Action::UploadImage => vec![("201", json("It is made."))],
             Action::FollowEvents => {
-                let events = "Server-sent events. Each one's data is a ForumEvent, and its id is the cursor.";
-                vec![("200", response(events, "text/event-stream", &json!({ "type": "string" })))]
+                let events =
+                    "Server-sent events. The schema is that of each one's data, and its id is the cursor.";
+                vec![("200", response(events, "text/event-stream", &reply))]
             }
             _ => vec![("200", json("It is done."))],
         };
@@ -161,16 +211,49 @@ impl Schemas {
             .collect()
     }
 
+    /// What a site's webhook gets in the format "json".
+    fn webhook(&mut self) -> Value {
+        let (text, types) = (json!({ "type": "string" }), WEBHOOK_TYPES);
+        let visitor = json!({ "signed_on": { "type": "boolean" }, "sub": text, "email": text });
+        let data = json!({
+            "site": text, "site_name": text, "link": text, "forum": text, "item": text, "conversation": text, "page": text, "reason": text,
+            "message": { "anyOf": [self.message("ChatMessage"), { "type": "null" }] },
+            "visitor": { "type": "object", "properties": visitor, "required": ["signed_on", "sub", "email"] },
+            "count": { "type": "integer" },
+        });
+        let properties = json!({
+            "type": { "type": "string", "enum": types },
+            "timestamp": { "type": "string", "format": "date-time" },
+            "data": { "type": "object", "properties": data, "required": ["site", "site_name", "link"] },
+        });
+        let event =
+            json!({ "type": "object", "properties": properties, "required": ["type", "timestamp", "data"] });
+        self.0.insert("WebhookEvent".to_owned(), event);
+        json!({
+            "operationId": "ReceiveEvent",
+            "description": "An event of a site, signed as Standard Webhooks describes.",
+            "security": [],
+            "parameters": [
+                header("webhook-id", "The same in each attempt."),
+                header("webhook-timestamp", "Unix time of this attempt."),
+                header("webhook-signature", "HMAC-SHA256 of the id, the timestamp and the body, by the webhook's secret."),
+            ],
+            "requestBody": { "required": true, "content": { "application/json": { "schema": reference("WebhookEvent") } } },
+            "responses": { "2XX": { "description": "It is delivered." }, "410": { "description": "The webhook is switched off." } },
+        })
+    }
+
     /// A reference to a message, which is described from then on.
     fn message(&mut self, name: &str) -> Value {
         if !self.0.contains_key(name) {
             let Message { fields, has_nulls, comment } = &SCHEMA.messages[name];
-            let mut schema = self.object(&Vec::from_iter(fields), *has_nulls);
+            let mut schema = self.object(name, &Vec::from_iter(fields), *has_nulls);
             schema["description"] = comment.as_str().into();
-            // Requests share the messages that have nulls, and may leave out any field. Events leave out empty lists.
-            if !has_nulls {
-                let is_present =
-                    |field: &&Field| !(field.is_optional || field.is_list && name == "ForumEvent");
+            // Requests may leave out any field. Events leave out empty lists.
+            if !IN_REQUESTS.contains(name) {
+                let is_present = |field: &&Field| {
+                    *has_nulls || !(field.is_optional || field.is_list && name == "ForumEvent")
+                };
                 schema["required"] =
                     fields.iter().filter(is_present).map(|field| field.name.as_str()).collect();
             }
@@ -180,10 +263,10 @@ impl Schemas {
     }
 
     /// A oneof is an object with exactly one member.
-    fn object(&mut self, fields: &[&Field], has_nulls: bool) -> Value {
+    fn object(&mut self, message: &str, fields: &[&Field], has_nulls: bool) -> Value {
         let mut properties = Map::new();
         for field in fields {
-            let schema = self.field(field, has_nulls && field.oneof.is_none());
+            let schema = self.field(message, field, has_nulls && field.oneof.is_none());
             match &field.oneof {
                 None => drop(properties.insert(field.name.clone(), schema)),
                 Some(oneof) => {
@@ -195,18 +278,22 @@ impl Schemas {
         json!({ "type": "object", "properties": properties })
     }
 
-    fn field(&mut self, field: &Field, has_nulls: bool) -> Value {
+    fn field(&mut self, message: &str, field: &Field, has_nulls: bool) -> Value {
         let one = match &field.kind {
             Kind::Text => json!({ "type": "string" }),
             Kind::Flag => json!({ "type": "boolean" }),
-            Kind::Number(max) => json!({ "type": "integer", "minimum": 0, "maximum": max }),
+            // Generators take an integer without a format for 32 bits with a sign, and cannot write the maximum of 64 bits.
+            Kind::Number(u64::MAX) => json!({ "type": "integer", "format": "int64", "minimum": 0 }),
+            Kind::Number(max) => {
+                json!({ "type": "integer", "format": "int64", "minimum": 0, "maximum": max })
+            }
             Kind::Message(name) => self.message(name),
         };
-        let mut schema = match field {
-            Field { is_list: true, .. } => json!({ "type": "array", "items": one }),
-            Field { is_optional: true, .. } if has_nulls => json!({ "anyOf": [one, { "type": "null" }] }),
-            _ => one,
-        };
+        let mut schema = if field.is_list { json!({ "type": "array", "items": one }) } else { one };
+        constraints::add(&mut schema, message, &field.name);
+        if field.is_optional && has_nulls {
+            schema = json!({ "anyOf": [schema, { "type": "null" }] });
+        }
         if !field.comment.is_empty() {
             schema["description"] = field.comment.as_str().into();
         }
@@ -241,6 +328,13 @@ mod tests {
             site["properties"]["action"]["properties"]["create_bot"]["$ref"],
             "#/components/schemas/CreateBot"
         );
-        assert_eq!(described["components"]["schemas"]["CreateBot"]["properties"]["name"]["type"], "string");
+        let (schemas, events) =
+            (&described["components"]["schemas"], &described["paths"]["/api/v1/events"]["get"]);
+        assert_eq!(schemas["CreateBot"]["properties"]["name"]["maxLength"], 100);
+        assert_eq!(schemas["ForumEvent"]["properties"]["type"]["enum"][0], "added");
+        assert_eq!(
+            events["responses"]["200"]["content"]["text/event-stream"]["schema"],
+            reference("ForumEvent")
+        );
     }
 }

@@ -2,6 +2,7 @@
 
 use http::Method;
 
+use super::schema::SCHEMA;
 use crate::route::below_api_root;
 
 /// What a route does. Its name is the operation's id.
@@ -9,6 +10,9 @@ use crate::route::below_api_root;
 pub enum Action {
     OpenSession,
     LogIn,
+    LogOut,
+    WhoAmI,
+    RequestPasswordReset,
     SendMessage,
     ListMessages,
     GetMessage,
@@ -48,7 +52,7 @@ const fn operation(
 }
 
 #[rustfmt::skip]
-pub static OPERATIONS: [Operation; 16] = [
+pub static OPERATIONS: [Operation; 19] = [
     operation(Action::SendMessage,    Method::POST,   "/messages",                        "SendMessage",    &["forum", "text"]),
     operation(Action::ListMessages,   Method::GET,    "/messages",                        "ListMessages",   &["forum"]),
     operation(Action::GetMessage,     Method::GET,    "/messages/{id}",                   "GetMessage",     &["forum"]),
@@ -63,6 +67,9 @@ pub static OPERATIONS: [Operation; 16] = [
     operation(Action::SetTyping,      Method::POST,   "/typing",                          "SetTyping",      &["forum"]),
     operation(Action::OpenSession,    Method::POST,   "/sessions",                        "OpenSession",    &[]),
     operation(Action::LogIn,          Method::POST,   "/login",                           "LogIn",          &[]),
+    operation(Action::LogOut,         Method::POST,   "/logout",                          "LogOut",         &[]),
+    operation(Action::WhoAmI,         Method::GET,    "/me",                              "WhoAmI",         &[]),
+    operation(Action::RequestPasswordReset, Method::POST, "/password-reset",        "RequestPasswordReset", &["email"]),
     operation(Action::ManageSite,     Method::POST,   "/site",                            "Call",           &["action"]),
     Operation { action: Action::UploadImage, method: Method::POST, path: "/images", rpc: None, required: &[] },
 ];
@@ -71,6 +78,11 @@ impl Operation {
     /// Whether its fields come in the body. Otherwise they come in the query.
     pub fn has_json_body(&self) -> bool {
         self.rpc.is_some() && matches!(self.method, Method::POST | Method::PATCH)
+    }
+
+    /// The name of its request's message; empty if it has none.
+    pub fn request(&self) -> &'static str {
+        self.rpc.map_or("", |rpc| &SCHEMA.rpcs[rpc].request)
     }
 
     /// Whether its path has this field.

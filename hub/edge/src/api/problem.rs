@@ -19,7 +19,7 @@ use crate::{
 pub const MEDIA_TYPE: &str = "application/problem+json";
 
 /// The statuses that a route may answer with, and what they mean.
-pub const STATUSES: [(StatusCode, &str); 12] = [
+pub const STATUSES: [(StatusCode, &str); 13] = [
     (StatusCode::BAD_REQUEST, "A field is missing, unknown or malformed: INVALID_ARGUMENT."),
     (
         StatusCode::UNAUTHORIZED,
@@ -27,13 +27,14 @@ pub const STATUSES: [(StatusCode, &str); 12] = [
     ),
     (
         StatusCode::FORBIDDEN,
-        "The caller may not do this: PERMISSION_DENIED, FORUM_PASSWORD, READ_ONLY, NOT_AUTHOR, TOKEN_RIGHT, BANNED, CLOSED, and other rules of a site.",
+        "The caller may not do this: PERMISSION_DENIED, FORUM_PASSWORD, READ_ONLY, NOT_AUTHOR, TOKEN_RIGHT, HIDDEN, BANNED, CLOSED, and other rules of a site.",
     ),
     (StatusCode::NOT_FOUND, "What it names does not exist for the caller: NOT_FOUND."),
     (StatusCode::REQUEST_TIMEOUT, "The body did not arrive in time: TOO_SLOW."),
     (StatusCode::CONFLICT, "It cannot be done as things are: FAILED_PRECONDITION, NO_STAFF."),
     (StatusCode::PAYLOAD_TOO_LARGE, "The body or a field is above its limit: TOO_LONG."),
     (StatusCode::URI_TOO_LONG, "The URL is above its limit: URL_TOO_LONG."),
+    (StatusCode::UNPROCESSABLE_ENTITY, "The idempotency key is that of another request: KEY_REUSED."),
     (
         StatusCode::PRECONDITION_REQUIRED,
         "Only if loop-proof was sent: solve the challenge in loop-challenge. PROOF_OF_WORK.",
@@ -70,6 +71,7 @@ pub fn of(refused: &Status) -> Answer {
         "TOO_SLOW" => StatusCode::REQUEST_TIMEOUT,
         "TOO_LONG" => StatusCode::PAYLOAD_TOO_LARGE,
         "URL_TOO_LONG" => StatusCode::URI_TOO_LONG,
+        "KEY_REUSED" => StatusCode::UNPROCESSABLE_ENTITY,
         "PROOF_OF_WORK" => StatusCode::PRECONDITION_REQUIRED,
         "OVERLOADED" | "FULL" => StatusCode::SERVICE_UNAVAILABLE,
         "PENDING" | "INDETERMINATE" | "TIMEOUT" => StatusCode::GATEWAY_TIMEOUT,

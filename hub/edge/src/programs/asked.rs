@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use data_encoding::HEXLOWER;
 use http::{HeaderValue, Method, Uri, header::ORIGIN};
 use loop_atomjump::post::{Post, Recipient};
 use loop_net::callers::CameFrom;
@@ -14,18 +15,20 @@ use loop_proto::{
     credentials::{FORUM_KEY, PROOF, SESSION, SITE},
     ids::{ForumKey, MessageId, is_session_id},
     php_params,
-    session::SessionSecret,
+    session::{IdempotencyKey, SessionSecret},
     v1::{self, Endpoint},
 };
+use sha2::{Digest, Sha256};
 use tonic::{Request, Status, metadata::MetadataMap};
 
 use super::status;
 use crate::{
     environment::Environment,
+    gateway::FINGERPRINT_MARK,
     request_id::{self, Commit},
     route::{RequestPath, Route},
     shim::{self, Call, Door, Head, Parsed, Refusal},
-    sites::Client,
+    sites::{Client, idempotency_key},
 };
 
 /// The script of AtomJump's that a program's requests are for.
@@ -66,6 +69,8 @@ pub struct Caller {
     proof: Vec<u8>,
     /// The site in which it means its forums to be.
     site: Option<Vec<u8>>,
+    /// Its idempotency key, if it has a session too.
+    pub key: Option<IdempotencyKey>,
     /// The token of a bot, which takes the place of a session.
     pub token: Option<BotToken>,
 }
@@ -103,7 +108,11 @@ impl Caller {
         let origin = value("origin").and_then(|origin| HeaderValue::from_bytes(origin).ok());
         let proof = value(PROOF).unwrap_or_default().to_vec();
         let site = value(SITE).map(<[u8]>::to_vec);
-        Ok(Self { way, session, forum_key: request.extensions().get().copied(), origin, proof, site, token })
+        let (forum_key, key) = (
+            request.extensions().get().copied(),
+            idempotency_key(request.metadata().as_ref(), session.as_bytes()),
+        );
+        Ok(Self { way, session, forum_key, origin, proof, site, key, token })
     }
 
     /// The same caller, for a request about a site.
@@ -112,6 +121,7 @@ impl Caller {
         Client {
             session: self.session.as_bytes(),
             bot_key,
+            key: self.key,
             from: self.way.from,
             base_url: self.way.base_url.clone(),
         }
@@ -182,15 +192,19 @@ impl Caller {
             (0, true) => Recipient::Staff,
             _ => return Err(Status::invalid_argument("give `to` or `to_staff`, not both")),
         };
-        let more = [("msg_id", key), ("clientremoteurl", page_url), ("general", general)]
+        let msg_id = if key.is_empty() { String::new() } else { fingerprint(&post) };
+        let more = [("msg_id", &msg_id), ("clientremoteurl", page_url), ("general", general)]
             .map(|(name, value)| (name, value.as_bytes()));
         let checked = post.check().map_err(|error| Status::invalid_argument(error.to_string()));
         // A name that is too long is also altered, and the former is the better reason.
         let mut sent = self.writes(forum, &post, &more, env)?;
         checked?;
-        if let Some(forum) = sent.call.forum.filter(|_| !self.has_session() && !key.is_empty()) {
-            // Each of its calls gets a new session, so a resend is recognised by all else that it says.
-            let sender = format!("{} {:?} {name}", self.way.from, post.recipient);
+        if let Some(forum) = sent.call.forum.filter(|_| !key.is_empty()) {
+            let sender = match self.has_session() {
+                true => self.session.clone(),
+                // Each of its calls gets a new session, so a resend is recognised by all else that it says.
+                false => format!("{} {:?} {name}", self.way.from, post.recipient),
+            };
             let commit = Commit {
                 session: SessionSecret::new(&sender),
                 forum,
@@ -286,7 +300,8 @@ impl Caller {
         Ok(parsed)
     }
 
-    fn call(
+    /// A call to one of AtomJump's endpoints.
+    pub fn call(
         &self,
         endpoint: Endpoint,
         asked: &[(&str, &[u8])],
@@ -315,6 +330,17 @@ impl Caller {
         }
         Ok(parsed)
     }
+}
+
+/// Stands for what a post says beside its forum and its text. Its notice does not count: that may have come between two attempts.
+fn fingerprint(post: &Post) -> String {
+    let recipient = match post.recipient {
+        Recipient::User(user) => user.to_string(),
+        recipient => (recipient == Recipient::Staff).to_string(),
+    };
+    let hash =
+        Sha256::digest(format!("{recipient} {} {}", post.reply_to.map_or(0, MessageId::get), post.name));
+    format!("{FINGERPRINT_MARK}{}", HEXLOWER.encode(&hash[..6]))
 }
 
 /// The id that a call names.

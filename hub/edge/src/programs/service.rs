@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::stream::BoxStream;
-use loop_atomjump::{Revision, options::Outcome};
+use loop_atomjump::{Revision, normalize, options::Outcome};
 use loop_proto::{
     ids::MessageId,
     php_params::Params,
@@ -28,6 +28,7 @@ use crate::{
     environment::Environment,
     gateway::{CallError, ForumError, Forums, Identified},
     session::{Cookies, Session},
+    shim::Call,
     sites,
     watching::Watching,
 };
@@ -132,6 +133,12 @@ impl ForumRpc {
         revised.await.map_err(|error| status::not_revised(&error))
     }
 
+    async fn manage_account<T: Sync>(&self, request: &Request<T>, call: Call) -> Result<(), Status> {
+        let within = asked::within(request.metadata(), self.write_within);
+        let done = in_time(self.forums.manage_account(call.call, within), within, CallError::Indeterminate);
+        done.await.map_err(|error| status::of_site(&error))
+    }
+
     /// The service, to be served.
     pub fn server(self) -> ForumServer {
         ForumServiceServer::new(self).max_decoding_message_size(REQUEST_BYTES_MAX)
@@ -202,6 +209,38 @@ impl ForumService for ForumRpc {
         };
         let session = if goes_on_as_next { &next } else { session };
         Ok(Response::new(v1::LogInReply { session: session.secret().expose().to_owned(), user_id }))
+    }
+
+    async fn log_out(
+        &self,
+        request: Request<v1::LogOutRequest>,
+    ) -> Result<Response<v1::LogOutReply>, Status> {
+        let caller = self.caller(&request, None).await?.with_session()?;
+        self.manage_account(&request, caller.call(Endpoint::Logout, &[], &*self.env)?).await?;
+        Ok(Response::new(v1::LogOutReply {}))
+    }
+
+    async fn who_am_i(
+        &self,
+        request: Request<v1::WhoAmIRequest>,
+    ) -> Result<Response<v1::WhoAmIReply>, Status> {
+        let within = asked::within(request.metadata(), self.read_within);
+        let call = self.reader(&request).await?.with_session()?.call(Endpoint::Session, &[], &*self.env)?;
+        let found = in_time(self.forums.who_is(call.call, within), within, CallError::Timeout).await;
+        found.map(Response::new).map_err(|error| status::unserved(&error))
+    }
+
+    async fn request_password_reset(
+        &self,
+        request: Request<v1::PasswordResetRequest>,
+    ) -> Result<Response<v1::PasswordResetReply>, Status> {
+        let v1::PasswordResetRequest { email, language } = request.get_ref();
+        let email =
+            normalize::address(email).ok_or_else(|| Status::invalid_argument("`email` is no address"))?;
+        let fields = [("email", email.as_bytes()), ("lang", language.as_bytes())];
+        let call = self.caller(&request, None).await?.call(Endpoint::ClearPass, &fields, &*self.env)?;
+        self.manage_account(&request, call).await?;
+        Ok(Response::new(v1::PasswordResetReply {}))
     }
 
     async fn post(&self, request: Request<v1::PostRequest>) -> Result<Response<v1::PostReply>, Status> {

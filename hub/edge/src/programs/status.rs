@@ -67,7 +67,9 @@ pub fn unserved(error: &CallError) -> Status {
         return denied(denial);
     }
     if let Some(refusal) = AccessRefusal::of(error) {
-        return told(Code::PermissionDenied, error.to_string(), refusal.reason(), None);
+        let code =
+            if refusal == AccessRefusal::KeyReused { Code::InvalidArgument } else { Code::PermissionDenied };
+        return told(code, error.to_string(), refusal.reason(), None);
     }
     let is_bound = matches!(error, CallError::Full(_) | CallError::TooManyTries(_) | CallError::TooFast(_));
     let code = if is_bound { Code::ResourceExhausted } else { Code::Unavailable };

@@ -11,7 +11,7 @@ use http::{
 use crate::answer::{self, Answer};
 
 /// What pages may send beside a message.
-pub const SENT: &str = "authorization, content-type, grpc-timeout, loop-proof, loop-session, loop-site, x-grpc-web, x-user-agent";
+pub const SENT: &str = "authorization, content-type, grpc-timeout, idempotency-key, loop-proof, loop-session, loop-site, x-grpc-web, x-user-agent";
 /// What they may read beside the answer: an answer without a message has its status among the headers.
 const READ: HeaderValue = HeaderValue::from_static(
     "grpc-status, grpc-message, grpc-status-details-bin, grpc-retry-pushback-ms, loop-challenge",

@@ -46,22 +46,18 @@ async fn scrub(cx: &AdminContext, asked: v1::ScrubRequest) -> Result<v1::ScrubPr
     Ok(progress)
 }
 
-/// As many entries as fit into one piece of a backup. It needs no leader, because a backup may be made without a majority.
-pub(super) fn entries(
-    cx: &AdminContext,
-    request: v1::ListSiteEntriesRequest,
-) -> Result<v1::SiteEntries, Status> {
+/// Refuses a hubctl whose backup would lack something without saying so.
+fn check_client(cx: &AdminContext, request: &v1::ListSiteEntriesRequest) -> Result<(), Status> {
     if !request.knows_confinement && cx.log.read(|state| state.sites().has_confined()) {
         return Err(Status::failed_precondition(
             "this server has confined forums, which a backup by this hubctl would leave open: use the hubctl of the hubs' version",
         ));
     }
-    let is_current = request.level >= level::OUTBOX;
     let would_lose = |state: &HubState| {
         let mut records = state.sites().all().filter_map(|site| state.sites().site(site));
         records.any(|site| site.desk || !site.webhooks.is_empty())
     };
-    if !is_current && cx.log.read(would_lose) {
+    if request.level < level::OUTBOX && cx.log.read(would_lose) {
         return Err(Status::failed_precondition(
             "this server has support desks or webhooks, which a backup by this hubctl would lack: use the hubctl of the hubs' version",
         ));
@@ -75,6 +71,23 @@ pub(super) fn entries(
             "guests here have logged in, and a backup by this hubctl would take their conversations from them: use the hubctl of the hubs' version",
         ));
     }
+    let has_devices =
+        |state: &HubState| state.sites().all().any(|site| state.sites().subscriptions(site).next().is_some());
+    if request.level < level::PUSH && request.after.is_none() && cx.log.read(has_devices) {
+        return Err(Status::failed_precondition(
+            "teams here get push notifications, which a backup by this hubctl would end: use the hubctl of the hubs' version",
+        ));
+    }
+    Ok(())
+}
+
+/// As many entries as fit into one piece of a backup. It needs no leader, because a backup may be made without a majority.
+pub(super) fn entries(
+    cx: &AdminContext,
+    request: v1::ListSiteEntriesRequest,
+) -> Result<v1::SiteEntries, Status> {
+    check_client(cx, &request)?;
+    let is_current = request.level >= level::OUTBOX;
     let after = request.after.and_then(Entry::from_wire).map(|entry| entry.key);
     let mut bytes = 0;
     let has_room = |entry: &&Arc<Entry>| {
@@ -92,13 +105,14 @@ pub(super) fn entries(
     let entries = cx.log.read(|state| {
         keys.iter()
             .chain(state.sites().after(after))
-            .filter(|entry| entry.key.kind != Kind::Backups)
+            .filter(|entry| !matches!(entry.key.kind, Kind::Backups | Kind::Receipt))
             // An earlier hubctl could not name these as the end of a page.
             .filter(|entry| is_faithful || !matches!(entry.key.kind, Kind::Invitation | Kind::AddressChange))
             .filter(|entry| is_faithful || !matches!(entry.value, Value::FormerSite(_) | Value::LinkKey(_)))
             .filter(|entry| entry.key.kind != Kind::Confinement || request.knows_confinement)
             // A restored server must not mail or call anybody about what is long past.
             .filter(|entry| !matches!(entry.key.kind, Kind::Notification | Kind::Delivery))
+            .filter(|entry| request.level >= level::PUSH || !matches!(entry.value, Value::Push(_)))
             .filter(|entry| is_current || !matches!(entry.key.kind, Kind::Conversation | Kind::Contact))
             .take(SITE_BATCH_MAX)
             .take_while(has_room)
@@ -113,7 +127,10 @@ pub(super) fn outbox(cx: &AdminContext, state: &HubState) -> v1::OutboxStatus {
     for (queue, length) in state.sites().queues() {
         match queue.to {
             Destination::Webhook(_) | Destination::Test(_) => status.for_webhooks += u64::from(length),
-            _ => status.for_mail += u64::from(length),
+            Destination::Mail(_) | Destination::Confirmation(_) | Destination::Alert(_) => {
+                status.for_mail += u64::from(length)
+            }
+            _ => {}
         }
     }
     status

@@ -12,7 +12,7 @@ use loop_proto::{
 use super::{
     super::{
         sessions::SessionKey,
-        sites::{Entry, Key},
+        sites::{Entry, Key, Kind},
         unreadable::{Unreadable, at_most, forum},
     },
     accounts::session,
@@ -47,7 +47,9 @@ impl TryFrom<v1::ChangeSites> for SiteCommand {
         let scope = scope(&wire.scope)?;
         let read = |entries: Vec<v1::SiteEntry>| {
             at_most("entries", entries.len(), SITE_BATCH_MAX)?;
-            let entry = |wire| Entry::from_wire(wire).filter(|entry| entry.key.scope == scope);
+            let scope_of = |kind| if kind == Kind::Receipt { Scope::GROUP } else { scope };
+            let entry =
+                |wire| Entry::from_wire(wire).filter(|entry| entry.key.scope == scope_of(entry.key.kind));
             entries
                 .into_iter()
                 .map(entry)

@@ -37,6 +37,8 @@ use super::{
 const DAY_S: u64 = 86_400;
 /// How long a member's history and address are kept after their last message.
 const MEMBER_DAYS: u64 = 90;
+/// The most push subscriptions of one user in a site.
+const DEVICES_MAX: usize = 5;
 
 pub(super) fn decide(state: &HubState, request: RequestId, command: SiteCommand) -> Decided {
     match command {
@@ -95,30 +97,25 @@ fn change(
     {
         return Err(outdated());
     }
-    let mut changes: Vec<Change> = remove.iter().copied().map(Change::SiteEntryRemoved).collect();
-    changes.extend(release_held(state, scope, &remove));
-    if remove.iter().any(|key| key.kind == Kind::Site) {
-        // The rest goes with a site's record, but its hub removes that in batches first.
-        changes.extend(state.sites.of_scope(scope).map(|entry| Change::SiteEntryRemoved(entry.key)));
-    }
-    // A forum that leaves its site is the owner's who had it there.
-    let owner = state.sites.site(scope).map(|site| site.owner);
-    let left = remove.iter().filter(|key| key.kind == Kind::Forum && state.sites.get(key).is_some());
-    let left = left.filter_map(|key| state.forum_by_key(ForumKey(key.id)).zip(owner));
-    changes.extend(left.map(|(forum, owner)| Change::ForumOwned { forum, owner }));
-    changes.extend(remove.iter().filter_map(|key| former_site(state, key)).map(stored));
+    let mut changes = removals(state, scope, &remove);
     changes.extend(absorbed(state, scope, &store));
     for entry in store.into_iter().filter(|entry| !conversations::is_erased(state, entry)) {
-        let Key { kind, id, .. } = entry.key;
+        let Key { scope, kind, id } = entry.key;
         let home = match &entry.value {
             Value::Forum(_) if !is_site || state.forum_by_key(ForumKey(id)).is_none() => {
                 return Err(outdated());
             }
+            // A restore expects no version, and brings the sessions later.
+            Value::Push(one) if expected != 0 && !can_subscribe(state, scope, one) => return Err(outdated()),
             Value::Forum(_) => state.sites.of_forum(ForumKey(id)),
             Value::Identity(identity) => state.sites.of_identity(identity.user_id),
             _ => None,
         };
         let is_new = state.sites.get(&entry.key).is_none();
+        // A receipt that exists says that another attempt at this request was first.
+        if !is_new && kind == Kind::Receipt {
+            return Err(outdated());
+        }
         if is_new && home.is_some() || conversations::is_outdated(state, &entry) {
             return Err(outdated());
         }
@@ -140,6 +137,30 @@ fn change(
         changes.push(Change::SiteEntryStored(entry));
     }
     Ok(Decision::done(changes))
+}
+
+/// Removes entries, with what follows from that.
+fn removals(state: &HubState, scope: Scope, remove: &[Key]) -> Vec<Change> {
+    let mut changes: Vec<Change> = remove.iter().copied().map(Change::SiteEntryRemoved).collect();
+    changes.extend(release_held(state, scope, remove));
+    if remove.iter().any(|key| key.kind == Kind::Site) {
+        // The rest goes with a site's record, but its hub removes that in batches first.
+        changes.extend(state.sites.of_scope(scope).map(|entry| Change::SiteEntryRemoved(entry.key)));
+    }
+    // A forum that leaves its site is the owner's who had it there.
+    let owner = state.sites.site(scope).map(|site| site.owner);
+    let left = remove.iter().filter(|key| key.kind == Kind::Forum && state.sites.get(key).is_some());
+    let left = left.filter_map(|key| state.forum_by_key(ForumKey(key.id)).zip(owner));
+    changes.extend(left.map(|(forum, owner)| Change::ForumOwned { forum, owner }));
+    changes.extend(remove.iter().filter_map(|key| former_site(state, key)).map(stored));
+    changes
+}
+
+/// A log-out, a new password or another device may have come since the hub has looked.
+fn can_subscribe(state: &HubState, site: Scope, new: &v1::PushSubscription) -> bool {
+    let own = state.sites.subscriptions(site).filter(|other| other.user_id == new.user_id);
+    let has_room = state.sites.subscription(site, new.id).is_some() || own.count() < DEVICES_MAX;
+    has_room && state.session(&new.session).is_some_and(|session| session.user_id == new.user_id)
 }
 
 /// A forum whose name begins with its site's id leaves only when the site is removed. No backup has the newest ones, and nothing else

@@ -1,0 +1,133 @@
+//! Writes of `/api/v1` that come again.
+
+use anyhow::{Context, Result};
+use futures::future::try_join_all;
+use loop_sim_tests::{
+    installation::Installation,
+    site::{Person, Response},
+};
+use serde_json::{Value, json};
+
+const PNG: &[u8] = include_bytes!("../../../hub/web/missing.png");
+
+async fn keyed(person: &Person, line: &str, key: &str, body: Value) -> Result<Response> {
+    person.api_with(line, &[("idempotency-key", key)], body.to_string()).await
+}
+
+async fn act(person: &Person, key: &str, site: &str, action: Value) -> Result<Value> {
+    Ok(keyed(person, "POST site", key, json!({"site": site, "action": action})).await?.json())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_post_is_written_once_and_its_key_serves_no_other() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let owner = Person::with_account(&hub.url, "Olga", 1).await?;
+    for desk in [true, false] {
+        let made = owner.act("", "", json!({"create": {"name": "Tea", "desk": desk}})).await?;
+        let site = made["sites"][0]["id"].as_str().context("no id")?;
+        let (forum, mut nobody) = (format!("{site}/chat"), Person::new(&hub.url, "Nobody", 2)?);
+        nobody.session.clear();
+        let hello = json!({"forum": forum, "text": "hello"});
+        let first = keyed(&nobody, "POST messages", "a", hello.clone()).await?;
+        let again = keyed(&nobody, "POST messages", "a", hello).await?;
+        assert_eq!((first.status, again.status, &again.json()["id"]), (201, 201, &first.json()["id"]));
+
+        let (ann, ben) = (Person::new(&hub.url, "Ann", 3)?, Person::new(&hub.url, "Ben", 4)?);
+        for person in [&ann, &ben] {
+            person.write(&forum, "hi").await?;
+        }
+        for (to, status) in [(&ann, 201), (&ben, 422), (&ann, 201)] {
+            let notice = json!({"forum": forum, "text": "closed tomorrow", "to": to.user().await?});
+            assert_eq!(keyed(&owner, "POST messages", "b", notice).await?.status, status, "desk: {desk}");
+        }
+        let anns = ann.api(&format!("GET messages?forum={forum}"), "").await?.body;
+        assert_eq!(anns.matches("closed tomorrow").count(), 1);
+
+        if !desk {
+            owner.act(site, "", json!({"change_settings": {"hold_words": {"values": ["casino"]}}})).await?;
+            for (to_staff, status) in [(false, 202), (true, 422), (false, 202)] {
+                let held = json!({"forum": forum, "text": "casino", "to_staff": to_staff});
+                assert_eq!(keyed(&ann, "POST messages", "c", held).await?.status, status);
+            }
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_action_is_done_once_and_answered_alike() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let (owner, other) =
+        (Person::with_account(&hub.url, "Olga", 1).await?, Person::with_account(&hub.url, "Otto", 2).await?);
+    let create = |person, name| act(person, "a", "", json!({"create": {"name": name}}));
+    let made = try_join_all([0; 4].map(|_| create(&owner, "Tea"))).await?;
+    let site = made[0]["sites"][0]["id"].as_str().context("no id")?;
+    assert!(made.iter().all(|one| *one == made[0]), "{made:?}");
+    assert_eq!(
+        owner.act("", "", json!({"list_sites": {}})).await?["sites"].as_array().map(Vec::len),
+        Some(1)
+    );
+    let reused = create(&owner, "Cake").await?;
+    assert_eq!((&reused["status"], &reused["code"]), (&json!(422), &json!("KEY_REUSED")));
+    assert_ne!(create(&other, "Tea").await?["sites"][0]["id"], site, "a key belongs to its session");
+
+    let twice = async |action: Value| {
+        let key = action.to_string();
+        let first = act(&owner, &key, site, action.clone()).await?;
+        assert!(first["code"].is_null(), "{first}");
+        assert_eq!(act(&owner, &key, site, action).await?, first, "{key}");
+        anyhow::Ok(first)
+    };
+    let troll = Person::new(&hub.url, "Troll", 3)?;
+    troll.write(&format!("{site}/chat"), "hi").await?;
+    let bot = twice(json!({"create_bot": {"name": "Helper", "right": "write"}})).await?;
+    for action in [
+        json!({"invite_moderator": {}}),
+        json!({"rotate_key": {}}),
+        json!({"create_webhook": {"url": "https://hooks.example.org/a"}}),
+        json!({"ban": {"user_id": troll.user().await?, "delete_messages": true}}),
+        json!({"revoke_bot": {"user_id": bot["sites"][0]["bots"][0]["user_id"]}}),
+    ] {
+        twice(action).await?;
+    }
+
+    let unban = json!({"unban": {"user_id": troll.user().await?}});
+    let answers = try_join_all([0; 4].map(|_| act(&owner, "unban", site, unban.clone()))).await?;
+    assert!(answers.iter().all(|one| one["code"].is_null()), "{answers:?}");
+    assert_eq!(owner.ask(site, "", &json!({"list_log": {}})).await?.body.matches("unban").count(), 1);
+
+    let slow = |key, seconds| act(&owner, key, site, json!({"set_slow_mode": {"seconds": seconds}}));
+    slow("first", 5).await?;
+    slow("second", 9).await?;
+    assert_eq!(
+        slow("first", 5).await?["sites"][0]["settings"]["slow_mode_s"],
+        9,
+        "a late repeat undoes nothing"
+    );
+    twice(json!({"remove_site": {}})).await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_picture_comes_as_a_form_too_and_keeps_its_address() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let owner = Person::with_account(&hub.url, "Olga", 1).await?;
+    let site = owner.create_site(json!({})).await?;
+    let bot = owner.create_bot(&site, "Helper", "write").await?;
+    let upload = async |key, kind, body: &[u8]| {
+        let answer =
+            bot.api_with("POST images", &[("idempotency-key", key), ("content-type", kind)], body).await?;
+        anyhow::Ok(answer.json())
+    };
+    let head = b"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.png\"\r\n\r\n";
+    let (parts, form) = ("multipart/form-data; boundary=b", [head, PNG, b"\r\n--b--\r\n"].concat());
+    let first = upload("a", parts, &form).await?;
+    let url = first["url"].as_str().with_context(|| first.to_string())?;
+    assert_eq!(upload("a", "image/png", PNG).await?["url"], url);
+    assert!(upload("b", "image/png", PNG).await?["url"].as_str().is_some_and(|other| other != url));
+    assert_eq!(upload("c", parts, b"--b--\r\n").await?["status"], 400);
+
+    let id = bot.write(&format!("{site}/chat"), url).await?;
+    let shown = owner.call(&format!("GET messages/{id}?forum={site}/chat"), "").await?;
+    assert_eq!(shown["images"].as_array().map(Vec::len), Some(1));
+    Ok(())
+}
