@@ -179,7 +179,7 @@ cargo_tool cargo-nextest '^0.9'
 if ! cargo clippy --version >/dev/null 2>&1 || ! cargo fmt --version >/dev/null 2>&1; then rustup component add clippy rustfmt; fi
 if [ "$wanted" = verify ]; then cargo_tool cargo-deny '^0.20'; fi
 
-npm_packages scripts/linters "ESLint and TypeScript"
+npm_packages scripts/linters "ESLint, TypeScript and a generator of clients"
 npm_packages sim-tests/e2e/realtime "Socket.IO clients of all generations"
 
 # The example bot's gRPC, a Socket.IO client, a mail server, buf, which looks at proto/, and linters: in an environment of their own.
