@@ -26,6 +26,8 @@ const SECRET: &[&str] = &[
     "OpenSessionReply",
     "LogInRequest",
     "LogInReply",
+    "WhoAmIReply",
+    "PasswordResetRequest",
     "PostRequest",
     "ReplyRequest",
     "HideRequest",
@@ -66,6 +68,9 @@ const ADDED_METHODS: &[&str] = &[
     "list_tombstones",
     "note_backup",
     "manage_archive",
+    "log_out",
+    "who_am_i",
+    "request_password_reset",
 ];
 
 fn add_default_bodies(generated: &Path) -> Result<(), Box<dyn Error>> {
@@ -164,6 +169,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             .boxed(".loop.p2p.v1.RowsReply.archive")
             .boxed(".loop.p2p.v1.SiteEntry.value.conversation")
             .boxed(".loop.p2p.v1.SiteEntry.value.notification")
+            .boxed(".loop.p2p.v1.SiteEntry.value.push")
             .boxed(".loop.p2p.v1.Command.body.backup_step")
             .boxed(".loop.p2p.v1.Command.body.change_address")
             .boxed(".loop.p2p.v1.Command.body.screened_task")

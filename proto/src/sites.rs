@@ -184,8 +184,9 @@ impl v1::SiteEntry {
             Some(Value::FormerSite(forum)) => vec![&mut forum.visitor, &mut forum.heir],
             Some(Value::Conversation(conversation)) => vec![&mut conversation.user_id],
             Some(Value::Contact(contact)) => vec![&mut contact.user_id],
+            Some(Value::Push(subscription)) => vec![&mut subscription.user_id],
             // No backup has these.
-            Some(Value::Notification(_) | Value::Delivery(_))
+            Some(Value::Notification(_) | Value::Delivery(_) | Value::Receipt(_))
             | Some(Value::Policy(_) | Value::Event(_) | Value::Budget(_))
             | Some(Value::Backups(_) | Value::Archive(_) | Value::Confinement(_) | Value::LinkKey(_))
             | Some(Value::Retention(_) | Value::Scrub(_) | Value::DeletedFile(_) | Value::Restoration(_))

@@ -42,7 +42,7 @@ macro_rules! ask {
 }
 
 /// The newest feature level whose entries of sites this client can read.
-const SITES_LEVEL: u32 = 27;
+const SITES_LEVEL: u32 = 28;
 
 impl Admin {
     /// The group as the first hub that answers sees it.

@@ -89,6 +89,9 @@ pub fn compare(
     for (content, (what, entry)) in ours.iter().chain(&theirs) {
         match (&entry.value, ours.contains_key(content), theirs.contains_key(content)) {
             (_, true, true) | (Some(Value::Private(_)), false, _) => {}
+            // The earlier backup did not have it, so nobody has removed it here.
+            (Some(Value::Push(new)), false, _)
+                if earlier.iter().all(|of| of.made_at_ms / 1000 <= new.since_s) => {}
             (_, true, _) if is_withdrawn(entry, here, saved.made_at_ms) => {
                 withdrawal.entries.push(entry.clone())
             }
@@ -115,6 +118,9 @@ fn is_withdrawn(entry: &v1::SiteEntry, here: &Side, made_at_ms: u64) -> bool {
     match &entry.value {
         Some(Value::Private(_)) => true,
         Some(Value::Invitation(_)) => entry.expires_at_s <= made_at_ms / 1000 + INVITATION_S,
+        Some(Value::Push(device)) => device.since_s <= made_at_ms / 1000,
+        // The site's own address for replies.
+        Some(Value::Contact(v1::Contact { user_id: 0, .. })) => false,
         // An account's entry has no address, and may say that it wants no mail.
         Some(Value::Contact(guest)) => !guest.email.is_empty() && !has_written(guest.user_id),
         _ => false,
@@ -155,6 +161,7 @@ fn decision(entry: &v1::SiteEntry) -> Option<&'static str> {
         Value::Identity(_) => "members",
         Value::Held(_) | Value::Report(_) | Value::Private(_) => "inbox",
         Value::Contact(_) => "addresses for mail",
+        Value::Push(_) => "devices for push",
         Value::Invitation(_) => "invitations",
         _ => return None,
     })
@@ -204,6 +211,10 @@ mod tests {
         Value::Contact(v1::Contact { user_id, email: email.into(), ..Default::default() })
     }
 
+    fn device(user_id: u32, since_s: u64) -> Value {
+        Value::Push(Box::new(v1::PushSubscription { user_id, since_s, ..Default::default() }))
+    }
+
     /// The earlier backup, with its users 1 to 3 higher by `by`.
     fn monday(by: u32) -> Side {
         let mut side = Side {
@@ -236,6 +247,11 @@ mod tests {
             (|here, _| _ = here.entries.remove(2),                               Err("the addresses for mail")),
             (|here, saved| { saved.entries.remove(2); add(here, writer(102)) },  Err("the addresses for mail")),
             (|here, _| { add(here, Value::Invitation(Default::default())); here.entries[3].expires_at_s = INVITATION_S + 1 }, Err("invitations")),
+            (|here, _| add(here, device(101, 0)),                                Ok(1)),
+            (|_, saved| add(saved, device(1, 5)),                                Ok(0)),
+            (|here, _| add(here, device(101, 5)),                                Err("the devices")),
+            (|_, saved| add(saved, device(1, 0)),                                Err("the devices")),
+            (|here, _| add(here, contact(0, "help@example.org")),                Err("the addresses for mail")),
             (|here, _| add(here, contact(101, "")),                              Err("the addresses for mail")),
             (|_, saved| _ = saved.entries.remove(1),                             Err("the bans")),
             (|here, _| _ = here.entries.remove(1),                               Err("the bans")),
@@ -247,8 +263,13 @@ mod tests {
             (|_, saved| saved.forums.entry(FORUM).or_default().has_password = false, Err("the password of f9")),
             (|_, saved| saved.accounts.clear(),                                  Err("the account of u101")),
         ];
-        let earlier =
-            [v1::Restoration { user_first: 1, user_last: 3, users_raised: 100, ..Default::default() }];
+        let earlier = [v1::Restoration {
+            user_first: 1,
+            user_last: 3,
+            users_raised: 100,
+            made_at_ms: 1000,
+            ..Default::default()
+        }];
         for (at, (change, expected)) in cases.iter().enumerate() {
             let (mut here, mut saved) = (monday(100), monday(0));
             change(&mut here, &mut saved);

@@ -124,8 +124,11 @@ pub const ARCHIVE: u32 = 26;
 pub const EVICTION: u32 = 26;
 /// From here on a guest's conversation can pass to an account or a user of single sign-on, and the team can see a visitor's id and address.
 pub const HEIRS: u32 = 27;
+/// From here on a site's team can get Web Push, a webhook keeps its failed events and can be switched off, refused addresses are noted,
+/// a site can have an address for replies, requests about sites can leave receipts, and tasks can name the text rules 3.
+pub const PUSH: u32 = 28;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 27;
+pub const KNOWN: u32 = 28;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;
@@ -307,8 +310,34 @@ const fn has_entry_of_heirs(mut entries: &[v1::SiteEntry]) -> bool {
     false
 }
 
+const fn has_webhook_that_is_off(mut hooks: &[v1::Webhook]) -> bool {
+    while let [v1::Webhook { is_off: false, .. }, rest @ ..] = hooks {
+        hooks = rest;
+    }
+    !hooks.is_empty()
+}
+
+const fn has_entry_of_push(mut entries: &[v1::SiteEntry]) -> bool {
+    use v1::site_entry::Value::{Contact, Notification, Push, Receipt, Site};
+    while let [entry, rest @ ..] = entries {
+        match &entry.value {
+            Some(
+                Push(_)
+                | Receipt(_)
+                | Contact(v1::Contact { refused: 1.., .. } | v1::Contact { user_id: 0, .. }),
+            ) => return true,
+            Some(Site(site)) if !site.push_key.is_empty() => return true,
+            Some(Site(site)) if has_webhook_that_is_off(site.webhooks.as_slice()) => return true,
+            Some(Notification(notification)) if notification.resent_at_s != 0 => return true,
+            _ => entries = rest,
+        }
+    }
+    false
+}
+
 const fn of_change(store: &[v1::SiteEntry]) -> u32 {
     match store {
+        _ if has_entry_of_push(store) => PUSH,
         _ if has_entry_of_heirs(store) => HEIRS,
         _ if closes_realtime(store) => CLOSED_REALTIME,
         _ if has_entry_of_faithful_restores(store) => FAITHFUL_RESTORES,

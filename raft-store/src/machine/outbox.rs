@@ -1,4 +1,4 @@
-//! A site's outbox: who is told of a message, by mail or by a webhook.
+//! A site's outbox: who is told of a message, by mail, by a webhook or by Web Push.
 //!
 //! A notification enters the table with the command that causes it, so no failover can skip it. It leaves when it is delivered, or when
 //! its reader has seen the message.
@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use loop_proto::{
-    ids::{ForumId, HubTime, MessageId},
+    ids::{EmailKey, ForumId, HubTime, MessageId},
     sites::Scope,
     v1::{self, Topic},
 };
@@ -17,12 +17,16 @@ use super::{
     state::HubState,
 };
 
-/// The most notifications that wait for one person, for one webhook, and in one site. Further ones are only counted.
+/// The most notifications that wait for one person, for one device, for one webhook, and in one site. Further ones are only counted.
 const FOR_PERSON_MAX: u32 = 500;
+const FOR_DEVICE_MAX: u32 = 100;
 const FOR_WEBHOOK_MAX: u32 = 10_000;
 const IN_SITE_MAX: u64 = 200_000;
 /// So long a mail waits for its mail server, or for the confirmation of its address.
 const MAIL_WAITS_S: u64 = 7 * 86_400;
+/// A phone that rings later than this only annoys.
+const PUSH_WAITS_S: u64 = 86_400;
+const FAILED_KEPT_S: u64 = 30 * 86_400;
 
 /// Where somebody reads their mail.
 #[derive(Clone, Copy)]
@@ -36,6 +40,18 @@ pub struct Mailbox<'a> {
     pub is_account: bool,
     /// The language of their mails; empty: unknown.
     pub language: &'a str,
+    /// Whether the mail server has said that the address does not exist.
+    pub is_refused: bool,
+}
+
+impl Mailbox<'_> {
+    /// The user whose mailbox in a site is the address for replies to its mails. Robots have this number, and no address.
+    pub const OF_SITE: u32 = 0;
+
+    /// What a contact keeps of an address that was refused. So another address is not taken for refused, whoever sets it.
+    pub fn mark(email: &str) -> u64 {
+        u128::from_be_bytes(EmailKey::of(email).0) as u64 | 1
+    }
 }
 
 /// Who may hear of something in a site.
@@ -51,18 +67,22 @@ pub enum Readers<'a> {
 impl HubState {
     /// A user's address for a site: their account's, or the one that they have left there. A confirmed one comes first.
     pub fn mailbox(&self, site: Scope, user: u32) -> Option<Mailbox<'_>> {
+        let contact = self.sites.contact(site, user);
+        let is_refused =
+            |email| contact.is_some_and(|one| one.refused != 0 && one.refused == Mailbox::mark(email));
         let of_account = self.accounts.of_user(user).map(|account| Mailbox {
             email: &account.email,
             is_confirmed: account.is_confirmed,
             is_account: true,
             language: &account.language,
+            is_refused: is_refused(&account.email),
         });
-        let left = self.sites.contact(site, user).filter(|contact| !contact.email.is_empty());
-        let left = left.map(|contact| Mailbox {
+        let left = contact.filter(|contact| !contact.email.is_empty()).map(|contact| Mailbox {
             email: &contact.email,
             is_confirmed: contact.is_confirmed,
             is_account: false,
             language: &contact.language,
+            is_refused: is_refused(&contact.email),
         });
         [of_account, left].into_iter().flatten().min_by_key(|mailbox| !mailbox.is_confirmed)
     }
@@ -95,7 +115,11 @@ impl HubState {
         let (mut store, mut remove) = (Vec::new(), Vec::new());
         for (to, topic) in self.destinations(site, notification, readers) {
             let queue = Queue { site, to };
-            let length_max = if let Destination::Mail(_) = to { FOR_PERSON_MAX } else { FOR_WEBHOOK_MAX };
+            let length_max = match to {
+                Destination::Mail(_) => FOR_PERSON_MAX,
+                Destination::Push(_) => FOR_DEVICE_MAX,
+                _ => FOR_WEBHOOK_MAX,
+            };
             let has_room = self.sites.queue_length(queue) < length_max
                 && self.sites.usage(site, Kind::Notification).0 < IN_SITE_MAX
                 && self.has_room_in(site, Kind::Notification, 0);
@@ -123,9 +147,13 @@ impl HubState {
             self.sites.queued(queue).next_back().map_or(0, |last| Queue::position(&last.key) + 1);
         // Starting from the time, an empty queue gives out no key a second time. Receivers recognise events by it.
         let key = queue.key(behind_last.max(now.0.saturating_mul(1024)), notification.message_id);
-        let value = Value::Notification(Box::new(v1::Notification { at_s: now.seconds(), ..notification }));
-        let is_mail = matches!(queue.to, Destination::Mail(_) | Destination::Confirmation(_));
-        Entry::new(queue.site, key.id, value).until(if is_mail { now.seconds() + MAIL_WAITS_S } else { 0 })
+        queued(queue, key, now, v1::Notification { at_s: now.seconds(), ..notification })
+    }
+
+    /// The entry that has a queued notification in another queue of its site. It keeps its position, so it has its old key if it returns.
+    pub fn moved_to(&self, to: Destination, key: Key, notification: v1::Notification) -> Entry {
+        let queue = Queue { site: key.scope, to };
+        queued(queue, queue.key(Queue::position(&key), notification.message_id), self.now, notification)
     }
 
     fn destinations(
@@ -137,25 +165,38 @@ impl HubState {
         let mut all = BTreeMap::new();
         let Some(record) = self.sites.site(site).filter(|_| self.level >= level::OUTBOX) else { return all };
         let (topic, author) = (notification.topic(), notification.author);
-        let mut mail = |user: u32, topic: Topic| {
-            // A guest's notifications wait until they confirm their address.
+        let mut tell = |user: u32, topic: Topic| {
+            let is_concerned = user != Mailbox::OF_SITE
+                && (user != author || topic == Topic::Report)
+                && (topic != Topic::Reply || self.takes_replies(site, record, (user, author)));
+            if !is_concerned {
+                return;
+            }
+
+            // A guest's notifications wait until they confirm their address, or correct it.
             let is_reachable =
-                || self.mailbox(site, user).is_some_and(|one| one.is_confirmed || !one.is_account);
-            if (user != author || topic == Topic::Report)
-                && is_reachable()
+                |one: Mailbox<'_>| if one.is_confirmed { !one.is_refused } else { !one.is_account };
+            if self.mailbox(site, user).is_some_and(is_reachable)
                 && self.mail_topics(site, user).is_some_and(|topics| topics.has(topic))
-                && (topic != Topic::Reply || self.takes_replies(site, record, (user, author)))
             {
                 all.insert(Destination::Mail(user), topic);
             }
+
+            if !record.push_key.is_empty() && SiteRole::of(record, user) > SiteRole::Visitor {
+                let own = self.sites.subscriptions(site).filter(|to| to.user_id == user);
+                let wanting = own.filter(|to| to.topics.is_some_and(|of| of.has(topic)));
+                all.extend(wanting.map(|to| (Destination::Push(to.id), topic)));
+            }
         };
         match readers {
-            Readers::One(user) => mail(user, topic),
+            Readers::One(user) => tell(user, topic),
             Readers::Team(addressed) => {
-                record.moderators.iter().chain([&record.owner]).for_each(|user| mail(*user, topic));
-                addressed.iter().for_each(|user| mail(*user, Topic::Reply));
+                record.moderators.iter().chain([&record.owner]).for_each(|user| tell(*user, topic));
+                addressed.iter().for_each(|user| tell(*user, Topic::Reply));
                 let hooks = record.webhooks.iter().filter(|hook| hook.topics.is_some_and(|of| of.has(topic)));
-                all.extend(hooks.map(|hook| (Destination::Webhook(hook.id), topic)));
+                all.extend(
+                    hooks.filter(|hook| !hook.is_off).map(|hook| (Destination::Webhook(hook.id), topic)),
+                );
             }
         }
         all.retain(|_, _| !self.sites.backups().is_drill);
@@ -170,4 +211,16 @@ impl HubState {
             || self.sites.conversations_of(site, user).next().is_some();
         has_taken_part && self.sites.get(&Key::of_block(site, user, author)).is_none()
     }
+}
+
+fn queued(queue: Queue, key: Key, now: HubTime, notification: v1::Notification) -> Entry {
+    let entry = Entry::new(queue.site, key.id, Value::Notification(Box::new(notification)));
+    let waits_s = match queue.to {
+        Destination::Mail(_) | Destination::Confirmation(_) | Destination::Alert(_) => MAIL_WAITS_S,
+        Destination::Push(_) => PUSH_WAITS_S,
+        Destination::Failed(_) => FAILED_KEPT_S,
+        // The leader gives these up, and tells the owner.
+        Destination::Webhook(_) | Destination::Test(_) => return entry,
+    };
+    entry.until(now.seconds() + waits_s)
 }

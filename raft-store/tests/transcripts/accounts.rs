@@ -3,9 +3,15 @@
 use loop_atomjump::{Call, ForumWindow, Given, Role, Rows, Session, Whole, email, execute, new_rows};
 use loop_proto::{
     ids::{EmailKey, ForumId, ForumKey, HubTime, MessageId},
+    sites::Scope,
     v1::{self, RejectionCode, command::Body, fact::Kind as FactKind, outcome::Kind},
 };
-use loop_raft_store::machine::{Bounds, HubState, level, sessions::PORTIONS, snapshot};
+use loop_raft_store::machine::{
+    Bounds, HubState, level,
+    sessions::PORTIONS,
+    sites::{Entry, Value},
+    snapshot,
+};
 use prost::Message;
 
 use crate::story::apply_nth;
@@ -565,4 +571,49 @@ fn answer_typing(hubs: &mut Hubs, begun: &v1::TaskAppended, forum_id: u32) {
         repeats: Vec::new(),
     };
     assert!(matches!(hubs.run(Body::AnswerTask(answer)), Kind::TaskAnswered(_)));
+}
+
+#[test]
+fn a_push_subscription_follows_its_session_and_ends_with_it_or_with_the_password() {
+    let (mut hubs, site) = (Hubs::new(), Scope::new_site([1; 16]));
+    let forum = hubs.open_forum(b"ajps_test");
+    let user_id = hubs.log_in("aaa", ANN, "hash-1", true).unwrap();
+    let mut values =
+        vec![Value::Site(Box::new(v1::SiteRecord { version: 1, owner: user_id, ..Default::default() }))];
+    for (id, session) in [(2, "aaa"), (4, "bbb"), (6, "ccc"), (8, "ddd")] {
+        hubs.log_in(session, ANN, "hash-1", false).unwrap();
+        values.push(Value::Push(Box::new(v1::PushSubscription {
+            id,
+            user_id,
+            session: session.into(),
+            ..Default::default()
+        })));
+    }
+    let store = values.into_iter().map(|value| Entry::of(site, value).to_wire()).collect();
+    let change = Body::ChangeSites(v1::ChangeSites { scope: site.to_bytes(), store, ..Default::default() });
+    assert_eq!(level::needed(&change), level::PUSH);
+    hubs.told(change).unwrap();
+    let sessions =
+        |hubs: &Hubs| Vec::from_iter(hubs.state.sites().subscriptions(site).map(|one| one.session.clone()));
+
+    hubs.set_password(forum, "secret");
+    hubs.grant_as(("aaa", "next"), forum, "secret").unwrap();
+    assert_eq!(sessions(&hubs), ["next", "bbb", "ccc", "ddd"]);
+    hubs.told(Body::LogOut(v1::LogOut { session_id: "next".into() })).unwrap();
+    assert_eq!(sessions(&hubs), ["bbb", "ccc", "ddd"]);
+
+    // A subscription that was under way at the log-out, and one more than a user may have.
+    for (id, session, is_taken) in
+        [(10, "next", false), (10, "bbb", true), (12, "bbb", true), (14, "bbb", false)]
+    {
+        let one = v1::PushSubscription { id, user_id, session: session.into(), ..Default::default() };
+        let store = vec![Entry::of(site, Value::Push(Box::new(one))).to_wire()];
+        let change =
+            v1::ChangeSites { scope: site.to_bytes(), expected_version: 1, store, remove: Vec::new() };
+        assert_eq!(hubs.told(Body::ChangeSites(change)).is_ok(), is_taken, "{id} {session}");
+    }
+    hubs.log_in_as(("bbb", "other"), "bob@example.org", "hash", true).unwrap();
+    assert_eq!(sessions(&hubs), ["ccc", "ddd"]);
+    hubs.reset("hash-1", "hash-2").unwrap();
+    assert!(sessions(&hubs).is_empty());
 }

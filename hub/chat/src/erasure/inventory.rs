@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use loop_atomjump::normalize;
 use loop_proto::{ids::ForumKey, sites::Scope, v1};
 use loop_raft_store::machine::{
-    HubState, level,
+    HubState, Mailbox, level,
     sites::{Destination, Entry, Key, Kind, Queue, SiteRole, Value},
 };
 
@@ -164,7 +164,9 @@ fn fate_for_one(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fate {
                 || matches!(removal, Removal::Address { user, .. } if user == change.user_id),
         ),
         Value::Conversation(conversation) => of_conversation(state, scope, conversation, removal),
-        Value::Contact(contact) => Fate::removed_if(removal.without_account() == Some(contact.user_id)),
+        Value::Contact(contact) => of_contact(state, scope, contact, removal),
+        Value::Receipt(receipt) => Fate::removed_if(is_erased(receipt.user_id)),
+        Value::Push(subscription) => Fate::removed_if(removal.ends_role_of(subscription.user_id)),
         Value::Notification(notification) => Fate::removed_if(
             is_erased(notification.author) && !matches!(removal, Removal::User { keeps_messages: true, .. })
                 || reader(entry).is_some_and(|user| removal.without_account() == Some(user)),
@@ -184,6 +186,14 @@ fn fate_for_one(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fate {
         | Value::Archive(_)
         | Value::Restoration(_) => Fate::Keep,
     }
+}
+
+fn of_contact(state: &HubState, site: Scope, contact: &v1::Contact, removal: Removal<'_>) -> Fate {
+    Fate::removed_if(match contact.user_id {
+        // The address for replies may be the owner's own.
+        Mailbox::OF_SITE => state.sites().site(site).is_some_and(|site| removal.ends_role_of(site.owner)),
+        user => removal.without_account() == Some(user),
+    })
 }
 
 /// Messages that their author leaves stay in the inbox, without the page.
@@ -295,6 +305,7 @@ pub(crate) fn describe(state: &HubState, entry: &Entry, user: u32) -> Option<(&'
         Value::Contact(contact) => {
             return (contact.user_id == user).then(|| ("contact", told_address(contact)));
         }
+        Value::Push(subscription) => ("device", subscription.user_id == user, &*subscription.name),
         Value::Notification(_) => ("notification", reader(entry) == Some(user), ""),
         Value::Ban(ban) => ("ban", ban.user_id == user, &*ban.name),
         Value::Block(block) => {
@@ -317,6 +328,7 @@ pub(crate) fn describe(state: &HubState, entry: &Entry, user: u32) -> Option<(&'
         // Its message is exported with its forum.
         Value::Private(_) => return None,
         Value::Delivery(_)
+        | Value::Receipt(_)
         | Value::Forum(_)
         | Value::Policy(_)
         | Value::Budget(_)
@@ -387,6 +399,7 @@ mod tests {
             Value::Invitation(v1::StaffInvitation { user_id }),
             Value::Conversation(Box::new(v1::Conversation { user_id, page: text(), ..Default::default() })),
             Value::Contact(v1::Contact { user_id, email: text(), ..Default::default() }),
+            Value::Push(Box::new(v1::PushSubscription { user_id, name: text(), ..Default::default() })),
             Value::AddressChange(v1::AddressChange { user_id, email: text() }),
             Value::Event(Box::new(v1::SiteEvent {
                 detail: format!("private (user {user_id})"),

@@ -25,7 +25,7 @@ use super::{
     decision::{
         Decided, Decision, check_room_for_work, full, known_forum, next_record, next_user, rejection,
     },
-    session::BegunSession,
+    session::{BegunSession, end_subscriptions},
 };
 
 /// Whoever has an account already gets another user with another one. So does a user of single sign-on, as whom a site's server can always
@@ -117,8 +117,12 @@ fn where_it_is(state: &HubState, session: SessionKey, next: Option<SessionKey>) 
     next.filter(|next| state.sessions.get(next).is_some()).unwrap_or(session)
 }
 
-pub(super) fn log_out(session: SessionKey) -> Decision {
-    Decision::done(vec![Change::SessionEnded(session)])
+pub(super) fn log_out(state: &HubState, session: SessionKey) -> Decision {
+    let mut changes = vec![Change::SessionEnded(session)];
+    if let Some(record) = state.sessions.get(&session) {
+        changes.extend(end_subscriptions(state, record.user_id, Some(session)));
+    }
+    Decision::done(changes)
 }
 
 pub(super) fn set_password(state: &HubState, command: SetPassword) -> Decided {
@@ -135,7 +139,9 @@ pub(super) fn set_password(state: &HubState, command: SetPassword) -> Decided {
     let round = u32::from(state.level >= level::PASSWORD_ROUNDS);
     let passwords = known.passwords.saturating_add(round);
     let account = Account { email, password, passwords, ..known.clone() };
-    Ok(Decision::done(vec![Change::AccountStored(account)]))
+    let mut changes = end_subscriptions(state, known.user, None);
+    changes.push(Change::AccountStored(account));
+    Ok(Decision::done(changes))
 }
 
 /// A new round of passwords ends the account's sessions for good, also if it gets its old address back.
@@ -150,7 +156,9 @@ pub(super) fn change_address(state: &HubState, command: ChangeAddress) -> Decide
         account_at(&email).filter(|_| !state.accounts.is_taken(&new_email)).ok_or_else(wrong_password)?;
     let passwords = known.passwords.saturating_add(1);
     let account = Account { email: new_email, passwords, is_confirmed, ..known.clone() };
-    Ok(Decision::done(vec![Change::AccountRemoved(EmailKey::of(&email)), Change::AccountStored(account)]))
+    let mut changes = end_subscriptions(state, known.user, None);
+    changes.extend([Change::AccountRemoved(EmailKey::of(&email)), Change::AccountStored(account)]);
+    Ok(Decision::done(changes))
 }
 
 /// An address that has an account here keeps it, and so does a user: nobody has shown that both are the same person's. Asked again, it is

@@ -120,6 +120,7 @@ pub(super) fn is_outdated(state: &HubState, proposed: &Entry) -> bool {
 pub(super) fn is_erased(state: &HubState, proposed: &Entry) -> bool {
     match &proposed.value {
         Value::Contact(contact) => state.tombstones().of_user(contact.user_id).is_some(),
+        Value::Push(subscription) => state.tombstones().of_user(subscription.user_id).is_some(),
         Value::Identity(identity) => {
             !identity.sub.is_empty() && state.tombstones().of_user(identity.user_id).is_some()
         }

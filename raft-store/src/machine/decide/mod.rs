@@ -99,7 +99,7 @@ pub(super) fn decide(state: &HubState, Stamped { request, command, .. }: Stamped
         Command::RaiseLevel(level) => Ok(settings::raise_level(state, request, level)),
         Command::CloseForum { forum, forced } => closing::close_forum(state, forum, forced),
         Command::LogIn(command) => accounts::log_in(state, command),
-        Command::LogOut(session) => Ok(accounts::log_out(session)),
+        Command::LogOut(session) => Ok(accounts::log_out(state, session)),
         Command::SetPassword(command) => accounts::set_password(state, command),
         Command::ChangeAddress(command) => accounts::change_address(state, *command),
         Command::GrantForum(command) => accounts::grant_forum(state, &command),

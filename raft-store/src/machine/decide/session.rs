@@ -5,6 +5,7 @@ use std::sync::Arc;
 use loop_atomjump::new_rows;
 use loop_proto::{
     breakage::{self, Breakage},
+    sites::Scope,
     v1::{self, fact::Kind as FactKind},
 };
 
@@ -13,6 +14,7 @@ use super::{
         evolve::Change,
         record::{FactsBody, Record, RecordBody},
         sessions::{self, Session, SessionKey},
+        sites::{Entry, Key, Value},
         state::HubState,
     },
     decision::{next_record, next_user},
@@ -71,11 +73,48 @@ impl BegunSession {
 
     /// The user first, then what refers to it. The session's age begins anew.
     pub fn changes(self, state: &HubState) -> Vec<Change> {
+        let followed = self.followed(state);
         let made = self.made_user.map(|(user, record)| Change::UserMade { user, record });
         let session = Session { record: self.record, stored_at: state.session_time() };
         let kept = !breakage::is_on(Breakage::ForgottenSession);
         let left = self.left.map(Change::SessionEnded);
         let stored = kept.then_some(Change::SessionStored(self.id, session));
-        made.into_iter().chain(left).chain(stored).collect()
+        made.into_iter().chain(left).chain(stored).chain(followed).collect()
     }
+
+    /// Push subscriptions follow their session to its next id, so that a log-out still finds them. They end if it gets another user.
+    fn followed(&self, state: &HubState) -> Vec<Change> {
+        let before = self.left.unwrap_or(self.id);
+        let user = state.sessions.get(&before).map(|record| record.user_id);
+        match user {
+            Some(user) if user != self.record.user_id => end_subscriptions(state, user, Some(before)),
+            Some(user) if self.left.is_some() => {
+                let follow = |(site, one): (Scope, &v1::PushSubscription)| {
+                    let one = v1::PushSubscription { session: self.id.as_str().to_owned(), ..one.clone() };
+                    Change::SiteEntryStored(Arc::new(Entry::of(site, Value::Push(Box::new(one)))))
+                };
+                subscriptions(state, user, Some(before)).map(follow).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// A user's push subscriptions in all sites, or those of one of their sessions. There are none below the level that knows them.
+fn subscriptions(
+    state: &HubState,
+    user: u32,
+    session: Option<SessionKey>,
+) -> impl Iterator<Item = (Scope, &v1::PushSubscription)> {
+    let all = state
+        .sites
+        .of_staff(user)
+        .flat_map(|site| state.sites.subscriptions(site).map(move |one| (site, one)));
+    all.filter(move |(_, one)| one.user_id == user && session.is_none_or(|key| one.session == key.as_str()))
+}
+
+/// Removes them.
+pub(super) fn end_subscriptions(state: &HubState, user: u32, session: Option<SessionKey>) -> Vec<Change> {
+    let removed = subscriptions(state, user, session).map(|(site, one)| Key::of_subscription(site, one.id));
+    removed.map(Change::SiteEntryRemoved).collect()
 }

@@ -37,6 +37,7 @@ pub enum Kind {
     Invitation,
     AddressChange,
     Backups,
+    Receipt,
     Budget,
 }
 
@@ -57,6 +58,7 @@ impl Kind {
             Self::Notification => (2_000_000, u64::MAX),
             Self::Member | Self::Block | Self::Erasure => (100_000, u64::MAX),
             Self::Ban | Self::AddressChange => (10_000, u64::MAX),
+            Self::Receipt => (20_000, u64::MAX),
             Self::Held => (5000, 16 << 20),
             Self::Report | Self::Private => (5000, u64::MAX),
             Self::Event | Self::Restoration | Self::Delivery => (1000, u64::MAX),
@@ -70,7 +72,7 @@ impl Kind {
         matches!(
             self,
             Forum | Member | Block | Identity | Held | Report | Private | AddressChange | Confinement
-        ) || matches!(self, Self::Conversation | Self::Contact | Self::Notification)
+        ) || matches!(self, Self::Conversation | Self::Contact | Self::Notification | Self::Receipt)
     }
 }
 
@@ -110,6 +112,11 @@ impl Key {
     /// The key of a block.
     pub const fn of_block(scope: Scope, blocker: u32, blocked: u32) -> Self {
         Self::new(scope, Kind::Block, (blocker as u128) << 32 | blocked as u128)
+    }
+
+    /// The key of a push subscription. It stands behind the contacts of all users.
+    pub(in super::super) const fn of_subscription(scope: Scope, id: u32) -> Self {
+        Self::new(scope, Kind::Contact, 1 << 32 | id as u128)
     }
 
     /// The key of a visitor's conversation in a forum.
@@ -159,6 +166,7 @@ impl Entry {
             Value::Identity(_) => Key { scope, kind: Kind::Identity, id },
             Value::Held(_) => Key { scope, kind: Kind::Held, id },
             Value::Event(_) => Key { scope, kind: Kind::Event, id },
+            Value::Receipt(_) => Key { scope, kind: Kind::Receipt, id },
             Value::Purge(_) => Key { scope, kind: Kind::Purge, id },
             Value::Invitation(_) => Key { scope, kind: Kind::Invitation, id },
             Value::Conversation(conversation) => {
@@ -166,6 +174,7 @@ impl Entry {
                 Key::of_conversation(scope, conversation.user_id, forum)
             }
             Value::Contact(contact) => numbered(Kind::Contact, contact.user_id),
+            Value::Push(subscription) => Key::of_subscription(scope, subscription.id),
             Value::Notification(_) => Key { scope, kind: Kind::Notification, id },
             Value::Delivery(_) => Key { scope, kind: Kind::Delivery, id },
             Value::AddressChange(change) => numbered(Kind::AddressChange, change.user_id),
@@ -191,7 +200,10 @@ impl Entry {
         match &mut value {
             Value::DeletedFile(file) => file.sha256 = file.sha256.to_vec().into(),
             Value::LinkKey(key) => key.public_key = key.public_key.to_vec().into(),
-            Value::Site(site) => site.secret = site.secret.to_vec().into(),
+            Value::Site(site) => {
+                (site.secret, site.push_key) = (site.secret.to_vec().into(), site.push_key.to_vec().into())
+            }
+            Value::Push(to) => (to.p256dh, to.auth) = (to.p256dh.to_vec().into(), to.auth.to_vec().into()),
             Value::Report(item) | Value::Private(item) => item.forum_key = item.forum_key.to_vec().into(),
             Value::Conversation(item) => item.forum_key = item.forum_key.to_vec().into(),
             Value::Notification(item) => {

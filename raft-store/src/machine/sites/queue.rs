@@ -16,6 +16,12 @@ pub enum Destination {
     Webhook(u32),
     /// The same, as a test that does not wait behind the other events.
     Test(u32),
+    /// Nowhere, until the owner has the events sent again that this webhook has not taken.
+    Failed(u32),
+    /// Into the mail that tells the owner of this webhook's failure.
+    Alert(u32),
+    /// To this push subscription.
+    Push(u32),
 }
 
 /// The notifications of one site for one destination.
@@ -40,6 +46,9 @@ impl Queue {
             2 => Destination::Confirmation(number),
             3 => Destination::Webhook(number),
             4 => Destination::Test(number),
+            5 => Destination::Failed(number),
+            6 => Destination::Alert(number),
+            7 => Destination::Push(number),
             _ => return None,
         };
         (key.kind == Kind::Notification).then_some(Self { site: key.scope, to })
@@ -51,6 +60,9 @@ impl Queue {
             Destination::Confirmation(user) => (2, user),
             Destination::Webhook(id) => (3, id),
             Destination::Test(id) => (4, id),
+            Destination::Failed(id) => (5, id),
+            Destination::Alert(id) => (6, id),
+            Destination::Push(id) => (7, id),
         };
         let position = u128::from(position.min(POSITION_MAX));
         let id = tag << 120 | u128::from(number) << 88 | position << 32 | u128::from(message);

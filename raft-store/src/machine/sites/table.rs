@@ -293,6 +293,18 @@ impl Sites {
         Some(contact)
     }
 
+    /// The push subscriptions of a site's team.
+    pub fn subscriptions(&self, site: Scope) -> impl Iterator<Item = &v1::PushSubscription> {
+        let entries = self.between(Key::of_subscription(site, 0), Key::of_subscription(site, u32::MAX));
+        entries.filter_map(|entry| if let Value::Push(one) = &entry.value { Some(&**one) } else { None })
+    }
+
+    /// One of them.
+    pub fn subscription(&self, site: Scope, id: u32) -> Option<&v1::PushSubscription> {
+        let Value::Push(found) = &self.get(&Key::of_subscription(site, id))?.value else { return None };
+        Some(found)
+    }
+
     /// The queues in which something waits, each with its length.
     pub fn queues(&self) -> impl Iterator<Item = (Queue, u32)> {
         self.queues.iter().map(|(queue, length)| (*queue, *length))
