@@ -230,6 +230,7 @@ bench: ## Compare the speed with the newest release, nginx, Nchan, etcd, NATS, N
 	$(TARGET)/release/load erasure; \
 	node benches/node/chat_page.mjs $(TARGET)/release; \
 	node benches/node/sites.mjs $(TARGET)/release; \
+	node benches/node/refused_events.mjs $(TARGET)/release; \
 	node benches/node/age.mjs $(TARGET)/release 100000,1000000 --memory-mib=256; \
 	node benches/node/archive.mjs $(TARGET)/release 1000000 --memory-mib=256; \
 	node benches/node/uncached.mjs $(TARGET)/release 20000 --window-mib=16; \

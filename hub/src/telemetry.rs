@@ -220,6 +220,7 @@ const METRICS: &[(Kind, &str, &str)] = &[
     (Counter, "loop_spans_lost_total", "Spans of traces that the OpenTelemetry collector has not taken."),
     (Counter, "loop_mails_total", "Mails that were due, by kind and by what has become of them."),
     (Counter, "loop_webhook_attempts_total", "Attempts to deliver an event to a site's webhook, by outcome."),
+    (Counter, "loop_push_attempts_total", "Attempts to push a notification to a device, by outcome."),
     (Gauge, "loop_projection_state", "1 for what this hub's rows in MySQL are, 0 for what they are not."),
     (Gauge, "loop_projection_lag_records", "Records this hub has applied that are not in its rows in MySQL."),
     (Counter, "loop_projection_batches_total", "Batches of changes written to this hub's rows in MySQL."),

@@ -117,8 +117,8 @@ pub fn no_two_files_use_one_another_in_a_circle() {
 }
 
 pub fn the_chats_folders_import_in_one_direction() {
-    const LOWEST_FIRST: &str = "config inbox_items describe access screening windows watchers calls applied uploads erasure outbox webhooks \
-        sites events accounts mail lib";
+    const LOWEST_FIRST: &str = "config inbox_items describe access screening windows watchers calls applied uploads erasure outbox push \
+        webhooks sites events accounts mail lib";
     let root = repository().join("hub/chat/src");
     let floor = |file: &Path| {
         let top = Path::new(file.strip_prefix(&root).unwrap().iter().next().unwrap()).file_stem().unwrap();

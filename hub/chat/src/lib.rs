@@ -13,6 +13,7 @@ mod events;
 mod inbox_items;
 pub mod mail;
 mod outbox;
+mod push;
 pub mod screening;
 pub mod sites;
 pub mod uploads;

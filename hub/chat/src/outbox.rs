@@ -1,4 +1,6 @@
-//! What mail and webhooks share: looking up what a notification is about at the moment of sending, and removing it afterwards.
+//! What mail, webhooks and push share: what a notification is about at the moment of sending, what an answer means, and its removal.
+
+mod outcome;
 
 use std::sync::Arc;
 
@@ -10,7 +12,7 @@ use loop_proto::{
     v1::{self, Topic, command::Body},
 };
 use loop_raft_store::machine::{
-    HubState,
+    Exclusion, HubState, Principal,
     command::SITE_BATCH_MAX,
     sites::{Entry, Key, Kind, Value},
     tombstones::UserTombstone,
@@ -18,6 +20,7 @@ use loop_raft_store::machine::{
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::time::Instant;
 
+pub(crate) use self::outcome::{Cause, Outcome, backoff};
 use crate::{
     access::Grant,
     describe::{Describer, Known},
@@ -102,6 +105,39 @@ pub(crate) async fn look_up(
         Some(Describer::new(state, Some(key), &People::default()).message(&row))
     });
     subject.message.is_some().then_some(subject)
+}
+
+/// The same for one person, as far as they may be told of it now.
+pub(crate) async fn look_up_for(
+    (log, windows): (&AgreedLog, &Arc<Windows>),
+    (site, user): (Scope, u32),
+    notification: &v1::Notification,
+    until: Instant,
+) -> Option<Subject> {
+    let mut subject = look_up((log, windows), site, notification, until).await?;
+    if subject.topic == Topic::Private && subject.conversation.as_ref().is_some_and(|one| one.is_done) {
+        return None;
+    }
+    if subject.topic != Topic::Reply {
+        return Some(subject);
+    }
+    let (key, now) = (ForumKey::of_name(subject.forum.as_bytes()), log.now());
+    let (forum, access) =
+        log.read(|state| (state.forum_by_key(key), state.access(Principal::User(user), key, None, now)));
+    let forum = forum.filter(|_| matches!(access, Ok(_) | Err(Exclusion::Password)))?;
+    // A mention in a private message reaches only its recipient.
+    let is_for_others = subject.message.as_ref().is_some_and(|one| one.private && one.to != Some(user));
+    // Whoever has unsubscribed from a forum has asked to hear no more of it.
+    let has_unsubscribed = windows.read_head(Some(forum), until, |view| {
+        Ok(view
+            .window
+            .is_some_and(|window| window.subscriptions().any(|row| row.user_id == user && !row.active)))
+    });
+    if is_for_others || has_unsubscribed.await.unwrap_or(false) {
+        return None;
+    }
+    subject.message.take_if(|_| access.is_err());
+    Some(subject)
 }
 
 /// Whether it has been neither deleted nor dealt with, as far as the hubs know by themselves.

@@ -64,6 +64,18 @@ pub struct Notice {
     pub language: &'static Words,
 }
 
+/// The headers in which mails differ, beside recipient and subject.
+#[derive(Clone, Copy, Default)]
+pub struct Headers<'a> {
+    /// Stands in place of the operator's name. The address stays theirs, so that SPF and DKIM hold.
+    pub sender: Option<&'a str>,
+    pub reply_to: Option<&'a str>,
+    /// Mail programs show all mails with the same one as a conversation.
+    pub thread: Option<&'a str>,
+    /// The link that programs offer by a button of their own.
+    pub unsubscribe: Option<&'a str>,
+}
+
 /// Writes mails.
 pub struct Letters {
     /// From whom they are.
@@ -82,17 +94,17 @@ impl Letters {
             About::Password(words) => {
                 let link = link(Allows::NewPassword);
                 let text = [words.say("mail-password-text"), &link, words.say("mail-ignore")];
-                self.form(&account.email, words.say("mail-password"), &text, None, now)
+                self.form(&account.email, words.say("mail-password"), &text, Headers::default(), now)
             }
             About::Address(words) => {
                 let link = link(Allows::ConfirmAddress);
                 let text = [words.say("mail-address-text"), &link, words.say("mail-ignore")];
-                self.form(&account.email, words.say("mail-address"), &text, None, now)
+                self.form(&account.email, words.say("mail-address"), &text, Headers::default(), now)
             }
             About::NewAddress(words) => {
                 let link = link(Allows::NewAddress);
                 let text = [words.say("mail-new-address-text"), &link, words.say("mail-ignore")];
-                self.form(&account.email, words.say("mail-address"), &text, None, now)
+                self.form(&account.email, words.say("mail-address"), &text, Headers::default(), now)
             }
             About::Message(notice) => {
                 let words = Words::of(&account.language).unwrap_or(notice.language);
@@ -114,39 +126,57 @@ impl Letters {
                     &account.email,
                     &words.say_of("mail-message", &notice.title),
                     &text,
-                    Some(&end),
+                    Headers { unsubscribe: Some(&end), ..Default::default() },
                     now,
                 )
             }
         }
     }
 
-    /// `unsubscribe`: what programs offer by a button of their own.
+    /// A mail with these paragraphs.
     pub fn form(
         &self,
         email: &str,
         subject: &str,
         text: &[&str],
-        unsubscribe: Option<&str>,
+        headers: Headers<'_>,
         now: HubTime,
     ) -> Option<Message> {
         let to = recipient(email)?;
         let id = HEXLOWER.encode(&self.io.random_id());
         let subject: String = subject.chars().filter(|c| !c.is_control()).collect();
         let mut letter = Message::builder()
-            .from(self.from.clone())
+            .from(headers.sender.and_then(|name| self.named(name)).unwrap_or_else(|| self.from.clone()))
             .to(to.into())
             .subject(subject)
             .date(UNIX_EPOCH + Duration::from_millis(now.0))
             .message_id(Some(format!("<{id}@{}>", self.from.email.domain())))
             // Who is on holiday does not answer.
             .raw_header(header("Auto-Submitted", "auto-generated"));
-        if let Some(link) = unsubscribe {
+        if let Some(address) = headers.reply_to.and_then(|email| email.parse::<Address>().ok()) {
+            letter = letter.reply_to(address.into());
+        }
+        if let Some(thread) = headers.thread {
+            // No mail has this id. So no hub must remember the first mail, and its reader may delete it.
+            let root = format!("<{thread}@{}>", self.from.email.domain());
+            letter = letter.in_reply_to(root.clone()).references(root);
+        }
+        if let Some(link) = headers.unsubscribe {
             letter = letter
                 .raw_header(header("List-Unsubscribe", &format!("<{link}>")))
                 .raw_header(header("List-Unsubscribe-Post", "List-Unsubscribe=One-Click"));
         }
         letter.singlepart(SinglePart::plain(text.join("\n\n") + "\n")).ok()
+    }
+
+    /// Anybody can name a site, so its name must not pass for an address. `None`: no header can have it.
+    fn named(&self, name: &str) -> Option<Mailbox> {
+        let name = name.replace(|one: char| one.is_control() || "@<>\"\\".contains(one), " ");
+        let sender = Mailbox::new(
+            Some(name.split_whitespace().collect::<Vec<_>>().join(" ")),
+            self.from.email.clone(),
+        );
+        sender.to_string().parse::<Mailbox>().is_ok().then_some(sender)
     }
 }
 
@@ -216,5 +246,16 @@ mod tests {
         let private = notice_to(Audience::User(3), Some("Hello"));
         assert!(written(&private, "ann@x.org").unwrap().contains("Bob has written to you privately:"));
         assert!(written(&notice(None), "ann..lee@x.org").is_none());
+
+        for (site, shown) in [
+            ("Tea, Inc.", "Tea, Inc."),
+            ("お茶 🍵", "お茶 🍵"),
+            ("\"Bank\" <a@bank.example>\r\nBcc: x", "Bank a bank.example Bcc: x"),
+        ] {
+            let headers = Headers { sender: Some(site), ..Default::default() };
+            let letter = letters.form("ann@x.org", "", &[], headers, HubTime(0)).unwrap();
+            let from: Mailbox = letter.headers().get_raw("From").unwrap().parse().unwrap();
+            assert_eq!((from.name.as_deref(), &from.email), (Some(shown), &letters.from.email));
+        }
     }
 }

@@ -31,15 +31,15 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     digests::{Digests, Prepared},
-    letters::{About, Letters},
+    letters::{About, Letters, Notice},
     news::{LATE_MS, News},
     readers::Readers,
-    smtp::{Conversation, Outcome},
+    smtp::{Answer, Conversation},
 };
 use crate::{
     accounts::{Links, address},
     config::MailConfig,
-    outbox,
+    outbox::{self, Outcome},
     windows::Windows,
 };
 
@@ -51,8 +51,8 @@ const SETTLE: Duration = Duration::from_secs(3);
 const LATE: Duration = Duration::from_millis(LATE_MS);
 /// How long a mail server is left alone that cannot be reached: at first, and at most.
 const AWAY: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(300));
-/// When a mail is tried again that the mail server wants later: after that, and after twice as long each time.
-const AGAIN_AFTER: Duration = Duration::from_secs(60);
+/// When a mail is tried again that the mail server wants later: at first, and at most.
+const AGAIN_AFTER: (Duration, Duration) = (Duration::from_secs(60), LATE);
 /// Most mails that wait because the mail server wants them later.
 const AGAIN_MAX: usize = 1024;
 /// How often a hub asks whether it has claimed a mail.
@@ -63,6 +63,8 @@ const PACE: Pace = Pace { burst: 5, every: Duration::from_secs(720) };
 const PACES_MAX: usize = 65_536;
 /// How long status reports a refused mail, unless the server accepts another one.
 const REFUSAL_SHOWN: Duration = Duration::from_secs(3600);
+/// Confirmed addresses that the mail server may call unknown in a row, before it is doubted.
+const VANISHED_MAX: u32 = 2;
 /// What digests are called in logs and metrics.
 const DIGEST: &str = "digest";
 
@@ -98,7 +100,25 @@ pub struct Mailer {
     away: parking_lot::Mutex<Option<String>>,
     /// When and why the mail server has refused a mail, unless it has accepted one since.
     refused: parking_lot::Mutex<Option<(Instant, String)>>,
+    vanished: parking_lot::Mutex<Vanished>,
     shutdown: CancellationToken,
+}
+
+/// How many confirmed addresses the mail server has called unknown since it last took a mail.
+#[derive(Default)]
+struct Vanished(u32);
+
+impl Vanished {
+    /// Such addresses seldom go. Several in a row mean a server that does not relay, so their mail waits for the operator.
+    fn judge(&mut self, outcome: Outcome, is_confirmed: bool) -> Outcome {
+        match outcome {
+            Outcome::Delivered => self.0 = 0,
+            Outcome::Gone if is_confirmed && self.0 == VANISHED_MAX => return Outcome::Refused,
+            Outcome::Gone if is_confirmed => self.0 += 1,
+            _ => {}
+        }
+        outcome
+    }
 }
 
 /// A mail that is due.
@@ -111,8 +131,10 @@ struct Due {
     until: Instant,
     /// It is not tried before that.
     from: Instant,
-    /// How long it waits if the mail server wants it later.
-    pause: Duration,
+    /// How often the mail server has wanted it later.
+    failures: u32,
+    /// The mail server has refused it with a visitor's words, so it goes without them.
+    is_plain: bool,
 }
 
 /// What one hub has in hand.
@@ -153,6 +175,7 @@ impl Mailer {
             under_way: Mutex::new(()),
             away: parking_lot::Mutex::default(),
             refused: parking_lot::Mutex::default(),
+            vanished: parking_lot::Mutex::default(),
             shutdown,
         })
     }
@@ -194,8 +217,8 @@ impl Mailer {
         }
         let (_, why) = self.refused.lock().clone().filter(|(at, _)| at.elapsed() < REFUSAL_SHOWN)?;
         Some(format!(
-            "the mail server has refused the latest mail ({why}): unless only the recipient was wrong, check that \
-             --smtp-url may send as --mail-from, and that the sender's domain has SPF or DKIM records"
+            "the mail server has refused the latest mail ({why}): check that --smtp-url may \
+             send as --mail-from, and that the sender's domain has SPF or DKIM records"
         ))
     }
 
@@ -333,25 +356,53 @@ impl Mailer {
             note(kind, "too_late", "");
             return true;
         };
-        match conversation.hand_over(&letter).await {
-            Outcome::Sent => {
-                note(kind, "sent", "");
-                *self.refused.lock() = None;
-                return true;
-            }
-            Outcome::Later(why) if desk.again.len() < AGAIN_MAX => {
-                note(kind, "wanted_later", &why);
-                due.from = Instant::now() + due.pause;
-                due.pause *= 2;
+        let quotes = matches!(due.about, About::Message(_)) && !due.is_plain;
+        let outcome = self.hand_over(conversation, &letter, kind, quotes).await;
+        match outcome {
+            Some(Outcome::Refused) if quotes => desk.again.push_front(Due { is_plain: true, ..due }),
+            Some(Outcome::NotNow(_)) if desk.again.len() < AGAIN_MAX => {
+                due.failures += 1;
+                due.from = Instant::now()
+                    + outbox::backoff(AGAIN_AFTER, due.failures, self.letters.io.random_id()[0]);
                 desk.again.push_back(due);
             }
-            Outcome::Later(why) | Outcome::Refused(why) => {
-                note(kind, "refused", &why);
-                *self.refused.lock() = Some((Instant::now(), why));
-            }
-            Outcome::Unknown => note(kind, "unknown", ""),
+            Some(Outcome::NotNow(_)) => self.alarm(kind, "it has postponed too many".to_owned()),
+            _ => {}
         }
-        false
+        outcome == Some(Outcome::Delivered)
+    }
+
+    /// Hands over a mail, and counts the outcome; `None`: that is not known. `quotes`: it may have visitors' words.
+    ///
+    /// Operators are told only of what they can mend: neither a wrong address, nor a visitor's text that a filter dislikes.
+    async fn hand_over(
+        &self,
+        conversation: &mut Conversation,
+        letter: &Message,
+        kind: &'static str,
+        quotes: bool,
+    ) -> Option<Outcome> {
+        let Some(Answer { outcome, why }) = conversation.hand_over(letter, kind == "address").await else {
+            note(kind, "unknown", "");
+            return None;
+        };
+        let outcome = self.vanished.lock().judge(outcome, kind == DIGEST);
+        match outcome {
+            Outcome::Delivered => {
+                note(kind, "sent", "");
+                *self.refused.lock() = None;
+            }
+            Outcome::NotNow(_) => note(kind, "wanted_later", &why),
+            Outcome::Gone => note(kind, "no_such_address", &why),
+            Outcome::Refused if quotes => note(kind, "refused_with_quotes", &why),
+            Outcome::Refused => self.alarm(kind, why),
+        }
+        Some(outcome)
+    }
+
+    fn alarm(&self, kind: &'static str, why: String) {
+        note(kind, "refused", &why);
+        *self.refused.lock() = Some((Instant::now(), why));
     }
 
     /// Hands over the mail of a site's queue, and then takes its notifications out. Whether the conversation goes on.
@@ -361,35 +412,32 @@ impl Mailer {
         conversation: &mut Conversation,
         digests: &mut Digests,
     ) -> bool {
-        let kind = if let Destination::Mail(_) = queue.to { DIGEST } else { "address" };
+        let kind = if let Destination::Confirmation(_) = queue.to { "address" } else { DIGEST };
         // A leader that is cut off would not know what has been read or erased since.
         if self.log.fresh(self.log.deadline(PROPOSE_WITHIN)).await.is_err() {
             return true;
         }
-        let Prepared { letter, entries } = digests.prepare(queue, &self.letters).await;
+        let Prepared { letter, entries, quotes, to } = digests.prepare(queue, &self.letters).await;
+        let mut is_gone = false;
         if let Some(letter) = letter {
-            let outcome = conversation.hand_over(&letter).await;
-            digests.handed_over(queue);
-            let (name, why) = match &outcome {
-                Outcome::Sent => ("sent", ""),
-                Outcome::Later(why) => ("wanted_later", &**why),
-                Outcome::Refused(why) => ("refused", &**why),
-                Outcome::Unknown => ("unknown", ""),
-            };
-            note(kind, name, why);
+            let outcome = self.hand_over(conversation, &letter, kind, quotes).await;
+            if outcome == Some(Outcome::Refused) && quotes {
+                digests.leave_out_quotes(queue);
+                return false;
+            }
+            digests.handed_over(queue, self.letters.io.random_id()[0]);
             match outcome {
-                Outcome::Sent => *self.refused.lock() = None,
-                Outcome::Refused(why) => {
-                    *self.refused.lock() = Some((Instant::now(), why));
-                    return false;
-                }
-                Outcome::Later(_) | Outcome::Unknown => return false,
+                Some(Outcome::Delivered) => {}
+                Some(Outcome::Gone) => is_gone = true,
+                // A refused one waits for the operator.
+                Some(Outcome::Refused | Outcome::NotNow(_)) | None => return false,
             }
         }
-        if let Err(error) = outbox::remove(&self.log, queue.site, &entries, Vec::new()).await {
+        let refusal = to.filter(|_| is_gone).and_then(|to| digests.refusal(queue.site, to));
+        if let Err(error) = outbox::remove(&self.log, queue.site, &entries, Vec::from_iter(refusal)).await {
             tracing::warn!(%error, "a digest may be sent a second time");
         }
-        true
+        !is_gone
     }
 
     /// The mail as it is to be now; `None`: nobody is to get it any more.
@@ -402,7 +450,8 @@ impl Mailer {
         }
         let about = match &due.about {
             About::Message(notice) => {
-                About::Message(Arc::new(self.readers.again(notice, account.user).await?))
+                let notice = self.readers.again(notice, account.user).await?;
+                About::Message(Arc::new(Notice { text: notice.text.filter(|_| !due.is_plain), ..notice }))
             }
             asked => asked.clone(),
         };
@@ -427,7 +476,7 @@ impl Mailer {
 
 impl Due {
     fn new(to: EmailKey, about: About, claim: v1::ClaimMail, until: Instant) -> Self {
-        Self { to, about, claim: Some(claim), until, from: Instant::now(), pause: AGAIN_AFTER }
+        Self { to, about, claim: Some(claim), until, from: Instant::now(), failures: 0, is_plain: false }
     }
 }
 
@@ -478,4 +527,25 @@ fn about(asked: &AskedMail) -> About {
 fn note(kind: &'static str, outcome: &'static str, why: &str) {
     counter!("loop_mails_total", "kind" => kind, "outcome" => outcome).increment(1);
     tracing::info!(kind, outcome, why, "a mail was due");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Outcome::*, *};
+
+    #[test]
+    fn a_server_that_knows_no_confirmed_address_is_the_operators_problem() {
+        let mut vanished = Vanished::default();
+        let answers = [
+            (Gone, true),
+            (Gone, false),
+            (Gone, true),
+            (Gone, true),
+            (Gone, false),
+            (Delivered, true),
+            (Gone, true),
+        ];
+        let judged = answers.map(|(outcome, is_confirmed)| vanished.judge(outcome, is_confirmed));
+        assert_eq!(judged, [Gone, Gone, Gone, Refused, Gone, Delivered, Gone]);
+    }
 }

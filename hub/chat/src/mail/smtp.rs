@@ -14,7 +14,10 @@ use lettre::{
 use loop_net::tls::is_this_machine;
 use tokio::time::timeout;
 
-use crate::config::{Encryption, MailServer};
+use crate::{
+    config::{Encryption, MailServer},
+    outbox::Outcome,
+};
 
 /// Longest wait for a connection.
 const CONNECTED_WITHIN: Duration = Duration::from_secs(10);
@@ -26,16 +29,10 @@ const ANSWER_CHARS_MAX: usize = 400;
 const DISTINCT_BYTES_MIN: usize = 5;
 
 /// What has become of a mail.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
-    /// The server has it.
-    Sent,
-    /// The server has said by this code that it wants it later.
-    Later(String),
-    /// The server has said by this code that it will never take it.
-    Refused(String),
-    /// Whether the server has it is not known.
-    Unknown,
+pub(super) struct Answer {
+    pub outcome: Outcome,
+    /// The server's words for operators, if it has not taken the mail.
+    pub why: String,
 }
 
 /// A conversation. It ends with the first mail that is not taken.
@@ -55,19 +52,26 @@ impl Conversation {
         }
     }
 
-    /// Hands over a mail.
-    pub async fn hand_over(&mut self, letter: &Message) -> Outcome {
+    /// Hands over a mail, whose address `is_new` if nobody has confirmed it. `None`: whether the server has it is not known.
+    pub(super) async fn hand_over(&mut self, letter: &Message, is_new: bool) -> Option<Answer> {
         let text = letter.formatted();
         // Some servers name a mailbox without its domain.
         let mailboxes: Vec<&str> = letter.envelope().to().iter().map(Address::user).collect();
-        match timeout(ANSWERED_WITHIN, self.0.send(letter.envelope(), &text)).await {
-            Ok(Ok(_)) => Outcome::Sent,
-            Ok(Err(error)) if error.is_transient() => Outcome::Later(reason(&error, &mailboxes)),
-            Ok(Err(error)) if error.is_permanent() || error.is_client() => {
-                Outcome::Refused(reason(&error, &mailboxes))
-            }
-            Ok(Err(_)) | Err(_) => Outcome::Unknown,
-        }
+        let Err(error) = timeout(ANSWERED_WITHIN, self.0.send(letter.envelope(), &text)).await.ok()? else {
+            return Some(Answer { outcome: Outcome::Delivered, why: String::new() });
+        };
+        let outcome = match error.status() {
+            Some(code) => Outcome::of_mail(
+                code.into(),
+                &error.source().map(ToString::to_string).unwrap_or_default(),
+                is_new,
+            ),
+            None if !error.is_client() => return None,
+            // The server takes only addresses in ASCII.
+            None if letter.envelope().to().iter().any(|to| !to.to_string().is_ascii()) => Outcome::Gone,
+            None => Outcome::Refused,
+        };
+        Some(Answer { outcome, why: reason(&error, &mailboxes) })
     }
 
     /// Takes leave.

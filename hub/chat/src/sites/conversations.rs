@@ -88,7 +88,11 @@ pub(super) async fn info(
             done: conversation.is_done,
             last_message_id,
             text: question.text,
-            gets_mail: mail.available && mail.confirmed && mail.topics.is_some_and(|topics| topics.replies),
+            gets_mail: mail.available
+                && mail.confirmed
+                && !mail.refused
+                && mail.topics.is_some_and(|topics| topics.replies),
+            mail_refused: mail.refused,
             signed_on,
             sub,
             email,

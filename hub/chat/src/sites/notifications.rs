@@ -11,35 +11,24 @@ use loop_proto::{
     v1::{self, command::Body},
 };
 use loop_raft_store::machine::{
-    HubState,
+    HubState, Mailbox,
     command::SITE_BATCH_MAX,
     sites::{Destination, Entry, Queue, SiteRole, Value},
 };
 
 use super::{
     context::{Context, Reply},
-    ownership, visitors,
+    ownership, settings, visitors,
 };
 use crate::{calls::not_changed, inbox_items::item_key, outbox};
 
-const DELAY_S_MAX: u32 = 3600;
-const NOTICE_CHARS_MAX: usize = 500;
 /// How long an address is kept that nobody confirms.
 const UNCONFIRMED_S: u64 = 7 * 86_400;
 
 pub(super) async fn set_support(cx: &Context<'_>, asked: v1::SupportSettings) -> Reply {
-    let [greeting, away_notice] = [&asked.greeting, &asked.away_notice].map(|text| text.trim().to_owned());
     let edit = |site: &mut v1::SiteRecord| {
-        if asked.mail_delay_s > DELAY_S_MAX {
-            return Err(SiteError::Invalid(format!("mail waits at most {DELAY_S_MAX} seconds")));
-        }
-        if [&greeting, &away_notice].iter().any(|text| text.chars().count() > NOTICE_CHARS_MAX) {
-            return Err(SiteError::Invalid(format!(
-                "a greeting or a notice has at most {NOTICE_CHARS_MAX} characters"
-            )));
-        }
-        site.support = Some(v1::SupportSettings { greeting, away_notice, ..asked });
-        Ok(format!("mail: {}; mail_delay_s: {}", asked.mail, asked.mail_delay_s))
+        let new = site.support.insert(settings::normalize_support(asked)?);
+        Ok(format!("mail: {}; mail_delay_s: {}", new.mail, new.mail_delay_s))
     };
     ownership::update(cx, (SiteRole::Owner, "set_support"), edit).await
 }
@@ -69,9 +58,11 @@ pub(super) async fn mark_read(cx: &Context<'_>, asked: v1::MarkRead) -> Reply {
         outbox::item_of(site, one)
             .map_or(one.message_id != 0 && messages.contains(&one.message_id), |key| items.contains(&key))
     };
-    let queue = cx.user().map(|user| Queue { site, to: Destination::Mail(user) });
+    let Some(user) = cx.user() else { return Ok(v1::SiteReply::default()) };
     let seen: Vec<_> = cx.read(|state| {
-        let queued = queue.into_iter().flat_map(|queue| state.sites().queued(queue));
+        let devices = state.sites().subscriptions(site).filter(|one| one.user_id == user);
+        let own = devices.map(|one| Destination::Push(one.id)).chain([Destination::Mail(user)]);
+        let queued = own.flat_map(|to| state.sites().queued(Queue { site, to }));
         queued.filter(|entry| is_seen(entry)).map(|entry| entry.to_wire()).collect()
     });
     if !seen.is_empty() {
@@ -87,10 +78,7 @@ pub(super) async fn leave_address(cx: &Context<'_>, asked: v1::LeaveAddress) -> 
     let (account, before) = cx.read(|state| {
         (state.accounts().of_user(user_id).cloned(), state.sites().contact(site, user_id).cloned())
     });
-    let confirmations = Queue { site, to: Destination::Confirmation(user_id) };
-    // What waits was meant for the address before.
-    let mut remove: Vec<_> =
-        cx.read(|state| state.sites().queued(confirmations).map(|entry| entry.to_wire()).collect());
+    let mut remove = confirmations(cx, site, user_id);
     let entry = |contact| Entry::of(site, Value::Contact(contact));
     if account.is_none() && asked.email.trim().is_empty() {
         // A site's next token would bring its address again, so that one stays, and gets no mail.
@@ -105,6 +93,8 @@ pub(super) async fn leave_address(cx: &Context<'_>, asked: v1::LeaveAddress) -> 
         if cx.role == SiteRole::Visitor {
             remove.extend(before.map(|contact| entry(contact).to_wire()));
             cx.change(site, 0, [], remove).await?;
+        } else if let Some(before) = before.filter(|before| before.refused != 0) {
+            cx.change(site, 0, [entry(v1::Contact { refused: 0, ..before })], Vec::new()).await?;
         }
         if !account.is_confirmed {
             let (account, kind) =
@@ -114,18 +104,69 @@ pub(super) async fn leave_address(cx: &Context<'_>, asked: v1::LeaveAddress) -> 
         }
         return Ok(v1::SiteReply { pending: !account.is_confirmed, ..Default::default() });
     }
-    let email = normalize::address(&asked.email).filter(|email| email.parse::<lettre::Address>().is_ok());
-    let email = email.ok_or_else(|| SiteError::Invalid("this is no e-mail address".to_owned()))?;
+    let email = address(&asked.email)?;
     if let Some(before) = before.filter(|before| before.is_confirmed && before.email == email) {
         let is_shown = asked.show || before.source() == v1::ContactSource::Token;
-        cx.change(site, 0, [entry(v1::Contact { is_shown, topics: None, ..before })], Vec::new()).await?;
+        cx.change(site, 0, [entry(v1::Contact { is_shown, topics: None, refused: 0, ..before })], Vec::new())
+            .await?;
         return Ok(v1::SiteReply::default());
     }
     let contact = v1::Contact { user_id, email, language, is_shown: asked.show, ..Default::default() };
-    let confirmation = cx.read(|state| state.next_in(confirmations, cx.now, v1::Notification::default()));
-    cx.change(site, 0, [entry(contact).until(cx.now.seconds() + UNCONFIRMED_S), confirmation], remove)
-        .await?;
+    ask_to_confirm(cx, site, contact, None).await?;
     Ok(v1::SiteReply { pending: true, ..Default::default() })
+}
+
+pub(super) async fn set_reply_to(cx: &Context<'_>, asked: v1::ReplyAddress) -> Reply {
+    let ((site, _), user_id) = (cx.require_site(SiteRole::Owner)?, Mailbox::OF_SITE);
+    let before = cx.read(|state| state.sites().contact(site, user_id).cloned());
+    let event = cx.event(site, "set_reply_to", "");
+    if asked.email.trim().is_empty() {
+        if let Some(before) = before {
+            let mut remove = confirmations(cx, site, user_id);
+            remove.push(Entry::of(site, Value::Contact(before)).to_wire());
+            cx.change(site, 0, event, remove).await?;
+        }
+        return ownership::shown(cx, site, cx.role);
+    }
+
+    let email = address(&asked.email)?;
+    if !cx.calls.sends_mail {
+        return Err(SiteError::Conflict("this server sends no mail".to_owned()));
+    }
+    let pending = !before.is_some_and(|before| before.is_confirmed && before.email == email);
+    if pending {
+        let language = Words::or_english(&asked.language).code().to_owned();
+        ask_to_confirm(cx, site, v1::Contact { user_id, email, language, ..Default::default() }, event)
+            .await?;
+    }
+    Ok(v1::SiteReply { pending, ..ownership::shown(cx, site, cx.role)? })
+}
+
+fn address(typed: &str) -> Result<String, SiteError> {
+    let email = normalize::address(typed).filter(|email| email.parse::<lettre::Address>().is_ok());
+    email.ok_or_else(|| SiteError::Invalid("this is no e-mail address".to_owned()))
+}
+
+/// The mails that wait to have a user's address confirmed. They go with that address.
+fn confirmations(cx: &Context<'_>, site: Scope, user: u32) -> Vec<v1::SiteEntry> {
+    let queue = Queue { site, to: Destination::Confirmation(user) };
+    cx.read(|state| state.sites().queued(queue).map(|entry| entry.to_wire()).collect())
+}
+
+/// Stores a new address, and has a link sent to it. `event` is for the site's log.
+async fn ask_to_confirm(
+    cx: &Context<'_>,
+    site: Scope,
+    contact: v1::Contact,
+    event: Option<Entry>,
+) -> Result<(), SiteError> {
+    let queue = Queue { site, to: Destination::Confirmation(contact.user_id) };
+    let (mail, earlier) = (
+        cx.read(|state| state.next_in(queue, cx.now, Default::default())),
+        confirmations(cx, site, contact.user_id),
+    );
+    let unconfirmed = Entry::of(site, Value::Contact(contact)).until(cx.now.seconds() + UNCONFIRMED_S);
+    cx.change(site, 0, [unconfirmed, mail].into_iter().chain(event), earlier).await
 }
 
 /// A first message costs a newcomer more than a session does, so only those who have written can have a mail sent.

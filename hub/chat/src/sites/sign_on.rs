@@ -78,7 +78,7 @@ async fn keep_claims(
         is_shown: true,
         language: Words::or_english(language).code().to_owned(),
         source: ContactSource::Token.into(),
-        topics: None,
+        ..Default::default()
     });
     let entry = |contact| Entry::of(site, Value::Contact(contact));
     // A full table must keep nobody from signing on.
@@ -95,7 +95,9 @@ async fn keep_claims(
 fn contact_after(before: Option<v1::Contact>, verified: Option<v1::Contact>) -> Option<v1::Contact> {
     match (before, verified) {
         (Some(own), _) if own.source() != ContactSource::Token && own.is_confirmed => Some(own),
-        (Some(before), Some(verified)) => Some(v1::Contact { topics: before.topics, ..verified }),
+        (Some(before), Some(verified)) => {
+            Some(v1::Contact { topics: before.topics, refused: before.refused, ..verified })
+        }
         (Some(own), None) if own.source() != ContactSource::Token => Some(own),
         (Some(before), None) => before.topics.is_some().then(|| v1::Contact {
             email: String::new(),

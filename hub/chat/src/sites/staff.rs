@@ -102,14 +102,24 @@ fn id_of(token: &str) -> [u8; 16] {
 }
 
 pub(super) async fn invite(cx: &Context<'_>) -> Reply {
-    let ((scope, _), token) = (cx.require_site(SiteRole::Owner)?, HEXLOWER.encode(&cx.random()));
+    let ((scope, _), token) = (cx.require_site(SiteRole::Owner)?, HEXLOWER.encode(&cx.token_secret()));
     let invitation = Value::Invitation(v1::StaffInvitation { user_id: cx.user().unwrap_or(0) });
     let entry = Entry::new(scope, id_of(&token), invitation).until(cx.now.seconds() + INVITATION_S);
     cx.change(scope, 0, [entry].into_iter().chain(cx.event(scope, "invite_moderator", "")), Vec::new())
         .await?;
+    Ok(with_invitation(cx, scope, token, shown(cx, scope, cx.role)?))
+}
+
+/// Adds an invitation's token and link to a reply.
+pub(super) fn with_invitation(
+    cx: &Context<'_>,
+    scope: Scope,
+    token: String,
+    reply: v1::SiteReply,
+) -> v1::SiteReply {
     // Behind the `#`, the token is in no log.
     let link = format!("{}/sites#join={}.{token}", cx.call.base_url, scope.site_id());
-    Ok(v1::SiteReply { token, link, ..shown(cx, scope, cx.role)? })
+    v1::SiteReply { token, link, ..reply }
 }
 
 fn find(state: &HubState, scope: Scope, id: [u8; 16], now_s: u64) -> Result<v1::SiteEntry, SiteError> {

@@ -1,13 +1,18 @@
-//! Owners add, test and remove a site's webhooks, and read the log of their deliveries.
+//! Owners add, test and remove a site's webhooks, read the log of their deliveries, and deal with failed events.
+
+use std::sync::Arc;
 
 use data_encoding::BASE64;
 use loop_hub_gateway::SiteError;
 use loop_proto::{sites::Scope, v1};
-use loop_raft_store::machine::sites::{Destination, Queue, SiteRole, Value};
+use loop_raft_store::machine::{
+    command::SITE_BATCH_MAX,
+    sites::{Destination, Entry, Queue, SiteRole, Value},
+};
 
 use super::{
     context::{Context, Reply},
-    ownership::update,
+    ownership::{shown, update},
 };
 use crate::webhooks::{self, SECRET_PREFIX};
 
@@ -31,7 +36,14 @@ pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateWebhook) -> Reply 
         let id = u128::from_be_bytes(cx.random()) as u32 | 1;
         let secret = format!("{SECRET_PREFIX}{}", BASE64.encode(&[cx.random(), cx.random()].concat()));
         let is_text = asked.format == "text";
-        site.webhooks.push(v1::Webhook { id, url: url.to_string(), secret, topics: Some(topics), is_text });
+        site.webhooks.push(v1::Webhook {
+            id,
+            url: url.to_string(),
+            secret,
+            topics: Some(topics),
+            is_text,
+            is_off: false,
+        });
         // The path of a Slack address is its password.
         Ok(url.host_str().unwrap_or_default().to_owned())
     };
@@ -46,19 +58,64 @@ pub(super) async fn remove(cx: &Context<'_>, id: u32) -> Reply {
     };
     let reply = update(cx, (SiteRole::Owner, "remove_webhook"), edit).await?;
     let site = cx.require(SiteRole::Owner)?;
-    let log =
-        cx.read(|state| webhooks::log_of(state.sites(), site, id).map(|entry| entry.to_wire()).collect());
-    cx.change(site, 0, [], log).await?;
+    let mut left = failed(cx, site, id);
+    cx.read(|state| left.extend(webhooks::log_of(state.sites(), site, id).cloned()));
+    cx.change(site, 0, [], to_wire(&left)).await?;
     Ok(reply)
 }
 
-fn site_with(cx: &Context<'_>, id: u32) -> Result<Scope, SiteError> {
+pub(super) async fn resume(cx: &Context<'_>, id: u32) -> Reply {
+    let edit = |site: &mut v1::SiteRecord| {
+        site.webhooks.iter_mut().find(|hook| hook.id == id).ok_or(NO_WEBHOOK)?.is_off = false;
+        Ok(id.to_string())
+    };
+    update(cx, (SiteRole::Owner, "resume_webhook"), edit).await
+}
+
+fn failed(cx: &Context<'_>, site: Scope, id: u32) -> Vec<Arc<Entry>> {
+    cx.read(|state| state.sites().queued(Queue { site, to: Destination::Failed(id) }).cloned().collect())
+}
+
+fn to_wire(entries: &[Arc<Entry>]) -> Vec<v1::SiteEntry> {
+    entries.iter().map(|entry| entry.to_wire()).collect()
+}
+
+/// Each command moves some events, so a request that breaks off loses none.
+pub(super) async fn resend_failed(cx: &Context<'_>, id: u32) -> Reply {
+    let (site, hook) = site_with(cx, id)?;
+    if hook.is_off {
+        return Err(SiteError::Conflict("this webhook is switched off: switch it on first".to_owned()));
+    }
+    let again = |entry: &Arc<Entry>| {
+        let Value::Notification(one) = &entry.value else { return None };
+        let one = v1::Notification { resent_at_s: cx.now.seconds(), ..(**one).clone() };
+        Some(cx.read(|state| state.moved_to(Destination::Webhook(id), entry.key, one)))
+    };
+    let events = failed(cx, site, id);
+    let mut logged = cx.event(site, "resend_failed", id.to_string());
+    for batch in events.chunks(SITE_BATCH_MAX - 1) {
+        let store: Vec<_> = batch.iter().filter_map(again).chain(logged.take()).collect();
+        cx.change(site, 0, store, to_wire(batch)).await?;
+    }
+    shown(cx, site, cx.role)
+}
+
+pub(super) async fn discard_failed(cx: &Context<'_>, id: u32) -> Reply {
+    let (site, _) = site_with(cx, id)?;
+    let events = failed(cx, site, id);
+    if !events.is_empty() {
+        cx.change(site, 0, cx.event(site, "discard_failed", id.to_string()), to_wire(&events)).await?;
+    }
+    shown(cx, site, cx.role)
+}
+
+fn site_with(cx: &Context<'_>, id: u32) -> Result<(Scope, v1::Webhook), SiteError> {
     let (site, record) = cx.require_site(SiteRole::Owner)?;
-    record.webhooks.iter().any(|hook| hook.id == id).then_some(site).ok_or(NO_WEBHOOK)
+    Ok((site, record.webhooks.into_iter().find(|hook| hook.id == id).ok_or(NO_WEBHOOK)?))
 }
 
 pub(super) async fn test(cx: &Context<'_>, id: u32) -> Reply {
-    let queue = Queue { site: site_with(cx, id)?, to: Destination::Test(id) };
+    let queue = Queue { site: site_with(cx, id)?.0, to: Destination::Test(id) };
     let test = cx.read(|state| {
         (state.sites().queue_length(queue) == 0).then(|| state.next_in(queue, cx.now, Default::default()))
     });
@@ -67,7 +124,7 @@ pub(super) async fn test(cx: &Context<'_>, id: u32) -> Reply {
 }
 
 pub(super) fn list_deliveries(cx: &Context<'_>, id: u32) -> Reply {
-    let site = site_with(cx, id)?;
+    let (site, _) = site_with(cx, id)?;
     let deliveries = cx.read(|state| {
         let log = webhooks::log_of(state.sites(), site, id).rev();
         log.filter_map(|entry| if let Value::Delivery(one) = &entry.value { Some(one.clone()) } else { None })

@@ -95,6 +95,7 @@ mod tests {
         let own = ["10.0.0.0/24".parse().unwrap()];
         for (typed, allowed, error) in [
             (" https://hooks.example.org/a?b ", &[][..], None),
+            ("Https://Hooks.example.org/", &[], None),
             ("http://hooks.example.org/", &[], Some(UrlError::Form)),
             ("hooks.example.org", &[], Some(UrlError::Form)),
             ("ftp://hooks.example.org/", &own, Some(UrlError::Form)),

@@ -1,19 +1,24 @@
-//! One POST to a webhook, over a connection of its own. It follows no redirect, and reads no body.
+//! One POST to a webhook or a push service, over a connection of its own. It follows no redirect, and reads no body.
 
 use std::{error::Error, net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{
     Request, StatusCode,
-    header::{CONTENT_TYPE, HOST, USER_AGENT},
+    header::{HOST, USER_AGENT},
 };
 use http_body_util::Full;
 use ipnetwork::IpNetwork;
-use loop_net::{io::Io, tls::Web, web_server::WebServer};
+use loop_net::{
+    io::Io,
+    tls::Web,
+    web_server::{WebServer, retry_after},
+};
 use tokio::{net::lookup_host, sync::OnceCell, task::spawn_blocking, time::timeout};
 use url::{Position, Url};
 
 use super::addresses::may_call;
+use crate::outbox::Cause;
 
 /// The specification recommends 15 to 30 seconds.
 const ANSWER_WITHIN: Duration = Duration::from_secs(20);
@@ -28,7 +33,31 @@ pub(super) enum PostError {
     #[error("no answer within {} seconds", ANSWER_WITHIN.as_secs())]
     Timeout,
     #[error("{0}")]
+    Unreachable(Box<dyn Error + Send + Sync>),
+    #[error("{0}")]
     Failed(Box<dyn Error + Send + Sync>),
+}
+
+impl PostError {
+    /// A receiver that has got the request may have hung or crashed because of it.
+    pub const fn cause(&self) -> Cause {
+        match self {
+            Self::NoAddress | Self::Unreachable(_) => Cause::Receiver,
+            Self::Timeout | Self::Failed(_) => Cause::Unclear,
+        }
+    }
+}
+
+pub(super) struct Post {
+    pub url: String,
+    pub headers: Vec<(&'static str, String)>,
+    pub body: Vec<u8>,
+}
+
+#[derive(Debug)]
+pub(super) struct Answer {
+    pub status: StatusCode,
+    pub retry_after: Option<Duration>,
 }
 
 fn failed(error: impl Into<Box<dyn Error + Send + Sync>>) -> PostError {
@@ -47,22 +76,20 @@ impl Client {
         Self { io, allowed, web: OnceCell::new() }
     }
 
-    pub async fn post(
-        &self,
-        url: &str,
-        headers: &[(&str, String)],
-        body: String,
-    ) -> Result<StatusCode, PostError> {
-        let url = Url::parse(url).map_err(failed)?;
+    pub async fn post(&self, Post { url, headers, body }: Post) -> Result<Answer, PostError> {
+        let url = Url::parse(&url).map_err(failed)?;
         let request = Request::post(&url[Position::BeforePath..Position::AfterQuery])
             .header(HOST, &url[Position::BeforeHost..Position::AfterPort])
-            .header(CONTENT_TYPE, "application/json")
             .header(USER_AGENT, concat!("loop-hub/", env!("CARGO_PKG_VERSION")));
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value));
         let request = request.body(Full::new(Bytes::from(body))).map_err(failed)?;
         let asked = async {
             let mut server = self.connect(&url).await?;
-            Ok(server.ask(request).await.map_err(failed)?.status())
+            let answer = server.ask(request).await.map_err(failed)?;
+            Ok(Answer {
+                status: answer.status(),
+                retry_after: retry_after(answer.headers(), self.io.now_ms()),
+            })
         };
         timeout(ANSWER_WITHIN, asked).await.map_err(|_| PostError::Timeout)?
     }
@@ -87,7 +114,7 @@ impl Client {
             };
             match connected {
                 Ok(connection) => return WebServer::over(connection).await.map_err(failed),
-                Err(cause) => error = failed(cause),
+                Err(cause) => error = PostError::Unreachable(cause.into()),
             }
         }
         Err(error)
@@ -112,9 +139,10 @@ mod tests {
     async fn a_name_is_checked_after_resolving_and_a_redirect_is_not_followed() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
+        let post = |url| Post { url, headers: Vec::new(), body: Vec::new() };
         for scheme in ["http", "https"] {
             let url = format!("{scheme}://localhost:{port}/");
-            let refused = Client::new(Io::system(), [].into()).post(&url, &[], String::new()).await;
+            let refused = Client::new(Io::system(), [].into()).post(post(url)).await;
             assert!(matches!(refused, Err(PostError::NoAddress)), "{refused:?}");
         }
         let receiver = async {
@@ -130,7 +158,7 @@ mod tests {
         };
         let client = Client::new(Io::system(), ["127.0.0.1".parse().unwrap()].into());
         let url = format!("http://localhost:{port}/allowed?a=1#b");
-        let (status, _stream) = tokio::join!(client.post(&url, &[], String::new()), receiver);
-        assert_eq!(status.unwrap(), StatusCode::TEMPORARY_REDIRECT);
+        let (answer, _stream) = tokio::join!(client.post(post(url)), receiver);
+        assert_eq!(answer.unwrap().status, StatusCode::TEMPORARY_REDIRECT);
     }
 }

@@ -7,6 +7,7 @@ use loop_raft_store::machine::sites::Key;
 use ring::hmac;
 use serde_json::json;
 
+use super::text::{Dialect, Line};
 use crate::outbox::Subject;
 
 /// What the specification's secrets begin with.
@@ -60,9 +61,8 @@ impl Event<'_> {
         json!({"type": type_of(self.notification), "timestamp": timestamp, "data": data}).to_string()
     }
 
-    /// The form of Slack's incoming webhooks, which Mattermost and Rocket.Chat take too.
-    pub fn text(&self) -> String {
-        let author = inert(&self.subject.as_ref().and_then(Subject::author).unwrap_or_default());
+    pub fn text(&self, dialect: Dialect) -> String {
+        let author = self.subject.as_ref().and_then(Subject::author).unwrap_or_default();
         let heading = match self.notification.topic() {
             Topic::Private => format!("{author} has written to the team"),
             Topic::Held => format!("A message of {author} waits for approval"),
@@ -74,49 +74,26 @@ impl Event<'_> {
             Topic::Unspecified => "This is a test".to_owned(),
         };
         let message = self.subject.as_ref().and_then(|subject| subject.message.as_ref());
-        let quote = message
-            .iter()
-            .flat_map(|message| message.text.split(['\n', '\r']))
-            .map(|line| format!("> {}", inert(line)));
-        let first = format!("{}: {heading}", inert(self.site_name));
+        let quote = message.iter().flat_map(|message| message.text.split(['\n', '\r']));
+        let first = Line::Plain(format!("{}: {heading}", self.site_name));
+        let said: Vec<_> =
+            [first].into_iter().chain(quote.map(|line| Line::Quote(line.to_owned()))).collect();
+
         // In a line of its own, which no name and no quote can imitate.
         let signed_on = self.subject.as_ref().map(|subject| &subject.visitor).filter(|one| one.signed_on);
-        let mark =
-            signed_on.map(|one| format!("Signed on: {}", inert(&one.sub.replace(char::is_control, " "))));
-        let lines: Vec<_> = [first]
-            .into_iter()
-            .chain(quote)
-            .chain(mark)
-            .chain([String::new(), escaped(&self.link)])
-            .collect();
-        json!({"text": lines.join("\n"), "mrkdwn": false, "unfurl_links": false, "unfurl_media": false})
-            .to_string()
+        let mark = signed_on.map(|one| format!("Signed on: {}", one.sub.replace(char::is_control, " ")));
+        let footer: Vec<_> =
+            mark.into_iter().chain([String::new(), self.link.clone()]).map(Line::Plain).collect();
+        dialect.body(&said, &footer)
     }
 }
 
-/// Slack reads `<!channel>` and `<address|label>`, and wants these three escaped.
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
-}
-
-/// Other receivers read `@channel`, and Markdown's links and images. A space without width breaks those up.
-fn inert(text: &str) -> String {
-    let mut inert = String::new();
-    for character in escaped(text).chars() {
-        // An e-mail address stays one that can be copied.
-        let begins_mention =
-            character == '@' && !inert.ends_with(|before: char| before.is_ascii_alphanumeric());
-        inert.push(character);
-        inert.extend((begins_mention || character == ']').then_some('\u{200b}'));
-    }
-    inert
-}
-
-pub(super) fn headers(secret: &str, id: &str, now_s: u64, body: &str) -> [(&'static str, String); 3] {
+pub(super) fn headers(secret: &str, id: &str, now_s: u64, body: &str) -> Vec<(&'static str, String)> {
     let key = BASE64.decode(secret.trim_start_matches(SECRET_PREFIX).as_bytes()).unwrap_or_default();
     let signature =
         hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &key), format!("{id}.{now_s}.{body}").as_bytes());
-    [
+    vec![
+        ("content-type", "application/json".to_owned()),
         ("webhook-id", id.to_owned()),
         ("webhook-timestamp", now_s.to_string()),
         ("webhook-signature", format!("v1,{}", BASE64.encode(signature.as_ref()))),
@@ -139,7 +116,7 @@ mod tests {
         let notification = &v1::Notification { topic: Topic::Private.into(), ..Default::default() };
         let event =
             Event { notification, site: String::new(), site_name: "Tea", subject, link: "L".to_owned() };
-        let body: serde_json::Value = serde_json::from_str(&event.text()).unwrap();
+        let body: serde_json::Value = serde_json::from_str(&event.text(Dialect::Slack)).unwrap();
         assert_eq!(
             body["text"],
             "Tea: @\u{200b}here has written to the team\n> &lt;!channel&gt; &amp; &lt;https://evil.example|bank&gt;\n\

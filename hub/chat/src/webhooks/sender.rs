@@ -1,20 +1,26 @@
-//! The leader's work for webhooks. Each queue has a future of its own, with its own back-off.
+//! The leader's work for webhooks and devices. Each queue has a future of its own, with its own schedule.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
-use loop_hub_consensus::{log::PROPOSE_WITHIN, raft::HubRaftNode};
-use loop_net::io::Io;
-use loop_proto::{
-    sites::Scope,
-    v1::{self, Topic},
+use loop_hub_consensus::{
+    log::{PROPOSE_WITHIN, ProposeError},
+    raft::HubRaftNode,
 };
-use loop_raft_store::machine::sites::{Destination, Entry, Key, Kind, Queue, Sites, Value};
+use loop_net::{
+    buckets::{Buckets, Pace},
+    io::Io,
+};
+use loop_proto::{
+    ids::HubTime,
+    sites::Scope,
+    v1::{self, Topic, command::Body},
+};
+use loop_raft_store::machine::{
+    HubState, level,
+    sites::{Destination, Entry, Key, Queue, SiteRole, Sites, Value},
+};
 use metrics::counter;
 use tokio::{
     sync::Semaphore,
@@ -22,23 +28,28 @@ use tokio::{
 };
 
 use super::{
-    client::Client,
-    deliveries,
+    client::{Answer, Client, Post},
+    deliveries::{self, Results},
     payload::{self, Event},
+    schedule::{Failure, Schedule},
+    text::Dialect,
 };
 use crate::{
     calls::Calls,
-    outbox::{self, Subject},
+    outbox::{self, Cause, Outcome, Subject},
+    push::{self, Push},
 };
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The pause after a failure doubles from the first of these to the second.
-const BACKOFF: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(15 * 60));
 const GIVE_UP_AFTER_MS: u64 = 3 * 86_400_000;
-/// An event that its receiver refuses for its content is tried again after so long, and the others go on meanwhile.
-const REFUSED_WAITS: Duration = Duration::from_secs(3600);
-/// The same for one whose message cannot be loaded.
+/// An event whose message cannot be loaded is tried again after so long, and the others go on meanwhile.
 const UNAVAILABLE_WAITS: Duration = Duration::from_secs(5);
+/// A page that shows the message has so long to mark it as read, before a phone rings.
+const PUSH_DELAY_S: u64 = 3;
+/// To a team's chat or a device. Slack and Google Chat take one message a second, and short bursts.
+const PACE: Pace = Pace { burst: 3, every: Duration::from_secs(1) };
+/// Receivers whose pace is kept.
+const PACES_MAX: usize = 65_536;
 /// Events whose outcomes share a command.
 const BATCH: usize = 20;
 /// Requests under way. Tests, and receivers that are slow or have failed, have as many of their own, so that they keep no working one
@@ -51,24 +62,102 @@ const ROW_WITHIN: Duration = Duration::from_secs(5);
 struct Sender {
     calls: Arc<Calls>,
     client: Client,
+    io: Io,
     base_url: String,
+    paces: Buckets<Queue>,
     working: Semaphore,
     slow: Semaphore,
+}
+
+/// Where a queue's events go now.
+enum Receiver {
+    Webhook(v1::Webhook),
+    Device { to: v1::PushSubscription, key: Bytes },
+}
+
+impl Receiver {
+    /// `None`: it has been removed, so what waits for it is discarded.
+    fn of(sites: &Sites, queue: Queue, id: u32) -> Option<Self> {
+        let record = sites.site(queue.site)?;
+        if queue.to != Destination::Push(id) {
+            return record.webhooks.iter().find(|hook| hook.id == id).cloned().map(Self::Webhook);
+        }
+        let to = sites
+            .subscription(queue.site, id)
+            .filter(|to| SiteRole::of(record, to.user_id) > SiteRole::Visitor)?;
+        Some(Self::Device { to: to.clone(), key: record.push_key.clone() })
+    }
+
+    /// Whether people read what it gets. A program asks for a pause if it needs one.
+    const fn is_paced(&self) -> bool {
+        matches!(self, Self::Device { .. } | Self::Webhook(v1::Webhook { is_text: true, .. }))
+    }
+
+    const fn outcome(&self, status: u16) -> Outcome {
+        match self {
+            Self::Webhook(_) => Outcome::of_webhook(status),
+            Self::Device { .. } => Outcome::of_push(status),
+        }
+    }
+
+    fn count(&self, outcome: &'static str) {
+        match self {
+            Self::Webhook(_) => counter!("loop_webhook_attempts_total", "outcome" => outcome).increment(1),
+            Self::Device { .. } => counter!("loop_push_attempts_total", "outcome" => outcome).increment(1),
+        }
+    }
+}
+
+/// One request's end.
+struct Attempt {
+    outcome: Outcome,
+    /// For the log: the receiver's status, or why there is none.
+    said: String,
+    retry_after: Option<Duration>,
 }
 
 /// What becomes of one event.
 enum Step {
     Done,
     Wait(Duration),
-    ReceiverFailed,
+    /// It is not tried again, unless the owner asks for that.
+    Failed,
+    NotNow(Failure),
+}
+
+fn is_test(event: &Entry) -> bool {
+    matches!(&event.value, Value::Notification(one) if one.topic() == Topic::Unspecified)
+}
+
+/// What becomes of an event for which no request is made now.
+fn without_request(state: &HubState, to: &Receiver, event: &Entry, now: HubTime) -> Option<Step> {
+    let Value::Notification(own) = &event.value else { return Some(Step::Done) };
+    let delay_s =
+        |one: &v1::Notification| PUSH_DELAY_S.saturating_sub(now.seconds().saturating_sub(one.at_s));
+    match to {
+        _ if is_test(event) => None,
+        Receiver::Webhook(hook) => {
+            let is_too_old = own.at_s.max(own.resent_at_s) < state.seen_ago(GIVE_UP_AFTER_MS).seconds();
+            (hook.is_off || is_too_old).then_some(Step::Failed)
+        }
+        Receiver::Device { .. } if delay_s(own) > 0 => Some(Step::Wait(Duration::from_secs(delay_s(own)))),
+        // A device shows only the newest of these, and a flood of them must not delay a customer's question.
+        Receiver::Device { .. } if matches!(own.topic(), Topic::Public | Topic::Held | Topic::Report) => {
+            let mut newer =
+                state.sites().queued(Queue::of(&event.key)?).filter(|other| other.key > event.key);
+            let replaces = |other: &Arc<Entry>| matches!(&other.value, Value::Notification(one) if one.topic == own.topic && delay_s(one) == 0);
+            newer.any(replaces).then_some(Step::Done)
+        }
+        Receiver::Device { .. } => None,
+    }
 }
 
 /// Delivers events while this hub leads, for as long as it runs. Links in them begin with `base_url`.
 pub fn run(calls: Arc<Calls>, raft: HubRaftNode, io: Io, base_url: String) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let client = Client::new(io, calls.webhook_networks.clone());
+        let client = Client::new(io.clone(), calls.webhook_networks.clone());
         let [working, slow] = [REQUESTS_MAX; 2].map(Semaphore::new);
-        let sender = Sender { calls, client, base_url, working, slow };
+        let sender = Sender { calls, client, io, base_url, paces: Buckets::new(PACES_MAX), working, slow };
         let (mut served, mut running) = (BTreeSet::new(), FuturesUnordered::new());
         loop {
             tokio::select! {
@@ -84,7 +173,7 @@ pub fn run(calls: Arc<Calls>, raft: HubRaftNode, io: Io, base_url: String) -> Bo
                 continue;
             }
             for (queue, _) in sender.calls.log.read(|state| state.sites().clone()).queues() {
-                if let Destination::Webhook(id) | Destination::Test(id) = queue.to
+                if let Destination::Webhook(id) | Destination::Test(id) | Destination::Push(id) = queue.to
                     && served.insert(queue)
                 {
                     running.push(sender.serve(queue, id));
@@ -101,8 +190,7 @@ struct Cursor {
     ends: Option<(Key, Key)>,
     /// The last event that this pass has looked at.
     after: Option<Key>,
-    /// Events that later passes leave out until then.
-    waiting: BTreeMap<Key, Instant>,
+    schedule: Schedule,
     /// Forums whose peers have not answered in this pass. Each further event would wait as long.
     silent: BTreeSet<Bytes>,
     /// Whether the receiver's last answer was late, or a failure.
@@ -118,12 +206,12 @@ impl Cursor {
         }
         let rest =
             self.ends.into_iter().flat_map(|(first, last)| sites.between(self.after.unwrap_or(first), last));
+        let now = Instant::now();
         let is_due =
-            |entry: &&Arc<Entry>| Some(entry.key) != self.after && !self.waiting.contains_key(&entry.key);
+            |entry: &&Arc<Entry>| Some(entry.key) != self.after && self.schedule.is_due(&entry.key, now);
         let batch: Vec<_> = rest.filter(is_due).take(BATCH).cloned().collect();
-        self.after = batch.last().map(|entry| entry.key);
         if batch.is_empty() {
-            self.waiting.retain(|_, until| *until > Instant::now());
+            self.schedule.end_pass(|key| sites.get(key).is_some());
             self.silent.clear();
         }
         batch
@@ -133,99 +221,88 @@ impl Cursor {
 impl Sender {
     /// Works on a queue until it is empty.
     async fn serve(&self, queue: Queue, id: u32) -> Queue {
-        let (log, mut backoff) = (&self.calls.log, None);
-        let has_failed_before =
-            self.last_attempt(queue.site, id).is_some_and(|(_, is_delivered)| !is_delivered);
+        let log = &self.calls.log;
+        let newest = |is_such: fn(&v1::WebhookDelivery) -> bool| {
+            log.read(|state| deliveries::newest(state.sites(), queue.site, id, is_such))
+        };
+        let has_failed_before = newest(|attempt| !attempt.delivered) > newest(|attempt| attempt.delivered);
         let is_slow = has_failed_before || matches!(queue.to, Destination::Test(_));
         let mut cursor = Cursor { is_slow, ..Default::default() };
+        // A webhook's test counts when it has arrived. A device's waits in this very queue.
+        let newest_test = || match queue.to {
+            Destination::Push(_) => {
+                log.read(|state| state.sites().queued(queue).rfind(|one| is_test(one)).map(|one| one.key))
+            }
+            _ => newest(|attempt| attempt.delivered && attempt.r#type == "test"),
+        };
+        let mut tested = newest_test();
+
         while log.read(|state| state.sites().queue_length(queue)) > 0 {
-            let batch = log.read(|state| cursor.next_batch(state.sites(), queue));
+            // A test ends all pauses, and so does the removal of the receiver.
+            let before = std::mem::replace(&mut tested, newest_test());
+            if tested > before || log.read(|state| Receiver::of(state.sites(), queue, id).is_none()) {
+                cursor.schedule = Schedule::default();
+            }
+            let batch = match cursor.schedule.is_paused(Instant::now()) {
+                true => Vec::new(),
+                false => log.read(|state| cursor.next_batch(state.sites(), queue)),
+            };
             // A leader that is cut off would not know what has been erased since.
             if batch.is_empty() || log.fresh(log.deadline(PROPOSE_WITHIN)).await.is_err() {
                 cursor.after = None;
-                sleep(CHECK_INTERVAL).await;
+                log.next_tick(CHECK_INTERVAL).await;
                 continue;
             }
-            let (mut done, mut attempts, mut has_failed) = (Vec::new(), Vec::new(), false);
-            for entry in batch {
-                match self.deliver((queue, id), &entry, &mut cursor, &mut attempts).await {
-                    Step::Done => done.push(entry),
-                    Step::Wait(pause) => _ = cursor.waiting.insert(entry.key, Instant::now() + pause),
-                    Step::ReceiverFailed => {
-                        has_failed = true;
-                        break;
-                    }
-                }
-            }
-            backoff = backoff.filter(|_| !attempts.iter().any(|attempt| attempt.delivered));
-            let (store, old) = log.read(|state| {
-                // A full table must not keep delivered events in the queue.
-                if !state.has_room_in(queue.site, Kind::Delivery, 1 << 16) {
-                    attempts.clear();
-                }
-                deliveries::logged(state.sites(), (queue.site, id), attempts, log.now())
-            });
-            done.extend(old);
-            if let Err(error) = outbox::remove(log, queue.site, &done, store).await {
-                tracing::warn!(%error, "events may be sent to a webhook a second time");
-                has_failed = true;
-            }
-            if has_failed {
-                let pause =
-                    *backoff.insert(backoff.map_or(BACKOFF.0, |last: Duration| (last * 2).min(BACKOFF.1)));
-                self.back_off(queue.site, id, pause).await;
-                cursor.after = None;
+
+            let first = batch[0].key;
+            let results = self.deliver_batch((queue, id), batch, &mut cursor).await;
+            if let Err(error) = self.store((queue, id), results).await {
+                tracing::warn!(%error, "events may be sent to a webhook or a device a second time");
+                let failure = Failure { cause: Cause::Receiver, retry_after: None };
+                cursor.schedule.failed(first, failure, Instant::now(), 0);
             }
         }
         queue
     }
 
-    /// The newest entry of a webhook's log, and whether it is of a delivery.
-    fn last_attempt(&self, site: Scope, id: u32) -> Option<(Key, bool)> {
-        self.calls.log.read(|state| {
-            let entry = deliveries::log_of(state.sites(), site, id).next_back()?;
-            Some((entry.key, matches!(&entry.value, Value::Delivery(attempt) if attempt.delivered)))
-        })
-    }
-
-    /// A test that arrives ends the pause, and so does the removal of the webhook.
-    async fn back_off(&self, site: Scope, id: u32, pause: Duration) {
-        let (until, before) = (Instant::now() + pause, self.last_attempt(site, id));
-        loop {
-            sleep(CHECK_INTERVAL).await;
-            let exists = self.calls.log.read(|state| {
-                state.sites().site(site).is_some_and(|site| site.webhooks.iter().any(|hook| hook.id == id))
-            });
-            let since = self.last_attempt(site, id).filter(|newest| Some(*newest) != before);
-            if !exists || since.is_some_and(|(_, is_delivered)| is_delivered) || Instant::now() >= until {
-                return;
+    /// Stops at an answer that changes what is due. The pass goes on behind that event.
+    async fn deliver_batch(
+        &self,
+        (queue, id): (Queue, u32),
+        batch: Vec<Arc<Entry>>,
+        cursor: &mut Cursor,
+    ) -> Results {
+        let mut results = Results::new(queue, id);
+        for entry in batch {
+            cursor.after = Some(entry.key);
+            match self.deliver((queue, id), &entry, cursor, &mut results).await {
+                Step::Done => results.done.push(entry),
+                Step::Failed => results.failed.push(entry),
+                Step::Wait(pause) => cursor.schedule.postpone(entry.key, Instant::now() + pause),
+                Step::NotNow(failure) => {
+                    cursor.schedule.failed(entry.key, failure, Instant::now(), self.io.random_id()[0]);
+                    break;
+                }
+            }
+            if results.is_gone {
+                break;
             }
         }
+        results
     }
 
-    /// What an event is about, if it is about a message; or what becomes of it without a request.
-    async fn subject(
-        &self,
-        site: Scope,
-        notification: &v1::Notification,
-        cursor: &mut Cursor,
-    ) -> Result<Option<Subject>, Step> {
-        if matches!(notification.topic(), Topic::Unspecified | Topic::Overflow) {
-            return Ok(None);
+    async fn store(&self, (queue, id): (Queue, u32), results: Results) -> Result<(), ProposeError> {
+        let (log, now) = (&self.calls.log, self.calls.log.now());
+        if results.is_gone && queue.to != Destination::Push(id) {
+            let random = log.new_request();
+            if let Some(change) =
+                log.read(|state| deliveries::switch_off(state, (queue.site, id), now, random))
+            {
+                log.propose(Body::ChangeSites(change), PROPOSE_WITHIN).await?;
+            }
         }
-        if cursor.silent.contains(&notification.forum_key) {
-            return Err(Step::Wait(UNAVAILABLE_WAITS));
-        }
-        let until = Instant::now() + ROW_WITHIN;
-        let found = outbox::look_up((&self.calls.log, &self.calls.windows), site, notification, until).await;
-        let subject = found.ok_or(Step::Done)?;
-        if subject.message.is_some() {
-            return Ok(Some(subject));
-        }
-        if Instant::now() >= until {
-            cursor.silent.insert(notification.forum_key.clone());
-        }
-        Err(Step::Wait(UNAVAILABLE_WAITS))
+        let (store, remove) = log.read(|state| results.changes(state, now, self.calls.sends_mail));
+        outbox::remove(log, queue.site, &remove, store).await
     }
 
     async fn deliver(
@@ -233,61 +310,193 @@ impl Sender {
         (queue, id): (Queue, u32),
         entry: &Entry,
         cursor: &mut Cursor,
-        attempts: &mut Vec<v1::WebhookDelivery>,
+        results: &mut Results,
     ) -> Step {
-        let (log, site) = (&self.calls.log, queue.site);
-        // Before the look-up, so that no text waits here while it is erased.
-        let _permit = if cursor.is_slow { &self.slow } else { &self.working }.acquire().await;
-        let found = log.read(|state| {
-            let record = state.sites().get(&entry.key).and(state.sites().site(site))?;
-            let hook = record.webhooks.iter().find(|hook| hook.id == id)?;
-            Some((
-                hook.clone(),
-                record.settings.as_ref()?.name.clone(),
-                state.seen_ago(GIVE_UP_AFTER_MS).seconds(),
-            ))
-        });
-        let (Some((hook, site_name, given_up_before_s)), Value::Notification(notification)) =
-            (found, &entry.value)
-        else {
+        let (log, log_now) = (&self.calls.log, self.calls.log.now());
+        let receiver = || {
+            log.read(|state| {
+                state.sites().get(&entry.key).and_then(|_| Receiver::of(state.sites(), queue, id))
+            })
+        };
+        let (Some(to), Value::Notification(notification)) = (receiver(), &entry.value) else {
             return Step::Done;
         };
-        let event_id = payload::id_of(&entry.key);
-        let mut note = |result: &'static str, outcome: String| {
-            counter!("loop_webhook_attempts_total", "outcome" => result).increment(1);
-            let (at_s, id, r#type) =
-                (log.now().seconds(), event_id.clone(), payload::type_of(notification).to_owned());
-            attempts.push(v1::WebhookDelivery {
-                at_s,
-                id,
-                r#type,
-                delivered: result == "delivered",
-                outcome,
-            });
-        };
-        if notification.at_s < given_up_before_s {
-            note("given_up", "given up after three days".to_owned());
-            return Step::Done;
+        if let Some(step) = log.read(|state| without_request(state, &to, entry, log_now)) {
+            if matches!((&step, &to), (Step::Failed, Receiver::Webhook(hook)) if !hook.is_off) {
+                to.count("given_up");
+                results.note(entry, log_now, false, "given up after three days".to_owned());
+            }
+            return step;
         }
-        let subject = match self.subject(site, notification, cursor).await {
+
+        // Before the look-up, so that no text waits here while it is erased.
+        let pace = Vec::from_iter(to.is_paced().then_some((queue, PACE)));
+        while let Err(pause) = self.paces.look(1, &pace) {
+            sleep(pause).await;
+        }
+        let _permit = if cursor.is_slow { &self.slow } else { &self.working }.acquire().await;
+        let Some(to) = receiver() else { return Step::Done };
+        let subject = match self.subject(queue.site, &to, notification, cursor).await {
             Ok(subject) => subject,
             Err(step) => return step,
         };
-        let inbox = || format!("{}/sites#{}", self.base_url, site.site_id());
-        let link = subject.as_ref().map_or_else(inbox, |subject| subject.link_for_team(&self.base_url, site));
-        let event = Event { notification, site: site.site_id(), site_name: &site_name, subject, link };
-        let body = if hook.is_text { event.text() } else { event.json() };
-        let headers = payload::headers(&hook.secret, &event_id, log.now().seconds(), &body);
+
+        // Only now, so that deleted spam does not use up the pace. Nobody else takes from this bucket.
+        let _ = self.paces.take(1, &pace);
         let sent_at = Instant::now();
-        let answer = self.client.post(&hook.url, &headers, body).await;
-        let step = match answer.as_ref().map(|status| status.as_u16()) {
-            Ok(200..300) => Step::Done,
-            Ok(400 | 413 | 422) => Step::Wait(REFUSED_WAITS),
-            _ => Step::ReceiverFailed,
+        let Attempt { outcome, said, retry_after } = self.send(&to, entry.key, notification, subject).await;
+        cursor.is_slow = matches!(outcome, Outcome::NotNow(_)) || sent_at.elapsed() > SLOW_AFTER;
+        results.note(entry, log.now(), outcome == Outcome::Delivered, said);
+        to.count(match outcome {
+            Outcome::Delivered => "delivered",
+            Outcome::Refused => "refused",
+            Outcome::NotNow(_) => "failed",
+            Outcome::Gone => "gone",
+        });
+
+        // While earlier hubs are in the group, no event can be kept as failed, and no webhook switched off.
+        let can_keep = log.read(HubState::level) >= level::PUSH;
+        results.is_gone = outcome == Outcome::Gone && can_keep;
+        match outcome {
+            Outcome::Delivered => {
+                cursor.schedule.delivered();
+                Step::Done
+            }
+            _ if is_test(entry) => Step::Done,
+            Outcome::Refused | Outcome::Gone if can_keep => Step::Failed,
+            Outcome::Refused | Outcome::Gone => Step::NotNow(Failure { cause: Cause::Unclear, retry_after }),
+            Outcome::NotNow(cause) => Step::NotNow(Failure { cause, retry_after }),
+        }
+    }
+
+    /// What an event is about, if it is about a message; or what becomes of it without a request.
+    async fn subject(
+        &self,
+        site: Scope,
+        to: &Receiver,
+        notification: &v1::Notification,
+        cursor: &mut Cursor,
+    ) -> Result<Option<Subject>, Step> {
+        if matches!(notification.topic(), Topic::Unspecified | Topic::Overflow) {
+            return Ok(None);
+        }
+        let (log, windows) = (&self.calls.log, &self.calls.windows);
+        let is_silent = cursor.silent.contains(&notification.forum_key);
+        let until = Instant::now() + if is_silent { Duration::ZERO } else { ROW_WITHIN };
+        let found = match to {
+            Receiver::Webhook(_) if is_silent => return Err(Step::Wait(UNAVAILABLE_WAITS)),
+            Receiver::Webhook(_) => outbox::look_up((log, windows), site, notification, until).await,
+            Receiver::Device { to, .. } => {
+                outbox::look_up_for((log, windows), (site, to.user_id), notification, until).await
+            }
         };
-        cursor.is_slow = matches!(step, Step::ReceiverFailed) || sent_at.elapsed() > SLOW_AFTER;
-        let result = if let Step::Done = step { "delivered" } else { "failed" };
-        note(result, answer.map_or_else(|error| error.to_string(), |status| status.to_string()));
-        if let Destination::Test(_) = queue.to { Step::Done } else { step }
+        let subject = found.ok_or(Step::Done)?;
+        if subject.message.is_none() && Instant::now() >= until {
+            cursor.silent.insert(notification.forum_key.clone());
+        }
+        match to {
+            Receiver::Webhook(_) if subject.message.is_none() => Err(Step::Wait(UNAVAILABLE_WAITS)),
+            // A phone rings without the text.
+            _ => Ok(Some(subject)),
+        }
+    }
+
+    async fn send(
+        &self,
+        to: &Receiver,
+        event: Key,
+        notification: &v1::Notification,
+        subject: Option<Subject>,
+    ) -> Attempt {
+        let (site, base_url, now_s) = (event.scope, &*self.base_url, self.calls.log.now().seconds());
+        let site_name =
+            self.calls.log.read(|state| Some(state.sites().site(site)?.settings.as_ref()?.name.clone()));
+        let site_name = site_name.as_deref().unwrap_or_default();
+        let unanswered = |outcome, said| Attempt { outcome, said, retry_after: None };
+        let post = match to {
+            Receiver::Device { to, key } => {
+                let subject = subject.as_ref();
+                match push::request(Push { key, to, site, site_name, notification, subject, base_url, now_s })
+                {
+                    Ok((headers, body)) => Post { url: to.endpoint.clone(), headers, body },
+                    Err(error) => return unanswered(Outcome::Refused, error.to_string()),
+                }
+            }
+            Receiver::Webhook(hook) => {
+                let inbox = || format!("{base_url}/sites#{}", site.site_id());
+                let link =
+                    subject.as_ref().map_or_else(inbox, |subject| subject.link_for_team(base_url, site));
+                let told = Event { notification, site: site.site_id(), site_name, subject, link };
+                let (url, body) = match hook.is_text.then(|| Dialect::of(&hook.url)) {
+                    Some((dialect, url)) => (url, told.text(dialect)),
+                    None => (hook.url.clone(), told.json()),
+                };
+                let headers = payload::headers(&hook.secret, &payload::id_of(&event), now_s, &body);
+                Post { url, headers, body: body.into_bytes() }
+            }
+        };
+
+        match self.client.post(post).await {
+            Ok(Answer { status, retry_after }) => {
+                Attempt { outcome: to.outcome(status.as_u16()), said: status.to_string(), retry_after }
+            }
+            Err(error) => unanswered(Outcome::NotNow(error.cause()), error.to_string()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::webhooks::deliveries::tests::{DAY_S, Group, SITE};
+
+    fn told(step: Option<Step>) -> &'static str {
+        match step {
+            None => "sent",
+            Some(Step::Done) => "left out",
+            Some(Step::Wait(_)) => "waits",
+            Some(_) => "failed",
+        }
+    }
+
+    #[test]
+    fn an_event_is_given_up_three_days_after_it_was_last_queued() {
+        let group = Group::at(level::KNOWN);
+        for (is_off, age_days, resent_days_ago, expected) in [
+            (false, 2, None, "sent"),
+            (false, 4, None, "failed"),
+            (false, 9, Some(2), "sent"),
+            (true, 0, None, "failed"),
+        ] {
+            let ago = |days: u64| group.state.now().seconds() - days * DAY_S;
+            let (at_s, resent_at_s) = (ago(age_days), resent_days_ago.map_or(0, ago));
+            let one =
+                v1::Notification { topic: Topic::Private.into(), at_s, resent_at_s, ..Default::default() };
+            let (to, event) = (
+                Receiver::Webhook(v1::Webhook { is_off, ..Default::default() }),
+                Entry::of(SITE, Value::Notification(Box::new(one))),
+            );
+            assert_eq!(
+                told(without_request(&group.state, &to, &event, group.state.now())),
+                expected,
+                "{age_days}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_device_gets_each_question_and_only_the_newest_public_message() {
+        let (mut group, to) = (Group::at(level::KNOWN), Destination::Push(2));
+        let mut events = Vec::from(
+            [Topic::Public, Topic::Private, Topic::Private, Topic::Public]
+                .map(|topic| group.queue(to, topic)),
+        );
+        group.now_s += PUSH_DELAY_S;
+        events.extend([Topic::Public, Topic::Unspecified].map(|topic| group.queue(to, topic)));
+
+        let device = Receiver::Device { to: Default::default(), key: Bytes::new() };
+        let steps =
+            events.iter().map(|event| told(without_request(&group.state, &device, event, group.state.now())));
+        assert_eq!(Vec::from_iter(steps), ["left out", "sent", "sent", "sent", "waits", "sent"]);
     }
 }

@@ -1,21 +1,19 @@
 //! HTTPS requests to a certificate authority, each over a connection of its own.
 
-use std::{
-    error::Error as StdError,
-    mem::take,
-    pin::Pin,
-    sync::Arc,
-    time::{Duration, UNIX_EPOCH},
-};
+use std::{error::Error as StdError, mem::take, pin::Pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{
-    HeaderMap, HeaderValue, Request, Response,
-    header::{HOST, RETRY_AFTER, USER_AGENT},
+    HeaderValue, Request, Response,
+    header::{HOST, USER_AGENT},
 };
 use http_body_util::{BodyExt, Limited};
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
-use loop_net::{io::Io, tls::Web, web_server::WebServer};
+use loop_net::{
+    io::Io,
+    tls::Web,
+    web_server::{WebServer, retry_after},
+};
 use parking_lot::Mutex;
 use rustls_native_certs::load_native_certs;
 use serde_json::Value;
@@ -91,15 +89,6 @@ impl HttpClient for Client {
     }
 }
 
-/// Reads `Retry-After`, which is a number of seconds or a date.
-fn retry_after(headers: &HeaderMap, now_ms: u64) -> Option<Duration> {
-    let text = headers.get(RETRY_AFTER)?.to_str().ok()?;
-    if let Ok(seconds) = text.parse() {
-        return Some(Duration::from_secs(seconds));
-    }
-    httpdate::parse_http_date(text).ok()?.duration_since(UNIX_EPOCH + Duration::from_millis(now_ms)).ok()
-}
-
 async fn ask(
     io: &Io,
     web: &Web,
@@ -116,19 +105,4 @@ async fn ask(
     let (parts, body) = server.ask(request).await?.into_parts();
     let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await?.to_bytes();
     Ok(Response::from_parts(parts, body))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn retry_after_is_seconds_or_a_date() {
-        let read = |text| {
-            retry_after(&HeaderMap::from_iter([(RETRY_AFTER, HeaderValue::from_static(text))]), 60_000)
-        };
-        assert_eq!(read("120"), Some(Duration::from_secs(120)));
-        assert_eq!(read("Thu, 01 Jan 1970 00:10:00 GMT"), Some(Duration::from_secs(540)));
-        assert_eq!(read("soon"), None);
-    }
 }

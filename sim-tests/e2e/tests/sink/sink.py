@@ -2,8 +2,13 @@
 
     GET /mails               the mails so far, decoded
     POST /hook/NAME          takes an event; /hook/silent never answers
+    POST /hook/all-STATUS    answers with that status, and 429 with an hour's Retry-After, until PUT /status
+    POST /hook/script-STATUS the same only for events with `<script`
     PUT /hook/NAME           the events so far, each verified with the secret in the body by the specification's library
     PUT /status              the status with which events are answered from now on
+
+No address that begins with `unknown` exists, and a mail with the word `lottery` is spam.
+A refused recipient is listed as a mail without text.
 """
 
 import email
@@ -22,8 +27,17 @@ events = defaultdict(list)
 
 
 class Mailbox:
+    async def handle_RCPT(self, _server, _session, envelope, address, _options):  # noqa: N802
+        if address.startswith("unknown"):
+            mails.append({"to": [address]})
+            return "550 5.1.1 no such user"
+        envelope.rcpt_tos.append(address)
+        return "250 OK"
+
     async def handle_DATA(self, _server, _session, envelope):  # noqa: N802
         mail = email.message_from_bytes(envelope.content, policy=email.policy.default)
+        if "lottery" in mail.get_content():
+            return "554 5.7.1 spam"
         headers = {name.lower(): str(value) for name, value in mail.items()}
         mails.append({"to": envelope.rcpt_tos, "headers": headers, "text": mail.get_content().replace("\r\n", "\n")})
         return "250 OK"
@@ -39,6 +53,8 @@ class Receiver(BaseHTTPRequestHandler):
         body = json.dumps(value).encode()
         self.send_response(status)
         self.send_header("content-length", str(len(body)))
+        if status == 429:
+            self.send_header("retry-after", "3600")
         self.end_headers()
         self.wfile.write(body)
 
@@ -48,8 +64,11 @@ class Receiver(BaseHTTPRequestHandler):
     def do_POST(self):
         if self.path == "/hook/silent":
             threading.Event().wait()
-        status = Receiver.status
-        events[self.path].append((self.body(), dict(self.headers), status))
+        status, body = Receiver.status, self.body()
+        which, _, refusal = self.path.removeprefix("/hook/").partition("-")
+        if status == 200 and (which == "all" or (which == "script" and b"<script" in body)):
+            status = int(refusal)
+        events[self.path].append((body, dict(self.headers), status))
         self.answer(status, None)
 
     def do_PUT(self):
