@@ -333,6 +333,14 @@ fn discard_some(connection: &mut Connection) -> rusqlite::Result<bool> {
 }
 
 pub fn write_group(connection: &mut Connection, changes: &[Change], through: u64) -> rusqlite::Result<()> {
+    // Because of the triggers, each row has a statement journal. Once one has outgrown 64 KiB, all later ones of the transaction would be
+    // written to a temporary file. The setting is not permanent, because sorting and rewriting need such files.
+    connection.pragma_update(None, "temp_store", "MEMORY")?;
+    let written = write_changes(connection, changes, through);
+    written.and(connection.pragma_update(None, "temp_store", "DEFAULT"))
+}
+
+fn write_changes(connection: &mut Connection, changes: &[Change], through: u64) -> rusqlite::Result<()> {
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
     for change in changes {
         changes::write(&transaction, change)?;

@@ -8,6 +8,8 @@ use std::{
 use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 use rusqlite::{Connection, OpenFlags};
 
+use super::schema;
+
 /// Connections kept open; more are opened when needed and closed after. Opening one costs more than a short query.
 const IDLE_MAX: usize = 8;
 /// The page cache of each. Every commit empties it, so it only has to serve one query.
@@ -61,6 +63,26 @@ pub fn open(path: &Path) -> rusqlite::Result<Connection> {
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let connection = Connection::open_with_flags(path, flags)?;
     connection.busy_timeout(Duration::from_secs(5))?;
-    connection.set_prepared_statement_cache_capacity(32);
+    schema::cache_statements(&connection)?;
     Ok(connection)
+}
+
+#[cfg(test)]
+mod tests {
+    use rusqlite::StatementStatus;
+
+    use super::*;
+
+    #[test]
+    fn a_query_is_not_compiled_again_for_its_limit() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("x.sqlite3");
+        let mut writer = Connection::open(&path).unwrap();
+        schema::prepare(&mut writer).unwrap();
+        for connection in [open(&path).unwrap(), writer] {
+            let mut query = connection.prepare("SELECT * FROM tbl_ssshout LIMIT ?1").unwrap();
+            assert!((1..4).all(|limit| !query.exists([limit]).unwrap()));
+            assert_eq!(query.get_status(StatementStatus::RePrepare), 0);
+        }
+    }
 }

@@ -1,6 +1,6 @@
 //! The tables, with AtomJump's names and columns. Dates are whole seconds of Unix time; enums are AtomJump's words.
 
-use rusqlite::Connection;
+use rusqlite::{Connection, config::DbConfig};
 
 use super::error::failed;
 use crate::backend::BackendError;
@@ -131,7 +131,7 @@ pub fn prepare(connection: &mut Connection) -> Result<(), BackendError> {
     // FULL: a commit returns only when the log is on the disk. With NORMAL a power cut takes the newest ones.
     connection.pragma_update(None, "synchronous", "FULL").map_err(failed)?;
     connection.pragma_update(None, "journal_size_limit", LOG_BYTES_MAX).map_err(failed)?;
-    connection.set_prepared_statement_cache_capacity(32);
+    cache_statements(connection).map_err(failed)?;
     let version = version(connection)?;
     if version == FORMAT_1_VERSION && is_format_1(connection).map_err(failed)? {
         // `export` brings the tables up to date, but not the cursor.
@@ -145,6 +145,13 @@ pub fn prepare(connection: &mut Connection) -> Result<(), BackendError> {
         transaction.commit().map_err(failed)?;
     }
     connection.execute_batch(BY_ID).map_err(failed)
+}
+
+/// Has each statement compiled once. By default SQLite compiles one again whenever a value is bound that might change its plan, such as
+/// that of a `LIMIT`.
+pub fn cache_statements(connection: &Connection) -> rusqlite::Result<()> {
+    connection.set_prepared_statement_cache_capacity(32);
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true).map(drop)
 }
 
 /// Whether release e4db57e wrote the database.
