@@ -487,6 +487,17 @@ pub trait Forums: Send + Sync + 'static {
         Box::pin(async { Err(CallError::Upgrading.into()) })
     }
 
+    /// The same as JSON, which readers can share.
+    fn list_json(
+        &self,
+        call: ClientCall,
+        page: (Span, usize),
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Bytes, MessageError>> {
+        let page = self.list(call, page, within);
+        Box::pin(async { Ok(serde_json::to_vec(&page.await?).expect("it has only plain values").into()) })
+    }
+
     /// One message.
     fn get(
         &self,

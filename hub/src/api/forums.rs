@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::future::BoxFuture;
 use loop_atomjump::{Revision, Unread, find::Wanted, options::Outcome, post::Post};
 use loop_hub_chat::sites::Sites;
@@ -21,6 +22,15 @@ use super::gateway::HubGateway;
 
 /// A longer page may need more than a hub keeps of a forum.
 const CHEAP_PAGE_MAX: usize = 100;
+
+impl HubGateway {
+    fn pay_for_page(&self, call: &ClientCall, page: (Span, usize)) -> Result<(), CallError> {
+        match page {
+            (Span::Newest, ..=CHEAP_PAGE_MAX) => self.limits.read(call),
+            _ => self.limits.read_of_peers(call),
+        }
+    }
+}
 
 impl Forums for HubGateway {
     fn post(&self, mut call: ClientCall, within: Duration) -> BoxFuture<'_, Result<MessageId, ForumError>> {
@@ -130,12 +140,22 @@ impl Forums for HubGateway {
         within: Duration,
     ) -> BoxFuture<'_, Result<v1::MessagePage, MessageError>> {
         Box::pin(async move {
-            match page {
-                (Span::Newest, ..=CHEAP_PAGE_MAX) => self.limits.read(&call)?,
-                _ => self.limits.read_of_peers(&call)?,
-            }
+            self.pay_for_page(&call, page)?;
             let deadline = self.route(&mut call, within).await?;
             self.calls.list(call, page, deadline).await
+        })
+    }
+
+    fn list_json(
+        &self,
+        mut call: ClientCall,
+        page: (Span, usize),
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Bytes, MessageError>> {
+        Box::pin(async move {
+            self.pay_for_page(&call, page)?;
+            let deadline = self.route(&mut call, within).await?;
+            self.calls.list_json(call, page, deadline).await
         })
     }
 

@@ -2,11 +2,11 @@
 
 use futures::{StreamExt, future::BoxFuture, stream};
 use loop_atomjump::{
-    Call, Message, People, Session, State,
+    Message, People, Session, State,
     post::{self, Post, Recipient},
     viewer,
 };
-use loop_hub_gateway::{Anchor, CallError, ClientCall, EventCursor, ForumError, MessageError, Sent, Span};
+use loop_hub_gateway::{CallError, ClientCall, ForumError, MessageError, Sent};
 use loop_proto::{
     ids::{ForumId, MessageId},
     v1,
@@ -16,7 +16,6 @@ use tokio::time::Instant;
 use super::{
     parts::{Calls, decoded},
     posts::Write,
-    programs::Place,
 };
 use crate::{
     access::{Grant, Original},
@@ -174,136 +173,6 @@ impl Calls {
         })
     }
 
-    /// A page of at most `limit` messages.
-    pub fn list(
-        &self,
-        mut call: ClientCall,
-        (span, limit): (Span, usize),
-        deadline: Instant,
-    ) -> BoxFuture<'_, Result<v1::MessagePage, MessageError>> {
-        Box::pin(async move {
-            let mut asked = decoded(&mut call);
-            self.log.fresh(deadline).await.map_err(CallError::from)?;
-            let (forum, record) =
-                self.log.read(|state| (call.forum.and_then(|key| state.forum_by_key(key)), state.newest()));
-            // Only then does the window have all that the cursor claims.
-            self.log.state().wait_told().await.map_err(|_| CallError::NoLeader)?;
-            let cursor = EventCursor::new(record, forum, self.log.group_id()).to_string();
-            let Some(forum) = forum else { return Ok(v1::MessagePage { cursor, ..Default::default() }) };
-            self.reads_in(&mut asked, Some(forum));
-            let cached = match span {
-                Span::Newest => self.newest_page(&call, &asked, forum, limit, deadline).await?,
-                _ => None,
-            };
-            let page = match cached {
-                Some(page) => page,
-                None => Box::pin(self.any_page(&call, &asked, forum, (span, limit), deadline)).await?,
-            };
-            Ok(v1::MessagePage { cursor, incomplete: self.windows.lacks_rows(forum).then_some(true), ..page })
-        })
-    }
-
-    /// The usual page, made straight from the window's rows. `None`: it needs older rows, or the people whom its texts can mention.
-    async fn newest_page(
-        &self,
-        call: &ClientCall,
-        asked: &Call,
-        forum: ForumId,
-        limit: usize,
-        deadline: Instant,
-    ) -> Result<Option<v1::MessagePage>, MessageError> {
-        let look = |session: Session<'_>, view: &HubView<'_>| {
-            let Some((viewer, window)) = viewer(asked, session, view).zip(view.window) else {
-                return Ok(None);
-            };
-            let mut rows = Vec::with_capacity(limit + 1);
-            let is_shown =
-                |row: &&v1::MessageStored| row.status() != v1::MessageStatus::Typing && viewer.sees(row);
-            rows.extend(window.active_before(None).filter(is_shown).take(limit + 1));
-            if rows.len() <= limit && window.below().is_some()
-                || rows.iter().any(|row| row.text.contains('@'))
-            {
-                return Ok(None);
-            }
-            Ok(Some(self.page_of(call, &rows, (Span::Newest, limit), &People::default())))
-        };
-        let entered = self.enter(&call.request.session_id, call.from, Some(forum), limit + 1, deadline, look);
-        Ok(entered.await?.ok_or(ForumError::ShutOut)?.found)
-    }
-
-    async fn any_page(
-        &self,
-        call: &ClientCall,
-        asked: &Call,
-        forum: ForumId,
-        (span, limit): (Span, usize),
-        deadline: Instant,
-    ) -> Result<v1::MessagePage, MessageError> {
-        let rows = self.rows(call, asked, forum, (span, limit + 1), deadline).await?;
-        let people = self.people_for(call, &rows, deadline).await?;
-        Ok(self.page_of(call, &Vec::from_iter(&rows), (span, limit), &people))
-    }
-
-    /// `rows` are the newest first. One more than `limit` tells that the list goes on.
-    fn page_of(
-        &self,
-        call: &ClientCall,
-        rows: &[&v1::MessageStored],
-        (span, limit): (Span, usize),
-        people: &People,
-    ) -> v1::MessagePage {
-        let goes_on = rows.len() > limit;
-        let (rows, has_older, has_newer) = match span {
-            Span::Newest => (&rows[..rows.len().min(limit)], goes_on, false),
-            Span::Before(_) => (&rows[..rows.len().min(limit)], goes_on, true),
-            Span::After(anchor) => (&rows[usize::from(goes_on)..], anchor != Anchor::Place(0, 0), goes_on),
-        };
-        let anchor = |row: &&v1::MessageStored| Anchor::Place(row.shouted_at_s, row.id).to_string();
-        v1::MessagePage {
-            messages: self.describe_among(call, rows.iter().copied(), people),
-            older: rows.last().filter(|_| has_older).map(anchor),
-            newer: rows.first().filter(|_| has_newer).map(anchor),
-            ..Default::default()
-        }
-    }
-
-    /// The newest first.
-    async fn rows(
-        &self,
-        call: &ClientCall,
-        asked: &Call,
-        forum: ForumId,
-        (span, limit): (Span, usize),
-        deadline: Instant,
-    ) -> Result<Vec<v1::MessageStored>, MessageError> {
-        let place = async |anchor| match anchor {
-            Anchor::Place(at_s, id) => Ok(Some((at_s, id))),
-            Anchor::Message(id) => self.windows.position(forum, id.get(), deadline).await,
-        };
-        let read = async |between: (Option<Place>, Option<Place>), limit| {
-            let page = self.page_between(call, asked, forum, between, limit, deadline).await?;
-            Ok::<_, MessageError>(page.ok_or(ForumError::ShutOut)?.rows().to_vec())
-        };
-        let mut after = match span {
-            Span::Newest => return read((None, None), limit).await,
-            Span::Before(anchor) => return read((None, place(anchor).await?), limit).await,
-            // A deleted message without a later one was the newest.
-            Span::After(anchor) => place(anchor).await?.unwrap_or((u64::MAX, u32::MAX)),
-        };
-        // Rows are read from the newest down, so fingerprints say where to begin. The caller may not see all that they count.
-        let mut rows = Vec::new();
-        loop {
-            let known =
-                self.log.read(|state| state.known_messages(forum)).filter(|known| known.reaches(after));
-            let before = known.and_then(|known| Some(known.between(after, None).nth(2 * limit)?.place()));
-            rows.splice(..0, read((Some(after), before), limit - rows.len()).await?);
-            match before.filter(|_| rows.len() < limit) {
-                Some((at_s, id)) => after = (at_s, id - 1),
-                None => return Ok(rows),
-            }
-        }
-    }
-
     /// These rows of the call's forum as the API has them.
     pub(super) async fn describe(
         &self,
@@ -315,7 +184,7 @@ impl Calls {
         Ok(self.describe_among(call, rows, &people))
     }
 
-    fn describe_among<'a>(
+    pub(super) fn describe_among<'a>(
         &self,
         call: &ClientCall,
         rows: impl IntoIterator<Item = &'a v1::MessageStored>,
@@ -328,7 +197,7 @@ impl Calls {
     }
 
     /// The people whom these rows can mention.
-    async fn people_for(
+    pub(super) async fn people_for(
         &self,
         call: &ClientCall,
         rows: &[v1::MessageStored],

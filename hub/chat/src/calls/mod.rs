@@ -5,6 +5,7 @@ mod download;
 pub mod downloads;
 mod drafts;
 pub mod limits;
+mod message_pages;
 mod messages;
 mod parts;
 mod plugins;

@@ -7,11 +7,20 @@ use bytes::Bytes;
 use loop_atomjump::{Changed, KeptChange, KeptList, ListForm, Shown};
 use parking_lot::Mutex;
 
+/// What a page of the API depends on. It has roles, names and images, which any entry of the log may change.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct PageKey {
+    pub applied_index: u64,
+    pub limit: usize,
+}
+
 /// A place for them. Whoever changes the window clears it before anybody looks again.
 #[derive(Default)]
 pub struct ListPlace {
     list: Mutex<Option<KeptList>>,
     change: Mutex<Option<KeptChange>>,
+    /// The page of the API that was asked for last, and its JSON if it was asked for again.
+    page: Mutex<Option<(PageKey, Option<Bytes>)>>,
     /// One of them came since somebody last asked.
     is_new: AtomicBool,
 }
@@ -45,10 +54,23 @@ impl ListPlace {
         self.is_new.store(true, Ordering::Relaxed);
     }
 
+    /// The JSON that is kept under this key, or else a new one. Only a second reader's is kept, so that a crawler's take no room.
+    pub(crate) fn page(&self, key: PageKey, make: impl FnOnce() -> Option<Bytes>) -> Option<Bytes> {
+        let before = self.page.lock().clone().filter(|(kept, _)| *kept == key);
+        if let Some((_, Some(json))) = before {
+            return Some(json);
+        }
+        let json = make()?;
+        *self.page.lock() = Some((key, before.is_some().then(|| Bytes::copy_from_slice(&json))));
+        self.is_new.fetch_or(before.is_some(), Ordering::Relaxed);
+        Some(json)
+    }
+
     /// There is nothing any more.
     pub fn clear(&self) {
         *self.list.lock() = None;
         *self.change.lock() = None;
+        *self.page.lock() = None;
     }
 
     /// Whether something has come that is not counted yet. It is, after this.
@@ -56,10 +78,11 @@ impl ListPlace {
         self.is_new.load(Ordering::Relaxed) && self.is_new.swap(false, Ordering::Relaxed)
     }
 
-    /// What both cost in memory.
+    /// What all cost in memory.
     pub fn bytes(&self) -> usize {
         let list = self.list.lock().as_ref().map_or(0, KeptList::bytes);
-        list + self.change.lock().as_ref().map_or(0, KeptChange::bytes)
+        let page = self.page.lock().as_ref().and_then(|(_, json)| json.as_ref()).map_or(0, Bytes::len);
+        list + page + self.change.lock().as_ref().map_or(0, KeptChange::bytes)
     }
 }
 
@@ -115,6 +138,18 @@ mod tests {
             assert!(list.bytes() <= counted, "it has grown unnoticed at {now_s}");
         }
         assert_eq!(shown(&window, Some(&list), 0, 130), shown(&window, None, 0, 130), "another form");
+    }
+
+    #[test]
+    fn a_page_is_kept_for_its_second_reader_until_anything_is_applied() {
+        let list = ListPlace::default();
+        let read = |applied_index, limit, json: &'static str| {
+            list.page(PageKey { applied_index, limit }, || Some(json.into())).unwrap()
+        };
+        assert_eq!((read(1, 25, "a"), list.bytes()), ("a".into(), 0));
+        assert_eq!([read(1, 25, "b"), read(1, 25, "c")], ["b", "b"]);
+        assert!(list.has_grown() && list.bytes() == 1);
+        assert_eq!([read(2, 25, "d"), read(2, 25, "e"), read(2, 10, "f")], ["d", "e", "f"]);
     }
 
     #[test]

@@ -64,6 +64,7 @@ pub use self::{
 };
 pub(crate) use self::{
     check::DAMAGED,
+    list::PageKey,
     need::{LISTED_MESSAGES, Need},
     walk::{CheckedRow, Source, Walk},
 };

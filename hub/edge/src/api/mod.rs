@@ -147,7 +147,7 @@ impl Api<'_> {
                 let sent = rpc.send_message(request.typed()?).await?;
                 reply(if sent.get_ref().held { StatusCode::ACCEPTED } else { StatusCode::CREATED }, &sent)
             }
-            Action::ListMessages => ok(&rpc.list_messages(request.typed()?).await?),
+            Action::ListMessages => answer::json(StatusCode::OK, rpc.list_json(&request.typed()?).await?),
             Action::GetMessage => ok(&rpc.get_message(request.typed()?).await?),
             Action::EditMessage => ok(&rpc.edit(request.typed()?).await?),
             Action::DeleteMessage => ok(&rpc.delete_message(request.typed()?).await?),

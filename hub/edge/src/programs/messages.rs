@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use loop_atomjump::find::Wanted;
 use loop_proto::v1::{self, BotRight};
@@ -15,7 +16,7 @@ use super::{
 };
 use crate::{
     answer::in_time,
-    gateway::{CallError, MessageError, Sent, Span},
+    gateway::{CallError, ClientCall, MessageError, Sent, Span},
 };
 
 const PAGE_DEFAULT: usize = 25;
@@ -68,6 +69,22 @@ impl ForumRpc {
         &self,
         request: &Request<v1::ListMessagesRequest>,
     ) -> Result<v1::MessagePage, Status> {
+        let (call, page, within) = self.page_call(request).await?;
+        answered(within, CallError::Timeout, self.forums.list(call, page, within)).await
+    }
+
+    pub(crate) async fn list_json(
+        &self,
+        request: &Request<v1::ListMessagesRequest>,
+    ) -> Result<Bytes, Status> {
+        let (call, page, within) = self.page_call(request).await?;
+        answered(within, CallError::Timeout, self.forums.list_json(call, page, within)).await
+    }
+
+    async fn page_call(
+        &self,
+        request: &Request<v1::ListMessagesRequest>,
+    ) -> Result<(ClientCall, (Span, usize), Duration), Status> {
         let (asked, within) = (request.get_ref(), asked::within(request.metadata(), self.read_within));
         let limit = match usize::try_from(asked.limit) {
             Ok(0) => PAGE_DEFAULT,
@@ -86,7 +103,7 @@ impl ForumRpc {
             )
         })?;
         let call = self.reader(request).await?.reads(&asked.forum, &*self.env)?;
-        answered(within, CallError::Timeout, self.forums.list(call.call, (span, limit), within)).await
+        Ok((call.call, (span, limit), within))
     }
 
     pub(super) async fn get(&self, request: &Request<v1::MessageLocator>) -> Result<v1::ChatMessage, Status> {

@@ -1,0 +1,231 @@
+//! Pages of a forum's messages, as types and as JSON.
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use loop_atomjump::{Call, ForumWindow, People, Session, Viewer, viewer};
+use loop_hub_gateway::{Anchor, CallError, ClientCall, EventCursor, ForumError, MessageError, Span};
+use loop_proto::{ids::ForumId, v1};
+use tokio::time::Instant;
+
+use super::{
+    parts::{Calls, decoded},
+    programs::Place,
+};
+use crate::windows::{HubView, PageKey};
+
+/// About what a message's JSON has beside its text.
+const FIELDS_BYTES: usize = 192;
+
+/// A request for a page, once this hub is up to date.
+struct Listing {
+    call: ClientCall,
+    asked: Call,
+    /// `None`: nobody has written there.
+    forum: Option<ForumId>,
+    cursor: String,
+}
+
+impl Calls {
+    /// A page of at most `limit` messages.
+    pub fn list(
+        &self,
+        call: ClientCall,
+        (span, limit): (Span, usize),
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<v1::MessagePage, MessageError>> {
+        Box::pin(async move {
+            self.listed_page(self.listing(call, deadline).await?, (span, limit), deadline).await
+        })
+    }
+
+    /// The same as JSON. Readers share the newest page, as far as all are shown the same.
+    pub fn list_json(
+        &self,
+        call: ClientCall,
+        (span, limit): (Span, usize),
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Bytes, MessageError>> {
+        Box::pin(async move {
+            let listing = self.listing(call, deadline).await?;
+            if let (Some(forum), Span::Newest) = (listing.forum, span) {
+                let key = PageKey { applied_index: self.log.state().applied_index(), limit };
+                let shared = |viewer: Viewer<'_>, window: &ForumWindow, view: &HubView<'_>| {
+                    let make = || {
+                        let page = self.newest_page(&listing.call, viewer, window, limit)?;
+                        Some(json_of(&v1::MessagePage { cursor: listing.cursor.clone(), ..page }))
+                    };
+                    view.place_for(rows_behind_page(window, limit))
+                        .map_or_else(make, |place| place.page(key, make))
+                };
+                let json = self.in_window(&listing, limit, deadline, shared).await?;
+                if let Some(json) = json.filter(|_| !self.windows.lacks_rows(forum)) {
+                    return Ok(json);
+                }
+            }
+            Ok(json_of(&Box::pin(self.listed_page(listing, (span, limit), deadline)).await?))
+        })
+    }
+
+    async fn listing(&self, mut call: ClientCall, deadline: Instant) -> Result<Listing, CallError> {
+        let mut asked = decoded(&mut call);
+        self.log.fresh(deadline).await?;
+        let (forum, record) =
+            self.log.read(|state| (call.forum.and_then(|key| state.forum_by_key(key)), state.newest()));
+        // Only then does the window have all that the cursor claims.
+        self.log.state().wait_told().await.map_err(|_| CallError::NoLeader)?;
+        let cursor = EventCursor::new(record, forum, self.log.group_id()).to_string();
+        if forum.is_some() {
+            self.reads_in(&mut asked, forum);
+        }
+        Ok(Listing { call, asked, forum, cursor })
+    }
+
+    async fn listed_page(
+        &self,
+        listing: Listing,
+        (span, limit): (Span, usize),
+        deadline: Instant,
+    ) -> Result<v1::MessagePage, MessageError> {
+        let Listing { call, asked, .. } = &listing;
+        let Some(forum) = listing.forum else {
+            return Ok(v1::MessagePage { cursor: listing.cursor, ..Default::default() });
+        };
+        let newest = |viewer: Viewer<'_>, window: &ForumWindow, _: &HubView<'_>| {
+            self.newest_page(call, viewer, window, limit)
+        };
+        let cached = match span {
+            Span::Newest => self.in_window(&listing, limit, deadline, newest).await?,
+            _ => None,
+        };
+        let page = match cached {
+            Some(page) => page,
+            None => Box::pin(self.any_page(call, asked, forum, (span, limit), deadline)).await?,
+        };
+        let incomplete = self.windows.lacks_rows(forum).then_some(true);
+        Ok(v1::MessagePage { cursor: listing.cursor, incomplete, ..page })
+    }
+
+    /// What `find` makes of the window for a reader who may see it.
+    async fn in_window<T>(
+        &self,
+        Listing { call, asked, forum, .. }: &Listing,
+        limit: usize,
+        deadline: Instant,
+        find: impl Fn(Viewer<'_>, &ForumWindow, &HubView<'_>) -> Option<T>,
+    ) -> Result<Option<T>, MessageError> {
+        let look = |session: Session<'_>, view: &HubView<'_>| {
+            let admitted = viewer(asked, session, view).zip(view.window);
+            Ok(admitted.and_then(|(viewer, window)| find(viewer, window, view)))
+        };
+        let entered = self.enter(&call.request.session_id, call.from, *forum, limit + 1, deadline, look);
+        Ok(entered.await?.ok_or(ForumError::ShutOut)?.found)
+    }
+
+    /// The usual page, made straight from the window's rows. `None`: it needs older rows, or the people whom its texts can mention.
+    fn newest_page(
+        &self,
+        call: &ClientCall,
+        viewer: Viewer<'_>,
+        window: &ForumWindow,
+        limit: usize,
+    ) -> Option<v1::MessagePage> {
+        let mut rows = Vec::with_capacity(limit + 1);
+        rows.extend(
+            window.active_before(None).filter(|row| !is_typing(row) && viewer.sees(row)).take(limit + 1),
+        );
+        if rows.len() <= limit && window.below().is_some() || rows.iter().any(|row| row.text.contains('@')) {
+            return None;
+        }
+        Some(self.page_of(call, &rows, (Span::Newest, limit), &People::default()))
+    }
+
+    async fn any_page(
+        &self,
+        call: &ClientCall,
+        asked: &Call,
+        forum: ForumId,
+        (span, limit): (Span, usize),
+        deadline: Instant,
+    ) -> Result<v1::MessagePage, MessageError> {
+        let rows = self.rows(call, asked, forum, (span, limit + 1), deadline).await?;
+        let people = self.people_for(call, &rows, deadline).await?;
+        Ok(self.page_of(call, &Vec::from_iter(&rows), (span, limit), &people))
+    }
+
+    /// `rows` are the newest first. One more than `limit` tells that the list goes on.
+    fn page_of(
+        &self,
+        call: &ClientCall,
+        rows: &[&v1::MessageStored],
+        (span, limit): (Span, usize),
+        people: &People,
+    ) -> v1::MessagePage {
+        let goes_on = rows.len() > limit;
+        let (rows, has_older, has_newer) = match span {
+            Span::Newest => (&rows[..rows.len().min(limit)], goes_on, false),
+            Span::Before(_) => (&rows[..rows.len().min(limit)], goes_on, true),
+            Span::After(anchor) => (&rows[usize::from(goes_on)..], anchor != Anchor::Place(0, 0), goes_on),
+        };
+        let anchor = |row: &&v1::MessageStored| Anchor::Place(row.shouted_at_s, row.id).to_string();
+        v1::MessagePage {
+            messages: self.describe_among(call, rows.iter().copied(), people),
+            older: rows.last().filter(|_| has_older).map(anchor),
+            newer: rows.first().filter(|_| has_newer).map(anchor),
+            ..Default::default()
+        }
+    }
+
+    /// The newest first.
+    async fn rows(
+        &self,
+        call: &ClientCall,
+        asked: &Call,
+        forum: ForumId,
+        (span, limit): (Span, usize),
+        deadline: Instant,
+    ) -> Result<Vec<v1::MessageStored>, MessageError> {
+        let place = async |anchor| match anchor {
+            Anchor::Place(at_s, id) => Ok(Some((at_s, id))),
+            Anchor::Message(id) => self.windows.position(forum, id.get(), deadline).await,
+        };
+        let read = async |between: (Option<Place>, Option<Place>), limit| {
+            let page = self.page_between(call, asked, forum, between, limit, deadline).await?;
+            Ok::<_, MessageError>(page.ok_or(ForumError::ShutOut)?.rows().to_vec())
+        };
+        let mut after = match span {
+            Span::Newest => return read((None, None), limit).await,
+            Span::Before(anchor) => return read((None, place(anchor).await?), limit).await,
+            // A deleted message without a later one was the newest.
+            Span::After(anchor) => place(anchor).await?.unwrap_or((u64::MAX, u32::MAX)),
+        };
+        // Rows are read from the newest down, so fingerprints say where to begin. The caller may not see all that they count.
+        let mut rows = Vec::new();
+        loop {
+            let known =
+                self.log.read(|state| state.known_messages(forum)).filter(|known| known.reaches(after));
+            let before = known.and_then(|known| Some(known.between(after, None).nth(2 * limit)?.place()));
+            rows.splice(..0, read((Some(after), before), limit - rows.len()).await?);
+            match before.filter(|_| rows.len() < limit) {
+                Some((at_s, id)) => after = (at_s, id - 1),
+                None => return Ok(rows),
+            }
+        }
+    }
+}
+
+fn is_typing(row: &v1::MessageStored) -> bool {
+    row.status() == v1::MessageStatus::Typing
+}
+
+/// How many of the newest rows decide on a page that has no private ones: its messages, the next one, and the typing notices between.
+fn rows_behind_page(window: &ForumWindow, limit: usize) -> usize {
+    let mut messages = window.active_before(None).enumerate().filter(|(_, row)| !is_typing(row));
+    messages.nth(limit).map_or(usize::MAX, |(at, _)| at + 1)
+}
+
+fn json_of(page: &v1::MessagePage) -> Bytes {
+    let texts: usize = page.messages.iter().map(|message| message.text.len() + FIELDS_BYTES).sum();
+    let mut json = Vec::with_capacity(texts + FIELDS_BYTES);
+    serde_json::to_writer(&mut json, page).expect("it has only plain values");
+    json.into()
+}
