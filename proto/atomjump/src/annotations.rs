@@ -17,6 +17,9 @@ const REACTION: &str = "Reaction of ";
 const BEFORE_NAME: &str = "(↩ ";
 /// Longest emoji, characters: that of two people with skin tones.
 const EMOJI_CHARS_MAX: usize = 10;
+/// Keycaps such as 1️⃣ begin with ASCII, which the fixed grammar does not take. So each is stored as a sign that it takes, and that is no
+/// emoji itself.
+const KEYCAPS: (&str, &str) = ("0123456789#*", "⓪①②③④⑤⑥⑦⑧⑨⌗∗");
 
 /// The message that another one answers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,7 +66,7 @@ impl Annotations {
             let name = shown.strip_prefix(BEFORE_NAME)?.strip_suffix(')')?.to_owned();
             self.reply = Some(Reply { id: id.parse().ok()?, name });
         } else if let Some(users) = title.strip_prefix(REACTION) {
-            let emoji = shown.split(' ').next().filter(|emoji| is_emoji(emoji))?.to_owned();
+            let emoji = as_typed(shown.split(' ').next().filter(|emoji| is_emoji(emoji))?);
             let user_ids = users.split(' ').map(|user| user.parse().ok()).collect::<Option<_>>()?;
             self.reactions.push(v1::Reaction { emoji, user_ids });
         } else if title == EDITED {
@@ -85,6 +88,7 @@ impl Annotations {
         }
         for v1::Reaction { emoji, user_ids } in self.reactions.iter().filter(|one| !one.user_ids.is_empty()) {
             let users: Vec<String> = user_ids.iter().map(u32::to_string).collect();
+            let emoji = as_stored(emoji);
             let _ = write!(html, "{OPEN}{REACTION}{}'>{emoji} {}{CLOSE}", users.join(" "), users.len());
         }
         html
@@ -117,6 +121,24 @@ pub(crate) fn is_emoji(text: &str) -> bool {
     text.starts_with(is_pictograph)
         && text.chars().count() <= EMOJI_CHARS_MAX
         && text.chars().all(|c| is_pictograph(c) || is_joiner(c))
+}
+
+/// An emoji as markup has it.
+pub(crate) fn as_stored(emoji: &str) -> String {
+    let key = emoji.strip_suffix('\u{20e3}').map(|key| key.strip_suffix('\u{fe0f}').unwrap_or(key));
+    let sign = key.and_then(|key| counterpart(key, KEYCAPS.0, KEYCAPS.1));
+    sign.map_or_else(|| emoji.to_owned(), |sign| format!("{sign}\u{fe0f}"))
+}
+
+fn as_typed(stored: &str) -> String {
+    let key = stored.strip_suffix('\u{fe0f}').and_then(|sign| counterpart(sign, KEYCAPS.1, KEYCAPS.0));
+    key.map_or_else(|| stored.to_owned(), |key| format!("{key}\u{fe0f}\u{20e3}"))
+}
+
+/// The character of `to` at the place that `one` has in `from`.
+fn counterpart(one: &str, from: &str, to: &str) -> Option<char> {
+    let one: char = one.parse().ok()?;
+    from.chars().zip(to.chars()).find_map(|(known, other)| (known == one).then_some(other))
 }
 
 #[cfg(test)]
@@ -169,6 +191,18 @@ mod tests {
         for other in ["", "a", "👍 ", "👍<b>", "\u{200d}", "👍\u{202e}", &"👍".repeat(11)] {
             assert!(!is_emoji(other), "{other}");
         }
+    }
+
+    #[test]
+    fn keycaps_are_reactions_within_the_fixed_grammar() {
+        for key in KEYCAPS.0.chars() {
+            let emoji = format!("{key}\u{fe0f}\u{20e3}");
+            assert_eq!(as_stored(&format!("{key}\u{20e3}")), as_stored(&emoji));
+            let reactions = vec![v1::Reaction { emoji, user_ids: vec![7] }];
+            let annotations = Annotations { reactions, ..Default::default() };
+            assert_eq!(Annotations::split(&annotations.join("hi".into())), ("hi", annotations.clone()));
+        }
+        assert!(!is_emoji(&as_stored("a\u{20e3}")) && !is_emoji(&as_stored("12\u{20e3}")));
     }
 
     proptest! {

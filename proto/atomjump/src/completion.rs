@@ -46,7 +46,10 @@ pub fn complete(
             let id = MessageId::new(hidden.id)?;
             let by = |rules| Draft::by(rules, call, session);
             let is_theirs = |marker: &String| {
-                call.request.rules.and_earlier().any(|rules| was_said(&by(rules).message(id, group, marker)))
+                call.request
+                    .edition()
+                    .and_earlier()
+                    .any(|rules| was_said(&by(rules).message(id, group, marker)))
             };
             // The peer compares only the beginnings. Then the last mark is safe, because it passes for nobody else.
             let unknown = || shout::markers().last().filter(|_| is_certain);
@@ -59,7 +62,7 @@ pub fn complete(
 
 fn with_text(call: &Call, session: Session<'_>, stored: &v1::MessageStored) -> Option<v1::MessageStored> {
     let id = MessageId::new(stored.id)?;
-    call.request.rules.and_earlier().find_map(|rules| {
+    call.request.edition().and_earlier().find_map(|rules| {
         let draft = Draft::by(rules, call, session).with_requested_text();
         let marker = shout::markers().find(|marker| is_by(&stored.text, &draft.visible_name(marker)))?;
         let v1::MessageStored { text, html, .. } = draft.message(id, None, &marker);

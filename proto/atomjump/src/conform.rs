@@ -190,7 +190,8 @@ pub fn drafts(call: &Call, session: Session<'_>) -> Vec<v1::MessageStored> {
     let Some(id) = call.open_message.filter(|_| !shout::says_nothing(&call.request.params)) else {
         return Vec::new();
     };
-    let by: Vec<_> = call.request.rules.and_earlier().map(|rules| Draft::by(rules, call, session)).collect();
+    let by: Vec<_> =
+        call.request.edition().and_earlier().map(|rules| Draft::by(rules, call, session)).collect();
     by.iter().flat_map(|draft| shout::markers().map(move |marker| draft.message(id, None, &marker))).collect()
 }
 
@@ -199,7 +200,7 @@ fn conform_shout(call: &Call, session: Session<'_>, claim: &Claim<'_>, extent: E
     // A volunteer's machine of an earlier version knows only earlier rules.
     judged.or_else(|rule| {
         let mut earlier =
-            call.request.rules.and_earlier().skip(1).map(|rules| Draft::by(rules, call, session));
+            call.request.edition().and_earlier().skip(1).map(|rules| Draft::by(rules, call, session));
         ensure(earlier.any(|draft| conform_draft(call, session, claim, extent, &draft).is_ok()), rule)
     })
 }

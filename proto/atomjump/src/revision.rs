@@ -3,7 +3,7 @@
 use loop_proto::v1;
 
 use crate::{
-    annotations::is_emoji,
+    annotations::{as_stored, is_emoji},
     call::Call,
     endpoints::{said, search},
     limits::{FieldError, check_message},
@@ -69,7 +69,8 @@ impl Revision {
         match self {
             Self::Edit(text) if !text::is_visible(text) => Err(RevisionError::Empty),
             Self::Edit(text) => Ok(check_message(text)?),
-            Self::React { emoji, .. } => is_emoji(emoji).then_some(()).ok_or(RevisionError::NoEmoji),
+            Self::React { emoji, .. } if is_emoji(&as_stored(emoji)) => Ok(()),
+            Self::React { .. } => Err(RevisionError::NoEmoji),
         }
     }
 }
@@ -139,7 +140,7 @@ impl<'a> Reviser<'a> {
         let mut message = Message::from_row(row);
         let reactions = &mut message.reactions;
         // Keyboards differ in whether they add the selector for a coloured glyph.
-        let plain = |emoji: &str| emoji.replace('\u{fe0f}', "");
+        let plain = |emoji: &str| as_stored(emoji).replace('\u{fe0f}', "");
         match reactions.iter_mut().find(|reaction| plain(&reaction.emoji) == plain(emoji)) {
             Some(reaction) if !is_on => reaction.user_ids.retain(|other| *other != user),
             Some(reaction) if !reaction.user_ids.contains(&user) => reaction.user_ids.push(user),
@@ -199,6 +200,15 @@ mod tests {
         assert_eq!(revise(8, &liked, &react("👍\u{fe0f}", true)), Ok(None));
         assert_eq!(revise(9, &liked, &react("👍", false)), Ok(None));
         assert_eq!(revise(8, &liked, &react("👍", false)), Ok(Some(row())));
+    }
+
+    #[test]
+    fn keycap_is_one_reaction_in_every_spelling() {
+        let voted = revise(8, &row(), &react("1\u{fe0f}\u{20e3}", true)).unwrap().unwrap();
+        for spelling in ["1\u{20e3}", "①\u{fe0f}"] {
+            assert_eq!(revise(8, &voted, &react(spelling, true)), Ok(None));
+            assert_eq!(revise(8, &voted, &react(spelling, false)), Ok(Some(row())));
+        }
     }
 
     #[test]

@@ -38,7 +38,8 @@ function trimmed(word) {
   while (end < word.length && (depth += Number('([{'.includes(word[end])) - Number(')]}'.includes(word[end]))) >= 0) {
     end += 1;
   }
-  while (end && '.,;:!?*\'’([{'.includes(word[end - 1])) {
+  // A star that is a parameter's value is no emphasis.
+  while (end && '.,;:!?*\'’([{'.includes(word[end - 1]) && !word.endsWith('=*', end)) {
     end -= 1;
   }
   return word.slice(0, end);

@@ -37,6 +37,7 @@ test('a link ends where a reader expects', () => check([
   ['[text](https://a.example/b)s', '[text](link(https://a.example/b))s'],
   ['"https://a.example/?q=1&r[]=2" <http://[::1]:80/>', '"link(https://a.example/?q=1&r[]=2)" <link(http://[::1]:80/)>'],
   ['请看https://a.example/页。好 https://a.example是', '请看link(https://a.example/页)。好 link(https://a.example)是'],
+  ['http://a.example/?x=*, https://a.example/@Ann', 'link(http://a.example/?x=*), link(https://a.example/@Ann)'],
   ['https://a.example/b🎉', 'link(https://a.example/b)🎉'],
   ['https://a.example/@Ann/_x_', 'link(https://a.example/@Ann/_x_)'],
   ['**http://a.example/_x_**s', 'strong(link(http://a.example/_x_))s'],

@@ -211,9 +211,9 @@ fn an_unfinished_message_that_is_there_may_not_be_passed_over() {
     assert_eq!(judge(&call, &passed_over, Some(true)), Err(Rule::Missing));
 }
 
-/// A request that names these rules, and the same one as an earlier version reads it.
-fn in_two_versions(query: &str, message: u32) -> [Call; 2] {
-    [TextRules::NEWEST, 0].map(|text_rules| {
+/// A request that names the newest rules, and the same one as a version reads it that knows only the `earlier` ones.
+fn in_two_versions(query: &str, message: u32, earlier: u32) -> [Call; 2] {
+    [TextRules::NEWEST, earlier].map(|text_rules| {
         let request = ClientRequest {
             endpoint: Endpoint::Shout.into(),
             query: format!("cs=21633478&passcode=x&{query}").into(),
@@ -228,8 +228,14 @@ fn in_two_versions(query: &str, message: u32) -> [Call; 2] {
 
 #[test]
 fn a_volunteer_of_an_earlier_version_is_no_liar_and_one_of_a_later_version_keeps_to_the_requests_rules() {
-    for query in ["message=Vec%3CString%3E", "message=a&your_name=%E2%80%8B", "message=pay+5+dollars"] {
-        let [new, old] = in_two_versions(query, 5);
+    for (query, earlier) in [
+        ("message=Vec%3CString%3E", 0),
+        ("message=a&your_name=%E2%80%8B", 0),
+        ("message=pay+5+dollars", 0),
+        ("message=http://a.%D1%80%D1%84", 2),
+        ("message=http://a.example/%3Fx%3D*", 2),
+    ] {
+        let [new, old] = in_two_versions(query, 5, earlier);
         let (by_new, by_old) = (executed(&new, &mut forum()), executed(&old, &mut forum()));
         assert_ne!(by_new.facts, by_old.facts, "{query}");
         assert_eq!((judge(&new, &by_new, None), judge(&new, &by_old, None)), (Ok(()), Ok(())), "{query}");

@@ -16,7 +16,7 @@ use crate::{
     new_rows, peano,
     request::{Request, message_id},
     session::Session,
-    text::{self, Author, Links, Rules},
+    text::{self, Addresses, Author, Edition, Links, Rules},
     view::{Viewer, WriteView},
 };
 
@@ -124,6 +124,7 @@ pub struct Draft<'a> {
     call: &'a Call,
     user: Option<u32>,
     rules: Rules,
+    addresses: Addresses,
     is_typing: bool,
     name: String,
     place: (f64, f64),
@@ -133,11 +134,11 @@ pub struct Draft<'a> {
 impl<'a> Draft<'a> {
     /// Drafts the message.
     pub fn of(call: &'a Call, session: Session<'_>) -> Self {
-        Self::by(call.request.rules, call, session)
+        Self::by(call.request.edition(), call, session)
     }
 
     /// The same by other rules than the request names.
-    pub fn by(rules: Rules, call: &'a Call, session: Session<'_>) -> Self {
+    pub fn by(Edition { rules, addresses }: Edition, call: &'a Call, session: Session<'_>) -> Self {
         let request = &call.request;
         let is_typing = request.params.get("typing") == Some(b"on");
         Self {
@@ -145,6 +146,7 @@ impl<'a> Draft<'a> {
             user: session.user(),
             // What stands for a message that is being typed is ours, and has a tag.
             rules: if is_typing { Rules::WithoutTags } else { rules },
+            addresses,
             is_typing,
             name: display_name(request, session, rules),
             place: place(request, session),
@@ -158,7 +160,8 @@ impl<'a> Draft<'a> {
 
     /// The same author, with the text made by the rules that the request names.
     pub fn with_requested_text(self) -> Self {
-        Self { rules: self.call.request.rules, ..self }
+        let Edition { rules, addresses } = self.call.request.edition();
+        Self { rules, addresses, ..self }
     }
 
     /// Whether the page that sent it knew the checksum.
@@ -203,7 +206,8 @@ impl<'a> Draft<'a> {
         let message = (!is_new).then_some(id.get());
         let pays = self.rules == Rules::WithoutTags || request.has_payment_page;
         let links = Links { base_url: &request.base_url, user: self.user, message, pays };
-        let shouted = text::shouted(author, &self.body, links, self.rules);
+        let edition = Edition { rules: self.rules, addresses: self.addresses };
+        let shouted = text::shouted(author, &self.body, links, edition);
         let html = Annotations { reply: self.reply(), ..Default::default() }.join(shouted.html);
         v1::MessageStored { text: shouted.text, html, ..self.row(id, group) }
     }

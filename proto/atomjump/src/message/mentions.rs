@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use loop_proto::v1;
 
 use super::{Message, State};
+use crate::text::without_addresses;
 
 /// Each `@` is compared with every name, so a text of nothing else must not cost thousands of such searches.
 const MENTIONS_MAX: usize = 20;
@@ -37,7 +38,7 @@ impl People {
         }
     }
 
-    /// The people whom a text names outside code, each once.
+    /// The people whom a text names outside code and addresses, each once.
     pub fn mentioned_in(&self, text: &str) -> impl Iterator<Item = &v1::MessageAuthor> {
         self.found_in(text).into_iter().map(|(_, author)| author)
     }
@@ -47,7 +48,7 @@ impl People {
         if !text.contains('@') {
             return found;
         }
-        let text = text.to_lowercase();
+        let text = without_addresses(text).to_lowercase();
         let pieces: Vec<&str> = text.split('`').collect();
         // Every second piece is code, unless its backtick is never closed.
         let prose = pieces.iter().enumerate().filter(|(at, _)| at % 2 == 0 || at + 1 == pieces.len());

@@ -91,7 +91,7 @@ fn the_longest_name_is_the_one_mentioned() {
     let rows = ["Ann", "Ann Lee", "Ann-Marie", "李"].map(|name| row_of(&Post::new(name, "hi"), ""));
     let mut people = People::default();
     people.learn(rows.iter().chain([&row_of(&Post::new("Ann", "hi"), " ➁")]));
-    let cases: [(&str, &[&str]); 12] = [
+    let cases: [(&str, &[&str]); 14] = [
         ("@ann", &["Ann"]),
         ("hi @Ann, and (@ANN)", &["Ann"]),
         ("你好@ann你好 @李", &["Ann", "李"]),
@@ -102,6 +102,8 @@ fn the_longest_name_is_the_one_mentioned() {
         ("a ` @Ann", &["Ann"]),
         ("@Ann-Sophie @Ann ➂", &[]),
         ("ann @anna @anné bob@ann.org", &[]),
+        ("https://example.org/@ann example.org/@ann", &[]),
+        ("https://example.org @李/@ann", &["李", "Ann"]),
         ("`@Ann`", &[]),
         ("```\n@Ann\n```", &[]),
     ];

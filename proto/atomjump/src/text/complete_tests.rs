@@ -30,6 +30,8 @@ fn links_lead_where_they_were_typed_to() {
         ("見てhttps://a.example/猫。", &["https://a.example/猫"]),
         ("HTTPS://A.example http://localhost:8080/x", &["https://A.example", "http://localhost:8080/x"]),
         ("example.org, www.example.pl", &["http://example.org", "http://www.example.pl"]),
+        ("https://пример.срб/, http://例え.テスト", &["https://пример.срб/", "http://例え.テスト"]),
+        ("http://a.example/?x=* *http://b.example/*", &["http://a.example/?x=*", "http://b.example/"]),
         ("report.pdf holiday.jpg main.rs README.md e.g. 5.50 ann@example.org", &[]),
         ("javascript://x.example/%0aalert(1) file:///etc/passwd", &[]),
     ];

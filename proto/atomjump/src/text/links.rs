@@ -6,7 +6,13 @@ use std::ops::RangeInclusive;
 
 use linkify::{LinkFinder, LinkKind};
 
-use super::{domains, render::Html, rules::Rules, strip::Piece, visible::is_unseen};
+use super::{
+    domains,
+    render::Html,
+    rules::{Addresses, Edition, Rules},
+    strip::Piece,
+    visible::is_unseen,
+};
 use crate::escape;
 
 /// The schemes that become links.
@@ -82,12 +88,12 @@ pub struct Links<'a> {
 }
 
 /// Writes a message's pieces, links made, into `html`.
-pub fn write(html: &mut Html, pieces: &[Piece], links: Links<'_>) {
+pub fn write(html: &mut Html, pieces: &[Piece], links: Links<'_>, edition: Edition) {
     let mut nodes = Vec::new();
     for (index, piece) in pieces.iter().enumerate() {
         match piece {
             // The message follows the name's colon and its white space.
-            Piece::Text(text) => split(text, index == 0, (html.rules(), links.pays), &mut nodes),
+            Piece::Text(text) => split(text, index == 0, (edition, links.pays), &mut nodes),
             Piece::OpenItalic => nodes.push(Node::OpenItalic),
             Piece::CloseItalic => nodes.push(Node::CloseItalic),
         }
@@ -111,14 +117,25 @@ pub fn write(html: &mut Html, pieces: &[Piece], links: Links<'_>) {
 /// Whether a text would be shown with a link to an address, or with a picture.
 pub fn has_link(text: &str) -> bool {
     let mut nodes = Vec::new();
-    split(text, true, (Rules::Complete, false), &mut nodes);
+    split(text, true, (Rules::Complete.into(), false), &mut nodes);
     nodes.iter().any(|node| matches!(node, Node::Address(_) | Node::Forum { .. }))
+}
+
+/// A text with a blank in place of each address.
+pub fn without_addresses(text: &str) -> String {
+    let mut nodes = Vec::new();
+    split(text, true, (Rules::Complete.into(), false), &mut nodes);
+    let rest = nodes.into_iter().map(|node| match node {
+        Node::Text(text) | Node::Forum { text, .. } | Node::Pay { text, .. } => text,
+        Node::Address(_) | Node::OpenItalic | Node::CloseItalic => " ",
+    });
+    rest.collect()
 }
 
 /// A text without the addresses in it that nobody sees, because pictures are shown in their place.
 pub fn without_pictures(text: &str) -> String {
     let mut nodes = Vec::new();
-    split(text, true, (Rules::Complete, false), &mut nodes);
+    split(text, true, (Rules::Complete.into(), false), &mut nodes);
     let seen = |node: &Node<'_>| match node {
         Node::Text(text) | Node::Forum { text, .. } | Node::Pay { text, .. } => (*text).to_owned(),
         Node::Address(address) if picture(address.rest).is_none() => address.text.to_owned(),
@@ -191,7 +208,8 @@ fn link_to(address: &Address<'_>, scheme: &str, links: Links<'_>, rules: Rules) 
 }
 
 /// Splits text into words that are links and the text between them.
-fn split<'a>(text: &'a str, after_space: bool, (rules, pays): (Rules, bool), nodes: &mut Vec<Node<'a>>) {
+fn split<'a>(text: &'a str, after_space: bool, (edition, pays): (Edition, bool), nodes: &mut Vec<Node<'a>>) {
+    let Edition { rules, addresses } = edition;
     let mut begin = 0;
     let mut at = 0;
     let mut at_word = after_space;
@@ -202,7 +220,7 @@ fn split<'a>(text: &'a str, after_space: bool, (rules, pays): (Rules, bool), nod
             at_word.then(|| phrase(rest, pays).or_else(|| address(rest))).flatten()
         } else if scheme_of(rest).is_some() && !text[..at].ends_with(|c: char| c.is_ascii_alphanumeric()) {
             tries += 1;
-            (tries <= TRIES_MAX).then(|| url(rest)).flatten()
+            (tries <= TRIES_MAX).then(|| url(rest, addresses)).flatten()
         } else if at_word {
             phrase(rest, pays).or_else(|| {
                 // `report.pdf` looks like a host, too.
@@ -263,19 +281,31 @@ fn scheme_of(text: &str) -> Option<&'static str> {
 }
 
 /// An address with a scheme, as far as linkify takes it.
-fn url(rest: &str) -> Option<(Node<'_>, usize)> {
+fn url(rest: &str, addresses: Addresses) -> Option<(Node<'_>, usize)> {
     let scheme = scheme_of(rest)?;
     let ends = |c: char| ends_word(c) || matches!(c, '»' | '…');
     let word = &rest[..rest.find(ends).unwrap_or(rest.len())];
-    let text = LinkFinder::new()
-        .kinds(&[LinkKind::Url])
-        .links(word)
-        .next()
-        .filter(|found| found.start() == 0)?
-        .as_str();
+    let length = match addresses {
+        Addresses::Ascii => url_length(word)?,
+        Addresses::International => {
+            // linkify knows only top-level domains in ASCII, so it gets a copy with such letters, of the same length.
+            let latin = |c: char| match !c.is_ascii() && is_letter(c) {
+                true => "a".repeat(c.len_utf8()),
+                false => c.to_string(),
+            };
+            let length = url_length(&word.chars().map(latin).collect::<String>())?;
+            length + usize::from(word.get(length - 1..).is_some_and(|end| end.starts_with("=*")))
+        }
+    };
+    let text = word.get(..length)?;
     let address =
         Address { text, rest: text.get(scheme.len() + "://".len()..)?, is_https: scheme == "https" };
     Some((Node::Address(address), text.len()))
+}
+
+fn url_length(word: &str) -> Option<usize> {
+    let found = LinkFinder::new().kinds(&[LinkKind::Url]).links(word).next()?;
+    (found.start() == 0).then(|| found.end())
 }
 
 /// `pay 5.50 dollars`

@@ -12,8 +12,8 @@ mod rules;
 mod strip;
 mod visible;
 
-pub use links::{Links, has_link, without_pictures};
-pub use rules::Rules;
+pub use links::{Links, has_link, without_addresses, without_pictures};
+pub use rules::{Addresses, Edition, Rules};
 pub use strip::plain;
 pub use visible::{is_unseen, is_visible};
 
@@ -56,7 +56,9 @@ pub struct Shouted {
 }
 
 /// Makes both columns of `<name>: <message>`.
-pub fn shouted(author: Author<'_>, message: &str, links: Links<'_>, rules: Rules) -> Shouted {
+pub fn shouted(author: Author<'_>, message: &str, links: Links<'_>, edition: impl Into<Edition>) -> Shouted {
+    let edition = edition.into();
+    let rules = edition.rules;
     let message: String = message.chars().filter(|c| *c != '\0').take(MESSAGE_CHARS_MAX).collect();
     let text = format!("{}: {}", author.name, rules.plain(&message));
     let (text, room) = match rules {
@@ -77,7 +79,7 @@ pub fn shouted(author: Author<'_>, message: &str, links: Links<'_>, rules: Rules
             html.element(":&nbsp;");
         }
     }
-    links::write(&mut html, &rules.pieces(&rest), links);
+    links::write(&mut html, &rules.pieces(&rest), links, edition);
     Shouted { text, html: html.finish() }
 }
 

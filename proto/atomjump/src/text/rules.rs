@@ -16,22 +16,56 @@ pub enum Rules {
     Complete,
 }
 
+/// Which addresses become links under [`Rules::Complete`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Addresses {
+    /// Those that linkify finds.
+    Ascii,
+    /// Also those whose top-level domain is in another script, and with the star that ends a query.
+    International,
+}
+
+/// All that a request's number says. Released programs match on [`Rules`], so that cannot get another variant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Edition {
+    pub rules: Rules,
+    pub addresses: Addresses,
+}
+
+impl Edition {
+    pub const fn of_number(number: u32) -> Self {
+        let addresses = if number < 3 { Addresses::Ascii } else { Addresses::International };
+        Self { rules: Rules::of_number(number), addresses }
+    }
+
+    /// This edition, and then those by which peers of earlier versions execute the same request.
+    pub fn and_earlier(self) -> impl Iterator<Item = Self> {
+        (0..=Rules::NEWEST).rev().map(Self::of_number).skip_while(move |edition| *edition != self)
+    }
+}
+
+impl From<Rules> for Edition {
+    /// The newest edition of these rules.
+    fn from(rules: Rules) -> Self {
+        Self::of_number(match rules {
+            Rules::WithoutTags => 0,
+            Rules::AsTyped => 1,
+            Rules::Complete => Rules::NEWEST,
+        })
+    }
+}
+
 impl Rules {
     /// The newest ones' number.
-    pub const NEWEST: u32 = 2;
+    pub const NEWEST: u32 = 3;
 
-    /// Those of that number; of a number that this version does not know, the newest it does.
+    /// Those of that number, apart from its links; of a number that this version does not know, the newest it does.
     pub const fn of_number(number: u32) -> Self {
         match number {
             0 => Self::WithoutTags,
             1 => Self::AsTyped,
             _ => Self::Complete,
         }
-    }
-
-    /// These rules, and then those by which peers of earlier versions execute the same request.
-    pub(crate) fn and_earlier(self) -> impl Iterator<Item = Self> {
-        [Self::Complete, Self::AsTyped, Self::WithoutTags].into_iter().skip_while(move |rules| *rules != self)
     }
 
     /// The text of a message.
