@@ -112,20 +112,9 @@ impl FromStr for Size {
     type Err = NotASize;
 
     fn from_str(text: &str) -> Result<Self, NotASize> {
-        let not = || NotASize(text.chars().take(40).collect());
-        let trimmed = text.trim();
-        let digits = trimmed.trim_end_matches(|c: char| !c.is_ascii_digit());
-        let unit = match trimmed[digits.len()..].trim().to_ascii_uppercase().as_str() {
-            "" | "B" => 0,
-            "K" | "KB" | "KIB" => 10,
-            "M" | "MB" | "MIB" => 20,
-            "G" | "GB" | "GIB" => 30,
-            "T" | "TB" | "TIB" => 40,
-            _ => return Err(not()),
-        };
-        // `parse` alone would take a sign.
-        let number = digits.bytes().all(|byte| byte.is_ascii_digit()).then(|| digits.parse::<u64>().ok());
-        number.flatten().and_then(|number| number.checked_mul(1 << unit)).map(Self).ok_or_else(not)
+        loop_net::settings::parse_bytes(text)
+            .map(Self)
+            .ok_or_else(|| NotASize(text.chars().take(40).collect()))
     }
 }
 

@@ -147,7 +147,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             accounts_only: set.accounts_only.unwrap_or(before.accounts_only),
             hold_first: set.hold_first.unwrap_or(before.hold_first),
             hold_links: set.hold_links.unwrap_or(before.hold_links),
-            hold_words: set.hold_words.unwrap_or(before.hold_words),
+            hold_words: set.hold_words.as_deref().map_or(before.hold_words, words_of),
             allow_floods: set.allow_floods.unwrap_or(before.allow_floods),
             privacy_url: set.privacy_url.unwrap_or(before.privacy_url),
         })
@@ -218,5 +218,24 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             address: asked.address,
             delete_messages: false,
         }))
+    }
+}
+
+/// People paste lists with a word on each line, or with the commas and semicolons of their own script.
+fn words_of(between_commas: &[String]) -> Vec<String> {
+    let words = between_commas.iter().flat_map(|part| part.split(|c| "\n\r;，；、､،؛".contains(c)));
+    let words = words.map(|word| word.trim_start_matches('\u{feff}').trim());
+    words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn word_lists_are_taken_as_people_save_them() {
+        for list in ["a b\nc", "\u{feff}a b\r\nc\r\n", "a b; c", "a b，c", "a b، c"] {
+            assert_eq!(words_of(&[list.to_owned()]), ["a b", "c"], "{list}");
+        }
     }
 }

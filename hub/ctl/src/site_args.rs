@@ -189,7 +189,7 @@ pub struct SetSite {
     /// Hold messages with links
     #[arg(long, value_name = "BOOL")]
     pub hold_links: Option<bool>,
-    /// Hold messages with these words, with commas between
+    /// Hold messages with these words, with commas or line breaks between
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     pub hold_words: Option<Vec<String>>,
     /// Set no common limit for visitors without history

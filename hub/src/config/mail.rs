@@ -24,11 +24,15 @@ pub(super) fn read(options: &Options) -> Result<Option<MailConfig>, ConfigError>
         return Ok(None);
     };
     let server = server(url, options.insecure_plaintext.unwrap_or(false))?;
-    let from = options.mail_from.as_deref().unwrap_or_default().parse::<Mailbox>();
-    let Ok(from) = from else {
+    let Some(typed) = &options.mail_from else {
         return invalid(
             "--smtp-url needs --mail-from with the sender's address: \"My site <chat@example.org>\"",
         );
+    };
+    let Some(from) = mailbox(typed) else {
+        return invalid(format!(
+            "--mail-from {typed:?} is no address such as \"My site <chat@example.org>\""
+        ));
     };
     let public_url = options.public_url.as_deref().unwrap_or_default().trim_end_matches('/');
     if !is_origin(public_url) {
@@ -43,6 +47,15 @@ pub(super) fn read(options: &Options) -> Result<Option<MailConfig>, ConfigError>
         );
     }
     Ok(Some(MailConfig { server, url_masked: masked(url), from, public_url: public_url.to_owned() }))
+}
+
+/// The standard wants quotes around a name with a comma, which nobody types.
+fn mailbox(typed: &str) -> Option<Mailbox> {
+    typed.parse().ok().or_else(|| {
+        let (name, address) = typed.trim().strip_suffix('>')?.split_once('<')?;
+        let name = Some(name.trim()).filter(|name| !name.contains(char::is_control))?;
+        Some(Mailbox::new(Some(name.to_owned()), address.trim().parse().ok()?))
+    })
 }
 
 /// `--public-url` of a hub that sends no mail. With mail, it is a part of that configuration.
@@ -99,6 +112,18 @@ fn is_origin(url: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn name_of_the_sender_needs_no_quotes() {
+        for name in ["Tea, Inc.", "Tea (UK): shop", "Müller & Söhne"] {
+            let from = mailbox(&format!("{name} <a@example.org>")).unwrap();
+            assert_eq!((from.name.as_deref(), from.email.as_ref()), (Some(name), "a@example.org"));
+        }
+        assert_eq!(
+            [mailbox("A <a@example.org>, B <b@example.org>"), mailbox("A,\nB <a@example.org>")],
+            [None, None]
+        );
+    }
 
     fn options(url: &str) -> Options {
         Options {

@@ -71,14 +71,17 @@ pub fn memory_limit() -> u64 {
 fn cgroup_limits(root: &Path, groups: &str) -> Vec<u64> {
     let mut limits = Vec::new();
     for line in groups.lines() {
-        let (root, file, group) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
-            [_, "", group] => (root.to_owned(), "memory.max", group),
-            [_, "memory", group] => (root.join("memory"), "memory.limit_in_bytes", group),
+        let (root, files, group): (_, &[&str], _) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
+            // Above `memory.high` a process is not killed, but it crawls.
+            [_, "", group] => (root.to_owned(), &["memory.max", "memory.high"], group),
+            [_, "memory", group] => (root.join("memory"), &["memory.limit_in_bytes"], group),
             _ => continue,
         };
-        let limit =
-            |group: &Path| fs::read_to_string(root.join(group).join(file)).ok()?.trim().parse::<u64>().ok();
-        limits.extend(Path::new(group.trim_start_matches('/')).ancestors().filter_map(limit));
+        for group in Path::new(group.trim_start_matches('/')).ancestors() {
+            let limit =
+                |file| fs::read_to_string(root.join(group).join(file)).ok()?.trim().parse::<u64>().ok();
+            limits.extend(files.iter().filter_map(limit));
+        }
     }
     limits
 }
@@ -104,6 +107,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let files = [
             ("a/b/memory.max", "max\n"),
+            ("a/b/memory.high", "300\n"),
             ("a/memory.max", "500\n"),
             ("memory/memory.limit_in_bytes", "700\n"),
         ];
@@ -112,7 +116,7 @@ mod tests {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, limit).unwrap();
         }
-        assert_eq!(cgroup_limits(root.path(), "0::/a/b\n"), [500]);
+        assert_eq!(cgroup_limits(root.path(), "0::/a/b\n"), [300, 500]);
         assert_eq!(cgroup_limits(root.path(), "3:cpu:/a\n2:memory:/container\n"), [700]);
         assert!(cgroup_limits(root.path(), "").is_empty());
     }

@@ -38,6 +38,14 @@ pub fn fold(text: &str) -> String {
     text.nfkc().filter(|c| !is_invisible(*c)).map(plain).collect()
 }
 
+/// `Https://example.org` as `https://example.org`.
+pub fn with_lowercase_scheme(url: &str) -> String {
+    match url.split_once("://").filter(|(scheme, _)| scheme.bytes().all(|byte| byte.is_ascii_alphabetic())) {
+        Some((scheme, rest)) => format!("{}://{rest}", scheme.to_ascii_lowercase()),
+        None => url.to_owned(),
+    }
+}
+
 /// The text between a pair of quotes; `None`: it is not one quoted text.
 pub fn unquote(text: &str) -> Option<&str> {
     let families: [&[char]; 5] = [&['"'], &['\''], &['`'], &DOUBLE_QUOTES, &SINGLE_QUOTES];

@@ -3,6 +3,7 @@
 use jsonwebtoken::{
     Algorithm, DecodingKey, Validation,
     crypto::{CryptoProvider, JwtVerifier, KeyUtils},
+    dangerous::insecure_decode_claims,
     errors::ErrorKind,
     signature::{Error as BadSignature, Verifier},
 };
@@ -18,6 +19,7 @@ const LEEWAY_S: f64 = 30.0;
 const LIFETIME_S_MAX: f64 = 86_400.0;
 /// OpenID Connect's limit. A longer `sub` still names its user, and is not shown to the team.
 const SUB_BYTES_MAX: usize = 255;
+const NO_JWT: &str = "it is no JWT with the algorithm HS256";
 
 /// Who a token says the visitor is.
 pub(super) struct Identity {
@@ -46,13 +48,23 @@ struct Claims {
     email_verified: Value,
 }
 
+impl Claims {
+    /// `exp` and `nbf`.
+    fn times(&self) -> Result<(f64, Option<f64>), &'static str> {
+        let seconds = |claim: &Value, wrong| {
+            if claim.is_null() { Ok(None) } else { claim.as_f64().map(Some).ok_or(wrong) }
+        };
+        let exp = seconds(&self.exp, "exp must be a number of seconds, without quotes")?;
+        let nbf = seconds(&self.nbf, "nbf must be a number of seconds, without quotes")?;
+        Ok((exp.ok_or("exp is missing")?, nbf))
+    }
+}
+
 /// The error tells a site's developer what is wrong, and nothing of the token.
 pub(super) fn verify(token: &str, keys: &[String], site: &str, now_s: u64) -> Result<Identity, &'static str> {
-    let Claims { sub, name, exp, nbf, email, email_verified } = decode(token, keys, site)?;
-    let seconds =
-        |claim: Value, wrong| if claim.is_null() { Ok(None) } else { claim.as_f64().map(Some).ok_or(wrong) };
-    let exp = seconds(exp, "exp must be a number of seconds, without quotes")?.ok_or("exp is missing")?;
-    let (now_s, nbf) = (now_s as f64, seconds(nbf, "nbf must be a number of seconds, without quotes")?);
+    let claims = decode(token, keys, site)?;
+    let (now_s, (exp, nbf)) = (now_s as f64, claims.times()?);
+    let Claims { sub, name, email, email_verified, .. } = claims;
     if exp + LEEWAY_S < now_s {
         return Err("it has expired");
     }
@@ -108,7 +120,12 @@ fn decode(token: &str, keys: &[String], site: &str) -> Result<Claims, &'static s
             Ok(data) => return Ok(data.claims),
             Err(ErrorKind::InvalidSignature) => {}
             Err(ErrorKind::InvalidAudience) => return Err("aud names another site"),
-            Err(_) => return Err("it is no JWT with the algorithm HS256"),
+            // The library gives up on a standard claim that is an object or a list, without its name.
+            Err(ErrorKind::Json(_)) if jsonwebtoken::decode_header(token).is_ok() => {
+                insecure_decode_claims::<Claims>(token).map_err(|_| NO_JWT)?.times()?;
+                return Err("sub, aud and iss must be no objects");
+            }
+            Err(_) => return Err(NO_JWT),
         }
     }
     Err("its signature is of none of this site's keys")
@@ -198,6 +215,9 @@ mod tests {
             ("exp", json!(NOW_S - 31), "expired"),
             ("exp", json!(NOW_S * 1000), "seconds"),
             ("exp", Value::Null, "exp is missing"),
+            ("exp", json!({"date": "2027-01-15"}), "exp must be a number"),
+            ("nbf", json!([NOW_S]), "nbf must be a number"),
+            ("sub", json!({"id": 7}), "sub"),
             ("nbf", json!(NOW_S + 31), "nbf"),
             ("aud", json!("other"), "another site"),
             ("sub", json!(""), "sub"),
@@ -221,6 +241,7 @@ mod tests {
         ] {
             assert!(check(&sign(algorithm, key, &claims)).is_err(), "{algorithm} {key}");
         }
+        assert_eq!(check(&sign("none", KEY, &claims)), Err(NO_JWT));
         assert!(check("").is_err() && check("a.b.c").is_err());
     }
 }

@@ -1,6 +1,9 @@
 //! Parses a program's command line and environment.
 
-use std::ffi::{OsStr, OsString};
+use std::{
+    any::TypeId,
+    ffi::{OsStr, OsString},
+};
 
 use clap::{
     Arg, Command, Parser,
@@ -8,7 +11,10 @@ use clap::{
     error::ErrorKind::{DisplayHelp, DisplayHelpOnMissingArgumentOrSubcommand},
 };
 
-use super::value::{Kind, expand_home, items, without_curly_quotes};
+use super::{
+    size::parse_mib,
+    value::{Kind, expand_home, is_mib, items, of_text, without_curly_quotes},
+};
 use crate::typography::unquote;
 
 /// A variable of this process.
@@ -81,13 +87,16 @@ fn with_variable(arg: Arg, raw: Option<OsString>, kept_empty: &[&str], warnings:
 }
 
 fn with_lenient_parser(arg: Arg) -> Arg {
-    let text = |text: String| without_curly_quotes(&text).to_owned();
+    let (name, parsed) = (arg.get_long().map(str::to_owned), arg.get_value_parser().type_id());
+    let text = move |text: String| of_text(name.as_deref(), without_curly_quotes(&text));
     let path = |path: std::path::PathBuf| {
         let unquoted = path.to_str().filter(|_| !path.exists()).map(without_curly_quotes);
         expand_home(unquoted.map_or_else(|| path.clone(), Into::into), std::env::home_dir().as_deref())
     };
     match Kind::of(&arg) {
         Kind::Switch => arg.value_parser(BoolishValueParser::new()),
+        Kind::Number if is_mib(&arg) && parsed == TypeId::of::<u64>() => arg.value_parser(parse_mib::<u64>),
+        Kind::Number if is_mib(&arg) && parsed == TypeId::of::<u32>() => arg.value_parser(parse_mib::<u32>),
         Kind::Path => arg.value_parser(PathBufValueParser::new().try_map(path)),
         // What is no setting, such as the name of a forum, is taken literally.
         Kind::Text if arg.get_env().is_some() => arg.value_parser(StringValueParser::new().map(text)),

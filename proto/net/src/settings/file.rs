@@ -16,8 +16,9 @@ use toml::{
 };
 
 use super::{
+    size::parse_mib,
     syntax::{repair_json, repair_toml},
-    value::{Kind, expand_home, items},
+    value::{Kind, expand_home, is_mib, items, of_text},
 };
 use crate::typography::{fold, is_blank};
 
@@ -100,6 +101,7 @@ fn typed(arg: &Arg, text: &str) -> Result<Option<Value>, String> {
             let parsed = BoolishValueParser::new().parse_ref(&Command::new(""), None, formal.as_ref());
             parsed.ok().map(Value::from)
         }
+        Kind::Number if is_mib(arg) => Some(parse_mib::<i64>(&formal)?.into()),
         Kind::Number => {
             formal.parse::<i64>().map(Value::from).or(formal.parse::<f64>().map(Value::from)).ok()
         }
@@ -108,7 +110,7 @@ fn typed(arg: &Arg, text: &str) -> Result<Option<Value>, String> {
             path.to_str().map(Value::from)
         }
         Kind::Text if arg.get_value_delimiter().is_some() => Some(items(text).collect::<Vec<_>>().into()),
-        Kind::Text | Kind::Token => Some(text.into()),
+        Kind::Text | Kind::Token => Some(of_text(arg.get_long(), text).into()),
         Kind::Secret => Some(text.trim_matches(is_blank).into()),
         Kind::Formal => {
             let choices = arg.get_value_parser().possible_values();

@@ -5,6 +5,7 @@
 
 mod arguments;
 mod file;
+mod size;
 mod syntax;
 #[cfg(test)]
 mod tests;
@@ -13,4 +14,5 @@ mod value;
 
 pub use arguments::{parse, parse_from, process_variable};
 pub use file::{SyntaxError, from_json, from_toml, port};
+pub use size::parse_bytes;
 pub use text::{decode, read_text};

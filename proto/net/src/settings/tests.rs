@@ -45,6 +45,8 @@ struct Example {
     join_token: Option<String>,
     #[arg(long, env = "URL", hide_env_values = true)]
     smtp_url: Option<String>,
+    #[arg(long, env = "MEMORY")]
+    memory_mib: Option<u64>,
 }
 
 fn started(flags: &[&str], variables: &[(&str, &str)]) -> Result<(Example, Vec<String>), clap::Error> {
@@ -60,6 +62,31 @@ fn with(name: &str, value: &str) -> Example {
 
 fn file(text: &str) -> Result<Example, SyntaxError> {
     from_toml::<Example, Example>(text, &["owners"])
+}
+
+/// A setting as a flag, a variable and a key of a file.
+fn in_three_ways(flag: &str, variable: &str, value: &str) -> [Option<Example>; 3] {
+    let as_flag = started(&[&format!("--{flag}={value}")], &[]).ok().map(|(example, _)| example);
+    let as_variable = started(&[], &[(variable, value)]).ok().map(|(example, _)| example);
+    [as_flag, as_variable, file(&format!("{flag} = {value:?}")).ok()]
+}
+
+#[test]
+fn sizes_in_mib_may_name_a_unit() {
+    let taken = [("512", 512), ("512M", 512), ("1GB", 1024), ("2 GiB", 2048), ("0", 0)];
+    let refused = ["1500K", "1.5G", "-1", "G", "5 pages"].map(|text| (text, None));
+    for (text, mib) in taken.map(|(text, mib)| (text, Some(mib))).into_iter().chain(refused) {
+        let read = in_three_ways("memory-mib", "MEMORY", text).map(|example| example?.memory_mib);
+        assert_eq!(read, [mib; 3], "{text}");
+    }
+}
+
+#[test]
+fn only_the_scheme_of_an_address_loses_its_capitals() {
+    for example in in_three_ways("smtp-url", "URL", "Smtp://Ann:Pass@host") {
+        assert_eq!(example.unwrap().smtp_url.as_deref(), Some("smtp://Ann:Pass@host"));
+    }
+    assert_eq!(with("NAME", "Https://a").name.as_deref(), Some("Https://a"));
 }
 
 #[test]

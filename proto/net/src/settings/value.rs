@@ -11,7 +11,7 @@ use clap::Arg;
 use crate::{
     join_code::JoinCode,
     tls::GroupKey,
-    typography::{fold, is_blank, unquote},
+    typography::{fold, is_blank, unquote, with_lowercase_scheme},
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,6 +67,17 @@ impl Kind {
             }
         }
     }
+}
+
+/// Whether the argument is a size in MiB.
+pub(super) fn is_mib(arg: &Arg) -> bool {
+    arg.get_long().is_some_and(|name| name.ends_with("-mib"))
+}
+
+/// A text setting's value. Keyboards of phones begin an address with a capital.
+pub(super) fn of_text(name: Option<&str>, text: &str) -> String {
+    let is_url = |name: &str| ["-url", "-directory", "-endpoint"].iter().any(|end| name.ends_with(end));
+    if name.is_some_and(is_url) { with_lowercase_scheme(text) } else { text.to_owned() }
 }
 
 /// Quotes stay, unless a join code or the hubs' key shows that they cannot be part of the secret.
