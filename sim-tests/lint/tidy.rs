@@ -59,8 +59,11 @@ pub fn files_stay_small_enough_to_read() {
         }
     }
     for path in files(&repository(), &[".js", ".mjs", ".css", ".proto", ".html", ".sh", ".py"]).unwrap() {
-        let lines = std::fs::read_to_string(&path).unwrap().lines().count();
-        if lines > FILE_LINES_MAX {
+        let text = std::fs::read_to_string(&path).unwrap();
+        let lines = text.lines().count();
+        if path.ends_with("v1/sites.proto") {
+            assert!(!text.contains("\nimport "), "released programs are generated from sites.proto alone");
+        } else if lines > FILE_LINES_MAX {
             long.push(format!("{}: {lines} lines", short(&path).display()));
         }
     }
