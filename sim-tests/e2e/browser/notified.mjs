@@ -99,10 +99,22 @@ async function isToldOnce({ olga, devTools, front, desk, endpoint }) {
   await api(await guest(), 'messages', { forum: `${desk.id}/chat`, name: 'Ann', text: 'Do you have <b>sencha</b>?' });
   const { notice } = await eventually('pushed', async () => (await (await fetch(endpoint)).json())[1]);
   const { registrationId } = await registered;
-  await devTools.send('ServiceWorker.deliverPushMessage', { origin: new URL(front).origin, registrationId, data: JSON.stringify(notice) });
   const worker = await eventually('a worker', () => page.context().serviceWorkers().at(-1));
-  const shown = () => worker.evaluate(async () => (await self.registration.getNotifications()).map(({ title, body }) => [title, body]));
-  assert.deepEqual(await eventually('shown', async () => (await shown())[0]), ['Ann · Tea', 'Do you have <b>sencha</b>?']);
+  // Chromium forgets a notification that is listed while it is stored and not displayed yet. So the list waits for the worker's call.
+  const shownOfPush = async () => {
+    await worker.evaluate(() => {
+      self.hasShown = false;
+      self.registration.showNotification = async (...all) => {
+        await ServiceWorkerRegistration.prototype.showNotification.apply(self.registration, all);
+        self.hasShown = true;
+      };
+    });
+    await devTools.send('ServiceWorker.deliverPushMessage', { origin: new URL(front).origin, registrationId, data: JSON.stringify(notice) });
+    await eventually('shown', () => worker.evaluate(() => self.hasShown));
+    return worker.evaluate(async () => (await self.registration.getNotifications()).map(({ title, body }) => [title, body]));
+  };
+  const expected = [['Ann · Tea', 'Do you have <b>sencha</b>?']];
+  assert.deepEqual(await shownOfPush(), expected);
   await page.waitForFunction(() => document.title === '(1) Tea');
 
   // Nothing can press a notification without a screen, and a made-up event may not open or focus a window.
@@ -127,8 +139,7 @@ async function isToldOnce({ olga, devTools, front, desk, endpoint }) {
 
   const conversation = page.url();
   await page.goto(`${front}/chat-privacy`);
-  await devTools.send('ServiceWorker.deliverPushMessage', { origin: new URL(front).origin, registrationId, data: JSON.stringify(notice) });
-  await eventually('shown without the page', async () => (await shown())[0]);
+  assert.deepEqual(await shownOfPush(), expected, 'without the page');
   assert.equal(await tap(), conversation);
 }
 

@@ -183,3 +183,34 @@ async fn a_mistake_gets_its_status_and_code_and_stores_nothing() -> Result<()> {
     assert_eq!((ids(&page).len(), &page["messages"][0]["text"]), (1, &json!("mine")));
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn readers_share_a_page_only_while_it_is_current_and_public() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let (ann, bob) = (Person::new(&hub.url, "Ann", 1)?, Person::new(&hub.url, "Bob", 2)?);
+    let stranger = Person::new(&hub.url, "Cy", 3)?;
+    // The second answer may be kept, and the third reused.
+    let reads = async |person: &Person, expected: &[u64]| {
+        for _ in 0..3 {
+            assert_eq!(ids(&person.call("GET messages?forum=shared&limit=2", "").await?), expected);
+        }
+        anyhow::Ok(())
+    };
+
+    let first = bob.write("shared", "one").await?;
+    reads(&stranger, &[first]).await?;
+    let second = bob.write("shared", "two").await?;
+    reads(&stranger, &[second, first]).await?;
+
+    let whisper = json!({"forum": "shared", "text": "a secret", "to": bob.user().await?});
+    let whisper = ann.call("POST messages", whisper).await?["id"].as_u64().context("no id")?;
+    reads(&bob, &[whisper, second]).await?;
+    reads(&stranger, &[second, first]).await?;
+    reads(&ann, &[whisper, second]).await?;
+    // Notices of typing are rows too, and must not hide the private one from the check.
+    for person in [&ann, &bob, &stranger] {
+        person.call("POST typing", json!({"forum": "shared"})).await?;
+    }
+    reads(&bob, &[whisper, second]).await?;
+    reads(&stranger, &[second, first]).await
+}
