@@ -102,12 +102,14 @@ impl OwnServer {
     async fn follows(&self, system: &System, forum: &str) {
         let there = format!(
             "SELECT COALESCE(GROUP_CONCAT(int_ssshout_id ORDER BY int_ssshout_id), '') FROM tbl_ssshout JOIN tbl_layer \
-             USING (int_layer_id) WHERE passcode = '{}'",
+             USING (int_layer_id) WHERE passcode = '{}' AND enm_active = 'true'",
             ForumKey::of_name(forum.as_bytes()).to_hex()
         );
         eventually("in AtomJump's tables", SOON, || async {
+            // What a plugin has hidden may have no row there.
             let rows = system.rows(OWN, forum).map_err(|error| error.to_string())?;
-            let ids: Vec<String> = rows.iter().map(|row| row.id.to_string()).collect();
+            let ids: Vec<String> =
+                rows.iter().filter(|row| row.active).map(|row| row.id.to_string()).collect();
             let (there, here) = (self.database.query(DATABASE, &there), ids.join(","));
             expect::ensure(there == here, || format!("{there:?}, and the peer has {here:?}"))
         })

@@ -232,8 +232,8 @@ fn a_volunteer_of_an_earlier_version_is_no_liar_and_one_of_a_later_version_keeps
         ("message=Vec%3CString%3E", 0),
         ("message=a&your_name=%E2%80%8B", 0),
         ("message=pay+5+dollars", 0),
-        ("message=http://a.%D1%80%D1%84", 2),
-        ("message=http://a.example/%3Fx%3D*", 2),
+        ("message=Link:http://a.%D1%80%D1%84", 2),
+        ("message=Link:http://a.example/%3Fx%3D*", 2),
     ] {
         let [new, old] = in_two_versions(query, 5, earlier);
         let (by_new, by_old) = (executed(&new, &mut forum()), executed(&old, &mut forum()));
