@@ -177,7 +177,11 @@ fn info(cx: &Context<'_>, state: &HubState, scope: Scope, role: SiteRole) -> Opt
         mail: Some(cx.mail_status(state, scope, state.session(cx.session_id()).map(|one| one.user_id))),
         webhooks: if role >= SiteRole::Owner { list_webhooks(state, scope, site) } else { Vec::new() },
         reply_to: state.mailbox(scope, Mailbox::OF_SITE).filter(|_| role >= SiteRole::Owner).map(|to| {
-            v1::ReplyAddressInfo { email: to.email.to_owned(), confirmed: to.is_confirmed, refused: to.is_refused }
+            v1::ReplyAddressInfo {
+                email: to.email.to_owned(),
+                confirmed: to.is_confirmed,
+                refused: to.is_refused,
+            }
         }),
         confinement: Some(state.sites().confinement(scope).unwrap_or_default().into()),
         invitations: state

@@ -187,7 +187,11 @@ pub(super) fn entry(saved: &Value, here: Option<&Value>, standing: Standing) -> 
         // They are about the ids and files of the backup's group.
         (Value::Restoration(_) | Value::Scrub(_) | Value::Backups(_) | Value::Archive(_), _) => None,
         // The link may have been used or revoked since, and the device logged out.
-        (Value::Invitation(_) | Value::AddressChange(_) | Value::Push(_), _) if standing == Standing::Revived => None,
+        (Value::Invitation(_) | Value::AddressChange(_) | Value::Push(_), _)
+            if standing == Standing::Revived =>
+        {
+            None
+        }
         (Value::Conversation(saved), Some(Value::Conversation(here))) => {
             Some(Value::Conversation(Box::new(here.clone().merged((**saved).clone()))))
         }
