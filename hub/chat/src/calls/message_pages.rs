@@ -55,7 +55,7 @@ impl Calls {
                         Some(json_of(&v1::MessagePage { cursor: listing.cursor.clone(), ..page }))
                     };
                     view.place_for(rows_behind_page(window, limit))
-                        .map_or_else(make, |place| place.page(key, make))
+                        .map_or_else(make, |place| place.page(key, &self.windows.pages, make))
                 };
                 let json = self.in_window(&listing, limit, deadline, shared).await?;
                 if let Some(json) = json.filter(|_| !self.windows.lacks_rows(forum)) {

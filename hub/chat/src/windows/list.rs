@@ -1,26 +1,24 @@
 //! The list that was made last of a forum's window, and the last change of one. Whoever polls a forum is mostly shown what the one before
 //! was, and so is whoever watches it.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{
+    Weak,
+    atomic::{AtomicBool, Ordering},
+};
 
 use bytes::Bytes;
 use loop_atomjump::{Changed, KeptChange, KeptList, ListForm, Shown};
 use parking_lot::Mutex;
 
-/// What a page of the API depends on. It has roles, names and images, which any entry of the log may change.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct PageKey {
-    pub applied_index: u64,
-    pub limit: usize,
-}
+use super::pages::{PageKey, RecentPages};
 
 /// A place for them. Whoever changes the window clears it before anybody looks again.
 #[derive(Default)]
 pub struct ListPlace {
     list: Mutex<Option<KeptList>>,
     change: Mutex<Option<KeptChange>>,
-    /// The page of the API that was asked for last, and its JSON if it was asked for again.
-    page: Mutex<Option<(PageKey, Option<Bytes>)>>,
+    /// The page of the API that was made last.
+    page: Mutex<Option<(PageKey, Weak<Bytes>)>>,
     /// One of them came since somebody last asked.
     is_new: AtomicBool,
 }
@@ -54,15 +52,20 @@ impl ListPlace {
         self.is_new.store(true, Ordering::Relaxed);
     }
 
-    /// The JSON that is kept under this key, or else a new one. Only a second reader's is kept, so that a crawler's take no room.
-    pub(crate) fn page(&self, key: PageKey, make: impl FnOnce() -> Option<Bytes>) -> Option<Bytes> {
-        let before = self.page.lock().clone().filter(|(kept, _)| *kept == key);
-        if let Some((_, Some(json))) = before {
-            return Some(json);
+    /// The JSON that is kept under this key, or else a new one.
+    pub(crate) fn page(
+        &self,
+        key: PageKey,
+        recent: &RecentPages,
+        make: impl FnOnce() -> Option<Bytes>,
+    ) -> Option<Bytes> {
+        if let Some((kept, page)) = &*self.page.lock()
+            && let Some(json) = page.upgrade().filter(|_| *kept == key)
+        {
+            return Some(Bytes::clone(&json));
         }
         let json = make()?;
-        *self.page.lock() = Some((key, before.is_some().then(|| Bytes::copy_from_slice(&json))));
-        self.is_new.fetch_or(before.is_some(), Ordering::Relaxed);
+        *self.page.lock() = Some((key, recent.keep(&json)));
         Some(json)
     }
 
@@ -81,8 +84,7 @@ impl ListPlace {
     /// What all cost in memory.
     pub fn bytes(&self) -> usize {
         let list = self.list.lock().as_ref().map_or(0, KeptList::bytes);
-        let page = self.page.lock().as_ref().and_then(|(_, json)| json.as_ref()).map_or(0, Bytes::len);
-        list + page + self.change.lock().as_ref().map_or(0, KeptChange::bytes)
+        list + self.change.lock().as_ref().map_or(0, KeptChange::bytes)
     }
 }
 
@@ -141,15 +143,16 @@ mod tests {
     }
 
     #[test]
-    fn a_page_is_kept_for_its_second_reader_until_anything_is_applied() {
-        let list = ListPlace::default();
+    fn a_page_is_shared_until_anything_changes_and_takes_no_room_from_windows() {
+        let (list, recent) = (ListPlace::default(), RecentPages::default());
         let read = |applied_index, limit, json: &'static str| {
-            list.page(PageKey { applied_index, limit }, || Some(json.into())).unwrap()
+            list.page(PageKey { applied_index, limit }, &recent, || Some(json.into())).unwrap()
         };
-        assert_eq!((read(1, 25, "a"), list.bytes()), ("a".into(), 0));
-        assert_eq!([read(1, 25, "b"), read(1, 25, "c")], ["b", "b"]);
-        assert!(list.has_grown() && list.bytes() == 1);
-        assert_eq!([read(2, 25, "d"), read(2, 25, "e"), read(2, 10, "f")], ["d", "e", "f"]);
+        assert_eq!([read(1, 25, "a"), read(1, 25, "b")], ["a", "a"]);
+        assert!(!list.has_grown() && list.bytes() == 0);
+        assert_eq!([read(2, 25, "c"), read(2, 10, "d")], ["c", "d"]);
+        list.clear();
+        assert_eq!(read(2, 10, "e"), "e");
     }
 
     #[test]

@@ -21,6 +21,7 @@ mod misses;
 mod need;
 mod older;
 mod opinions;
+mod pages;
 mod question;
 mod released;
 mod slot;
@@ -64,12 +65,13 @@ pub use self::{
 };
 pub(crate) use self::{
     check::DAMAGED,
-    list::PageKey,
     need::{LISTED_MESSAGES, Need},
+    pages::PageKey,
     walk::{CheckedRow, Source, Walk},
 };
 use self::{
     check::{Page, Which},
+    pages::RecentPages,
     question::{Question, Sent},
     table::SLOT_BYTES,
     view::Position,
@@ -96,6 +98,7 @@ const TITLES_MAX: NonZeroUsize = NonZeroUsize::new(4096).unwrap();
 pub struct Windows {
     /// Those that are loaded.
     pub cache: Arc<WindowCache>,
+    pub(crate) pages: RecentPages,
     rows: PeerRows,
     opinions: Option<Opinions>,
     /// Turns of answers that need older messages.
@@ -113,6 +116,7 @@ impl Windows {
         let loads = Arc::new(Semaphore::new(loads_max(&cache)));
         Arc::new(Self {
             cache,
+            pages: RecentPages::default(),
             rows,
             opinions,
             long_answers,
