@@ -11,9 +11,12 @@ use loop_sim_tests::{
     installation::{Installation, PATIENCE},
     oracle::check_rows,
     replica,
+    site::Person,
     writers::{Load, Promises, Writing},
 };
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+use tokio::time::sleep;
 
 /// Each acknowledged message is once on one of these machines, and nothing else of the load is.
 async fn assert_kept(machines: &[&Installation], load: &Load, promises: &Promises) {
@@ -49,6 +52,21 @@ async fn standalone_keeps_what_it_acknowledged_when_killed() -> Result<()> {
     }
     assert_kept(&[&hub], &load, &writing.finish().await?).await;
     eventually("shown", PATIENCE, || fetch(&hub.url, &image)).await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_forum_is_opened_right_after_a_stall_that_has_parted_hub_and_anchor() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let ann = Person::new(&hub.url, "Ann", 1)?;
+    let pid = hub.pid().and_then(|pid| Pid::from_raw(pid.cast_signed())).context("it does not run")?;
+    for forum in ["first", "second", "third"] {
+        kill_process(pid, Signal::STOP)?;
+        sleep(Duration::from_secs(3)).await;
+        kill_process(pid, Signal::CONT)?;
+        ann.write(forum, "hello").await?;
+    }
+    assert!(hub.log().contains("was silent"), "{}", hub.log());
     Ok(())
 }
 

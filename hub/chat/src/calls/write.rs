@@ -356,7 +356,7 @@ impl Calls {
         let is_confined = || self.log.read(|state| state.confinement_of(key, site).confined);
         loop {
             let was_confined = is_confined();
-            let replicas = self.placement.choose_for(was_confined);
+            let replicas = self.placement.choose_by(was_confined, deadline).await;
             if replicas.is_empty() {
                 return Err(if self.placement.lacks_disk(was_confined) {
                     CallError::DiskFull

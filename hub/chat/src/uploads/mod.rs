@@ -80,7 +80,7 @@ impl Uploads {
         if self.log.is_short_of_disk() {
             return Err(CallError::DiskFull.into());
         }
-        if !self.content.has_peers() {
+        if !self.content.has_peers_by(deadline).await {
             return Err(CallError::NoPeer.into());
         }
         self.check_limits(session, number, 0)?;

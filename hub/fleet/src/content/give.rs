@@ -200,6 +200,11 @@ impl Content {
         self.mesh.presence.count() > 0
     }
 
+    /// The same, but it waits for this hub's anchor if that is connecting again.
+    pub async fn has_peers_by(&self, deadline: Instant) -> bool {
+        self.has_peers() || self.mesh.presence.await_anchor(|_| true, deadline).await
+    }
+
     /// Peers that may be asked to keep the file of this path and size.
     fn candidates(&self, path: &str, size: u64) -> Vec<Candidate> {
         let image_bytes = if is_picture(path) { size } else { 0 };

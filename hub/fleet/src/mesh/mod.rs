@@ -2,6 +2,7 @@
 //!
 //! Soft state: never replicated, and made again after a restart. Only decisions taken from it are proposed.
 
+mod anchor_return;
 mod archive_only;
 mod aside;
 pub mod audits;

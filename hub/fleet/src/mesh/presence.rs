@@ -140,6 +140,8 @@ pub struct Presence {
     changed: watch::Sender<u64>,
     /// Counts changes of who is connected anywhere.
     changed_anywhere: watch::Sender<u64>,
+    /// This hub's anchor, and when its connection ended last.
+    pub(super) anchor_left: Mutex<Option<(PeerId, Instant)>>,
 }
 
 #[derive(Default)]
@@ -179,6 +181,9 @@ impl Presence {
 
     /// A connection has ended; what it was asked and has not answered fails.
     pub fn unregister(&self, connection: &PeerConnection) {
+        if connection.is_anchor.load(Ordering::Relaxed) {
+            *self.anchor_left.lock() = Some((connection.peer, Instant::now()));
+        }
         let mut inner = self.inner.lock();
         if inner.here.get(&connection.peer).is_some_and(|current| current.serial == connection.serial) {
             inner.here.remove(&connection.peer);

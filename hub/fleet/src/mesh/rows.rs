@@ -45,6 +45,15 @@ pub enum Holders {
     Any,
 }
 
+impl Holders {
+    fn has(&self, peer: PeerId) -> bool {
+        match self {
+            Self::Of(peers) => peers.contains(&peer),
+            Self::Any => true,
+        }
+    }
+}
+
 impl PeerRows {
     /// The way over these connections.
     pub fn new(mesh: Mesh, io: Io) -> Self {
@@ -71,12 +80,7 @@ impl PeerRows {
         deadline: Instant,
         take: impl Fn(v1::RowsReply) -> Result<T, &'static str>,
     ) -> Result<(PeerId, T), CallError> {
-        let mut candidates = match holders {
-            Holders::Of(peers) => self.mesh.presence.find_all(peers),
-            Holders::Any => self.mesh.presence.everyone(),
-        };
-        // A peer that ignores a part of the question would answer another one, and be taken for a liar.
-        candidates.retain(|(_, at)| needed_for(request).is_none_or(|capability| at.can(capability)));
+        let (mut candidates, mut has_waited) = (self.candidates(request, &holders), false);
         let mut asked = FuturesUnordered::new();
         let mut overdue = Instant::now();
         loop {
@@ -89,7 +93,11 @@ impl PeerRows {
                 asked.push(self.ask_one(peer, at, request.clone()));
             }
             if asked.is_empty() {
-                return Err(CallError::NoPeer);
+                if has_waited || !self.mesh.presence.await_anchor(|peer| holders.has(peer), deadline).await {
+                    return Err(CallError::NoPeer);
+                }
+                (candidates, has_waited) = (self.candidates(request, &holders), true);
+                continue;
             }
             let wake = if candidates.is_empty() { deadline } else { overdue.min(deadline) };
             tokio::select! {
@@ -115,6 +123,16 @@ impl PeerRows {
                 }
             }
         }
+    }
+
+    fn candidates(&self, request: &v1::RowsRequest, holders: &Holders) -> Vec<(PeerId, PeerLocation)> {
+        let mut candidates = match holders {
+            Holders::Of(peers) => self.mesh.presence.find_all(peers.iter().copied()),
+            Holders::Any => self.mesh.presence.everyone(),
+        };
+        // A peer that ignores a part of the question would answer another one, and be taken for a liar.
+        candidates.retain(|(_, at)| needed_for(request).is_none_or(|capability| at.can(capability)));
+        candidates
     }
 
     /// Whether the log is to say once more that this peer's rows cannot be taken.
