@@ -91,6 +91,9 @@ async fn live(
     let hub = parts::open(Arc::new(config), env, https.clone(), hub_down.clone()).await?;
     hub.membership().recall().await.map_err(|fatal| HubError::Fatal(fatal.to_string()))?;
     hub.mesh.realtime.admit_by(Arc::new(hub.realtime_admission()));
+    // The gateway holds these weakly, so they last as long as this hub lives.
+    let site_rules = loop_hub_chat::sites::socket_rules(hub.sites(), hub.limits.clone());
+    hub.mesh.realtime.serve_sites(Arc::downgrade(&site_rules));
     let welcome = welcome::welcome(&hub.config, &ports, hub.health.clone(), hub.mesh.realtime.clone());
     let welcome = welcome.map_err(|error| HubError::data(&hub.config.data_dir, error))?;
     let mut servers = hub.serve(ports, metrics.clone());
@@ -266,6 +269,9 @@ impl Parts {
         let metrics = MetricsEndpoint { probes, is_public: self.config.public_metrics, guard };
         servers.push(self.serve_browsers(ports.browsers, gateway, metrics));
         servers.extend(ports.classic.map(|acceptor| self.serve_classic(acceptor)));
+        for stun in ports.stun {
+            spawn(self.shutdown.clone().run_until_cancelled_owned(stun.serve()).map(drop));
+        }
         servers.into_iter().collect()
     }
 
@@ -384,7 +390,7 @@ impl Parts {
         };
         let mounts = mounts::mounts(
             &self.config,
-            &self.env.io,
+            &self.devices,
             &self.mesh.door,
             self.assist.as_ref(),
             gateway.clone(),

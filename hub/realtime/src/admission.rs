@@ -2,11 +2,38 @@
 
 use std::net::IpAddr;
 
+use futures::future::BoxFuture;
+use loop_proto::sites::Scope;
+
+use crate::core::receipt::Refusal;
+
 /// The operator's rules for clients. Servers of the mesh are exempt.
 pub trait Admission: Send + Sync {
-    /// Whether clients are served now. If not, those that are connected are disconnected.
+    /// Whether clients outside sites are served now. If not, those that are connected are disconnected.
     fn is_open(&self) -> bool;
 
     /// Counts a message from this address, and returns whether it is within the rate limit.
     fn takes_message(&self, from: IpAddr) -> bool;
+}
+
+/// The rules of sites for their clients. `origin` is that of a client's page; programs have none.
+pub trait SiteRules: Send + Sync {
+    /// Whether there is any site.
+    fn has_sites(&self) -> bool;
+
+    /// The id and the name of the user whom a token names, if they may enter.
+    fn sign_on<'a>(
+        &'a self,
+        site: Scope,
+        token: &'a str,
+        origin: Option<&'a str>,
+        from: IpAddr,
+    ) -> BoxFuture<'a, Result<(u32, String), Refusal>>;
+
+    /// Whether a user who has entered still may.
+    fn may_stay(&self, site: Scope, user: u32, origin: Option<&str>) -> Result<(), Refusal>;
+
+    /// Whether one user may write to another. Only the sender's hub knows their address.
+    fn may_send(&self, site: Scope, sender: u32, recipient: u32, from: Option<IpAddr>)
+    -> Result<(), Refusal>;
 }

@@ -5,17 +5,19 @@ use std::{fmt, sync::Arc};
 use bytes::Bytes;
 use engineioxide::{DisconnectReason, Socket, Str, handler::EngineIoHandler};
 use loop_proto::v1;
-use serde_json::value::RawValue;
+use serde_json::{json, value::RawValue};
 
 use crate::{
     core::{
         name::UserName,
         packet::{DEFAULT, Malformed, Packet, binary_event_namespace, is_for, no_such_namespace, refusal},
+        receipt::{Outcome, Refusal, callback_number},
         rejection::Rejection,
+        site,
         storm::{self, messages::Said},
         users::ConnectionId,
     },
-    gateway::Realtime,
+    gateway::{Realtime, receipts::Asker},
     measure::{self, Dropped},
     sessions::{self, Client, Tag},
     storms::Storms,
@@ -63,17 +65,25 @@ impl EngineIoHandler for Clients {
 
     fn on_message(self: &Arc<Self>, text: Str, client: Arc<Socket<Tag>>) {
         let Some(id) = client.data.0.get().copied() else { return };
-        if !self.are_servers && !self.realtime.is_open() {
-            return sessions::close(&client);
+        let binary = binary_event_namespace(&text);
+        let is_for_it = |namespace| binary == Some(namespace) || is_for(namespace, &text);
+        let namespace = match () {
+            () if !self.are_servers && is_for_it(site::NAMESPACE) => site::NAMESPACE,
+            () if is_for_it(storm::NAMESPACE) => storm::NAMESPACE,
+            () => DEFAULT,
+        };
+        let asker = Asker { id, namespace, callback: callback_number(&text) };
+        if !self.are_servers && namespace != site::NAMESPACE && self.keeps_out(id, &client, &text) {
+            return;
         }
-        if let Some(namespace @ (DEFAULT | storm::NAMESPACE)) = binary_event_namespace(&text) {
-            return self.realtime.reject(id, namespace, Rejection::Binary);
+        if binary == Some(namespace) {
+            return self.realtime.reject(asker, Rejection::Binary);
         }
-        let storms = self.realtime.storms().filter(|_| is_for(storm::NAMESPACE, &text));
-        let heard = match storms {
-            Some(storms) => Packet::read_in(storm::NAMESPACE, &text)
+        let heard = match (namespace, self.realtime.storms()) {
+            (site::NAMESPACE, _) => self.hear_in_site(asker, &client, &text),
+            (storm::NAMESPACE, Some(storms)) => Packet::read_in(storm::NAMESPACE, &text)
                 .map(|packet| self.hear_in_storms(storms, id, &client, packet)),
-            None => Packet::read(&text).map(|packet| self.hear(id, &client, packet)),
+            _ => Packet::read(&text).map(|packet| self.hear(asker, &client, packet)),
         };
         if let Err(Malformed) = heard {
             measure::dropped(Dropped::Malformed);
@@ -88,7 +98,58 @@ impl EngineIoHandler for Clients {
 }
 
 impl Clients {
-    fn hear(&self, id: ConnectionId, client: &Client, packet: Packet<'_>) {
+    /// Whether a packet outside sites is not heard, because the open mode is closed or its connection belongs to a site.
+    fn keeps_out(&self, id: ConnectionId, client: &Client, packet: &str) -> bool {
+        let is_open = self.realtime.is_open();
+        let entered = packet.starts_with('0').then(|| match Packet::read(packet) {
+            Ok(Packet::ConnectElsewhere(namespace)) => namespace,
+            _ => DEFAULT,
+        });
+        match entered {
+            Some(namespace) if !is_open => {
+                let why =
+                    "Socket.IO is closed on this server, except for users of a site, in the namespace /site";
+                self.realtime.tell(id, &Refusal::new("closed", why).connect_error(namespace));
+            }
+            Some(namespace) if self.realtime.is_in_site(id) => {
+                self.realtime.tell(id, &site::connection_in_use().connect_error(namespace));
+            }
+            None if !is_open => sessions::close(client),
+            _ => return false,
+        }
+        true
+    }
+
+    fn hear_in_site(&self, asker: Asker, client: &Client, packet: &str) -> Result<(), Malformed> {
+        let (realtime, id) = (&self.realtime, asker.id);
+        match (Packet::read_in(site::NAMESPACE, packet)?, realtime.person(id)) {
+            // These would have to put the token into the address, and so into the logs of proxies.
+            (Packet::Connect, _) if sessions::engine3(client) => {
+                let why = "sites need a Socket.IO client 3.x or 4.x";
+                realtime.tell(id, &refusal(site::NAMESPACE, why, true));
+            }
+            (Packet::Connect, _) => realtime.sign_on(id, client.clone(), packet),
+            (Packet::Disconnect, Some(_)) => _ = realtime.leaves_site(id),
+            // Its sign-on may still succeed.
+            (Packet::Disconnect, None) => sessions::close(client),
+            (Packet::Event(name, argument), Some(person)) => match name.as_str() {
+                "im" => realtime.send_in_site(asker, client, &person, argument.map_or("null", RawValue::get)),
+                "identify" => {
+                    realtime.answer(asker, &json!({"name": person.name(), "id": person.id}).to_string())
+                }
+                _ => realtime
+                    .refuse(asker, Refusal::new("unknown_event", "a site has the events im and identify")),
+            },
+            (Packet::Event(..), None) => {
+                realtime.refuse(asker, Refusal::new("not_signed_on", "this connection is in no site"));
+            }
+            (Packet::ConnectElsewhere(_) | Packet::Other, _) => measure::dropped(Dropped::Malformed),
+        }
+        Ok(())
+    }
+
+    fn hear(&self, asker: Asker, client: &Client, packet: Packet<'_>) {
+        let id = asker.id;
         match packet {
             Packet::Connect => {
                 if self.realtime.enters(id) && !sessions::engine3(client) {
@@ -100,7 +161,7 @@ impl Clients {
             }
             Packet::Disconnect => self.realtime.leaves(id),
             Packet::Event(name, argument) if self.realtime.has_entered(id) => {
-                self.event(id, client, &name, argument)
+                self.event(asker, client, &name, argument)
             }
             Packet::Event(..) | Packet::Other => measure::dropped(Dropped::Malformed),
         }
@@ -130,24 +191,32 @@ impl Clients {
     }
 
     /// `update_peer` is no event of clients: anybody could say who is there.
-    fn event(&self, id: ConnectionId, client: &Client, name: &str, argument: Option<&RawValue>) {
+    fn event(&self, asker: Asker, client: &Client, name: &str, argument: Option<&RawValue>) {
         match (name, argument) {
             ("update_peer", Some(update)) if self.are_servers => {
-                self.realtime.heard_server(id, update.get());
+                self.realtime.heard_server(asker.id, update.get());
             }
             ("im", Some(message)) if self.are_servers => {
-                self.realtime.heard_message(v1::RealtimeMessage { json: message.get().to_owned() });
+                self.realtime
+                    .heard_message(v1::RealtimeMessage { json: message.get().to_owned(), receipt_id: 0 });
             }
             _ if self.are_servers => measure::dropped(Dropped::Malformed),
             ("identify", name) => match name.and_then(UserName::of_json) {
-                Some(name) => self.realtime.identify(id, name),
-                None => self.realtime.reject(id, DEFAULT, Rejection::of_name(name)),
+                Some(name) => self.realtime.identify(asker, name),
+                None => self.realtime.reject(asker, Rejection::of_name(name)),
             },
             ("im", message) => {
-                self.realtime.send(id, sessions::address(client), message.map_or("null", RawValue::get))
+                self.realtime.send(asker, sessions::address(client), message.map_or("null", RawValue::get))
             }
-            ("follow_users", _) => self.realtime.follows_users(id),
-            _ => measure::dropped(Dropped::Malformed),
+            ("follow_users", _) => {
+                self.realtime.follows_users(asker.id);
+                self.realtime.answer(asker, "{}");
+            }
+            _ => {
+                measure::dropped(Dropped::Malformed);
+                let why = "the events are identify, im and follow_users";
+                self.realtime.answer(asker, &Outcome::Refused(Refusal::new("unknown_event", why)).json());
+            }
         }
     }
 }

@@ -31,6 +31,7 @@ use crate::{
     },
     gateway::Realtime,
     packets::Packets,
+    sessions::Origin,
 };
 
 /// Where clients look for it.
@@ -46,6 +47,9 @@ const TEXT: &str = "text/plain; charset=UTF-8";
 
 /// A WebSocket's key has 24 characters.
 const WEBSOCKET_KEY_BYTES_MAX: usize = 64;
+
+/// No site can allow a longer origin.
+const ORIGIN_BYTES_MAX: usize = 300;
 
 /// Longest packet of a server of the original, bytes: all its users, some 100,000.
 const SERVER_BYTES_MAX: usize = 8 << 20;
@@ -103,7 +107,7 @@ impl Door {
         let (parts, body) = request.into_parts();
         let mut answer = match parts.method {
             Method::OPTIONS => preflight(&parts.headers),
-            _ if from.is_some() && !self.realtime.is_open() => {
+            _ if from.is_some() && !self.serves(&parts) => {
                 explained(StatusCode::FORBIDDEN, "Socket.IO is closed on this server".to_owned())
             }
             Method::GET | Method::POST => self.pass_on(&parts, body, from).await,
@@ -111,6 +115,12 @@ impl Door {
         };
         allow_origin(&parts.headers, answer.headers_mut());
         answer
+    }
+
+    /// Where the open mode is closed, only clients that may sign on to a site are served. They say so after their session has begun.
+    fn serves(&self, parts: &Parts) -> bool {
+        let is_engine3 = || Query::read(parts.uri.query().unwrap_or_default()).is_engine3();
+        self.realtime.is_open() || !is_engine3() && self.realtime.has_sites()
     }
 
     /// Answers a polling request that has come to another hub.
@@ -188,6 +198,10 @@ impl Door {
             // Engine.IO keeps the first request for as long as its session.
             request.extensions_mut().insert(seat);
             request.extensions_mut().insert(from);
+            if let Some(origin) = parts.headers.get(ORIGIN) {
+                let origin = origin.to_str().ok().filter(|origin| origin.len() <= ORIGIN_BYTES_MAX);
+                request.extensions_mut().insert(Origin(origin.unwrap_or("null").to_owned()));
+            }
         }
         // Neither this service nor the one inside of it fails.
         let Ok(answer) = self.engine.call(request).await;
@@ -285,7 +299,8 @@ fn explained(status: StatusCode, why: String) -> Answer {
     answer
 }
 
-/// Any page may connect, as with the original server. Nothing here knows a cookie: a page gets no more by it than a program does.
+/// Any page may connect, as with the original server. Nothing here knows a cookie: a page gets no more by it than a program does. A
+/// site checks the origin when a client signs on, so that the page can read why it is refused.
 fn allow_origin(request: &HeaderMap, answer: &mut HeaderMap) {
     if let Some(origin) = request.get(ORIGIN) {
         answer.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());

@@ -357,8 +357,31 @@ async fn a_message_at_the_limits_is_accepted_from_another_hub() {
     let head = format!(r#"{{"from":"Anna","to":"Billy",{}"text":""#, r#""x":0,"#.repeat(253));
     let json = format!("{head}{}\"}}", "x".repeat(32_768 - head.len() - 2));
     let json = crate::core::message::Message::parse(&json).unwrap().forwarded_json();
-    door.realtime.heard_message(v1::RealtimeMessage { json: json.clone() });
+    door.realtime.heard_message(v1::RealtimeMessage { json: json.clone(), receipt_id: 0 });
     assert_eq!(billy.next("42[\"im\",").await, json + "]");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_callback_says_delivered_only_when_the_recipient_has_fetched_the_message() {
+    let [one, two] = two_hubs();
+    let anna = Polling::named(&one, "Anna").await;
+    let (billy, _elsewhere) = (Polling::named(&one, "Billy").await, Polling::named(&two, "Carl").await);
+    let outcome = async |to: &str, fetches: Option<&Polling<'_>>| {
+        anna.say(&format!(r#"427["im",{{"from":"Anna","to":"{to}"}}]"#)).await;
+        if let Some(recipient) = fetches {
+            recipient.next("42[\"im\",").await;
+        }
+        let told: Value = serde_json::from_str(&anna.next("437").await).unwrap();
+        format!("{} {}", told[0]["delivered"], told[0]["code"])
+    };
+    assert_eq!(outcome("Billy", Some(&billy)).await, "true null");
+    assert_eq!(outcome("Billy", None).await, r#"null "unconfirmed""#);
+    assert_eq!(outcome("Carl", None).await, r#"false "offline""#);
+
+    // Like an older hub, that one delivers messages and sends no receipts.
+    assert!(one.realtime.heard_users(2, two.realtime.news(None).0.remove(0)));
+    assert_eq!(outcome("Carl", None).await, r#"null "unconfirmed""#);
+    assert!(one.realtime.held().any(|(what, (held, _))| (what, held) == ("realtime_callbacks", 0)));
 }
 
 #[tokio::test(start_paused = true)]

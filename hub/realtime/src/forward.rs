@@ -12,6 +12,11 @@ pub trait Forward: Send + Sync + 'static {
     /// Hands a message to the way to a hub; `false`: there is none, or too much waits for it.
     fn forward(&self, hub: u64, message: v1::RealtimeMessage) -> bool;
 
+    /// The same for a message inside a site.
+    fn forward_in_site(&self, _hub: u64, _message: v1::RealtimeSiteMessage) -> bool {
+        false
+    }
+
     /// The same for what storms have to say, which is handed back if it cannot be taken now.
     fn storm(&self, hub: u64, news: v1::StormNews) -> Result<(), v1::StormNews>;
 

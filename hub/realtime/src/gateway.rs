@@ -4,34 +4,39 @@
 //! made outside of it.
 
 mod lists;
+pub(crate) mod receipts;
 mod servers;
+mod sites;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
-    sync::{Arc, OnceLock},
+    slice::from_ref,
+    sync::{Arc, OnceLock, Weak},
     time::Duration,
 };
 
 use engineioxide::Str;
-use loop_proto::{time::millis, v1};
+use loop_proto::{sites::Scope, time::millis, v1};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
-    sync::{Notify, watch},
+    sync::{Notify, mpsc, watch},
     time::{Instant, sleep},
 };
 use tokio_util::sync::CancellationToken;
 
+use self::receipts::{AWAITED_MAX, Asker, Handed, Receipt};
 use crate::{
-    admission::Admission,
+    admission::{Admission, SiteRules},
     core::{
         classic::place,
-        error_event::{error_event, too_fast_event},
         message::Message,
         name::UserName,
         pace::MANY_USERS,
-        packet::{DEFAULT, event_for_client},
+        packet::event_for_client,
+        receipt::Refusal,
         rejection::Rejection,
+        site::Person,
         unread::{ALL_BYTES_MAX, Unread},
         users::{Change, ConnectionId, LEASE, Users},
     },
@@ -47,13 +52,15 @@ use crate::{
 /// How often it is looked whether a lease is over or a client has never entered, while there is something to look at.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// How often sessions are counted.
+/// How often sessions are counted, and the members of sites are checked.
 const COUNT: Duration = Duration::from_secs(1);
 
 /// One hub's gateway.
 pub struct Realtime {
     settings: Settings,
     admission: OnceLock<Arc<dyn Admission>>,
+    /// Weak, because what decides about sites holds the whole hub, and so this gateway.
+    site_rules: OnceLock<Weak<dyn SiteRules>>,
     began: Instant,
     forward: Arc<dyn Forward>,
     classic: Ways,
@@ -64,11 +71,14 @@ pub struct Realtime {
     version: watch::Sender<u64>,
     /// Wakes the list's teller.
     list_due: Notify,
+    /// The same two for the people of sites.
+    members_version: watch::Sender<u64>,
+    site_lists_due: Notify,
     /// Wakes the caretaker.
     care: Notify,
 }
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct State {
     users: Users,
     sessions: Sessions,
@@ -79,6 +89,13 @@ struct State {
     list_for_all: bool,
     /// Connections of servers of the original that have spoken: which one it is, and how often it has.
     servers: BTreeMap<ConnectionId, (u64, u64)>,
+    /// The people of all sites, by their keys.
+    members: Users,
+    /// Sites with a client that has no list yet.
+    stale_sites: BTreeSet<Scope>,
+    /// Where the receipts for messages with a callback go, by their ids.
+    awaited: BTreeMap<u64, mpsc::UnboundedSender<Option<bool>>>,
+    last_receipt_id: u64,
 }
 
 impl Realtime {
@@ -91,6 +108,7 @@ impl Realtime {
         Arc::new(Self {
             settings,
             admission: OnceLock::new(),
+            site_rules: OnceLock::new(),
             began: Instant::now(),
             forward,
             classic: Ways::default(),
@@ -98,6 +116,8 @@ impl Realtime {
             state: Mutex::default(),
             version: watch::Sender::new(0),
             list_due: Notify::new(),
+            members_version: watch::Sender::new(0),
+            site_lists_due: Notify::new(),
             care: Notify::new(),
         })
     }
@@ -107,7 +127,7 @@ impl Realtime {
         let _ = self.admission.set(admission);
     }
 
-    /// Whether clients are served now.
+    /// Whether clients outside sites are served now.
     pub fn is_open(&self) -> bool {
         self.admission.get().is_none_or(|admission| admission.is_open())
     }
@@ -164,6 +184,7 @@ impl Realtime {
             storms.leave(id);
         }
         self.leave(state, id);
+        self.remove_member(state, id);
         self.server_left(state, id);
         client
     }
@@ -220,42 +241,50 @@ impl Realtime {
     }
 
     /// A client says who it is.
-    pub(crate) fn identify(&self, id: ConnectionId, name: UserName) {
-        let mut state = self.state.lock();
+    pub(crate) fn identify(&self, asker: Asker, name: UserName) {
+        let (mut state, id) = (self.state.lock(), asker.id);
         // A session that ended meanwhile must not come to be a user.
         if state.sessions.get(id).is_none() {
             return;
         }
         if state.users.is_crowded(id, &name) {
             drop(state);
-            return self.reject(id, DEFAULT, Rejection::TooManyConnections);
+            return self.reject(asker, Rejection::TooManyConnections);
         }
         state.sessions.set_named(id, true);
         let change = state.users.identify(id, name.clone());
         lines::counted(&state.users, &name, false);
         state.unlisted.insert(id);
         self.changed(&mut state, change.max(Change::Counts));
+        drop(state);
+        self.answer(asker, "{}");
+    }
+
+    /// Counts a client's message towards the rate limit of its address.
+    fn check_rate(&self, from: Option<IpAddr>) -> Result<(), Refusal> {
+        if self.admission.get().zip(from).is_some_and(|(admission, from)| !admission.takes_message(from)) {
+            measure::dropped(Dropped::TooFast);
+            return Err(Refusal::new("too_fast", "too many messages from this address: try again later"));
+        }
+        Ok(())
     }
 
     /// A client sends a message.
-    pub(crate) fn send(&self, id: ConnectionId, from: Option<IpAddr>, json: &str) {
-        if self.admission.get().zip(from).is_some_and(|(admission, from)| !admission.takes_message(from)) {
-            measure::dropped(Dropped::TooFast);
-            return self.tell(id, &too_fast_event(DEFAULT));
-        }
-        match Message::parse(json) {
-            Ok(message) => {
+    pub(crate) fn send(self: &Arc<Self>, asker: Asker, from: Option<IpAddr>, json: &str) {
+        match self.check_rate(from).map(|()| Message::parse(json)) {
+            Ok(Ok(message)) => {
                 measure::message(Way::FromClient, 1);
-                self.deliver(&message);
+                self.trace(asker, |receipt_id| self.deliver(&message, receipt_id));
             }
-            Err(rejection) => self.reject(id, DEFAULT, rejection),
+            Ok(Err(rejection)) => self.reject(asker, rejection),
+            Err(refusal) => self.refuse(asker, refusal),
         }
     }
 
     /// Tells a client why its packet was not delivered.
-    pub(crate) fn reject(&self, id: ConnectionId, namespace: &str, rejection: Rejection) {
+    pub(crate) fn reject(&self, asker: Asker, rejection: Rejection) {
         measure::dropped(rejection.into());
-        self.tell(id, &error_event(rejection, namespace));
+        self.refuse(asker, rejection.into());
     }
 
     /// Tells one client something that is for it alone.
@@ -263,9 +292,14 @@ impl Realtime {
         self.send_all(self.state.lock(), &[id], packet);
     }
 
-    /// Sends a packet to each of these. How many will get it.
-    fn send_all(&self, mut state: MutexGuard<'_, State>, to: &[ConnectionId], packet: &str) -> usize {
-        let sent = to.iter().filter(|id| self.send_to(&mut state, **id, packet)).count();
+    /// Sends a packet to each of these. Returns those that will get it.
+    fn send_all(
+        &self,
+        mut state: MutexGuard<'_, State>,
+        to: &[ConnectionId],
+        packet: &str,
+    ) -> Vec<ConnectionId> {
+        let sent = to.iter().copied().filter(|id| self.send_to(&mut state, *id, packet)).collect();
         self.close_all(state, Vec::new());
         sent
     }
@@ -291,29 +325,45 @@ impl Realtime {
         is_sent
     }
 
-    fn deliver(&self, message: &Message) {
-        let event = message.event();
+    /// Sends an event to the connections here of two of these users. Also returns the hubs that have connections of either.
+    fn hand_over(
+        &self,
+        state: MutexGuard<'_, State>,
+        users: fn(&State) -> &Users,
+        [from, to]: [&[UserName]; 2],
+        event: &str,
+    ) -> (Handed, Vec<u64>) {
+        let users = users(&state);
+        let (route, is_online) = (users.route_between(from, to), to.iter().any(|name| users.is_online(name)));
+        let mut here: Vec<ConnectionId> = to.iter().flat_map(|name| users.here(name)).copied().collect();
+        let sent = self.send_all(state, &route.here, event);
+        measure::message(Way::ToClient, sent.len() as u64);
+        here.retain(|id| sent.contains(id));
+        (Handed { is_online, here, at: self.now(), ..Handed::default() }, route.hubs)
+    }
+
+    /// Other hubs are asked for a receipt unless its id is 0.
+    fn deliver(&self, message: &Message, receipt_id: u64) -> Handed {
+        let (event, names) = (message.event(), [&message.from, &message.to].map(from_ref));
         let state = self.state.lock();
-        let route = state.users.route(message);
         lines::message(message, &state.users);
-        let sent = self.send_all(state, &route.here, &event);
-        measure::message(Way::ToClient, sent as u64);
-        if route.hubs.is_empty() {
-            return;
+        let (mut handed, hubs) = self.hand_over(state, |state| &state.users, names, &event);
+        if message.forwarded || hubs.is_empty() {
+            return handed;
         }
         // A client is heard one packet at a time: this needs no lock to keep its order.
         let json = message.forwarded_json();
-        for hub in route.hubs {
+        for hub in hubs {
             tracing::trace!(target: "classic", "Forwarding to peer: {}...", self.called(hub));
-            let is_sent = match place(hub) {
-                Some(_) => self.classic.send(hub, event_for_client("im", &json)),
-                None => self.forward.forward(hub, v1::RealtimeMessage { json: json.clone() }),
-            };
-            match is_sent {
-                true => measure::message(Way::ToHub, 1),
-                false => measure::dropped(Dropped::SlowHub),
+            if place(hub).is_some() {
+                handed.is_untraceable |=
+                    measure::passed_on(self.classic.send(hub, event_for_client("im", &json)));
+            } else {
+                let message = v1::RealtimeMessage { json: json.clone(), receipt_id };
+                handed.hubs += usize::from(measure::passed_on(self.forward.forward(hub, message)));
             }
         }
+        handed
     }
 
     /// Something clients or other hubs are told has changed.
@@ -333,14 +383,26 @@ impl Realtime {
 
     /// A hub passes on a message of one of its clients.
     pub fn heard_message(&self, message: v1::RealtimeMessage) {
-        match Message::parse_forwarded(&message.json) {
+        self.deliver_forwarded(&message.json);
+    }
+
+    /// The same, with the receipt if that hub wants one.
+    pub fn heard_with_receipt(self: &Arc<Self>, message: v1::RealtimeMessage) -> Option<Receipt> {
+        self.receipt(message.receipt_id, self.deliver_forwarded(&message.json))
+    }
+
+    fn deliver_forwarded(&self, json: &str) -> Handed {
+        match Message::parse_forwarded(json) {
             Ok(mut message) => {
                 measure::message(Way::FromHub, 1);
                 // Whatever it says of itself: it is never passed on again.
                 message.forwarded = true;
-                self.deliver(&message);
+                self.deliver(&message, 0)
             }
-            Err(refused) => measure::dropped(refused.into()),
+            Err(refused) => {
+                measure::dropped(refused.into());
+                Handed::default()
+            }
         }
     }
 
@@ -355,9 +417,11 @@ impl Realtime {
 
     /// The link to a hub is broken.
     pub fn lost(&self, hub: u64) {
-        if self.state.lock().users.lost(hub, self.now()) {
+        let (mut state, now) = (self.state.lock(), self.now());
+        if state.users.lost(hub, now) | state.members.lost(hub, now) {
             self.care.notify_one();
         }
+        drop(state);
         if let Some(storms) = &self.storms {
             storms.lost(hub);
         }
@@ -404,9 +468,13 @@ impl Realtime {
     pub fn connections(&self, after: u64, limit: usize) -> (Vec<v1::RealtimeConnectionInfo>, bool) {
         let (state, now) = (self.state.lock(), self.now());
         let mut later = state.sessions.iter().filter(|(id, _)| id.0 > after);
+        let in_site = |id| {
+            let person = Person::of_key(state.members.name(id)?.clone())?;
+            Some(format!("{}/{}", person.site.site_id(), person.name()))
+        };
         let info = |(id, session): (ConnectionId, &sessions::Session)| v1::RealtimeConnectionInfo {
             connection_id: id.0,
-            name: state.users.name(id).map(|name| name.as_str().to_owned()),
+            name: state.users.name(id).map(|name| name.as_str().to_owned()).or_else(|| in_site(id)),
             engine_io: if sessions::engine3(&session.client) { 3 } else { 4 },
             websocket: sessions::is_websocket(&session.client),
             age_ms: millis(now - session.began),
@@ -421,7 +489,10 @@ impl Realtime {
         let connections = (state.sessions.count(), self.settings.sessions_max);
         let unread = (state.unread.bytes(), ALL_BYTES_MAX);
         let storms = self.storms.as_ref().map(|storms| ("storm_clients", storms.held()));
-        [("realtime_connections", connections), ("realtime_unread_bytes", unread)].into_iter().chain(storms)
+        let callbacks = ("realtime_callbacks", (state.awaited.len(), AWAITED_MAX));
+        [("realtime_connections", connections), ("realtime_unread_bytes", unread), callbacks]
+            .into_iter()
+            .chain(storms)
     }
 
     // What runs for as long as the hub does.
@@ -447,10 +518,15 @@ impl Realtime {
     pub async fn take_care(self: Arc<Self>, shutdown: CancellationToken) {
         let mut counted = None;
         while !shutdown.is_cancelled() {
+            let is_due = counted.is_none_or(|at| self.now() >= at + COUNT);
+            if is_due {
+                self.check_members();
+            }
             let something = {
                 let state = self.state.lock();
-                let something = state.sessions.count() > 0 || state.users.any_lost();
-                if !something || counted.is_none_or(|at| self.now() >= at + COUNT) {
+                let something =
+                    state.sessions.count() > 0 || state.users.any_lost() || state.members.any_lost();
+                if !something || is_due {
                     measure::sessions(state.sessions.counts());
                     counted = Some(self.now());
                 }
@@ -476,6 +552,8 @@ impl Realtime {
             tracing::info!(lease = ?LEASE, "the users of a hub that cannot be reached are gone");
         }
         self.changed(&mut state, change);
+        let change = state.members.expire(now);
+        self.members_changed(&state, change);
         state.unread.forget_read();
         let mut overdue = state.sessions.overdue(now, self.settings.connect_within);
         // Who polls no more is there until it misses a ping. While places are short that is too long.
@@ -484,8 +562,9 @@ impl Realtime {
             overdue.extend(stale.into_iter().filter_map(|id| self.part(&mut state, id)));
         }
         if !is_open {
-            let all = state.sessions.iter().map(|(_, session)| &session.client);
-            overdue.extend(all.filter(|client| sessions::address(client).is_some()).cloned());
+            let all = state.sessions.iter().map(|(_, session)| session);
+            let outsiders = all.filter(|session| session.is_outsider(now, self.settings.connect_within));
+            overdue.extend(outsiders.map(|session| session.client.clone()));
         }
         drop(state);
         overdue.iter().for_each(sessions::close);

@@ -18,10 +18,12 @@ mod settings;
 mod storms;
 mod ways;
 
-pub use admission::Admission;
+pub use admission::{Admission, SiteRules};
 pub use classic::keep as keep_classic_link;
 pub use door::Door;
 pub use forward::{Forward, Passed};
-pub use gateway::Realtime;
+pub use gateway::{Realtime, receipts::Receipt};
 pub use settings::{ClassicServer, Clock, Seat, Seats, Settings};
 pub use storms::Storms;
+
+pub use crate::core::receipt::Refusal;

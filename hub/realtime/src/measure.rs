@@ -61,6 +61,15 @@ pub fn message(way: Way, count: u64) {
     counter!("loop_realtime_messages_total", "way" => way.label()).increment(count);
 }
 
+/// A message was handed to the way to another hub, or could not be. Returns `is_sent`.
+pub fn passed_on(is_sent: bool) -> bool {
+    match is_sent {
+        true => message(Way::ToHub, 1),
+        false => dropped(Dropped::SlowHub),
+    }
+    is_sent
+}
+
 /// Something was dropped.
 pub fn dropped(why: Dropped) {
     counter!("loop_realtime_dropped_total", "why" => why.label()).increment(1);

@@ -15,6 +15,10 @@ use crate::core::users::ConnectionId;
 #[derive(Debug, Default)]
 pub struct Tag(pub OnceLock<ConnectionId>);
 
+/// The origin of the page that has begun a session.
+#[derive(Clone)]
+pub struct Origin(pub String);
+
 /// One session's way to its client.
 pub type Client = Arc<Socket<Tag>>;
 
@@ -27,10 +31,26 @@ pub struct Session {
     pub entered: bool,
     /// Whether it has entered another one.
     pub elsewhere: bool,
+    /// Whether it has signed on to a site, or is doing so. Then it is in no other namespace, whose lists would replace the site's.
+    pub in_site: bool,
+    /// When it last left a site; before that, when it began.
+    pub outside_since: Duration,
     /// Whether it is told who comes and goes, in the place of whole lists.
     pub follows: bool,
     /// When it began, since the gateway did.
     pub began: Duration,
+}
+
+impl Session {
+    const fn is_in_use(&self) -> bool {
+        self.entered || self.elsewhere || self.in_site
+    }
+
+    /// Whether it has no place on a server that is closed outside sites. A client has `patience` to sign on, or to read why it was put out.
+    pub fn is_outsider(&self, now: Duration, patience: Duration) -> bool {
+        let is_idle = now >= self.outside_since + patience;
+        address(&self.client).is_some() && !self.in_site && (self.is_in_use() || is_idle)
+    }
 }
 
 /// All sessions.
@@ -58,7 +78,11 @@ impl Sessions {
         if !entered {
             self.entering.push_back((now, id));
         }
-        self.all.insert(id, Session { client, entered, elsewhere: false, follows: false, began: now });
+        let (elsewhere, in_site, follows) = (false, false, false);
+        self.all.insert(
+            id,
+            Session { client, entered, elsewhere, in_site, outside_since: now, follows, began: now },
+        );
         self.unnamed.insert(id);
         id
     }
@@ -100,6 +124,19 @@ impl Sessions {
         true
     }
 
+    /// A session begins to sign on. `false`: it is in a namespace already.
+    pub fn enter_site(&mut self, id: ConnectionId) -> bool {
+        let session = self.all.get_mut(&id).filter(|session| !session.is_in_use());
+        session.map(|session| session.in_site = true).is_some()
+    }
+
+    /// A session was refused, or leaves its site at this time.
+    pub fn leave_site(&mut self, id: ConnectionId, at: Option<Duration>) {
+        if let Some(session) = self.all.get_mut(&id) {
+            (session.in_site, session.outside_since) = (false, at.unwrap_or(session.outside_since));
+        }
+    }
+
     /// A session wants to be told who comes and goes. Whether that is new.
     pub fn set_follows(&mut self, id: ConnectionId) -> bool {
         self.all.get_mut(&id).is_some_and(|session| !std::mem::replace(&mut session.follows, true))
@@ -109,7 +146,7 @@ impl Sessions {
     pub fn overdue(&mut self, now: Duration, within: Duration) -> Vec<Client> {
         let mut overdue = Vec::new();
         while let Some((began, id)) = self.entering.front().copied() {
-            let session = self.all.get(&id).filter(|session| !session.entered && !session.elsewhere);
+            let session = self.all.get(&id).filter(|session| !session.is_in_use());
             if session.is_some() && now < began + within {
                 break;
             }
@@ -148,6 +185,11 @@ pub fn is_websocket(client: &Client) -> bool {
 /// The address from which a client began its session. Servers of the mesh have none.
 pub fn address(client: &Client) -> Option<IpAddr> {
     client.req_parts.extensions.get().copied()
+}
+
+/// The origin of a client's page. Programs have none.
+pub fn origin(client: &Client) -> Option<&str> {
+    client.req_parts.extensions.get().map(|Origin(origin)| origin.as_str())
 }
 
 /// Ends a session.

@@ -75,7 +75,7 @@ pub fn welcome(
 pub fn socket_io(realtime: &Realtime) -> &'static str {
     match realtime.is_open() {
         true => "open to anybody at /socket.io/, for direct messages (--realtime false turns it off)",
-        false => "closed (--realtime true opens it)",
+        false => "closed to clients without a site's token (--realtime true opens it)",
     }
 }
 

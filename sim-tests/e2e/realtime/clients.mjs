@@ -28,14 +28,14 @@ const open = new Set();
 
 // One connection, and all it was told.
 export class Client {
-  constructor(hub, { version = '4.8.4', transport = 'upgrade', reconnection = false } = {}) {
-    const options = { forceNew: true, multiplex: false, reconnection, reconnectionDelay: 200, reconnectionDelayMax: 500 };
+  constructor(hub, { version = '4.8.4', transport = 'upgrade', reconnection = false, namespace = '', ...more } = {}) {
+    const options = { forceNew: true, multiplex: false, reconnection, reconnectionDelay: 200, reconnectionDelayMax: 500, ...more };
     if (TRANSPORTS[transport]) options.transports = TRANSPORTS[transport];
     this.what = `${version} by ${transport} at hub ${hub}`;
     this.lists = [];
     this.messages = [];
     this.errors = [];
-    this.socket = GENERATIONS[version](HUBS[hub - 1], options);
+    this.socket = GENERATIONS[version](HUBS[hub - 1] + namespace, options);
     this.socket.on('update_client', (data) => this.lists.push(data));
     this.socket.on('im', (data) => this.messages.push(data));
     this.socket.on('connect_error', (error) => this.errors.push(error));
@@ -71,6 +71,14 @@ export class Client {
 
   say(from, to, text, more = {}) {
     this.socket.emit('im', { from, to, text, forwarded: false, ...more });
+  }
+
+  // What an event's callback is told.
+  async ask(event, argument) {
+    let answer;
+    this.socket.emit(event, argument, (told) => { answer = told; });
+    await until(`${this.what} is answered`, () => answer);
+    return answer;
   }
 
   with(text) {

@@ -160,6 +160,26 @@ async function nonsense() {
   console.log('nonsense');
 }
 
+// Every generation's callback is called, with what has become of its message on this hub or another.
+async function callbacks() {
+  const far = await new Client(2, { transport: 'polling' }).as('far');
+  await Promise.all(Object.keys(GENERATIONS).map(async (version) => {
+    const client = await new Client(1, { version }).as(version);
+    await client.sees('far');
+    const outcome = async (to) => {
+      const { delivered, code } = await client.ask('im', { from: version, to, text: version });
+      return code ?? delivered;
+    };
+    assert.deepEqual(await Promise.all([version, 'far', 'nobody', {}].map(outcome)), [true, true, 'offline', 'invalid_name'], version);
+    await far.gets(version);
+    assert.deepEqual(await client.ask('identify', version), {});
+    assert.equal((await client.ask('no such event', 1)).code, 'unknown_event');
+    client.close();
+  }));
+  far.close();
+  console.log('callbacks');
+}
+
 // More at once than one request may have: clients divide it, and all of it arrives in order.
 async function much() {
   const [one, two] = [await new Client(1, { transport: 'polling' }).as('one'), await new Client(2, { transport: 'polling' }).as('two')];
@@ -303,6 +323,7 @@ await tabs();
 await names();
 await nonsense();
 await rejections();
+await callbacks();
 await much();
 await door();
 await balanced();

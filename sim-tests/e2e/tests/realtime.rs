@@ -24,14 +24,15 @@ async fn programs_and_socket_io_clients_go_on_while_hubs_are_killed() -> Result<
     let bot = a_bot_answers_each_message_once_and_in_order(&mut system);
     tell("a bot answers each message once and in order although its hub is killed", bot).await;
     system.cluster.start_all().await?;
-    let clients = clients_see_one_mesh(&mut system);
+    let clients = run_story(&mut system, "realtime.mjs");
     tell("clients of every generation see one mesh through three hubs", clients).await;
     system.assert_nobody_fell();
     Ok(())
 }
 
-async fn clients_see_one_mesh(system: &mut System) -> Result<()> {
-    let mut node = start(system)?;
+/// Runs a script of `realtime/`, and carries out its orders.
+pub async fn run_story(system: &mut System, script: &str) -> Result<()> {
+    let mut node = start(system, script)?;
     let told = timeout(STORY_WITHIN, listen(&mut node, system)).await;
     told.with_context(|| format!("the story was not told within {STORY_WITHIN:?}"))??;
     let ended = node.wait().await?;
@@ -39,14 +40,14 @@ async fn clients_see_one_mesh(system: &mut System) -> Result<()> {
     Ok(())
 }
 
-fn start(system: &System) -> Result<Child> {
+fn start(system: &System, script: &str) -> Result<Child> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("e2e/realtime");
     ensure!(
         folder.join("node_modules").is_dir(),
         "the Socket.IO clients are missing: run scripts/install-tools.sh"
     );
     Command::new("node")
-        .arg(folder.join("realtime.mjs"))
+        .arg(folder.join(script))
         .env("LOOP_HUBS", system.hubs().join(","))
         .env("LOOP_PYTHON", python()?)
         .current_dir(&folder)
@@ -70,6 +71,7 @@ async fn listen(node: &mut Child, system: &mut System) -> Result<()> {
                 system.cluster.start_one(named(hub)?)?;
                 system.cluster.wait_ready().await?;
             }
+            Some(("hubctl", line)) => _ = hubctl::done(system, 0, line).await?,
             None if order == "look" => operators_see(system).await?,
             _ => bail!("an unknown order: {order}"),
         }

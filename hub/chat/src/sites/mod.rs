@@ -18,6 +18,7 @@ mod search;
 mod service;
 mod settings;
 mod sign_on;
+mod sockets;
 mod staff;
 pub(crate) mod succession;
 mod takedown;
@@ -27,4 +28,5 @@ mod webhooks;
 
 pub(crate) use context::NO_SITE;
 pub use service::Sites;
+pub use sockets::socket_rules;
 pub(crate) use visitors::status_of;

@@ -203,6 +203,12 @@ impl LinkKeeper {
                     link.send(link_request::Kind::RealtimeResync(true));
                 }
             }
+            link_reply::Kind::SiteUsers(news) => {
+                if !self.mesh.realtime.heard_members(other, news) {
+                    link.send(link_request::Kind::RealtimeResync(true));
+                }
+            }
+            link_reply::Kind::RealtimeReceipt(receipt) => self.mesh.realtime.heard_receipt(receipt),
             link_reply::Kind::StormClients(news) => {
                 if let Some(storms) = self.mesh.realtime.storms() {
                     storms.heard_clients(other, news);

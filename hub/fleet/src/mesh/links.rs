@@ -148,7 +148,8 @@ mod tests {
             let (outgoing, _unread) = Queue::new(OUTGOING_MAX, OUTGOING_KILOBYTES_MAX);
             let link = Link { outgoing, unanswered: Arc::default(), next_request: Arc::default() };
             links.open.lock().insert(2, link.clone());
-            let message = link_request::Kind::RealtimeMessage(v1::RealtimeMessage { json: message });
+            let message =
+                link_request::Kind::RealtimeMessage(v1::RealtimeMessage { json: message, receipt_id: 0 });
             let sent = (0..2 * OUTGOING_MAX).take_while(|_| links.send_message(2, message.clone())).count();
             assert!(sent > 100, "{sent}");
             let before = link.outgoing.waiting();

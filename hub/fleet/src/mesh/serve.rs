@@ -8,6 +8,7 @@ use loop_proto::{
     ids::PeerId,
     v1::{self, link_reply, link_request},
 };
+use loop_realtime::Receipt;
 use tokio::{
     sync::{Notify, mpsc},
     time::{Instant, MissedTickBehavior, interval},
@@ -22,7 +23,7 @@ use super::{
     meetings,
     parts::Mesh,
     presence::Presence,
-    tell_realtime::{tell_realtime, tell_storms},
+    tell_realtime::{Roster, tell_realtime, tell_storms},
 };
 
 /// Longest a passed-on request may take: as long as the rows of a window are waited for.
@@ -58,9 +59,11 @@ impl LinkService {
         let Self { mesh, hall, heartbeat, version, shutdown } = self.clone();
         let presence = tokio::spawn(tell_presence(mesh.clone(), heartbeat, version, tx.clone()));
         let company = tokio::spawn(tell_company(mesh.company.clone(), tx.clone()));
-        let resync = Arc::new(Notify::new());
-        let realtime =
-            tokio::spawn(tell_realtime(mesh.realtime.clone(), heartbeat, resync.clone(), tx.clone()));
+        let rosters = [Roster::Open, Roster::Sites].map(|roster| {
+            let resync = Arc::new(Notify::new());
+            let told = tell_realtime(mesh.realtime.clone(), roster, heartbeat, resync.clone(), tx.clone());
+            (tokio::spawn(told), resync)
+        });
         let storms =
             mesh.realtime.storms().map(|_| tokio::spawn(tell_storms(mesh.realtime.clone(), tx.clone())));
         let mut visitors = hall.map(|hall| meetings::visitors(hall, tx.clone()));
@@ -77,9 +80,14 @@ impl LinkService {
                         tokio::spawn(answer(mesh.presence.clone(), read, tx.clone()));
                     }
                     Some(link_request::Kind::RealtimeMessage(message)) => {
-                        mesh.realtime.heard_message(message)
+                        send_receipt(mesh.realtime.heard_with_receipt(message), &tx)
                     }
-                    Some(link_request::Kind::RealtimeResync(_)) => resync.notify_one(),
+                    Some(link_request::Kind::SiteMessage(message)) => {
+                        send_receipt(mesh.realtime.heard_in_site(message), &tx)
+                    }
+                    Some(link_request::Kind::RealtimeResync(_)) => {
+                        rosters.iter().for_each(|(_, resync)| resync.notify_one())
+                    }
                     Some(link_request::Kind::Storm(news)) => mesh.realtime.heard_storm(news),
                     Some(link_request::Kind::Meeting(said)) => {
                         if let Some(visitors) = &mut visitors {
@@ -95,13 +103,24 @@ impl LinkService {
             }
             presence.abort();
             company.abort();
-            realtime.abort();
+            rosters.iter().for_each(|(told, _)| told.abort());
             if let Some(storms) = storms {
                 storms.abort();
             }
         });
         ReceiverStream::new(rx).boxed()
     }
+}
+
+/// Sends it once it is known. The other hub bounds how many it waits for.
+fn send_receipt(receipt: Option<Receipt>, tx: &Outgoing) {
+    let Some(receipt) = receipt else { return };
+    let tx = tx.clone();
+    tokio::spawn(async move {
+        let kind = Some(link_reply::Kind::RealtimeReceipt(receipt.await));
+        // A hub that has hung up tells its client that the outcome is unknown.
+        let _ = tx.send(Ok(v1::LinkReply { kind })).await;
+    });
 }
 
 /// What this hub runs; then presence when it changes and every heartbeat, the digests of its state, and the news for everybody.

@@ -11,21 +11,38 @@ use tokio::{
 };
 use tonic::Status;
 
+/// Whose users are told.
+#[derive(Clone, Copy)]
+pub(super) enum Roster {
+    Open,
+    Sites,
+}
+
 /// Runs for as long as the link. `resync`: the other hub has missed something. Says nothing while there never was a user; from
 /// then on at least every heartbeat, so that what was missed is noticed.
 pub(super) async fn tell_realtime(
     realtime: Arc<Realtime>,
+    roster: Roster,
     heartbeat: Duration,
     resync: Arc<Notify>,
     tx: mpsc::Sender<Result<v1::LinkReply, Status>>,
 ) {
-    let mut version = realtime.follow();
+    let mut version = match roster {
+        Roster::Open => realtime.follow(),
+        Roster::Sites => realtime.follow_members(),
+    };
     let mut told: Option<u64> = None;
     loop {
         if *version.borrow_and_update() > 0 {
-            let (news, told_now) = realtime.news(told);
+            let (news, told_now) = match roster {
+                Roster::Open => realtime.news(told),
+                Roster::Sites => realtime.news_of_members(told),
+            };
             for part in news {
-                let kind = Some(link_reply::Kind::RealtimeUsers(part));
+                let kind = Some(match roster {
+                    Roster::Open => link_reply::Kind::RealtimeUsers(part),
+                    Roster::Sites => link_reply::Kind::SiteUsers(part),
+                });
                 if tx.send(Ok(v1::LinkReply { kind })).await.is_err() {
                     return;
                 }

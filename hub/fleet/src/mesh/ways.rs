@@ -67,6 +67,10 @@ impl Forward for Ways {
         self.links.send_message(hub, link_request::Kind::RealtimeMessage(message))
     }
 
+    fn forward_in_site(&self, hub: u64, message: v1::RealtimeSiteMessage) -> bool {
+        self.links.send_message(hub, link_request::Kind::SiteMessage(message))
+    }
+
     fn storm(&self, hub: u64, news: v1::StormNews) -> Result<(), v1::StormNews> {
         let Some(link) = self.links.for_messages(hub) else { return Err(news) };
         // What a link has lost that breaks at this moment concerns nobody who is still there.

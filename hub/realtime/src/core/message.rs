@@ -63,18 +63,8 @@ impl Message {
     }
 
     fn parse_within(json: &str, bytes_max: usize, fields_max: usize) -> Result<Self, Rejection> {
-        if json.len() > bytes_max {
-            return Err(Rejection::MessageTooLong);
-        }
-        let Fields(fields) = serde_json::from_str(json).map_err(|_| Rejection::InvalidMessage)?;
-        if fields.len() > fields_max {
-            return Err(Rejection::TooManyFields);
-        }
-        if depth(json) > DEPTH_MAX {
-            return Err(Rejection::TooDeep);
-        }
-        // Of a name that is there twice JavaScript takes the last.
-        let field = |name| fields.iter().rev().find(|(key, _)| key == name).map(|(_, value)| *value);
+        let fields = Fields::within(json, bytes_max, fields_max)?;
+        let field = |name| fields.get(name);
         let name = |field: Option<&RawValue>| {
             field.and_then(UserName::of_json).ok_or_else(|| Rejection::of_name(field))
         };
@@ -89,13 +79,8 @@ impl Message {
     /// What other hubs are sent: the same, `forwarded`.
     pub fn forwarded_json(&self) -> String {
         // It has been read once already.
-        let Ok(Fields(fields)) = serde_json::from_str(&self.json) else { return self.json.clone() };
-        let mut json = String::with_capacity(self.json.len() + 20);
-        for (key, value) in fields.iter().filter(|(key, _)| key != "forwarded") {
-            let key = serde_json::Value::from(key.as_ref());
-            json.push_str(&format!("{key}:{},", value.get()));
-        }
-        format!("{{{json}\"forwarded\":true}}")
+        let Ok(fields) = serde_json::from_str::<Fields>(&self.json) else { return self.json.clone() };
+        format!("{{{}\"forwarded\":true}}", fields.without(&["forwarded"]))
     }
 
     /// What it says; nothing if that is no text.
@@ -112,7 +97,34 @@ impl Message {
 }
 
 /// An object's fields in their order.
-struct Fields<'a>(Vec<(Cow<'a, str>, &'a RawValue)>);
+pub(super) struct Fields<'a>(Vec<(Cow<'a, str>, &'a RawValue)>);
+
+impl<'a> Fields<'a> {
+    /// Those of a message that is within these limits.
+    pub fn within(json: &'a str, bytes_max: usize, fields_max: usize) -> Result<Self, Rejection> {
+        if json.len() > bytes_max {
+            return Err(Rejection::MessageTooLong);
+        }
+        let fields: Self = serde_json::from_str(json).map_err(|_| Rejection::InvalidMessage)?;
+        if fields.0.len() > fields_max {
+            return Err(Rejection::TooManyFields);
+        }
+        if depth(json) > DEPTH_MAX { Err(Rejection::TooDeep) } else { Ok(fields) }
+    }
+
+    /// Of a name that is there twice JavaScript takes the last.
+    pub fn get(&self, name: &str) -> Option<&'a RawValue> {
+        self.0.iter().rev().find(|(key, _)| key == name).map(|(_, value)| *value)
+    }
+
+    /// The JSON of all others, each followed by a comma.
+    pub fn without(&self, names: &[&str]) -> String {
+        let others = self.0.iter().filter(|(key, _)| !names.contains(&key.as_ref()));
+        others
+            .map(|(key, value)| format!("{}:{},", serde_json::Value::from(key.as_ref()), value.get()))
+            .collect()
+    }
+}
 
 impl<'de> Deserialize<'de> for Fields<'de> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

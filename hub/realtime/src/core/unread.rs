@@ -84,6 +84,13 @@ impl Unread {
         });
     }
 
+    /// Whether a client has read all that it was sent up to this time.
+    pub(crate) fn has_read(&mut self, client: ConnectionId, at: Duration) -> bool {
+        let Some(waiting) = self.waiting.get_mut(&client) else { return true };
+        self.bytes -= waiting.forget_read();
+        waiting.since().is_none_or(|since| since > at)
+    }
+
     /// A client is gone.
     pub fn remove(&mut self, client: ConnectionId) {
         self.bytes -= self.waiting.remove(&client).map_or(0, |waiting| waiting.bytes);

@@ -6,6 +6,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     iter::{self, Peekable},
     ops::Bound::{Excluded, Unbounded},
+    slice::from_ref,
     time::Duration,
 };
 
@@ -178,15 +179,37 @@ impl Users {
 
     /// Where a message goes. One that is forwarded goes to no other hub, whatever is believed of it.
     pub fn route(&self, message: &Message) -> Route {
-        let connections = |name| self.here.get(name).into_iter().flatten().copied();
-        let mut here: Vec<ConnectionId> = connections(&message.to).collect();
-        if message.from != message.to {
-            here.extend(connections(&message.from));
+        let Route { here, hubs } = self.route_between(from_ref(&message.from), from_ref(&message.to));
+        Route { here, hubs: if message.forwarded { Vec::new() } else { hubs } }
+    }
+
+    /// Where one goes that no hub has passed on. Its sender and its recipient may each have several names.
+    pub(crate) fn route_between(&self, from: &[UserName], to: &[UserName]) -> Route {
+        let names = || to.iter().chain(from.iter().filter(|name| !to.contains(name)));
+        let here = names().flat_map(|name| self.here(name)).copied().collect();
+        let has = |remote: &Remote| names().any(|name| remote.connections(name) > 0);
+        Route {
+            here,
+            hubs: self.there.iter().filter(|(_, remote)| has(remote)).map(|(hub, _)| *hub).collect(),
         }
-        let has =
-            |remote: &Remote| remote.connections(&message.to) > 0 || remote.connections(&message.from) > 0;
-        let hubs = self.there.iter().filter(|(_, remote)| !message.forwarded && has(remote));
-        Route { here, hubs: hubs.map(|(hub, _)| *hub).collect() }
+    }
+
+    /// A user's connections on this gateway.
+    pub(crate) fn here(&self, name: &UserName) -> &[ConnectionId] {
+        self.here.get(name).map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether a user is connected anywhere.
+    pub(crate) fn is_online(&self, name: &UserName) -> bool {
+        self.gateways(name) > 0
+    }
+
+    /// The users whose names are longer than `prefix` and begin with it, in order.
+    pub(crate) fn beginning_with<'a>(
+        &'a self,
+        prefix: &'a UserName,
+    ) -> impl Iterator<Item = UserName> + use<'a> {
+        self.after(Some(prefix)).take_while(move |name| name.as_str().starts_with(prefix.as_str()))
     }
 
     /// All users behind `name`, in order, each once.

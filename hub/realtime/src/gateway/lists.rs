@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use engineioxide::Str;
+use futures::future::join;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
@@ -70,7 +71,7 @@ impl Realtime {
                 self.tell_due(due, &told.list).await;
             }
         };
-        shutdown.run_until_cancelled(tell).await;
+        shutdown.run_until_cancelled(join(tell, self.tell_site_lists())).await;
     }
 
     /// Whom something is due to, after `told`.

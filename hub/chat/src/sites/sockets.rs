@@ -1,0 +1,163 @@
+//! A site's rules for its Socket.IO clients: the same tokens, origins, bans and blocks as in its forums.
+
+use std::{net::IpAddr, sync::Arc, time::Duration};
+
+use data_encoding::HEXLOWER;
+use futures::future::BoxFuture;
+use loop_hub_gateway::{CallError, SiteCall, SiteError, SiteVisitor};
+use loop_proto::{
+    ids::HubTime,
+    sites::{Denial, Scope},
+    v1::{self, site_request::Action},
+};
+use loop_raft_store::machine::{
+    Exclusion, HubState,
+    sites::{Key, Kind, Value},
+};
+use loop_realtime::{Refusal, SiteRules};
+
+use super::{service::Sites, token};
+use crate::{
+    calls::limits::Limits,
+    screening::{address_hash, origins},
+};
+
+const SIGN_ON_WITHIN: Duration = Duration::from_secs(10);
+
+/// A hub that has not heard from the leader for so long may have missed a ban, and serves no site. An election is over sooner.
+const STALE_AFTER: Duration = Duration::from_secs(15);
+
+struct Rules {
+    sites: Sites,
+    limits: Arc<Limits>,
+}
+
+/// The rules, as this hub's replicated state has them at each moment.
+pub fn socket_rules(sites: Sites, limits: Arc<Limits>) -> Arc<dyn SiteRules> {
+    Arc::new(Rules { sites, limits })
+}
+
+impl Rules {
+    /// Decides by the state, unless that may be outdated.
+    fn check(&self, rule: impl FnOnce(&HubState, HubTime) -> Result<(), Refusal>) -> Result<(), Refusal> {
+        let log = &self.sites.0.log;
+        if log.freshness().current_ago().is_none_or(|ago| ago > STALE_AFTER) {
+            return Err(Refusal::unavailable(CallError::NoLeader));
+        }
+        let now = log.now();
+        log.read(|state| rule(state, now))
+    }
+
+    /// The request by which a page would sign on, in a new session. Nobody has that session's secret.
+    fn sign_in(&self, site: Scope, token: &str, from: IpAddr) -> (v1::SiteRequest, SiteVisitor) {
+        let action = Action::SignIn(v1::SignIn { token: token.to_owned(), ..Default::default() });
+        let request = v1::SiteRequest { site: site.site_id(), action: Some(action), ..Default::default() };
+        let next_session_id = HEXLOWER.encode(&self.sites.0.log.new_request().0);
+        (request, SiteVisitor { session_id: next_session_id.clone(), next_session_id, from })
+    }
+
+    async fn enter(
+        &self,
+        site: Scope,
+        token: &str,
+        origin: Option<&str>,
+        from: IpAddr,
+    ) -> Result<(u32, String), Refusal> {
+        let log = &self.sites.0.log;
+        let (deadline, (request, visitor)) = (log.deadline(SIGN_ON_WITHIN), self.sign_in(site, token, from));
+        // Only the address pays, because each attempt has another session.
+        let payer = SiteVisitor { session_id: String::new(), ..visitor.clone() };
+        self.limits.site(&request, &payer).map_err(|error| Refusal::new("too_fast", error))?;
+        log.fresh(deadline).await.map_err(|stale| Refusal::unavailable(CallError::from(stale)))?;
+
+        let keys = log.read(|state| Some(state.sites().site(site)?.keys.clone()));
+        let keys = keys.ok_or_else(|| excluded(Exclusion::Closed))?;
+        let identity = token::verify(token.trim(), &keys, &site.site_id(), log.now().seconds());
+        let identity =
+            identity.map_err(|why| Refusal::new("invalid_token", format!("the token is refused: {why}")))?;
+        let key = Key { scope: site, kind: Kind::Identity, id: identity.subject };
+        let user = || {
+            log.read(|state| match &state.sites().get(&key)?.value {
+                Value::Identity(known) => Some(known.user_id),
+                _ => None,
+            })
+        };
+
+        // Only a person's first visit writes to the log. It gives them the user whom moderators can ban.
+        if user().is_none() {
+            self.check(|state, _| check_origin(state, site, origin))?;
+            let call = SiteCall { request, visitor: Some(visitor), base_url: String::new() };
+            self.sites.serve(call, deadline).await.map_err(|error| match error {
+                SiteError::Unserved(CallError::Full(_)) => Refusal::new("refused", error),
+                SiteError::Unserved(_) => Refusal::unavailable(error),
+                _ => Refusal::new("refused", error),
+            })?;
+        }
+        let user = user().ok_or_else(|| excluded(Exclusion::MembersOnly))?;
+        self.may_stay(site, user, origin)?;
+        Ok((user, identity.name))
+    }
+}
+
+impl SiteRules for Rules {
+    fn has_sites(&self) -> bool {
+        self.sites.0.log.read(|state| state.sites().all().next().is_some())
+    }
+
+    fn sign_on<'a>(
+        &'a self,
+        site: Scope,
+        token: &'a str,
+        origin: Option<&'a str>,
+        from: IpAddr,
+    ) -> BoxFuture<'a, Result<(u32, String), Refusal>> {
+        Box::pin(self.enter(site, token, origin, from))
+    }
+
+    fn may_stay(&self, site: Scope, user: u32, origin: Option<&str>) -> Result<(), Refusal> {
+        self.check(|state, now| {
+            state.site_access(user, site, now).map_err(excluded)?;
+            check_origin(state, site, origin)
+        })
+    }
+
+    fn may_send(
+        &self,
+        site: Scope,
+        sender: u32,
+        recipient: u32,
+        from: Option<IpAddr>,
+    ) -> Result<(), Refusal> {
+        self.check(|state, now| {
+            state.site_access(sender, site, now).map_err(excluded)?;
+            state.site_access(recipient, site, now).map_err(|_| Refusal::offline())?;
+            let address = from.map_or(0, |from| address_hash(state, site, None, from));
+            let message = v1::Sender { scope: site.to_bytes(), address, recipient, ..Default::default() };
+            state.admit_direct(sender, &message, now).map_err(|denial| denied(&denial))
+        })
+    }
+}
+
+fn check_origin(state: &HubState, site: Scope, origin: Option<&str>) -> Result<(), Refusal> {
+    let settings = state.sites().site(site).and_then(|record| record.settings.as_ref());
+    let Some((settings, origin)) = settings.zip(origin) else { return Ok(()) };
+    // As for the widget, an origin with `http` allows its `https` too.
+    let spellings = [origin, &origin.replacen("https://", "http://", 1)];
+    let is_allowed = spellings.iter().any(|origin| origins::allows(&settings.origins, origin));
+    if is_allowed { Ok(()) } else { Err(denied(&Denial::Origin)) }
+}
+
+fn denied(denial: &Denial) -> Refusal {
+    Refusal::new(&denial.reason().to_lowercase(), denial)
+}
+
+fn excluded(exclusion: Exclusion) -> Refusal {
+    match exclusion {
+        Exclusion::Closed => Refusal::new("no_site", "there is no such site"),
+        Exclusion::Banned => Refusal::new("banned", "you are banned from this site, or no member any more"),
+        Exclusion::OthersConversation => {
+            Refusal::new("desk", "the visitors of a desk do not see one another")
+        }
+        _ => Refusal::new("erased", "this user has been erased"),
+    }
+}

@@ -1,0 +1,265 @@
+//! Clients inside a site. Their people are kept apart from the open ones, and hubs tell them to one another in messages of their own. So
+//! no open client, older hub or server of the original can see or name them.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use engineioxide::Str;
+use loop_proto::{sites::Scope, v1};
+use tokio::{sync::watch, task::yield_now, time::sleep};
+
+use super::{
+    Realtime, State,
+    receipts::{Asker, Handed, Receipt},
+};
+use crate::{
+    admission::SiteRules,
+    core::{
+        name::UserName,
+        pace::interval,
+        packet::{event_in, head},
+        receipt::Refusal,
+        rejection::Rejection,
+        site::{self, Draft, NAMESPACE, Person},
+        users::{Change, ConnectionId},
+    },
+    measure::{self, Way},
+    sessions::{self, Client},
+};
+
+impl Realtime {
+    /// Lets clients sign on to sites by these rules, for as long as they exist. Only the first call counts.
+    pub fn serve_sites(&self, rules: Weak<dyn SiteRules>) {
+        let _ = self.site_rules.set(rules);
+    }
+
+    fn rules(&self) -> Result<Arc<dyn SiteRules>, Refusal> {
+        let rules = self.site_rules.get().and_then(Weak::upgrade);
+        rules.ok_or_else(|| Refusal::unavailable("this hub does not serve sites now"))
+    }
+
+    /// Whether there is a site to which a client could sign on.
+    pub(crate) fn has_sites(&self) -> bool {
+        self.rules().is_ok_and(|rules| rules.has_sites())
+    }
+
+    /// Whether a client has signed on, or is doing so.
+    pub(crate) fn is_in_site(&self, id: ConnectionId) -> bool {
+        self.state.lock().sessions.get(id).is_some_and(|session| session.in_site)
+    }
+
+    /// Who a client has signed on as.
+    pub(crate) fn person(&self, id: ConnectionId) -> Option<Person> {
+        Person::of_key(self.state.lock().members.name(id)?.clone())
+    }
+
+    /// A client shows its token in this packet.
+    pub(crate) fn sign_on(self: &Arc<Self>, id: ConnectionId, client: Client, packet: &str) {
+        let credentials = site::credentials(packet).and_then(|credentials| {
+            let is_free = self.state.lock().sessions.enter_site(id);
+            is_free.then_some(credentials).ok_or_else(site::connection_in_use)
+        });
+        let (site, token) = match credentials {
+            Ok(credentials) => credentials,
+            Err(refusal) => return self.tell(id, &refusal.connect_error(NAMESPACE)),
+        };
+        let this = self.clone();
+        tokio::spawn(async move {
+            let Err(refusal) = this.admit(id, &client, site, &token).await else { return };
+            this.state.lock().sessions.leave_site(id, None);
+            // Clients connect again by themselves after a closed connection, and not after a refusal.
+            match refusal.is_temporary() {
+                true => sessions::close(&client),
+                false => this.tell(id, &refusal.connect_error(NAMESPACE)),
+            }
+        });
+    }
+
+    async fn admit(
+        &self,
+        id: ConnectionId,
+        client: &Client,
+        site: Scope,
+        token: &str,
+    ) -> Result<(), Refusal> {
+        let address = sessions::address(client).ok_or_else(|| Refusal::unavailable("it has no address"))?;
+        let (user, name) = self.rules()?.sign_on(site, token, sessions::origin(client), address).await?;
+        let person = Person::new(site, &name, user)?;
+
+        let mut state = self.state.lock();
+        // A session that ended meanwhile must not come to be a member.
+        if state.sessions.get(id).is_none() {
+            return Ok(());
+        }
+        if state.members.is_crowded(id, &person.key) {
+            return Err(Rejection::TooManyConnections.into());
+        }
+        state.sessions.set_named(id, true);
+        state.members.identify(id, person.key);
+        state.stale_sites.insert(site);
+        self.members_changed(&state, Change::List);
+        self.send_all(state, &[id], &format!("{}{{\"sid\":\"{}\"}}", head('0', NAMESPACE), client.id));
+        Ok(())
+    }
+
+    /// A connection is no member any more. Whether it was one.
+    pub(super) fn remove_member(&self, state: &mut State, id: ConnectionId) -> bool {
+        let change = state.members.leave(id);
+        if change != Change::Nothing {
+            state.sessions.set_named(id, false);
+            state.sessions.leave_site(id, Some(self.now()));
+            self.members_changed(state, change);
+        }
+        change != Change::Nothing
+    }
+
+    /// A client leaves its site. Whether it was a member.
+    pub(crate) fn leaves_site(&self, id: ConnectionId) -> bool {
+        self.remove_member(&mut self.state.lock(), id)
+    }
+
+    pub(super) fn members_changed(&self, state: &State, change: Change) {
+        if change == Change::List {
+            self.site_lists_due.notify_one();
+        }
+        let now = state.members.version();
+        self.members_version.send_if_modified(|version| std::mem::replace(version, now) != now);
+    }
+
+    /// Puts out whoever may not stay: after a ban, an erasure, another list of origins, or the site's removal.
+    pub(super) fn check_members(&self) {
+        let members: Vec<(ConnectionId, UserName, Client)> = {
+            let state = self.state.lock();
+            let member =
+                |id| Some((id, state.members.name(id)?.clone(), state.sessions.get(id)?.client.clone()));
+            state.members.identified().filter_map(member).collect()
+        };
+        let rules = self.rules();
+        for (id, key, client) in members {
+            let Some(Person { site, id: user, .. }) = Person::of_key(key) else { continue };
+            match rules.clone().and_then(|rules| rules.may_stay(site, user, sessions::origin(&client))) {
+                Err(refusal) if refusal.is_temporary() => sessions::close(&client),
+                Err(refusal) if self.leaves_site(id) => {
+                    self.tell(id, &event_in(NAMESPACE, "error", &refusal.json()));
+                    self.tell(id, &head('1', NAMESPACE));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// A member sends a message.
+    pub(crate) fn send_in_site(self: &Arc<Self>, asker: Asker, client: &Client, from: &Person, json: &str) {
+        let address = sessions::address(client);
+        let checked = self.check_rate(address).and_then(|()| {
+            let (draft, rules) = (Draft::parse(json)?, self.rules()?);
+            rules.may_stay(from.site, from.id, sessions::origin(client))?;
+            let to = draft.recipient(&self.state.lock().members, from.site)?;
+            rules.may_send(from.site, from.id, to.id, address)?;
+            Ok((draft.signed(from, &to), to))
+        });
+        let (json, to) = match checked {
+            Ok(checked) => checked,
+            Err(refusal) => return self.refuse(asker, refusal),
+        };
+        measure::message(Way::FromClient, 1);
+        self.trace(asker, |receipt_id| {
+            let (mut handed, hubs) = self.hand_to_members(from, &to, &json);
+            let (sender, recipient) = (from.key.as_str().to_owned(), to.key.as_str().to_owned());
+            let message = v1::RealtimeSiteMessage { json, receipt_id, sender, recipient };
+            let is_sent = |hub: &u64| measure::passed_on(self.forward.forward_in_site(*hub, message.clone()));
+            handed.hubs = hubs.into_iter().filter(is_sent).count();
+            handed
+        });
+    }
+
+    fn hand_to_members(&self, from: &Person, to: &Person, json: &str) -> (Handed, Vec<u64>) {
+        let event = event_in(NAMESPACE, "im", json);
+        let state = self.state.lock();
+        let [from, to] = [from.id, to.id].map(|user| site::keys(&state.members, to.site, Some(user)));
+        self.hand_over(state, |state| &state.members, [&from, &to], &event)
+    }
+
+    /// A hub passes on a message of a member. This one checks it again, because that one may not know of a ban yet.
+    pub fn heard_in_site(self: &Arc<Self>, message: v1::RealtimeSiteMessage) -> Option<Receipt> {
+        let [from, to] = [&message.sender, &message.recipient].map(|key| Person::of_key(UserName::new(key)?));
+        let is_allowed = |(from, to): &(Person, Person)| {
+            self.rules().and_then(|rules| rules.may_send(to.site, from.id, to.id, None)).is_ok()
+        };
+        measure::message(Way::FromHub, 1);
+        let handed = from
+            .zip(to)
+            .filter(is_allowed)
+            .map(|(from, to)| self.hand_to_members(&from, &to, &message.json).0);
+        self.receipt(message.receipt_id, handed.unwrap_or_default())
+    }
+
+    /// Like [`Self::heard_users`], for the people of sites.
+    pub fn heard_members(&self, hub: u64, news: v1::RealtimeUsers) -> bool {
+        let mut state = self.state.lock();
+        let change = state.members.heard(hub, news);
+        self.members_changed(&state, change.unwrap_or(Change::Nothing));
+        change.is_some()
+    }
+
+    /// Like [`Self::follow`], for the people of sites.
+    pub fn follow_members(&self) -> watch::Receiver<u64> {
+        self.members_version.subscribe()
+    }
+
+    /// Like [`Self::news`], for the people of sites.
+    pub fn news_of_members(&self, since: Option<u64>) -> (Vec<v1::RealtimeUsers>, u64) {
+        let state = self.state.lock();
+        (state.members.news(self.settings.boot, since), state.members.version())
+    }
+
+    /// Tells the clients of each site its list when that changes, no more often than can be afforded. Never ends.
+    pub(super) async fn tell_site_lists(&self) {
+        let mut version = 0;
+        loop {
+            self.site_lists_due.notified().await;
+            let mut pause = Duration::ZERO;
+            for site in self.stale_sites(&mut version) {
+                pause += self.tell_site_list(site);
+                yield_now().await;
+            }
+            sleep(pause).await;
+        }
+    }
+
+    /// The sites whose list has changed since `version`, or that have a new client. Advances `version`.
+    fn stale_sites(&self, version: &mut u64) -> BTreeSet<Scope> {
+        let mut state = self.state.lock();
+        let State { members, stale_sites, .. } = &mut *state;
+        let keys: Vec<&UserName> = match members.came_and_went(*version) {
+            Some((came, went)) => [came, went].concat(),
+            None => members.identified().filter_map(|id| members.name(id)).collect(),
+        };
+        stale_sites.extend(keys.into_iter().filter_map(|key| Some(Person::of_key(key.clone())?.site)));
+        *version = members.list_version();
+        std::mem::take(stale_sites)
+    }
+
+    /// Returns the pause that this is worth.
+    fn tell_site_list(&self, site: Scope) -> Duration {
+        let state = self.state.lock();
+        let keys = site::keys(&state.members, site, None);
+        let count = keys.len();
+        let connections = keys.iter().flat_map(|key| state.members.here(key));
+        let clients: Vec<Client> =
+            connections.filter_map(|id| Some(state.sessions.get(*id)?.client.clone())).collect();
+        drop(state);
+        if clients.is_empty() {
+            return interval(count, 0, 0);
+        }
+        let event = Str::from(site::list_event(keys));
+        for client in &clients {
+            client.emit_volatile(event.clone());
+        }
+        measure::lists(clients.len() as u64);
+        interval(count, event.len(), clients.len())
+    }
+}
