@@ -41,6 +41,7 @@ const SECRET: &[&str] = &[
     "NewAddress",
     "ArchiveReply",
     "ArchiveSettings",
+    "DevicesReply",
 ];
 
 /// Methods that a released service has gained. They get a default body, so that its implementations still compile.
@@ -68,6 +69,7 @@ const ADDED_METHODS: &[&str] = &[
     "list_tombstones",
     "note_backup",
     "manage_archive",
+    "manage_devices",
     "log_out",
     "who_am_i",
     "request_password_reset",
@@ -130,6 +132,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "gaps",
         "erasure",
         "drafts",
+        "devices",
         "sites",
         "site_state",
         "import",
@@ -170,6 +173,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             .boxed(".loop.p2p.v1.SiteEntry.value.conversation")
             .boxed(".loop.p2p.v1.SiteEntry.value.notification")
             .boxed(".loop.p2p.v1.SiteEntry.value.push")
+            .boxed(".loop.p2p.v1.SiteEntry.value.device")
             .boxed(".loop.p2p.v1.Command.body.backup_step")
             .boxed(".loop.p2p.v1.Command.body.change_address")
             .boxed(".loop.p2p.v1.Command.body.screened_task")

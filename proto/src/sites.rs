@@ -190,6 +190,7 @@ impl v1::SiteEntry {
             | Some(Value::Policy(_) | Value::Event(_) | Value::Budget(_))
             | Some(Value::Backups(_) | Value::Archive(_) | Value::Confinement(_) | Value::LinkKey(_))
             | Some(Value::Retention(_) | Value::Scrub(_) | Value::DeletedFile(_) | Value::Restoration(_))
+            | Some(Value::DeviceInvitation(_) | Value::Device(_) | Value::Paper(_))
             | None => Vec::new(),
         }
     }

@@ -163,6 +163,21 @@ impl HubState {
         decide(audience, relation, who.password_of(forum))
     }
 
+    /// Whether a user may meet a site's other users outside its forums. Only those of its single sign-on may, and nobody at a desk.
+    pub fn site_access(&self, user: u32, site: Scope, now: HubTime) -> Result<Role, Exclusion> {
+        let audience = match self.sites.site(site) {
+            None => Audience::Owner,
+            Some(record) if record.desk => Audience::Team,
+            Some(_) => Audience::Members,
+        };
+        let relation = match self.sites.of_identity(user) == Some(site) {
+            true if self.is_banned(site, user, now) => Relation::Banned,
+            true => Relation::Member,
+            false => Relation::Stranger,
+        };
+        decide(audience, relation, Password::Unset)
+    }
+
     /// Who shows this session id, and who they are to a forum, if they look at one.
     pub fn visitor(&self, session_id: &str, forum: Option<ForumId>) -> Visitor {
         let known = SessionKey::parse(session_id).and_then(|id| self.logged_in_to(&id));

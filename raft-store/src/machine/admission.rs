@@ -142,6 +142,12 @@ impl HubState {
         Applicant::new(self, scope(sender), session_id, now).admit(sender)
     }
 
+    /// Checks a direct message of a user of single sign-on: bans, mutes and blocks. It is not stored, so no setting of the site applies.
+    pub fn admit_direct(&self, user: u32, sender: &v1::Sender, now: HubTime) -> Result<(), Denial> {
+        Applicant { user: Some(user), settings: None, ..Applicant::new(self, scope(sender), "", now) }
+            .admit(sender)
+    }
+
     /// The bans of a person, also those from before an erasure.
     fn bans_of(&self, scope: Scope, user: u32) -> impl Iterator<Item = &Arc<Entry>> {
         // Few sites have bans, and so few writes pay for the hash.

@@ -127,8 +127,10 @@ pub const HEIRS: u32 = 27;
 /// From here on a site's team can get Web Push, a webhook keeps its failed events and can be switched off, refused addresses are noted,
 /// a site can have an address for replies, requests about sites can leave receipts, and tasks can name the text rules 3.
 pub const PUSH: u32 = 28;
+/// From here on academics' devices can be invited to a circle and banned, and their papers delisted.
+pub const CIRCLE: u32 = 29;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 28;
+pub const KNOWN: u32 = 29;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;
@@ -335,8 +337,24 @@ const fn has_entry_of_push(mut entries: &[v1::SiteEntry]) -> bool {
     false
 }
 
+const fn has_entry_of_circle(mut entries: &[v1::SiteEntry]) -> bool {
+    use v1::site_entry::Value::{Device, DeviceInvitation, Paper};
+    while let [entry, rest @ ..] = entries {
+        if let Some(DeviceInvitation(_) | Device(_) | Paper(_)) = &entry.value {
+            return true;
+        }
+        entries = rest;
+    }
+    false
+}
+
+const fn of_sites(change: &v1::ChangeSites) -> u32 {
+    if has_entry_of_circle(change.remove.as_slice()) { CIRCLE } else { of_change(change.store.as_slice()) }
+}
+
 const fn of_change(store: &[v1::SiteEntry]) -> u32 {
     match store {
+        _ if has_entry_of_circle(store) => CIRCLE,
         _ if has_entry_of_push(store) => PUSH,
         _ if has_entry_of_heirs(store) => HEIRS,
         _ if closes_realtime(store) => CLOSED_REALTIME,
@@ -378,7 +396,7 @@ pub const fn needed(body: &Body) -> u32 {
         Body::SetBounds(set) => of_bounds(set.bounds.as_slice()),
         Body::SetClock(_) => CLOCK_JUMPS,
         Body::BackupStep(step) => of_backup_step(step),
-        Body::ChangeSites(change) => of_change(change.store.as_slice()),
+        Body::ChangeSites(change) => of_sites(change),
         Body::OpenForum(open) if open.confinement.is_some() => CONFINEMENT,
         Body::ChangeAddress(_) => INVITATIONS,
         Body::AskMail(ask) if ask.kind == v1::MailKind::NewAddress as i32 => INVITATIONS,

@@ -203,3 +203,40 @@ fn a_receipt_lets_one_change_through() {
         assert_eq!(state.sites().all().len(), sites, "step {number}");
     }
 }
+
+#[test]
+fn an_invitation_admits_one_device_and_no_banned_one() {
+    use loop_proto::sites::Scope;
+    use loop_raft_store::machine::sites::{Entry, Kind, Value};
+
+    let entry = |id, value| Entry::new(Scope::GROUP, [id; 16], value).to_wire();
+    let invitation = |id| entry(id, Value::DeviceInvitation(Default::default()));
+    let device = |id, is_banned| {
+        entry(id, Value::Device(Box::new(v1::DeviceRecord { is_banned, ..Default::default() })))
+    };
+    let change = |store, remove| {
+        Body::ChangeSites(v1::ChangeSites {
+            scope: Scope::GROUP.to_bytes(),
+            expected_version: 0,
+            store,
+            remove,
+        })
+    };
+    let raise = |level| Body::RaiseLevel(v1::RaiseLevel { level });
+    let mut state = HubState::new(Bounds::default());
+    let steps = [
+        (raise(level::PUSH), [0, 0]),
+        (change(vec![invitation(1)], vec![]), [0, 0]),
+        (raise(level::CIRCLE), [0, 0]),
+        (change(vec![invitation(1), device(7, true)], vec![]), [1, 1]),
+        (change(vec![device(7, false)], vec![invitation(1)]), [1, 1]),
+        (change(vec![device(8, false)], vec![invitation(1)]), [0, 2]),
+        (change(vec![device(9, false)], vec![invitation(1)]), [0, 2]),
+    ];
+    for (number, (body, expected)) in (1..).zip(steps) {
+        crate::story::apply_nth(&mut state, number, number, body);
+        let stored =
+            [Kind::DeviceInvitation, Kind::Device].map(|kind| state.sites().usage(Scope::GROUP, kind).0);
+        assert_eq!(stored, expected, "step {number}");
+    }
+}

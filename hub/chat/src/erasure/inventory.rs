@@ -185,6 +185,7 @@ fn fate_for_one(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fate {
         | Value::LinkKey(_)
         | Value::Archive(_)
         | Value::Restoration(_) => Fate::Keep,
+        Value::DeviceInvitation(_) | Value::Device(_) | Value::Paper(_) => Fate::Keep,
     }
 }
 
@@ -344,6 +345,9 @@ pub(crate) fn describe(state: &HubState, entry: &Entry, user: u32) -> Option<(&'
         | Value::FormerSite(_)
         | Value::LinkKey(_)
         | Value::Archive(_)
+        | Value::DeviceInvitation(_)
+        | Value::Device(_)
+        | Value::Paper(_)
         | Value::Restoration(_) => return None,
     };
     is_theirs.then(|| (kind, text.to_owned()))

@@ -3,5 +3,5 @@
 mod model;
 mod view;
 
-pub use model::{Card, DeviceId, Line, Paper, PaperHash, from_hex, to_hex};
+pub use model::{Card, DeviceId, Line, Paper, PaperHash, fold, from_hex, to_hex};
 pub use view::{Change, Device, View};

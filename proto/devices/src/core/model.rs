@@ -2,6 +2,7 @@
 
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
+use unicode_normalization::UnicodeNormalization;
 
 /// Text of one line: at most `MAX` bytes, nothing that moves a cursor or turns text around.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -49,6 +50,26 @@ impl<const MAX: usize> From<Line<MAX>> for String {
 
 fn is_unsightly(c: char) -> bool {
     c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{2028}' | '\u{2029}')
+}
+
+/// A text as searches compare it: in lower case, without accents, and as a keyboard without its letters would have it.
+pub fn fold(text: &str) -> String {
+    let mut folded = String::with_capacity(text.len());
+    for letter in text.nfkd().flat_map(char::to_lowercase) {
+        match letter {
+            '\u{300}'..='\u{36f}' => {}
+            'ß' => folded.push_str("ss"),
+            'æ' => folded.push_str("ae"),
+            'œ' => folded.push_str("oe"),
+            'ø' => folded.push('o'),
+            'ł' => folded.push('l'),
+            'đ' => folded.push('d'),
+            'ı' => folded.push('i'),
+            'ς' => folded.push('σ'),
+            _ => folded.push(letter),
+        }
+    }
+    folded
 }
 
 /// Bytes as lower-case hexadecimal digits.
@@ -151,8 +172,8 @@ impl Paper {
     pub fn matches(&self, query: &str, holders: &str) -> bool {
         let (title, author, summary) = (self.title.as_str(), self.author.as_str(), self.summary.as_str());
         let texts = [title, author, self.keywords.as_str(), self.file_name.as_str(), summary, holders];
-        let text = texts.join(" ").to_lowercase();
-        query.to_lowercase().split_whitespace().all(|word| text.contains(word))
+        let text = fold(&texts.join(" "));
+        fold(query).split_whitespace().all(|word| text.contains(word))
     }
 }
 
@@ -166,6 +187,21 @@ mod tests {
         assert!(Line::<40>::try_from("a\u{202e}b".to_owned()).is_err());
         assert!(Line::<40>::try_from("a\nb".to_owned()).is_err());
         assert_eq!(Line::<4>::fit(" a\nbéd ").as_str(), "abé");
+    }
+
+    #[test]
+    fn a_search_ignores_case_and_accents() {
+        let same = [
+            ("Köll", "Koll"),
+            ("Ko\u{308}ll", "KÖLL"),
+            ("Łukasz Øst", "lukasz ost"),
+            ("Gauß", "gauss"),
+            ("ΟΔΟΣ", "οδός"),
+        ];
+        for (written, typed) in same {
+            assert_eq!(fold(written), fold(typed));
+        }
+        assert_ne!(fold("が"), fold("か"));
     }
 
     #[test]

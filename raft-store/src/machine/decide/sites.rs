@@ -94,6 +94,7 @@ fn change(
     let exists = is_site || scope == Scope::GROUP || state.forum_by_key(ForumKey(scope.0)).is_some();
     if expected != 0 && version != Some(expected)
         || !exists && !store.iter().all(|entry| entry.key.kind == Kind::Confinement)
+        || is_invitation_void(state, &store, &remove)
     {
         return Err(outdated());
     }
@@ -137,6 +138,13 @@ fn change(
         changes.push(Change::SiteEntryStored(entry));
     }
     Ok(Decision::done(changes))
+}
+
+/// Whether a device spends an invitation that another one has spent, or has been banned, since its hub has looked.
+fn is_invitation_void(state: &HubState, store: &[Arc<Entry>], remove: &[Key]) -> bool {
+    let is_banned = |entry: &Arc<Entry>| matches!(state.sites.get(&entry.key).map(|known| &known.value), Some(Value::Device(known)) if known.is_banned);
+    let mut spent = remove.iter().filter(|key| key.kind == Kind::DeviceInvitation);
+    spent.any(|key| state.sites.get(key).is_none() || store.iter().any(is_banned))
 }
 
 /// Removes entries, with what follows from that.

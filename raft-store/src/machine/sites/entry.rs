@@ -38,6 +38,9 @@ pub enum Kind {
     AddressChange,
     Backups,
     Receipt,
+    DeviceInvitation,
+    Device,
+    Paper,
     Budget,
 }
 
@@ -57,11 +60,11 @@ impl Kind {
             }
             Self::Notification => (2_000_000, u64::MAX),
             Self::Member | Self::Block | Self::Erasure => (100_000, u64::MAX),
-            Self::Ban | Self::AddressChange => (10_000, u64::MAX),
+            Self::Ban | Self::AddressChange | Self::Device | Self::Paper => (10_000, u64::MAX),
             Self::Receipt => (20_000, u64::MAX),
             Self::Held => (5000, 16 << 20),
             Self::Report | Self::Private => (5000, u64::MAX),
-            Self::Event | Self::Restoration | Self::Delivery => (1000, u64::MAX),
+            Self::Event | Self::Restoration | Self::Delivery | Self::DeviceInvitation => (1000, u64::MAX),
             Self::Purge | Self::Invitation => (100, u64::MAX),
         }
     }
@@ -178,6 +181,9 @@ impl Entry {
             Value::Notification(_) => Key { scope, kind: Kind::Notification, id },
             Value::Delivery(_) => Key { scope, kind: Kind::Delivery, id },
             Value::AddressChange(change) => numbered(Kind::AddressChange, change.user_id),
+            Value::DeviceInvitation(_) => Key { scope, kind: Kind::DeviceInvitation, id },
+            Value::Device(_) => Key { scope, kind: Kind::Device, id },
+            Value::Paper(_) => Key { scope, kind: Kind::Paper, id },
         };
         Self { key, expires_at_s: 0, value }
     }
@@ -200,6 +206,11 @@ impl Entry {
         match &mut value {
             Value::DeletedFile(file) => file.sha256 = file.sha256.to_vec().into(),
             Value::LinkKey(key) => key.public_key = key.public_key.to_vec().into(),
+            Value::Device(device) => {
+                (device.key, device.invitation) =
+                    (device.key.to_vec().into(), device.invitation.to_vec().into())
+            }
+            Value::Paper(paper) => paper.sha256 = paper.sha256.to_vec().into(),
             Value::Site(site) => {
                 (site.secret, site.push_key) = (site.secret.to_vec().into(), site.push_key.to_vec().into())
             }
