@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 const FILE: &str = "sites";
 /// The kinds of entries that are noted, in an order in which a state takes them.
-pub const KINDS: [Kind; 8] = [
+pub const KINDS: [Kind; 11] = [
     Kind::Site,
     Kind::Policy,
     Kind::Forum,
@@ -35,6 +35,9 @@ pub const KINDS: [Kind; 8] = [
     Kind::Retention,
     Kind::Restoration,
     Kind::Confinement,
+    Kind::DeviceInvitation,
+    Kind::Device,
+    Kind::Paper,
 ];
 /// Less than the time between two commits of a busy anchor.
 const PAUSE: Duration = Duration::from_millis(50);

@@ -6,6 +6,7 @@ mod backups;
 mod copies;
 mod error;
 mod forums;
+mod local_hub;
 mod questions;
 mod reach;
 
@@ -13,3 +14,4 @@ pub use admin::Admin;
 pub use copies::ForumCopy;
 pub use error::{AdminError, Tried, usage_json};
 pub use forums::Following;
+pub use local_hub::{DEFAULT_HUB, credentials};

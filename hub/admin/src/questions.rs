@@ -42,7 +42,7 @@ macro_rules! ask {
 }
 
 /// The newest feature level whose entries of sites this client can read.
-const SITES_LEVEL: u32 = 28;
+const SITES_LEVEL: u32 = 29;
 
 impl Admin {
     /// The group as the first hub that answers sees it.
@@ -441,6 +441,11 @@ impl Admin {
         action: impl Into<Option<v1::archive_request::Action>>,
     ) -> Result<v1::ArchiveReply, AdminError> {
         ask!(self, manage_archive, v1::ArchiveRequest { action: action.into() })
+    }
+
+    /// Lists, invites or bans academics' devices, or delists a paper.
+    pub async fn devices(&self, request: v1::DevicesRequest) -> Result<v1::DevicesReply, AdminError> {
+        ask!(self, manage_devices, request)
     }
 
     /// How far the rows in MySQL are, of the first hub that answers.

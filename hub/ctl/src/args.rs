@@ -10,6 +10,7 @@ use super::{
     amount::{pause, seconds},
     archive_args::ArchiveCommand,
     confine_args::ConfineCommand,
+    device_args::DeviceCommand,
     erase_args::EraseCommand,
     ids::ForumRef,
     invite::Invite,
@@ -22,7 +23,7 @@ use super::{
 };
 
 /// Where a hub serves operators unless it is told otherwise.
-pub const DEFAULT_HUB: &str = "127.0.0.1:9180";
+pub const DEFAULT_HUB: &str = loop_admin::DEFAULT_HUB;
 
 /// Inspects and manages a group of hubs, its peers and its forums.
 ///
@@ -110,6 +111,9 @@ pub enum DataCommand {
     /// Confined forums and their images are stored only on anchors, and on the peers that `confine allow` names.
     #[command(subcommand)]
     Confine(ConfineCommand),
+    /// Invite academics' devices to the closed circle, list and ban them, and delist papers
+    #[command(subcommand)]
+    Device(DeviceCommand),
     /// Check all copies of forums, images and published files now, and repair the damaged ones
     ///
     /// The hubs also do this by themselves, once a week. Exit codes: 0 all is intact or was repaired, 1 damage

@@ -49,6 +49,13 @@ impl Restore<'_> {
                 error => error,
             })?;
         }
+        if backup.has_entry(|value| {
+            matches!(value, v1::site_entry::Value::Device(_) | v1::site_entry::Value::Paper(_))
+        }) {
+            // Hubs of an earlier release would drop the bans without a word.
+            let list = v1::DevicesRequest { action: v1::DeviceAction::List.into(), ..Default::default() };
+            admin.devices(list).await?;
+        }
         let (index, is_own) = (read_index(self.dir)?, backup.group == Some(own));
         let (has_files, index) = (index.is_some(), index.unwrap_or_default());
         let mut sender = Sender::new(admin, &backup, self.drill)?;

@@ -29,7 +29,7 @@ use super::{
     ids::AccountRef,
     import::import,
     invite::{Invite, InviteCommand},
-    local_hub, peer_downloads,
+    peer_downloads,
     progress::awaited,
     publish::{self, Publish},
     restore::Restore,
@@ -69,7 +69,8 @@ pub async fn run<I: Read, O: Write, E: Write>(
 }
 
 fn admin(args: &Args) -> Result<Admin, AdminError> {
-    let (hubs, token) = local_hub::credentials(args)?;
+    let (hubs, token) =
+        loop_admin::credentials(&args.hubs, args.admin_token.clone(), args.data_dir.as_deref())?;
     let mut admin = Admin::new(&hubs, args.timeout)?;
     if args.insecure_plaintext {
         admin = admin.in_plain_text();
@@ -116,6 +117,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Command::Plan { carry_out, yes } => self.plan(*carry_out, *yes).await,
             Command::Verify { forum, within } => self.verify(forum.0.get(), *within).await,
             Command::Erase(DataCommand::Confine(command)) => self.confine(command).await,
+            Command::Erase(DataCommand::Device(command)) => self.device(command).await,
             Command::Erase(DataCommand::Archive(command)) => self.archive(command).await,
             Command::Erase(DataCommand::Check) => self.check().await,
             Command::Erase(DataCommand::Clock(command)) => self.clock(*command).await,

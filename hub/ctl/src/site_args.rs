@@ -95,7 +95,7 @@ pub enum SiteCommand {
         /// Who can: any account, those with a confirmed address, or only operators
         #[arg(long, value_parser = ["accounts", "confirmed", "operator"])]
         creators: Option<String>,
-        /// Refuse to open new forums outside sites. Switching this on also closes Socket.IO
+        /// Refuse to open new forums outside sites. Switching this on also closes Socket.IO outside sites
         #[arg(long, value_name = "BOOL")]
         sites_only: Option<bool>,
         /// The privacy notice to which chats link whose site has none; '' is the built-in one

@@ -3,7 +3,7 @@
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures::{SinkExt, StreamExt};
+use futures::{SinkExt, StreamExt, future::BoxFuture};
 use http::{
     HeaderValue, Method, Request, Response, StatusCode,
     header::{CACHE_CONTROL, CONTENT_TYPE, UPGRADE, X_CONTENT_TYPE_OPTIONS},
@@ -12,6 +12,7 @@ use http_body_util::Full;
 use hyper_util::rt::TokioIo;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
+    sync::watch,
     time::{Instant, interval, sleep_until, timeout, timeout_at},
 };
 use tokio_tungstenite::{
@@ -25,8 +26,9 @@ use tokio_tungstenite::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    core::{DeviceId, Limits, Refused, to_hex},
-    links::{Entered, Links, text, undelivered},
+    circle::{CIRCLE_QUERY, INVITATION_PATH, Join, Notice, OPEN_QUERY, Roster},
+    core::{Card, Change, Device, DeviceId, Limits, to_hex},
+    links::{BANNED, Entered, Links, sentence, text, undelivered},
     wire::{Frame, FromHub, Kind, MESSAGE_BYTES_MAX, ToHub, is_signed, to_sign},
 };
 
@@ -35,6 +37,34 @@ const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Bytes a WebSocket reads at once; each connection holds so many.
 const READ_BUFFER_BYTES: usize = 4096;
+
+/// So many notices fit into one message, even if each has a paper with the longest texts.
+const NOTICES_AT_ONCE: usize = 50;
+
+/// For whoever opens the link of an invitation in a browser.
+const INVITED: &str = "You are invited to a circle of colleagues who share papers.\n\n\
+    Start loop-device, open the page that it prints, and paste the whole link there. The link works for one device.\n";
+
+/// What the hubs have agreed on about devices.
+pub trait Registry: Send + Sync {
+    /// As this hub knows it now; the same `Arc` while nothing has changed.
+    fn roster(&self) -> Arc<Roster>;
+
+    /// Whether anybody may have been invited. Until then, a stranger cannot make the hub ask its leader.
+    fn has_circle(&self) -> bool;
+
+    /// Lets a member in that shows its code, or makes a device a member by a new one. The roster has it afterwards. The error is for people.
+    fn admit<'a>(&'a self, device: DeviceId, code: &'a str) -> BoxFuture<'a, Result<(), &'static str>>;
+}
+
+/// What a device has asked for in its address.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Entrance {
+    /// The open directory, without notices, which earlier releases cannot read.
+    Plain,
+    Open,
+    Circle,
+}
 
 /// Fills bytes with such as nobody can guess.
 pub type Random = Arc<dyn Fn(&mut [u8]) + Send + Sync>;
@@ -78,6 +108,10 @@ impl Settings {
 pub struct Door {
     settings: Settings,
     links: Arc<Links>,
+    circle: Arc<Links>,
+    is_open: bool,
+    registry: Option<Arc<dyn Registry>>,
+    roster: watch::Sender<Arc<Roster>>,
     shutdown: CancellationToken,
 }
 
@@ -85,18 +119,65 @@ impl Door {
     /// The door to an empty directory. All connections end at `shutdown`.
     pub fn new(settings: Settings, shutdown: CancellationToken) -> Self {
         let links = Arc::new(Links::new(settings.limits.clone(), settings.relay_bytes_max));
-        Self { settings, links, shutdown }
+        // Strangers cannot use up the circle's room in the relay.
+        let circle = Arc::new(Links::of_circle(settings.limits.clone(), settings.relay_bytes_max));
+        let roster = watch::Sender::new(Arc::default());
+        Self { settings, links, circle, is_open: true, registry: None, roster, shutdown }
+    }
+
+    /// The same with a circle and bans. Unless `is_open`, it serves only the circle.
+    pub fn governed(self, registry: Arc<dyn Registry>, is_open: bool) -> Self {
+        Self { registry: Some(registry), is_open, ..self }
+    }
+
+    /// Enforces what has changed in the registry, and tells devices of it.
+    pub fn refresh(&self) {
+        let Some(registry) = &self.registry else { return };
+        // Under the channel's lock, so that no older roster overtakes a newer one.
+        self.roster.send_if_modified(|known| {
+            let roster = registry.roster();
+            let is_new = !Arc::ptr_eq(known, &roster);
+            if is_new {
+                self.links.enforce(roster.clone());
+                self.circle.enforce(roster.clone());
+                *known = roster;
+            }
+            is_new
+        });
+    }
+
+    /// Shows an operator's `look` each device that this hub knows, and whether it is online.
+    pub fn visit(&self, look: &mut dyn FnMut(DeviceId, &Device, bool)) {
+        self.links.visit(look);
+        self.circle.visit(look);
     }
 
     /// Answers one request that comes from an address; what follows on a WebSocket is a task of its own. Whoever only looks is shown who
     /// is listed, what one of them has (`?serverUID=`), or who has a paper (`?fileid=`).
     pub fn answer<B: Send + 'static>(&self, request: Request<B>, from: IpAddr) -> Response<Full<Bytes>> {
-        if request.method() == Method::GET && !request.headers().contains_key(UPGRADE) {
-            return self.show(request.uri().query().unwrap_or_default());
+        let query = request.uri().query().unwrap_or_default();
+        let entrance = match query {
+            CIRCLE_QUERY => Entrance::Circle,
+            OPEN_QUERY => Entrance::Open,
+            _ => Entrance::Plain,
+        };
+        if INVITATION_PATH.split_once('?').is_some_and(|(_, invitation)| invitation == query) {
+            return plain_text(StatusCode::OK, INVITED);
+        }
+        let only_looks = request.method() == Method::GET && !request.headers().contains_key(UPGRADE);
+        if !self.is_open && (only_looks || entrance != Entrance::Circle) {
+            return plain_text(StatusCode::NOT_FOUND, "this hub has no open directory of devices\n");
+        }
+        if entrance == Entrance::Circle
+            && !self.registry.as_ref().is_some_and(|registry| registry.has_circle())
+        {
+            return plain_text(StatusCode::NOT_FOUND, "this hub has no circle\n");
+        }
+        if only_looks {
+            return self.show(query);
         }
         let Ok(accepted) = create_response_with_body(&request, Full::default) else {
-            let mut answer = Response::new(Full::new(Bytes::from_static(b"loop-device connects here\n")));
-            *answer.status_mut() = StatusCode::UPGRADE_REQUIRED;
+            let mut answer = plain_text(StatusCode::UPGRADE_REQUIRED, "loop-device connects here\n");
             answer.headers_mut().insert(UPGRADE, HeaderValue::from_static("websocket"));
             return answer;
         };
@@ -111,7 +192,7 @@ impl Door {
             let mut socket = WebSocketStream::from_raw_socket(io, Role::Server, Some(config)).await;
             tokio::select! {
                 () = door.shutdown.cancelled() => {}
-                _ = door.serve(&mut socket, from) => {}
+                _ = door.serve(&mut socket, from, entrance) => {}
             }
             let _ = timeout(PATIENCE, socket.close(None)).await;
         });
@@ -137,40 +218,80 @@ impl Door {
     }
 
     /// `None` when the connection is over.
-    async fn serve<S: Stream>(&self, socket: &mut WebSocketStream<S>, from: IpAddr) -> Option<()> {
+    async fn serve<S: Stream>(
+        &self,
+        socket: &mut WebSocketStream<S>,
+        from: IpAddr,
+        entrance: Entrance,
+    ) -> Option<()> {
         let mut nonce = [0; 32];
         (self.settings.random)(&mut nonce);
         let nonce = to_hex(&nonce);
         tell(socket, &FromHub::Hello { nonce: nonce.clone(), hubs: (self.settings.group)() }).await?;
         let first = timeout(PATIENCE, socket.next()).await.ok()??.ok()?;
-        let Ok(ToHub::Register { id, proof, card }) = serde_json::from_str(first.to_text().ok()?) else {
-            return refuse(socket, "the first message must register a device").await;
-        };
-        if !is_signed(&id, &to_sign(&nonce), &proof) {
-            return refuse(socket, "the proof is not this device's").await;
-        }
-        let entered = match self.links.enter(id, card, from) {
+        let links = if entrance == Entrance::Circle { &self.circle } else { &self.links };
+        let admitted = self.admit(first.to_text().ok()?, &nonce, entrance).await;
+        let (id, entered) = match admitted.and_then(|(id, card)| Ok((id, links.enter(id, card, from)?))) {
             Ok(entered) => entered,
-            Err(why) => return refuse(socket, sentence(why)).await,
+            Err(why) => return refuse(socket, why).await,
         };
         // Its end must be noticed however it comes, also when this future is dropped.
-        let _listed = Listed { links: self.links.clone(), device: id, serial: entered.serial };
+        let listed = Listed { links: links.clone(), device: id, serial: entered.serial };
+
+        let mut told = Told { entrance, newest: self.roster.subscribe(), roster: Arc::default() };
+        told.update(socket).await?;
         tell(socket, &FromHub::Welcome).await?;
         let mut last = None;
-        while let Some((device, told)) = self.links.next_listed(last) {
+        // One that is banned meanwhile is told no more.
+        while let Some((device, changes)) = links.next_listed(last).filter(|_| !entered.frames.is_closed()) {
             last = Some(device);
-            for change in told {
+            for change in changes {
                 send(socket, Message::Text(change)).await?;
             }
         }
-        self.follow(socket, id, entered).await
+        for (device, had) in links.absent().into_iter().take_while(|_| !entered.frames.is_closed()) {
+            told.of_absent(socket, device, &had).await?;
+        }
+        self.follow(socket, &listed, entered, told).await
+    }
+
+    /// Who has sent this first message, if they may come in.
+    async fn admit(
+        &self,
+        first: &str,
+        nonce: &str,
+        entrance: Entrance,
+    ) -> Result<(DeviceId, Card), &'static str> {
+        const UNREADABLE: &str = "the first message must register a device";
+        let (id, proof, card, code) = if entrance == Entrance::Circle {
+            let Join { id, proof, card, code, .. } = serde_json::from_str(first).map_err(|_| UNREADABLE)?;
+            (id, proof, card, Some(code))
+        } else {
+            let Ok(ToHub::Register { id, proof, card }) = serde_json::from_str(first) else {
+                return Err(UNREADABLE);
+            };
+            (id, proof, card, None)
+        };
+        if !is_signed(&id, &to_sign(nonce), &proof) {
+            return Err("the proof is not this device's");
+        }
+        self.refresh();
+        if self.roster.borrow().devices.get(&id).is_some_and(|standing| standing.is_banned) {
+            return Err(BANNED);
+        }
+        if let Some(code) = code {
+            self.registry.as_ref().ok_or("this hub has no circle")?.admit(id, &code).await?;
+            self.refresh();
+        }
+        Ok((id, card))
     }
 
     async fn follow<S: Stream>(
         &self,
         socket: &mut WebSocketStream<S>,
-        device: DeviceId,
+        listed: &Listed,
         mut entered: Entered,
+        mut told: Told,
     ) -> Option<()> {
         let silent_max = self.settings.ping_every + self.settings.ping_timeout;
         let mut ping = interval(self.settings.ping_every);
@@ -178,12 +299,15 @@ impl Door {
         // Whoever has changed too much is not read before.
         let mut reads_at = heard_at;
         loop {
+            if entered.frames.is_closed() {
+                return None;
+            }
             let waits = reads_at > Instant::now();
             tokio::select! {
                 // What has come is read first, however late it is.
                 message = timeout_at(heard_at + silent_max, socket.next()), if !waits => {
                     heard_at = Instant::now();
-                    let (answer, wait) = self.hear(device, entered.serial, message.ok()??.ok()?)?;
+                    let (answer, wait) = listed.hear(message.ok()??.ok()?)?;
                     reads_at = heard_at + wait;
                     if let Some(answer) = answer {
                         send(socket, answer).await?;
@@ -193,30 +317,9 @@ impl Door {
                 frame = entered.frames.recv() => send(socket, Message::Binary(frame?.bytes)).await?,
                 // One that has missed something comes again and is told all.
                 news = entered.news.recv() => send(socket, Message::Text(news.ok()?)).await?,
+                changed = told.newest.changed() => changed.ok().and(told.update(socket).await)?,
                 _ = ping.tick() => send(socket, Message::Ping(Bytes::new())).await?,
             }
-        }
-    }
-
-    /// What is to be answered, if anything, and for how long nothing more is read. `None`: whoever says such things is no device.
-    fn hear(&self, device: DeviceId, serial: u64, message: Message) -> Option<(Option<Message>, Duration)> {
-        match message {
-            Message::Text(said) => match self.links.hear(device, serial, serde_json::from_str(&said).ok()?) {
-                Ok(wait) => Some((None, wait)),
-                Err(why) => {
-                    let why = FromHub::Refused { why: sentence(why).to_owned() };
-                    Some((Some(Message::Text(text(&why))), Duration::ZERO))
-                }
-            },
-            Message::Binary(bytes) => {
-                let frame = Frame::decode(&bytes)?;
-                let asked = frame.kind == Kind::Ask;
-                let arrived = self.links.pass_on(device, frame.clone());
-                let answer = (asked && !arrived).then(|| Message::Binary(undelivered(&frame)));
-                Some((answer, Duration::ZERO))
-            }
-            Message::Close(_) => None,
-            _ => Some((None, Duration::ZERO)),
         }
     }
 }
@@ -228,10 +331,81 @@ struct Listed {
     serial: u64,
 }
 
+impl Listed {
+    /// What is to be answered, if anything, and for how long nothing more is read. `None`: whoever says such things is no device.
+    fn hear(&self, message: Message) -> Option<(Option<Message>, Duration)> {
+        match message {
+            Message::Text(said) => {
+                match self.links.hear(self.device, self.serial, serde_json::from_str(&said).ok()?) {
+                    Ok(wait) => Some((None, wait)),
+                    Err(why) => {
+                        let why = FromHub::Refused { why: sentence(why).to_owned() };
+                        Some((Some(Message::Text(text(&why))), Duration::ZERO))
+                    }
+                }
+            }
+            Message::Binary(bytes) => {
+                let frame = Frame::decode(&bytes)?;
+                let asked = frame.kind == Kind::Ask;
+                let arrived = self.links.pass_on(self.device, frame.clone());
+                let answer = (asked && !arrived).then(|| Message::Binary(undelivered(&frame)));
+                Some((answer, Duration::ZERO))
+            }
+            Message::Close(_) => None,
+            _ => Some((None, Duration::ZERO)),
+        }
+    }
+}
+
 impl Drop for Listed {
     fn drop(&mut self) {
         self.links.leave(self.device, self.serial);
     }
+}
+
+/// What a device has been told of the roster.
+struct Told {
+    entrance: Entrance,
+    newest: watch::Receiver<Arc<Roster>>,
+    roster: Arc<Roster>,
+}
+
+impl Told {
+    async fn update<S: Stream>(&mut self, socket: &mut WebSocketStream<S>) -> Option<()> {
+        let newest = self.newest.borrow_and_update().clone();
+        let notices = newest.notices_since(&self.roster, self.entrance == Entrance::Circle);
+        self.roster = newest;
+        self.notify(socket, &notices).await
+    }
+
+    async fn of_absent<S: Stream>(
+        &self,
+        socket: &mut WebSocketStream<S>,
+        device: DeviceId,
+        had: &Device,
+    ) -> Option<()> {
+        let papers = had.papers.values().filter(|paper| !self.roster.delisted.contains(&paper.hash));
+        let papers = papers.map(|paper| Change::Holds { device, paper: paper.clone() });
+        let owner = Change::Online { device, card: had.card.clone(), origin: None };
+        let notices: Vec<Notice> = std::iter::once(owner).chain(papers).map(Notice::Absent).collect();
+        self.notify(socket, &notices).await
+    }
+
+    async fn notify<S: Stream>(&self, socket: &mut WebSocketStream<S>, notices: &[Notice]) -> Option<()> {
+        if self.entrance != Entrance::Plain {
+            for some in notices.chunks(NOTICES_AT_ONCE) {
+                send(socket, Message::text(serde_json::to_string(some).ok()?)).await?;
+            }
+        }
+        Some(())
+    }
+}
+
+fn plain_text(status: StatusCode, text: &'static str) -> Response<Full<Bytes>> {
+    let mut answer = Response::new(Full::new(Bytes::from_static(text.as_bytes())));
+    *answer.status_mut() = status;
+    answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
+    answer
 }
 
 trait Stream: AsyncRead + AsyncWrite + Unpin {}
@@ -250,15 +424,6 @@ async fn refuse<S: Stream>(socket: &mut WebSocketStream<S>, why: &str) -> Option
     tell(socket, &FromHub::Refused { why: why.to_owned() }).await
 }
 
-fn sentence(why: Refused) -> &'static str {
-    match why {
-        Refused::Devices => "this hub has no room for more devices; try another",
-        Refused::DevicesOfOne => "this hub has no room for more devices of your address; try another",
-        Refused::Changes => "too much has changed at your address; this is tried again",
-        Refused::Papers => "this hub has no room for more papers; those listed stay",
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::net::Ipv4Addr;
@@ -267,7 +432,6 @@ mod tests {
     use tokio::io::{DuplexStream, duplex};
 
     use super::*;
-    use crate::core::{Card, Change};
 
     type Device = WebSocketStream<DuplexStream>;
 
@@ -285,7 +449,7 @@ mod tests {
         let door = door.clone();
         tokio::spawn(async move {
             let mut socket = WebSocketStream::from_raw_socket(there, Role::Server, None).await;
-            door.serve(&mut socket, Ipv4Addr::LOCALHOST.into()).await
+            door.serve(&mut socket, Ipv4Addr::LOCALHOST.into(), Entrance::Plain).await
         });
         let mut device = WebSocketStream::from_raw_socket(here, Role::Client, None).await;
         let FromHub::Hello { nonce, .. } = hears(&mut device).await else { panic!("a hub greets first") };

@@ -2,11 +2,12 @@
 //! one another.
 //!
 //! Owns the directory's rules (`core`, purely) and the door at `/devices`. Never knows
-//! what devices tell one another: that is sealed. Nothing here is kept: each device says again what it holds whenever it comes.
+//! what devices tell one another: that is sealed. Nothing here is stored: each device says again what it holds whenever it comes, and
+//! a [`Registry`] knows who is banned, and who belongs to the closed circle, which has a directory of its own.
 
 pub mod core;
 mod door;
 mod links;
 
-pub use door::{Door, Group, Random, Settings};
-pub use loop_device_proto::{addresses, name_of_32_bytes, wire};
+pub use door::{Door, Group, Random, Registry, Settings};
+pub use loop_device_proto::{addresses, circle, name_of_32_bytes, wire};

@@ -16,7 +16,8 @@ use tokio_tungstenite::tungstenite::Utf8Bytes;
 
 use crate::{
     addresses::{is_public, network},
-    core::{Card, Change, Device, DeviceId, Directory, Limits, Pace, Paper, PaperHash, Refused},
+    circle::{Roster, admits},
+    core::{Absent, Card, Change, Device, DeviceId, Directory, Limits, Pace, Paper, PaperHash, Refused},
     wire::{Frame, FromHub, Kind, ToHub},
 };
 
@@ -34,6 +35,12 @@ const ROOM_UNIT: usize = 1024;
 
 /// What waits for devices of one address has this part of the relay's room at most: they may read nothing.
 const SHARE: usize = 8;
+
+/// What a banned device is told.
+pub const BANNED: &str = "the hubs' operator has banned this device";
+
+const IN_CIRCLE: &str =
+    "this device has joined the circle here: paste the link of its invitation again, or of a new one";
 
 /// A frame that waits, and its room: of the relay's, and of its address's share.
 pub struct Waiting {
@@ -85,9 +92,26 @@ struct State {
     last_serial: u64,
     /// Of those who have changed something lately, also if they are gone.
     paces: BTreeMap<Party, Pace>,
+    is_circle: bool,
+    roster: Arc<Roster>,
+    absent: Absent,
+    /// This directory's part of the gauge of online devices.
+    counted: usize,
 }
 
 impl State {
+    /// A member stays out of the open directory, also if its folder is a copy from before it joined.
+    fn admits(&self, device: &DeviceId) -> bool {
+        let standing = self.roster.devices.get(device);
+        admits(standing, self.is_circle) && admits(standing, true) == self.is_circle
+    }
+
+    /// In the circle, nobody chooses their own name.
+    fn named(&self, device: &DeviceId, card: Card) -> Card {
+        let invited = self.roster.devices.get(device).and_then(|standing| standing.name.clone());
+        Card { name: invited.filter(|_| self.is_circle).unwrap_or(card.name), ..card }
+    }
+
     /// Whose a connection is, if its device has not come another time since.
     fn party(&self, device: DeviceId, serial: u64) -> Option<Party> {
         self.links.get(&device).filter(|link| link.serial == serial).map(|link| link.party)
@@ -120,23 +144,66 @@ impl Links {
         }
     }
 
+    /// The same for the members of the circle.
+    pub fn of_circle(limits: Limits, relay_bytes_max: usize) -> Self {
+        let links = Self::new(limits, relay_bytes_max);
+        links.state.lock().is_circle = true;
+        links
+    }
+
+    /// Takes the devices and papers off the list that the operator has barred, and keeps them off.
+    pub fn enforce(&self, roster: Arc<Roster>) {
+        let mut state = self.state.lock();
+        state.roster = roster;
+        let listed: Vec<(DeviceId, Party)> = state.links.iter().map(|(id, link)| (*id, link.party)).collect();
+        for (id, party) in listed {
+            let held = state.directory.view().device(&id).into_iter().flat_map(|device| device.papers.keys());
+            let delisted: Vec<PaperHash> =
+                held.filter(|hash| state.roster.delisted.contains(hash)).copied().collect();
+            let changes = match state.admits(&id) {
+                true => delisted.into_iter().filter_map(|hash| state.directory.release(id, hash)).collect(),
+                false => state.directory.leave(id),
+            };
+            self.publish(&mut state, party, changes);
+        }
+    }
+
+    /// The devices that have gone offline.
+    pub fn absent(&self) -> Vec<(DeviceId, Arc<Device>)> {
+        let (now_ms, state) = (self.now_ms(), self.state.lock());
+        let shown = state.absent.all(now_ms).filter(|(id, _)| state.admits(id));
+        shown.map(|(id, device)| (id, device.clone())).collect()
+    }
+
+    /// Shows `look` each device, and whether it is online.
+    pub fn visit(&self, look: &mut dyn FnMut(DeviceId, &Device, bool)) {
+        self.absent().iter().for_each(|(id, device)| look(*id, device, false));
+        self.state.lock().directory.view().devices().iter().for_each(|(id, device)| look(*id, device, true));
+    }
+
     fn now_ms(&self) -> u64 {
         u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
     /// Lists a device that comes from an address. An earlier connection of it ends.
-    pub fn enter(&self, device: DeviceId, card: Card, from: IpAddr) -> Result<Entered, Refused> {
+    pub fn enter(&self, device: DeviceId, card: Card, from: IpAddr) -> Result<Entered, &'static str> {
         let (party, now_ms) = (Party::of(device, from), self.now_ms());
         let mut state = self.state.lock();
+        if !state.admits(&device) {
+            let is_member = admits(state.roster.devices.get(&device), true);
+            return Err(if is_member { IN_CIRCLE } else { BANNED });
+        }
         if state.paces.get(&party).is_some_and(|pace| pace.wait(now_ms) > 0) {
-            return Err(Refused::Changes);
+            return Err(sentence(Refused::Changes));
         }
         let serial = state.last_serial + 1;
         let (origin, share) = match state.links.values().find(|link| link.party == party) {
             Some(link) => (link.origin, link.share.clone()),
             None => (serial, Arc::new(Semaphore::new(self.relay_units / SHARE))),
         };
-        let changes = state.directory.register(device, card, origin)?;
+        let card = state.named(&device, card);
+        let changes = state.directory.register(device, card, origin).map_err(sentence)?;
+        state.absent.forget(&device);
         let news = self.news.subscribe();
         self.publish(&mut state, party, changes);
         state.last_serial = serial;
@@ -151,6 +218,9 @@ impl Links {
         let mut state = self.state.lock();
         state.paces.retain(|_, pace| !pace.is_whole(now_ms));
         if let Some(party) = state.party(device, serial) {
+            if let Some(listed) = state.directory.view().device(&device).cloned() {
+                state.absent.note(device, listed, now_ms);
+            }
             let changes = state.directory.leave(device);
             self.publish(&mut state, party, changes);
         }
@@ -218,14 +288,16 @@ impl Links {
         let now_ms = self.now_ms();
         let mut state = self.state.lock();
         let Some(party) = state.party(device, serial) else { return Ok(Duration::ZERO) };
-        let directory = &mut state.directory;
         let changes = match said {
             ToHub::Register { card, .. } | ToHub::Describe(card) => {
-                directory.describe(device, card).into_iter().collect()
+                let card = state.named(&device, card);
+                state.directory.describe(device, card).into_iter().collect()
             }
-            ToHub::Hold(paper) => directory.hold(device, paper)?.into_iter().collect(),
-            ToHub::Release(hash) => directory.release(device, hash).into_iter().collect(),
-            ToHub::Vote { on, failed } => directory.vote(device, on, failed, now_ms),
+            // Its holder knows that from a notice.
+            ToHub::Hold(paper) if state.roster.delisted.contains(&paper.hash) => Vec::new(),
+            ToHub::Hold(paper) => state.directory.hold(device, paper)?.into_iter().collect(),
+            ToHub::Release(hash) => state.directory.release(device, hash).into_iter().collect(),
+            ToHub::Vote { on, failed } => state.directory.vote(device, on, failed, now_ms),
         };
         Ok(self.publish(&mut state, party, changes))
     }
@@ -237,7 +309,7 @@ impl Links {
         let Ok(room) = self.relay_room.clone().try_acquire_many_owned(units) else { return false };
         let size = bytes.len() as u64;
         let state = self.state.lock();
-        let Some(link) = state.links.get(&frame.other) else { return false };
+        let Some(link) = state.links.get(&frame.other).filter(|_| state.admits(&from)) else { return false };
         let Ok(share) = link.share.clone().try_acquire_many_owned(units) else { return false };
         let sent = link.frames.try_send(Waiting { bytes, _room: [room, share] }).is_ok();
         if sent {
@@ -258,8 +330,20 @@ impl Links {
             // Nobody listens while nobody is there.
             let _ = self.news.send(text(&FromHub::Change(change)));
         }
-        gauge!("loop_devices_online").set(state.directory.view().devices().len() as f64);
+        let online = state.directory.view().devices().len();
+        gauge!("loop_devices_online").increment(online as f64 - state.counted as f64);
+        state.counted = online;
         Duration::from_millis(wait_ms)
+    }
+}
+
+/// Why there is no room, for people.
+pub fn sentence(why: Refused) -> &'static str {
+    match why {
+        Refused::Devices => "this hub has no room for more devices; try another",
+        Refused::DevicesOfOne => "this hub has no room for more devices of your address; try another",
+        Refused::Changes => "too much has changed at your address; this is tried again",
+        Refused::Papers => "this hub has no room for more papers; those listed stay",
     }
 }
 
@@ -368,6 +452,34 @@ mod tests {
         assert_eq!(read(links.holders(&hash))["holders"], json!([id(0)]));
         assert_eq!(read(links.resources(&id(1)).unwrap())["resources"], json!([]));
         assert!(links.resources(&id(9)).is_none());
+    }
+
+    #[test]
+    fn members_and_banned_devices_leave_the_open_directory_and_its_relay() {
+        let (links, entered) = links(80 * ROOM_UNIT, &["1.1.1.1", "8.8.8.8", "9.9.9.9"]);
+        let mut roster = Roster::default();
+        roster.devices.entry(id(0)).or_default().name = Some(Line::fit("Ann"));
+        roster.devices.entry(id(1)).or_default().is_banned = true;
+        links.enforce(Arc::new(roster));
+        assert!(entered.iter().map(|one| one.frames.is_closed()).eq([true, true, false]));
+        let refusals = [0, 1].map(|n| links.enter(id(n), Card::default(), "1.1.1.1".parse().unwrap()).err());
+        assert_eq!(refusals, [Some(IN_CIRCLE), Some(BANNED)]);
+        let frame = Frame { other: id(2), call: 1, kind: Kind::Ask, sealed: Bytes::new() };
+        assert_eq!([1, 9].map(|from| links.pass_on(id(from), frame.clone())), [false, true]);
+    }
+
+    #[test]
+    fn newcomers_are_not_told_what_a_device_had_before_it_joined_the_circle() {
+        let (links, entered) = links(0, &["1.1.1.1"]);
+        let paper =
+            json!({ "hash": id(7), "size": 1, "file_name": "", "title": "", "author": "", "keywords": "" });
+        links.hear(id(0), entered[0].serial, ToHub::Hold(serde_json::from_value(paper).unwrap())).unwrap();
+        links.leave(id(0), entered[0].serial);
+        assert_eq!(links.absent().len(), 1);
+        let mut roster = Roster::default();
+        roster.devices.entry(id(0)).or_default().name = Some(Line::fit("Ann"));
+        links.enforce(Arc::new(roster));
+        assert!(links.absent().is_empty());
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use futures::future::BoxFuture;
+use loop_device_proto::core::{Device, DeviceId};
 use loop_net::buckets::Held;
 use loop_proto::{
     ids::{ForumId, ForumKey},
@@ -50,6 +51,9 @@ pub trait ChatAdmin: Send + Sync {
     fn public_url(&self) -> Option<&str> {
         None
     }
+
+    /// Shows `look` each academic's device that this hub's directories know, and whether it is online.
+    fn visit_devices(&self, _look: &mut dyn FnMut(DeviceId, &Device, bool)) {}
 
     /// The clients that are rate-limited now, most often refused first.
     fn held_back(&self) -> Vec<HeldBack>;

@@ -3,6 +3,10 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use loop_devices::{
+    Door,
+    core::{Device, DeviceId},
+};
 use loop_hub_chat::{accounts::Accounts, calls::limits::Limits, sites::Sites};
 use loop_hub_edge::gateway::{
     CallError, SiteCall, SiteError,
@@ -23,6 +27,8 @@ pub struct HubChatAdmin {
     pub base_url: String,
     /// The address in links that are sent to people.
     pub public_url: String,
+    /// The directories of academics' devices.
+    pub devices: Door,
 }
 
 impl ChatAdmin for HubChatAdmin {
@@ -69,6 +75,10 @@ impl ChatAdmin for HubChatAdmin {
 
     fn public_url(&self) -> Option<&str> {
         Some(&self.public_url)
+    }
+
+    fn visit_devices(&self, look: &mut dyn FnMut(DeviceId, &Device, bool)) {
+        self.devices.visit(look);
     }
 
     fn held_back(&self) -> Vec<HeldBack> {

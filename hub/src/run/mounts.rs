@@ -1,13 +1,14 @@
 //! Services for browsers beside AtomJump's, as the configuration has them, and that for programs.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use loop_assist::{Hall, Settings};
 use loop_devices::{Door as DirectoryDoor, Group, Settings as DirectorySettings};
 use loop_hub_chat::{calls::Readers, windows::Windows};
 use loop_hub_consensus::log::AgreedLog;
-use loop_hub_edge::{Introduces, Mount, Mounts, gateway::Gateway};
+use loop_hub_edge::{Introduces, Mount, Mounts};
 use loop_hub_fleet::mesh::Mesh;
+use loop_hub_ops::admin::DeviceRegistry;
 use loop_net::{
     io::Io,
     places::{Places, SHARE},
@@ -52,7 +53,7 @@ pub fn hall(config: &HubConfig, mesh: &Mesh, log: &AgreedLog, windows: &Arc<Wind
 /// The doors of them all.
 pub fn mounts(
     config: &HubConfig,
-    io: &Io,
+    devices: &DirectoryDoor,
     realtime: &Door,
     hall: Option<&Arc<Hall>>,
     gateway: Arc<HubGateway>,
@@ -66,22 +67,44 @@ pub fn mounts(
     let has_strangers = config.assist.as_ref().is_some_and(|assist| assist.fugitive);
     let fugitive =
         door.clone().filter(|_| has_strangers).map(|door| Arc::new(FugitiveDoor(door)) as Arc<dyn Mount>);
-    let assist = door.map(|door| Arc::new(AssistDoor(door, gateway.limits.clone())) as Arc<dyn Introduces>);
-    let (limits, all) = (gateway.limits.clone(), gateway.clone());
-    let group: Group = Arc::new(move || all.hub_http_addrs());
-    let devices =
-        || Arc::new(DevicesDoor(directory(config, io.clone(), group, shutdown), limits)) as Arc<dyn Mount>;
-    let devices = config.devices.is_on.then(devices);
+    let assist = door.zip(hall.cloned()).map(|(door, hall)| {
+        let (limits, log) = (gateway.limits.clone(), gateway.log.clone());
+        Arc::new(AssistDoor { door, hall, limits, log, origins: Default::default() }) as Arc<dyn Introduces>
+    });
+    let devices = Some(Arc::new(DevicesDoor(devices.clone(), gateway.limits.clone())) as Arc<dyn Mount>);
     Mounts { realtime, assist, fugitive, devices, metrics: None, forums: Some(gateway) }
 }
 
-/// The directory of academics' devices.
-fn directory(config: &HubConfig, io: Io, group: Group, shutdown: &CancellationToken) -> DirectoryDoor {
+/// The directories of academics' devices. They follow the log until `shutdown`.
+pub fn directory(
+    config: &HubConfig,
+    io: &Io,
+    mesh: &Mesh,
+    log: &AgreedLog,
+    shutdown: &CancellationToken,
+) -> DirectoryDoor {
+    let (io, hubs) = (io.clone(), mesh.group.clone());
+    let group: Group = Arc::new(move || hubs.all().into_iter().map(|node| node.http_addr).collect());
     let random = Arc::new(move |bytes: &mut [u8]| io.fill_random(bytes));
     let mut settings =
         DirectorySettings { group, relay_bytes_max: config.memory.cache(), ..DirectorySettings::new(random) };
     settings.limits.fail_ratio = config.devices.fail_ratio;
     let ping_every = config.devices.ping_every;
     (settings.ping_every, settings.ping_timeout) = (ping_every, ping_every / 2);
-    DirectoryDoor::new(settings, shutdown.clone())
+    let registry = Arc::new(DeviceRegistry::new(log.clone()));
+    let door = DirectoryDoor::new(settings, shutdown.clone()).governed(registry, config.devices.is_on);
+    tokio::spawn(shutdown.clone().run_until_cancelled_owned(follow_log(door.clone(), log.clone())));
+    door
+}
+
+async fn follow_log(door: DirectoryDoor, log: AgreedLog) {
+    loop {
+        let applied = log.state().applied_index();
+        door.refresh();
+        if log.state().wait_applied(applied + 1).await.is_err() {
+            return;
+        }
+        // A busy log must not wake this for each of its entries.
+        log.next_tick(Duration::from_millis(200)).await;
+    }
 }

@@ -77,6 +77,7 @@ pub(super) struct Parts {
     pub(super) health: Arc<Health>,
     pub(super) projection: Option<Arc<Projection>>,
     pub(super) assist: Option<Arc<Hall>>,
+    pub(super) devices: loop_devices::Door,
     pub(super) traces: Traces,
     pub(super) shutdown: CancellationToken,
 }
@@ -88,8 +89,7 @@ pub(super) async fn open(
     https: Option<Https>,
     shutdown: CancellationToken,
 ) -> Result<Parts, HubError> {
-    let io = env.io.clone();
-    let (consensus, fleet) = (Arc::new(config.consensus()), Arc::new(config.fleet()));
+    let (io, consensus, fleet) = (env.io.clone(), Arc::new(config.consensus()), Arc::new(config.fleet()));
     let unusable = |error| HubError::data(&config.data_dir, error);
     let (log_dir, folder, storage) = open_data(&consensus, &env).map_err(unusable)?;
     let (state, scrubber) = (storage.state(), storage.scrubber());
@@ -124,6 +124,7 @@ pub(super) async fn open(
     Ok(Parts {
         placement: Arc::new(Placement::new(fleet.policy.clone(), log.clone(), mesh.presence.clone())),
         assist: mounts::hall(&config, &mesh, &log, &windows),
+        devices: mounts::directory(&config, &env.io, &mesh, &log, &shutdown),
         limits: Arc::new(Limits::new(config.limits)),
         allowance: Arc::default(),
         transfer: transfer(&log, &mesh, &shutdown),
@@ -336,6 +337,7 @@ impl Parts {
                 sites: self.sites(),
                 base_url: self.config.public_base_url(),
                 public_url: self.config.public_url(),
+                devices: self.devices.clone(),
             }),
             allowance: self.allowance.clone(),
             content: self.content.clone(),

@@ -51,7 +51,9 @@ impl View for SiteView {
                 ("sites-only", policy.sites_only.to_string()),
                 ("privacy-url", policy.privacy_url.clone()),
                 match policy.closes_realtime {
-                    true => ("socket.io", "closed, except on hubs with --realtime true".to_owned()),
+                    true => {
+                        ("socket.io", "closed outside sites, except on hubs with --realtime true".to_owned())
+                    }
                     false => ("socket.io", "open, except on hubs with --realtime false".to_owned()),
                 },
             ],

@@ -330,6 +330,7 @@ fn unclear(asked: Asked) -> &'static str {
             "no answer yet: it may still be done, as `hubctl invite list` then shows. A new code that nobody was told lets nobody in"
         }
         Asked::Account => "no answer yet: it may still be done. Ask again, which does no harm if it was",
+        Asked::Devices => "no answer yet: it may still be done, as `hubctl device list` then shows",
         Asked::Publish => "no answer yet: it may still be done, as `hubctl static list` then shows",
         Asked::Bounds => "no answer yet: it may still be done, as `hubctl bounds show` then shows",
         Asked::Invite | Asked::Replicas | Asked::PeerState | Asked::Audit | Asked::Close => {

@@ -28,6 +28,8 @@ pub(super) enum Asked {
     Account,
     /// Something about join codes.
     JoinCode,
+    /// Something about academics' devices.
+    Devices,
 }
 
 const NO_JOIN_CODE: &str = "there is no join code of that number, or it is long forgotten; `hubctl invite list` shows those there are";
@@ -40,6 +42,9 @@ pub(super) fn refusal(asked: Asked, no: &v1::Rejection, forum: Option<&Forum>) -
     let peer = PeerId::new(u32::try_from(no.held).unwrap_or(0));
     let held = peer.map_or_else(|| "this peer".to_owned(), |peer| peer.to_string());
     match no.code() {
+        RejectionCode::NotCaughtUp if asked == Asked::Devices => {
+            Status::not_found("the invitation was used or cancelled a moment ago: see `hubctl device list`")
+        }
         RejectionCode::UnknownForum => {
             Status::not_found(format!("nobody has opened forum f{}; `hubctl forums` lists them", no.held))
         }
@@ -129,6 +134,9 @@ fn full(asked: Asked, bound: u64) -> String {
         ),
         Asked::JoinCode => format!(
             "{bound} join codes wait to be used, which is all there may be: take some back with `hubctl invite revoke`"
+        ),
+        Asked::Devices => format!(
+            "the hubs store no more than {bound} of these, or the table of sites is full: see `hubctl device list` and `hubctl bounds show`"
         ),
         _ => format!(
             "not now: the hubs' bound of {bound} is reached, by moves under way or by records that wait for peers that \

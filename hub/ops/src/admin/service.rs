@@ -13,8 +13,8 @@ use super::{
     changes::{self, caught_up},
     checks, clock, content,
     context::AdminContext,
-    copies, evidence, import, invitations, join_codes, limits, lists, members, people, plan, projection,
-    realtime, sites, verify,
+    copies, devices, evidence, import, invitations, join_codes, limits, lists, members, people, plan,
+    projection, realtime, sites, verify,
 };
 
 /// Serves operators.
@@ -76,6 +76,7 @@ dispatch! { |cx, call|
         backups::tombstones(for_page(cx, call.get_ref().after.is_none()).await, call.get_ref().after);
     note_backup(NoteBackupRequest) -> NoteBackupReply = backups::note(cx).await?;
     manage_archive(ArchiveRequest) -> ArchiveReply = archive::manage(cx, &call).await?;
+    manage_devices(DevicesRequest) -> DevicesReply = devices::manage(cx, call.into_inner()).await?;
     list_held_back(ListHeldBackRequest) -> ListHeldBackReply = limits::list(cx, call.get_ref());
     list_evidence(ListEvidenceRequest) -> ListEvidenceReply = evidence::list(cx);
     change_peer_state(ChangePeerStateRequest) -> ChangePeerStateReply =

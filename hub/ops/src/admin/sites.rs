@@ -78,6 +78,14 @@ fn check_client(cx: &AdminContext, request: &v1::ListSiteEntriesRequest) -> Resu
             "teams here get push notifications, which a backup by this hubctl would end: use the hubctl of the hubs' version",
         ));
     }
+    let has_circle = |state: &HubState| {
+        [Kind::Device, Kind::Paper].iter().any(|kind| state.sites().usage(Scope::GROUP, *kind).0 > 0)
+    };
+    if request.level < level::CIRCLE && cx.log.read(has_circle) {
+        return Err(Status::failed_precondition(
+            "this server has a circle or bans of devices, which a backup by this hubctl would lack: use the hubctl of the hubs' version",
+        ));
+    }
     Ok(())
 }
 
@@ -106,6 +114,8 @@ pub(super) fn entries(
         keys.iter()
             .chain(state.sites().after(after))
             .filter(|entry| !matches!(entry.key.kind, Kind::Backups | Kind::Receipt))
+            // A restore must not bring back an invitation that was used since.
+            .filter(|entry| entry.key.kind != Kind::DeviceInvitation)
             // An earlier hubctl could not name these as the end of a page.
             .filter(|entry| is_faithful || !matches!(entry.key.kind, Kind::Invitation | Kind::AddressChange))
             .filter(|entry| is_faithful || !matches!(entry.value, Value::FormerSite(_) | Value::LinkKey(_)))

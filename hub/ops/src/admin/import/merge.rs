@@ -198,6 +198,19 @@ pub(super) fn entry(saved: &Value, here: Option<&Value>, standing: Standing) -> 
         (Value::Confinement(saved), Some(Value::Confinement(here))) => {
             Some(Value::Confinement(here.or(*saved)))
         }
+        (Value::Device(saved), Some(Value::Device(here))) => {
+            let ban = if saved.ban_changed_at_ms > here.ban_changed_at_ms { saved } else { here };
+            let joined = if saved.joined_at_ms > here.joined_at_ms { saved } else { here };
+            let (is_banned, ban_changed_at_ms) = (ban.is_banned, ban.ban_changed_at_ms);
+            Some(Value::Device(Box::new(v1::DeviceRecord {
+                is_banned,
+                ban_changed_at_ms,
+                ..(**joined).clone()
+            })))
+        }
+        (Value::Paper(later), Some(Value::Paper(here))) if later.changed_at_ms > here.changed_at_ms => {
+            Some(saved.clone())
+        }
         (_, Some(_)) => None,
         (_, None) => Some(saved.clone()),
     }

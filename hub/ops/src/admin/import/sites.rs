@@ -24,9 +24,17 @@ use super::{
 const SITES_ONLY: &str = "the backup's policy applies: no new forum is opened outside sites, and Socket.IO is closed if it was there. \
                           `hubctl site policy` changes that";
 
+const CIRCLE: &str = "the circle of devices is back as it was at the backup. Ban again the devices that were lost since, and invite again \
+                      those that have joined since: see `hubctl device list`";
+const UNREADABLE: &str = "this hubctl cannot read some entries of the backup, such as bans of devices, and has left them out: restore it \
+                          with the hubctl of the hubs' version";
+
 impl Import<'_> {
     pub async fn sites(&mut self, mut part: v1::SiteEntries) -> Result<LeftOut, Status> {
         fresh(self.cx).await?;
+        if part.entries.iter().any(|entry| entry.value.is_none()) {
+            self.notes.push(UNREADABLE.to_owned());
+        }
         let (log, erased) = (&self.cx.log, self.erased());
         let (ranges, last) = (self.ranges(&erased), self.state.had.unwrap_or_default().message_last);
         log.read(|state| part.entries.retain_mut(|entry| !erased.has_entry(state, entry)));
@@ -114,6 +122,11 @@ impl Import<'_> {
                 _ => {}
             }
         }
+        // Only the first piece with devices finds none here.
+        if sites.usage(scope, Kind::Device).0 == 0 && store.iter().any(|entry| entry.key.kind == Kind::Device)
+        {
+            self.notes.push(CIRCLE.to_owned());
+        }
         self.totals().conversations += new_conversations(state, &store);
         store
     }
@@ -134,6 +147,7 @@ impl Import<'_> {
             Value::Policy(_) => sites.all().len() == 0,
             Value::Confinement(record) if scope == Scope::GROUP => record.confined || sites.all().len() == 0,
             Value::Site(_) | Value::Erasure(_) | Value::Confinement(_) | Value::LinkKey(_) => true,
+            Value::Device(_) | Value::Paper(_) => true,
             Value::AddressChange(change) => state.accounts().of_user(change.user_id).is_some(),
             Value::DeletedFile(_) => entry.expires_at_s == 0,
             Value::Identity(identity) => has_site && sites.of_identity(identity.user_id).is_none(),

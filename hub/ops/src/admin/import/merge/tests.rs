@@ -113,6 +113,10 @@ fn an_entry_undoes_no_decision_and_opens_nothing() {
     use Standing::{New, Revived, Settled};
     let ban = |mute| Value::Ban(v1::SiteBan { mute, ..Default::default() });
     let invitation = || Value::Invitation(Default::default());
+    let device = |is_banned, ban_changed_at_ms| {
+        Value::Device(Box::new(v1::DeviceRecord { is_banned, ban_changed_at_ms, ..Default::default() }))
+    };
+    let paper = |changed_at_ms| Value::Paper(v1::PaperRecord { changed_at_ms, ..Default::default() });
     let closed =
         |members_only| Value::Confinement(v1::ConfinementRecord { members_only, ..Default::default() });
     let talk = |ids: &[u32], is_done| {
@@ -138,6 +142,10 @@ fn an_entry_undoes_no_decision_and_opens_nothing() {
         (New,     talk(&[1, 2], false), Some(talk(&[1], true)),     Some(talk(&[1, 2], false))),
         (New,     talk(&[1], true),     Some(talk(&[1], false)),    Some(talk(&[1], true))),
         (New,     talk(&[1, 2], true),  Some(talk(&[1, 3], false)), Some(talk(&[1, 2, 3], false))),
+        (New,     device(false, 0),     Some(device(true, 1)),      Some(device(true, 1))),
+        (New,     device(true, 2),      Some(device(false, 1)),     Some(device(true, 2))),
+        (New,     paper(2),             Some(paper(1)),             Some(paper(2))),
+        (New,     paper(1),             Some(paper(2)),             None),
         (New,     Value::Restoration(Default::default()), None,     None),
     ];
     for (standing, saved, here, expected) in cases {

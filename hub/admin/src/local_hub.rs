@@ -2,7 +2,6 @@
 
 use std::{io, path::Path};
 
-use loop_admin::AdminError;
 use loop_net::{
     secret::Secret,
     settings::read_text,
@@ -10,22 +9,29 @@ use loop_net::{
 };
 use loop_proto::hub_folder::{ADMIN_TOKEN_FILE, JOIN_STRING, OPS_ADDRESS_FILE};
 
-use super::args::{Args, DEFAULT_HUB};
+use super::error::AdminError;
+
+/// Where a hub serves operators by default.
+pub const DEFAULT_HUB: &str = "127.0.0.1:9180";
 
 /// The default of `loop-hub`, and that of its package.
 const USUAL_FOLDERS: [&str; 2] = ["loop-hub-data", "/var/lib/loop-hub"];
 
-/// The hubs to ask and the token to show. What is given explicitly overrides the data folder.
-pub fn credentials(args: &Args) -> Result<(Vec<String>, Option<Secret>), AdminError> {
-    let names_hubs = args.hubs != [DEFAULT_HUB];
-    let found = match &args.data_dir {
+/// The hubs to ask and the token to show. What is given explicitly overrides the data folder; [`DEFAULT_HUB`] alone counts as not given.
+pub fn credentials(
+    hubs: &[String],
+    token: Option<Secret>,
+    data_dir: Option<&Path>,
+) -> Result<(Vec<String>, Option<Secret>), AdminError> {
+    let names_hubs = hubs != [DEFAULT_HUB];
+    let found = match data_dir {
         Some(dir) => Some(read(dir).map_err(|error| unreadable(dir, &error))?),
-        None if names_hubs || args.admin_token.is_some() => None,
+        None if names_hubs || token.is_some() => None,
         None => USUAL_FOLDERS.iter().find_map(|dir| read(Path::new(dir)).ok()),
     };
-    let (address, token) = found.unzip();
-    let hubs = address.filter(|_| !names_hubs).map_or_else(|| args.hubs.clone(), |address| vec![address]);
-    Ok((hubs, args.admin_token.clone().or(token)))
+    let (address, found_token) = found.unzip();
+    let hubs = address.filter(|_| !names_hubs).map_or_else(|| hubs.to_vec(), |address| vec![address]);
+    Ok((hubs, token.or(found_token)))
 }
 
 fn read(dir: &Path) -> io::Result<(String, Secret)> {
@@ -41,7 +47,7 @@ fn read(dir: &Path) -> io::Result<(String, Secret)> {
 
 fn unreadable(dir: &Path, error: &io::Error) -> AdminError {
     let remedy = match error.kind() {
-        io::ErrorKind::PermissionDenied => "run hubctl as the hub's user, or with sudo",
+        io::ErrorKind::PermissionDenied => "run this as the hub's user, or with sudo",
         _ => {
             "no hub has run there with --standalone or --join-code; for other hubs, give --hub and --admin-token"
         }

@@ -1,0 +1,30 @@
+//! `hubctl device`: turns each command into a request of `devices.proto`.
+
+use std::io::{Read, Write};
+
+use loop_admin::AdminError;
+use loop_proto::{
+    time::millis,
+    v1::{self, DeviceAction},
+};
+
+use super::{device_args::DeviceCommand, environment::Run, view::DevicesView};
+
+impl<I: Read, O: Write, E: Write> Run<I, O, E> {
+    pub(super) async fn device(&mut self, command: &DeviceCommand) -> Result<(), AdminError> {
+        let (action, subject) = match command.clone() {
+            DeviceCommand::List => (DeviceAction::List, String::new()),
+            DeviceCommand::Invite { name, .. } => (DeviceAction::Invite, name),
+            DeviceCommand::Cancel { invitation } => (DeviceAction::Cancel, invitation),
+            DeviceCommand::Ban { device } => (DeviceAction::Ban, device),
+            DeviceCommand::Unban { device } => (DeviceAction::Unban, device),
+            DeviceCommand::Papers { words } => (DeviceAction::Papers, words.join(" ")),
+            DeviceCommand::Delist { paper } => (DeviceAction::Delist, paper),
+            DeviceCommand::Relist { paper } => (DeviceAction::Relist, paper),
+        };
+        let valid_ms = if let DeviceCommand::Invite { expires, .. } = command { millis(*expires) } else { 0 };
+        let reply =
+            self.admin.devices(v1::DevicesRequest { action: action.into(), subject, valid_ms }).await?;
+        self.print(&DevicesView::new(action, reply))
+    }
+}

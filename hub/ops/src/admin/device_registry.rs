@@ -1,0 +1,153 @@
+//! The circle's members, banned devices and delisted papers in the table of sites, and how a device joins.
+
+use std::{sync::Arc, time::Duration};
+
+use futures::future::BoxFuture;
+use loop_devices::{
+    Registry,
+    circle::{Roster, Standing},
+    core::{DeviceId, Line, PaperHash},
+};
+use loop_hub_consensus::log::{AgreedLog, ProposeError};
+use loop_proto::{
+    sites::Scope,
+    v1::{self, RejectionCode, command::Body},
+};
+use loop_raft_store::machine::{
+    HubState,
+    sites::{Entry, Key, Kind, Value},
+};
+use parking_lot::Mutex;
+use sha2::{Digest, Sha256};
+
+/// For each step of a device's admission.
+const PATIENCE: Duration = Duration::from_secs(3);
+
+const NO_LEADER: &str = "the hubs cannot agree on who is a member at the moment; try again";
+const VOID: &str =
+    "the invitation is used, expired, cancelled, or for other hubs: ask their operator for a new one";
+
+/// The id of the entry about a device's key, a paper's hash, or a code. The hubs keep nothing else of a code.
+pub(super) fn entry_id(name: impl AsRef<[u8]>) -> [u8; 16] {
+    let hash: [u8; 32] = Sha256::digest(name).into();
+    std::array::from_fn(|at| hash[at])
+}
+
+pub(super) fn stored(state: &HubState, kind: Kind, id: [u8; 16]) -> Option<&Arc<Entry>> {
+    state.sites().get(&Key { scope: Scope::GROUP, kind, id })
+}
+
+/// What is stored of a device, or a new record.
+pub(super) fn record_of(state: &HubState, device: DeviceId) -> v1::DeviceRecord {
+    match stored(state, Kind::Device, entry_id(device.0)).map(|entry| &entry.value) {
+        Some(Value::Device(record)) => (**record).clone(),
+        _ => v1::DeviceRecord { key: device.0.to_vec().into(), ..Default::default() },
+    }
+}
+
+pub(super) fn change(store: Option<Entry>, remove: Option<&Entry>) -> Body {
+    let (store, remove) =
+        (store.iter().map(Entry::to_wire).collect(), remove.iter().map(|entry| entry.to_wire()).collect());
+    Body::ChangeSites(v1::ChangeSites { scope: Scope::GROUP.to_bytes(), expected_version: 0, store, remove })
+}
+
+/// The log, as the directories of devices use it.
+pub struct DeviceRegistry {
+    log: AgreedLog,
+    /// The newest roster, and the entries that it was made of.
+    cache: Mutex<(Arc<Roster>, Vec<Arc<Entry>>)>,
+}
+
+impl DeviceRegistry {
+    /// Reads and changes this log.
+    pub fn new(log: AgreedLog) -> Self {
+        Self { log, cache: Mutex::default() }
+    }
+
+    /// A hub that lags behind could admit a banned device, so each admission waits for the leader's word.
+    async fn is_member(&self, device: DeviceId, invitation: [u8; 16]) -> Result<bool, &'static str> {
+        self.log.fresh(self.log.deadline(PATIENCE)).await.map_err(|_| NO_LEADER)?;
+        Ok(self.log.read(|state| record_of(state, device).invitation == invitation[..]))
+    }
+
+    async fn join(&self, device: DeviceId, code: &str) -> Result<(), &'static str> {
+        let id = entry_id(code);
+        if self.is_member(device, id).await? {
+            return Ok(());
+        }
+
+        let now = self.log.now();
+        let (invited, record) = self
+            .log
+            .read(|state| (stored(state, Kind::DeviceInvitation, id).cloned(), record_of(state, device)));
+        let invited = invited.filter(|entry| entry.expires_at_s > now.seconds()).ok_or(VOID)?;
+        let Value::DeviceInvitation(v1::DeviceInvitation { name }) = invited.value.clone() else {
+            return Err(VOID);
+        };
+        let record = v1::DeviceRecord { name, invitation: id.to_vec().into(), joined_at_ms: now.0, ..record };
+        let member = Entry::new(Scope::GROUP, entry_id(device.0), Value::Device(Box::new(record)));
+        let outcome = self.log.propose(change(Some(member), Some(&invited)), PATIENCE).await;
+
+        // An earlier attempt of the same device may have spent the invitation.
+        if self.is_member(device, id).await? {
+            tracing::info!(%device, "a device has joined the circle");
+            return Ok(());
+        }
+        Err(match outcome {
+            Err(ProposeError::Rejected(no)) if no.code() == RejectionCode::Full => {
+                "the hubs have no room for another member"
+            }
+            Err(ProposeError::Rejected(_)) => VOID,
+            _ => NO_LEADER,
+        })
+    }
+}
+
+impl Registry for DeviceRegistry {
+    fn roster(&self) -> Arc<Roster> {
+        let mut cache = self.cache.lock();
+        let changed = self.log.read(|state| {
+            let entries = || {
+                [Kind::Device, Kind::Paper]
+                    .into_iter()
+                    .flat_map(|kind| state.sites().of_kind(Scope::GROUP, kind))
+            };
+            let is_same = entries().map(Arc::as_ptr).eq(cache.1.iter().map(Arc::as_ptr));
+            (!is_same).then(|| entries().cloned().collect::<Vec<_>>())
+        });
+        if let Some(entries) = changed {
+            *cache = (Arc::new(roster(&entries)), entries);
+        }
+        cache.0.clone()
+    }
+
+    fn has_circle(&self) -> bool {
+        let has = |state: &HubState, kind| state.sites().usage(Scope::GROUP, kind).0 > 0;
+        self.log.read(|state| has(state, Kind::DeviceInvitation) || has(state, Kind::Device))
+    }
+
+    fn admit<'a>(&'a self, device: DeviceId, code: &'a str) -> BoxFuture<'a, Result<(), &'static str>> {
+        Box::pin(self.join(device, code))
+    }
+}
+
+/// What the entries of devices and papers say.
+pub(super) fn roster<'a>(entries: impl IntoIterator<Item = &'a Arc<Entry>>) -> Roster {
+    let mut roster = Roster::default();
+    for entry in entries {
+        match &entry.value {
+            Value::Device(record) => {
+                let mut standing = Standing::default();
+                standing.name = (!record.name.is_empty()).then(|| Line::fit(&record.name));
+                (standing.is_banned, standing.ban_changed_at_ms) =
+                    (record.is_banned, record.ban_changed_at_ms);
+                roster.devices.extend(record.key[..].try_into().ok().map(|key| (DeviceId(key), standing)));
+            }
+            Value::Paper(record) if record.is_delisted => {
+                roster.delisted.extend(record.sha256[..].try_into().ok().map(PaperHash));
+            }
+            _ => {}
+        }
+    }
+    roster
+}
