@@ -1,5 +1,5 @@
 //! The port at which other devices ask directly, and programs that were made for p2p-academics. The latter get papers, which are for
-//! everybody, and what the owner tells whoever asks.
+//! everybody, and what the owner tells whoever asks. They cannot say who they are, so a device in a circle refuses them.
 //!
 //! Anybody may connect, within the bounds of `strangers`.
 
@@ -93,4 +93,53 @@ async fn answer(State(door): State<Arc<Door>>, body: Body) -> Result<Vec<u8>, St
     let turn = timeout(WAITS_MAX, door.turns.acquire()).await;
     let _turn = turn.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
     door.answers.answer(&question).await.ok_or(StatusCode::NOT_FOUND)
+}
+
+#[cfg(test)]
+mod tests {
+    use loop_device_proto::{
+        circle::{Notice, Standing},
+        core::Line,
+    };
+
+    use super::*;
+    use crate::{
+        calls::{Ask, encode},
+        circle::Membership,
+        keys::Keys,
+        tests::{device, online},
+    };
+
+    #[tokio::test]
+    async fn in_a_circle_only_members_get_an_answer_and_only_while_a_hub_could_tell_of_bans() {
+        let folder = tempfile::tempdir().unwrap();
+        let (ann, hubs) = device(&folder);
+        let listener = crate::environment::bind(([127, 0, 0, 1], 0).into()).await.unwrap();
+        let url = format!("http://{}{PATH}", listener.local_addr().unwrap());
+        tokio::spawn(serve(listener, ann.clone(), CancellationToken::new()));
+        let callers = [1, 2, 3].map(|n| Keys::new(&[n; 32]));
+        let answered = async || {
+            let mut answered = Vec::new();
+            for caller in &callers {
+                let (question, _) = caller.seal(&ann.keys.id(), &encode(&Ask::Profile, &[])).unwrap();
+                let request = reqwest::Client::builder().no_proxy().build().unwrap().post(&url);
+                answered.push(request.body(question).send().await.unwrap().status().is_success());
+            }
+            answered
+        };
+        assert_eq!(answered().await, [true; 3]);
+
+        let standings = [(&callers[0], false), (&callers[1], true)].map(|(caller, is_banned)| {
+            let mut standing = Standing::default();
+            (standing.name, standing.is_banned) = (Some(Line::fit("Bob")), is_banned);
+            Notice::Device(caller.id(), standing)
+        });
+        let membership =
+            Membership { hub: "hub:1".into(), code: "code".into(), others: vec![], are_near: false };
+        hubs.circle().join(membership, &standings).unwrap();
+        assert_eq!(answered().await, [false; 3]);
+        let _said = hubs.meet(online(callers[2].id(), None));
+        assert_eq!(answered().await, [true, false, false]);
+        assert!(hubs.online().is_empty(), "a hub that lists a stranger is not believed");
+    }
 }

@@ -11,7 +11,7 @@ use anyhow::Context;
 use clap::{CommandFactory, Parser, Subcommand};
 use loop_device::{
     config::{Config, Options},
-    passphrase, pdf, run,
+    passphrase, pdf, run_invited,
 };
 use loop_net::log_filter;
 use tokio::signal::unix::{SignalKind, signal};
@@ -27,6 +27,10 @@ use tracing_subscriber::EnvFilter;
 struct Cli {
     #[command(flatten)]
     options: Options,
+    /// Join a closed circle by the link of an invitation. You can also paste it on your page. The device
+    /// remembers its circle, and from then on serves only the members.
+    #[arg(long, env = "LOOP_DEVICE_JOIN", value_name = "LINK", hide_env_values = true)]
+    join: Option<String>,
     #[command(subcommand)]
     command: Option<Command>,
 }
@@ -76,7 +80,9 @@ fn start(cli: Cli) -> anyhow::Result<()> {
         let shutdown = CancellationToken::new();
         stop_on_signal(shutdown.clone())?;
         let ready = |page: &str| println!("Your page: {page}");
-        run(config, passphrase, program, shutdown, ready).await.map_err(anyhow::Error::from)
+        run_invited(config, cli.join.as_deref(), passphrase, program, shutdown, ready)
+            .await
+            .map_err(anyhow::Error::from)
     });
     runtime.shutdown_timeout(Duration::from_millis(100));
     ended

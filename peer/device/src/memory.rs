@@ -1,4 +1,4 @@
-//! People and papers that were seen before: they are shown, greyed, while they are away.
+//! People and papers that this device or its hubs have seen before: they are shown, greyed, while they are away.
 
 use std::{collections::BTreeMap, fmt::Display, str::FromStr, sync::Arc, time::Duration};
 
@@ -50,6 +50,13 @@ impl Memory {
     pub fn people(&self) -> BTreeMap<DeviceId, (Card, bool)> {
         let mut people: BTreeMap<_, _> =
             self.people.lock().iter().map(|(id, card)| (*id, (card.clone(), false))).collect();
+        for (id, standing) in
+            self.hubs.circle().standings().into_iter().filter(|(id, _)| *id != self.hubs.own_id())
+        {
+            if let Some(name) = standing.name {
+                people.entry(id).or_default().0.name = name;
+            }
+        }
         people.extend(self.hubs.online().into_iter().map(|(id, card)| (id, (card, true))));
         people
     }
@@ -57,8 +64,10 @@ impl Memory {
     /// Every paper of others, with who has it and is there.
     pub fn papers(&self) -> BTreeMap<PaperHash, Listed> {
         let (online, listed) = (self.hubs.online(), self.hubs.papers());
-        let known = self.papers.lock();
-        let away = known.values().filter(|seen| !is_given_up(seen, &online));
+        let (delisted, known) = (self.hubs.delisted(), self.papers.lock());
+        let away = known
+            .values()
+            .filter(|seen| !self.is_given_up(seen, &online) && !delisted.contains(&seen.paper.hash));
         let away = away.map(|seen| (seen.paper.hash, Listed { paper: seen.paper.clone(), holders: vec![] }));
         let mut papers: BTreeMap<_, _> = away.collect();
         papers.extend(listed);
@@ -68,6 +77,7 @@ impl Memory {
     /// Writes down what is new, for ever.
     pub async fn run(self: Arc<Self>) {
         let mut changes = self.hubs.changes();
+        changes.mark_changed();
         while changes.changed().await.is_ok() {
             if let Err(error) = self.write() {
                 tracing::warn!(%error, "what others have cannot be written down");
@@ -78,8 +88,13 @@ impl Memory {
 
     fn write(&self) -> Result<(), StoreError> {
         let online = self.hubs.online();
-        self.write_people(&online)?;
-        self.write_papers(&online, &self.hubs.papers())
+        let (mut people, mut papers) = self.hubs.absent();
+        // One hub may have missed a colleague's return.
+        papers.retain(|_, listed| !listed.holders.iter().all(|holder| online.contains_key(holder)));
+        people.extend(online.clone());
+        papers.extend(self.hubs.papers());
+        self.write_people(&people)?;
+        self.write_papers(&online, papers)
     }
 
     fn write_people(&self, online: &BTreeMap<DeviceId, Card>) -> Result<(), StoreError> {
@@ -95,12 +110,16 @@ impl Memory {
     fn write_papers(
         &self,
         online: &BTreeMap<DeviceId, Card>,
-        listed: &BTreeMap<PaperHash, Listed>,
+        mut listed: BTreeMap<PaperHash, Listed>,
     ) -> Result<(), StoreError> {
+        let delisted = self.hubs.delisted();
+        listed.retain(|hash, _| !delisted.contains(hash));
         let mut papers = self.papers.lock();
         let given_up: Vec<PaperHash> = papers
             .iter()
-            .filter(|(hash, seen)| is_given_up(seen, online) && !listed.contains_key(*hash))
+            .filter(|(hash, seen)| {
+                self.is_given_up(seen, online) && !listed.contains_key(*hash) || delisted.contains(*hash)
+            })
             .map(|(hash, _)| *hash)
             .collect();
         for hash in given_up {
@@ -134,9 +153,9 @@ impl Memory {
         }
         Ok(())
     }
-}
 
-/// Whoever had it is there, and has it no longer.
-fn is_given_up(seen: &Seen, online: &BTreeMap<DeviceId, Card>) -> bool {
-    seen.holders.iter().all(|holder| online.contains_key(holder))
+    /// Whoever had it is there and has it no longer, or is shut out.
+    fn is_given_up(&self, seen: &Seen, online: &BTreeMap<DeviceId, Card>) -> bool {
+        seen.holders.iter().all(|holder| online.contains_key(holder) || !self.hubs.circle().admits(holder))
+    }
 }

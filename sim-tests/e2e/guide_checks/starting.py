@@ -3,6 +3,7 @@
 import json
 import socket
 
+from device import Page
 from system import eventually, free_ports, require
 from visitor import fetch
 
@@ -23,24 +24,29 @@ def start_at_a_distance(guides: Guides, shell: Shell) -> None:
 
 
 def share_papers(guides: Guides, shell: Shell) -> None:
-    build, make_run, *devices = guides.commands("docs/volunteers/device.md", "LOOP_HUB_DEVICES")
+    guide = "docs/volunteers/device.md"
+    build, make_run = guides.commands(guide, "LOOP_HUB_DEVICES")
     shell.provide(build)
+    shell.provide("hubctl")
     system = LocalSystem(shell, make_run)
+
+    def start(command: str) -> Page:
+        return Page(shell.start(command).wait_for(r"Your page: (\S+)\n")[1])
+
+    ann, bob = map(start, guides.commands(guide, "--join"))
+    paper = ann.call("POST", "/papers?name=rivers.txt", b"On rivers").json()["hash"]
+    eventually(lambda: bob.call("PUT", f"/downloads/{paper}"))
+    eventually(lambda: bob.call("GET", f"/papers/{paper}"))
+
     # The hub's port is not the default one here.
     shell.env["LOOP_DEVICE_HUB"] = system.address
-    for command in devices:
-        page, token = shell.start(command).wait_for(r"Your page: (\S+)#(\w+)\n").groups()
-        # A device registers when its owner has entered a name.
-        profile = json.dumps({"name": command.rpartition("/")[2], "topics": "", "contact": {"email": ""}})
-        headers = {"authorization": f"Bearer {token}", "content-type": "application/json"}
-        saved = fetch(f"{page}api/profile", "PUT", profile.encode(), headers)
-        require(saved.status < 300, f"the profile is refused: {saved}")
+    start(guides.one(guide, "data/cleo")).call("PUT", "/profile", {"name": "Cleo"})
 
-    def all_are_listed() -> None:
+    def only_cleo_is_listed() -> None:
         listed = fetch(f"http://{system.address}/devices").json()["devices"]
-        require(len(listed) == len(devices), f"the hub lists {listed}")
+        require([device["name"] for device in listed] == ["Cleo"], f"the hub lists {listed}")
 
-    eventually(all_are_listed)
+    eventually(only_cleo_is_listed)
 
 
 def classic_port() -> int:

@@ -2,7 +2,7 @@
 import { follow } from './api.js';
 import { h } from './dom.js';
 import { explore, repository } from './papers.js';
-import { people, registration } from './people.js';
+import { invitation, people, registration } from './people.js';
 import { talk } from './talk.js';
 
 const [tabs, main, standing, alone] = ['tabs', 'main', 'standing', 'alone'].map((id) => document.getElementById(id));
@@ -17,9 +17,12 @@ const parts = {
   Chats: talking,
 };
 const { form, fill } = registration('Connect');
-const welcome = h('section', {}, h('h2', {}, 'Welcome'),
+const welcome = h('section', { className: 'welcome' }, h('h2', {}, 'Welcome'),
   h('p', {}, 'Share papers with colleagues, and talk to them. Everything is kept on this machine; colleagues get copies of your papers from here.'),
-  h('p', {}, 'Enter your name to connect. Everybody who uses the same hubs sees it, your fields, and the list of your papers.'), form);
+  h('div', { className: 'card' }, h('h3', {}, 'With an invitation'),
+    h('p', { className: 'dim' }, 'Only the members of your circle see you and your papers.'), invitation()),
+  h('div', { className: 'card' }, h('h3', {}, 'Without one'),
+    h('p', { className: 'dim' }, 'Everybody who uses the same hubs sees your name, your fields, and the list of your papers.'), form));
 
 let state = null;
 let shown = 'People';
@@ -56,6 +59,7 @@ function show(next) {
     hasNews && 'new messages',
   ];
   standing.textContent = registered ? standings.filter(Boolean).join(' · ') : '';
+  standing.dataset.state = there.length ? 'connected' : 'offline';
   alone.hidden = !registered || there.length > 0;
   alone.textContent = `No hub is connected: ${state.hubs.map((hub) => `${hub.address} (${hub.trouble})`).join(', ')}.`
     + ' This device tries again by itself, and what you write is sent then.';

@@ -24,9 +24,18 @@ export function bytes(size) {
   return `${unit && size < 10 ? size.toFixed(1) : Math.round(size)} ${units[unit]}`;
 }
 
+const PLAIN_LETTERS = { ß: 'ss', æ: 'ae', œ: 'oe', ø: 'o', ł: 'l', đ: 'd', ı: 'i', ς: 'σ' };
+
+/**
+ * A text without case and accents, as the device folds it when it searches for papers.
+ * @param {string} text
+ */
+const fold = (text) => text.normalize('NFKD').toLowerCase().replace(/[\u0300-\u036f]/g, '')
+  .replace(/[ßæœøłđıς]/g, (letter) => PLAIN_LETTERS[letter]);
+
 export const matches = (query, ...texts) => {
-  const text = texts.join(' ').toLowerCase();
-  return query.toLowerCase().split(/\s+/).every((word) => text.includes(word));
+  const text = fold(texts.join(' '));
+  return fold(query).split(/\s+/).every((word) => text.includes(word));
 };
 
 // Rows that are shown at once. A page with thousands is slow, and whoever looks for one more searches.

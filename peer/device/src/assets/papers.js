@@ -67,7 +67,8 @@ export function repository() {
     h('form', {}, h('label', {}, 'Add papers and talks. They stay on this device, and colleagues get copies from it.', files)),
     status, part, list, dialog);
   const show = (state) => {
-    const papers = state.papers.map((paper) => h('li', {}, about(paper),
+    const papers = state.papers.map((paper) => h('li', {},
+      about(paper, state.delisted.includes(paper.hash) && h('p', { className: 'refusal' }, 'The hubs’ operator has taken this paper off the lists.')),
       button('Edit', `edit-${paper.hash}`, () => edit(paper), { className: 'plain' }),
       button('Save file', `save-${paper.hash}`, () => save(paper), { className: 'plain' }),
       button('Delete', `delete-${paper.hash}`, () => {
@@ -90,7 +91,7 @@ export function explore() {
     const mine = asked;
     const found = await read(`network?query=${encodeURIComponent(query.value)}`).catch((error) => complain(error.message));
     if (!found || mine !== asked) return;
-    const names = new Map(state.people.map((person) => [person.id, person.name]));
+    const names = new Map(state.people.map((person) => [person.id, person.label]));
     const papers = rows(found.papers, (listed) => row(listed, names), found.more);
     replace(list, papers.length ? papers : h('li', { className: 'empty' },
       query.value.trim() ? 'Nothing found.' : 'No papers yet. What colleagues add to their repositories is listed here.'));

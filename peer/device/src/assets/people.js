@@ -13,12 +13,28 @@ export function registration(label = 'Save') {
     const { name, topics, email } = Object.fromEntries(new FormData(form));
     await act('PUT', 'profile', { name, topics, contact: { email } });
   });
-  const fill = ({ profile }) => {
+  const fill = ({ profile, circle }) => {
+    // In a circle, the name is that of the invitation.
+    form.elements.name.readOnly = circle;
     if (form.contains(document.activeElement)) return;
     [form.elements.name.value, form.elements.topics.value] = [profile.name, profile.topics];
     form.elements.email.value = profile.contact.email;
   };
   return { form, fill };
+}
+
+/** The form into which the link of an invitation is pasted. */
+export function invitation() {
+  const join = h('button', {}, 'Join the circle');
+  const form = h('form', { className: 'profile' },
+    field('Link of your invitation', 'invitation', { required: true, maxLength: 2000, spellcheck: false }), join);
+  form.addEventListener('submit', async (event) => {
+    event.preventDefault();
+    join.disabled = true;
+    if (await act('PUT', 'circle', { invitation: form.elements.invitation.value })) form.reset();
+    join.disabled = false;
+  });
+  return form;
 }
 
 // What opens the device's folder. It is typed twice: nobody finds out what somebody has typed by mistake.
@@ -52,6 +68,9 @@ export function people(chat) {
   const list = h('ul', { className: 'list' });
   const query = h('input', { type: 'search' });
   const contacts = new Map();
+  const audience = h('p', { className: 'dim' });
+  const ownKey = h('p', { className: 'dim' });
+  const joining = h('summary');
   let state;
   const contact = async (id) => {
     contacts.set(id, 'asking…');
@@ -64,22 +83,31 @@ export function people(chat) {
     state = next;
     fill(state);
     lock.fill(state);
-    const found = state.people.filter((person) => matches(query.value, person.name, person.topics));
+    audience.textContent = state.circle ? 'You are in a closed circle: only its members see you and your papers.'
+      : 'Everybody who uses your hubs sees you and your papers, and anybody can take any name.';
+    ownKey.textContent = `Colleagues know this one as ${device(state.id)}.`;
+    joining.textContent = state.circle ? 'Use another invitation' : 'Join a closed circle';
+    const colleagues = state.people.filter((person) => !person.banned);
+    const found = colleagues.filter((person) => matches(query.value, person.name, person.topics));
     found.sort((a, b) => b.online - a.online || a.name.localeCompare(b.name));
     const people = rows(found, (person) => h('li', { className: person.online ? '' : 'away' },
       h('div', { className: 'about' },
-        h('h3', { className: person.online ? 'there' : 'gone' }, person.name),
+        h('h3', { className: person.online ? 'there' : 'gone' }, person.label),
         h('p', {}, [person.topics, person.online ? `${person.papers} ${person.papers === 1 ? 'paper' : 'papers'}` : 'away', device(person.id),
           contacts.get(person.id)].filter(Boolean).join(' · '))),
       button('Show e-mail', `mail-${person.id}`, () => contact(person.id), { className: 'plain', disabled: !person.online }),
       button('Chat', `chat-${person.id}`, () => chat(person.id))));
     const hubs = state.hubs.map((hub) => hub.address).join(', ');
-    replace(list, people.length ? people : h('li', { className: 'empty' }, state.people.length ? 'Nobody found.'
-      : `Nobody yet. Colleagues appear here once they run loop-device with one of your hubs (${hubs}).`));
+    replace(list, people.length ? people : h('li', { className: 'empty' }, colleagues.length ? 'Nobody found.'
+      : state.circle ? 'Nobody else has joined yet. The hubs’ operator invites colleagues.'
+        : `Nobody yet. Colleagues appear here once they run loop-device with one of your hubs (${hubs}).`));
   };
   query.addEventListener('input', () => show());
-  const element = h('section', {}, h('h2', {}, 'People'),
+  const element = h('section', {}, h('h2', {}, 'People'), audience,
     h('label', {}, 'Name or topic', query), list,
-    h('details', {}, h('summary', {}, 'What colleagues see of you'), form), lock.element);
+    h('details', {}, h('summary', {}, 'What colleagues see of you'), ownKey, form),
+    h('details', {}, joining, h('p', { className: 'dim' },
+      'From then on, only the members of that circle see you and reach you. Your papers and conversations stay here.'), invitation()),
+    lock.element);
   return { element, show };
 }

@@ -1,9 +1,15 @@
 //! What all hubs together show, and questions on their way through them.
 
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+    sync::Arc,
+    time::Duration,
+};
 
 use bytes::Bytes;
 use loop_device_proto::{
+    circle::Notice,
     core::{Card, DeviceId, Paper, PaperHash},
     wire::{Frame, Kind, ToHub},
 };
@@ -11,11 +17,17 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::{environment::random, keys::Keys, pulse::Pulse, store::Store};
+use crate::{
+    circle::{Circle, Membership},
+    environment::random,
+    keys::Keys,
+    pulse::Pulse,
+    store::{self, Store, StoreError},
+};
 
 use super::{
     dial::of_group,
-    seen::{Hub, Listed},
+    seen::{Hub, Listed, list},
 };
 
 /// Most hubs to register at.
@@ -64,14 +76,23 @@ pub struct Hubs {
     pub(super) pulse: Pulse,
     /// Where this device listens, for others.
     pub(super) listens: Option<String>,
-    /// Those that the owner has named, and others of their groups. None goes again.
+    circle: Arc<Circle>,
+    /// Those that the owner or an invitation has named, and others of their groups. They go only when the device joins a circle.
     hubs: Mutex<Vec<Arc<Hub>>>,
     waiting: Mutex<BTreeMap<u64, oneshot::Sender<Option<Bytes>>>>,
     questions: mpsc::Sender<Relayed>,
 }
 
+fn of_circle(membership: Membership) -> Vec<Arc<Hub>> {
+    let Membership { hub, code, others, are_near } = membership;
+    let first = Arc::new(Hub::named(&hub, Some(code)));
+    let others = others.into_iter().map(|address| Arc::new(first.other(address, are_near)));
+    std::iter::once(first.clone()).chain(others).take(HUBS_MAX).collect()
+}
+
 impl Hubs {
-    /// Knows the addresses of hubs, and nobody there yet. Questions from others come out of the other end.
+    /// Knows the addresses of hubs, and nobody there yet; a member of a circle has its own.
+    /// Questions from others come out of the other end.
     pub fn new(
         addresses: &[String],
         listens: Option<String>,
@@ -80,9 +101,83 @@ impl Hubs {
         pulse: Pulse,
     ) -> (Arc<Self>, mpsc::Receiver<Relayed>) {
         let (questions, asked) = mpsc::channel(QUESTIONS_MAX);
-        let hubs = Mutex::new(addresses.iter().map(|address| Arc::new(Hub::named(address))).collect());
+        let circle = Arc::new(Circle::open(store.clone()));
+        let hubs = Mutex::new(match circle.is_closed() {
+            true => circle.membership().map(of_circle).unwrap_or_default(),
+            false => addresses.iter().map(|address| Arc::new(Hub::named(address, None))).collect(),
+        });
         let waiting = Mutex::default();
-        (Arc::new(Self { keys, store, pulse, listens, hubs, waiting, questions }), asked)
+        (Arc::new(Self { keys, store, pulse, listens, circle, hubs, waiting, questions }), asked)
+    }
+
+    /// This device.
+    pub fn own_id(&self) -> DeviceId {
+        self.keys.id()
+    }
+
+    /// Who is a member, and who is banned.
+    pub const fn circle(&self) -> &Arc<Circle> {
+        &self.circle
+    }
+
+    /// Whether a device gets an answer now. Without a hub, a member could not know that it was revoked; and nobody is introduced to a
+    /// device that no hub lists.
+    pub fn admits(&self, device: &DeviceId) -> bool {
+        self.circle.admits(device) && (!self.circle.is_closed() || self.any())
+    }
+
+    /// Whether a hub's word about a device counts. One that lags behind may still list a banned one.
+    fn is_colleague(&self, device: &DeviceId) -> bool {
+        *device != self.keys.id() && self.circle.admits(device)
+    }
+
+    /// Leaves all hubs for those of a circle.
+    pub(super) fn enter(&self, membership: Membership, notices: &[Notice]) -> Result<(), StoreError> {
+        self.circle.join(membership, notices)?;
+        let mut hubs = self.hubs.lock();
+        *hubs = self.circle.membership().map(of_circle).unwrap_or_default();
+        self.pulse.beat();
+        Ok(())
+    }
+
+    /// Notices have come from a hub.
+    pub(super) fn heard_notices(&self, hub: &Arc<Hub>, notices: Vec<Notice>) {
+        if hub.seen.lock().is_trusted {
+            self.circle.hear_from(hub.code.as_deref(), &notices);
+        }
+        for notice in notices {
+            match notice {
+                Notice::Absent(change) => hub.seen.lock().absent.apply(change),
+                Notice::Delisted(hash) => _ = hub.seen.lock().delisted.insert(hash),
+                Notice::Relisted(hash) => {
+                    let held = self.store.get(store::Kind::Paper, &hash.to_string());
+                    let mut seen = hub.seen.lock();
+                    seen.delisted.remove(&hash);
+                    if let Ok(Some(paper)) = held {
+                        seen.say(&ToHub::Hold(paper));
+                    }
+                }
+                _ => {}
+            }
+        }
+        self.pulse.beat();
+    }
+
+    /// The papers that an operator has taken off the directory.
+    pub fn delisted(&self) -> BTreeSet<PaperHash> {
+        self.all().iter().flat_map(|hub| hub.seen.lock().delisted.clone()).collect()
+    }
+
+    /// The colleagues whom hubs remember although they are offline, and their papers.
+    pub fn absent(&self) -> (BTreeMap<DeviceId, Card>, BTreeMap<PaperHash, Listed>) {
+        let (mut people, mut papers) = (BTreeMap::new(), BTreeMap::new());
+        for hub in self.all() {
+            let seen = hub.seen.lock();
+            let colleagues = seen.absent.devices().iter().filter(|(id, _)| self.is_colleague(id));
+            people.extend(colleagues.map(|(id, device)| (*id, device.card.clone())));
+            list(&seen.absent, |id| self.is_colleague(id), &mut papers);
+        }
+        (people, papers)
     }
 
     /// All that are known.
@@ -101,17 +196,23 @@ impl Hubs {
         }) else {
             return true;
         };
+        if hub.is_named {
+            self.circle.learn(hub.code.as_deref(), others.iter().take(HUBS_MAX).cloned().collect(), is_near);
+        }
         let mut hubs = self.hubs.lock();
         let is_called = |hub: &Hub, name: &String| hub.seen.lock().name.as_ref() == Some(name);
         if !hub.is_named && hubs.iter().any(|other| !Arc::ptr_eq(other, hub) && is_called(other, &name)) {
             return false;
         }
+        // It is only asked to honour an invitation, or this device has left it a moment ago.
+        if !hubs.iter().any(|known| Arc::ptr_eq(known, hub)) {
+            return true;
+        }
         hub.seen.lock().name = Some(name);
         for address in others {
             let is_known = hubs.iter().any(|known| known.address == address || is_called(known, &address));
             if !is_known && hubs.len() < HUBS_MAX {
-                let (is_named, everywhere) = (false, is_near);
-                hubs.push(Arc::new(Hub { address, is_named, everywhere, seen: Mutex::default() }));
+                hubs.push(Arc::new(hub.other(address, is_near)));
             }
         }
         drop(hubs);
@@ -143,11 +244,13 @@ impl Hubs {
 
     /// What a device says of itself, if it is there.
     pub fn card(&self, device: &DeviceId) -> Option<Card> {
+        self.circle.admits(device).then_some(())?;
         self.all().iter().find_map(|hub| Some(hub.seen.lock().view.device(device)?.card.clone()))
     }
 
     /// Where a device says that it listens, and whether a hub has seen it come from the same address as this one.
     pub fn address(&self, device: &DeviceId) -> Option<(SocketAddr, bool)> {
+        self.circle.admits(device).then_some(())?;
         self.all().iter().find_map(|hub| {
             let seen = hub.seen.lock();
             let theirs = seen.view.device(device)?;
@@ -164,14 +267,16 @@ impl Hubs {
             let seen = hub.seen.lock();
             online.extend(seen.view.devices().iter().map(|(id, device)| (*id, device.card.clone())));
         }
-        online.remove(&self.keys.id());
+        online.retain(|id, _| self.is_colleague(id));
         online
     }
 
     /// All papers on others that are there.
     pub fn papers(&self) -> BTreeMap<PaperHash, Listed> {
         let mut papers = BTreeMap::new();
-        self.all().iter().for_each(|hub| hub.seen.lock().list(self.keys.id(), &mut papers));
+        self.all()
+            .iter()
+            .for_each(|hub| list(&hub.seen.lock().view, |id| self.is_colleague(id), &mut papers));
         papers
     }
 
@@ -185,7 +290,7 @@ impl Hubs {
     pub fn holders(&self, hash: &PaperHash) -> Vec<DeviceId> {
         let mut holders = Vec::new();
         self.all().iter().for_each(|hub| holders.extend(hub.seen.lock().view.holders(hash)));
-        holders.retain(|holder| *holder != self.keys.id());
+        holders.retain(|holder| self.is_colleague(holder));
         holders.sort_unstable();
         holders.dedup();
         holders
@@ -198,6 +303,7 @@ impl Hubs {
 
     /// Asks a device through whichever hub has it. `None` if none could, or no answer came.
     pub async fn relay(&self, to: DeviceId, sealed: Vec<u8>) -> Option<Bytes> {
+        self.circle.admits(&to).then_some(())?;
         let sealed = Bytes::from(sealed);
         for hub in self.all() {
             let call = u64::from_be_bytes(random());

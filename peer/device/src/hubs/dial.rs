@@ -18,6 +18,8 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 
 const HTTPS: &str = "https://";
+/// As at a hub.
+const FOLDER_BYTES_MAX: usize = 128;
 /// Made for the first hub that needs it: a machine has more than a hundred authorities.
 static TLS: OnceCell<TlsConnector> = OnceCell::const_new();
 
@@ -26,7 +28,8 @@ pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
-/// `host:port` or `https://host:port`, out of that or of a URL as hubs print it. `None`: it is no hub's address.
+/// `host:port` or `https://host:port`, with the folder of a proxy if there is one, out of that or of a URL as hubs print it.
+/// `None`: it is no hub's address.
 pub fn hub_address(text: &str) -> Option<String> {
     let (scheme, usual_port, rest) = match text.split_once("://") {
         Some(("https", rest)) => (HTTPS, ":443", rest),
@@ -34,13 +37,21 @@ pub fn hub_address(text: &str) -> Option<String> {
         _ => ("", "", text),
     };
     let rest = rest.trim_end_matches('/');
+    let (rest, folder) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let is_name = |name: &str| {
+        !matches!(name, "" | "." | "..")
+            && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte))
+    };
+    if folder.len() > FOLDER_BYTES_MAX || !folder.split('/').skip(1).all(is_name) {
+        return None;
+    }
     let has_port = rest.rsplit(']').next().is_some_and(|end| end.contains(':'));
     let address = if has_port { rest.to_owned() } else { format!("{rest}{usual_port}") };
     let harmless = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | ':' | '[' | ']');
     let fine = address.rsplit_once(':').is_some_and(|(host, port)| {
         !host.is_empty() && host.len() <= 253 && port.parse::<u16>().is_ok_and(|port| port > 0)
     });
-    (fine && address.chars().all(harmless)).then(|| format!("{scheme}{address}"))
+    (fine && address.chars().all(harmless)).then(|| format!("{scheme}{address}{folder}"))
 }
 
 /// The address of a hub of the same group, as the one at `by` has told it: `host:port`. It speaks HTTPS if `by` does.
@@ -49,13 +60,18 @@ pub fn of_group(by: &str, told: &str) -> Option<String> {
 }
 
 /// What follows the scheme.
-pub fn authority(address: &str) -> &str {
+pub fn location(address: &str) -> &str {
     address.strip_prefix(HTTPS).unwrap_or(address)
+}
+
+/// Whether a hub proves its name, and nobody on the way reads or changes what it says.
+pub fn is_https(address: &str) -> bool {
+    address.starts_with(HTTPS)
 }
 
 /// Connects to a hub; only `everywhere` also within this machine's own network. Answers where it is, too.
 pub async fn dial(address: &str, everywhere: bool) -> io::Result<(IpAddr, Box<dyn Connection>)> {
-    let authority = authority(address);
+    let authority = location(address).split('/').next().unwrap_or_default();
     let found = lookup_host(authority).await?;
     let found: Vec<SocketAddr> = found.filter(|found| everywhere || is_public(found.ip())).collect();
     let plain = TcpStream::connect(found.as_slice()).await?;
@@ -98,13 +114,21 @@ mod tests {
             ("http://a.example:8080/", "a.example:8080"),
             ("http://a.example", "a.example:80"),
             ("https://a.example", "https://a.example:443"),
+            ("https://a.example/our/chat/", "https://a.example:443/our/chat"),
+            ("http://a.example/chat", "a.example:80/chat"),
             ("https://[2001:db8::1]", "https://[2001:db8::1]:443"),
         ] {
             assert_eq!(hub_address(text).as_deref(), Some(address));
             assert_eq!(hub_address(address).as_deref(), Some(address));
         }
-        for wrong in ["a.example", "https://", "ftp://a.example:21", "https://a.example:99999", "https://a b"]
-        {
+        for wrong in [
+            "a.example",
+            "https://",
+            "ftp://a.example:21",
+            "https://a.example:99999",
+            "https://a b",
+            "https://a/b?c",
+        ] {
             assert_eq!(hub_address(wrong), None, "{wrong}");
         }
         assert_eq!(of_group("https://a.example:443", "b.example:443").unwrap(), "https://b.example:443");

@@ -6,10 +6,11 @@
 
 mod all;
 mod dial;
+mod invitation;
 mod link;
 mod seen;
 
 pub use all::{HUBS_MAX, Hubs, Relayed};
 pub use dial::hub_address;
-pub use link::run;
+pub use link::{join, run};
 pub use seen::Listed;

@@ -1,6 +1,6 @@
 //! What one hub shows, and the way to it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use loop_device_proto::{
     core::{DeviceId, Paper, PaperHash, View},
@@ -27,14 +27,21 @@ pub(super) struct Hub {
     pub is_named: bool,
     /// It may be in this machine's own network.
     pub everywhere: bool,
+    /// The code by which this device enters its circle there; `None`: it uses the open directory.
+    pub code: Option<String>,
     /// What is known of it now.
     pub seen: Mutex<Seen>,
 }
 
 impl Hub {
     /// One that the owner has named.
-    pub fn named(address: &str) -> Self {
-        Self { address: address.to_owned(), is_named: true, everywhere: true, seen: Mutex::default() }
+    pub fn named(address: &str, code: Option<String>) -> Self {
+        Self { address: address.to_owned(), is_named: true, everywhere: true, code, seen: Mutex::default() }
+    }
+
+    /// Another hub of its group.
+    pub fn other(&self, address: String, everywhere: bool) -> Self {
+        Self { address, is_named: false, everywhere, code: self.code.clone(), seen: Mutex::default() }
     }
 }
 
@@ -45,6 +52,12 @@ pub(super) struct Seen {
     pub name: Option<String>,
     /// Its directory; empty while it is away.
     pub view: View,
+    /// The devices that were offline when this one connected, and have not come since, with their papers.
+    pub absent: View,
+    /// The papers that its operator has taken off the directory.
+    pub delisted: BTreeSet<PaperHash>,
+    /// It has proved its name, or is in this machine's own network. Only then is it believed about bans, which reach into rooms.
+    pub is_trusted: bool,
     /// The way to it, while it is there.
     pub out: Option<mpsc::Sender<Message>>,
     /// Why it is not there, if that is known.
@@ -73,16 +86,20 @@ impl Seen {
         let out = self.out.as_ref().filter(|_| self.view.device(&frame.other).is_some());
         out.is_some_and(|out| out.try_send(Message::Binary(frame.encode())).is_ok())
     }
+}
 
-    /// Adds what others than `me` hold.
-    pub fn list(&self, me: DeviceId, papers: &mut BTreeMap<PaperHash, Listed>) {
-        for (id, device) in self.view.devices().iter().filter(|(id, _)| **id != me) {
-            for paper in device.papers.values() {
-                let new = || Listed { paper: paper.clone(), holders: Vec::new() };
-                let listed = papers.entry(paper.hash).or_insert_with(new);
-                if !listed.holders.contains(id) {
-                    listed.holders.push(*id);
-                }
+/// Adds what the devices hold that `counts`.
+pub(super) fn list(
+    view: &View,
+    counts: impl Fn(&DeviceId) -> bool,
+    papers: &mut BTreeMap<PaperHash, Listed>,
+) {
+    for (id, device) in view.devices().iter().filter(|(id, _)| counts(id)) {
+        for paper in device.papers.values() {
+            let new = || Listed { paper: paper.clone(), holders: Vec::new() };
+            let listed = papers.entry(paper.hash).or_insert_with(new);
+            if !listed.holders.contains(id) {
+                listed.holders.push(*id);
             }
         }
     }

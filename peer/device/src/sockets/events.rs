@@ -42,6 +42,10 @@ impl Answer {
 /// Does what an event asks for. `argument` is JSON, and `bytes` came behind it. `None`: nobody knows this event.
 pub async fn hear(answers: &Answers, event: &str, argument: &str, bytes: Option<Vec<u8>>) -> Option<Answer> {
     let fail = Answer::Json("{\"status\":\"fail\"}");
+    // The session may have begun before the device joined.
+    if answers.hubs.circle().is_closed() {
+        return Some(fail);
+    }
     match event {
         "request-resource" => {
             let paper = resource(answers, argument).await;

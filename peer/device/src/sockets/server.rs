@@ -33,8 +33,11 @@ impl Server {
         Self { answers, sessions: Sessions::default(), turns: Semaphore::new(AT_ONCE) }
     }
 
-    /// Whether it is this device that is meant.
+    /// Whether it is this device that is meant, and open to clients, which cannot show that they are members of a circle.
     pub fn check(&self, uid: &str) -> Result<(), StatusCode> {
+        if self.answers.hubs.circle().is_closed() {
+            return Err(StatusCode::FORBIDDEN);
+        }
         match uid.len() >= UID_DIGITS_MIN && self.answers.keys.id().to_string().starts_with(uid) {
             true => Ok(()),
             false => Err(StatusCode::NOT_FOUND),
