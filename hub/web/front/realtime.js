@@ -1,6 +1,6 @@
 // Direct messages: says who one is, shows who is there, sends and shows messages. The history is this page's own; hubs keep none.
 //
-// Speaks Socket.IO by itself, over a WebSocket: what is needed of it is three packets. Names and texts are shown as text only. The hub tells
+// Speaks Socket.IO by itself, over a WebSocket: what is needed of it is a few packets. Names and texts are shown as text only. The hub tells
 // the list of users once, and then who comes and goes.
 (function () {
   'use strict';
@@ -12,16 +12,22 @@
 
   var byId = function (id) { return document.getElementById(id); };
   var nameField = byId('name'), hubField = byId('hub'), connectButton = byId('connect');
-  var statusLine = byId('status'), userList = byId('users'), history = byId('history');
+  var refusalLine = byId('refusal'), scroller = byId('scroller');
+  var statusLine = byId('connection'), userList = byId('users'), history = byId('history');
   var toField = byId('to'), textField = byId('text'), sendButton = byId('send');
 
   var socket = null; // while one is wanted
   var users = [];
   var retryIn = RETRY_FIRST;
   var retryTimer = 0;
+  var PAGE = Math.random().toString(36).slice(2); // tells this page's messages from those of its user's other clients
+  var lastCallback = 0;
+  var receipts = new Map(); // the line below each message whose outcome is awaited, by its `ref`
 
   function say(text, connected) {
     statusLine.textContent = text;
+    statusLine.dataset.state = connected ? 'connected' : '';
+    connectButton.classList.toggle('leaves', Boolean(socket));
     sendButton.disabled = !connected;
     connectButton.textContent = socket ? 'Disconnect' : 'Connect';
     nameField.disabled = hubField.disabled = Boolean(socket);
@@ -31,8 +37,8 @@
     return hubField.value.replace(/^http/, 'ws') + '/socket.io/?EIO=4&transport=websocket';
   }
 
-  function emit(event, argument) {
-    socket.send('42' + JSON.stringify([event, argument]));
+  function emit(event, argument, callback) {
+    socket.send('42' + (callback || '') + JSON.stringify([event, argument]));
   }
 
   function open() {
@@ -44,7 +50,8 @@
       if (socket !== mine) {
         return;
       }
-      say('The hub cannot be reached; trying again…', false);
+      forgetAll();
+      say('Cannot connect; trying again…', false);
       retryTimer = setTimeout(open, retryIn * (0.5 + Math.random())); // not all pages at once
       retryIn = Math.min(retryIn * 2, RETRY_MOST);
     };
@@ -55,8 +62,13 @@
     socket = null;
     clearTimeout(retryTimer);
     closing.close();
-    showUsers([]);
+    forgetAll();
     say('Not connected', false);
+  }
+
+  function forgetAll() {
+    showUsers([]);
+    receipts.forEach(function (_, ref) { showOutcome(ref, { delivered: null, message: 'the connection has ended' }); });
   }
 
   function hear(packet) {
@@ -68,7 +80,12 @@
       retryIn = RETRY_FIRST;
       emit('follow_users');
       emit('identify', nameField.value);
-      say('Connected as ' + nameField.value, true);
+      say('Connected', true);
+    } else if (packet.slice(0, 2) === '44') {
+      close();
+      refusalLine.textContent = JSON.parse(packet.slice(2)).message;
+    } else if (packet.slice(0, 2) === '43') {
+      showOutcome(PAGE + parseInt(packet.slice(2), 10), JSON.parse(packet.slice(packet.indexOf('[')))[0]);
     } else if (packet.slice(0, 2) === '42') {
       var event = JSON.parse(packet.slice(2));
       if (event[0] === 'users') {
@@ -80,7 +97,7 @@
       } else if (event[0] === 'im') {
         showMessage(event[1]);
       } else if (event[0] === 'error') {
-        say('Refused: ' + event[1].message, true);
+        refusalLine.textContent = 'Refused: ' + event[1].message;
       }
     }
   }
@@ -92,12 +109,21 @@
     return made;
   }
 
+  function avatar(name) {
+    var letters = Array.from(String(name)), made = element('span', '', 'avatar');
+    made.dataset.initials = letters[0].toUpperCase();
+    made.setAttribute('aria-hidden', 'true');
+    made.style.setProperty('--hue', letters.reduce(function (hue, letter) { return (hue * 31 + letter.codePointAt(0)) % 360; }, 0));
+    return made;
+  }
+
   function showUsers(now) {
     users = now;
     userList.textContent = '';
     users.forEach(function (user) {
       var item = document.createElement('li');
-      var button = element('button', user);
+      var button = element('button', user === nameField.value ? user + ' (you)' : user);
+      button.prepend(avatar(user));
       button.type = 'button';
       button.setAttribute('aria-pressed', String(user === toField.value));
       button.addEventListener('click', function () {
@@ -112,19 +138,27 @@
     var other = users.filter(function (user) { return user !== nameField.value; })[0];
     if (!toField.value && other) {
       toField.value = other;
+      showUsers(users);
     }
   }
 
   function showMessage(message) {
-    var item = document.createElement('li');
-    item.appendChild(element('time', new Date().toLocaleTimeString()));
-    item.appendChild(element('span', message.from + ' → ' + message.to, 'who'));
-    item.appendChild(document.createTextNode(': ' + message.text));
+    var item = element('li', '', 'message'), by = element('div', '', 'by');
+    var time = new Date().toLocaleTimeString([], { hour: 'numeric', minute: '2-digit' });
+    by.append(element('b', message.from), element('span', 'to ' + message.to), element('time', time));
+    item.append(avatar(message.from), by, element('div', message.text, 'words'), receipts.get(message.ref) || '');
     history.appendChild(item);
     if (history.childElementCount > HISTORY_MAX) {
       history.firstElementChild.remove();
     }
-    history.scrollTop = history.scrollHeight;
+    scroller.scrollTop = scroller.scrollHeight;
+  }
+
+  function showOutcome(ref, outcome) {
+    var line = receipts.get(ref);
+    receipts.delete(ref);
+    line.textContent = outcome.delivered ? 'Delivered' : (outcome.delivered === false ? 'Not delivered: ' : 'Not confirmed: ') + outcome.message;
+    line.classList.toggle('refusal', !outcome.delivered);
   }
 
   byId('connect-form').addEventListener('submit', function (event) {
@@ -133,14 +167,24 @@
       close();
     } else {
       retryIn = RETRY_FIRST;
+      refusalLine.textContent = '';
       open();
+    }
+  });
+
+  toField.addEventListener('input', function () {
+    if (toField.value) {
+      showUsers(users);
     }
   });
 
   byId('send-form').addEventListener('submit', function (event) {
     event.preventDefault();
-    emit('im', { from: nameField.value, to: toField.value, text: textField.value, forwarded: false });
-    say('Connected as ' + nameField.value, true);
+    lastCallback += 1;
+    var ref = PAGE + lastCallback;
+    receipts.set(ref, element('div', 'Sending…', 'meta'));
+    emit('im', { from: nameField.value, to: toField.value, text: textField.value, forwarded: false, ref: ref }, lastCallback);
+    refusalLine.textContent = '';
     textField.value = '';
     textField.focus();
   });
