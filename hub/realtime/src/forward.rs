@@ -2,10 +2,14 @@
 
 use std::pin::Pin;
 
+use futures::future::BoxFuture;
 use loop_proto::v1;
 
 /// An answer that another hub gives, if it can be reached.
 pub type Passed<'a> = Pin<Box<dyn Future<Output = Option<v1::PassPollReply>> + Send + 'a>>;
+
+/// A receipt for another hub, once it is known.
+pub type Receipt = BoxFuture<'static, v1::RealtimeReceipt>;
 
 /// How things get to other hubs.
 pub trait Forward: Send + Sync + 'static {

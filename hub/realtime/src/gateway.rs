@@ -4,7 +4,7 @@
 //! made outside of it.
 
 mod lists;
-pub(crate) mod receipts;
+mod receipts;
 mod servers;
 mod sites;
 
@@ -25,7 +25,6 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use self::receipts::{AWAITED_MAX, Asker, Handed, Receipt};
 use crate::{
     admission::{Admission, SiteRules},
     core::{
@@ -34,13 +33,13 @@ use crate::{
         name::UserName,
         pace::MANY_USERS,
         packet::event_for_client,
-        receipt::Refusal,
+        receipt::{AWAITED_MAX, Asker, Handed, Refusal},
         rejection::Rejection,
         site::Person,
         unread::{ALL_BYTES_MAX, Unread},
         users::{Change, ConnectionId, LEASE, Users},
     },
-    forward::Forward,
+    forward::{Forward, Receipt},
     lines,
     measure::{self, Dropped, Way},
     sessions::{self, Client, Sessions},

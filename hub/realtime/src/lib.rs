@@ -21,8 +21,8 @@ mod ways;
 pub use admission::{Admission, SiteRules};
 pub use classic::keep as keep_classic_link;
 pub use door::Door;
-pub use forward::{Forward, Passed};
-pub use gateway::{Realtime, receipts::Receipt};
+pub use forward::{Forward, Passed, Receipt};
+pub use gateway::Realtime;
 pub use settings::{ClassicServer, Clock, Seat, Seats, Settings};
 pub use storms::Storms;
 

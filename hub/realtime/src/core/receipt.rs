@@ -1,8 +1,36 @@
 //! What a client's callback is told: whether its message was delivered, or why its event was refused.
 
+use std::time::Duration;
+
 use serde::Serialize;
 
-use super::{ascii::to_ascii, packet::head};
+use super::{ascii::to_ascii, packet::head, users::ConnectionId};
+
+/// Callbacks that may wait on one hub. Beyond that a message is still sent, and is not confirmed.
+pub(crate) const AWAITED_MAX: usize = 16_384;
+
+/// Where the answer to an event goes.
+#[derive(Clone, Copy)]
+pub(crate) struct Asker {
+    pub id: ConnectionId,
+    pub namespace: &'static str,
+    /// The number of its callback, if it has one.
+    pub callback: Option<u64>,
+}
+
+/// Where a message has gone.
+#[derive(Default)]
+pub(crate) struct Handed {
+    /// Whether its recipient is connected anywhere.
+    pub is_online: bool,
+    /// The recipient's connections in whose queue it is, and since when.
+    pub here: Vec<ConnectionId>,
+    pub at: Duration,
+    /// Hubs that were asked for a receipt.
+    pub hubs: usize,
+    /// Whether a server of the original has it. These send no receipts.
+    pub is_untraceable: bool,
+}
 
 /// Why a client may not do something.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

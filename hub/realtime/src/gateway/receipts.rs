@@ -5,7 +5,7 @@
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
-use futures::{FutureExt, StreamExt, future::BoxFuture, stream};
+use futures::{FutureExt, StreamExt, stream};
 use loop_proto::v1;
 use tokio::{
     sync::mpsc,
@@ -13,44 +13,18 @@ use tokio::{
 };
 
 use super::{CHECK_INTERVAL, Realtime};
-use crate::core::{
-    packet::event_in,
-    receipt::{Outcome, Refusal, callback_packet},
-    users::ConnectionId,
+use crate::{
+    core::{
+        packet::event_in,
+        receipt::{AWAITED_MAX, Asker, Handed, Outcome, Refusal, callback_packet},
+        users::ConnectionId,
+    },
+    forward::Receipt,
 };
-
-/// Callbacks that may wait on one hub. Beyond that a message is still sent, and is not confirmed.
-pub(super) const AWAITED_MAX: usize = 16_384;
 
 /// How long a recipient's connection has to take a message, and how long its sender's hub waits for all others.
 const TAKEN_WITHIN: Duration = Duration::from_secs(5);
 const RECEIPTS_WITHIN: Duration = Duration::from_secs(10);
-
-/// Where the answer to an event goes.
-#[derive(Clone, Copy)]
-pub(crate) struct Asker {
-    pub id: ConnectionId,
-    pub namespace: &'static str,
-    /// The number of its callback, if it has one.
-    pub callback: Option<u64>,
-}
-
-/// Where a message has gone.
-#[derive(Default)]
-pub(super) struct Handed {
-    /// Whether its recipient is connected anywhere.
-    pub is_online: bool,
-    /// The recipient's connections in whose queue it is, and since when.
-    pub here: Vec<ConnectionId>,
-    pub at: Duration,
-    /// Hubs that were asked for a receipt.
-    pub hubs: usize,
-    /// Whether a server of the original has it. These send no receipts.
-    pub is_untraceable: bool,
-}
-
-/// A receipt for another hub, once it is known.
-pub type Receipt = BoxFuture<'static, v1::RealtimeReceipt>;
 
 impl Realtime {
     /// Calls an event's callback, if it has one.

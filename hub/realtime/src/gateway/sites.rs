@@ -11,21 +11,19 @@ use engineioxide::Str;
 use loop_proto::{sites::Scope, v1};
 use tokio::{sync::watch, task::yield_now, time::sleep};
 
-use super::{
-    Realtime, State,
-    receipts::{Asker, Handed, Receipt},
-};
+use super::{Realtime, State};
 use crate::{
     admission::SiteRules,
     core::{
         name::UserName,
         pace::interval,
         packet::{event_in, head},
-        receipt::Refusal,
+        receipt::{Asker, Handed, Refusal},
         rejection::Rejection,
         site::{self, Draft, NAMESPACE, Person},
         users::{Change, ConnectionId},
     },
+    forward::Receipt,
     measure::{self, Way},
     sessions::{self, Client},
 };
