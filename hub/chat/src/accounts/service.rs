@@ -539,7 +539,8 @@ impl Accounts {
 
     /// Has a mail sent to whoever has the account of this address. Nobody waits for it, so that no answer depends on it.
     pub(super) async fn ask_mail(&self, address: &str, kind: v1::MailKind, language: &str) {
-        if self.links.is_none() {
+        // Mail to this reserved domain (RFC 6761) can only bounce. The account of a load test is there.
+        if self.links.is_none() || address.ends_with(".invalid") {
             return;
         }
         let account = EmailKey::of(address).0.to_vec().into();
