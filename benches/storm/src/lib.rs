@@ -1,6 +1,6 @@
-//! Load tests with up to a million Socket.IO clients on one machine.
+//! Load tests: how many chat visitors fit on a hub ([`visitors`]), and up to a million Socket.IO clients on one machine.
 //!
-//! Owns a server that speaks Socket.IO over WebSockets only and costs next to nothing for a client that is silent, clients and a
+//! For the latter it owns a server that speaks Socket.IO over WebSockets only and costs next to nothing for a client that is silent, clients and a
 //! monitor for it, and the processes that all of them need. What is poked, what comes of it, and who gets a message, is
 //! `loop_realtime::core`.
 
@@ -18,4 +18,5 @@ mod socket;
 pub mod swarm;
 pub mod talk;
 pub mod users;
+pub mod visitors;
 pub mod worker;

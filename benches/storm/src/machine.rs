@@ -70,13 +70,18 @@ pub fn kernel_memory() -> Result<u64> {
     bytes("/proc/meminfo", "Slab")
 }
 
+/// Memory that programs can still take.
+pub(crate) fn free_memory() -> Result<u64> {
+    bytes("/proc/meminfo", "MemAvailable")
+}
+
 /// Both ends of a connection, the kernel's part included.
 const BYTES_PER_CONNECTION: u64 = 13_000;
 
 /// Says what is too small for so many connections with both ends here, before anything is started.
 pub fn check(connections: usize) -> Result<()> {
     let connections = connections as u64;
-    let (needed, free) = (connections * BYTES_PER_CONNECTION, bytes("/proc/meminfo", "MemAvailable")?);
+    let (needed, free) = (connections * BYTES_PER_CONNECTION, free_memory()?);
     let possible = free / BYTES_PER_CONNECTION / 1_000 * 1_000;
     ensure!(
         needed <= free,

@@ -1,19 +1,20 @@
 //! `loop-storm`: arguments, what is printed, and how it ends.
 
 use std::{
-    io::Read,
+    io::{Read, Write},
     net::{Ipv4Addr, SocketAddr},
+    path::PathBuf,
     process::ExitCode,
     time::Duration,
 };
 
 use anyhow::{Context, Result, ensure};
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use loop_storm::{
     clients::Clients,
     monitor::{Monitor, Status},
     server::{self, Server},
-    swarm, talk, users, worker,
+    swarm, talk, users, visitors, worker,
 };
 use serde_json::json;
 use tokio::{
@@ -22,17 +23,23 @@ use tokio::{
     task::LocalSet,
     time::timeout,
 };
+use tokio_util::sync::CancellationToken;
 
 const PORT: u16 = 3020;
+
+/// The exit code after Ctrl-C, as shells have it.
+const INTERRUPTED: u8 = 130;
 
 /// How long clients may take to notice that their server is dead. One that does not must not keep the others from the next one.
 const LEFT_WITHIN: Duration = Duration::from_secs(30);
 
-/// Load tests with up to a million Socket.IO clients on this machine.
+/// Load tests: how many chat visitors fit on your hub, and up to a million Socket.IO clients on this machine.
 #[derive(Debug, Parser)]
 #[command(
+    name = "loop-storm",
     version,
-    after_help = "All at once:\n  loop-storm swarm --sockets 5000\n\nStep by step, each in a terminal:\n  \
+    after_help = "How many visitors fit? On the hub's machine:\n  sudo loop-storm visitors\n\n\
+                  Socket.IO, all at once:\n  loop-storm swarm --sockets 5000\n\nStep by step, each in a terminal:\n  \
                   loop-storm serve\n  loop-storm client --count 10 --log\n  loop-storm monitor broadcast\n\nAny Socket.IO \
                   client 4.x joins: io('http://127.0.0.1:3020/storm', {transports: ['websocket']})"
 )]
@@ -43,6 +50,11 @@ struct Args {
 
 #[derive(Debug, Subcommand)]
 enum What {
+    /// Find out how many chat visitors fit on your hub: add watchers and writers until delay or loss passes a limit
+    ///
+    /// Run it on the hub's machine, at a quiet time: real visitors feel it. The visitors write in a site of their own, which is removed
+    /// at the end.
+    Visitors(Box<visitors::Options>),
     /// Start a server and clients, poke all of them and a tree, kill the server, and print a table; fails if less than 99.99 % answer or
     /// come back
     Swarm {
@@ -127,6 +139,9 @@ enum What {
     /// Print how many bytes a table of users takes
     #[command(hide = true)]
     Users,
+    /// Write the manual pages into a folder
+    #[command(hide = true)]
+    ManPages { dir: PathBuf },
 }
 
 #[derive(Debug, Subcommand)]
@@ -160,18 +175,40 @@ enum Pairs {
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     let Args { command } = Args::parse();
-    let tasks = LocalSet::new();
+    let (tasks, stop) = (LocalSet::new(), CancellationToken::new());
+    let cleans_up = matches!(command, What::Visitors(_));
+    let given_up = async {
+        if cleans_up {
+            // A terminal that hangs up may say so twice, so only the first signal can be of that kind.
+            let mut hangup =
+                signal(SignalKind::hangup()).expect("a running tokio runtime can listen to signals");
+            tokio::select! {
+                () = stopped() => {}
+                _ = hangup.recv() => {}
+            }
+            stop.cancel();
+            tell(
+                "\nStopping. Another Ctrl-C ends at once, and leaves the rest to `loop-storm visitors --clean`.",
+            );
+        }
+        stopped().await;
+    };
     let ran = tasks.run_until(async {
         tokio::select! {
-            ran = run(command) => ran,
+            ran = run(command, &stop) => ran,
             // Processes that were started are killed as they are dropped.
-            () = stopped() => Ok(ExitCode::from(130)),
+            () = given_up => Ok(ExitCode::from(INTERRUPTED)),
         }
     });
     ran.await.unwrap_or_else(|error| {
-        eprintln!("loop-storm: {error:#}");
+        tell(&format!("loop-storm: {error:#}"));
         ExitCode::FAILURE
     })
+}
+
+/// `eprintln!` panics when its pipe or terminal is gone, as after Ctrl-C in a pipeline.
+fn tell(line: &str) {
+    let _ = writeln!(std::io::stderr(), "{line}");
 }
 
 async fn stopped() {
@@ -183,9 +220,10 @@ async fn stopped() {
     }
 }
 
-async fn run(command: What) -> Result<ExitCode> {
+async fn run(command: What, stop: &CancellationToken) -> Result<ExitCode> {
     let program = || std::env::current_exe().context("this program does not find itself");
     match command {
+        What::Visitors(options) => visitors::run(&options, stop).await?,
         What::Swarm { sockets, leaves, ping_interval_s, json } => {
             let ping_interval = Duration::from_secs(ping_interval_s);
             let options = swarm::Options { program: program()?, sockets, leaves, ping_interval };
@@ -204,25 +242,7 @@ async fn run(command: What) -> Result<ExitCode> {
             server.run().await?;
         }
         What::Client { server, count, log, until_stdin_ends } => {
-            let called = Notify::new();
-            let stay = async {
-                loop {
-                    let clients = Clients::new(server, until_stdin_ends, log);
-                    clients.connect(count).await?;
-                    if !until_stdin_ends {
-                        clients.enter().await?;
-                        println!("{count} clients are connected and answer; Ctrl-C ends them");
-                        return clients.stay_until_one_has_left().await;
-                    }
-                    // Whoever has started this asks the server how many are there.
-                    called.notified().await;
-                    let _ = timeout(LEFT_WITHIN, clients.stay_until_all_have_left()).await;
-                }
-            };
-            tokio::select! {
-                ended = stay => ended?,
-                () = stdin_ends(&called), if until_stdin_ends => {}
-            }
+            clients(server, count, log, until_stdin_ends).await?
         }
         What::Talk { server, users, rate, seconds } => {
             let talk::Outcome { due, arrived, took } =
@@ -240,8 +260,33 @@ async fn run(command: What) -> Result<ExitCode> {
             worker::run(worker::Options { index, port, ping_interval }).await?;
         }
         What::Users => println!("{}", users::bytes()?),
+        What::ManPages { dir } => {
+            clap_mangen::generate_to(Args::command(), &dir).with_context(|| dir.display().to_string())?;
+        }
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(if stop.is_cancelled() { ExitCode::from(INTERRUPTED) } else { ExitCode::SUCCESS })
+}
+
+async fn clients(server: SocketAddr, count: usize, log: bool, until_stdin_ends: bool) -> Result<()> {
+    let called = Notify::new();
+    let stay = async {
+        loop {
+            let clients = Clients::new(server, until_stdin_ends, log);
+            clients.connect(count).await?;
+            if !until_stdin_ends {
+                clients.enter().await?;
+                println!("{count} clients are connected and answer; Ctrl-C ends them");
+                return clients.stay_until_one_has_left().await;
+            }
+            // Whoever has started this asks the server how many are there.
+            called.notified().await;
+            let _ = timeout(LEFT_WITHIN, clients.stay_until_all_have_left()).await;
+        }
+    };
+    tokio::select! {
+        ended = stay => ended,
+        () = stdin_ends(&called), if until_stdin_ends => Ok(()),
+    }
 }
 
 /// Tells of each line that comes, until whoever started this is gone.

@@ -1,6 +1,6 @@
 //! How far something is: a bar on a terminal; a line now and then for whoever reads it later.
 
-use std::time::Duration;
+use std::{io::Write, time::Duration};
 
 use indicatif::{HumanCount, ProgressBar, ProgressStyle};
 use tokio::time::Instant;
@@ -32,7 +32,8 @@ impl Progress {
         self.bar.set_position(done);
         if self.bar.is_hidden() && self.told.elapsed() >= TELL_EVERY {
             self.told = Instant::now();
-            eprintln!("{}", line(&self.what, done, all, self.began.elapsed()));
+            // A closed pipe is no reason to stop.
+            let _ = writeln!(std::io::stderr(), "{}", line(&self.what, done, all, self.began.elapsed()));
         }
     }
 }
