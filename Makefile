@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help run build build-servers quick test lint verify fix screenshot bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade loss release months seeds breakages simulations stories browsers storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help run build build-servers quick test lint verify fix screenshot bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade loss release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -129,6 +129,11 @@ browsers: ## Tell the browser stories with hubs 150 ms apart, in Chromium and in
 	    FIREFOX=$$firefox HUB_RTT_MS=150 cargo nextest run --locked --workspace --no-capture -E 'binary(=e2e) & test(/^browser::/)'; \
 	done
 	@xvfb-run --auto-servernum node sim-tests/e2e/browser/webkit.mjs $(TARGET)/debug
+
+homes: ## Pass an image between two Chromiums, each behind a NAT in network namespaces of the test's own
+	@scripts/install-tools.sh homes
+	@cargo build --locked --profile test --workspace --bins
+	@node sim-tests/e2e/browser/homes.mjs $(TARGET)/debug
 
 sim: ## Simulate clusters with faults: SEEDS=100 SCENARIO=chaos (or list); one run: SEED=7 TRACE=1 BREAK=bug
 	@cargo build --locked --profile sim --package loop-sim-tests --bin sim
@@ -265,7 +270,7 @@ storm-million: ## The same with 1,000,000 clients; needs root, 13 GiB of free me
 dist: ## Build the Debian packages, an archive of the programs, and lists of their components, in target/dist: ARCH=arm64
 	@scripts/install-tools.sh dist $(FOREIGN_ARCH)
 	$(if $(CROSS_TARGET),CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc) cargo build --locked --profile dist \
-	    $(addprefix --package loop-,hub hubctl peer device) --bins $(addprefix --target ,$(CROSS_TARGET)) $(ARGS)
+	    $(addprefix --package loop-,hub hubctl storm peer device) --bins $(addprefix --target ,$(CROSS_TARGET)) $(ARGS)
 	@rm -f target/dist/*_$(ARCH).{deb,cdx.json} target/dist/*-$(ARCH).tar.gz
 	@deb/build --programs $(TARGET)/$(addsuffix /,$(CROSS_TARGET))dist --arch $(ARCH) --out target/dist --sbom
 
