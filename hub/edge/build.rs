@@ -1,4 +1,4 @@
-//! Lists the modules of the chat page and of the owners' page, for `src/assets.rs`.
+//! Lists the modules of the chat page, of the owners' page and of sharing, for `src/assets.rs`.
 
 use std::{env, fmt::Write, fs, path::Path};
 
@@ -6,8 +6,9 @@ use std::{env, fmt::Write, fs, path::Path};
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed=../web/chat");
     println!("cargo::rerun-if-changed=../web/sites");
+    println!("cargo::rerun-if-changed=../web/assist");
     let mut paths = Vec::new();
-    for folder in ["chat", "chat/core", "chat/state", "chat/view", "sites"] {
+    for folder in ["chat", "chat/core", "chat/state", "chat/view", "sites", "assist"] {
         for entry in fs::read_dir(format!("../web/{folder}"))? {
             paths.push(format!("{folder}/{}", entry?.file_name().to_string_lossy()));
         }

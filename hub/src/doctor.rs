@@ -37,6 +37,9 @@ pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>)
             if is_fitted { Line::wrong(line.what, advice::cause(&line.said), advice::RECOVER) } else { line },
         );
     }
+    if let Some(assist) = &config.assist {
+        report.add(None, assist.reach());
+    }
     // The log is read in a process of this program.
     for line in env.helper().map(|program| recovery::check(config, &program)).unwrap_or_default() {
         report.add(None, line);

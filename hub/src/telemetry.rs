@@ -213,6 +213,7 @@ const METRICS: &[(Kind, &str, &str)] = &[
         "loop_assist_refused_bytes_total",
         "Bytes of false files that browsers say they had from other readers and threw away.",
     ),
+    (Counter, "loop_assist_stun_total", "STUN requests by outcome: answered, limited, malformed, unsent."),
     (Counter, "loop_assist_introduced_total", "Pairs of browsers that were told how to reach one another."),
     (Gauge, "loop_devices_online", "Academics' devices in this hub's directory."),
     (Counter, "loop_devices_relayed_bytes_total", "Sealed bytes passed on between academics' devices."),

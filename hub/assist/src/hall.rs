@@ -28,10 +28,11 @@ use crate::{
         meeting,
         message::{Said, Told},
         moved::Moved,
+        savings::Savings,
         whereabouts::Whereabouts,
     },
     measure,
-    settings::Settings,
+    settings::{IceServer, Settings},
 };
 
 /// How often it is looked whether somebody has kept another one waiting for too long.
@@ -82,6 +83,7 @@ struct State {
     untold: BTreeSet<(u64, ConnectionId)>,
     /// As browsers say.
     moved: Moved,
+    savings: Savings,
     places: usize,
     by_address: BTreeMap<IpAddr, usize>,
     last_connection: ConnectionId,
@@ -122,9 +124,14 @@ pub(crate) struct Guest {
 impl Hall {
     /// Nobody is there yet.
     pub fn new(settings: Settings, gate: Arc<dyn Gate>, ways: Arc<dyn Ways>) -> Arc<Self> {
+        // Only a browser knows the name by which it reaches this hub, so it is told the ports.
+        let servers = settings.ice_servers.iter();
+        let stun_ports: BTreeSet<u16> =
+            servers.clone().filter_map(IceServer::own).map(|at| at.port()).collect();
         let welcome = json!({
             "action": "welcome",
-            "ice_servers": &settings.ice_servers,
+            "ice_servers": servers.filter(|server| server.own().is_none()).collect::<Vec<_>>(),
+            "stun_ports": stun_ports,
             "addresses": settings.addresses,
             "report_every_ms": millis(settings.report_every),
         });
@@ -192,6 +199,12 @@ impl Hall {
     /// How much browsers of this hub have had from where since it was started, as they say.
     pub fn moved(&self) -> Moved {
         self.state.lock().moved
+    }
+
+    /// The same for one forum, with the age of the first report in it. `None`: none is known.
+    pub fn moved_in(&self, forum: &ForumKey) -> Option<(Moved, Duration)> {
+        let count = self.state.lock().savings.of(forum)?;
+        Some((count.moved, Duration::from_millis(self.now_ms().saturating_sub(count.first_ms))))
     }
 
     /// A place for a browser from this address, if it can be counted; none if too many are taken.
@@ -319,7 +332,9 @@ impl Guest {
         let moved = moved.within(now.saturating_sub(self.reported_ms));
         self.reported_ms = now;
         measure::moved(moved);
-        self.hall.state.lock().moved += moved;
+        let mut state = self.hall.state.lock();
+        state.moved += moved;
+        state.savings.add(self.forum, moved, now);
     }
 
     /// What follows here from what it says.

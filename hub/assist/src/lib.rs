@@ -13,10 +13,12 @@ mod readers;
 mod session;
 mod settings;
 mod strangers;
+mod stun;
 mod visitors;
 
 pub use door::Door;
 pub use geo::{BadGeoDatabase, GeoDatabase};
 pub use hall::{Gate, Hall, Reader, Ways};
 pub use settings::{Addresses, BadIceServer, IceServer, Settings, ice_servers};
+pub use stun::StunServer;
 pub use visitors::Visitors;

@@ -17,6 +17,11 @@ pub fn moved(Moved { hub, readers, kept, refused }: Moved) {
     counter!("loop_assist_refused_bytes_total").increment(refused);
 }
 
+/// What has become of a datagram at the port for STUN.
+pub fn stun(outcome: &'static str) {
+    counter!("loop_assist_stun_total", "outcome" => outcome).increment(1);
+}
+
 /// Two browsers have each other's offer and answer.
 pub fn introduced() {
     counter!("loop_assist_introduced_total").increment(1);

@@ -1,6 +1,10 @@
 //! Every bound and time-out, with the reason for its value, and what browsers are told of how to reach one another.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
 
 use serde::Serialize;
 
@@ -8,6 +12,8 @@ use crate::geo::GeoDatabase;
 
 /// Most servers that browsers are told of. They ask all of them, and warn of more than four.
 const ICE_SERVERS_MAX: usize = 4;
+
+const STUN_PORT: u16 = 3478;
 
 /// How introductions are made.
 #[derive(Clone, Debug)]
@@ -76,13 +82,17 @@ pub struct IceServer {
     username: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     credential: Option<String>,
+    #[serde(skip)]
+    own: Option<SocketAddr>,
 }
 
 /// What is no such server.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadIceServer {
     /// It is written otherwise.
-    #[error("{0:?} is neither \"stun:host:port\" nor \"turn:user:password@host:port\"")]
+    #[error(
+        "{0:?} is none of \"self\", \"self:port\", \"self:IP:port\", \"stun:host:port\" and \"turn:user:password@host:port\""
+    )]
     Form(String),
     /// There are too many.
     #[error("{ICE_SERVERS_MAX} servers are the most that browsers take")]
@@ -91,8 +101,12 @@ pub enum BadIceServer {
 
 impl IceServer {
     fn read(text: &str) -> Option<Self> {
+        if text == "self" {
+            return Self::own_at(&STUN_PORT.to_string());
+        }
         let (scheme, rest) = text.split_once(':')?;
         let (login, host) = match scheme {
+            "self" => return Self::own_at(rest),
             "stun" | "stuns" => (None, rest),
             "turn" | "turns" => {
                 let (login, host) = rest.rsplit_once('@')?;
@@ -108,7 +122,30 @@ impl IceServer {
             urls: format!("{scheme}:{host}"),
             username: login.map(|(user, _)| user.to_owned()),
             credential: login.map(|(_, password)| password.to_owned()),
+            own: None,
         })
+    }
+
+    /// The hub itself, at a port of all its IPv4 addresses, or at one address.
+    fn own_at(place: &str) -> Option<Self> {
+        let on_all = place.parse::<u16>().map(|port| SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)));
+        let own = on_all.or_else(|_| place.parse()).ok().filter(|addr| addr.port() > 0)?;
+        Some(Self { urls: String::new(), username: None, credential: None, own: Some(own) })
+    }
+
+    /// Where the hub is to answer STUN, if this entry is `self`.
+    pub fn own(&self) -> Option<SocketAddr> {
+        self.own
+    }
+
+    /// Whether its address shows that only browsers of a local network reach it.
+    pub fn is_local(&self) -> bool {
+        let place = self.urls.split_once(':').map_or("", |(_, place)| place);
+        match self.own.or_else(|| place.parse().ok()).map(|at| at.ip().to_canonical()) {
+            Some(IpAddr::V4(ip)) => ip.is_loopback() || ip.is_private() || ip.is_link_local(),
+            Some(IpAddr::V6(ip)) => ip.is_loopback() || ip.is_unique_local() || ip.is_unicast_link_local(),
+            None => place.starts_with("localhost:"),
+        }
     }
 
     /// Whether it passes on what browsers send.
@@ -138,6 +175,17 @@ mod tests {
             serde_json::to_string(&servers).unwrap(),
             r#"[{"urls":"stun:s.example:3478"},{"urls":"turn:[2001:db8::1]:443","username":"ann","credential":"p:w"}]"#
         );
+    }
+
+    #[test]
+    fn the_hub_itself_listens_where_it_is_told() {
+        let servers = ice_servers("self, self:5000, self:[::]:3478, stun:self:1").unwrap();
+        let places: Vec<_> = servers.iter().map(|server| server.own().map(|at| at.to_string())).collect();
+        let expected = [Some("0.0.0.0:3478"), Some("0.0.0.0:5000"), Some("[::]:3478"), None];
+        assert_eq!(places, expected.map(|at| at.map(str::to_owned)));
+        for bad in ["self:", "self:0", "self:hub.example:3478", "selfish"] {
+            assert_eq!(ice_servers(bad), Err(BadIceServer::Form(bad.to_owned())));
+        }
     }
 
     #[test]

@@ -19,9 +19,11 @@ use crate::{
     linker,
 };
 
-/// The modules of the chat page and of the owners' page, by their paths in `hub/web`; `build.rs` lists them.
+/// The modules of the chat page, of the owners' page and of sharing, by their paths in `hub/web`; `build.rs` lists them.
 const MODULES: &[(&str, &str)] = &include!(concat!(env!("OUT_DIR"), "/modules.rs"));
 const CHAT_SCRIPT: &str = "/front/chat.js";
+/// Every hub serves it, because the pages that have it show no pictures without it.
+const SHARING_SCRIPT: &str = "/assist/embed.js";
 const CHAT_STYLE: &str = "/front/chat.css";
 const WORDS_STYLE: &str = include_str!("../../web/chat/style/words.css");
 const STYLES: [&str; 5] = [
@@ -59,13 +61,15 @@ const ASSETS: [(&str, &[u8]); 19] = [
 ];
 
 /// Files that only those hubs have on which browsers pass pictures to one another.
-const ASSIST_ASSETS: [(&str, &[u8]); 26] = [
+const ASSIST_ASSETS: [(&str, &[u8]); 28] = [
     ("/assist/allowance.js", include_bytes!("../../web/assist/allowance.js")),
     ("/assist/backoff.js", include_bytes!("../../web/assist/backoff.js")),
     ("/assist/bytes.js", include_bytes!("../../web/assist/bytes.js")),
     ("/assist/client.js", include_bytes!("../../web/assist/client.js")),
     ("/assist/conditions.js", include_bytes!("../../web/assist/conditions.js")),
     ("/assist/crowd.js", include_bytes!("../../web/assist/crowd.js")),
+    ("/assist/disk.js", include_bytes!("../../web/assist/disk.js")),
+    ("/assist/erased.js", include_bytes!("../../web/assist/erased.js")),
     ("/assist/films.js", include_bytes!("../../web/assist/films.js")),
     ("/assist/hash.js", include_bytes!("../../web/assist/hash.js")),
     ("/assist/link.js", include_bytes!("../../web/assist/link.js")),
@@ -92,9 +96,10 @@ type Assets = BTreeMap<&'static str, Asset>;
 
 static USUAL: LazyLock<Assets> = LazyLock::new(|| {
     let made = [
-        (CHAT_SCRIPT, linker::link(MODULES, &["chat/main.js"])),
+        (CHAT_SCRIPT, linker::link(MODULES, &["chat/unshared.js", "chat/main.js"])),
         (CHAT_STYLE, linker::compact_style(&STYLES.concat())),
         ("/embed.js", widget()),
+        (SHARING_SCRIPT, format!("(()=>{{{}}})();\n", linker::link(MODULES, &["assist/unshared.js"]))),
         ("/front/sites.js", linker::link(MODULES, &["sites/main.js"])),
         ("/front/sites.css", [WORDS_STYLE, include_str!("../../web/sites/style.css")].concat()),
     ];
@@ -103,8 +108,12 @@ static USUAL: LazyLock<Assets> = LazyLock::new(|| {
 });
 
 static ASSISTED: LazyLock<Assets> = LazyLock::new(|| {
-    let chat = (CHAT_SCRIPT, linker::link(MODULES, &["chat/sharing.js", "chat/main.js"]).into());
-    prepare(ASSIST_ASSETS.map(|(path, body)| (path, Bytes::from_static(body))).into_iter().chain([chat]))
+    let chat = (
+        CHAT_SCRIPT,
+        linker::link(MODULES, &["chat/sharing.js", "chat/view/consent.js", "chat/main.js"]).into(),
+    );
+    let made = [chat, (SHARING_SCRIPT, sharing_script().into())];
+    prepare(ASSIST_ASSETS.map(|(path, body)| (path, Bytes::from_static(body))).into_iter().chain(made))
 });
 
 /// One of these files.
@@ -196,6 +205,17 @@ fn widget() -> String {
     format!("(()=>{{'use strict';{}}})();\n", script.replace('\n', ""))
 }
 
+/// Sharing for other sites' pages in one classic script, with its notice in every language.
+fn sharing_script() -> String {
+    let names = ["direction", "sharing-notice", "sharing-yes", "sharing-no", "sharing-choice"];
+    let of = |words: &Words| (words.code().to_owned(), names.map(|name| words.say(name)).to_vec().into());
+    let texts: serde_json::Map<_, _> = Words::all().iter().map(of).collect();
+    let script = linker::link(MODULES, &["assist/embed.js"])
+        .replacen("{en:['TEXTS']}", &serde_json::Value::from(texts).to_string(), 1)
+        .replace("import.meta.url", "''");
+    format!("(()=>{{'use strict';{script}}})();\n")
+}
+
 fn prepare(files: impl Iterator<Item = (&'static str, Bytes)>) -> Assets {
     let prepared = |(path, body): (&'static str, Bytes)| {
         let gzip = gzip(&body, Compression::best());
@@ -268,6 +288,14 @@ mod tests {
         {
             assert_eq!(get("/embed.js", accepted).contains_key(CONTENT_ENCODING), is_gzip, "{accepted}");
         }
+    }
+
+    #[test]
+    fn sharing_for_other_sites_is_one_small_script() {
+        let script = sharing_script();
+        assert!(script.contains("Nicht teilen") && !script.contains("import.meta"));
+        let bytes = gzip(script.as_bytes(), Compression::best()).len();
+        assert!(bytes <= 20_000, "{bytes}");
     }
 
     #[test]

@@ -1,14 +1,22 @@
-//! What a hub does for browsers that pass files to one another: it tells what each file hashes to, and lets no page of another site
-//! introduce whoever looks at it.
+//! What a hub does for browsers that pass files to one another: it tells what each file hashes to, and lets only its own pages
+//! and those on a site's origins take part.
 
 use std::{net::IpAddr, sync::Arc};
 
 use bytes::Bytes;
-use http::{StatusCode, header::ORIGIN, request::Parts};
+use http::{
+    HeaderValue, StatusCode,
+    header::{ACCESS_CONTROL_ALLOW_ORIGIN, COOKIE, ORIGIN, VARY},
+    request::Parts,
+};
 use loop_atomjump::{Answer as Made, end_with_pictures, name_pictures};
 use loop_net::callers::counted;
 use loop_proto::{
     content::ContentHash,
+    credentials::SESSION,
+    ids::is_session_id,
+    session::key_of,
+    sites::allows_origin,
     uploads::{UploadName, Variant},
     v1::Endpoint,
 };
@@ -18,7 +26,7 @@ use super::{
     answer::{self, Answer},
     config::HttpConfig,
     environment::Environment,
-    mount::Newcomer,
+    mount::{Introduces, Newcomer},
     sender,
     shim::{self, Parsed, Refusal, Rules},
     static_dir,
@@ -33,18 +41,61 @@ const NAMED_MAX: usize = 32;
 const READ_MAX: u64 = 8 << 20;
 
 /// Who wants to be introduced to readers of which forum. Parameters are those of `search-chat.php`.
-pub fn newcomer(parts: &Parts, rules: &Rules, env: &dyn Environment) -> Result<Newcomer, Refusal> {
+pub fn newcomer(
+    parts: &Parts,
+    rules: &Rules,
+    env: &dyn Environment,
+    gateway: &dyn Gateway,
+) -> Result<Newcomer, Refusal> {
     let head = shim::head(parts, rules)?;
     // Any page may open a WebSocket, and the browser adds the cookies that belong here. What is no browser names no page.
-    if parts.headers.get(ORIGIN).is_some_and(|page| !sender::is_own(page, &head.base_url)) {
-        return Err(Refusal::Foreign);
+    let foreign = parts.headers.get(ORIGIN).filter(|page| !sender::is_own(page, &head.base_url));
+    let mut believed = parts.clone();
+    if foreign.is_some() {
+        believed.headers.remove(COOKIE);
     }
-    match shim::parse(parts, &head, Endpoint::SearchChat, Bytes::new(), env)? {
-        Parsed::Call(call) => {
-            let forum = call.call.forum.ok_or(Refusal::NoForum)?;
-            Ok(Newcomer { session_id: call.call.request.session_id, forum, from: counted(head.from) })
+
+    let Parsed::Call(call) = shim::parse(&believed, &head, Endpoint::SearchChat, Bytes::new(), env)? else {
+        return Err(Refusal::NoForum);
+    };
+    if let Some(page) = foreign {
+        // A site without a list lets every page frame its chat, but a frame does not give readers' addresses to that page.
+        let listed = gateway.framing_origins(call.call.forum_name().unwrap_or_default());
+        if listed.is_empty() || !is_allowed(page, |origin| allows_origin(&listed, origin)) {
+            return Err(Refusal::Foreign);
         }
-        Parsed::Nothing(_) | Parsed::Running => Err(Refusal::NoForum),
+    }
+    let forum = call.call.forum.ok_or(Refusal::NoForum)?;
+    Ok(Newcomer { session_id: call.call.request.session_id, forum, from: counted(head.from) })
+}
+
+/// As for the widget, an origin with `http` allows its `https` too.
+fn is_allowed(origin: &HeaderValue, is_listed: impl Fn(&str) -> bool) -> bool {
+    origin
+        .to_str()
+        .is_ok_and(|origin| is_listed(origin) || is_listed(&origin.replacen("https://", "http://", 1)))
+}
+
+/// Lets pages on any site's origins read an answer that is the same for everybody: its request names no site. `None`: it stays as it is.
+pub fn show_to_sites(mut answer: Answer, request: &Parts, mount: Option<&dyn Introduces>) -> Answer {
+    let Some(mount) = mount else { return answer };
+    let origin = request.headers.get(ORIGIN).filter(|page| is_allowed(page, |one| mount.is_site_origin(one)));
+    let headers = answer.headers_mut();
+    headers.extend(origin.map(|origin| (ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone())));
+    headers.append(VARY, HeaderValue::from_static("origin"));
+    answer
+}
+
+/// Answers `assist/savings?passcode=…` with `{"hub":1,"readers":2,"seconds":3}`, or with `{}` before the first report. The
+/// owner's session is in a header, as in the API, so that no proxy logs it.
+pub fn savings(mount: &dyn Introduces, request: &Parts, asker: Newcomer) -> Answer {
+    let session = request.headers.get(SESSION).and_then(|id| id.to_str().ok());
+    let session_id = session.filter(|id| is_session_id(id.as_bytes())).map(key_of).unwrap_or_default();
+    let asker = Newcomer { session_id, ..asker };
+    match mount.admits(&asker).map(|()| mount.savings(&asker)) {
+        Ok(Some(savings)) => answer::json(StatusCode::OK, savings.to_string()),
+        Ok(None) => answer::sentence(StatusCode::FORBIDDEN, "only the owner of this forum sees its savings"),
+        Err(error) => answer::unserved(&error),
     }
 }
 

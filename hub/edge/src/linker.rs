@@ -1,7 +1,8 @@
 //! Joins ES modules into one script, so that a page loads in one round trip and `cargo` alone builds a hub.
 //!
-//! It knows two forms: `import { a, b } from './x.js';` and `export` before a `const`, `function` or `class`, both at the start of a
-//! line. Each module keeps a scope of its own. The sources are ours, so anything else is a panic that the first test shows.
+//! It knows `import { a, b } from './x.js';`, the same with `export` or with `* as x`, and `export` before a `const`, `function` or `class`,
+//! all at the start of a line. Each module keeps a scope of its own. The sources are ours, so anything else is a panic that the
+//! first test shows.
 
 use std::fmt::Write;
 
@@ -129,10 +130,13 @@ impl Linker<'_> {
         let (mut body, mut exports) = (String::new(), Vec::new());
         // Writing to a string cannot fail.
         for line in strip(source).lines() {
-            if let Some(import) = line.strip_prefix("import ") {
+            let passed_on = line.strip_prefix("export ").filter(|rest| rest.starts_with('{'));
+            if let Some(import) = line.strip_prefix("import ").or(passed_on) {
                 let parts = import.strip_suffix("';").and_then(|import| import.split_once(" from '"));
-                let (names, from) =
-                    parts.filter(|(names, _)| names.starts_with('{') && !names.contains(" as ")).expect(line);
+                let (names, from) = parts.expect(line);
+                let listed = Some(names).filter(|names| names.starts_with('{') && !names.contains(" as "));
+                let names = listed.or_else(|| names.strip_prefix("* as ")).expect(line);
+                exports.extend(passed_on.map(|_| names.trim_matches(['{', '}', ' ']).to_owned()));
                 let _ = writeln!(body, "const {names} = module{};", self.add(&resolve(path, from)));
             } else if let Some(declaration) = line.strip_prefix("export ") {
                 exports.push(declared_name(declaration).expect(line).to_owned());
@@ -186,6 +190,18 @@ mod tests {
             const module1=(()=>{const{B}=module0;function a(){}return{a};})();\n\
             const module2=(()=>{const{a}=module1;const{B}=module0;a(B);return{};})();\n";
         assert_eq!(link(&modules, &["main.js"]), expected);
+    }
+
+    #[test]
+    fn a_module_is_imported_whole_and_names_are_passed_on() {
+        let modules = [
+            ("main.js", "import * as all from './a.js';"),
+            ("a.js", "export { B } from './b.js';"),
+            ("b.js", "export class B {}"),
+        ];
+        let end = "const module1=(()=>{const{B}=module0;return{B};})();\n\
+            const module2=(()=>{const all=module1;return{};})();\n";
+        assert!(link(&modules, &["main.js"]).ends_with(end));
     }
 
     #[test]

@@ -42,8 +42,18 @@ pub trait Introduces: Send + Sync + 'static {
     /// Whether they may ask now. Else the request is not handed over.
     fn admits(&self, newcomer: &Newcomer) -> Result<(), CallError>;
 
-    /// Answers one request of a page of ours.
+    /// Answers one request of a page of ours, or of the forum's site.
     fn answer(&self, request: Request<Incoming>, newcomer: Newcomer) -> BoxFuture<'_, Response<Full<Bytes>>>;
+
+    /// Whether some site lists this origin.
+    fn is_site_origin(&self, _origin: &str) -> bool {
+        false
+    }
+
+    /// What the forum's readers have reported, as JSON. `None`: whoever asks is not its owner.
+    fn savings(&self, _asker: &Newcomer) -> Option<serde_json::Value> {
+        None
+    }
 }
 
 /// Those that this hub has.
@@ -69,7 +79,8 @@ impl Mounts {
         let (mount, label) = match path {
             "/" if upgrades => (&self.fugitive, "fugitive"),
             "/metrics" => (&self.metrics, "metrics"),
-            DEVICES => (&self.devices, "devices"),
+            // A proxy's folder takes the place of `/api`.
+            DEVICES | "/api/devices" => (&self.devices, "devices"),
             _ if route::is_realtime(path) => (&self.realtime, route::label(route::Route::Realtime)),
             _ => return None,
         };

@@ -65,6 +65,8 @@ pub enum Route {
     Assist,
     /// What the files hash to that these browsers pass on.
     AssistNames,
+    /// How many bytes they have passed on in a forum.
+    AssistSavings,
     /// `link.php`: a link out of a mail.
     Link,
     /// `unsubscribe.php`: a link out of a mail about a forum. Not AtomJump's.
@@ -121,6 +123,7 @@ impl<'a> RequestPath<'a> {
             "/multi.html" if !self.api => Route::MultiPage,
             "/assist" => Route::Assist,
             "/assist/names" => Route::AssistNames,
+            "/assist/savings" => Route::AssistSavings,
             _ if is_realtime(path) && !self.api => Route::Realtime,
             _ => script_of(path).map_or(Route::File, |name| self.script(name, fast_host)),
         }
@@ -260,7 +263,7 @@ pub fn label(route: Route) -> &'static str {
         Route::Ready => "readyz",
         Route::Realtime => "realtime",
         Route::RealtimePage | Route::MultiPage => "realtime_page",
-        Route::Assist | Route::AssistNames => "assist",
+        Route::Assist | Route::AssistNames | Route::AssistSavings => "assist",
         Route::Link | Route::Unsubscribe => "mail_link",
         Route::Plugin => "plugin",
         Route::NoSuchScript => "no_such_script",

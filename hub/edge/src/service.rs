@@ -36,7 +36,7 @@ use super::{
     shim::{self, Call, Door, Head, Parsed, Refusal, ReplyContext, Rules},
     sites,
     slots::{Slots, Wanted},
-    statics::Statics,
+    statics::{Public, Statics},
     uploads::{self, Uploads},
     watching::{self, Watching},
 };
@@ -172,7 +172,7 @@ impl Edge {
     async fn introduce(&self, request: Request<Incoming>) -> Answer {
         let Some(mount) = &self.mounts.assist else { return answer::no_such_script() };
         let (parts, body) = request.into_parts();
-        let newcomer = match assist::newcomer(&parts, &self.rules, &*self.env) {
+        let newcomer = match assist::newcomer(&parts, &self.rules, &*self.env, &*self.gateway) {
             Ok(newcomer) => newcomer,
             Err(refusal) => return answer::refused(refusal),
         };
@@ -180,6 +180,12 @@ impl Edge {
             Ok(()) => mount.answer(Request::from_parts(parts, body), newcomer).await.map(AnswerBody::from),
             Err(error) => answer::unserved(&error),
         }
+    }
+
+    fn savings(&self, parts: &Parts) -> Answer {
+        let Some(mount) = &self.mounts.assist else { return answer::no_such_script() };
+        let asker = assist::newcomer(parts, &self.rules, &*self.env, &*self.gateway);
+        asker.map_or_else(answer::refused, |asker| assist::savings(&**mount, parts, asker))
     }
 
     async fn dispatch(&self, parts: &Parts, body: Incoming) -> Answered {
@@ -203,7 +209,7 @@ impl Edge {
         if self.config.mails && mail_links::is_one(head.route, parts) {
             return self.follow(parts, &head, body).await;
         }
-        let label = route::label(head.route);
+        let (label, hubs) = (route::label(head.route), || self.gateway.hub_http_addrs());
         let answer = match head.route {
             Route::Peer(endpoint) => return self.scripted(parts, &head, endpoint, body).await,
             Route::Watch => self.watch(parts, &head).await,
@@ -215,24 +221,21 @@ impl Edge {
             Route::ImageExists => uploads::exists(parts),
             Route::MissingImage => uploads::missing(),
             Route::File => self.file(parts, &head).await,
-            Route::Front => pages::front(&self.config, &head.base_url, &self.gateway.hub_http_addrs()),
+            Route::Front => pages::front(&self.config, &head.base_url, &hubs()),
             Route::Site => return self.site(parts, &head, body).await,
             Route::Join => return self.join(parts, &head, body).await,
             Route::EmbedPage if parts.uri.query() == Some("forum") || !self.gateway.has_sites() => {
-                pages::embed(&head.base_url, &self.gateway.hub_http_addrs())
+                pages::embed(&head.base_url, &hubs())
             }
             Route::SitesPage | Route::EmbedPage => {
-                pages::sites(&head.base_url, &self.gateway.hub_http_addrs(), mail_links::language(parts))
+                pages::sites(&head.base_url, &hubs(), mail_links::language(parts))
             }
             Route::PrivacyPage => pages::privacy(),
-            Route::Hubs => pages::hubs(&head.base_url, &self.gateway.hub_http_addrs()),
+            Route::Hubs => pages::hubs(&head.base_url, &hubs()),
             Route::AssistNames if self.mounts.assist.is_some() => self.names(parts, &head).await,
-            Route::RealtimePage if self.mounts.realtime.is_some() => {
-                pages::realtime(&head.base_url, &self.gateway.hub_http_addrs())
-            }
-            Route::MultiPage if self.mounts.realtime.is_some() => {
-                pages::multi(self.gateway.hub_http_addrs().len())
-            }
+            Route::AssistSavings => self.savings(parts),
+            Route::RealtimePage if self.mounts.realtime.is_some() => pages::realtime(&head.base_url, &hubs()),
+            Route::MultiPage if self.mounts.realtime.is_some() => pages::multi(hubs().len()),
             Route::RealtimePage | Route::MultiPage => answer::no_such_script(),
             Route::Running => pages::running(&head.base_url, self.env.unix_seconds()),
             Route::InitSessions => self.init_sessions(parts),
@@ -280,18 +283,17 @@ impl Edge {
     }
 
     async fn file(&self, parts: &Parts, head: &Head<'_>) -> Answer {
-        match self.slots.take(Wanted::File) {
-            Some(_slot) => self.statics.answer(parts, head, &self.config).await,
-            None => answer::crowded(),
-        }
+        let Some(_slot) = self.slots.take(Wanted::File) else { return answer::crowded() };
+        let answer = self.statics.answer(parts, head, &self.config).await;
+        let is_public = answer.extensions().get::<Public>().is_some();
+        assist::show_to_sites(answer, parts, self.mounts.assist.as_deref().filter(|_| is_public))
     }
 
     async fn names(&self, parts: &Parts, head: &Head<'_>) -> Answer {
         let known = (&self.statics, &*self.gateway);
-        match self.slots.take(Wanted::File) {
-            Some(_slot) => assist::names(parts, head.from, known, &self.config).await,
-            None => answer::crowded(),
-        }
+        let Some(_slot) = self.slots.take(Wanted::File) else { return answer::crowded() };
+        let answer = assist::names(parts, head.from, known, &self.config).await;
+        assist::show_to_sites(answer, parts, self.mounts.assist.as_deref())
     }
 
     /// One of AtomJump's scripts.

@@ -54,6 +54,10 @@ const FLIGHTS_MAX: usize = 64;
 /// A file on its way from peers, for all who want it.
 type Flight = Shared<BoxFuture<'static, Result<Bytes, CallError>>>;
 
+/// In the extensions of the answer with a published file that is in no private forum.
+#[derive(Clone)]
+pub struct Public;
+
 /// Serves files.
 pub struct Statics {
     assists: bool,
@@ -128,6 +132,13 @@ impl Statics {
                 },
             },
         };
+        let is_private = UploadName::of_path(path).is_some_and(|(name, _)| self.gateway.is_private(name));
+        let served = served.map(|mut answer| {
+            if !is_private {
+                answer.extensions_mut().insert(Public);
+            }
+            answer
+        });
         served.unwrap_or_else(|error| {
             let mut answer = answer::unserved_without_text(&error);
             // The chat page tells this from an overloaded hub.

@@ -289,7 +289,7 @@ pub struct Options {
     #[arg(long, env = "LOOP_HUB_PUBLIC_METRICS", num_args = 0..=1, default_missing_value = "true", help_heading = BROWSERS)]
     pub public_metrics: Option<bool>,
     /// Serve Socket.IO clients at /socket.io/ on --http-listen: presence and direct messages, for anybody
-    /// [default: true, until the server is switched to sites-only]
+    /// [default: true; after a switch to sites-only, only for users of sites]
     #[arg(long, env = "LOOP_HUB_REALTIME", num_args = 0..=1, default_missing_value = "true", help_heading = SOCKET_IO)]
     pub realtime: Option<bool>,
     /// More ports for browsers, at the address of --http-listen, for pages with built-in port numbers:
@@ -314,7 +314,8 @@ pub struct Options {
     #[arg(long, env = "LOOP_HUB_ASSIST", num_args = 0..=1, default_missing_value = "true", help_heading = ASSIST)]
     pub assist: Option<bool>,
     /// STUN and TURN servers for these WebRTC connections beyond a local network:
-    /// "stun:host:3478,turn:user:password@host:3478". Every browser receives this list [default: none]
+    /// "self,stun:host:3478,turn:user:password@host:3478". With "self", this hub answers STUN on UDP port 3478,
+    /// or at "self:PORT" or "self:IP:PORT". Every browser receives this list [default: none]
     #[arg(long, env = "LOOP_HUB_ASSIST_ICE_SERVERS", help_heading = ASSIST)]
     pub assist_ice_servers: Option<String>,
     /// Which of their own IP addresses these browsers reveal to one another [default: all]
@@ -330,7 +331,8 @@ pub struct Options {
     /// site, and reveals all addresses of a browser [default: false]
     #[arg(long, env = "LOOP_HUB_ASSIST_FUGITIVE", num_args = 0..=1, default_missing_value = "true", help_heading = ASSIST)]
     pub assist_fugitive: Option<bool>,
-    /// Serve the directory of academics' devices (loop-device), at /devices on --http-listen [default: false]
+    /// Serve the open directory of academics' devices (loop-device), at /devices on --http-listen. The closed
+    /// circle needs no option [default: false]
     #[arg(long, env = "LOOP_HUB_DEVICES", num_args = 0..=1, default_missing_value = "true", help_heading = DEVICES)]
     pub devices: Option<bool>,
     /// Remove a device from the directory when more than this share of the online devices cannot reach it

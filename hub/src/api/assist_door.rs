@@ -7,28 +7,62 @@ use futures::future::{BoxFuture, ready};
 use http::{Request, Response};
 use http_body_util::Full;
 use hyper::body::Incoming;
-use loop_assist::{Door, Gate, Reader};
+use loop_assist::{Door, Gate, Hall, Reader};
+use loop_atomjump::Role;
 use loop_hub_chat::calls::{Readers, limits::Limits};
+use loop_hub_consensus::log::AgreedLog;
 use loop_hub_edge::{Introduces, Mount, Newcomer, gateway::CallError};
 use loop_net::callers::counted;
+use loop_raft_store::machine::HubState;
+use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use super::site_origins::SiteOrigins;
 use crate::config::AssistedForums;
 
 /// Time to find out whether somebody may read a forum: it may have to be loaded.
 const LOOK_WITHIN: Duration = Duration::from_secs(5);
 
-/// The door at `/assist`, and how much anybody may ask there.
-pub struct AssistDoor(pub Door, pub Arc<Limits>);
+/// Serves `/assist`.
+pub struct AssistDoor {
+    /// Opens the WebSockets.
+    pub door: Door,
+    /// Has the browsers' reports.
+    pub hall: Arc<Hall>,
+    /// How much anybody may ask.
+    pub limits: Arc<Limits>,
+    /// Knows owners and sites.
+    pub log: AgreedLog,
+    /// The origins of all sites.
+    pub origins: SiteOrigins,
+}
 
 impl Introduces for AssistDoor {
     fn admits(&self, Newcomer { session_id, forum, from }: &Newcomer) -> Result<(), CallError> {
-        self.1.meet(session_id, *from, *forum)
+        self.limits.meet(session_id, *from, *forum)
     }
 
     fn answer(&self, request: Request<Incoming>, newcomer: Newcomer) -> BoxFuture<'_, Response<Full<Bytes>>> {
         let Newcomer { session_id, forum, from } = newcomer;
-        Box::pin(self.0.answer(request, Reader { session_id, forum }, from))
+        Box::pin(self.door.answer(request, Reader { session_id, forum }, from))
+    }
+
+    fn is_site_origin(&self, origin: &str) -> bool {
+        let of_all_sites = |state: &HubState| {
+            let settings = state.sites().all().filter_map(|site| state.sites().site(site)?.settings.as_ref());
+            settings.flat_map(|settings| settings.origins.iter().cloned()).collect()
+        };
+        self.origins.has(origin, || self.log.read(of_all_sites))
+    }
+
+    fn savings(&self, Newcomer { session_id, forum, .. }: &Newcomer) -> Option<Value> {
+        let role = self.log.read(|state| state.visitor(session_id, state.forum_by_key(*forum)).role);
+        (role == Role::Owner).then(|| match self.hall.moved_in(forum) {
+            Some((moved, age)) => {
+                json!({ "hub": moved.hub, "readers": moved.readers, "seconds": age.as_secs() })
+            }
+            None => json!({}),
+        })
     }
 }
 

@@ -7,6 +7,7 @@ mod doors;
 mod forums;
 mod gateway;
 mod metrics;
+mod site_origins;
 
 pub use assist_door::{AssistDoor, AssistGate, FugitiveDoor};
 pub use bundled_peer::BundledPeer;

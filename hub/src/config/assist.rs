@@ -4,6 +4,7 @@ use std::{path::PathBuf, sync::Arc};
 
 use loop_assist::{GeoDatabase, IceServer, ice_servers};
 use loop_hub_chat::config::AssistedForums;
+use loop_net::doctor::Line;
 
 use super::{
     error::{ConfigError, invalid},
@@ -64,8 +65,8 @@ impl AssistConfig {
                  browser",
             ),
             AssistAddresses::Public if ice_servers.is_empty() => invalid(
-                "--assist-addresses public needs a server that tells browsers their public address: name one in \
-                 --assist-ice-servers",
+                "--assist-addresses public needs a server that tells browsers their public address: name one, such as \
+                 \"self\", in --assist-ice-servers",
             ),
             AssistAddresses::Relay if !has_relay => invalid(
                 "--assist-addresses relay needs a server that passes on what browsers send: name one as \
@@ -77,6 +78,28 @@ impl AssistConfig {
                 Ok(Some(Self { forums, ice_servers, addresses, given, geo, geo_database, fugitive }))
             }
         }
+    }
+
+    /// What the doctor says of how far sharing reaches. It judges the settings: only a browser outside can try the way.
+    pub(crate) fn reach(&self) -> Line {
+        const WHAT: &str = "sharing between browsers";
+        let public: Vec<_> = self.ice_servers.iter().filter(|server| !server.is_local()).collect();
+        if let Some(at) = public.iter().find_map(|server| server.own()) {
+            let said = format!(
+                "this hub answers STUN at {at}; the firewall must let UDP port {} through",
+                at.port()
+            );
+            return Line::fine(WHAT, said);
+        }
+        if !public.is_empty() {
+            return Line::fine(WHAT, "browsers use the servers in --assist-ice-servers");
+        }
+        let cause = match self.ice_servers.is_empty() {
+            true => "browsers have no STUN server",
+            false => "each of its STUN and TURN servers has a local address",
+        };
+        let said = format!("it cannot leave a local network, because {cause}");
+        Line::note(WHAT, said, "set --assist-ice-servers self, and open UDP port 3478")
     }
 }
 
@@ -132,6 +155,23 @@ mod tests {
                 is_taken,
                 "fugitive's own client tells them all"
             );
+        }
+    }
+
+    #[test]
+    fn the_doctor_says_when_sharing_cannot_leave_a_local_network() {
+        for (servers, is_confined) in [
+            ("", true),
+            ("self:127.0.0.1:3478", true),
+            ("self:192.168.1.2:3478", true),
+            ("stun:localhost:1,stun:[fd00::1]:1,turn:u:p@10.0.0.1:1", true),
+            ("self", false),
+            ("self:[::1]:1,self:203.0.113.1:1", false),
+            ("self:127.0.0.1:3478,stun:s.example:3478", false),
+        ] {
+            let line = read(Some(servers), None).unwrap().unwrap().reach();
+            assert_eq!(line.said.contains("cannot leave a local network"), is_confined, "{servers}");
+            assert_eq!(line.remedy.contains("--assist-ice-servers"), is_confined, "{servers}");
         }
     }
 

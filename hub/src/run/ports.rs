@@ -2,6 +2,7 @@
 
 use std::{io, net::SocketAddr};
 
+use loop_assist::{IceServer, StunServer};
 use loop_net::{
     io::{Acceptor, Io},
     tls::Https,
@@ -30,6 +31,8 @@ pub struct Ports {
     pub operators: Box<dyn Acceptor>,
     /// For servers of node-multi-server-chat, if there are any in the mesh.
     pub classic: Option<Box<dyn Acceptor>>,
+    /// For browsers that ask for their public address.
+    pub stun: Vec<StunServer>,
     /// By what browsers are served HTTPS, if they are.
     pub https: Option<Https>,
 }
@@ -51,6 +54,11 @@ impl Ports {
             Some(addr) => Some(bind(io, "--mesh-listen", addr).await?),
             None => None,
         };
+        let mut stun = Vec::new();
+        for addr in config.assist.iter().flat_map(|assist| &assist.ice_servers).filter_map(IceServer::own) {
+            let failed = |error| HubError::Listen { flag: "--assist-ice-servers", addr, error };
+            stun.push(StunServer::bind(addr).await.map_err(failed)?);
+        }
         let peers = bind(io, "--grpc-listen", config.grpc_listen).await?;
         let operators = bind_operators(io, config).await?;
         let https = open_https(&config.https)
@@ -59,11 +67,11 @@ impl Ports {
             browsers = browsers.into_iter().map(|acceptor| https.on(acceptor)).collect();
         }
         let Some(tls) = env.tls() else {
-            return Ok(Self { browsers, peers, hubs, operators, classic, https });
+            return Ok(Self { browsers, peers, hubs, operators, classic, stun, https });
         };
         // Programs that want metrics use the operators' port, too. Classic servers know plain HTTP only.
         let (peers, hubs) = (tls.on_grpc(peers), hubs.map(|hubs| tls.on_grpc(hubs)));
-        Ok(Self { browsers, peers, hubs, operators: tls.on_http(operators), classic, https })
+        Ok(Self { browsers, peers, hubs, operators: tls.on_http(operators), classic, stun, https })
     }
 }
 

@@ -20,7 +20,7 @@ const OBTAINED = 4;
 const OBTAINED_WITHIN = 10000; // milliseconds
 
 export class Client {
-  #store = new Store();
+  #store;
   #named = new Newest(NAMED); // what the hub has named to this page; anything else is nobody's business here
   #coming = new Map();
   #obtained = new Set(); // what is being fetched for others
@@ -35,9 +35,10 @@ export class Client {
 
   /**
    * `address()`: of the hub that introduces; `device`: the same for all pages of this browser in this forum. `plugins`: see plugins.js.
-   * `limits`: see crowd.js.
+   * `limits`: see crowd.js. `usesDisk()`: whether files may outlast the page.
    */
-  constructor(address, device, { plugins = null, limits = {} } = {}) {
+  constructor(address, device, { plugins = null, limits = {}, usesDisk = /** @type {() => boolean} */ (() => true) } = {}) {
+    this.#store = new Store(usesDisk);
     this.#plugins = plugins;
     this.#crowd = new Crowd(address, device, {
       sizeOf: (hash) => this.#sizeOf(hash),
@@ -106,6 +107,12 @@ export class Client {
     this.#isOver = true;
     this.#conditions.close();
     this.#consider();
+  }
+
+  /** The same, and nothing stays on this browser's disk. */
+  erase() {
+    this.close();
+    this.#store.erase();
   }
 
   #consider() {

@@ -11,6 +11,7 @@ const USUAL = {
   enough: 4, // so many at leisure
   most: 10, // with those who look for their own: as each finds four, there is always somebody who has room
   leavesHub: false, // while it knows so many: nobody else finds it then
+  meeting: 0, // milliseconds after its start for which the hub is not asked, while the first other browser is being met
 };
 
 const LEISURE = 5000; // milliseconds
@@ -29,6 +30,7 @@ export class Crowd {
   #signalling;
   #source;
   #limits;
+  #address;
   #settings = null;
   #peers = new Map(); // by device
   #liars = new Set(); // devices with which this page is done
@@ -47,6 +49,7 @@ export class Crowd {
    */
   constructor(address, device, source, limits = {}) {
     this.device = device;
+    this.#address = address;
     this.#source = source;
     this.#limits = { ...USUAL, ...limits };
     this.#signalling = new Signalling(address, device, (message) => this.#hear(message), () => this.#end());
@@ -60,7 +63,8 @@ export class Crowd {
     }
     this.#isOn = true;
     this.#settled = new Promise((resolve) => { this.#settle = resolve; });
-    setTimeout(this.#settle, SETTLED_WITHIN);
+    const settle = this.#settle;
+    setTimeout(() => (this.#search?.device && this.#limits.meeting ? setTimeout(settle, this.#limits.meeting - SETTLED_WITHIN) : settle()), SETTLED_WITHIN);
     this.#signalling.start();
   }
 
@@ -166,7 +170,9 @@ export class Crowd {
 
   #hear(message) {
     if (message.action === 'welcome') {
-      this.#settings = message;
+      // A hub that answers STUN itself does so under the name by which this browser has reached it.
+      const own = (message.stun_ports ?? []).map((port) => ({ urls: `stun:${new URL(this.#address()).hostname}:${port}` }));
+      this.#settings = own.length ? { ...message, ice_servers: [...own, ...message.ice_servers] } : message;
       clearInterval(this.#telling);
       if (message.report_every_ms) { // a hub that knows of it
         this.#telling = setInterval(() => this.#tell(), message.report_every_ms);

@@ -1,6 +1,7 @@
 // What this browser has, by hash: the last hundred in memory, if they are no films, and more on its disk. What comes from the disk is
 // checked like anything else.
 
+import { NAME, eraseDisk } from './disk.js';
 import { checked } from './work.js';
 
 const IN_MEMORY = 100;
@@ -10,7 +11,6 @@ const ON_DISK_BYTES = 512 * 1024; // the longest; pictures in messages are short
 const DISK_WITHIN = 500; // milliseconds
 const HOUR = 3_600_000; // milliseconds; when something was used last is known to the hour, or each use would write all of it again
 const ON_DISK_FOR = 24 * HOUR; // since a hub has last named it, for it may have been deleted there
-const NAME = 'loop-assist';
 const TABLE = 'resources';
 
 /** The values used last: so many, and of bytes so many in all. The others go. */
@@ -56,9 +56,13 @@ function done(request) {
 }
 
 function open() {
-  const request = indexedDB.open(NAME, 1);
-  request.onupgradeneeded = () => {
-    request.result.createObjectStore(TABLE, { keyPath: 'hash' }).createIndex('usedAt', 'usedAt');
+  const request = indexedDB.open(NAME, 2);
+  request.onupgradeneeded = ({ oldVersion }) => {
+    if (oldVersion) {
+      request.result.deleteObjectStore(TABLE); // its records have no address, so nobody could ask whether they were erased
+    }
+    const table = request.result.createObjectStore(TABLE, { keyPath: 'hash' });
+    ['usedAt', 'url'].forEach((name) => table.createIndex(name, name));
   };
   return done(request);
 }
@@ -72,11 +76,45 @@ function soon(asked) {
 export class Store {
   #memory = new Newest(IN_MEMORY, IN_MEMORY_BYTES);
   #disk = null;
+  #usesDisk;
+
+  /** `usesDisk()`: whether the reader lets it, at this moment. */
+  constructor(usesDisk = () => true) {
+    this.#usesDisk = usesDisk;
+  }
+
+  /** Empties the disk, and never uses it again. */
+  erase() {
+    this.#usesDisk = () => false;
+    eraseDisk();
+  }
+
+  /** The `hash` and `url` of all that is on the disk. Their bytes are not read for it. */
+  async onDisk() {
+    try {
+      const index = (await this.#table()).index('url');
+      const [all, request] = [[], index.openKeyCursor()];
+      for (let at = await done(request); at; at = await done(request)) {
+        all.push({ hash: at.primaryKey, url: at.key });
+        at.continue();
+      }
+      return all;
+    } catch {
+      return [];
+    }
+  }
 
   async #table() {
+    if (!this.#usesDisk()) {
+      throw new Error('the disk is not to be used');
+    }
     this.#disk ??= open();
     const disk = await this.#disk;
     disk.onclose = () => { this.#disk = null; }; // phones end what keeps it while the page is in the background
+    disk.onversionchange = () => { // else nobody could delete it
+      disk.close();
+      this.#disk = null;
+    };
     return disk.transaction(TABLE, 'readwrite').objectStore(TABLE);
   }
 
@@ -102,10 +140,10 @@ export class Store {
   }
 
   /** Keeps bytes that were checked: in memory from now on, on the disk if there is one and they may stay. */
-  keep({ hash, isBrief }, bytes) {
+  keep({ hash, url, isBrief }, bytes) {
     this.#memory.set(hash, bytes);
     if (!isBrief && bytes.byteLength <= ON_DISK_BYTES) {
-      this.#write(hash, bytes).catch(() => {}); // a private window, a full disk: there is memory
+      this.#write(hash, String(url), bytes).catch(() => {}); // a private window, a full disk: there is memory
     }
   }
 
@@ -120,8 +158,8 @@ export class Store {
     return done(question(await this.#table()));
   }
 
-  async #write(hash, bytes) {
-    await done((await this.#table()).put({ hash, bytes, usedAt: Date.now() }));
+  async #write(hash, url, bytes) {
+    await done((await this.#table()).put({ hash, url, bytes, usedAt: Date.now() }));
     const table = await this.#table();
     const over = await done(table.count()) - ON_DISK;
     if (over > 0) {

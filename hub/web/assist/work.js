@@ -5,13 +5,15 @@ import * as tasks from './tasks.js';
 import { Workers } from './workers.js';
 
 const LONG = 64 * 1024; // bytes
-const TASKS = new URL('tasks.js', import.meta.url).href;
+// Workers load modules by their addresses, which a bundle does not have. There all is done here: hashing and zlib are the browser's own.
+const OWN = import.meta.url;
+const TASKS = /\/work\.js(\?|$)/.test(OWN) ? new URL('tasks.js', OWN).href : null;
 
 const workers = new Workers();
 
 /** `size`: of the longest that the task has to do with. */
 const run = (name, size, parameters, given = []) => (
-  size < LONG ? tasks[name](...parameters) : workers.run(TASKS, name, parameters, given)
+  size < LONG || !TASKS ? tasks[name](...parameters) : workers.run(TASKS, name, parameters, given)
 );
 
 /** As in tasks.js. The bytes are given away: what comes back takes their place. */

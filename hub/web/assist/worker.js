@@ -3,7 +3,7 @@
 
 self.onmessage = async ({ data: { url, name, parameters } }) => {
   try {
-    const functions = await import(url);
+    const functions = await import(/* @vite-ignore */ url);
     const result = await functions[name](...parameters);
     self.postMessage({ result }, result instanceof Uint8Array ? [result.buffer] : []);
   } catch (error) {

@@ -4,7 +4,7 @@
 
 const MOST = 4;
 
-const here = async (url, name, parameters) => (await import(url))[name](...parameters);
+const here = async (url, name, parameters) => (await import(/* @vite-ignore */ url))[name](...parameters);
 
 export class Workers {
   #most;
@@ -20,7 +20,7 @@ export class Workers {
 
   /** What a module exports, as functions that run there and return promises. What they are given and return is copied. */
   async load(url) {
-    const names = Object.keys(await import(url));
+    const names = Object.keys(await import(/* @vite-ignore */ url));
     return Object.fromEntries(names.map((name) => [name, (...parameters) => this.run(url, name, parameters)]));
   }
 

@@ -1,10 +1,13 @@
 // Loads pictures, films and pages of a search from other readers of the forum, where that is sooner than from the hub.
 //
 // Only hubs that introduce browsers link it into the page. In forums that do not want it, and browsers that cannot, all comes from the hub.
+// So it does for a reader who refuses.
 
+import { eraseDisk, hasDisk } from '../assist/disk.js';
 import { apiUrl, get, received, session } from './state/api.js';
+import { consent } from './state/consent.js';
 import { page, withoutFolder } from './state/page.js';
-import { store } from './state/storage.js';
+import { isStored, store } from './state/storage.js';
 import { byId, h } from './view/dom.js';
 import { media, playerClass, playerIn } from './view/media.js';
 
@@ -20,7 +23,7 @@ const REMEMBERED = 1000;
 const REVALIDATE_MS = 60_000;
 /** `client.js` and all that it imports, so that browsers fetch them at once. */
 const MODULES = [
-  'allowance', 'backoff', 'bytes', 'client', 'conditions', 'crowd', 'hash', 'link', 'packing', 'peer', 'protobuf', 'shares', 'signalling',
+  'allowance', 'backoff', 'bytes', 'client', 'conditions', 'crowd', 'disk', 'hash', 'link', 'packing', 'peer', 'protobuf', 'shares', 'signalling',
   'slices', 'sources', 'store', 'tally', 'tasks', 'words', 'work', 'workers',
 ];
 
@@ -44,14 +47,38 @@ function address() {
 async function connect() {
   document.head.append(...MODULES.map((name) => h('link', { rel: 'modulepreload', href: `assist/${name}.js` })));
   const [{ Client }, { hashOf, randomName }] = await Promise.all([import('../assist/client.js'), import('../assist/hash.js')]);
+  if (!consent.isGiven()) {
+    return null;
+  }
   // Pages of one browser are one device. In another forum it is another, so that nobody is followed from one to the next.
   const secret = store.get('device') || randomName();
   store.set('device', secret);
-  return new Client(address, await hashOf(new TextEncoder().encode(`${secret} ${page.forum}`)));
+  const usesDisk = () => isStored() || consent.answer() === true;
+  return new Client(address, await hashOf(new TextEncoder().encode(`${secret} ${page.forum}`)), { usesDisk });
 }
 
 /** Only once there is something to load: a forum may have no picture. */
-const started = () => (client ??= connect().catch(() => null));
+function started() {
+  consent.wanted.emit();
+  return consent.isGiven() ? (client ??= connect().catch(() => null)) : Promise.resolve(null);
+}
+
+/** A reader who joins offers the pictures that they have already. One who refuses leaves the others, and keeps nothing. */
+function followConsent() {
+  if (!consent.isGiven()) {
+    client?.then((sharing) => sharing?.erase());
+    [client, films] = [undefined, undefined];
+    store.set('device', null);
+    eraseDisk();
+    return;
+  }
+  for (const image of /** @type {NodeListOf<HTMLImageElement>} */ (document.querySelectorAll('.picture img[src^=http]'))) {
+    const resource = image.complete && named.get(pathOf(new URL(image.src)));
+    if (resource) {
+      started().then((sharing) => sharing?.keep({ ...resource, url: image.src })).catch(() => {});
+    }
+  }
+}
 
 /** @param {HTMLImageElement} image */
 async function load(image) {
@@ -111,18 +138,37 @@ function rememberImages(value) {
 }
 
 /** @param {string[]} paths */
-const namesOf = async (paths) => (await get('assist/names', [['paths', paths.join(',')]])).value ?? {};
+const askNames = async (paths) => (await get('assist/names', [['paths', paths.join(',')]])).value;
+
+/** @param {string[]} paths */
+const namesOf = async (paths) => await askNames(paths) ?? {};
 
 /** Stops keeping and offering pictures that have been deleted. */
 async function revalidate() {
   setTimeout(revalidate, REVALIDATE_MS);
   const asked = [...named].slice(0, NAMED_MAX);
-  const existing = client && asked.length && (await get('assist/names', [['paths', asked.map(([path]) => path).join(',')]])).value;
+  const existing = client && asked.length && await askNames(asked.map(([path]) => path));
   if (existing) {
     const deleted = asked.filter(([path]) => !existing[path]);
     deleted.forEach(([path]) => named.delete(path));
     remember(existing);
     (await client)?.forget(deleted.map(([, { hash }]) => hash));
+  }
+}
+
+/** Removes from the disk what was erased since an earlier visit. The hub is not asked about what the first messages have just named. */
+async function sweep() {
+  await new Promise((resolve) => {
+    received.on((value) => value?.messages && resolve(undefined));
+    setTimeout(resolve, REVALIDATE_MS);
+  });
+  const namesOfKept = async (/** @type {string[]} */ paths) => {
+    const unknown = paths.filter((path) => !named.has(path));
+    const asked = unknown.length ? await askNames(unknown) : {};
+    return asked && { ...Object.fromEntries(named), ...asked };
+  };
+  if (await hasDisk()) {
+    await (await import('../assist/erased.js')).sweepDisk({ pathOf, namesOf: namesOfKept });
   }
 }
 
@@ -156,10 +202,13 @@ function install() {
   const views = ['scroller', 'search'].map(byId).map((root) => ({ root, observer: new IntersectionObserver(approach, { root, rootMargin: NEAR }) }));
   setTimeout(revalidate, REVALIDATE_MS);
   received.on(rememberImages);
+  consent.changed.on(followConsent);
 
   media.showPicture = (image, url) => {
     started();
-    if (unnamed.push({ image, url }) === 1) {
+    if (!consent.isGiven()) {
+      fromHub.showPicture(image, url);
+    } else if (unnamed.push({ image, url }) === 1) {
       setTimeout(nameWaiting, 0, views);
     }
   };
@@ -175,11 +224,21 @@ function install() {
   };
   media.expectSearch = async (query, known) => (await started())?.expect(pageOf(query, known));
   media.player = (url) => {
+    if (!consent.isGiven()) {
+      return fromHub.player(url);
+    }
     const frame = h('iframe', { className: playerClass(url), title: url.pathname.split('/').pop(), allowFullscreen: true, loading: 'lazy' });
     films ??= Promise.all([import('../assist/films.js'), started()]).then(([{ Films }, sharing]) => new Films(sharing, { pathOf, namesOf }));
     films.then((all) => all.show(frame, (/** @type {Document} */ owner) => playerIn(owner, url)), () => frame.replaceWith(fromHub.player(url)));
     return frame;
   };
+}
+
+// Also in a forum that does not share: the disk has the pictures of all forums.
+if (consent.isGiven()) {
+  sweep().catch(() => {});
+} else {
+  eraseDisk();
 }
 
 // Without an encrypted page, browsers compute no hashes.

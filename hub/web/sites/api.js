@@ -109,6 +109,15 @@ export async function collect(site, action, name, { pages = Infinity, step = PAG
  */
 export const openEvents = (site, signal) => fetch(`api/v1/events?site=${site}`, { signal, headers: { 'loop-session': session } });
 
+/**
+ * What sharing has saved in a forum; `null`: the hub does not say.
+ * @param {string} forum
+ */
+export async function savingsOf(forum) {
+  const answer = await fetch(`assist/savings?${new URLSearchParams({ passcode: forum })}`, { headers: { 'loop-session': session } }).catch(() => null);
+  return answer?.ok ? answer.json() : null;
+}
+
 /** @param {string} forum */
 export const chatAddress = (forum) => `search-secure.php?${new URLSearchParams({ uniqueFeedbackId: forum })}`;
 

@@ -4,6 +4,7 @@ import { h } from '../chat/view/dom.js';
 import { link } from '../chat/view/parts.js';
 import { chatAddress } from './api.js';
 import { button, card, checkbox, field, hint, line } from './dom.js';
+import { sharingCards } from './sharing.js';
 import { language, text } from './texts.js';
 
 const COLOR = '#0b62d6';
@@ -46,5 +47,6 @@ export async function embed(site) {
     card('your-line', h('p', {}, text('embed-hint')), code, line(copy, link(chatAddress(`${site.id}/chat`), text('open-chat'))),
       ...(site.desk ? [] : [field('per-page', perPage), hint(text('per-page-hint')), hint(text('prefix-hint', `${site.id}/`))])),
     card('preview', looks, preview),
+    ...await sharingCards(site),
   ];
 }

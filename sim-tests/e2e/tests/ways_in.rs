@@ -81,7 +81,7 @@ const PUBLIC: &str = "POST /sessions, POST /login, POST /images, POST /site, For
     /, /embed, /hubs.json, /healthz, /readyz, /site, /sites, /chat-privacy, /session, /realtime.html, /multi.html, /assist, /assist/names, \
     search-secure.php, logged-status.php, single-msg-buttons.php, feedback.php, typing-cron.php, p2p-payment.php, init-sessions.php, \
     check-status.php, upload-photo.php, image-exists.php, missing-image.php, confirm.php, logout.php, clear-pass.php, clear-pass-phone.php, \
-    link.php, unsubscribe.php";
+    link.php, unsubscribe.php, /assist/savings";
 
 /// One credential admits to all methods of each: the admin token, a hub's certificate, a join code, or a peer's secret.
 const GUARDED_SERVICES: [&str; 5] =

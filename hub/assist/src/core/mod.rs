@@ -9,4 +9,5 @@ pub mod message;
 pub mod moved;
 mod msgpack;
 pub mod name;
+pub(crate) mod savings;
 pub mod whereabouts;

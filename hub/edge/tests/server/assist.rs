@@ -177,6 +177,9 @@ async fn the_chat_page_has_the_part_and_the_policy_for_it_only_where_it_is_on() 
         assert_eq!(server.get("/front/chat.js").await.text().contains("assist/client.js"), is_on);
         assert_eq!(server.get("/assist/client.js").await.status == 200, is_on);
         assert_eq!(server.get("/assist/names").await.status == 200, is_on);
+        let script = server.get("/assist/embed.js").await;
+        assert!(script.text().contains("data-assist-src"), "pages have no pictures without it");
+        assert_eq!(script.text().contains("RTCPeerConnection"), is_on);
     }
     assert_eq!(off.get("/assist?passcode=cats").await.status, 404);
     on.stop().await;

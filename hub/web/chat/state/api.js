@@ -178,6 +178,9 @@ const callerHeaders = () => ({ 'loop-session': session(), ...(page.statedSite &&
  */
 export const read = (...target) => request(apiUrl(...target), { headers: callerHeaders() });
 
+/** What sharing has saved in this forum, for its owner. */
+export const readSavings = () => request(`assist/savings?${new URLSearchParams({ passcode: page.forum })}`, { headers: callerHeaders() });
+
 /**
  * Changes something through the API, in this forum. The request goes on when the page is left.
  * @param {string} method

@@ -11,7 +11,13 @@ Object.assign(document, { visibilityState: 'hidden', createElement: () => ({ app
 globalThis.IntersectionObserver = class {
   observe = (image) => observed.push(image);
 };
+let erasures = 0;
+globalThis.navigator ??= {};
+navigator.globalPrivacyControl = true;
+globalThis.indexedDB = { deleteDatabase: () => { erasures += 1; } };
+document.querySelectorAll = () => [];
 await import('../../chat/sharing.js');
+const { consent } = await import('../../chat/state/consent.js');
 const { received } = await import('../../chat/state/api.js');
 const { media } = await import('../../chat/view/media.js');
 
@@ -33,6 +39,18 @@ function addModules(url, all = new Set()) {
   }
   return all;
 }
+
+test('for a reader who refuses, or whose browser does, pictures come from the hub, no client is loaded, and the disk is emptied', async () => {
+  for (const answer of [null, false]) {
+    const image = {};
+    answer === null || consent.set(answer);
+    media.showPicture(image, new URL('http://hub/a.jpg'));
+    await advance(0);
+    assert.deepEqual([image.src, links, hub.requests], ['http://hub/a.jpg', [], []]);
+  }
+  assert.equal(erasures, 2);
+  consent.set(true);
+});
 
 test('the client and all that it imports are fetched at once, with the first picture', async () => {
   assert.deepEqual(links, []);
