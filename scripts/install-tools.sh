@@ -6,6 +6,7 @@
 #   scripts/install-tools.sh dist-test  only what `make dist-test` uses; with `arm64` after it, to emulate
 #   scripts/install-tools.sh verify  everything and what `make verify` uses
 #   scripts/install-tools.sh browsers  everything, Firefox and WebKit
+#   scripts/install-tools.sh homes   everything, and the NAT of `make homes`
 #   scripts/install-tools.sh bench   only what `make bench` uses
 #   scripts/install-tools.sh vm      only what `make vm` and `make vm-test` use
 set -euo pipefail
@@ -20,8 +21,8 @@ have() { command -v "$1" >/dev/null 2>&1; }
 export PATH="$PATH:${CARGO_HOME:-$HOME/.cargo}/bin"
 
 case $wanted in
-build | dist | dist-test | test | verify | browsers | bench | vm) ;;
-*) fail "unknown argument '$wanted' (build, dist, dist-test, test, verify, browsers, bench or vm)" ;;
+build | dist | dist-test | test | verify | browsers | homes | bench | vm) ;;
+*) fail "unknown argument '$wanted' (build, dist, dist-test, test, verify, browsers, homes, bench or vm)" ;;
 esac
 [ "${foreign:-arm64}" = arm64 ] || fail "cannot cross-compile for '$foreign': use ARCH=arm64, or leave it out for this machine's"
 have cargo || fail "cargo is missing: install Rust (https://rustup.rs), stable 1.95 or newer, then run this again"
@@ -80,6 +81,7 @@ elif [ "$wanted" = vm ]; then
     if [ ! -e /usr/share/keyrings/debian-archive-keyring.gpg ]; then missing+=(debian-archive-keyring); fi
 elif [ "$wanted" != build ] && [ "$wanted" != dist ]; then
     if [ "$wanted" = verify ]; then need lintian lintian; fi
+    if [ "$wanted" = homes ] && [ ! -x /usr/sbin/nft ]; then need nft nftables; fi
     if [ "$wanted" = browsers ]; then
         need firefox-esr firefox-esr
         need WebKitWebDriver webkit2gtk-driver

@@ -1,0 +1,114 @@
+// Sharing on a shop's own pages, by the hub's script and by the bundled package, and what it leaves with readers:
+// `node abroad.mjs PROGRAMS PORT PORT PORT PORT`.
+import assert from 'node:assert/strict';
+import { cp, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { build as esbuild } from 'esbuild';
+import { build as vite } from 'vite';
+import { isServedByReaders, kept, launch, reader, until, withShop } from './shop.mjs';
+
+const [programs, ...ports] = process.argv.slice(2);
+
+/** The example of the client's guide, in an application that has installed the package. */
+async function bundles({ hub, forum, folder }) {
+  const guide = await readFile(new URL('../../../docs/design/assist-client.md', import.meta.url), 'utf8');
+  const example = /```js\n(.*?)```/s.exec(guide)[1].replaceAll('https://hub.example', hub).replace('SITE/chat', forum).replace('tea.jpg', 'tea/0.png');
+  const entry = join(folder, 'app.js');
+  await writeFile(entry, example);
+  await cp(new URL('../../../hub/web/assist', import.meta.url), join(folder, 'node_modules/loop-assist'), { recursive: true });
+  const { output } = await vite({ root: folder, configFile: false, logLevel: 'error', build: { write: false, rollupOptions: { input: entry } } });
+  const { outputFiles } = await esbuild({ entryPoints: [entry], bundle: true, minify: true, write: false, format: 'esm' });
+  return { vite: output[0].code, esbuild: outputFiles[0].text };
+}
+
+async function onTheShopsPages(shop, come) {
+  const [ann, home] = [await come(), shop.serve('/', shop.markup())];
+  await ann.sees(home);
+  await ann.page.locator('#loop-assist-notice').waitFor();
+  assert.ok(await isServedByReaders(come, home));
+  assert.deepEqual([await kept(ann.page), await ann.page.evaluate(() => localStorage.length)], [0, 0], 'who only reads stores nothing');
+  await ann.page.getByRole('button', { name: 'Do not share' }).click();
+  const ben = await come();
+  await ben.page.addInitScript(() => { navigator.globalPrivacyControl = true; });
+  for (const { page, seen, sees } of [ann, ben]) {
+    seen.sockets = 0;
+    await sees(home);
+    await page.locator('#loop-assist-choice input:not(:checked)').waitFor();
+    assert.deepEqual([seen.sockets, await kept(page), await page.locator('#loop-assist-notice').count()], [0, 0, 0], 'who refuses meets nobody');
+  }
+
+  await ann.page.locator('#loop-assist-choice input').check();
+  await until('Ann keeps what she has seen', async () => await kept(ann.page) === 2);
+  for (const [name, script] of Object.entries(await bundles(shop))) {
+    shop.serve(`/${name}.js`, script);
+    assert.ok(await isServedByReaders(come, shop.serve(`/${name}`, `<img alt=""><script type="module" src="${name}.js"></script>`)), name);
+  }
+
+  // The same server under a name that the site does not list.
+  const stranger = await come();
+  await stranger.sees(home.replace('localhost', '127.0.0.1'));
+  assert.equal(await stranger.page.locator('img[src^=http]').count(), 2);
+
+  await shop.hubctl('static', 'remove', '/tea/1.png');
+  await ann.page.goto(home);
+  await until('the removed picture has left her disk', async () => await kept(ann.page) === 1);
+  await ann.page.locator('#loop-assist-choice input').uncheck();
+  await until('she keeps nothing once she refuses', async () => !await kept(ann.page));
+}
+
+async function inTheChat({ hub, forum, folder, session, api, hubctl, serve }, come) {
+  const headers = { 'content-type': 'image/png', 'loop-session': session };
+  const urls = [];
+  for (const name of ['0', '1']) {
+    const { url } = await (await fetch(`${hub}/api/v1/images`, { method: 'POST', headers, body: await readFile(join(folder, `tea/${name}.png`)) })).json();
+    await api(session, 'messages', { forum, text: url });
+    urls.push(url);
+  }
+  const { page, seen } = await come();
+  const home = serve('/chat', `<div id="c" style="height:900px"></div><script src="${hub}/embed.js" data-forum="${forum}" data-target="#c"></script>`);
+  const [chat, frame] = [page.frameLocator('iframe'), () => page.frames()[1]];
+  await page.goto(home);
+  await chat.locator('#sharing-notice').waitFor();
+  await chat.locator('.picture img[src^=blob]').nth(1).waitFor();
+  assert.equal(await kept(frame()), 0, 'who only reads stores nothing');
+
+  await chat.getByRole('button', { name: 'OK', exact: true }).click();
+  await page.goto(home);
+  await chat.locator('.picture img').first().waitFor();
+  await until('both pictures are kept', async () => await kept(frame()) === 2);
+  await page.goto('about:blank');
+  await hubctl('erase', 'image', urls[1], '--yes');
+  await page.goto(home);
+  await chat.locator('.picture img').first().waitFor();
+  await until('the erased picture has left the disk', async () => await kept(frame()) === 1);
+
+  await chat.locator('#settings-open').click();
+  await chat.locator('#sharing-choice').uncheck();
+  await until('nothing is kept after a refusal', async () => !await kept(frame()));
+  seen.sockets = 0;
+  await page.goto(home);
+  await chat.locator('.picture img[src^=http]').first().waitFor();
+  assert.deepEqual([seen.sockets, seen.errors], [0, []]);
+}
+
+async function theOwnerSeesSavings({ hub, forum, session }, come) {
+  const { page } = await come();
+  await page.context().addCookies(['ses', 'PHPSESSID'].map((name) => ({ name, value: session, url: hub })));
+  await page.goto(`${hub}/search-secure.php?uniqueFeedbackId=${forum}`);
+  await page.locator('#settings-open').click();
+  await page.locator('#sharing-savings').filter({ hasText: /readers have got [\d.]+ [kM]B of [\d.]+ [kM]B/ }).waitFor();
+  await page.goto(`${hub}/sites`);
+  await page.getByText(/^Embed/).first().click();
+  await page.locator('#sharing-savings').filter({ hasText: 'readers have got' }).waitFor();
+}
+
+await withShop({ programs, ports, pictures: 2 }, async (shop) => {
+  const browser = await launch(['--allow-loopback-in-peer-connection']);
+  try {
+    for (const story of [onTheShopsPages, inTheChat, theOwnerSeesSavings]) {
+      await story(shop, () => reader(browser));
+    }
+  } finally {
+    await browser.close();
+  }
+});
