@@ -7,12 +7,13 @@ use loop_device_proto::core::DeviceId;
 
 use crate::{
     calls::{Answer, Ask, decode, encode},
+    hubs::Hubs,
     keys::Keys,
     library::Library,
     presence::Presence,
     profile::Profile,
     reach::Reach,
-    room::{Claim, Mandate, Room, RoomId},
+    room::{Claim, Conversation, Mandate, RoomId},
     store::{Store, StoreError},
     talk::{Talk, is_signed_by_all},
 };
@@ -27,6 +28,8 @@ pub struct Answers {
     pub library: Arc<Library>,
     /// Conversations.
     pub talk: Arc<Talk>,
+    /// Who is admitted.
+    pub hubs: Arc<Hubs>,
     /// How soon others answer.
     pub reach: Arc<Reach>,
     /// Who is there.
@@ -34,9 +37,12 @@ pub struct Answers {
 }
 
 impl Answers {
-    /// Answers a sealed question. `None` if it is none for this device.
+    /// Answers a sealed question. `None` if it is none for this device, or comes from one that is not admitted.
     pub async fn answer(&self, sealed: &[u8]) -> Option<Vec<u8>> {
         let (from, question, key) = self.keys.open(sealed)?;
+        if !self.hubs.admits(&from) {
+            return None;
+        }
         let (ask, _) = decode::<Ask>(question)?;
         let (answer, bytes) = self.of(from, ask).await.unwrap_or_else(|error| {
             tracing::error!(%error, "a question cannot be answered");
@@ -68,7 +74,7 @@ impl Answers {
     /// Only members learn how members are reached.
     fn report(&self, from: DeviceId, room: &RoomId) -> Answer {
         match self.store.room(room) {
-            Some(room) if room.charter().members.contains(&from) => {
+            Some(room) if room.roster().is_member(&from) => {
                 Answer::Report(self.reach.latencies(&room.charter().members))
             }
             _ => Answer::Refused,
@@ -92,7 +98,7 @@ impl Answers {
             true => self.presence.is_there(&claim.after.host),
             false => self.presence.is_listed(&claim.after.host),
         };
-        let vote = |room: &mut Room| (room.vote(from, claim, mandate, there), Vec::new());
+        let vote = |room: &mut Conversation| room.hosting_mut().vote(from, claim, mandate, there);
         let votes = self.store.change_room(&claim.room, None, vote)?.unwrap_or(false);
         Ok(votes.then(|| self.keys.sign(&claim.to_sign(&from))))
     }

@@ -6,7 +6,7 @@ use bytes::{BufMut, Bytes};
 use loop_device_proto::core::{DeviceId, Line, PaperHash};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::room::{Claim, Exchange, Mandate, RoomId};
+use crate::room::{Claim, Mandate, RoomId, Told};
 
 /// Bytes of a paper in one answer.
 pub const CHUNK_BYTES: usize = 96 * 1024;
@@ -30,7 +30,7 @@ pub enum Ask {
         offset: u64,
     },
     /// What we have of a conversation; what have you?
-    Room(Box<Exchange>),
+    Room(Box<Told>),
     /// How long do the members of this room take to answer you?
     Report(RoomId),
     /// Do you vote for me?
@@ -55,7 +55,7 @@ pub enum Answer {
     /// That paper is not here.
     Missing,
     /// What we have of it.
-    Room(Box<Exchange>),
+    Room(Box<Told>),
     /// Milliseconds.
     Report(BTreeMap<DeviceId, u32>),
     /// Its signature if it does.

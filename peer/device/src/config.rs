@@ -27,9 +27,9 @@ pub struct Options {
     /// set. Without this option, the passphrase is asked for in the terminal.
     #[arg(long, env = "LOOP_DEVICE_PASSPHRASE_FILE", value_name = "FILE")]
     pub passphrase_file: Option<PathBuf>,
-    /// Address of a hub that runs with --devices: host:port, or https://host. The device learns the group's
-    /// other hubs from it. Repeat the option to name several hubs, in case one is down when you start
-    /// [default: 127.0.0.1:8080].
+    /// Address of a hub that runs with --devices: host:port, or https://host/folder. The device learns the group's
+    /// other hubs from it. Repeat the option to name several hubs, in case one is down when you start.
+    /// A member of a circle uses the hubs of its invitation instead [default: 127.0.0.1:8080].
     #[arg(long, env = "LOOP_DEVICE_HUB", value_name = "ADDRESS", value_delimiter = ',')]
     pub hub: Vec<String>,
     /// Listen address for colleagues' devices. Devices that cannot reach it connect through a hub [default:
@@ -169,7 +169,7 @@ mod tests {
     fn the_page_is_for_this_machine_only_and_hubs_have_addresses() {
         let page = Options { page_listen: "0.0.0.0:80".parse().ok(), ..Options::default() };
         assert!(matches!(Config::read(page), Err(ConfigError::Page(_))));
-        for wrong in ["a.example", "a/b:80", ":80", "a:0", "a b:80", "https://a/b"] {
+        for wrong in ["a.example", "a/b:80", ":80", "a:0", "a b:80", "https://a/../b"] {
             let hub = Options { hub: vec![wrong.to_owned()], ..Options::default() };
             assert!(matches!(Config::read(hub), Err(ConfigError::Hub(_))), "{wrong}");
         }

@@ -14,7 +14,7 @@ use crate::{
     presence::Presence,
     pulse::Pulse,
     reach::Reach,
-    room::{Claim, Mandate, Room, RoomId, asked, successors},
+    room::{Claim, Conversation, Mandate, Room, RoomId, asked, successors},
     store::{Store, StoreError},
 };
 
@@ -51,6 +51,9 @@ impl Elections {
             // own affair.
             let rooms = self.store.rooms().into_iter().filter(|(_, room)| room.is_owners());
             let without: Vec<(RoomId, Room)> = rooms
+                .map(|(id, room)| (id, room.hosting().clone()))
+                // Members who were added later neither vote nor host.
+                .filter(|(_, room)| room.charter().members.contains(&self.keys.id()))
                 .filter(|(_, room)| room.needs_host(self.presence.is_there(&room.term().host)))
                 .collect();
             let looks = without.iter().map(|(id, _)| (*id, waited.get(id).map_or(1, |looks| looks + 1)));
@@ -82,11 +85,11 @@ impl Elections {
         if !line.iter().take(asking).any(|member| *member == me) {
             return Ok(());
         }
-        let claim = |room: &mut Room| ((room.claim(), room.mandate().cloned()), Vec::new());
+        let claim = |room: &mut Conversation| (room.hosting_mut().claim(), room.hosting().mandate().cloned());
         let Some((claim, mandate)) = self.store.change_room(&id, None, claim)? else { return Ok(()) };
         let votes = self.votes(&others, claim, mandate).await;
         let begins =
-            self.store.change_room(&id, None, |room| (room.begin_term(&claim, &votes), Vec::new()))?;
+            self.store.change_room(&id, None, |room| room.hosting_mut().begin_term(&claim, &votes))?;
         if begins == Some(true) {
             tracing::info!(epoch = claim.epoch, "this device hosts a room now, whose host is away");
             self.pulse.beat();

@@ -6,6 +6,7 @@
 mod answers;
 mod blocks;
 mod calls;
+mod circle;
 pub mod config;
 mod courier;
 mod device;
@@ -18,6 +19,7 @@ mod hubs;
 mod keys;
 mod library;
 mod memory;
+mod names;
 mod page;
 pub mod passphrase;
 pub mod pdf;
@@ -38,4 +40,4 @@ mod talk;
 mod tests;
 mod vault;
 
-pub use run::{RunError, run};
+pub use run::{RunError, run, run_invited};

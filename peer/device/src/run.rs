@@ -2,7 +2,6 @@
 
 use std::{io, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
-use parking_lot::Mutex;
 use tokio::{net::TcpListener, sync::mpsc, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 
@@ -62,6 +61,18 @@ pub async fn run(
     shutdown: CancellationToken,
     ready: impl FnOnce(&str),
 ) -> Result<(), RunError> {
+    run_invited(config, None, passphrase, program, shutdown, ready).await
+}
+
+/// The same for a device that first joins a circle by the link of an invitation, unless it has joined by that one before.
+pub async fn run_invited(
+    config: Config,
+    invitation: Option<&str>,
+    passphrase: Option<String>,
+    program: PathBuf,
+    shutdown: CancellationToken,
+    ready: impl FnOnce(&str),
+) -> Result<(), RunError> {
     let folder = |error| RunError::Folder(config.data_dir.clone(), error);
     private::folder(&config.data_dir).map_err(folder)?;
     let store = Arc::new(Store::open(&config.data_dir, passphrase.as_deref())?);
@@ -78,6 +89,10 @@ pub async fn run(
 
     let (keys, pulse) = (Arc::new(profile::keys(&store)?), Pulse::default());
     let (hubs, asked) = Hubs::new(&config.hubs, listens.clone(), keys.clone(), store.clone(), pulse.clone());
+    if let Some(link) = invitation {
+        let joined = hubs::join(&hubs, link).await;
+        joined.map_err(|why| folder(io::Error::other(format!("it has not joined the circle: {why}"))))?;
+    }
     let library = Library::open(&config.data_dir, program, store.clone(), hubs.clone(), pulse.clone())
         .map_err(folder)?;
     library.seal_open().await?;
@@ -86,7 +101,7 @@ pub async fn run(
     let downloads =
         Downloads::open(library.clone(), reach.clone(), hubs.clone(), store.clone(), pulse.clone())?;
     let device = Arc::new(Device {
-        talk: Arc::new(Talk::new(keys.clone(), store.clone(), pulse.clone())),
+        talk: Arc::new(Talk::new(keys.clone(), store.clone(), hubs.clone(), pulse.clone())),
         memory: Arc::new(Memory::open(store.clone(), hubs.clone())?),
         downloads: Arc::new(downloads),
         keys,
@@ -137,18 +152,13 @@ fn answers(device: &Device, presence: Arc<Presence>) -> Answers {
         library: device.library.clone(),
         talk: device.talk.clone(),
         reach: device.reach.clone(),
+        hubs: device.hubs.clone(),
         presence,
     }
 }
 
 fn courier(device: &Device) -> Arc<Courier> {
-    Arc::new(Courier {
-        talk: device.talk.clone(),
-        store: device.store.clone(),
-        reach: device.reach.clone(),
-        hubs: device.hubs.clone(),
-        on_the_way: Mutex::default(),
-    })
+    Courier::new(device.talk.clone(), device.store.clone(), device.reach.clone(), device.hubs.clone())
 }
 
 fn elections(device: &Device, presence: Arc<Presence>) -> Elections {

@@ -11,11 +11,12 @@ use loop_device_proto::{
 use crate::{
     calls::ENTRIES_BYTES,
     environment::{now_ms, random},
+    hubs::Hubs,
     keys::Keys,
     pulse::Pulse,
     room::{
-        Body, Charter, Claim, Entry, Exchange, MEMBERS_MAX, Mandate, NotNow, Room, RoomId, TEXT_BYTES_MAX,
-        Term,
+        Body, Change, Charter, Claim, Conversation, Denied, Entry, MEMBERS_MAX, Mandate, RoomId, Standing,
+        TEXT_BYTES_MAX, Term, Told,
     },
     store::{Store, StoreError},
 };
@@ -26,12 +27,21 @@ const ROOMS_MAX: usize = 2000;
 /// Most that strangers have begun and the owner has not answered. One more drives out the one in which nothing has happened for longest.
 const UNANSWERED_MAX: usize = 100;
 
+/// How far ahead of this device's clock an entry may be dated, ms: more than a century. A later one would stay the newest for ever.
+const AHEAD_MAX: u64 = 1 << 42;
+
 /// Why something cannot be said.
 #[derive(Debug, thiserror::Error)]
 pub enum TalkError {
     /// The rules say no.
     #[error(transparent)]
-    NotNow(#[from] NotNow),
+    Denied(#[from] Denied),
+    /// The operator has revoked the device.
+    #[error("that device is revoked; its owner needs a new one")]
+    Revoked,
+    /// The text has the form of a change of members.
+    #[error("this text is reserved for changes of members")]
+    Reserved,
     /// There is no such conversation.
     #[error("there is no such conversation on this device")]
     Unknown,
@@ -53,13 +63,14 @@ pub enum TalkError {
 pub struct Talk {
     keys: Arc<Keys>,
     store: Arc<Store>,
+    hubs: Arc<Hubs>,
     pulse: Pulse,
 }
 
 impl Talk {
     /// Those that are on the disk.
-    pub fn new(keys: Arc<Keys>, store: Arc<Store>, pulse: Pulse) -> Self {
-        Self { keys, store, pulse }
+    pub fn new(keys: Arc<Keys>, store: Arc<Store>, hubs: Arc<Hubs>, pulse: Pulse) -> Self {
+        Self { keys, store, hubs, pulse }
     }
 
     /// Makes a room; this device is its host.
@@ -85,7 +96,7 @@ impl Talk {
     fn open(&self, charter: Charter) -> Result<RoomId, TalkError> {
         let id = charter.id();
         if self.store.room(&id).is_none_or(|room| !room.is_owners()) {
-            self.keep(&id, Some(Room::new(self.keys.id(), charter)))?;
+            self.keep(&id, Some(Conversation::new(self.keys.id(), charter)))?;
         }
         Ok(id)
     }
@@ -95,79 +106,132 @@ impl Talk {
         self.keep(id, None)
     }
 
-    fn keep(&self, id: &RoomId, new: Option<Room>) -> Result<(), TalkError> {
+    fn keep(&self, id: &RoomId, new: Option<Conversation>) -> Result<(), TalkError> {
         if self.store.rooms_of_owner() >= ROOMS_MAX {
             return Err(TalkError::Full);
         }
-        let known = self.store.change_room(id, new, |room| (room.want(), Vec::new()))?;
+        let known = self.store.change_room(id, new, Conversation::want)?;
         self.pulse.beat();
         known.ok_or(TalkError::Unknown)
     }
 
-    /// Says something. It is on the disk when this returns, and goes to others as soon as they are there.
-    pub fn say(&self, id: &RoomId, body: Body) -> Result<(), TalkError> {
-        if matches!(&body, Body::Text(text) if text.trim().is_empty() || text.len() > TEXT_BYTES_MAX) {
+    /// Writes a message. It is on the disk when this returns, and goes to others as soon as they are there.
+    pub fn say(&self, id: &RoomId, text: String) -> Result<(), TalkError> {
+        if text.trim().is_empty() || text.len() > TEXT_BYTES_MAX {
             return Err(TalkError::Length);
         }
-        let said = self.store.change_room(id, None, |room| match room.say(body, now_ms()) {
-            Ok(mut entry) => {
-                entry.signature = self.keys.sign(&entry.to_sign(id));
-                (Ok(()), vec![entry])
-            }
-            Err(why) => (Err(why), Vec::new()),
+        let body = Body::Text(text);
+        if Change::of(&body).is_some() {
+            return Err(TalkError::Reserved);
+        }
+        if self.store.room(id).is_some_and(|room| {
+            room.charter().is_of_two() && room.charter().members.iter().any(|member| self.is_revoked(member))
+        }) {
+            return Err(TalkError::Revoked);
+        }
+        self.write(id, body)
+    }
+
+    /// Changes a room's members, or deletes it.
+    pub fn change(&self, id: &RoomId, change: Change) -> Result<(), TalkError> {
+        match change {
+            Change::Add(device) if self.is_revoked(&device) => Err(TalkError::Revoked),
+            _ => self.write(id, change.body()),
+        }
+    }
+
+    fn write(&self, id: &RoomId, body: Body) -> Result<(), TalkError> {
+        let said = self.store.change_history(id, None, |room, _| {
+            Ok(Some(match room.say(body, now_ms(), |entry| self.keys.sign(&entry.to_sign(id))) {
+                Ok(entry) => (Ok(()), vec![entry]),
+                Err(why) => (Err(why), Vec::new()),
+            }))
         })?;
         said.ok_or(TalkError::Unknown)??;
         self.pulse.beat();
         Ok(())
     }
 
-    /// What another member is told of a conversation now.
-    pub fn tell(&self, id: &RoomId, other: &DeviceId) -> Result<Option<Exchange>, StoreError> {
-        let Some(room) = self.store.room(id) else { return Ok(None) };
-        let mut entries: Vec<Entry> = Vec::new();
-        let mut left = ENTRIES_BYTES;
-        for (author, after) in room.owed(other) {
-            let said = self.store.said(id, &author, after, left)?;
-            left = left.saturating_sub(said.iter().map(size).sum());
-            entries.extend(said);
-        }
-        Ok(Some(room.tell(other, entries)))
+    fn is_revoked(&self, device: &DeviceId) -> bool {
+        *device != self.keys.id() && self.hubs.circle().is_banned(device)
     }
 
-    /// Another member does not know a conversation of which it has spoken before.
-    pub fn was_forgotten_by(&self, other: &DeviceId, id: &RoomId) -> Result<(), StoreError> {
-        self.store.change_room(id, None, |room| (room.was_forgotten_by(other), Vec::new()))?;
+    /// Removes revoked devices from the rooms in which this device is the first of the members who are there. If all of them did, a
+    /// large room would use up its changes.
+    pub fn remove_revoked(&self, is_there: impl Fn(&DeviceId) -> bool) -> Result<(), StoreError> {
+        let is_first = |room: &Conversation| {
+            let can = |member: &DeviceId| is_there(member) && room.older().all(|older| older != *member);
+            let first = room.roster().with(Standing::Member).find(can);
+            first.is_none_or(|first| self.keys.id() <= first)
+        };
+        let is_due = |room: &Conversation| {
+            !room.revoked(|member| self.is_revoked(member)).is_empty() && is_first(room)
+        };
+        self.store.rooms_where(is_due).iter().try_for_each(|id| self.remove_revoked_from(id))
+    }
+
+    fn remove_revoked_from(&self, id: &RoomId) -> Result<(), StoreError> {
+        let room = self.store.room(id);
+        for device in room.map(|room| room.revoked(|member| self.is_revoked(member))).unwrap_or_default() {
+            // Any other refusal means that somebody was faster.
+            if let Err(TalkError::Store(error)) = self.change(id, Change::Remove(device)) {
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+
+    /// What another member is told of a conversation now.
+    pub fn tell(&self, id: &RoomId, other: &DeviceId) -> Result<Option<Told>, StoreError> {
+        self.store.change_history(id, None, |room, history| {
+            Ok(Some((room.tell(other, ENTRIES_BYTES, history)?, Vec::new())))
+        })
+    }
+
+    /// Another member does not know a conversation, or this device as a member.
+    pub fn was_refused_by(&self, other: &DeviceId, id: &RoomId) -> Result<(), StoreError> {
+        self.store.change_room(id, None, |room| room.was_refused_by(other))?;
+        self.pulse.beat();
         Ok(())
     }
 
     /// What another member says of a conversation. `None`: it is none of theirs, or of this device's, or nobody has told this device
     /// what it is, or somebody is made to say what they have not said.
-    pub fn hear(&self, from: DeviceId, mut said: Exchange) -> Result<Option<RoomId>, StoreError> {
-        let (id, me) = (said.room, self.keys.id());
+    pub fn hear(&self, from: DeviceId, mut said: Told) -> Result<Option<RoomId>, StoreError> {
+        let id = said.exchange.room;
         let known = self.store.room(&id);
-        let told = said.charter.take().filter(|charter| known.is_none() && is_genuine(charter, &id));
-        let new = told.map(|charter| Room::new(me, charter));
+        let told = said.exchange.charter.take().filter(|charter| known.is_none() && is_genuine(charter, &id));
+        let new = told.map(|charter| Conversation::new(self.keys.id(), charter));
         let Some(room) = known.as_ref().or(new.as_ref()) else { return Ok(None) };
-        if ![from, me].iter().all(|member| room.charter().members.contains(member)) {
-            return Ok(None);
-        }
+        let latest = now_ms().saturating_add(AHEAD_MAX);
+        said.changes.retain(|change| change.at_ms <= latest && !room.has_change(change));
+        said.exchange.entries.retain(|entry| entry.at_ms <= latest);
+        let entries = || said.changes.iter().chain(&said.exchange.entries);
         let signed = |entry: &Entry| {
             entry.is_sound() && is_signed(&entry.author, &entry.to_sign(&id), &entry.signature)
         };
-        if !said.entries.iter().all(signed) {
+        if !entries().all(signed) {
             return Ok(None);
         }
+        // A member who has not heard of a revocation may bring the revoked device's deletion. The removal that voids it is written first.
+        if entries().any(|entry| Change::of(&entry.body).is_some() && self.is_revoked(&entry.author)) {
+            self.remove_revoked_from(&id)?;
+        }
+
         // Of the host that is known nobody has to be convinced again.
-        let is_new = known.as_ref().is_none_or(|room| room.term().epoch < said.term.epoch);
-        said.mandate = said.mandate.filter(|mandate| is_new && is_signed_by_all(&id, &said.term, mandate));
-        self.store.change_room(&id, new, |room| ((), room.hear(from, said)))?;
+        let term = said.exchange.term;
+        let is_new = room.hosting().term().epoch < term.epoch;
+        said.exchange.mandate.take_if(|mandate| !is_new || !is_signed_by_all(&id, &term, mandate));
+        let heard = self.store.change_history(&id, new, |room, history| {
+            Ok(room.hear(from, said, history)?.map(|entries| (id, entries)))
+        })?;
         if known.is_none() {
             self.store.forget_rooms(UNANSWERED_MAX)?;
         }
         if self.store.room(&id) != known {
             self.pulse.beat();
         }
-        Ok(Some(id))
+        Ok(heard)
     }
 }
 
@@ -184,9 +248,4 @@ pub fn is_signed_by_all(room: &RoomId, term: &Term, mandate: &Mandate) -> bool {
     let text = claim.to_sign(&term.host);
     mandate.votes.len() <= MEMBERS_MAX
         && mandate.votes.iter().all(|(voter, signature)| is_signed(voter, &text, signature))
-}
-
-/// What an entry takes on its way.
-fn size(entry: &Entry) -> usize {
-    serde_json::to_vec(entry).map_or(ENTRIES_BYTES, |json| json.len())
 }

@@ -11,7 +11,8 @@ use std::{
 };
 
 use loop_device_proto::{
-    core::{Card, Change, DeviceId, Line},
+    circle::{Notice, Standing},
+    core::{self, Card, DeviceId, Line},
     wire::ToHub,
 };
 use tempfile::TempDir;
@@ -25,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     answers::Answers,
-    calls::{Answer, Ask},
+    calls::{Answer, Ask, decode, encode},
     door,
     hubs::Hubs,
     keys::Keys,
@@ -34,9 +35,9 @@ use crate::{
     profile,
     pulse::Pulse,
     reach::Reach,
-    room::{Body, RoomId},
+    room::{Change, RoomId},
     store::Store,
-    talk::Talk,
+    talk::{Talk, TalkError},
 };
 
 /// A device that nobody has dialled, and the one hub that it knows, which is not there.
@@ -48,7 +49,8 @@ pub fn device(folder: &TempDir) -> (Arc<Answers>, Arc<Hubs>) {
     let library = Library::open(folder, PathBuf::new(), store.clone(), hubs.clone(), pulse.clone()).unwrap();
     let answers = Answers {
         library: Arc::new(library),
-        talk: Arc::new(Talk::new(keys.clone(), store.clone(), pulse)),
+        talk: Arc::new(Talk::new(keys.clone(), store.clone(), hubs.clone(), pulse)),
+        hubs: hubs.clone(),
         reach: Arc::new(Reach::new(keys.clone(), hubs.clone(), true).unwrap()),
         presence: Arc::new(Presence::new(hubs.clone(), Duration::ZERO)),
         keys,
@@ -58,9 +60,9 @@ pub fn device(folder: &TempDir) -> (Arc<Answers>, Arc<Hubs>) {
 }
 
 /// What a hub says of a device that is there.
-pub fn online(device: DeviceId, address: Option<SocketAddr>) -> Change {
+pub fn online(device: DeviceId, address: Option<SocketAddr>) -> core::Change {
     let address = address.map(|address| Line::fit(&address.to_string()));
-    Change::Online { device, card: Card { address, ..Card::default() }, origin: None }
+    core::Change::Online { device, card: Card { address, ..Card::default() }, origin: None }
 }
 
 // Shows p2p-academics 07.
@@ -109,6 +111,35 @@ async fn tell(from: &Answers, to: &Answers, id: &RoomId) {
     from.talk.hear(to.keys.id(), *said).unwrap();
 }
 
+#[tokio::test]
+async fn a_revoked_device_gets_no_answer_and_its_deletion_is_void_also_through_a_member_who_does_not_know() {
+    let folders = [(); 4].map(|()| tempfile::tempdir().unwrap());
+    let [lost, bob, carol, successor] = folders.each_ref().map(|folder| device(folder).0);
+    let id = lost.talk.open_room("Rivers", vec![bob.keys.id(), carol.keys.id()]).unwrap();
+    // Whether `from` is answered.
+    let exchange = async |from: &Answers, to: &Answers| {
+        let question = Ask::Room(Box::new(from.talk.tell(&id, &to.keys.id()).unwrap().unwrap()));
+        let (sealed, key) = from.keys.seal(&to.keys.id(), &encode(&question, &[])).unwrap();
+        let answer = to.answer(&sealed).await.and_then(|answer| decode(key.open(&answer)?));
+        matches!(answer, Some((Answer::Room(said), _)) if from.talk.hear(to.keys.id(), (*said).clone()).unwrap().is_some())
+    };
+    assert!(exchange(&lost, &bob).await && exchange(&lost, &carol).await);
+    let mut revoked = Standing::default();
+    (revoked.is_banned, revoked.ban_changed_at_ms) = (true, 1);
+    bob.hubs.circle().hear_from(None, &[Notice::Device(lost.keys.id(), revoked)]);
+
+    lost.talk.change(&id, Change::Delete).unwrap();
+    assert!(!exchange(&lost, &bob).await && exchange(&lost, &carol).await);
+    assert!(carol.store.room(&id).unwrap().roster().is_deleted());
+    assert!(exchange(&carol, &bob).await);
+    carol.talk.change(&id, Change::Add(successor.keys.id())).unwrap();
+    assert!(exchange(&carol, &successor).await);
+    successor.talk.say(&id, "back".into()).unwrap();
+    assert!(exchange(&successor, &bob).await && exchange(&successor, &bob).await);
+    assert_eq!(bob.store.newest(&id, None, 1).unwrap()[0].entry.author, successor.keys.id());
+    assert!(matches!(bob.talk.change(&id, Change::Add(lost.keys.id())), Err(TalkError::Revoked)));
+}
+
 // Shows p2p-academics 24, 26.
 #[tokio::test]
 async fn two_chat_and_are_invited_to_rooms_over_the_connections_that_their_devices_have() {
@@ -122,8 +153,8 @@ async fn two_chat_and_are_invited_to_rooms_over_the_connections_that_their_devic
     ask(&bob, &ann, Ask::Ping).await;
     assert_eq!(connections(), [1, 1]);
 
-    let say = |who: &Answers, id: &RoomId, text: &str| who.talk.say(id, Body::Text(text.to_owned())).unwrap();
-    let heard = |who: &Answers, id: &RoomId| who.store.newest(id, i64::MAX, 9).unwrap().len();
+    let say = |who: &Answers, id: &RoomId, text: &str| who.talk.say(id, text.to_owned()).unwrap();
+    let heard = |who: &Answers, id: &RoomId| who.store.newest(id, None, 9).unwrap().len();
     let chat = ann.talk.open_chat(bob.keys.id()).unwrap();
     say(&ann, &chat, "Where does the sand go?");
     // First he says what he has of it.

@@ -43,6 +43,10 @@ export function talk(refresh) {
   const text = h('textarea', { name: 'text', rows: 2, 'aria-label': 'Message', placeholder: 'Write a message', maxLength: 4000 });
   const write = h('form', {}, h('label', {}, text), h('button', {}, 'Send'));
   const orders = h('div', { className: 'row' });
+  const members = h('ul', { className: 'list members' });
+  const newcomer = h('select', { 'aria-label': 'Colleague to add' });
+  const add = h('form', {}, newcomer, h('button', {}, 'Add'), h('p', { className: 'dim' }, 'A new member can read all earlier messages.'));
+  const roster = h('details', {}, h('summary', {}, 'Members'), members, add);
   const parts = h('div', { className: 'row' });
   const back = button('All conversations', 'back', () => {
     const left = open;
@@ -50,12 +54,13 @@ export function talk(refresh) {
     refresh();
     element.querySelector(`[data-key="room-${left}"]`)?.focus();
   }, { className: 'plain back' });
-  pane.append(back, title, facts, parts, said, write, orders);
+  pane.append(back, title, facts, parts, said, write, orders, roster);
 
-  const name = (id) => (id === state.id ? 'you' : state.people.find((person) => person.id === id)?.name ?? device(id));
+  const name = (id) => (id === state.id ? 'you' : state.people.find((person) => person.id === id)?.label ?? device(id));
   const other = (room) => room.members.find((id) => id !== state.id);
   const called = (room) => (room.of_two ? name(other(room)) : room.name);
-  const isOver = (room) => room.deleted || room.left.includes(state.id);
+  const isOver = (room) => room.deleted || [...room.left, ...room.removed].includes(state.id);
+  const colleagues = () => state.people.filter((person) => !person.banned);
   const last = (room) => room.last?.number ?? 0; // in the order in which it came; a stranger's clock may say anything
   const isNew = (room) => last(room) > (seen.get(room.id) ?? 0) && room.last.author !== state.id;
   const online = (id) => id === state.id || state.people.some((person) => person.id === id && person.online);
@@ -71,24 +76,47 @@ export function talk(refresh) {
     text.focus();
   }
 
+  /**
+   * Lists the other members, each with what keeps messages from them, and offers the colleagues who can be added.
+   * @param {{ id: string, name: string, older: string[], refusing: string[] }} room
+   * @param {string[]} others
+   */
+  function listMembers(room, others) {
+    const note = (id) => (room.older.includes(id) ? 'Has an older loop-device, which gives messages to removed members and none to added ones.'
+      : room.refusing.includes(id) ? 'Does not take you for a member: it has not heard of you yet, or needs an update.' : '');
+    const remove = (id) => confirm(`Remove ${name(id)} from “${room.name}”? They keep what they have read.`)
+      && act('DELETE', `rooms/${room.id}/members/${id}`);
+    replace(members, others.map((id) => h('li', {},
+      h('div', { className: 'about' }, h('h3', { className: online(id) ? 'there' : 'gone' }, name(id)), h('p', {}, note(id))),
+      button('Remove', `expel-${room.id}-${id}`, () => remove(id), { className: 'plain' }))));
+    const candidates = colleagues().filter(({ id }) => !others.includes(id));
+    replace(newcomer, candidates.map(({ id, label }) => h('option', { value: id }, label)));
+    add.hidden = !candidates.length;
+  }
+
   function describe(room) {
     title.textContent = called(room);
     const others = room.members.filter((id) => id !== state.id && !room.left.includes(id));
     const who = others.map((id) => `${name(id)}${online(id) ? '' : ' (away)'}`).join(', ');
-    const there = room.of_two && (online(other(room)) ? 'Online' : 'Away: what you write waits here until they are online');
+    const there = room.of_two && (room.revoked.length ? 'This device is revoked' : online(other(room)) ? 'Online' : 'Away: what you write waits here until they are online');
     const about = room.of_two ? `${there} · ${device(other(room))}`
-      : `With ${who || 'nobody'} · hosted by ${name(room.term.host)}, made by ${name(room.creator)}`;
+      : `With ${who || 'nobody'} · made by ${name(room.creator)}`;
     const over = isOver(room);
     facts.textContent = room.deleted ? 'This room is deleted. What was said stays on your device.'
+      : room.removed.includes(state.id) ? 'You were removed. What was said until then stays on your device.'
       : over ? 'You have left. What was said stays on your device.' : about;
     if (room.most && !over) {
       facts.textContent += `. Until you answer or press Keep, at most ${room.most} messages are stored here, and the conversation is deleted`
         + ' when many other strangers write to you.';
     }
+    const apart = [...room.older, ...room.refusing];
+    if (apart.length && !over && !room.of_two) facts.textContent += `. See Members about ${apart.map(name).join(', ')}.`;
     write.hidden = over;
+    roster.hidden = over || room.of_two;
+    listMembers(room, others);
     // Each room has its own buttons: those of the one before would do the same to that one.
     const leave = button('Leave', `leave-${room.id}`,
-      () => confirm(`Leave “${room.name}” for good?`) && act('POST', `rooms/${room.id}/leave`), { className: 'plain' });
+      () => confirm(`Leave “${room.name}”?`) && act('POST', `rooms/${room.id}/leave`), { className: 'plain' });
     const remove = button('Delete the room', `remove-${room.id}`, () => confirm(`Delete “${room.name}” for everybody? They keep what was said.`)
       && act('DELETE', `rooms/${room.id}`), { className: 'plain' });
     const keep = button('Keep', `keep-${room.id}`, () => act('PUT', `rooms/${room.id}`), { className: 'plain' });
@@ -96,12 +124,17 @@ export function talk(refresh) {
     replace(orders, over ? [] : [room.most ? keep : null, ...(room.of_two ? [] : ofRoom)]);
   }
 
-  function entry({ author, at_ms, body, sent }) {
+  function entry({ author, at_ms, came_ms, body, sent, missed, counts }) {
+    if (!counts) return null;
+    if (body.added) return h('li', { className: 'event' }, `${name(author)} added ${name(body.added)}`);
+    if (body.removed) return h('li', { className: 'event' }, `${name(author)} removed ${name(body.removed)}`);
     if (body === 'left') return h('li', { className: 'event' }, `${name(author)} left`);
     if (body === 'deleted') return h('li', { className: 'event' }, `${name(author)} deleted the room`);
     const mine = author === state.id;
-    const when = new Date(at_ms).toLocaleString([], { dateStyle: 'short', timeStyle: 'short' });
-    const by = [mine ? '' : name(author), when, mine ? (sent ? 'sent' : 'waiting to be sent') : ''].filter(Boolean).join(' · ');
+    // A message is dated after all that its author has seen, so one clock that is ahead would date all later ones.
+    const when = new Date(Math.min(at_ms, came_ms)).toLocaleString([], { dateStyle: 'short', timeStyle: 'short' });
+    const fate = missed ? 'refused by an older loop-device: send it again' : sent ? 'sent' : 'waiting to be sent';
+    const by = [mine ? '' : name(author), when, mine ? fate : ''].filter(Boolean).join(' · ');
     return h('li', { className: mine ? 'mine' : '' }, h('span', { className: 'by' }, by), ...linked(body.text));
   }
 
@@ -115,9 +148,9 @@ export function talk(refresh) {
     replace(past, over.map(row));
     archive.hidden = !over.length;
     const chosen = new Set([...choice.querySelectorAll(':checked')].map((box) => box.value));
-    const people = state.people.map((person) =>
-      h('label', { className: 'choice' }, h('input', { type: 'checkbox', value: person.id, checked: chosen.has(person.id) }), ` ${person.name} `));
-    replace(choice, [h('legend', { className: 'dim' }, 'Members (nobody can be added later)'),
+    const people = colleagues().map((person) =>
+      h('label', { className: 'choice' }, h('input', { type: 'checkbox', value: person.id, checked: chosen.has(person.id) }), ` ${person.label} `));
+    replace(choice, [h('legend', { className: 'dim' }, 'Members'),
       ...(people.length ? people : [h('p', { className: 'dim' }, 'Nobody yet. Those who are listed under People can be chosen here.')])]);
     for (const box of choice.querySelectorAll('input')) box.checked = chosen.has(box.value);
     const room = state.rooms.find(({ id }) => id === open);
@@ -154,6 +187,10 @@ export function talk(refresh) {
     if (event.key !== 'Enter' || event.shiftKey || event.isComposing) return;
     event.preventDefault();
     write.requestSubmit();
+  });
+  add.addEventListener('submit', (event) => {
+    event.preventDefault();
+    act('PUT', `rooms/${open}/members/${newcomer.value}`);
   });
   create.addEventListener('submit', async (event) => {
     event.preventDefault();

@@ -26,10 +26,11 @@ use super::view;
 use crate::{
     calls::{Answer, Ask, Contact},
     device::Device,
+    hubs,
     library::LibraryError,
     pdf::Described,
     profile::Profile,
-    room::{Body, NotNow, RoomId},
+    room::{Change, Denied, NotNow, RoomId},
     store::StoreError,
     talk::TalkError,
     vault::VaultError,
@@ -76,9 +77,11 @@ impl From<LibraryError> for Refusal {
 impl From<TalkError> for Refusal {
     fn from(error: TalkError) -> Self {
         let status = match error {
-            TalkError::NotNow(_) => StatusCode::CONFLICT,
+            TalkError::Denied(_) | TalkError::Revoked => StatusCode::CONFLICT,
             TalkError::Unknown => StatusCode::NOT_FOUND,
-            TalkError::Length | TalkError::Members | TalkError::Full => StatusCode::BAD_REQUEST,
+            TalkError::Length | TalkError::Reserved | TalkError::Members | TalkError::Full => {
+                StatusCode::BAD_REQUEST
+            }
             TalkError::Store(_) => StatusCode::INTERNAL_SERVER_ERROR,
         };
         Self(status, error.to_string())
@@ -108,6 +111,7 @@ pub fn routes(device: Arc<Device>, shutdown: CancellationToken) -> Router {
     Router::new()
         .route("/state", get(state))
         .route("/profile", put(register))
+        .route("/circle", put(join))
         .route("/passphrase", put(lock))
         .route("/people/{id}", get(contact))
         .route("/network", get(search))
@@ -118,6 +122,7 @@ pub fn routes(device: Arc<Device>, shutdown: CancellationToken) -> Router {
         .route("/rooms", post(open_room))
         .route("/rooms/{id}", get(said).put(want).post(say).delete(delete_room))
         .route("/rooms/{id}/leave", post(leave))
+        .route("/rooms/{id}/members/{device}", put(add_member).delete(remove_member))
         .with_state(Page { device, shutdown })
 }
 
@@ -147,6 +152,17 @@ async fn register(State(page): State<Page>, Json(profile): Json<Profile>) -> Ans
     profile.write(&page.device.store)?;
     page.device.hubs.say(&ToHub::Describe(profile.card(page.device.listens.as_deref())));
     page.device.pulse.beat();
+    DONE
+}
+
+#[derive(Deserialize)]
+struct Invited {
+    invitation: String,
+}
+
+async fn join(State(page): State<Page>, Json(Invited { invitation }): Json<Invited>) -> Answered {
+    let joined = hubs::join(&page.device.hubs, &invitation).await;
+    joined.map_err(|why| Refusal(StatusCode::BAD_REQUEST, why))?;
     DONE
 }
 
@@ -271,7 +287,7 @@ async fn said(
     Path(id): Path<RoomId>,
     Query(Before { before }): Query<Before>,
 ) -> Answered<Response> {
-    let said = view::said(&page.device, &id, before.unwrap_or(i64::MAX))?;
+    let said = view::said(&page.device, &id, before)?;
     Ok(Json(said.ok_or_else(|| no_such("conversation"))?).into_response())
 }
 
@@ -281,7 +297,7 @@ struct Said {
 }
 
 async fn say(State(page): State<Page>, Path(id): Path<RoomId>, Json(Said { text }): Json<Said>) -> Answered {
-    page.device.talk.say(&id, Body::Text(text))?;
+    page.device.talk.say(&id, text)?;
     DONE
 }
 
@@ -292,14 +308,26 @@ async fn want(State(page): State<Page>, Path(id): Path<RoomId>) -> Answered {
 }
 
 async fn leave(State(page): State<Page>, Path(id): Path<RoomId>) -> Answered {
-    match page.device.talk.say(&id, Body::Left) {
+    match page.device.talk.change(&id, Change::Leave) {
         // Whoever says so twice has left as well.
-        Ok(()) | Err(TalkError::NotNow(NotNow::Left)) => DONE,
+        Ok(()) | Err(TalkError::Denied(Denied::NotNow(NotNow::Left))) => DONE,
         Err(error) => Err(error.into()),
     }
 }
 
+async fn add_member(State(page): State<Page>, Path((id, device)): Path<(RoomId, DeviceId)>) -> Answered {
+    match page.device.talk.change(&id, Change::Add(device)) {
+        Ok(()) | Err(TalkError::Denied(Denied::IsMember)) => DONE,
+        Err(error) => Err(error.into()),
+    }
+}
+
+async fn remove_member(State(page): State<Page>, Path((id, device)): Path<(RoomId, DeviceId)>) -> Answered {
+    page.device.talk.change(&id, Change::Remove(device))?;
+    DONE
+}
+
 async fn delete_room(State(page): State<Page>, Path(id): Path<RoomId>) -> Answered {
-    page.device.talk.say(&id, Body::Deleted)?;
+    page.device.talk.change(&id, Change::Delete)?;
     DONE
 }

@@ -5,9 +5,10 @@ use serde_json::{Value, json};
 use crate::{
     device::Device,
     hubs::Listed,
+    names,
     profile::Profile,
-    room::{ENTRIES_UNANSWERED_MAX, Room, RoomId},
-    store::StoreError,
+    room::{Change, Conversation, ENTRIES_UNANSWERED_MAX, RoomId, Standing},
+    store::{Arrived, StoreError},
 };
 
 /// Entries of a conversation at once.
@@ -18,9 +19,16 @@ const PAPERS_MAX: usize = 200;
 
 /// Looks at a device: everything but what was said and what others have.
 pub fn overview(device: &Device, version: u64) -> Result<Value, StoreError> {
-    let people = device.memory.people().into_iter().map(|(id, (card, online))| {
+    let (people, circle) = (device.memory.people(), device.hubs.circle());
+    let names = people.iter().map(|(id, (card, _))| (*id, card.name.as_str(), circle.admits(id)));
+    let labels = names::labels(names, Profile::read(&device.store)?.name.as_str());
+    let people = people.into_iter().map(|(id, (card, online))| {
         json!({
             "id": id,
+            // The name, with what tells it from others.
+            "label": labels.get(&id),
+            // It is banned, or outside the circle.
+            "banned": !circle.admits(&id),
             "name": String::from(card.name),
             "topics": String::from(card.topics),
             "online": online,
@@ -38,6 +46,8 @@ pub fn overview(device: &Device, version: u64) -> Result<Value, StoreError> {
         "locked": device.store.vault().is_locked(),
         "listens": device.listens,
         "hubs": hubs,
+        "circle": circle.is_closed(),
+        "delisted": device.hubs.delisted(),
         "people": people.collect::<Value>(),
         "papers": device.library.papers()?,
         "downloads": downloads,
@@ -68,48 +78,58 @@ pub fn found(device: &Device, query: &str) -> Result<Value, StoreError> {
     Ok(json!({ "papers": papers, "more": more }))
 }
 
-fn room_view(device: &Device, id: &RoomId, room: &Room) -> Result<Value, StoreError> {
-    let charter = room.charter();
+fn room_view(device: &Device, id: &RoomId, room: &Conversation) -> Result<Value, StoreError> {
+    let (charter, roster) = (room.charter(), room.roster());
+    let with = |standing| roster.with(standing).collect::<Vec<_>>();
+    let mut members = [with(Standing::Member), with(Standing::Left)].concat();
+    members.sort_unstable();
+    let revoked: Vec<_> = members.iter().filter(|member| device.hubs.circle().is_banned(member)).collect();
     Ok(json!({
         "id": id,
         "name": charter.name.as_str(),
         "of_two": charter.is_of_two(),
         "creator": charter.creator,
-        "term": room.term(),
-        "members": charter.members,
-        "left": charter.members.iter().filter(|member| room.has_left(member)).collect::<Vec<_>>(),
-        "deleted": room.is_deleted(),
+        "term": room.hosting().term(),
+        // With those who have left.
+        "members": members,
+        "left": with(Standing::Left),
+        "removed": with(Standing::Removed),
+        "revoked": revoked,
+        // Members whose version knows no changes of members.
+        "older": room.older().collect::<Vec<_>>(),
+        // Members who do not take this device for one.
+        "refusing": room.refusing().collect::<Vec<_>>(),
+        "deleted": room.has_ended(),
         // So much of it is taken until the owner takes part in it; nothing if that is so.
         "most": (!room.is_owners()).then_some(ENTRIES_UNANSWERED_MAX),
-        // The newest entry.
-        "last": entries(device, id, room, i64::MAX, 1)?.pop(),
+        // The entry that has arrived last.
+        "last": device.store.last_arrived(id)?.map(|arrived| entry_view(room, arrived)),
     }))
 }
 
-/// What was said last in a conversation, before an entry.
-pub fn said(device: &Device, id: &RoomId, before: i64) -> Result<Option<Vec<Value>>, StoreError> {
-    let room = device.store.room(id);
-    room.map(|room| entries(device, id, &room, before, ENTRIES_MAX)).transpose()
+/// What was said last in a conversation, or before an entry, in the order that all members have.
+pub fn said(device: &Device, id: &RoomId, before: Option<i64>) -> Result<Option<Vec<Value>>, StoreError> {
+    let Some(room) = device.store.room(id) else { return Ok(None) };
+    let newest = device.store.newest(id, before, ENTRIES_MAX)?;
+    Ok(Some(newest.into_iter().map(|arrived| entry_view(&room, arrived)).collect()))
 }
 
-fn entries(
-    device: &Device,
-    id: &RoomId,
-    room: &Room,
-    before: i64,
-    most: usize,
-) -> Result<Vec<Value>, StoreError> {
-    let (me, sent) = (device.keys.id(), room.sent());
-    let newest = device.store.newest(id, before, most)?.into_iter();
-    let view = newest.map(|arrived| {
-        json!({
-            "number": arrived.number,
-            // Another device has it too.
-            "sent": arrived.entry.author != me || arrived.entry.seq <= sent,
-            "author": arrived.entry.author,
-            "at_ms": arrived.entry.at_ms,
-            "body": arrived.entry.body,
-        })
-    });
-    Ok(view.collect())
+fn entry_view(room: &Conversation, Arrived { number, came_ms, entry }: Arrived) -> Value {
+    json!({
+        "number": number,
+        // Another device has it too.
+        "sent": room.is_sent(&entry),
+        // A member's older device will never take it.
+        "missed": room.is_missed(&entry),
+        // False for a change of members that another one has overtaken.
+        "counts": !room.roster().is_void(&entry),
+        "author": entry.author,
+        "at_ms": entry.at_ms,
+        "came_ms": came_ms,
+        "body": match Change::of(&entry.body) {
+            Some(Change::Add(device)) => json!({ "added": device }),
+            Some(Change::Remove(device)) => json!({ "removed": device }),
+            _ => json!(entry.body),
+        },
+    })
 }

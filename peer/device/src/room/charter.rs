@@ -1,4 +1,4 @@
-//! What a room is from its first to its last day: its members, and who made it.
+//! What a room is from its first to its last day: its first members, and who made it.
 
 use loop_device_proto::{
     core::{DeviceId, Line},

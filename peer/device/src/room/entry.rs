@@ -2,11 +2,15 @@
 
 use loop_device_proto::core::DeviceId;
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
 use super::charter::RoomId;
 
 /// Longest message, bytes.
 pub const TEXT_BYTES_MAX: usize = 8 * 1024;
+
+/// Tells an entry from all others: 63 bits of the hash of its signature, which say nothing about its text.
+pub(crate) type Print = u64;
 
 /// What is said.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +50,17 @@ impl Entry {
         let numbers = [self.seq.to_be_bytes(), self.at_ms.to_be_bytes()].concat();
         [b"loop-device says\0".as_slice(), &room.0, &self.author.0, &numbers, &[kind], text.as_bytes()]
             .concat()
+    }
+
+    /// Its print.
+    pub(crate) fn print(&self) -> Print {
+        let hash = Sha256::digest(self.signature.to_ascii_lowercase());
+        hash.iter().take(8).fold(0, |print, byte| (print << 8) | u64::from(*byte)) >> 1
+    }
+
+    /// Its place in the history's order, which is the same on all devices.
+    pub(crate) fn place(&self) -> (u64, u64, Print) {
+        (self.at_ms, self.seq, self.print())
     }
 
     /// Whether it has a size that others take.

@@ -3,9 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use loop_device_proto::core::{DeviceId, Line};
-
-use super::{Body, Charter, Entry, Exchange, Room};
+use super::{Due, world::World};
 
 /// Members.
 const MEMBERS: usize = 50;
@@ -14,7 +12,7 @@ const MEMBERS: usize = 50;
 const TIMES: usize = 30 * 3;
 
 /// After so many rounds without losses everybody has everything.
-const ROUNDS: usize = 20;
+const ROUNDS: usize = 4;
 
 /// Months that are gone through, each by another seed; `make seeds` goes through more.
 const MONTHS: u64 = 1;
@@ -29,136 +27,28 @@ impl Chance {
     }
 }
 
-struct Member {
-    room: Room,
-    /// As it was written down last.
-    kept: Room,
-    /// What each has said.
-    log: BTreeMap<DeviceId, Vec<Entry>>,
-    there: bool,
+/// One time in a month: all but the last come and go, some talk, and the first who misses the host asks the others for their votes.
+fn pass_time(world: &mut World, chance: &mut Chance) {
+    for who in 0..MEMBERS - 1 {
+        if chance.one_in(if world.there[who] { 16 } else { 4 }) {
+            world.come_or_go(who);
+        }
+        if world.there[who] && world.folders[who].room.is_some() && chance.one_in(40) {
+            world.say(who, "a").expect("a member may speak");
+        }
+    }
+    if let Some(claim) = (0..MEMBERS).find_map(|by| world.claim(by)) {
+        (0..MEMBERS).for_each(|voter| world.vote(claim, voter, chance.one_in(8)));
+        world.begin(claim);
+    }
 }
 
-impl Member {
-    fn keep(&mut self) {
-        if !self.room.is_kept_by(&self.kept) {
-            self.kept = self.room.clone();
-        }
-    }
-}
-
-struct Month {
-    ids: Vec<DeviceId>,
-    members: Vec<Member>,
-    hosts: BTreeMap<u64, DeviceId>,
-    chance: Chance,
-    /// What is told is lost one time in so many; never, if it is 0.
-    loses: u64,
-}
-
-impl Month {
-    fn new(seed: u64) -> Self {
-        let ids: Vec<DeviceId> = (1..=MEMBERS as u8).map(|n| DeviceId([n; 32])).collect();
-        let charter = Charter::of_room(Line::fit("Rivers"), ids[0], ids.iter().copied(), "1");
-        let member = |id: &DeviceId| {
-            let room = Room::new(*id, charter.clone());
-            Member { kept: room.clone(), room, log: BTreeMap::new(), there: true }
-        };
-        let members = ids.iter().map(member).collect();
-        Self { ids, members, hosts: BTreeMap::new(), chance: Chance(seed), loses: 8 }
-    }
-
-    fn at(&self, id: &DeviceId) -> usize {
-        usize::from(id.0[0]) - 1
-    }
-
-    fn there(&self) -> Vec<usize> {
-        (0..self.members.len()).filter(|who| self.members[*who].there).collect()
-    }
-
-    fn is_lost(&mut self) -> bool {
-        self.loses > 0 && self.chance.one_in(self.loses)
-    }
-
-    /// All but the last come and go.
-    fn come_and_go(&mut self) {
-        let (_, others) = self.members.split_last_mut().expect("members");
-        for member in others {
-            if self.chance.one_in(if member.there { 16 } else { 4 }) {
-                member.there ^= true;
-                member.room = member.kept.clone();
-            }
-        }
-    }
-
-    fn talk(&mut self) {
-        for who in self.there() {
-            if self.chance.one_in(40) {
-                let member = &mut self.members[who];
-                let entry = member.room.say(Body::Text("a".into()), 0).expect("a member may speak");
-                member.log.entry(entry.author).or_default().push(entry);
-                member.keep();
-            }
-        }
-    }
-
-    /// The first who misses the host asks the others for their votes.
-    fn elect(&mut self) {
-        let misses_host = |who: &usize| {
-            let room = &self.members[*who].room;
-            room.needs_host(self.members[self.at(&room.term().host)].there)
-        };
-        let there = self.there();
-        let Some(by) = there.iter().copied().find(misses_host) else { return };
-        let candidate = self.ids[by];
-        let room = &mut self.members[by].room;
-        let (claim, mandate) = (room.claim(), room.mandate().cloned());
-        self.members[by].keep();
-        let host_is_there = self.members[self.at(&claim.after.host)].there;
-        let mut votes = BTreeMap::from([(candidate, String::new())]);
-        for voter in there.into_iter().filter(|voter| *voter != by) {
-            let member = &mut self.members[voter];
-            let votes_for_it = member.room.vote(candidate, &claim, mandate.clone(), host_is_there);
-            member.keep();
-            if votes_for_it && !self.is_lost() {
-                votes.insert(self.ids[voter], String::new());
-            }
-        }
-        self.members[by].room.begin_term(&claim, &votes);
-        self.members[by].keep();
-    }
-
-    fn told(&self, who: usize, other: usize) -> Exchange {
-        let Member { room, log, .. } = &self.members[who];
-        let owed = room.owed(&self.ids[other]).into_iter();
-        let entries = owed.flat_map(|(author, after)| log[&author].iter().skip(after as usize).cloned());
-        room.tell(&self.ids[other], entries.collect())
-    }
-
-    fn hear(&mut self, who: usize, from: usize, said: Exchange) {
-        let member = &mut self.members[who];
-        for entry in member.room.hear(self.ids[from], said) {
-            let known = member.log.entry(entry.author).or_default();
-            assert_eq!(entry.seq, known.len() as u64 + 1, "each once, in order");
-            known.push(entry);
-        }
-        member.keep();
-        let term = member.room.term();
-        assert_eq!(*self.hosts.entry(term.epoch).or_insert(term.host), term.host, "epoch {}", term.epoch);
-    }
-
-    fn tell(&mut self) {
-        for who in self.there() {
-            for other in self.members[who].room.to_tell() {
-                let other = self.at(&other);
-                if !self.members[other].there || self.is_lost() {
-                    continue;
-                }
-                let question = self.told(who, other);
-                self.hear(other, who, question);
-                let answer = self.told(other, who);
-                if !self.is_lost() {
-                    self.hear(who, other, answer);
-                }
+/// Everybody tells those who are due at once.
+fn tell(world: &mut World, mut is_lost: impl FnMut() -> bool) {
+    for who in 0..MEMBERS {
+        for (other, when) in world.due(who) {
+            if when == Due::Now && !is_lost() {
+                world.ask(who, other, is_lost());
             }
         }
     }
@@ -170,31 +60,25 @@ fn a_month_of_coming_and_going_loses_and_doubles_nothing_and_no_epoch_has_two_ho
     let months = std::env::var("MONTHS").ok().and_then(|months| months.parse().ok()).unwrap_or(MONTHS);
     let mut changes = 0;
     for seed in 0..months {
-        let mut month = Month::new(seed);
-        month.members.last_mut().expect("members").there = false;
+        let (mut world, mut chance, mut hosts) =
+            (World::new(MEMBERS, MEMBERS), Chance(seed), BTreeMap::new());
+        world.bytes = usize::MAX;
+        world.come_or_go(MEMBERS - 1);
         for _ in 0..TIMES {
-            month.come_and_go();
-            month.talk();
-            month.elect();
-            // To the host, and from there to all.
-            month.tell();
-            month.tell();
+            pass_time(&mut world, &mut chance);
+            tell(&mut world, || chance.one_in(8));
+            world.check_hosts(&mut hosts);
         }
-        let away = &month.members[MEMBERS - 1].log;
-        assert!(away.is_empty(), "seed {seed}");
-        changes += u64::from(month.hosts.len() > 1);
-        month.loses = 0;
-        month.members.iter_mut().for_each(|member| member.there = true);
-        (0..ROUNDS).for_each(|_| month.tell());
-        let said = month
-            .ids
-            .iter()
-            .zip(&month.members)
-            .filter_map(|(id, author)| Some((*id, author.log.get(id)?.clone())));
-        let said: BTreeMap<DeviceId, Vec<Entry>> = said.collect();
-        assert!(said.len() > MEMBERS / 2, "seed {seed}");
-        for (who, member) in month.members.iter().enumerate() {
-            assert!(member.log == said, "seed {seed}: member {who} lacks something");
+        assert!(world.history(MEMBERS - 1).is_empty(), "seed {seed}");
+        changes += u64::from(hosts.len() > 1);
+        world.there.fill(true);
+        (0..ROUNDS).for_each(|_| tell(&mut world, || false));
+        assert!(world.history(0).len() > MEMBERS, "seed {seed}");
+        for who in 1..MEMBERS {
+            assert!(
+                world.folders[who].entries == world.folders[0].entries,
+                "seed {seed}: member {who} lacks something"
+            );
         }
     }
     // In one month of 300 the first host is there all the time.

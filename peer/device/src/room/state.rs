@@ -1,6 +1,7 @@
-//! One device's part in a conversation: how far it has got, how far others have, and whom it takes for the host.
+//! A conversation with fixed members, as earlier versions keep it and as programs may use it: how far a device has got, how far others have,
+//! and whom it takes for the host. The device itself uses only the hosts; `conversation` keeps its entries.
 //!
-//! **Never two hosts in one epoch.** Members never change, and everybody votes once for each epoch. Whoever claims to be the next host
+//! **Never two hosts in one epoch.** Only the charter's members vote, and everybody votes once for each epoch. Whoever claims to be the next host
 //! says after which one, and needs more than half of all members but that one. A member that knows a newer host refuses; a host that has
 //! voted for somebody later in the meantime does not begin. So any two majorities for one epoch have a voter in common. Votes are signed,
 //! and passed on with the host's name: nobody is the host by their own word.
@@ -19,7 +20,7 @@ use super::{
 };
 
 /// Most that one member says in a conversation: nobody fills the disks of others.
-const ENTRIES_OF_ONE_MAX: u64 = 100_000;
+pub(super) const ENTRIES_OF_ONE_MAX: u64 = 100_000;
 
 /// Most entries of a conversation in which the owner takes no part: strangers begin them.
 pub const ENTRIES_UNANSWERED_MAX: u64 = 300;
@@ -146,6 +147,16 @@ impl Room {
         let (have, theirs, left) = Default::default();
         let (mandate, sent, deleted, wanted) = (None, 0, false, false);
         Self { me, charter, term, mandate, voted: term, have, theirs, sent, left, deleted, wanted }
+    }
+
+    /// Whose part it is.
+    pub(super) fn me(&self) -> DeviceId {
+        self.me
+    }
+
+    /// Says which of the charter's members are no longer in the room. They host it no more.
+    pub(super) fn set_out(&mut self, is_out: impl Fn(&DeviceId) -> bool) {
+        self.left = self.charter.members.iter().copied().filter(is_out).collect();
     }
 
     /// The owner wants it to stay.
@@ -322,7 +333,7 @@ impl Room {
         epoch.saturating_sub(self.term.epoch) <= LEAP_MAX
     }
 
-    fn follow(&mut self, term: Term, mandate: Option<Mandate>) {
+    pub(super) fn follow(&mut self, term: Term, mandate: Option<Mandate>) {
         let is_later = term.epoch > self.term.epoch && self.is_near(term.epoch);
         let is_elected =
             mandate.as_ref().is_some_and(|mandate| self.counted(&mandate.after, &mandate.votes).is_some());

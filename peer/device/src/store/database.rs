@@ -16,31 +16,33 @@ use super::{
 };
 use crate::{
     private,
-    room::{Room, RoomId},
+    room::{Conversation, RoomId},
     vault::Vault,
 };
 
 /// Of the file; 0 is that of a new one.
-const FORMAT: i64 = 2;
+const FORMAT: i64 = 3;
 
 const SCHEMA: &str = "
 CREATE TABLE IF NOT EXISTS things (
     kind TEXT NOT NULL, mark BLOB NOT NULL, sealed BLOB NOT NULL, at_ms INTEGER NOT NULL, PRIMARY KEY (kind, mark)
 ) STRICT, WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS entries (
+CREATE TABLE IF NOT EXISTS history (
     arrived INTEGER PRIMARY KEY AUTOINCREMENT,
-    room BLOB NOT NULL, author BLOB NOT NULL, seq INTEGER NOT NULL, sealed BLOB NOT NULL,
-    UNIQUE (room, author, seq)
+    room BLOB NOT NULL, author BLOB NOT NULL, seq INTEGER NOT NULL, print INTEGER NOT NULL,
+    at_ms INTEGER NOT NULL, came_ms INTEGER NOT NULL, sealed BLOB NOT NULL,
+    UNIQUE (room, author, seq, print)
 ) STRICT;
-CREATE INDEX IF NOT EXISTS entries_of_room ON entries (room, arrived);
-PRAGMA user_version = 2;";
+CREATE INDEX IF NOT EXISTS history_by_arrival ON history (room, arrived);
+CREATE INDEX IF NOT EXISTS history_in_order ON history (room, at_ms, seq, print);
+PRAGMA user_version = 3;";
 
 /// The database.
 pub struct Store {
     pub(super) vault: Vault,
     pub(super) connection: Mutex<Connection>,
     /// All parts in conversations, as they are on the disk. Locked before the connection.
-    pub(super) rooms: Mutex<BTreeMap<RoomId, Room>>,
+    pub(super) rooms: Mutex<BTreeMap<RoomId, Conversation>>,
 }
 
 impl Store {
@@ -67,14 +69,17 @@ impl Store {
             return Err(StoreError::Newer);
         }
         // Nobody else has the folder now, and nothing is sealed before its key is on the disk.
-        let vault = Vault::open(folder, format < FORMAT, passphrase)?;
-        if format == upgrade::FORMAT {
-            upgrade::seal(&mut connection, &vault, SCHEMA)?;
+        let vault = Vault::open(folder, format <= upgrade::OPEN, passphrase)?;
+        if format == upgrade::OPEN {
+            upgrade::seal(&mut connection, &vault)?;
+        }
+        if (upgrade::OPEN..FORMAT).contains(&format) {
+            upgrade::order(&mut connection, &vault, SCHEMA)?;
         }
         connection.execute_batch(SCHEMA)?;
         // With another key nothing would be found, and the device would be somebody else from now on.
         things::all::<IgnoredAny>(&connection, &vault, Kind::Own)?;
-        let rooms = things::all::<Room>(&connection, &vault, Kind::Room)?;
+        let rooms = things::all::<Conversation>(&connection, &vault, Kind::Room)?;
         let rooms = rooms.into_iter().map(|(_, room)| (room.charter().id(), room)).collect();
         Ok(Self { vault, connection: Mutex::new(connection), rooms: Mutex::new(rooms) })
     }
@@ -128,7 +133,7 @@ mod tests {
     use loop_device_proto::core::DeviceId;
 
     use super::*;
-    use crate::room::{Body, Charter};
+    use crate::room::{Body, Charter, Room};
 
     #[test]
     fn nobody_else_reads_what_the_database_writes() {
@@ -184,8 +189,8 @@ mod tests {
             let store = Store::open(folder.path(), None).unwrap();
             assert_eq!(store.get::<String>(Kind::Own, "secret").unwrap().unwrap(), "sand");
             assert!(store.room(&id).is_some_and(|room| room.is_owners()));
-            assert_eq!(store.said(&id, &me, 0, 1000).unwrap(), std::slice::from_ref(&entry));
-            assert_eq!(store.newest(&id, i64::MAX, 9).unwrap()[0].number, 3);
+            let said = store.newest(&id, None, 9).unwrap();
+            assert!(said.iter().map(|said| (said.number, &said.entry)).eq([(3, &entry)]));
         }
         assert!(!std::fs::read(&file).unwrap().windows(4).any(|part| part == b"sand"));
     }

@@ -5,10 +5,12 @@
 
 mod database;
 mod error;
+mod history;
 mod rooms;
 mod things;
 mod upgrade;
 
 pub use database::Store;
 pub use error::StoreError;
+pub use history::Arrived;
 pub use things::Kind;

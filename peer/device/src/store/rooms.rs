@@ -3,26 +3,17 @@
 use std::collections::BTreeMap;
 
 use loop_device_proto::core::DeviceId;
-use rusqlite::params;
 
 use super::{
     database::Store,
     error::StoreError,
+    history::{self, Arrived, History},
     things::{self, Kind},
 };
 use crate::{
-    room::{Entry, Room, RoomId},
+    room::{Conversation, Due, Entry, RoomId},
     vault::Mark,
 };
-
-/// An entry, and when it came among all others of this device.
-#[derive(Clone, Debug)]
-pub struct Arrived {
-    /// Increases.
-    pub number: i64,
-    /// The entry.
-    pub entry: Entry,
-}
 
 impl Store {
     /// What a conversation is called on the disk.
@@ -30,17 +21,13 @@ impl Store {
         things::mark(&self.vault, Kind::Room, &id.to_string())
     }
 
-    fn author(&self, author: &DeviceId) -> Mark {
-        things::author(&self.vault, &author.to_string())
-    }
-
     /// All conversations.
-    pub fn rooms(&self) -> Vec<(RoomId, Room)> {
+    pub fn rooms(&self) -> Vec<(RoomId, Conversation)> {
         self.rooms.lock().iter().map(|(id, room)| (*id, room.clone())).collect()
     }
 
     /// One of them.
-    pub fn room(&self, id: &RoomId) -> Option<Room> {
+    pub fn room(&self, id: &RoomId) -> Option<Conversation> {
         self.rooms.lock().get(id).cloned()
     }
 
@@ -49,10 +36,18 @@ impl Store {
         self.rooms.lock().values().filter(|room| room.is_owners()).count()
     }
 
-    /// Whom there is something to tell, and of which conversation.
-    pub fn to_tell(&self) -> Vec<(RoomId, DeviceId)> {
-        let rooms = self.rooms.lock();
-        rooms.iter().flat_map(|(id, room)| room.to_tell().into_iter().map(|member| (*id, member))).collect()
+    /// The conversations of which something is true.
+    pub fn rooms_where(&self, is_true: impl Fn(&Conversation) -> bool) -> Vec<RoomId> {
+        self.rooms.lock().iter().filter(|(_, room)| is_true(room)).map(|(id, _)| *id).collect()
+    }
+
+    /// For each conversation, whom there is something to tell of those who are there. What the others have said is forgotten.
+    pub fn to_tell(&self, is_there: impl Fn(&DeviceId) -> bool) -> Vec<(RoomId, Vec<(DeviceId, Due)>)> {
+        let due = |(id, room): (&RoomId, &mut Conversation)| {
+            room.forget_absent(&is_there);
+            (*id, room.to_tell().into_iter().filter(|(other, _)| is_there(other)).collect())
+        };
+        self.rooms.lock().iter_mut().map(due).collect()
     }
 
     /// Forgets conversations in which the owner takes no part until there are no more than `most`: first those in which nothing has
@@ -72,83 +67,59 @@ impl Store {
         let transaction = connection.transaction()?;
         for (mark, _) in &gone {
             things::remove(&transaction, Kind::Room, mark)?;
-            transaction.prepare_cached("DELETE FROM entries WHERE room = ?")?.execute([mark])?;
+            transaction.prepare_cached("DELETE FROM history WHERE room = ?")?.execute([mark])?;
         }
         transaction.commit()?;
         gone.iter().for_each(|(_, id)| drop(rooms.remove(id)));
         Ok(())
     }
 
-    /// Changes a part in a conversation, which begins as `new` if there is none. What `change` returns with new entries is true on the
-    /// disk before anybody hears of it. `None`: there is no such conversation.
+    /// Changes a conversation without reading or adding entries. `None`: there is no such conversation.
     pub fn change_room<T>(
         &self,
         id: &RoomId,
-        new: Option<Room>,
-        change: impl FnOnce(&mut Room) -> (T, Vec<Entry>),
+        new: Option<Conversation>,
+        change: impl FnOnce(&mut Conversation) -> T,
+    ) -> Result<Option<T>, StoreError> {
+        self.change_history(id, new, |room, _| Ok(Some((change(room), Vec::new()))))
+    }
+
+    /// Changes a conversation, which begins as `new` if there is none. What `change` returns with new entries is true on the disk before
+    /// anybody hears of it. `None`: there is no such conversation, or `change` has returned none, and nothing has changed.
+    pub fn change_history<T>(
+        &self,
+        id: &RoomId,
+        new: Option<Conversation>,
+        change: impl FnOnce(&mut Conversation, &History<'_>) -> Result<Option<(T, Vec<Entry>)>, StoreError>,
     ) -> Result<Option<T>, StoreError> {
         let mut rooms = self.rooms.lock();
         let known = rooms.get(id);
         let Some(mut room) = known.cloned().or(new) else { return Ok(None) };
-        let (result, entries) = change(&mut room);
-        if entries.is_empty() && known.is_some_and(|kept| room.is_kept_by(kept)) {
-            rooms.insert(*id, room);
-            return Ok(Some(result));
+        let (mut connection, mark) = (self.connection.lock(), self.mark(id));
+        let history = History { connection: &connection, vault: &self.vault, room: mark };
+        let Some((result, entries)) = change(&mut room, &history)? else { return Ok(None) };
+        if !entries.is_empty() || known.is_none_or(|kept| !room.is_kept_by(kept)) {
+            let transaction = connection.transaction()?;
+            things::put(&transaction, &self.vault, Kind::Room, &id.to_string(), &room)?;
+            for entry in &entries {
+                history::insert(&transaction, &self.vault, &mark, entry, None)?;
+            }
+            transaction.commit()?;
         }
-        let mut connection = self.connection.lock();
-        let transaction = connection.transaction()?;
-        things::put(&transaction, &self.vault, Kind::Room, &id.to_string(), &room)?;
-        let mark = self.mark(id);
-        for entry in &entries {
-            let sql = "INSERT INTO entries (room, author, seq, sealed) VALUES (?, ?, ?, ?)";
-            let seq = i64::try_from(entry.seq).unwrap_or(i64::MAX);
-            let (author, sealed) = (self.author(&entry.author), things::seal(&self.vault, &mark, entry)?);
-            transaction.prepare_cached(sql)?.execute(params![mark, author, seq, sealed])?;
-        }
-        transaction.commit()?;
         rooms.insert(*id, room);
         Ok(Some(result))
     }
 
-    /// What an author has said after an entry, in order, until there are `bytes` of it.
-    pub fn said(
-        &self,
-        id: &RoomId,
-        author: &DeviceId,
-        after: u64,
-        bytes: usize,
-    ) -> Result<Vec<Entry>, StoreError> {
-        let connection = self.connection.lock();
-        let sql = "SELECT sealed FROM entries WHERE room = ? AND author = ? AND seq > ? ORDER BY seq";
-        let mut query = connection.prepare_cached(sql)?;
-        let (mark, after) = (self.mark(id), i64::try_from(after).unwrap_or(i64::MAX));
-        let mut rows = query.query(params![mark, self.author(author), after])?;
-        let (mut entries, mut size) = (Vec::new(), 0);
-        while let Some(row) = rows.next()? {
-            let json = things::unseal(&self.vault, &mark, &row.get::<_, Vec<u8>>(0)?)?;
-            size += json.len();
-            if size > bytes {
-                break;
-            }
-            entries.push(serde_json::from_slice(&json)?);
-        }
-        Ok(entries)
+    /// The last `most` entries in the history's order, or those before the one with the number `before`.
+    pub fn newest(&self, id: &RoomId, before: Option<i64>, most: usize) -> Result<Vec<Arrived>, StoreError> {
+        History { connection: &self.connection.lock(), vault: &self.vault, room: self.mark(id) }
+            .newest(before, most)
     }
 
-    /// The newest `most` entries before `before`, oldest first.
-    pub fn newest(&self, id: &RoomId, before: i64, most: usize) -> Result<Vec<Arrived>, StoreError> {
-        let connection = self.connection.lock();
-        let sql = "SELECT arrived, sealed FROM entries WHERE room = ? AND arrived < ? ORDER BY arrived DESC LIMIT ?";
-        let mut query = connection.prepare_cached(sql)?;
-        let (mark, most) = (self.mark(id), i64::try_from(most).unwrap_or(i64::MAX));
-        let mut rows = query.query(params![mark, before, most])?;
-        let mut newest = Vec::new();
-        while let Some(row) = rows.next()? {
-            let json = things::unseal(&self.vault, &mark, &row.get::<_, Vec<u8>>(1)?)?;
-            newest.push(Arrived { number: row.get(0)?, entry: serde_json::from_slice(&json)? });
-        }
-        newest.reverse();
-        Ok(newest)
+    /// The entry that has arrived last, wherever its place is.
+    pub fn last_arrived(&self, id: &RoomId) -> Result<Option<Arrived>, StoreError> {
+        History { connection: &self.connection.lock(), vault: &self.vault, room: self.mark(id) }
+            .last_arrived()
     }
 }
 
@@ -164,11 +135,13 @@ mod tests {
         let me = DeviceId([9; 32]);
         let chats = [1, 2, 3, 4, 5].map(|n| Charter::of_two(me, DeviceId([n; 32])));
         let begin = |n: usize, says: bool| {
-            let change = |room: &mut Room| match says {
-                true => ((), vec![room.say(Body::Text("hello".into()), 0).unwrap()]),
-                false => ((), Vec::new()),
+            let change = |room: &mut Conversation, _: &History<'_>| {
+                let said = says.then(|| room.say(Body::Text("hello".into()), 0, |_| String::new()).unwrap());
+                Ok(Some(((), said.into_iter().collect())))
             };
-            store.change_room(&chats[n].id(), Some(Room::new(me, chats[n].clone())), change).unwrap();
+            store
+                .change_history(&chats[n].id(), Some(Conversation::new(me, chats[n].clone())), change)
+                .unwrap();
             // Each is changed in a millisecond of its own.
             std::thread::sleep(std::time::Duration::from_millis(2));
         };
@@ -180,6 +153,6 @@ mod tests {
         drop(store);
         let store = Store::open(folder.path(), None).unwrap();
         assert_eq!(left(&store), [true, true, false, true, true]);
-        assert_eq!(store.newest(&chats[1].id(), i64::MAX, 9).unwrap().len(), 1);
+        assert_eq!(store.newest(&chats[1].id(), None, 9).unwrap().len(), 1);
     }
 }

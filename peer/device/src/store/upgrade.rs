@@ -1,19 +1,57 @@
-//! Databases of before anything in them was sealed. Such a one is sealed when it is opened, all of it or nothing.
+//! Databases of earlier formats. They are upgraded when they are opened; each step is one transaction.
 
 use rusqlite::{Connection, params};
 use serde_json::value::RawValue;
 
 use super::{
     error::StoreError,
+    history,
     things::{self, Kind},
 };
-use crate::vault::Vault;
+use crate::{
+    room::{Conversation, Entry, Room},
+    vault::Vault,
+};
 
-/// The number of that format.
-pub const FORMAT: i64 = 1;
+/// The format in which nothing was sealed.
+pub const OPEN: i64 = 1;
 
-/// Seals what is in a database of that format. `schema` makes the tables of the present one.
-pub fn seal(connection: &mut Connection, vault: &Vault, schema: &str) -> Result<(), StoreError> {
+/// The format after it, in which an author had one entry for each number.
+const SEALED: &str = "
+CREATE TABLE things (
+    kind TEXT NOT NULL, mark BLOB NOT NULL, sealed BLOB NOT NULL, at_ms INTEGER NOT NULL, PRIMARY KEY (kind, mark)
+) STRICT, WITHOUT ROWID;
+CREATE TABLE entries (
+    arrived INTEGER PRIMARY KEY AUTOINCREMENT,
+    room BLOB NOT NULL, author BLOB NOT NULL, seq INTEGER NOT NULL, sealed BLOB NOT NULL,
+    UNIQUE (room, author, seq)
+) STRICT;
+PRAGMA user_version = 2;";
+
+/// Gives the entries of a sealed database their prints and their order. `schema` makes the tables of the present format.
+pub fn order(connection: &mut Connection, vault: &Vault, schema: &str) -> Result<(), StoreError> {
+    let transaction = connection.transaction()?;
+    transaction.execute_batch(schema)?;
+    for (id, room) in things::all::<Room>(&transaction, vault, Kind::Room)? {
+        let (mark, mut conversation) = (things::mark(vault, Kind::Room, &id), Conversation::of(room));
+        let mut query = transaction.prepare("SELECT arrived, sealed FROM entries WHERE room = ?")?;
+        let mut rows = query.query([mark])?;
+        while let Some(row) = rows.next()? {
+            let entry: Entry =
+                serde_json::from_slice(&things::unseal(vault, &mark, &row.get::<_, Vec<u8>>(1)?)?)?;
+            conversation.adopt(&entry);
+            history::insert(&transaction, vault, &mark, &entry, Some(row.get(0)?))?;
+        }
+        // Its age stays, by which unanswered conversations are forgotten.
+        let sealed = things::seal(vault, &mark, &(id, conversation))?;
+        transaction.execute("UPDATE things SET sealed = ? WHERE mark = ?", params![sealed, mark])?;
+    }
+    transaction.execute_batch("DROP TABLE entries;")?;
+    Ok(transaction.commit()?)
+}
+
+/// Seals what is in a database of the open format.
+pub fn seal(connection: &mut Connection, vault: &Vault) -> Result<(), StoreError> {
     // What is dropped is overwritten.
     connection.execute_batch("PRAGMA secure_delete = ON;")?;
     let transaction = connection.transaction()?;
@@ -22,7 +60,7 @@ pub fn seal(connection: &mut Connection, vault: &Vault, schema: &str) -> Result<
         ALTER TABLE things RENAME TO open_things;
         ALTER TABLE entries RENAME TO open_entries;",
     )?;
-    transaction.execute_batch(schema)?;
+    transaction.execute_batch(SEALED)?;
     seal_things(&transaction, vault)?;
     seal_entries(&transaction, vault)?;
     transaction.execute_batch("DROP TABLE open_things; DROP TABLE open_entries;")?;

@@ -26,6 +26,7 @@ const open = async (address) => {
     cannot: (text, name) => of(text, name, true).waitFor(),
     fill: (label, text) => page.getByLabel(label, { exact: true }).fill(text),
     check: (label) => page.getByLabel(label, { exact: true }).check(),
+    select: (label, text) => page.getByLabel(label, { exact: true }).selectOption({ label: text }),
     say: async (text) => {
       await page.getByLabel('Message', { exact: true }).fill(text);
       await page.getByLabel('Message', { exact: true }).press('Enter');
@@ -85,6 +86,14 @@ const welcome = await bob.element('Welcome');
 await ann.say('Take a seat');
 await bob.sees('Take a seat');
 assert.ok(await welcome.evaluate((one) => one.isConnected), 'a screen reader reads what is new, and not all of it again');
+await ann.unfold('Members');
+await ann.pressFor('Bob', 'Remove');
+await bob.sees('You were removed');
+await ann.say('Without Bob');
+await ann.select('Colleague to add', 'Bob');
+await ann.press('Add');
+await bob.sees('Without Bob');
+await bob.sees('Ann added you');
 await ann.press('Delete the room'); // the one that is open, and not the one before
 await bob.sees('This room is deleted');
 await bob.unfold('Archive');

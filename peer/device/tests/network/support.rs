@@ -181,6 +181,18 @@ impl Device {
         assert!(process.wait().unwrap().success());
     }
 
+    /// A copy of its database and its key, which are all that conversations need. It must not run.
+    pub fn copy(&self) -> Vec<(PathBuf, Vec<u8>)> {
+        let files = std::fs::read_dir(self.folder.path()).unwrap().map(|file| file.unwrap().path());
+        files.filter(|path| path.is_file()).map(|path| (path.clone(), std::fs::read(path).unwrap())).collect()
+    }
+
+    /// Puts such a copy in the place of what it has now.
+    pub fn restore(&self, copy: &[(PathBuf, Vec<u8>)]) {
+        self.copy().iter().for_each(|(path, _)| std::fs::remove_file(path).unwrap());
+        copy.iter().for_each(|(path, bytes)| std::fs::write(path, bytes).unwrap());
+    }
+
     /// As when somebody deletes its papers by hand.
     pub fn loses_its_papers(&self) {
         for file in std::fs::read_dir(self.folder.path().join("papers")).unwrap() {

@@ -69,9 +69,11 @@ async fn a_room_goes_on_when_its_host_is_killed_and_only_its_creator_deletes_it(
         assert_eq!((of(&heard, 'b'), of(&heard, 'c'), heard.len()), (said('b'), said('c'), 40));
     }
     let term = |room: Option<Value>| room.map(|mut room| room["term"].take());
-    let (at_bob, at_carol) = (term(bob.room(&room).await), term(carol.room(&room).await));
-    assert_eq!(at_bob, at_carol);
-    assert_ne!(at_bob.as_ref().unwrap()["host"], json!(ann.id));
+    let at_bob = until("a new host", async || {
+        let (at_bob, at_carol) = (term(bob.room(&room).await), term(carol.room(&room).await));
+        (at_bob == at_carol && at_bob.as_ref()?["host"] != ann.id).then_some(at_bob)
+    })
+    .await;
 
     ann.begin().await;
     let heard = ann.hears(&room, 40).await;
@@ -93,6 +95,39 @@ async fn a_room_goes_on_when_its_host_is_killed_and_only_its_creator_deletes_it(
     until("the end", async || host.room(&room).await.filter(|room| room["deleted"] == true)).await;
     assert_eq!(host.heard(&room).await.len(), 43, "what was said stays");
     assert_eq!(member.heard(&room).await.len(), 41, "and nothing was said to whoever had left");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn members_talk_without_host_or_majority_and_after_a_restore_and_all_get_one_history() {
+    let hub = Directory::start().await;
+    let hubs = [&hub];
+    let (mut ann, mut bob, mut carol) = tokio::join!(
+        Device::start("Ann", &hubs, &[]),
+        Device::start("Bob", &hubs, &[]),
+        Device::start("Carol", &hubs, &[])
+    );
+    // Two of the five never come.
+    let room = json!({ "name": "Lab", "members": [bob.id, carol.id, "ab".repeat(32), "cd".repeat(32)] });
+    let room = ann.does(Method::POST, "rooms", room).await["id"].as_str().unwrap().to_owned();
+    ann.says(&room, "hello").await;
+    tokio::join!(bob.hears(&room, 1), carol.hears(&room, 1));
+    ann.kill();
+    bob.kill();
+    let copy = bob.copy();
+    bob.begin().await;
+    bob.says(&room, "after the copy").await;
+    carol.hears(&room, 2).await;
+
+    bob.kill();
+    carol.kill();
+    bob.restore(&copy);
+    bob.begin().await;
+    bob.says(&room, "restored").await;
+    assert_eq!(bob.heard(&room).await[1..], [("restored".into(), false)]);
+    tokio::join!(ann.begin(), carol.begin());
+    for device in [&ann, &bob, &carol] {
+        assert_eq!(device.hears(&room, 3).await, ["hello", "after the copy", "restored"], "{}", device.name);
+    }
 }
 
 // Shows p2p-academics 22, 39, 46.
