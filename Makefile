@@ -148,7 +148,7 @@ months: ## Model weeks of volunteers: DAYS=30 SEEDS=1 SCENARIO=month (or list, a
 seeds: SEEDS = 1000
 seeds: ## Simulate academics' rooms, and Socket.IO clients of separated hubs: SEEDS=1000
 	@MONTHS=$(SEEDS) PROPTEST_CASES=$(SEEDS) cargo test --locked --profile sim --package loop-device --package loop-realtime --lib -- \
-	    a_month_of_coming_and_going equals_are_chosen_evenly once_all_have_spoken
+	    a_month_of_coming_and_going equals_are_chosen_evenly once_all_have_spoken all_members_end_with_the_same_history
 
 breakages: ## Find a seed that reveals each deliberate bug; writes docs/reference/breakages.md
 	@cargo build --locked --profile sim --package loop-sim-tests --bin sim
