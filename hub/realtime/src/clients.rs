@@ -106,6 +106,11 @@ impl Clients {
             _ => DEFAULT,
         });
         match entered {
+            // In the open mode, anybody could take the name of its recipient.
+            Some(DEFAULT) if site::credentials(packet).is_ok() => {
+                let why = "a site's token is for the namespace /site: add /site to the hub's address";
+                self.realtime.tell(id, &Refusal::new("invalid_auth", why).connect_error(DEFAULT));
+            }
             Some(namespace) if !is_open => {
                 let why =
                     "Socket.IO is closed on this server, except for users of a site, in the namespace /site";

@@ -106,6 +106,9 @@ async function apart() {
     new Client(1, auth('0123456789abcdef', 'x')), visit(1, tea, 'Ann', { extraHeaders: { origin: 'https://evil.example' } }),
     visit(1, await create({ desk: true }), 'Ann'), visit(1, tea, '名'.repeat(100)),
   ].map(refusal)), ['invalid_auth', 'invalid_token', 'no_site', 'origin', 'desk', 'name_too_long']);
+  const mistaken = [new Client(1, auth(`${tea.id}/chat`, 'x')), new Client(1, { auth: { site: tea.id, token: tokenOf(tea, 'Ann') } })];
+  assert.deepEqual(await Promise.all(mistaken.map(refusal)), ['invalid_auth', 'invalid_auth']);
+  assert.match(mistaken.map(({ errors }) => errors[0].message).join(), /no site's id.*add \/site/);
   const shared = open.socket.io.socket('/site', { auth: { site: tea.id, token: tokenOf(tea, 'Ann') } }).connect();
   assert.equal((await new Promise((resolve) => shared.on('connect_error', resolve))).data.code, 'connection_in_use');
 

@@ -87,11 +87,13 @@ pub fn credentials(packet: &str) -> Result<(Scope, String), Refusal> {
         site: String,
         token: String,
     }
-    let auth: Option<Auth> = packet.split_once(',').and_then(|(_, auth)| serde_json::from_str(auth).ok());
-    let read = auth.and_then(|auth| Some((Scope::of_site(auth.site.trim().as_bytes())?, auth.token)));
-    read.ok_or_else(|| {
-        Refusal::new("invalid_auth", "auth must have a site's id and a token: { site, token }")
-    })
+    let invalid = |why| Refusal::new("invalid_auth", why);
+    let auth: Option<Auth> = packet.find('{').and_then(|at| serde_json::from_str(&packet[at..]).ok());
+    let auth = auth.ok_or_else(|| invalid("auth must have a site's id and a token: { site, token }"))?;
+    let site = Scope::of_site(auth.site.trim().as_bytes());
+    let site = site
+        .ok_or_else(|| invalid("auth.site is no site's id: that has 16 letters and digits, and no /chat"))?;
+    Ok((site, auth.token))
 }
 
 /// A connection is in one site, or outside sites.
