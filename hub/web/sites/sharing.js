@@ -16,7 +16,7 @@ export async function sharingCards({ id, desk, embed }) {
     return [];
   }
   const hub = / src="([^"]*)\/embed\.js"/.exec(embed)?.[1];
-  const value = `<script src="${hub}/assist/embed.js" data-forum="${id}/chat" async></script>\n<img data-assist-src="${hub}/tea.jpg" alt="">`;
+  const value = `<script src="${hub}/assist/embed.js" data-forum="${id}/chat" async></script>\n<img data-assist-src="${hub}/ADDRESS-OF-YOUR-PICTURE" alt="">`;
   return [card('sharing-title',
     h('p', {}, text('sharing-hint')),
     h('textarea', { className: 'code', rows: 5, readOnly: true, ariaLabel: text('sharing-title'), value }),

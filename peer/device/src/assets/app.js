@@ -62,7 +62,7 @@ function show(next) {
   standing.dataset.state = there.length ? 'connected' : 'offline';
   alone.hidden = !registered || there.length > 0;
   alone.textContent = `No hub is connected: ${state.hubs.map((hub) => `${hub.address} (${hub.trouble})`).join(', ')}.`
-    + ' This device tries again by itself, and what you write is sent then.';
+    + ' This device tries again by itself. What you write waits until a hub lets it in.';
   document.title = hasNews ? 'New messages – My device' : 'My device';
   const part = registered ? parts[shown] : { element: welcome, show: fill };
   if (main.firstElementChild !== part.element) main.replaceChildren(part.element);

@@ -107,7 +107,7 @@ export function talk(refresh) {
       : over ? 'You have left. What was said stays on your device.' : about;
     if (room.most && !over) {
       facts.textContent += `. Until you answer or press Keep, at most ${room.most} messages are stored here, and the conversation is deleted`
-        + ' when many other strangers write to you.';
+        + ' when many others begin conversations with you.';
     }
     const apart = [...room.older, ...room.refusing];
     if (apart.length && !over && !room.of_two) facts.textContent += `. See Members about ${apart.map(name).join(', ')}.`;
@@ -127,6 +127,10 @@ export function talk(refresh) {
   function entry({ author, at_ms, came_ms, body, sent, missed, counts }) {
     if (!counts) return null;
     if (body.added) return h('li', { className: 'event' }, `${name(author)} added ${name(body.added)}`);
+    // Each member's device removes a banned one by itself, so its owner must not seem to have done it.
+    if (state.people.some(({ id, banned }) => banned && id === body.removed)) {
+      return h('li', { className: 'event' }, `${name(body.removed)} is banned by the operator, and was removed`);
+    }
     if (body.removed) return h('li', { className: 'event' }, `${name(author)} removed ${name(body.removed)}`);
     if (body === 'left') return h('li', { className: 'event' }, `${name(author)} left`);
     if (body === 'deleted') return h('li', { className: 'event' }, `${name(author)} deleted the room`);

@@ -14,7 +14,9 @@ pub fn read(pasted: &str) -> Result<Membership, String> {
     let (page, code) =
         link.trim_matches(|c: char| !c.is_ascii_alphanumeric()).split_once('#').ok_or(NO_LINK)?;
     let hub = page.strip_suffix(INVITATION_PATH).and_then(hub_address).ok_or(NO_LINK)?;
-    let code = JoinCode::read(code).map_err(|mistyped| mistyped.to_string())?.ok_or(NO_LINK)?;
+    let code = JoinCode::read(code)
+        .map_err(|mistyped| format!("the link is cut or mistyped: {mistyped}"))?
+        .ok_or(NO_LINK)?;
     Ok(Membership { hub, code: code.to_string(), others: Vec::new(), are_near: false })
 }
 
