@@ -3,35 +3,21 @@
 use std::collections::BTreeMap;
 
 use loop_proto::ids::PeerId;
-use loop_raft_store::machine::{Forum, HubState, Peer};
+use loop_raft_store::machine::{Forum, HubState};
 
 use super::{
-    balance::{Action, Policy, Step, Why},
-    space::{Space, are_enough},
+    balance::{Action, PeerLoad, Policy, Step, Why, is_stalled},
+    space::Space,
 };
-use crate::mesh::presence::{PeerLocation, Presence};
+use crate::mesh::presence::Presence;
 
 /// Whether one of a forum's peers is at its limit, and the others are too few for it to give up its copy. Others count while they
 /// sleep, or get their copy. So a peer that only claims to be full loses its copy in time, and stops nobody.
 pub fn is_out_of_room(state: &HubState, forum: &Forum, presence: &Presence, policy: &Policy) -> bool {
-    let is_full = |at: &PeerLocation| {
-        let limit = at.limits().disk_bytes;
-        limit > 0 && at.status().is_some_and(|status| status.disk_bytes >= limit)
-    };
     let present = presence.find_all(forum.serving()).into_iter();
-    let full: Vec<PeerId> = present.filter(|(_, at)| is_full(at)).map(|(peer, _)| peer).collect();
-    if full.is_empty() {
-        return false;
-    }
-    let must_stay =
-        state.is_confined(forum) && full.iter().any(|peer| state.peer(*peer).is_some_and(Peer::is_anchor));
-
-    let patience = policy.patience(state);
-    let counts = |peer: &&Peer| {
-        !full.contains(&peer.id) && peer.stays() && !patience.is_lost(peer) && patience.is_proven(peer)
-    };
-    let holders = forum.serving().chain(forum.joining().map(|joining| joining.peer));
-    must_stay || !are_enough(holders.filter_map(|peer| state.peer(peer)).filter(counts))
+    let full: Vec<PeerId> =
+        present.filter(|(_, at)| PeerLoad::told(at).is_at_limit()).map(|(peer, _)| peer).collect();
+    is_stalled(state, forum, policy, |peer| full.contains(&peer))
 }
 
 /// Whether a step takes a forum off a peer that cannot wait. A limit is a promise, so that is done even with `--balance false`.

@@ -13,7 +13,7 @@ use super::{
 use crate::space::{Space, Watermark, are_enough};
 
 /// Forums of one peer that a plan tries to move.
-const TRIED_MAX: usize = 4096;
+pub(super) const TRIED_MAX: usize = 4096;
 /// Peers that have connected within so many milliseconds of each other may well sleep at the same time.
 const SAME_HABIT_MS: u64 = 4 * 3_600_000;
 
@@ -118,7 +118,13 @@ impl Planner<'_> {
     }
 
     /// Orders the peers that could take the place of `from`: far from the keepers by owner, network and habit, and then the emptiest.
-    fn rank(&self, forum: &ForumView, from: usize, keepers: &[usize], target: usize) -> impl Ord + use<> {
+    pub(super) fn rank(
+        &self,
+        forum: &ForumView,
+        from: usize,
+        keepers: &[usize],
+        target: usize,
+    ) -> impl Ord + use<> {
         let (view, on) = (&self.view, &self.view.peers[target]);
         let since =
             |peer: usize| view.state.peer(view.peers[peer].id).map_or(0, |peer| peer.attendance.since.0);
@@ -129,7 +135,7 @@ impl Planner<'_> {
         (view.clashes(forum, target, Some(from)), sleeps_with_all, waits, on.replicas, Reverse(room))
     }
 
-    fn are_enough(&self, keepers: &[usize], target: Option<usize>) -> bool {
+    pub(super) fn are_enough(&self, keepers: &[usize], target: Option<usize>) -> bool {
         let all = keepers.iter().copied().chain(target);
         are_enough(all.filter_map(|peer| self.view.state.peer(self.view.peers[peer].id)))
     }

@@ -108,6 +108,13 @@ impl PeerLoad {
         self.has_disk() && self.has_memory()
     }
 
+    /// Returns whether its folder has reached the limit that its owner has set.
+    #[doc(hidden)]
+    pub fn is_at_limit(&self) -> bool {
+        let limit = self.limits.disk_bytes;
+        limit > 0 && self.disk_bytes >= limit
+    }
+
     /// Whether its disk has.
     pub fn has_disk(&self) -> bool {
         let limit = self.limits.disk_bytes;

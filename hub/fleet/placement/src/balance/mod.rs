@@ -5,7 +5,7 @@
 //!
 //! The rules, most urgent first:
 //! 1. A replaced copy is taken back where too few live ones are left. A confined forum leaves untrusted peers, and no other
-//!    rule touches it meanwhile. A forum with one live copy gets another.
+//!    rule touches it meanwhile. A forum with one live copy gets another. A forum that refuses posts leaves its full peers.
 //! 2. Replicas on peers that are drained, removed or lost get a successor; forums with too few replicas get more.
 //!    Those with the fewest healthy copies come first. Then forums without a copy on an anchor get one.
 //! 3. A replaced copy is let go once its successor's was confirmed and has been for a while. Forums leave peers that are short of space.
@@ -50,6 +50,7 @@ mod reservations;
 mod room;
 #[cfg(test)]
 mod safety_tests;
+mod stalled;
 mod standing;
 mod step;
 #[cfg(test)]
@@ -66,5 +67,7 @@ pub use load::{ForumRate, Load, PeerLoad, Usage};
 pub use plan::{Plan, plan, plan_and_reserve, plan_within};
 pub use policy::Policy;
 pub use refusals::{Fault, Outcomes};
+#[doc(hidden)]
+pub use stalled::is_stalled;
 pub use standing::Patience;
 pub use step::{Action, Step, Why};

@@ -63,6 +63,7 @@ pub(super) fn plan_of(view: View<'_>, policy: &Policy) -> Plan {
     planner.make_room();
     planner.confine();
     let saving = planner.double_last_copies();
+    planner.move_stalled();
     planner.meet_needs();
     planner.let_go_of_replaced();
     planner.evict();

@@ -73,6 +73,8 @@ pub(super) struct PeerView {
     pub room: u64,
     /// Its disk, with the copies that are on their way to it.
     pub space: Option<Space>,
+    /// It reports that its folder has reached the limit.
+    pub is_at_limit: bool,
     /// Bytes of its copies that are being replaced.
     pub leaving_bytes: u64,
     home: Home<u32>,
@@ -528,6 +530,7 @@ fn peer_view(
         obstacle,
         room: if forums_max == 0 { u64::MAX } else { forums_max },
         space: None,
+        is_at_limit: told.is_at_limit(),
         leaving_bytes: 0,
         home: Home {
             owner: labels.number(&peer.owner),
