@@ -3,7 +3,8 @@
 // bytes count, also the script and the introductions.
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
-import { launch, reader, withShop } from '../../sim-tests/e2e/browser/shop.mjs';
+import { launch } from '../../sim-tests/e2e/browser/chromium.mjs';
+import { reader, withShop } from '../../sim-tests/e2e/browser/shop.mjs';
 
 const READERS = 20;
 const PICTURES = 10;

@@ -231,7 +231,8 @@ for (const said of [
   };
   const film = await Pieces.open({ get }, 'http://hub/film.webm', { hash: 'list', size: 1 });
   for (let seeks = 1; seeks <= 50; seeks += 1) {
-    const at = Math.floor(Math.random() * size);
+    // Multiples of an irrational number are spread evenly, and are the same in every run.
+    const at = Math.floor(((seeks * Math.SQRT2) % 1) * size);
     const rest = await film.after(at);
     const number = Math.floor(at / length);
     assert.ok(rest[0] === number % 256 && rest.length === Math.min(size, (number + 1) * length) - at, `from ${at}`);

@@ -5,7 +5,8 @@ import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { build as esbuild } from 'esbuild';
 import { build as vite } from 'vite';
-import { isServedByReaders, kept, launch, reader, until, withShop } from './shop.mjs';
+import { launch } from './chromium.mjs';
+import { isServedByReaders, kept, reader, until, withShop } from './shop.mjs';
 
 const [programs, ...ports] = process.argv.slice(2);
 

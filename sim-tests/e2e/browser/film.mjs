@@ -75,7 +75,8 @@ export default async (person) => {
   await rm(folder, { recursive: true });
   await ann.say(`watch ${new URL(FILM, ann.address(1))}`);
 
-  const places = Array.from({ length: SEEKS }, () => Math.random() * (length - 1));
+  // Multiples of an irrational number are spread evenly, and are the same in every run.
+  const places = Array.from({ length: SEEKS }, (_, at) => (((at + 1) * Math.SQRT2) % 1) * (length - 1));
   const ben = await person('Ben');
   for (const someone of [ann, ben]) {
     await someone.open(1);

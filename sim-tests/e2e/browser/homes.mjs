@@ -11,7 +11,8 @@ import { once } from 'node:events';
 import { readlinkSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { CHROMIUM, isServedByReaders, launch, reader, withShop } from './shop.mjs';
+import { CHROMIUM, launch } from './chromium.mjs';
+import { isServedByReaders, reader, withShop } from './shop.mjs';
 
 const [HUB, SHOP] = ['203.0.113.1', '203.0.113.2'];
 const [programs, outside] = process.argv.slice(2);

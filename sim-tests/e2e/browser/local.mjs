@@ -5,7 +5,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { chromium } from 'playwright-core';
+import { launch } from './chromium.mjs';
 
 /**
  * @import { Readable } from 'node:stream'
@@ -53,8 +53,7 @@ export async function withHub(programs, use) {
  * @param {(hub: string, browser: Browser) => Promise<void>} use
  */
 export const withHubAndBrowser = (programs, use) => withHub(programs, async (hub) => {
-  const executablePath = process.env.CHROMIUM ?? '/usr/bin/chromium';
-  const browser = await chromium.launch({ executablePath, args: ['--disable-features=LocalNetworkAccessChecks'] });
+  const browser = await launch();
   try {
     await use(hub, browser);
   } finally {

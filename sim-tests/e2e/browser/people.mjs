@@ -4,9 +4,9 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { createInterface } from 'node:readline';
-import { chromium, firefox } from 'playwright-core';
+import { firefox } from 'playwright-core';
+import { launch } from './chromium.mjs';
 
-const CHROMIUM = process.env.CHROMIUM || '/usr/bin/chromium';
 // Names the program, for `make browsers`. It is driven by WebDriver BiDi, so any build will do.
 export const { FIREFOX } = process.env;
 const PREFERENCES = {
@@ -15,17 +15,8 @@ const PREFERENCES = {
   // Scrollbars take no room, as on phones and in headless Chromium.
   'ui.useOverlayScrollbars': 1,
 };
-const FLAGS = [
-  '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking',
-  '--disable-component-update', '--disable-sync', '--disable-dev-shm-usage',
-  // A page that a story makes up counts as one of the public network, and hubs are on this machine. A process for each person who may
-  // go elsewhere is one too many. The others are features that the driver switches off to save time: it says so by the same flag, of
-  // which the browser hears the last one only.
-  '--disable-features=LocalNetworkAccessChecks,SpareRendererForSitePerProcess,'
-    + 'DialMediaRouteProvider,GlobalMediaControls,HttpsUpgrades,LensOverlay,MediaRouter,OptimizationHints,PaintHolding,RenderDocument,Translate',
-  // Pages that pass pictures to one another are on this machine, too.
-  '--allow-loopback-in-peer-connection',
-];
+// Pages that pass pictures to one another are on this machine.
+const FLAGS = ['--allow-loopback-in-peer-connection'];
 
 // Milliseconds anything expected may take, where the story does not measure it.
 export const PATIENCE = 20_000;
@@ -65,7 +56,7 @@ export async function tellAll(steps) {
   assert.ok(hubs.length >= 3 && FORUMS, 'LOOP_HUBS names three hubs and LOOP_FORUM a forum');
   const browser = FIREFOX
     ? await firefox.launch({ channel: 'moz-firefox', executablePath: FIREFOX, firefoxUserPrefs: PREFERENCES })
-    : await chromium.launch({ executablePath: CHROMIUM, args: FLAGS, headless: true });
+    : await launch(FLAGS);
   try {
     for (const names of steps) {
       const left = [...names];

@@ -10,17 +10,10 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { crc32, deflateSync } from 'node:zlib';
-import { chromium } from 'playwright-core';
 import { PASSWORD, clientOf } from './api.mjs';
 
-export const CHROMIUM = process.env.CHROMIUM || '/usr/bin/chromium';
 export const OWNER = 'olga@tea.example';
 const PATIENCE = 90_000;
-
-export const launch = (args = [], executablePath = CHROMIUM) => chromium.launch({
-  executablePath,
-  args: ['--disable-gpu', '--disable-quic', '--disable-features=LocalNetworkAccessChecks,HttpsUpgrades', ...args],
-});
 
 export async function until(what, look) {
   for (const end = Date.now() + PATIENCE; Date.now() < end; await sleep(100)) {

@@ -1,14 +1,10 @@
 // What two people do on the pages of their devices, in Chromium: Ann shares a paper, Bob finds it and writes to her, and she makes a room
 // and deletes it. Carol has a paper, too, and goes in the meantime.
 import assert from 'node:assert/strict';
-import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
+import { launch } from '../../../../sim-tests/e2e/browser/chromium.mjs';
 
-const require = createRequire(new URL('../../../../sim-tests/e2e/browser/', import.meta.url));
-const { chromium } = require('playwright-core');
-
-const executablePath = process.env.CHROMIUM || '/usr/bin/chromium';
-const browser = await chromium.launch({ executablePath, args: ['--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage'] });
+const browser = await launch();
 const troubles = [];
 
 // A device's page, as one presses and reads it.
