@@ -1,6 +1,7 @@
 //! Rules about the repository that the compiler does not check.
 
 mod arrows;
+mod manual;
 mod promises;
 mod tidy;
 

@@ -104,7 +104,7 @@ fn table(project: &str, list: &str, mut shown: Shown, wrong: &mut Vec<String>) -
 fn pages_of_promises_are_made_of_what_tests_show() {
     let (sources, mut wrong, mut pages) = (rust_sources(), Vec::new(), Vec::new());
     for (project, folder) in PROJECTS {
-        let page_path = repository().join(format!("docs/reference/{project}-promises.md"));
+        let page_path = repository().join(folder).join("promises.md");
         let [list, page] = [&repository().join(folder).join("promises.txt"), &page_path]
             .map(|path| read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display())));
         let shown = shown(project, &sources, &mut wrong);

@@ -22,7 +22,7 @@ const FILE_LINES_MAX: usize = 600;
 const FUNCTION_LINES_MAX: usize = 70;
 
 /// Folders with our sources.
-const PARTS: [&str; 7] = ["proto", "raft-store", "hub", "peer", "vm", "sim-tests", "benches"];
+pub const PARTS: [&str; 7] = ["proto", "raft-store", "hub", "peer", "vm", "sim-tests", "benches"];
 
 /// Every source of ours.
 pub fn rust_sources() -> Vec<Source> {
@@ -190,10 +190,11 @@ fn paths_and_options_in_documents_exist() {
     let scripts = files(&repository().join("sim-tests"), &[".py"]).expect("sim-tests/");
     let python: String =
         scripts.iter().map(|path| std::fs::read_to_string(path).expect("a readable file")).collect();
-    // An option has the name of its field in Rust, and is spelled out in Python.
+    // An option has the name of its field in Rust, unless `long` gives another, and is spelled out in Python.
     let is_option = |name: &str| {
         name == "help"
             || options.contains(&format!(" {}: ", name.replace('-', "_")))
+            || options.contains(&format!("long = \"{name}\""))
             || python.contains(&format!("add_argument(\"--{name}\""))
     };
     let mut wrong = Vec::new();
@@ -217,7 +218,7 @@ pub fn tests_that_are_said_to_show_something_exist() {
     let all: BTreeSet<String> = functions.map(|function| function.name).collect();
     let documents = documents();
     let is_test = |code: &str| code.contains('_') && code.chars().all(|c| c.is_alphanumeric() || c == '_');
-    let found = documents.iter().find(|(path, _)| path.ends_with("SECURITY.md"));
+    let found = documents.iter().find(|(path, _)| path.ends_with("sim-tests/security-tests.md"));
     let (path, document) = found.expect("a table of what tests show");
     let named: Vec<_> = document.code.iter().filter(|(_, code)| is_test(code)).collect();
     assert!(!named.is_empty(), "no test shows anything");

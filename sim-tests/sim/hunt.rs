@@ -226,7 +226,7 @@ mod tests {
 
     #[test]
     fn what_is_listed_was_noticed_by_a_rule_that_is_there_for_it() {
-        let path = crate::source::repository().join("docs/reference/breakages.md");
+        let path = crate::source::repository().join("sim-tests/sim/breakages.md");
         for found in read_list(&std::fs::read_to_string(path).expect("the list")) {
             assert!(expected(found.breakage).1.contains(&found.by.as_str()), "{found:?}");
         }

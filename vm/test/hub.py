@@ -75,7 +75,7 @@ class Hub:
         self.start()
 
     def recover(self, key: str, *options: str) -> None:
-        """Brings the lost one back from the archive of the peers that dial in, as docs/operators/archive.md says."""
+        """Brings the lost one back from the archive of the peers that dial in, as docs/operators/recovery.md says."""
         (self.folder / "key.txt").write_text(key)
         self.more = ["--standalone", *options]
         words = [*self.command(), "recover", "--key-file", self.folder / "key.txt", "--yes"]

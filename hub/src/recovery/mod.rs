@@ -1,7 +1,7 @@
 //! `loop-hub recover`: makes new files for a stopped standalone server from what is readable of its own and from a backup,
 //! or for a lost one from its archive.
 //!
-//! It serves nobody meanwhile, and changes the data folder only in its last step. `docs/design/durability.md` describes the method.
+//! It serves nobody meanwhile, and changes the data folder only in its last step. `docs/design/archive.md` describes the method.
 
 mod absence;
 mod archive;

@@ -136,7 +136,7 @@ fn close_unknown(
     if !closed.is_empty() {
         report.lost(format!(
             "the sites of {}, if they had any. These forums may be private, so they are closed to strangers. \
-             docs/operators/damage.md says how to return one to its site. `hubctl confine forum FORUM --off` opens a public one",
+             docs/operators/recovery.md says how to return one to its site. `hubctl confine forum FORUM --off` opens a public one",
             closed.join(", ")
         ));
     }

@@ -11,7 +11,7 @@ const [programs, ...ports] = process.argv.slice(2);
 
 /** The example of the client's guide, in an application that has installed the package. */
 async function bundles({ hub, forum, folder }) {
-  const guide = await readFile(new URL('../../../docs/design/assist-client.md', import.meta.url), 'utf8');
+  const guide = await readFile(new URL('../../../docs/extras/sharing.md', import.meta.url), 'utf8');
   const example = /```js\n(.*?)```/s.exec(guide)[1].replaceAll('https://hub.example', hub).replace('SITE/chat', forum).replace('tea.jpg', 'tea/0.png');
   const entry = join(folder, 'app.js');
   await writeFile(entry, example);

@@ -55,7 +55,7 @@ async function outcome(client, message) {
 // The guide's programs, as they stand there.
 async function guide() {
   const site = await create();
-  const page = readFileSync(new URL('../../../docs/sites/socket-io.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../docs/extras/socket-io.md', import.meta.url), 'utf8');
   const [inSite, open] = [...page.matchAll(/```js\n(import .*?)```/gs)].map(([, program]) => program
     .replace('socket.io-client', 'socket.io-client-4').replace('http://127.0.0.1:8080', HUBS[0])
     .replace('SITE_ID', site.id).replace('SITE_KEY', site.keys[0]));

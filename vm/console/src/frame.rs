@@ -365,11 +365,11 @@ mod tests {
 
     #[test]
     fn the_guide_shows_the_screens_as_they_are() {
-        let guide = include_str!("../../../docs/volunteers/vm-use.md");
+        let guide = include_str!("../../../docs/volunteers/vm.md");
         for stage in [Stage::Unknown, Stage::Member { trouble: None }] {
             let shown = text(&a_member(), &stage, Asked::default());
             let shown = shown.trim_start_matches('\n');
-            assert!(guide.contains(shown), "vm-use.md lacks this screen:\n{shown}");
+            assert!(guide.contains(shown), "vm.md lacks this screen:\n{shown}");
         }
     }
 

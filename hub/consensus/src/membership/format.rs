@@ -16,7 +16,7 @@ pub fn check_format(data_dir: &Path) -> io::Result<()> {
         }
         Ordering::Less => Err(io::Error::other(format!(
             "it has format {found}, of release e4db57e, and was not changed. Start new hubs with empty data folders, and \
-             copy the data into them with `loop-migrate`: see docs/operators/migration.md"
+             copy the data into them with `loop-migrate`: see docs/operators/upgrading.md"
         ))),
         Ordering::Greater => Err(io::Error::other(format!(
             "it was written by a newer release (format {found}; this one reads format {FORMAT}), and was not changed. \

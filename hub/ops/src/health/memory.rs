@@ -10,7 +10,7 @@ use super::seen::{Health, Memory};
 
 const MIB: u64 = 1 << 20;
 
-/// The bytes of each table. `docs/scaling.md` has the same figures.
+/// The bytes of each table.
 fn tables(state: &HubState) -> [(&'static str, u64); 14] {
     let counts = state.counts();
     let each = |count: usize, bytes: u64| count as u64 * bytes;

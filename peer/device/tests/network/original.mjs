@@ -35,7 +35,7 @@ const hashes = (...by) => Promise.all(resources.map(async ({ fileid }) => {
 }));
 
 // The example in the guide, with this test's hub and Socket.IO client. It must end by itself.
-const guide = readFileSync(new URL('../../../../docs/volunteers/device.md', import.meta.url), 'utf8');
+const guide = readFileSync(new URL('../../../../docs/extras/devices.md', import.meta.url), 'utf8');
 const client = JSON.stringify(require.resolve('socket.io-client-4'));
 const example = guide.match(/^```js\n(.*?)^```/ms)[1].replace('127.0.0.1:8080', hub).replace("'socket.io-client'", client);
 const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', example]);

@@ -243,13 +243,14 @@ impl World {
     pub async fn search_files(&self) -> Result<()> {
         self.hub.done("erase wait").await?;
         let folder = self.hub.data_dir();
-        let inventory = include_str!("../../../../docs/design/erasure.md");
+        let page = include_str!("../../../../docs/design/sites.md");
+        let inventory = page.split("\n\n").find(|table| table.starts_with("| store |")).unwrap_or_default();
         for store in fs::read_dir(&folder)?.chain(fs::read_dir(folder.join("anchor"))?) {
             let name = store?.file_name().to_string_lossy().into_owned();
             let stem = name.split('.').find(|part| !part.is_empty()).unwrap_or_default();
             ensure!(
                 inventory.contains(&format!("`{stem}")),
-                "docs/design/erasure.md does not say how an erasure reaches {name}"
+                "docs/design/sites.md does not say how an erasure reaches {name}"
             );
         }
         let images = self.model.images.iter().zip(&self.image_bytes);
