@@ -15,8 +15,9 @@ RUNNABLE = SHELLS | {"sql", "nginx", "caddyfile", "apache"}
 
 FENCE = re.compile(r"^ *```(\w*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 INLINE_COMMAND = re.compile(r"`((?:hubctl|loop-(?:hub|peer|device|local|migrate)) [^`\n]+)`")
-NOT_RUN = re.compile(r"(?:#|--) Not run by tests: \S")
-TESTED_BY = re.compile(r"(?:#|--) Tested by ([\w/.-]*\w)")
+# A marker is an HTML comment on the line directly above a block, so that readers do not see it.
+NOT_RUN = re.compile(r"<!-- Not run by tests: \S.* -->$")
+TESTED_BY = re.compile(r"<!-- Tested by ([\w/.-]*\w).* -->$")
 
 
 @dataclass
@@ -27,6 +28,7 @@ class Block:
     line: int
     language: str
     text: str
+    line_above: str
     is_run: bool = False
 
     def parts(self) -> list[str]:
@@ -36,14 +38,14 @@ class Block:
         return [line for line in lines if line.strip()]
 
     def problem(self) -> str | None:
-        test = TESTED_BY.match(self.text)
+        test = TESTED_BY.match(self.line_above)
         if test and not (REPOSITORY / test[1]).exists():
             return f"names the test {test[1]}, which does not exist"
-        is_marked = bool(test or NOT_RUN.match(self.text))
+        is_marked = bool(test or NOT_RUN.match(self.line_above))
         if is_marked and self.is_run:
             return "is marked, although it is run"
         if not is_marked and not self.is_run:
-            return 'is not run: add it to a scenario, or begin it with "# Not run by tests: REASON." or "# Tested by PATH."'
+            return "is not run: add it to a scenario, or put <!-- Not run by tests: REASON. --> or <!-- Tested by PATH. --> above it"
         return None
 
 
@@ -58,7 +60,8 @@ class Guides:
             self.inline_commands.update(INLINE_COMMAND.findall(FENCE.sub("", text)))
             for fence in FENCE.finditer(text):
                 line = text.count("\n", 0, fence.start()) + 1
-                self.blocks.append(Block(page, line, fence[1], textwrap.dedent(fence[2])))
+                line_above = text.split("\n")[line - 2].strip() if line > 1 else ""
+                self.blocks.append(Block(page, line, fence[1], textwrap.dedent(fence[2]), line_above))
 
     def commands(self, page: str, containing: str) -> list[str]:
         """Takes all commands of the page's only block that contains this text."""
@@ -87,6 +90,6 @@ class Guides:
     def summary(self) -> str:
         blocks = self.runnable()
         run = sum(block.is_run for block in blocks)
-        elsewhere = sum(bool(TESTED_BY.match(block.text)) for block in blocks)
-        not_run = sum(bool(NOT_RUN.match(block.text)) for block in blocks)
+        elsewhere = sum(bool(TESTED_BY.match(block.line_above)) for block in blocks)
+        not_run = sum(bool(NOT_RUN.match(block.line_above)) for block in blocks)
         return f"of {len(blocks)} blocks, {run} were run, {elsewhere} name another test, {not_run} are marked as not run"

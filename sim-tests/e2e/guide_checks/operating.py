@@ -36,7 +36,7 @@ def operate_a_group(guides: Guides, shell: Shell) -> None:
 
 
 def start_group(guides: Guides, shell: Shell) -> LocalSystem:
-    page = "docs/operators/sql.md"
+    page = "docs/operators/monitoring.md"
     shell.examples |= {"'…'": "'secret'", ":…@": ":secret@"}
     run_sql(shell, guides.one(page, "CREATE USER"))
     run_sql(shell, "CREATE DATABASE loop_h2; CREATE DATABASE loop_h3")
@@ -66,7 +66,7 @@ def read_over_http(guides: Guides, shell: Shell) -> None:
     script = ["set -e", *guides.commands(page, "$api/sessions"), 'curl "$api/messages?forum=my-drafts"']
     shell.run("\n".join(script), r'"tea at four".*"edited":true,"reactions":\[\{')
 
-    page = "docs/sites/atomjump-requests.md"
+    page = "docs/atomjump/compatibility.md"
     shell.run_all(guides.commands(page, "/api/watch"), {"watch": rf'data: {{"ids".*{MESSAGE}'}, endless="watch")
     shell.run(guides.one(page, "/api/unread"), r'"count":[1-9]')
     # These share variables, so they run in one shell.
@@ -78,7 +78,7 @@ def read_over_http(guides: Guides, shell: Shell) -> None:
 
 
 def query_projection(guides: Guides, shell: Shell) -> None:
-    page = "docs/operators/sql.md"
+    page = "docs/operators/monitoring.md"
     query = guides.one(page, "SELECT")
     eventually(lambda: run_sql(shell, query, "loop_h1", prints=r"\n\d+\t\w+\t\d{4}-"))
     shell.run_all(guides.commands(page, "hubctl projection"))
@@ -91,8 +91,8 @@ def monitor(guides: Guides, shell: Shell) -> None:
     # These only read, so they can be repeated until the new forum's copies are confirmed.
     eventually(lambda: shell.run_all(commands, {"hub list": "h3", "top": "f178", "events": "has joined"}, endless="--follow"))
     shell.run(wait_until_well)
-    shell.run_all(guides.commands("docs/operators/overload.md", "bounds show"), {"bounds show": "session-age"})
-    shell.run_all(guides.commands("docs/operators/overload.md", "drafting=0"), {"drafting=1": "drafting"})
+    shell.run_all(guides.commands("docs/operators/capacity.md", "bounds show"), {"bounds show": "session-age"})
+    shell.run_all(guides.commands("docs/operators/capacity.md", "drafting=0"), {"drafting=1": "drafting"})
 
     # A lone hub's settings, for a check before its first start.
     http, grpc, ops = (f"127.0.0.1:{port}" for port in free_ports(3))
@@ -105,7 +105,7 @@ def monitor(guides: Guides, shell: Shell) -> None:
 def publish_files(guides: Guides, shell: Shell) -> None:
     shell.write("site/a.js", "// published\n")
     shell.write("site/old/b.js", "// outdated\n")
-    shell.run_all(guides.commands("docs/operators/files.md", "hubctl static"), {"static list": "/chat/old/b.js"})
+    shell.run_all(guides.commands("docs/operators/administration.md", "hubctl static"), {"static list": "/chat/old/b.js"})
     eventually(lambda: shell.run("curl --fail http://127.0.0.1:8080/chat/a.js", "// published"))
     require("b.js" not in shell.run("hubctl static list"), "the folder was not removed")
 
@@ -123,7 +123,7 @@ def back_up_and_drill(guides: Guides, shell: Shell) -> None:
     drain_a_peer(guides, system)
     drill.close()
     # In a group that is in use, forums with messages stay as they are.
-    shell.run(guides.one(page, "hubctl restore loop-2026-12-21\n"))
+    shell.run(guides.one("docs/operators/recovery.md", "hubctl restore loop-2026-12-21\n"))
 
 
 def drain_a_peer(guides: Guides, system: LocalSystem) -> None:
@@ -132,7 +132,7 @@ def drain_a_peer(guides: Guides, system: LocalSystem) -> None:
     primary = re.search(r"primary +(p\d+)", shown)
     assert primary, shown
     shell.examples["attic"] = primary[1]
-    drain = guides.one("docs/operators/peers-and-forums.md", "peer drain")
+    drain = guides.one("docs/operators/volunteers.md", "peer drain")
     # It exits with 7 until the hubs have seen the third peer, and may be repeated.
     eventually(lambda: shell.run(drain))
     system.require_message(MESSAGE)
@@ -140,7 +140,7 @@ def drain_a_peer(guides: Guides, system: LocalSystem) -> None:
 
 def join_as_volunteer(guides: Guides, system: LocalSystem) -> Process:
     shell, page = system.shell, "docs/volunteers/peer.md"
-    invite, list_codes, revoke = guides.commands("docs/operators/join-codes.md", "hubctl invite list")
+    invite, list_codes, revoke = guides.commands("docs/operators/volunteers.md", "hubctl invite list")
     code = re.search(r"\S+/(\w{5}-){9}\w{5}", shell.run(invite))
     assert code, "hubctl invite prints no join code"
 
@@ -170,12 +170,12 @@ def join_as_volunteer(guides: Guides, system: LocalSystem) -> Process:
 
 def inspect(guides: Guides, shell: Shell) -> None:
     prints = {"peer list": "attic", "peer show": "attic", "forum list": "f178", "forum show": "f178", "migrations": r"\S"}
-    shell.run_all(guides.commands("docs/operators/peers-and-forums.md", "hubctl plan"), prints, endless="--watch")
-    shell.run_all(guides.commands("docs/operators/peer-faults.md", "peer resume"))
+    shell.run_all(guides.commands("docs/operators/volunteers.md", "hubctl plan"), prints, endless="--watch")
+    shell.run_all(guides.commands("docs/operators/recovery.md", "peer resume"))
 
 
 def move_forum_to_volunteer(guides: Guides, system: LocalSystem) -> None:
-    move = guides.one("docs/operators/peers-and-forums.md", "forum move")
+    move = guides.one("docs/operators/volunteers.md", "forum move")
     # Until the leader has seen the new peer, it refuses, and stores nothing.
     eventually(lambda: system.shell.run(move))
     eventually(lambda: system.shell.run("hubctl forum show f178", r"live +p2 p3 p5\n"))
@@ -184,10 +184,10 @@ def move_forum_to_volunteer(guides: Guides, system: LocalSystem) -> None:
 
 def export_to_atomjump(guides: Guides, shell: Shell) -> None:
     """Loads the forums of the volunteer's stopped peer into AtomJump's tables."""
-    page = "docs/operators/atomjump-export.md"
-    shell.run_all(guides.commands("docs/volunteers/export.md", "export my-site"))
+    page = "docs/atomjump/import.md"
+    shell.run_all(guides.commands(page, "export my-site"))
     shell.run("grep --count INSERT my-site.sql forums/*.sql && rm -r forums")
-    shell.run(guides.one(page, "export --out"))
+    shell.run(guides.one(page, "export --out forums\n"))
 
     run_sql(shell, "CREATE DATABASE atomjump")
     run_sql(shell, (REPOSITORY / "peer/src/backend/php/atomjump.sql").read_text(), "atomjump")
@@ -200,15 +200,15 @@ def export_to_atomjump(guides: Guides, shell: Shell) -> None:
 
 def import_from_atomjump(guides: Guides, shell: Shell) -> None:
     """Moves the database that `export_to_atomjump` has filled to a new group."""
-    page = "docs/operators/atomjump-import.md"
+    page = "docs/atomjump/import.md"
     new = shell.second_terminal("import")
     new.write(".my.cnf", (shell.folder / ".my.cnf").read_text())
     new.write("images/im/upl7-1.jpg", "an image")
     new.examples["/var/lib/imported"] = str(new.folder / "imported")
-    new.run_all(guides.commands("docs/volunteers/export.md", "mariadb-dump"))
+    new.run_all(guides.commands(page, "/var/lib/imported"))
 
     system = LocalSystem(new, 'make run ARGS="--hubs 1 --peers 1"')
-    new.run_all(guides.commands(page, "mariadb-dump"))
+    new.run_all(guides.commands(page, "umask 077"))
     new.run(guides.one(page, "hubctl import"))
     new.run(guides.one(page, "static publish"))
     system.require_message(EMOJI_MESSAGE)
@@ -217,6 +217,6 @@ def import_from_atomjump(guides: Guides, shell: Shell) -> None:
 
 
 def help_site_owner(guides: Guides, shell: Shell) -> None:
-    commands = guides.commands("docs/operators/accounts.md", "hubctl account")
+    commands = guides.commands("docs/operators/administration.md", "hubctl account")
     shell.run_all(commands, {"accounts show": "f178", "forum tail": MESSAGE}, endless="--watch")
     require("f178" not in shell.run("hubctl forums"), "the forum was not closed")

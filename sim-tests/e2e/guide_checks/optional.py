@@ -17,7 +17,7 @@ ONE_HUB = 'make run ARGS="--hubs 1 --peers 1"'
 
 def project_into_mysql(guides: Guides, shell: Shell) -> None:
     """Follows the SQL guide on the server in `MYSQLD`."""
-    mysqld, page = os.environ.get("MYSQLD"), "docs/operators/sql.md"
+    mysqld, page = os.environ.get("MYSQLD"), "docs/operators/monitoring.md"
     if not mysqld:
         print("guides: MySQL is skipped, because MYSQLD is not set")
         return

@@ -16,7 +16,7 @@ from .blocks import Guides
 from .servers import FORUM, LocalSystem
 from .shell import Shell
 
-PAGE = "docs/operators/proxies.md"
+PAGE = "docs/operators/https.md"
 APACHE_MODULES = "authz_core env socache_shmcb ssl headers proxy proxy_http http2 proxy_http2".split()
 REFLECTION = "grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
 # More than the 150 workers of Debian's Apache.

@@ -13,7 +13,7 @@ from .shell import Shell
 
 
 def start_at_a_distance(guides: Guides, shell: Shell) -> None:
-    small, distant, options = guides.commands("README.md", "--hub-rtt-ms")
+    small, distant, options = guides.commands("docs/quick-start.md", "--hub-rtt-ms")
     shell.examples["/tmp/loop"] = str(shell.folder / "loop")
     for command in (small, distant):
         system = LocalSystem(shell, command)
@@ -24,7 +24,7 @@ def start_at_a_distance(guides: Guides, shell: Shell) -> None:
 
 
 def share_papers(guides: Guides, shell: Shell) -> None:
-    guide = "docs/volunteers/device.md"
+    guide = "docs/extras/devices.md"
     build, make_run = guides.commands(guide, "LOOP_HUB_DEVICES")
     shell.provide(build)
     shell.provide("hubctl")
@@ -64,7 +64,7 @@ def require_socket_io(port: int) -> None:
 
 
 def replace_socket_io_servers(guides: Guides, shell: Shell) -> None:
-    page = "docs/operators/socket-io-servers.md"
+    page = "docs/extras/socket-io.md"
     port = eventually(classic_port)
     shell.write("config.json", json.dumps({"servers": [{"id": "server-1", "ip": "127.0.0.1", "port": port}]}))
     shell.start(guides.one(page, "--classic-config"))
@@ -81,5 +81,5 @@ def replace_socket_io_servers(guides: Guides, shell: Shell) -> None:
 
 
 def create_keys(guides: Guides, shell: Shell) -> None:
-    shell.run_all(guides.commands("docs/volunteers/vm-build.md", "openssl genpkey"))
+    shell.run_all(guides.commands("docs/volunteers/vm.md", "openssl genpkey"))
     shell.run("openssl pkey -pubin -in update.pub -text", "ED25519")
