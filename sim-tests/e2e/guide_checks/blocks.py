@@ -45,7 +45,7 @@ class Block:
         if is_marked and self.is_run:
             return "is marked, although it is run"
         if not is_marked and not self.is_run:
-            return "is not run: add it to a scenario, or put <!-- Not run by tests: REASON. --> or <!-- Tested by PATH. --> above it"
+            return "is not run: add it to a scenario, or mark it: <!-- Not run by tests: REASON. --> or <!-- Tested by PATH. -->"
         return None
 
 
