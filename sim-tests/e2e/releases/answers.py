@@ -4,10 +4,11 @@ import json
 import re
 import subprocess
 from collections.abc import Callable, Iterator
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
+from moderated import act, log_in, sign_on
 from system import System, eventually, free_ports, require, run, succeed
 from visitor import CALLBACK, Response, Visitor, fetch
 
@@ -27,6 +28,7 @@ BROWSERS_PATHS = [
     *["/api/session?{}", "/api/search?{}&q=hello", "/download.php?{}", "/download.php?{}&format=csv"],
     *["/socket.io/?EIO=4&transport=polling", "/socket.io/?EIO=3&transport=polling", "/assist/client.js", "/devices"],
     *["/sites", "/embed.d.ts", "/front/popup.js", "/front/popup.css", "/chat-privacy"],
+    *["/join", "/devices?invitation", "/assist/embed.js", "/assist/savings?{}", "/sites-worker.js", "/sites.webmanifest"],
 ]
 # In this order, each with the fields of its body. ID stands for the visitor's message.
 API: dict[str, dict[str, object]] = {
@@ -44,7 +46,20 @@ API: dict[str, dict[str, object]] = {
     "POST password-reset": {"email": "ann@example.org"},
     "POST logout": {},
 }
+# A desk's owner sends these in this order, each with its fields.
+SITE_ACTIONS: dict[str, dict[str, object]] = {
+    "change_settings": {"greeting": "Ask us"},
+    "list_conversations": {},
+    "search_conversations": {"q": "order"},
+    "list_members": {},
+    "remove_member": {"sub": "42"},
+    "set_reply_to": {"email": ""},
+    "show_push": {"prepare": True},
+}
 OPERATORS_PATHS = ["/", "/healthz", "/readyz", "/api/summary", "/api/forums", "/api/plan", "/api/titles"]
+
+# A device can be banned, and a paper delisted, before any hub has seen it.
+UNKNOWN_ID = "ab" * 32
 
 # In this order: later commands use what earlier ones have changed.
 HUBCTL = [
@@ -56,6 +71,9 @@ HUBCTL = [
     *["invite --owner ann", "invite list", "accounts list", "realtime users", "realtime connections", "realtime storm"],
     *["forum close f178", "peer trust p1", "bounds set records=2000000"],
     *["peer list", "peer show p1", "forum list", "hub list", "site list", "erase log", "clock show", "check"],
+    *["invite --archive-only", "archive on", "archive wait", "archive status", "archive discard --yes", "archive off --yes"],
+    *["device invite Ann", f"device ban {UNKNOWN_ID}", "device list", f"device unban {UNKNOWN_ID}", "device cancel 00000000"],
+    *[f"device delist {UNKNOWN_ID}", "device papers", f"device relist {UNKNOWN_ID}"],
 ]
 # Releases contradict one another here, so scripts name theirs with --compat.
 NEED_COMPAT = {"e4db57e", "6f0cca18"}
@@ -133,6 +151,24 @@ def spare_peer(system: System) -> str:
     return str(min({1, 2, 3, 4} - set(replicas), default=4))
 
 
+def site_probes(hub: str) -> Iterator[Probe]:
+    # The desk is made at the first request, so that the checks of releases without these answers do not pay for it.
+    @cache
+    def open_desk() -> tuple[Visitor, str]:
+        owner = log_in(hub, "olg0000000000000000000000j")
+        site = act(owner, "", "create", name="Shop", desk=True)["sites"][0]
+        customer = sign_on(hub, "sam0000000000000000000000k", site)
+        customer.post(f"{site['id']}/chat", "my order")
+        return owner, site["id"]
+
+    def ask(action: str) -> Answer:
+        owner, site = open_desk()
+        return of_response(owner.api("POST site", site=site, action={action: SITE_ACTIONS[action]}))
+
+    for action in SITE_ACTIONS:
+        yield f"site action: {action}", partial(ask, action)
+
+
 def probes(programs: Path, work: Path, hubctl_port: str, compat: list[str]) -> Iterator[Probe]:
     def get(url: str, headers: dict[str, str] | None = None) -> Answer:
         return of_response(fetch(url, headers=headers))
@@ -168,6 +204,10 @@ def probes(programs: Path, work: Path, hubctl_port: str, compat: list[str]) -> I
         yield "hubctl forum add f178 --to …", lambda: hubctl("forum", "add", "f178", "--to", spare_peer(system))
         for words in HUBCTL:
             yield f"hubctl {words}", partial(hubctl, *words.split())
+        yield from site_probes(system.hub())
+        leave = ["--data-dir", str(system.data / "peer-3"), "leave", "--no-wait"]
+        yield "loop-peer leave --no-wait", partial(command, "loop-peer", *leave)
+        yield "hubctl peer resume, of a peer that leaves", partial(hubctl, "peer", "resume", "peer-3")
         for words in HUBCTL_WITH_COMPAT:
             yield f"hubctl {words}", partial(hubctl, *compat, *words.split())
 

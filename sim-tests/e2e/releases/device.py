@@ -37,6 +37,15 @@ class Page:
         }
 
 
+def await_page(process: subprocess.Popen[bytes], data: Path) -> Page:
+    """Waits until a device that was just started has written the address of its page."""
+    # The file is created before it is written.
+    url = data / "page-url"
+    eventually(lambda: require(process.poll() is not None or (url.exists() and url.read_text() != ""), "no page"))
+    require(process.poll() is None, "loop-device does not open the folder")
+    return Page(url.read_text())
+
+
 @contextmanager
 def running(programs: Path, data: Path) -> Iterator[Page]:
     passphrase = data.with_name("passphrase")
@@ -48,11 +57,7 @@ def running(programs: Path, data: Path) -> Iterator[Page]:
         stdout=subprocess.DEVNULL,
     ) as process:
         try:
-            # The file is created before it is written.
-            url = data / "page-url"
-            eventually(lambda: require(process.poll() is not None or (url.exists() and url.read_text() != ""), "no page"))
-            require(process.poll() is None, "loop-device does not open the folder")
-            yield Page(url.read_text())
+            yield await_page(process, data)
         finally:
             process.send_signal(signal.SIGINT)
             process.wait(DEADLINE_S)

@@ -2,11 +2,12 @@
 
 import json
 import re
+from functools import cache
 from pathlib import Path
 
 from system import require, run, succeed
 
-PROGRAMS = ["loop-hub", "loop-peer", "hubctl", "loop-local", "loop-device", "loop-migrate"]
+PROGRAMS = ["loop-hub", "loop-peer", "hubctl", "loop-local", "loop-device", "loop-migrate", "loop-storm"]
 
 # Enough for each program to print its whole configuration.
 SECRET = "0123456789abcdef"
@@ -16,9 +17,15 @@ CONFIGURED = {
 }
 
 
+@cache
+def help_text(program: Path, *words: str) -> str:
+    """Every release asks about the same commands, so each is run only once."""
+    return succeed(run([program, *words, "--help"]))
+
+
 def offered(programs: Path, command: list[str]) -> dict[str, list[str]]:
     """What `--help` lists for a command and all its subcommands: flags, their possible values, and variables."""
-    text = succeed(run([programs / command[0], *command[1:], "--help"]))
+    text = help_text(programs / command[0], *command[1:])
     options = set(re.findall(r"\[env: (\w+)", text))
     for short, flag, description in re.findall(r"^ +(?:(-\w), )?(--[\w-]+)(.*(?:\n(?: {8}.*)?$)*)", text, re.MULTILINE):
         listed = ", ".join(re.findall(r"\[possible values: ([^]]+)]", description)).replace(",", " ").split()

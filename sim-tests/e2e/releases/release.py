@@ -12,6 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import answers
+import archived
 import clients
 import device
 import options
@@ -29,10 +30,15 @@ CHECKS: dict[str, tuple[Callable[[Path, Path, Path], None], str | None]] = {
     "backup": (stored.check_backup, None),
     "device": (device.check, "device.tar.xz"),
     "standalone": (standalone.check, "standalone.tar.xz"),
+    "community": (archived.check_stored, archived.RECORD),
+    "archive": (archived.check_recovered, archived.RECORD),
     "options": (lambda programs, release, _: options.check(programs, release), None),
     "answers": (answers.check, None),
     "clients": (clients.check, "clients.tar.xz"),
 }
+
+# The parts of the list of releases that `check --releases` can name.
+SELECTIONS = {"all": slice(None), "newest": slice(-1, None), "older": slice(-1)}
 
 
 def releases() -> list[str]:
@@ -62,6 +68,7 @@ def add(name: str, programs: Path, buf: Path) -> None:
         work, out = Path(temporary), Path(temporary, "out")
         out.mkdir()
         standalone.record(programs, work, out)
+        archived.record(programs, work, out)
         options.record(programs, out)
         answers.record(programs, work, out)
         stored.record(programs, work, out)
@@ -81,12 +88,14 @@ def add(name: str, programs: Path, buf: Path) -> None:
     print(f"{name} is recorded in {HERE / name}")
 
 
-def check(names: list[str], programs: Path) -> None:
+def check(names: list[str], programs: Path, selection: str) -> None:
+    selected = releases()[SELECTIONS[selection]]
     for name in names:
         verify, needs = CHECKS[name]
-        concerned = [release for release in releases() if needs is None or (HERE / release / needs).exists()]
-        if not concerned:
-            sys.exit(f"release.py: no release has {needs}")
+        concerned = [release for release in selected if needs is None or (HERE / release / needs).exists()]
+        # Older releases may all lack a feature, but a record that is missing from the newest must not pass unnoticed.
+        if needs is not None and not (HERE / releases()[-1] / needs).exists():
+            sys.exit(f"release.py: the newest release has no {needs}")
         for release in concerned:
             work = Path(tempfile.mkdtemp(prefix=f"release-{release}-"))
             try:
@@ -102,12 +111,14 @@ def main() -> None:
     parser.add_argument("--programs", type=Path, required=True, help="folder with loop-hub and the other programs")
     commands = parser.add_subparsers(dest="command", required=True)
     commands.add_parser("add", help="record the programs as a release").add_argument("commit")
-    commands.add_parser("check", help="check the programs").add_argument("checks", nargs="+", choices=CHECKS)
+    checking = commands.add_parser("check", help="check the programs")
+    checking.add_argument("--releases", choices=SELECTIONS, default="all", help="the releases to check them against")
+    checking.add_argument("checks", nargs="+", choices=CHECKS)
     args = parser.parse_args()
     if args.command == "add":
         add(args.commit, args.programs.resolve(), Path(sys.executable).with_name("buf"))
     else:
-        check(args.checks, args.programs.resolve())
+        check(args.checks, args.programs.resolve(), args.releases)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,6 @@
 //! What earlier releases offered and stored, against today's programs. The checks are in `sim-tests/e2e/releases`.
+//!
+//! The tests whose names begin with `newest_` are part of the short suite.
 
 use std::process::Command;
 
@@ -12,6 +14,8 @@ use crate::programs::python;
 mod eed0c6ca;
 #[path = "../releases/8bdc1553/program.rs"]
 mod v0_2_0;
+#[path = "../releases/f28bdbd1/program.rs"]
+mod v0_3_0;
 
 fn run(script: &str, arguments: &[&str]) {
     let programs = binary("loop-hub").with_file_name("");
@@ -25,9 +29,32 @@ fn run(script: &str, arguments: &[&str]) {
     assert!(status.success(), "{script} {arguments:?}: {status}");
 }
 
+/// Runs these checks of `release.py` on the `newest` release, or on all `older` ones.
+fn check(releases: &str, checks: &[&str]) {
+    let mut arguments = vec!["check", "--releases", releases];
+    arguments.extend_from_slice(checks);
+    run("release.py", &arguments);
+}
+
 #[test]
-fn stored_data_of_every_release_opens_whole() {
-    run("release.py", &["check", "data", "backup", "device", "standalone"]);
+fn newest_release_group_and_its_backup_open_whole() {
+    check("newest", &["data", "backup"]);
+}
+
+#[test]
+fn newest_release_standalone_server_and_device_open_whole() {
+    check("newest", &["standalone", "device"]);
+}
+
+/// Both checks listen on the recorded ports, so they could not run side by side as two tests.
+#[test]
+fn newest_release_community_opens_whole_and_is_recovered_from_its_archive() {
+    check("newest", &["community", "archive"]);
+}
+
+#[test]
+fn stored_data_of_older_releases_opens_whole() {
+    check("older", &["data", "backup", "device", "standalone", "community", "archive"]);
 }
 
 #[test]
@@ -78,6 +105,7 @@ fn every_row_of_every_release_becomes_a_message_and_the_same_row_again() {
 async fn rust_program_of_a_release_still_works() {
     eed0c6ca::main(tempfile::tempdir().unwrap().path()).await.unwrap();
     v0_2_0::main(tempfile::tempdir().unwrap().path()).await.unwrap();
+    v0_3_0::main(tempfile::tempdir().unwrap().path()).await.unwrap();
 }
 
 #[test]
