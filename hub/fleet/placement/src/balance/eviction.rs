@@ -6,6 +6,7 @@ use loop_proto::breakage::{self, Breakage};
 use loop_raft_store::machine::{Forum, Replica};
 
 use super::{
+    blocked::Obstacle,
     forum_view::ForumView,
     planner::Planner,
     step::{Action, Step, Why},
@@ -95,7 +96,9 @@ impl Planner<'_> {
 
         let suits = |other: &usize| {
             let may_read = !view.is_exposed(forum, *other) && !view.is_forbidden(forum, *other);
+            // A peer that is away is worth waiting for. A paused one, such as an archive-only peer, is not.
             is_firm(other)
+                && view.peers[*other].obstacle != Some(Obstacle::Paused)
                 && may_read
                 && !forum.holds(*other)
                 && view.peers[*other].room > 0

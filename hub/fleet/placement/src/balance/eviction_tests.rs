@@ -80,6 +80,13 @@ fn forums_leave_only_while_enough_copies_stay() {
 }
 
 #[test]
+fn eviction_does_not_wait_for_a_paused_peer() {
+    let (mut world, mut usage) = group(&["a", "b", "c"]);
+    world.set_state(4, v1::PeerState::Paused);
+    assert_eq!(settle(&mut world, &mut usage, 1, 1000).len(), 7);
+}
+
+#[test]
 fn nothing_leaves_for_a_volunteer_who_is_away() {
     let (mut world, mut usage) = group(&["a", "b"]);
     world.away(3, 1000);

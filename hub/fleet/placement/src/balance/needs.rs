@@ -157,6 +157,8 @@ impl Planner<'_> {
                 !view.counts(*peer),
                 !safe,
                 is_exposed,
+                // If a copy with room went instead, the forum could refuse posts.
+                on.is_at_limit,
                 // A second anchor got its copy while the volunteers were away, and would get it again the next night.
                 if on.is_anchor { 2 * usize::from(anchors > 2) } else { 1 },
                 clashes,

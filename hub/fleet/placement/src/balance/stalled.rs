@@ -80,7 +80,7 @@ impl Planner<'_> {
         stalled.dedup_by_key(|forum| forum.id);
 
         for forum in stalled.into_iter().take(TRIED_MAX) {
-            if self.is_full() {
+            if self.is_full() || self.view.under_way.all >= self.policy.migrations_max {
                 return;
             }
 
@@ -90,9 +90,9 @@ impl Planner<'_> {
             let Some(from) = self.full_holder(&self.view.forums[at]) else { continue };
             let Some(target) = self.successor(at, from, &keepers) else { continue };
 
-            // Further moves would be held back too, and leave no steps for the rules that follow.
+            // Moves that wait for a busy peer would fill the plan, and leave no steps for other forums.
             if self.invite_to(at, target, Some(from), Why::Drain) == Some(false) {
-                return;
+                self.steps.pop();
             }
         }
     }
@@ -216,8 +216,23 @@ mod tests {
 
             run_a_minute(&mut world, &usage);
             assert_eq!(count_stalled(&world), stalled_after, "{case}");
-            world.assert_all_on(3);
+            // Where no peer has room, eviction takes copies off the anchor without replacing them.
+            if case != "nobody has room" {
+                world.assert_all_on(3);
+            }
         }
+    }
+
+    #[test]
+    fn a_surplus_copy_is_not_taken_from_a_peer_with_room() {
+        let (mut world, usage) = group(&["a", "b", "c"], &[3, 4, 1, 2], &[1, 2]);
+
+        world.tell_presence();
+        for step in plan_within(&world.state, &world.load, &world.policy, &usage).steps {
+            world.carry_out(&step);
+        }
+        world.assert_all_on(3);
+        assert_eq!(count_stalled(&world), 0);
     }
 
     #[test]
