@@ -421,6 +421,13 @@ impl Operator {
                 return self.trace.tell("operator", &format!("{order:?}: {answer:?}"));
             }
         }
+
+        self.trace.tell("operator", &format!("{order:?}: no leader took it"));
+        // A lost order would leave all volunteers with one owner, and then a full anchor rightly refuses posts.
+        if matches!(order, Order::Vouch(_)) {
+            self.desk.order(order);
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
     }
 
     async fn propose(&self, hub: &str, command: Vec<u8>) -> Result<Option<from_leader::Kind>, Status> {
