@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help run build build-servers quick test lint verify fix screenshot bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade loss release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
+.PHONY: help run build build-servers quick test test-long lint verify fix screenshot bench against corpus sim churn anonymous alerts damage drill backup-speed images upgrade loss release months seeds breakages simulations stories browsers homes storm storm-million dist dist-test vm vm-twice vm-test clean
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
@@ -76,13 +76,21 @@ quick: ## Lint and test what has changed; also STORY=name, SCENARIO=name SEED=1,
 	@scripts/quick $(addprefix --since=,$(SINCE)) $(addprefix --story=,$(STORY)) $(addprefix --seed=,$(SEED)) \
 	    $(if $(filter file,$(origin SCENARIO)),,--scenario=$(SCENARIO))
 
-test: ## Install missing test tools, then run the tests
+test: ## Run the short suite: all tests of single crates, and one of each main promise. Installs what it needs
 	@scripts/install-tools.sh build; \
-	{ scripts/install-tools.sh test; vm/check; deb/check; proto/check; } & checks=$$!; \
+	scripts/install-tools.sh short & tools=$$!; \
 	cargo build-tests; \
-	wait $$checks || { echo "make test: the installation of tools, vm/check, deb/check or proto/check has failed" >&2; exit 1; }; \
-	scripts/nextest --workspace; \
-	echo "make test took $$SECONDS s"
+	wait $$tools; \
+	NEXTEST_PROFILE=short scripts/nextest --workspace; \
+	echo "make test took $$SECONDS s; \`make test-long\` runs the other tests"
+
+# It selects exactly the tests that the short suite's filter does not, so no test is left out of both.
+test-long: ## Run all other tests: complete systems, browsers, guides, older releases, more simulations
+	@scripts/install-tools.sh test; \
+	vm/check; deb/check; proto/check; \
+	cargo build-tests; \
+	NEXTEST_PROFILE=short scripts/nextest --workspace --ignore-default-filter -E 'not default()'; \
+	echo "make test-long took $$SECONDS s"
 
 lint: ## Run linters and type checkers on the files that release 6f0cca18 did not have
 	@scripts/install-tools.sh test
@@ -114,11 +122,14 @@ clean: ## Delete everything that was built or downloaded, but not ./data
 
 ### More tests
 
-simulations: ## Run all fixed seeds, all deliberate bugs and the coverage check, optimised and with assertions
-	@scripts/install-tools.sh test
-	@SIM_PART=all SIM_FRESH_RUNS=$${SIM_FRESH_RUNS:-12} scripts/nextest --cargo-profile sim --package loop-sim-tests --test simulations
+simulations: ## Run all fixed seeds, all deliberate bugs, the coverage check and 12 fresh seeds, optimised
+	@scripts/install-tools.sh runner
+	@export SIM_FIRST_SEED=$${SIM_FIRST_SEED:-$$((RANDOM * 30 + 1000))} SIM_FRESH_RUNS=$${SIM_FRESH_RUNS:-12}; \
+	trap 'echo "To repeat this run: make simulations SIM_FIRST_SEED=$$SIM_FIRST_SEED SIM_FRESH_RUNS=$$SIM_FRESH_RUNS"' EXIT; \
+	SIM_PART=all scripts/nextest --cargo-profile sim --package loop-sim-tests --test simulations
 
 stories: simulations ## The same, and the tests of complete systems at full size
+	@scripts/install-tools.sh test
 	@cargo build-tests
 	@SIM_PART=all scripts/nextest --workspace -E 'binary(/^e2e/)'
 
@@ -150,9 +161,9 @@ seeds: ## Simulate academics' rooms, and Socket.IO clients of separated hubs: SE
 	@MONTHS=$(SEEDS) PROPTEST_CASES=$(SEEDS) cargo test --locked --profile sim --package loop-device --package loop-realtime --lib -- \
 	    a_month_of_coming_and_going equals_are_chosen_evenly once_all_have_spoken all_members_end_with_the_same_history
 
-breakages: ## Find a seed that reveals each deliberate bug; writes docs/reference/breakages.md
+breakages: ## Find a seed that reveals each deliberate bug; writes sim-tests/sim/breakages.md
 	@cargo build --locked --profile sim --package loop-sim-tests --bin sim
-	@$(TARGET)/sim/sim --break all --write docs/reference/breakages.md
+	@$(TARGET)/sim/sim --break all --write sim-tests/sim/breakages.md
 
 corpus: ## Check that TEXTS=1000000 hostile messages become harmless markup
 	@PROPTEST_CASES=$(TEXTS) cargo test --locked --profile sim --package loop-atomjump --lib -- text::tests::markup
@@ -168,7 +179,7 @@ anonymous: ## Read GETS=100000 forums that do not exist, and check that nothing 
 	@cargo build --locked --profile test --workspace --bins
 	@$(TARGET)/debug/anonymous --gets $(GETS)
 
-alerts: ## Test the Prometheus alerts, one fault after another (part of `make test`)
+alerts: ## Test the Prometheus alerts, one fault after another (part of `make test-long`)
 	@scripts/install-tools.sh test
 	@cargo build-tests
 	@cargo nextest run --locked --workspace --test e2e --no-capture alerts::
@@ -200,7 +211,7 @@ loss: ## Lose a server twice, and recover it from volunteers of whom one runs re
 	@cargo build-tests
 	@OLD_PROGRAMS=$$(realpath "$$(scripts/build-commit.sh 8bdc1553 loop-peer)") scripts/nextest --workspace -E 'binary(=e2e) & test(/^model::loss::/)'
 
-release: ## Add HEAD, or COMMIT=commit, to the releases that `make test` checks: records its data and interfaces
+release: ## Add HEAD, or COMMIT=commit, to the releases that the tests check: records its data and interfaces
 	@scripts/install-tools.sh test
 	@cargo build-tests
 	@programs=$$(scripts/build-commit.sh $(COMMIT)); \

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Installs what the tests need and is missing, on Debian. Quick when nothing is. Needs root or sudo only to install.
-#   scripts/install-tools.sh         everything `make test` uses
+#   scripts/install-tools.sh         everything that the tests and linters use
+#   scripts/install-tools.sh short   only what `make test` uses
+#   scripts/install-tools.sh runner  only a C compiler and nextest, for `make simulations`
 #   scripts/install-tools.sh build   only what a build needs (a C compiler and make, for SQLite and jemalloc)
 #   scripts/install-tools.sh dist    that and what `make dist` uses; with `arm64` after it, also to cross-compile
 #   scripts/install-tools.sh dist-test  only what `make dist-test` uses; with `arm64` after it, to emulate
@@ -21,8 +23,8 @@ have() { command -v "$1" >/dev/null 2>&1; }
 export PATH="$PATH:${CARGO_HOME:-$HOME/.cargo}/bin"
 
 case $wanted in
-build | dist | dist-test | test | verify | browsers | homes | bench | vm) ;;
-*) fail "unknown argument '$wanted' (build, dist, dist-test, test, verify, browsers, homes, bench or vm)" ;;
+build | dist | dist-test | runner | short | test | verify | browsers | homes | bench | vm) ;;
+*) fail "unknown argument '$wanted' (build, dist, dist-test, runner, short, test, verify, browsers, homes, bench or vm)" ;;
 esac
 [ "${foreign:-arm64}" = arm64 ] || fail "cannot cross-compile for '$foreign': use ARCH=arm64, or leave it out for this machine's"
 have cargo || fail "cargo is missing: install Rust (https://rustup.rs), stable 1.95 or newer, then run this again"
@@ -42,7 +44,26 @@ need_venv() {
     need python3 python3
     python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
 }
-if [ "$wanted" = dist ]; then need python3 python3; fi
+need_for_short_suite() {
+    need_venv
+    need openssl openssl
+    need pgrep procps
+    # There are other programs called pebble.
+    need pebble-challtestsrv pebble
+    need node nodejs
+    need npm npm
+    need chromium chromium
+    # A server's programs are where a user's PATH may not look.
+    if [ ! -x /usr/sbin/mariadbd ]; then need mariadbd mariadb-server; fi
+    need mariadb-dump mariadb-client
+    # People compress dumps with these.
+    need bzip2 bzip2
+    need xz xz-utils
+    need zip zip
+    need zstd zstd
+    need_php
+}
+if [ "$wanted" = dist ] || [ "$wanted" = runner ]; then need python3 python3; fi
 if [ -n "$foreign" ]; then
     need aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu
     if [ ! -e /usr/aarch64-linux-gnu/include/stdlib.h ]; then missing+=(libc6-dev-arm64-cross); fi
@@ -79,7 +100,10 @@ elif [ "$wanted" = vm ]; then
     need openssl openssl
     need python3 python3
     if [ ! -e /usr/share/keyrings/debian-archive-keyring.gpg ]; then missing+=(debian-archive-keyring); fi
-elif [ "$wanted" != build ] && [ "$wanted" != dist ]; then
+elif [ "$wanted" = short ]; then
+    need_for_short_suite
+elif [ "$wanted" != build ] && [ "$wanted" != dist ] && [ "$wanted" != runner ]; then
+    need_for_short_suite
     if [ "$wanted" = verify ]; then need lintian lintian; fi
     if [ "$wanted" = homes ] && [ ! -x /usr/sbin/nft ]; then need nft nftables; fi
     if [ "$wanted" = browsers ]; then
@@ -92,25 +116,8 @@ elif [ "$wanted" != build ] && [ "$wanted" != dist ]; then
     need shellcheck shellcheck
     need xmllint libxml2-utils
     need systemd-analyze systemd
-    need openssl openssl
-    need xz xz-utils
-    need pgrep procps
-    # There are other programs called pebble.
-    need pebble-challtestsrv pebble
-    need_venv
     need prometheus prometheus
-    need node nodejs
-    need npm npm
-    need chromium chromium
-    # As with a server's programs, which are where a user's PATH may not look.
     if [ ! -x /usr/sbin/ip ]; then need ip iproute2; fi
-    if [ ! -x /usr/sbin/mariadbd ]; then need mariadbd mariadb-server; fi
-    need mariadb-dump mariadb-client
-    # What people compress dumps with.
-    need bzip2 bzip2
-    need zip zip
-    need zstd zstd
-    need_php
     # The commands and proxy recipes of the guides.
     need curl curl
     need caddy caddy
@@ -151,6 +158,7 @@ if [ "$wanted $foreign" = "dist arm64" ] && [ ! -d "$(rustc --print target-libdi
 fi
 case $wanted in
 build | dist-test | vm) exit 0 ;;
+runner) cargo_tool cargo-nextest '^0.9'; exit 0 ;;
 # It runs for a second: to optimise it would take longer.
 dist) CARGO_PROFILE_RELEASE_OPT_LEVEL=0 cargo_tool cargo-cyclonedx '^0.5'; exit 0 ;;
 esac
@@ -163,7 +171,7 @@ npm_packages() {
         touch "$1/node_modules/.package-lock.json"
     fi
 }
-npm_packages benches/node "what reads are compared with"
+if [ "$wanted" != short ]; then npm_packages benches/node "what reads are compared with"; fi
 npm_packages sim-tests/e2e/browser "the browser driver"
 
 if [ "$wanted" = bench ]; then
@@ -177,21 +185,25 @@ if [ "$wanted" = bench ]; then
     exit 0
 fi
 
+# Installs lists of packages into an environment of our own: python_packages DESCRIPTION NAME LIST...
+# A finished installation leaves a copy of its lists under NAME, so that another clone can use it.
+python_packages() {
+    local python=${CARGO_TARGET_DIR:-target}/python lists=("${@:3}")
+    if cat "${lists[@]}" | cmp --silent - "$python/ready-$2"; then return; fi
+    say "fetching $1"
+    if [ ! -x "$python/bin/pip" ]; then python3 -m venv --clear "$python"; fi
+    "$python/bin/pip" install --quiet --disable-pip-version-check --no-compile --only-binary :all: "${lists[@]/#/-r}"
+    cat "${lists[@]}" >"$python/ready-$2"
+}
+
 cargo_tool cargo-nextest '^0.9'
+python_packages "a mail server" short sim-tests/e2e/tests/sink/requirements.txt
+npm_packages sim-tests/e2e/realtime "Socket.IO clients of all generations"
+if [ "$wanted" = short ]; then exit 0; fi
+
 if ! cargo clippy --version >/dev/null 2>&1 || ! cargo fmt --version >/dev/null 2>&1; then rustup component add clippy rustfmt; fi
 if [ "$wanted" = verify ]; then cargo_tool cargo-deny '^0.20'; fi
 
 npm_packages scripts/linters "ESLint, TypeScript and a generator of clients"
-npm_packages sim-tests/e2e/realtime "Socket.IO clients of all generations"
-
-# The example bot's gRPC, a Socket.IO client, a mail server, buf, which looks at proto/, and linters: in an environment of their own.
-# A finished one has a copy of the lists, so that another clone can use it.
-python=${CARGO_TARGET_DIR:-target}/python
-packages=(proto/examples/python/requirements.txt sim-tests/e2e/realtime/requirements.txt proto/requirements.txt scripts/linters/requirements.txt
-    sim-tests/e2e/tests/sink/requirements.txt)
-if ! cat "${packages[@]}" | cmp --silent - "$python/ready"; then
-    say "fetching gRPC and Socket.IO for Python, a mail server, buf, ruff and mypy"
-    python3 -m venv --clear "$python"
-    "$python/bin/pip" install --quiet --disable-pip-version-check --no-compile --only-binary :all: "${packages[@]/#/-r}"
-    cat "${packages[@]}" >"$python/ready"
-fi
+python_packages "gRPC and Socket.IO for Python, buf, ruff and mypy" long \
+    proto/examples/python/requirements.txt sim-tests/e2e/realtime/requirements.txt proto/requirements.txt scripts/linters/requirements.txt

@@ -1,20 +1,17 @@
-//! What is too much for each `make test` is taken in parts, which rotate daily. `SIM_PART` names another day, or `all`.
+//! Selects a fixed part of a list of cases that is too long for `make test-long`.
+//!
+//! `SIM_PART=N` selects another part, and `SIM_PART=all` the whole list.
 
-use std::{
-    env,
-    time::{SystemTime, UNIX_EPOCH},
-};
+use std::env;
 
-/// The number that selects the part: `SIM_PART`, or the days since 1970 in UTC. It is printed, so that a failure can be repeated.
+/// Returns the number of the part to run. It is printed, so that a failure can be repeated.
 pub fn number() -> u64 {
-    let number = match env::var("SIM_PART").ok().filter(|_| !is_all()) {
-        Some(text) => {
-            text.parse().unwrap_or_else(|_| panic!("SIM_PART is {text:?}: give a number, or `all`"))
-        }
-        None => SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs() / 86_400,
-    };
-    println!("SIM_PART={}", if is_all() { "all".to_owned() } else { number.to_string() });
-    number
+    let part = env::var("SIM_PART").unwrap_or_else(|_| "0".to_owned());
+    println!("SIM_PART={part}");
+    if is_all() {
+        return 0;
+    }
+    part.parse().unwrap_or_else(|_| panic!("SIM_PART is {part:?}: give a number, or `all`"))
 }
 
 /// Whether everything is to be run, and not only a part.
@@ -22,7 +19,7 @@ pub fn is_all() -> bool {
     env::var("SIM_PART").is_ok_and(|part| part == "all")
 }
 
-/// Leaves today's part of a list, so that `parts` days in a row have all of it.
+/// Splits a list into so many parts, and returns the selected one.
 pub fn one_in<T>(parts: u64, all: Vec<T>) -> Vec<T> {
     let (is_all, part) = (is_all(), number() % parts);
     let numbered = all.into_iter().zip(0u64..);

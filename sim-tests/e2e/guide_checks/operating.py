@@ -45,7 +45,7 @@ def start_group(guides: Guides, shell: Shell) -> LocalSystem:
     shell.env |= QUICK_MOVES | {"LOOP_HUB_BALANCE": "false"}
 
     make_run, make_test = guides.commands("README.md", "make test")
-    # `make test` is what runs this script.
+    # CI runs `make test` itself.
     shell.run(f"{make_test} --dry-run", "nextest")
     system = LocalSystem(shell, make_run)
     del shell.env["LOOP_HUB_CONFIG"]

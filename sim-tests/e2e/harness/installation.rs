@@ -210,9 +210,15 @@ impl Installation {
     /// Waits until `holds` is true of the JSON that `hubctl` prints.
     pub async fn until(&self, what: &str, line: &str, holds: impl Fn(&Value) -> bool) {
         eventually(what, PATIENCE, || async {
-            let said = self.done(line).await?;
-            ensure!(holds(&said), "{said:#}");
-            Ok(())
+            let checked = self.done(line).await.and_then(|said| {
+                ensure!(holds(&said), "{said:#}");
+                Ok(())
+            });
+            // Each attempt starts a process, so the usual short pause would keep a processor busy.
+            if checked.is_err() {
+                tokio::time::sleep(std::time::Duration::from_millis(250)).await;
+            }
+            checked
         })
         .await;
     }

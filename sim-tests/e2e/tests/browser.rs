@@ -16,18 +16,33 @@ use loop_sim_tests::{
 
 use crate::{sink::Sink, uploads::SOON};
 
+/// `make test` tells only these.
+const BASIC_STORIES: [&str; 2] = ["embed", "post_and_read"];
+
 /// Those that take longest begin first.
-/// Alone are told where it is measured how soon a message is seen, and where hubs are killed.
-const STORIES: [&str; 5] = [
-    "unread,long_chat,site,busy,staff,as_typed,accessible,widget,erasure,account,conversation,input,front_page,owners,embed,typing,whisper,drafts,forum_password,picture,reading,policy,direct_messages",
-    "post_and_read",
+/// Those that kill hubs or peers are told alone.
+const STORIES: [&str; 4] = [
+    "unread,long_chat,site,busy,staff,as_typed,accessible,widget,erasure,account,conversation,input,front_page,owners,typing,whisper,drafts,forum_password,picture,reading,policy,direct_messages",
     "all_hubs_away",
     "deserted",
     "hub_gone",
 ];
 
 #[tokio::test(flavor = "multi_thread")]
+async fn people_chat_in_an_embedded_widget_and_across_hubs() -> Result<()> {
+    tell_on_three_hubs(&BASIC_STORIES).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn people_chat_through_every_hub_and_go_on_when_theirs_is_gone() -> Result<()> {
+    // `make quick STORY=…` sets it.
+    match env::var("BROWSER_STORY") {
+        Ok(story) => tell_on_three_hubs(&[&story]).await,
+        Err(_) => tell_on_three_hubs(&STORIES).await,
+    }
+}
+
+async fn tell_on_three_hubs(steps: &[&str]) -> Result<()> {
     let mut system = System::start_with(|config| {
         // There is a peer left to which a forum can be moved. Both copies are kept for so long that the move is seen, however slow a page is.
         let moves = ["--replicas", "2", "--balance", "false", "--copy-grace-s", "60"];
@@ -47,11 +62,8 @@ async fn people_chat_through_every_hub_and_go_on_when_theirs_is_gone() -> Result
     // Operators look at one that stays when the first is killed.
     let (hubs, operators) = (system.hubs(), system.ops(1));
     let forums = unique("ajps_browser_");
-    // `make quick STORY=…` sets it.
-    let only = env::var("BROWSER_STORY").ok();
-    let steps = only.as_deref().map_or(STORIES.to_vec(), |story| vec![story]);
     let stories =
-        browser::tell_with_help(&steps, &hubs, &operators, &forums, async |wish: &str| -> Result<()> {
+        browser::tell_with_help(steps, &hubs, &operators, &forums, async |wish: &str| -> Result<()> {
             match wish {
                 "kill hub 1" => system.cluster.kill(Who::Hub(0)).await?,
                 "kill all hubs" => {

@@ -1,6 +1,6 @@
 //! The matrix of damage: each file of a hub's data folder, harmed in each way, on a standalone server and in a group.
 //!
-//! Each case ends healed, or with a true message and a command that works. `make test` takes a part that changes daily, and `make
+//! Each case ends healed, or with a true message and a command that works. `make test-long` takes a fixed part, and `make
 //! damage` all of them, or those whose name contains `CASE`.
 
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use loop_sim_tests::{
     part,
 };
 
-/// The cases for the files of a folder that are `wanted`, or today's part of them.
+/// The cases for the files of a folder that are `wanted`, or the selected part of them.
 fn cases(dir: &Path, parts: u64, wanted: impl Fn(&Path) -> bool) -> Result<Vec<(PathBuf, Harm)>> {
     let files = files_in(dir)?.into_iter().filter(|file| wanted(file));
     let all = files.flat_map(|file| Harm::ALL.map(|harm| (file.clone(), harm)));
@@ -117,7 +117,7 @@ async fn a_standalone_server_survives_damage_to_any_file() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_standalone_server_survives_damage_to_a_log_of_segments() -> Result<()> {
-    standalone("segment", 4, |file| file.extension().is_some_and(|ending| ending == "seg")).await
+    standalone("segment", 1, |file| file.extension().is_some_and(|ending| ending == "seg")).await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -22,8 +22,6 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use crate::part::one_in;
-
 const SOON: Duration = Duration::from_secs(30);
 /// Between two messages: a hub may take seconds to end, and a list shows no more than a thousand.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -56,7 +54,7 @@ async fn a_machine_with_a_bad_disk_or_clock_says_so_and_nobody_loses_anything() 
     let visitor = Visitor::arrive(&system.hub(0), &unique("ajps_machines_")).await?;
     let mut writer = Writer { visitor, written: 0 };
     writer.writes(&system.hub(0)).await;
-    for trouble in one_in(2, ALL.to_vec()) {
+    for trouble in ALL {
         tell(&format!("{trouble:?}"), befalls(&mut system, &mut writer, trouble)).await;
         for hub in system.hubs() {
             writer.is_shown_all(&hub).await?;

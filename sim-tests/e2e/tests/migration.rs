@@ -107,11 +107,11 @@ enum Victim {
     Leader,
 }
 
-/// One or two are killed, each at another step: five days have all nine ways between them, and `make stories` has all.
+/// The default part has each victim and each moment once. `make stories` has all nine combinations.
 fn kills() -> Vec<(Victim, Moment)> {
     let victims = [Victim::Source, Victim::Target, Victim::Leader].into_iter();
     let moments = [Moment::Invited, Moment::Seeding, Moment::CutOver];
-    one_in(5, victims.flat_map(|victim| moments.map(|moment| (victim, moment))).collect())
+    one_in(4, victims.flat_map(|victim| moments.map(|moment| (victim, moment))).collect())
 }
 
 async fn kill_during_moves(system: &mut System) -> Result<()> {

@@ -13,7 +13,6 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use loop_admin::Admin;
-use loop_local::{DelayProxy, LinkProfile, free_ports};
 use loop_net::tls::Authority;
 use loop_sim_tests::{
     expect::eventually,
@@ -97,21 +96,19 @@ struct Endpoints {
     ops: SocketAddr,
     /// For peers and other hubs.
     grpc: SocketAddr,
-    grpc_listen: SocketAddr,
 }
 
 impl Endpoints {
     fn on(ip: Ipv4Addr, ports: &[u16]) -> Self {
         let [http, ops, grpc] = [0, 1, 2].map(|at| SocketAddr::from((ip, ports[at])));
-        Self { http, ops, grpc, grpc_listen: grpc }
+        Self { http, ops, grpc }
     }
 }
 
 /// The command for a hub or peer, with its data and log in `folder`.
-fn command(network: Option<&Network>, program: &str, folder: &Path, name: &str) -> Result<Command> {
+fn command(network: &Network, program: &str, folder: &Path, name: &str) -> Result<Command> {
     let program = binary(program).display().to_string();
-    let mut command =
-        network.map_or_else(|| Command::new(&program), |network| network.command(&program).into());
+    let mut command = Command::from(network.command(&program));
     let log = File::create(folder.join(format!("{name}.log")))?;
     command.arg("--data-dir").arg(folder.join(name));
     command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).kill_on_drop(true);
@@ -126,18 +123,18 @@ struct Deployment {
 }
 
 impl Deployment {
-    /// `networks`: the router's and one for each hub, or none.
+    /// `networks`: the router's and one for each hub.
     fn new(networks: &[Network], endpoints: Vec<Endpoints>, folder: &Path) -> Result<Self> {
         let members = endpoints.iter().zip(1..).map(|(hub, id)| format!("{id}={}/{}", hub.grpc, hub.http));
         let cluster = members.collect::<Vec<_>>().join(",");
         let peer_token = Authority::of(&GROUP_SECRET.to_owned().into()).key().behind(JOIN_TOKEN);
         let (mut hubs, mut peers) = (Vec::new(), Vec::new());
-        for (Endpoints { http, ops, grpc, grpc_listen }, id) in endpoints.iter().zip(1_usize..) {
-            let mut hub = command(networks.get(id), "loop-hub", folder, &format!("hub-{id}"))?;
+        for (Endpoints { http, ops, grpc }, id) in endpoints.iter().zip(1_usize..) {
+            let mut hub = command(&networks[id], "loop-hub", folder, &format!("hub-{id}"))?;
             // The namespaces are private, so the ports for browsers and operators need no TLS.
             let arguments = format!(
                 "--node-id {id} --bootstrap --cluster {cluster} --http-listen {http} --ops-listen {ops} \
-                 --grpc-listen {grpc_listen} --session-messages-per-min 0 --address-messages-per-min 0 \
+                 --grpc-listen {grpc} --session-messages-per-min 0 --address-messages-per-min 0 \
                  --insecure-plaintext"
             );
             hub.args(arguments.split(' ')).envs([
@@ -148,7 +145,7 @@ impl Deployment {
             hubs.push(hub);
 
             let name = format!("peer-{id}");
-            let mut peer = command(networks.first(), "loop-peer", folder, &name)?;
+            let mut peer = command(&networks[0], "loop-peer", folder, &name)?;
             peer.args(["--name", &name, "--hub", &grpc.to_string()]).env("LOOP_PEER_JOIN_TOKEN", &peer_token);
             peers.push(peer);
         }
@@ -223,15 +220,14 @@ impl Deployment {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn far_hub_on_lossy_link_catches_up_and_keeps_the_quorum() -> Result<()> {
-    let folder = kept_folder()?;
     let has_tun = File::options().write(true).open("/dev/net/tun").is_ok();
-    match has_tun.then(|| Network::several(4)).flatten() {
-        Some(networks) => in_namespaces(&networks, folder.path()).await?,
-        None => {
-            println!("without root and TUN devices, all hubs are in one network, and no packet is lost");
-            on_loopback(folder.path()).await?;
-        }
-    }
+    let Some(networks) = has_tun.then(|| Network::several(4)).flatten() else {
+        networks::skip("packet loss needs root, network namespaces and /dev/net/tun");
+        return Ok(());
+    };
+
+    let folder = kept_folder()?;
+    in_namespaces(&networks, folder.path()).await?;
     Ok(folder.close()?)
 }
 
@@ -241,7 +237,6 @@ async fn in_namespaces(networks: &[Network], folder: &Path) -> Result<()> {
     let mut endpoints: Vec<_> =
         hubs.iter().map(|hub| Endpoints::on(hub.address, &[8080, 9180, 9080])).collect();
     endpoints[FAR].grpc.set_ip(FAR_IP.into());
-    endpoints[FAR].grpc_listen.set_ip(FAR_IP.into());
     router
         .run(Deployment::new(networks, endpoints, folder)?.restart_far_hub_then_kill_near_follower())
         .await?;
@@ -249,16 +244,4 @@ async fn in_namespaces(networks: &[Network], folder: &Path) -> Result<()> {
     println!("{forwarded} packets forwarded, {dropped} dropped");
     assert!(dropped > 0 && forwarded > dropped);
     Ok(())
-}
-
-/// Delays only the connections that others open to the far hub.
-async fn on_loopback(folder: &Path) -> Result<()> {
-    let ports = free_ports(10, &[])?;
-    let mut endpoints: Vec<_> =
-        ports.chunks_exact(3).map(|ports| Endpoints::on(Ipv4Addr::LOCALHOST, ports)).collect();
-    let far = &mut endpoints[FAR];
-    far.grpc_listen.set_port(ports[9]);
-    let profile = LinkProfile { rtt: Duration::from_millis(RTT_MS), bytes_per_second: None };
-    let _proxy = DelayProxy::start(far.grpc, far.grpc_listen, profile)?;
-    Deployment::new(&[], endpoints, folder)?.restart_far_hub_then_kill_near_follower().await
 }

@@ -10,14 +10,14 @@ use loop_sim_tests::{
 use crate::support::{JOBS, part_of, program};
 
 fn listed() -> Vec<Found> {
-    let path = repository().join("docs/reference/breakages.md");
+    let path = repository().join("sim-tests/sim/breakages.md");
     hunt::read_list(&std::fs::read_to_string(path).expect("the list of what was found"))
 }
 
 #[test]
 fn every_bug_is_in_the_list() {
     let listed: Vec<Breakage> = listed().into_iter().map(|found| found.breakage).collect();
-    assert_eq!(listed, Breakage::ALL, "`make breakages` writes docs/reference/breakages.md anew");
+    assert_eq!(listed, Breakage::ALL, "`make breakages` writes sim-tests/sim/breakages.md anew");
 }
 
 /// Where the list says so, or, since a change elsewhere can move that to another seed, at any other of the same story
@@ -29,7 +29,7 @@ fn is_noticed(found: &Found) -> bool {
         || hunt::hunt(program(), 1, found.breakage, |_| {}).expect("the simulation starts").is_some()
 }
 
-/// `make simulations` looks for all of them, `make test` for a part, another one for each day.
+/// `make simulations` looks for all of them, and `make test-long` for a fixed part.
 #[test]
 fn bugs_are_noticed() {
     let mut left = part_of(listed());

@@ -1,5 +1,5 @@
-//! Populations of volunteers over days, modelled: what is promised of each is kept, and the same seed is the same run. `make test`
-//! takes a part of them, another one for each day, `make simulations` all; `make months` runs the same for weeks.
+//! Populations of volunteers over days, modelled: what is promised of each is kept, and the same seed is the same run. `make test-long`
+//! takes a fixed part of them, and `make simulations` all; `make months` runs the same for weeks.
 
 use std::collections::VecDeque;
 
@@ -21,7 +21,7 @@ const FORUMS: usize = 150;
 /// And machines: as much would go wrong with a hundred Sybils as with a thousand.
 const MACHINES: usize = 112;
 
-/// So many commits have all populations between them.
+/// The populations are split into so many parts.
 const PARTS: u64 = 5;
 
 /// A population, for how many hours it is run, and what must be true of it besides what was promised.

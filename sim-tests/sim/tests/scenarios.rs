@@ -1,10 +1,11 @@
-//! Every story from fixed seeds, and seeds that every day brings anew. `make simulations` runs all fixed ones, which together must have
-//! seen everything they are there to see; that takes long, so `make test` runs a part of them, another one for each day.
+//! Runs the scenarios. `make test` has a failover and a migration, and `make test-long` a part of the fixed seeds.
+//!
+//! `make simulations` runs all fixed seeds, which together must cover every listed fault and event, and some fresh ones.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use loop_sim_tests::{
-    part, runs,
+    runs,
     world::{
         report::{Outcome, sometimes},
         scenario::{PARTS, PATTERN_PARTS, SCENARIOS},
@@ -15,8 +16,6 @@ use crate::support::{JOBS, is_all, must_be_fine, part_of};
 
 /// Seeds of chaos among the fixed ones.
 const CHAOS_SEEDS: std::ops::RangeInclusive<u64> = 1..=6;
-/// Fresh seeds that are tried, unless `SIM_FRESH_RUNS` says otherwise.
-const FRESH_RUNS: u64 = 4;
 
 /// The fixed seeds of a story: one, but where several share what is to be seen.
 fn seeds_of(story: &str) -> std::ops::RangeInclusive<u64> {
@@ -39,6 +38,21 @@ fn uncovered(outcomes: &[Outcome]) -> Vec<String> {
     let counts = outcomes.iter().flat_map(|outcome| &outcome.coverage);
     let seen: BTreeSet<&String> = counts.filter(|(_, count)| **count > 0).map(|(what, _)| what).collect();
     sometimes().into_iter().filter(|what| !seen.contains(what)).collect()
+}
+
+#[test]
+fn no_message_is_lost_in_a_failover() {
+    must_be_fine("failover", 1);
+}
+
+#[test]
+fn no_message_is_lost_in_a_forum_migration() {
+    must_be_fine("migration", 1);
+}
+
+#[test]
+fn forums_take_posts_while_disk_limits_shrink() {
+    must_be_fine("disk-limits", 1);
 }
 
 #[test]
@@ -69,26 +83,25 @@ fn coverage_check_reports_what_no_run_has_seen() {
     assert!(uncovered(&outcomes).is_empty());
 }
 
+fn number_from_env(name: &str, default: u64) -> u64 {
+    let Ok(text) = std::env::var(name) else { return default };
+    text.parse().unwrap_or_else(|_| panic!("{name} is {text:?}, which is not a number"))
+}
+
+/// Runs seeds beyond the listed ones. They are fresh only in `make simulations`, which draws `SIM_FIRST_SEED`.
 #[test]
-fn fresh_seeds_end_well() {
-    let runs = std::env::var("SIM_FRESH_RUNS").map_or(FRESH_RUNS, |text| {
-        text.parse().unwrap_or_else(|_| panic!("SIM_FRESH_RUNS is {text:?}, which is no number of runs"))
-    });
+fn further_seeds_end_well() {
+    let first = number_from_env("SIM_FIRST_SEED", 100);
+    let runs = number_from_env("SIM_FRESH_RUNS", 2);
     assert!(runs > 0, "SIM_FRESH_RUNS is 0, so this test would check nothing");
-    // Six digits: somebody may have to type it.
-    let first = part::number() * 100 % 1_000_000;
-    // Chaos every other time, each story in its turn in between.
-    let stories = SCENARIOS.iter().map(|scenario| scenario.name).filter(|name| *name != "chaos");
-    let mut turns = stories.cycle().skip(usize::try_from(part::number() * 2).unwrap_or(0) % SCENARIOS.len());
-    let mut number = 0;
-    let outcomes = run_all(|| {
-        if number == runs {
-            return None;
-        }
-        number += 1;
-        let story = if number % 2 == 1 { "chaos" } else { turns.next()? };
-        Some((story, first + number))
-    });
-    let chaos = outcomes.iter().filter(|outcome| outcome.scenario == "chaos").count();
-    println!("{} fresh seeds from {first} on ended well, {chaos} of them chaos", outcomes.len());
+
+    // Even seeds run `chaos`, and odd seeds the other scenarios in turn.
+    let others: Vec<&str> =
+        SCENARIOS.iter().map(|scenario| scenario.name).filter(|name| *name != "chaos").collect();
+    let scenario_of = |seed: u64| match seed % 2 {
+        0 => "chaos",
+        _ => others[(seed / 2) as usize % others.len()],
+    };
+    let mut orders = (first..first + runs).map(|seed| (scenario_of(seed), seed));
+    run_all(|| orders.next());
 }

@@ -11,6 +11,12 @@ use std::{
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use tokio::runtime::{Builder, Runtime};
 
+/// Reports a check that this machine cannot run. `scripts/nextest` repeats the line, and in CI the test fails.
+pub fn skip(reason: &str) {
+    assert!(std::env::var_os("CI").is_none(), "CI must not skip a check: {reason}");
+    println!("SKIPPED: {reason}");
+}
+
 /// One of them. It is taken away as this is dropped.
 pub struct Network {
     name: String,

@@ -51,7 +51,9 @@ async fn says(device: &Device, room: &str, round: u32) {
 async fn ten_devices_lose_nothing_though_they_are_killed_and_a_firewall_hides_one_of_them() {
     let networks = Network::several(1 + NAMES.len() as u8);
     if networks.is_none() {
-        println!("without root all ten are in one network, and none is behind a firewall");
+        crate::networks::skip(
+            "the firewall needs root and network namespaces, so all devices share one network",
+        );
     }
     let mut networks = networks.into_iter().flatten();
     let of_hub = networks.next();

@@ -1,4 +1,4 @@
-//! Runs seeds as `make sim` does, and says which ones are today's.
+//! Runs seeds as `make sim` does, and selects those of `make test-long`.
 
 use std::path::Path;
 
@@ -28,10 +28,10 @@ pub fn must_be_fine(scenario: &str, seed: u64) -> Outcome {
     outcome
 }
 
-/// So many days have all fixed seeds between them, in parts that take about equally long.
+/// The fixed seeds are split into so many parts, which take about equally long.
 const PARTS: u64 = 11;
 
-/// Leaves those of a list that are today's: at least one.
+/// Returns the selected part of a list, which is never empty.
 pub fn part_of<T>(all: Vec<T>) -> Vec<T> {
     one_in(PARTS.min(all.len() as u64), all)
 }
