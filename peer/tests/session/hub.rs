@@ -322,11 +322,18 @@ impl Conversation {
 
     /// The next message that is no heartbeat.
     pub async fn next_of_note(&mut self) -> Option<peer_to_hub::Kind> {
+        let began = tokio::time::Instant::now();
         loop {
             match self.next().await? {
                 peer_to_hub::Kind::Status(status) => self.statuses.push(status),
                 kind => return Some(kind),
             }
+            assert!(began.elapsed() < 4 * SOON, "the peer sends nothing but heartbeats");
+
+            // The peer leaves a hub that is silent for four seconds, and on a busy machine its work takes longer.
+            // If the stream is full or closed, a heartbeat is of no use.
+            let kind = Some(hub_to_peer::Kind::Heartbeat(v1::HubHeartbeat::default()));
+            let _ = self.to_peer.try_send(Ok(v1::HubToPeer { kind }));
         }
     }
 
