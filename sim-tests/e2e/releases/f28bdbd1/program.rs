@@ -17,7 +17,8 @@ use loop_raft_store::machine::level;
 use metrics_exporter_prometheus::PrometheusBuilder;
 use tokio_util::sync::CancellationToken;
 
-const GROUP_SECRET: &str = "a-secret-that-the-hubs-share";
+/// The archive needs a secret that looks generated.
+const GROUP_SECRET: &str = "323c8e5c5c737a3e26c7050a090ab04e90fb7156d1b47cd42c64a04ffb99b190";
 
 pub async fn main(folder: &Path) -> Result<()> {
     let ports = free_ports(3, &[])?;
