@@ -9,14 +9,15 @@ use super::{
     balance::{Action, PeerLoad, Policy, Step, Why, is_stalled},
     space::Space,
 };
-use crate::mesh::presence::Presence;
+use crate::mesh::presence::{PeerLocation, Presence};
 
 /// Whether one of a forum's peers is at its limit, and the others are too few for it to give up its copy. Others count while they
 /// sleep, or get their copy. So a peer that only claims to be full loses its copy in time, and stops nobody.
 pub fn is_out_of_room(state: &HubState, forum: &Forum, presence: &Presence, policy: &Policy) -> bool {
+    // Every post asks this, so the status of a peer without a limit is not copied.
+    let is_full = |at: &PeerLocation| at.limits().disk_bytes > 0 && PeerLoad::told(at).is_at_limit();
     let present = presence.find_all(forum.serving()).into_iter();
-    let full: Vec<PeerId> =
-        present.filter(|(_, at)| PeerLoad::told(at).is_at_limit()).map(|(peer, _)| peer).collect();
+    let full: Vec<PeerId> = present.filter(|(_, at)| is_full(at)).map(|(peer, _)| peer).collect();
     is_stalled(state, forum, policy, |peer| full.contains(&peer))
 }
 
