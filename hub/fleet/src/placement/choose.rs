@@ -170,7 +170,7 @@ impl Placement {
             let forum = state.forum(forum).filter(|forum| state.is_deserted(forum))?;
             Some(forum.serving().collect())
         });
-        away.is_some_and(|peers| self.presence.find_all(peers.into_iter()).is_empty())
+        away.is_some_and(|peers| self.presence.find_all(peers).is_empty())
     }
 }
 
