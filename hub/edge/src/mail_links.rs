@@ -20,7 +20,7 @@ use super::{
 use crate::gateway::{FollowedLink, LinkKind, LinkOutcome};
 
 /// What a page is called whose link leads nowhere.
-const NAME: &str = "AtomJump Messaging";
+const NAME: &str = "loop-server-p2p";
 
 /// A form, a style sheet, and nobody else's frame.
 const POLICY: HeaderValue = HeaderValue::from_static(

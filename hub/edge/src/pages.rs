@@ -12,22 +12,10 @@ use super::{
     session::Session,
 };
 
-/// `/`: says what this is and shows the chat of one forum.
+/// `/`: says what this is and shows the chat of one forum. Visitors see nothing of the cluster.
 pub fn front(config: &HttpConfig, base_url: &str, hubs: &[String]) -> Answer {
-    let all = reachable(base_url, hubs);
-    let link = |url: &String| {
-        let (url, shown) = (attr(url), attr(authority(url)));
-        format!(
-            "<li><a href=\"{url}/\" target=\"_blank\" rel=\"noopener\">Open the same forum through {shown}</a></li>"
-        )
-    };
-    let links: String = all.iter().skip(1).map(link).collect();
-    let page = include_str!("../../web/index.html")
-        .replace("{{if_alone}}", if links.is_empty() { " hidden" } else { "" })
-        .replace("{{links}}", &links)
-        .replace("{{hub}}", &attr(hubs.first().map_or("", String::as_str)))
-        .replace("{{forum}}", &attr(&config.demo_forum));
-    own_page(page, with_chat(&all))
+    let page = include_str!("../../web/index.html").replace("{{forum}}", &attr(&config.demo_forum));
+    own_page(page, with_chat(&reachable(base_url, hubs)))
 }
 
 /// `/embed`: makes the line by which a site shows a chat, and shows it.
@@ -204,17 +192,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn pages_with_a_chat_name_the_other_hubs_and_print_nothing_raw() {
+    async fn pages_with_a_chat_may_frame_the_other_hubs_and_print_nothing_raw() {
         let config = HttpConfig { demo_forum: "a\"><script>".into(), ..HttpConfig::default() };
         let (policy, page) = shown(front(&config, HERE, &three_hubs())).await;
-        assert!(
-            page.contains("href=\"http://127.0.0.1:8081/\"")
-                && page.contains("href=\"https://hub.example/\"")
-        );
+        assert!(!page.contains("127.0.0.1") && !page.contains("hub.example"), "{page}");
         assert!(policy.contains("frame-src 'self' http://127.0.0.1:8081 https://hub.example;"), "{policy}");
-        assert!(page.contains("<section>"), "{page}");
-        let (_, alone) = shown(front(&config, HERE, &three_hubs()[..1])).await;
-        assert!(alone.contains("<section hidden>"), "{alone}");
         let (same, other) = shown(embed(HERE, &three_hubs())).await;
         assert_eq!(same, policy);
         assert!(other.contains("data-hub=\"http://127.0.0.1:8080\""));

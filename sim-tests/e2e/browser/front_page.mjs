@@ -1,4 +1,4 @@
-// The page at / shows the chat, which can be closed and opened, and leads to the same forum through the other hubs.
+// The page at / shows the chat, which can be closed and opened, and is the same forum on all hubs.
 import assert from 'node:assert/strict';
 import { hubs } from './people.mjs';
 
@@ -20,10 +20,8 @@ export default async (person) => {
   await ann.say(words);
   await ann.sees(words);
 
-  const links = await ann.page.locator('#other-hubs a').evaluateAll((all) => all.map((a) => a.href));
-  assert.equal(links.length, 2, `links to the other hubs: ${links}`);
-  assert.deepEqual(links.map((link) => new URL(link).origin).sort(), hubs.slice(1).sort());
-  for (const link of links) {
+  assert.doesNotMatch(await ann.page.locator('body').innerText(), /\bhubs?\b|ajps_test|AtomJump/i);
+  for (const link of hubs.slice(1)) {
     await ben.page.goto('about:blank');
     await ben.page.goto(link);
     await openChat(ben);
