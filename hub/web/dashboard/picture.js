@@ -344,7 +344,7 @@ function drawLines(stage, scene) {
 function legendOf({ summary, forum }, title) {
   /** @type {[Icon, string][]} */
   const entries = [
-    ['leader', 'Leader: puts messages in order'],
+    ['leader', 'Leader: orders messages'],
     ['archive', summary.archive.on ? 'Archive: encrypted backup' : 'The archive is off'],
     ['link', 'Connection'],
   ];

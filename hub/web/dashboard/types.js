@@ -53,7 +53,6 @@
  * @property {number} forums
  * @property {number} sessions
  * @property {number | null} backup_age_ms
- * @property {string} cost_of_loss
  * @property {Overview} overview
  * @property {{ ready: boolean, quorum: boolean, problems: string[] } | null} health
  * @property {{ on: boolean, copies: ArchiveCopy[] }} archive

@@ -1,0 +1,44 @@
+// Shows the copies of the archive, and the age of the last backup.
+import { byId } from '../../chat/view/dom.js';
+import { nameOf } from '../state.js';
+import { fillTable } from '../table.js';
+import { setSentence, setText } from '../widgets.js';
+import { dateAndTime, duration, size, withNames } from '../words.js';
+import { renderArchiveForm } from './archive-form.js';
+
+/** @type {Record<string, import('../words.js').Status>} */
+const CONDITIONS = {
+  starting: { text: 'Starting', note: 'Its first copy is being written.', tone: 'idle' },
+  current: { text: 'Current', tone: 'good' },
+  behind: { text: 'Behind', tone: 'warn' },
+  away: { text: 'Away', tone: 'warn' },
+  full: { text: 'No room', tone: 'bad' },
+  spare: { text: 'Spare', note: 'Enough other machines keep the archive.', tone: 'idle' },
+};
+
+/** @param {import('../types.js').ArchiveCopy} copy */
+function copyRow(copy) {
+  const status = CONDITIONS[copy.condition] ?? { text: copy.condition };
+  const cells = [
+    nameOf(copy.peer),
+    { ...status, note: copy.failure || status.note },
+    copy.at_ms ? dateAndTime(copy.at_ms) : '–',
+    size(copy.bytes),
+  ];
+  return { key: copy.peer, cells };
+}
+
+/** @type {import('../state.js').Screen} */
+export const backupScreen = {
+  polls: [],
+  render(summary) {
+    const { archive, backup_age_ms: age } = summary;
+    setSentence('backup-loss', withNames(summary.overview.loss, summary.peers));
+    renderArchiveForm(summary);
+    fillTable('archive-copies', archive.copies.map(copyRow));
+    byId('archive-invite').hidden = !archive.on || archive.copies.length > 0;
+
+    setText('backup-age', age === null ? 'No verified backup is known.' : `The last verified backup is ${duration(age)} old.`);
+    byId('backup-age').className = age === null ? 'status warn' : 'status idle';
+  },
+};

@@ -1,0 +1,76 @@
+// Lists the hubs, and shows all charts and the mail of the one that serves this page.
+import { fillTable } from '../table.js';
+import { setText } from '../widgets.js';
+import { count, duration, size } from '../words.js';
+import { ALL_MEASURES, chartsPoll } from './charts.js';
+import { renderMailForm } from './mail-form.js';
+
+/**
+ * @typedef {import('../types.js').Hub} Hub
+ * @typedef {import('../types.js').Summary} Summary
+ */
+
+/** @type {Record<string, string>} */
+const ROLES = { leader: 'Leader', voter: 'Follower', observer: 'Observer' };
+
+/**
+ * @param {Hub} hub
+ * @returns {import('../words.js').Status}
+ */
+function statusOf({ reachable, replicating, lag }) {
+  const note = lag ? `${count(lag, 'change')} behind` : '';
+  if (!reachable) return { text: 'Not answering', note, tone: 'bad' };
+  if (replicating === false) return { text: 'Not receiving changes', note, tone: 'bad' };
+  return { text: 'Running', note: lag === 0 ? 'up to date' : note, tone: 'good' };
+}
+
+/** @param {Hub} hub */
+function clockOf({ clock_ahead_ms: ahead }) {
+  if (ahead === null) return '–';
+  if (Math.abs(ahead) < 1000) return 'Correct';
+  return `${duration(Math.abs(ahead))} ${ahead > 0 ? 'ahead' : 'behind'}`;
+}
+
+/**
+ * @param {Hub} hub
+ * @param {number} own
+ * @returns {import('../table.js').Row}
+ */
+function hubRow(hub, own) {
+  const free = hub.free_bytes === null ? '–' : size(hub.free_bytes);
+  return {
+    key: hub.hub,
+    cells: [
+      { text: `Hub ${hub.hub}${hub.hub === own ? ' (this one)' : ''}`, note: hub.http },
+      statusOf(hub),
+      ROLES[hub.role] ?? hub.role,
+      hub.is_short_of_disk ? { text: free, note: 'nearly full', tone: 'bad' } : free,
+      hub.version || '–',
+      hub.rtt_us === null ? '–' : `${Math.round(hub.rtt_us / 1000)} ms`,
+      clockOf(hub),
+    ],
+  };
+}
+
+/** @param {Summary} summary */
+function describeSharing({ moved }) {
+  const total = moved ? moved.hub + moved.readers + moved.kept : 0;
+  if (!moved || !total) return '';
+
+  const share = (/** @type {number} */ bytes) => `${Math.round((100 * bytes) / total)} %`;
+  const refused = moved.refused ? ` They discarded ${size(moved.refused)} of false data from other readers.` : '';
+  return `Browsers report ${size(total)} of pictures and films: ${share(moved.readers)} from other readers, `
+    + `${share(moved.hub)} from hubs, and ${share(moved.kept)} kept from before.${refused}`;
+}
+
+/** @type {import('../state.js').Screen} */
+export const hubsScreen = {
+  polls: [chartsPoll('all-charts', ALL_MEASURES)],
+  render(summary) {
+    const { outbox } = summary;
+    fillTable('hubs', summary.hubs.map((hub) => hubRow(hub, summary.answered_by)));
+    setText('hubs-note', `Visitors have ${count(summary.sessions, 'session')}. ${describeSharing(summary)}`);
+    setText('outbox', outbox ? `Notifications waiting: ${outbox.for_mail} for mail, and ${outbox.for_webhooks} for webhooks.` : '');
+    renderMailForm(summary);
+  },
+};

@@ -1,0 +1,99 @@
+// The first screen: whether the server works, what a loss would cost, what to do next, and what has happened.
+import { byId, h } from '../../chat/view/dom.js';
+import { state } from '../state.js';
+import { redraw, sentence, setSentence, setText } from '../widgets.js';
+import { count, dateAndTime, withNames } from '../words.js';
+import { chartsPoll, MAIN_MEASURES } from './charts.js';
+import { chooseForum, picturePolls, renderPicture } from './cluster.js';
+
+/**
+ * @typedef {import('../types.js').Summary} Summary
+ * @typedef {import('../words.js').Status} Status
+ */
+
+/** @type {Record<string, Status>} */
+const VERDICTS = {
+  ok: { text: 'Working', tone: 'good' },
+  warning: { text: 'Needs attention', tone: 'warn' },
+  down: { text: 'Not working', tone: 'bad' },
+};
+
+/** @type {Record<string, Status & { button?: string, href?: string }>} */
+const NEXT_STEPS = {
+  fix: { text: 'Fix a problem', tone: 'warn' },
+  site: { text: 'Add your website', button: 'Create a site', href: '#/setup?step=site' },
+  archive: { text: 'Protect your data', button: 'Turn on the archive', href: '#/setup?step=archive' },
+  volunteer: { text: 'Add a machine', button: 'Invite a volunteer', href: '#/setup?step=volunteer' },
+  wait: { text: 'Wait a moment', button: 'Watch the archive', href: '#/backup' },
+  none: { text: 'Nothing', tone: 'good' },
+};
+
+const EVENT_TONES = { good: 'good', info: 'idle', warning: 'warn' };
+
+/**
+ * @param {Summary} summary
+ * @returns {Status}
+ */
+export const verdictOf = (summary) => (state.isLost ? { text: 'No answer', tone: 'bad' } : VERDICTS[summary.overview.state]);
+
+/**
+ * @param {string} id
+ * @param {Status} headline
+ * @param {string} explanation
+ */
+function showAnswer(id, { text, tone }, explanation) {
+  setText(`${id}-headline`, text);
+  byId(`${id}-headline`).className = tone ? `headline status ${tone}` : 'headline';
+  setSentence(id, withNames(explanation, state.summary?.peers ?? []));
+}
+
+/** @param {Summary} summary */
+function renderAnswers(summary) {
+  const { overview } = summary;
+  const next = NEXT_STEPS[overview.next_step] ?? NEXT_STEPS.fix;
+  byId('next-button').hidden = state.isLost || !next.href;
+  byId('next-button').setAttribute('href', next.href ?? '#/setup');
+  setText('next-button', next.button ?? '');
+
+  if (state.isLost) {
+    showAnswer('working', verdictOf(summary), 'This page has lost its connection to the hub.');
+    showAnswer('loss', { text: 'Not known', tone: 'idle' }, 'The hub must answer before this can be said.');
+    showAnswer('next', { text: 'Check the hub' }, 'See whether it runs, and whether you can reach it. In a cluster, open another hub’s dashboard.');
+    return;
+  }
+  showAnswer('working', verdictOf(summary), overview.working);
+  showAnswer('loss', overview.is_safe ? { text: 'Protected', tone: 'good' } : { text: 'Data at risk', tone: 'warn' }, overview.loss);
+  showAnswer('next', next, overview.next);
+}
+
+/** @param {Summary['events'][number]} event */
+function drawEvent(event) {
+  const at = new Date(event.at_ms);
+  const isToday = at.toDateString() === new Date().toDateString();
+  const time = h('small', {}, isToday ? at.toLocaleTimeString() : dateAndTime(event.at_ms));
+  const text = h('bdi', { dir: 'ltr' }, event.text.replace(/\p{Bidi_Control}/gu, ''));
+  return h('li', { className: `status ${EVENT_TONES[event.level]}` }, h('div', {}, text, time));
+}
+
+/** @type {import('../state.js').Screen} */
+export const overviewScreen = {
+  polls: [...picturePolls, chartsPoll('main-charts', MAIN_MEASURES)],
+
+  enter(query) {
+    const forum = Number(query.get('forum'));
+    if (forum) chooseForum(forum);
+  },
+
+  render(summary) {
+    const { overview, events } = summary;
+    renderAnswers(summary);
+    renderPicture(summary);
+
+    const problems = (summary.health?.problems ?? []).map((problem) => withNames(problem, summary.peers));
+    byId('problems-card').hidden = !problems.length;
+    redraw(byId('problems'), problems, () => problems.map((problem) => h('li', {}, ...sentence(problem))));
+
+    setText('figures', [count(overview.sites, 'site'), count(summary.forums, 'forum'), count(overview.volunteers, 'volunteer')].join(' · '));
+    redraw(byId('events'), events, () => (events.length ? events.map(drawEvent) : [h('li', { className: 'dim' }, 'Nothing has happened yet.')]));
+  },
+};

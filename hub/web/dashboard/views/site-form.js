@@ -1,0 +1,49 @@
+// Creates a site, and shows its owner's password and its snippet.
+import { h, inputById } from '../../chat/view/dom.js';
+import { order } from '../api.js';
+import { remember } from '../memory.js';
+import { changed, publicUrl } from '../state.js';
+import { copyField, externalLink, onSubmit, showResult } from '../widgets.js';
+import { isolated } from '../words.js';
+
+/** @typedef {import('../types.js').Site} Site */
+
+/** @type {Site | null} */
+let newest = null;
+
+/** Gives the site that was created last on this page. */
+export const newestSite = () => newest;
+
+/** @param {Site} site */
+export function snippetOf(site) {
+  return [
+    h('p', {}, `Paste this into each page of ${isolated(site.name)} that should show the chat, just before `, h('code', {}, '</body>'), '.'),
+    copyField('Snippet', site.embed, () => remember(`snippet-${site.id}`)),
+  ];
+}
+
+onSubmit('site-form', async (form) => {
+  const owner = inputById('site-owner').value.trim();
+  const website = inputById('site-origin').value.trim();
+  /** @type {{ site: Site, password: string | null }} */
+  const { site, password } = await order('/api/site', {
+    name: inputById('site-name').value.trim(),
+    owner,
+    origin: !website || website.includes('://') ? website : `https://${website}`,
+    desk: inputById('site-desk').checked,
+  });
+
+  const address = `${publicUrl()}/sites`;
+  /** @type {Node[]} */
+  const content = [h('p', {}, 'Its owner manages it at ', externalLink(address, address), ', and logs in as ', h('bdi', {}, owner), '.')];
+  if (password) {
+    content.push(copyField('Owner’s password', password), h('p', {}, 'Save this password or pass it on now. It is shown only once.'));
+  } else {
+    content.push(h('p', {}, 'This address already had an account, whose password stays the same. Make sure that it is really the owner’s.'));
+  }
+
+  const close = password ? 'I have saved the password' : 'Close';
+  showResult(form, { title: `${isolated(site.name)} is ready`, close, isSecret: Boolean(password) }, content);
+  newest = site;
+  changed();
+});
