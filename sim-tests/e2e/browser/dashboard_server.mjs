@@ -120,7 +120,7 @@ export class Server {
     const [http, grpc, ops] = await freeAddresses(3);
     this.#hubOptions = [
       '--standalone', '--data-dir', 'server', '--http-listen', http, '--grpc-listen', grpc, '--ops-listen', ops,
-      '--smtp-url', `smtp://${smtp}`, '--mail-from', 'chat@example.org',
+      '--smtp-url', `smtp://${smtp}`, '--mail-from', 'chat@example.org', '--public-url', `http://${http}`,
     ];
     const line = await this.#startHub('login ');
     return line.slice(line.indexOf('http'));
