@@ -1,6 +1,7 @@
 // Small parts that all screens use: sentences, forms, copy buttons, and cards for what the hub shows only once.
 import { button, byId, h } from '../chat/view/dom.js';
-import { capitalized } from './words.js';
+import { state } from './state.js';
+import { capitalized, withNames } from './words.js';
 
 const COPIED_VISIBLE_MS = 3000;
 
@@ -59,7 +60,7 @@ export async function attempt(action) {
   try {
     await action();
   } catch (error) {
-    notify(messageOf(error));
+    notify(withNames(messageOf(error), state.summary?.peers ?? []));
   }
 }
 

@@ -18,7 +18,7 @@ let chosen = null;
 let forum = null;
 
 const chosenPoll = new Poll({
-  everyMs: 1000,
+  everyMs: 2000,
   load: async () => (chosen === null ? { forums: [] } : ask(`/api/forum?id=${chosen}`)),
   show(/** @type {ForumPage} */ page) {
     forum = page.forums[0] ?? null;

@@ -63,7 +63,10 @@ function renderAnswers(summary) {
   }
   showAnswer('working', verdictOf(summary), overview.working);
   showAnswer('loss', overview.is_safe ? { text: 'Protected', tone: 'good' } : { text: 'Data at risk', tone: 'warn' }, overview.loss);
-  showAnswer('next', next, overview.next);
+
+  // The hub's advice repeats the first problem, which is listed in full right below the cards.
+  const isListed = overview.next_step === 'fix' && summary.health?.problems.length;
+  showAnswer('next', next, isListed ? 'Begin at the top of the list below.' : overview.next);
 }
 
 /** @param {Summary['events'][number]} event */
