@@ -42,6 +42,7 @@ const SECRET: &[&str] = &[
     "ArchiveReply",
     "ArchiveSettings",
     "DevicesReply",
+    "LoginLinkReply",
 ];
 
 /// Methods that a released service has gained. They get a default body, so that its implementations still compile.
@@ -73,7 +74,12 @@ const ADDED_METHODS: &[&str] = &[
     "log_out",
     "who_am_i",
     "request_password_reset",
+    "overview",
+    "make_login_link",
 ];
+
+/// Messages whose Rust types only our own crates use. They are not offered to other programs, so they can gain fields.
+const INTERNAL: &[&str] = &["OverviewRequest", "OverviewReply", "LoginLinkRequest", "LoginLinkReply"];
 
 fn add_default_bodies(generated: &Path) -> Result<(), Box<dyn Error>> {
     let mut code = fs::read_to_string(generated)?;
@@ -120,6 +126,12 @@ fn with_json(mut generator: Builder, descriptors: &FileDescriptorSet) -> Builder
     generator
 }
 
+fn hide_internal(generator: Builder) -> Builder {
+    INTERNAL.iter().fold(generator, |generator, name| {
+        generator.type_attribute(format!(".loop.p2p.v1.{name}"), "#[doc(hidden)]")
+    })
+}
+
 #[expect(clippy::disallowed_methods, reason = "cargo speaks to build scripts through the environment")]
 fn main() -> Result<(), Box<dyn Error>> {
     let files = [
@@ -147,6 +159,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "hub",
         "projection",
         "status",
+        "overview",
         "accounts",
         "realtime",
         "admin",
@@ -178,7 +191,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             .boxed(".loop.p2p.v1.Command.body.change_address")
             .boxed(".loop.p2p.v1.Command.body.screened_task")
             .boxed(".loop.p2p.v1.Command.body.hold_message");
-    let generator = with_json(generator, &descriptors);
+    let generator = hide_internal(with_json(generator, &descriptors));
     generator.bytes(".").skip_debug(SECRET.iter().copied()).compile_fds(descriptors)?;
     if grpc {
         add_default_bodies(&out.join("r#loop.p2p.v1.rs"))?;

@@ -1,4 +1,4 @@
-//! Lists the modules of the chat page, of the owners' page and of sharing, for `src/assets.rs`.
+//! Lists the modules of the chat page, of the owners' page, of the dashboard and of sharing, for `src/assets.rs`.
 
 use std::{env, fmt::Write, fs, path::Path};
 
@@ -7,8 +7,11 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed=../web/chat");
     println!("cargo::rerun-if-changed=../web/sites");
     println!("cargo::rerun-if-changed=../web/assist");
+    println!("cargo::rerun-if-changed=../web/dashboard");
     let mut paths = Vec::new();
-    for folder in ["chat", "chat/core", "chat/state", "chat/view", "sites", "assist"] {
+    for folder in
+        ["chat", "chat/core", "chat/state", "chat/view", "sites", "assist", "dashboard", "dashboard/views"]
+    {
         for entry in fs::read_dir(format!("../web/{folder}"))? {
             paths.push(format!("{folder}/{}", entry?.file_name().to_string_lossy()));
         }

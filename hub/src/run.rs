@@ -33,6 +33,7 @@ use loop_hub_ops::{
 };
 use loop_net::{group_secret::RequireSecret, io::Acceptor, tls::Https};
 use loop_proto::v1;
+use loop_raft_store::log_store::Sink;
 use loop_realtime::{Door, keep_classic_link};
 use metrics_exporter_prometheus::PrometheusHandle;
 use tokio::{
@@ -94,7 +95,7 @@ async fn live(
     // The gateway holds these weakly, so they last as long as this hub lives.
     let site_rules = loop_hub_chat::sites::socket_rules(hub.sites(), hub.limits.clone());
     hub.mesh.realtime.serve_sites(Arc::downgrade(&site_rules));
-    let welcome = welcome::welcome(&hub.config, &ports, hub.health.clone(), hub.mesh.realtime.clone());
+    let welcome = welcome::welcome(&hub, &ports);
     let welcome = welcome.map_err(|error| HubError::data(&hub.config.data_dir, error))?;
     let mut servers = hub.serve(ports, metrics.clone());
     let mut duties = hub.start_duties(metrics, https);
@@ -307,7 +308,7 @@ impl Parts {
     /// strangers behind a local proxy cannot lock operators out of their own port.
     fn public_guard(&self) -> Option<Guard> {
         let token = self.config.admin_token.as_ref()?;
-        Some(Guard::new(Some(token), self.config.trusted_proxies.clone()))
+        Some(Guard::new(Some(token), self.config.trusted_proxies.clone()).sharing_login_links(&self.guard))
     }
 
     fn port(&self, acceptor: Box<dyn Acceptor>, connections_max: usize) -> Port {
@@ -328,6 +329,10 @@ impl Parts {
         let forums = ForumRpc::new(gateway.clone(), env.clone(), &port.config, port.down.clone());
         let (desk, proxies) = (admin::desk(self.admin()), self.config.trusted_proxies.clone());
         let dashboard = Dashboard::new(desk, env.clone(), proxies, token, port.down.clone());
+        // A simulated hub has no threads, and nobody opens its dashboard.
+        if matches!(self.env.sink(), Sink::Thread) {
+            spawn(dashboard.record(prometheus.clone()));
+        }
         let operators = Operators { probes: Probes { gateway, prometheus }, dashboard, env };
         let routes = admin::mount(Services::default(), self.admin());
         let guard = self.guard.clone();

@@ -5,6 +5,8 @@
 pub mod archive;
 pub mod bots;
 pub mod breakage;
+#[doc(hidden)]
+pub mod cluster_changes;
 pub mod content;
 #[cfg(feature = "grpc")]
 pub mod credentials;

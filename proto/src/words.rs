@@ -1,6 +1,8 @@
 //! Words that several programs must have alike: what states are called by hubctl and on the dashboard, and what is recognised in a sentence.
 
-use crate::v1::{HubInfo, HubProgress, JoinStage, PeerState, Replication, StatusReply};
+use crate::v1::{
+    ArchiveCondition, HubInfo, HubProgress, JoinCodeState, JoinStage, PeerState, Replication, StatusReply,
+};
 
 /// With this a hub begins to say why a join code lets nobody in. Volunteers' machines show what follows.
 pub const OF_JOIN_CODE: &str = "this join code ";
@@ -69,6 +71,36 @@ impl JoinStage {
             Self::Invited => "invited",
             Self::Seeding => "seeding",
             Self::CatchingUp => "catching up",
+        }
+    }
+}
+
+impl ArchiveCondition {
+    /// Returns the name that `hubctl archive status` and the dashboard use.
+    #[doc(hidden)]
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Unspecified => "unknown",
+            Self::Starting => "starting",
+            Self::Current => "current",
+            Self::Behind => "behind",
+            Self::Away => "away",
+            Self::NoRoom => "full",
+            Self::Spare => "spare",
+        }
+    }
+}
+
+impl JoinCodeState {
+    /// Returns the name that `hubctl invite list` and the dashboard use.
+    #[doc(hidden)]
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Unspecified => "unknown",
+            Self::Good => "good",
+            Self::Used => "used",
+            Self::Expired => "expired",
+            Self::Revoked => "revoked",
         }
     }
 }

@@ -50,6 +50,18 @@ impl Admin {
         ask!(self, status, v1::StatusRequest {})
     }
 
+    /// Asks for the three answers with which the status begins. Hubs before 0.4.0 refuse this.
+    #[doc(hidden)]
+    pub async fn overview(&self) -> Result<v1::OverviewReply, AdminError> {
+        ask!(self, overview, v1::OverviewRequest {})
+    }
+
+    /// Makes a link that logs a browser in to the dashboard of the hub that answers.
+    #[doc(hidden)]
+    pub async fn login_link(&self) -> Result<String, AdminError> {
+        Ok(ask!(self, make_login_link, v1::LoginLinkRequest {})?.link)
+    }
+
     /// Takes a hub out of the group. The numbers of those that stay.
     pub async fn remove_hub(&self, node_id: u64) -> Result<Vec<u64>, AdminError> {
         let reply = ask!(self, remove_hub, v1::RemoveHubRequest { node_id })?;

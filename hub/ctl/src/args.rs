@@ -122,6 +122,8 @@ pub enum DataCommand {
     /// Show the hubs' time, or confirm it after a jump
     #[command(subcommand)]
     Clock(ClockCommand),
+    /// Print a link that logs your browser in to the dashboard. It works once, within 15 minutes
+    Dashboard,
 }
 
 #[derive(Clone, Copy, Debug, Subcommand)]

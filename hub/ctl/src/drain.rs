@@ -7,13 +7,14 @@ use std::{collections::BTreeSet, io::Write, time::Duration};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use loop_admin::{Admin, AdminError};
+use loop_proto::cluster_changes::is_under_way;
 use loop_proto::v1;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::{
     names::Names,
     table::Width,
-    view::{BlockedView, DrainView, Moving, is_under_way},
+    view::{BlockedView, DrainView, Moving},
     watch::{MIGRATIONS_MAX, Shown},
 };
 

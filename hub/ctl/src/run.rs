@@ -41,9 +41,10 @@ use super::{
     view::{
         AccountRemoved, AccountView, AccountsView, BoundsView, ClockView, CodeRevoked, ContentView,
         DoctorView, EvidenceView, HubInviteView, HubRemoved, HubsView, IdsView, InvitationsView, InviteView,
-        JoinCodesView, LimitsView, MigrationsView, Named, PasswordReset, PeerChanged, PeerTrusted, PeersView,
-        ProjectionRebuilt, ProjectionVerified, ProjectionView, RealtimeConnectionsView, RealtimeUsersView,
-        RemovedView, SaidView, StatusView, StormView, TasksView, Verdict, VerifyView, sole_copies_text,
+        JoinCodesView, LimitsView, LoginLinkView, MigrationsView, Named, PasswordReset, PeerChanged,
+        PeerTrusted, PeersView, ProjectionRebuilt, ProjectionVerified, ProjectionView,
+        RealtimeConnectionsView, RealtimeUsersView, RemovedView, SaidView, StatusView, StormView, TasksView,
+        Verdict, VerifyView, sole_copies_text,
     },
     watch::{self, MIGRATIONS_MAX},
 };
@@ -84,11 +85,7 @@ fn admin(args: &Args) -> Result<Admin, AdminError> {
 impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     async fn run(mut self, command: &Command) -> Result<(), AdminError> {
         match command {
-            Command::Status => {
-                let status = StatusView::from(self.admin.status().await?);
-                self.print(&status)?;
-                status.unwell().map_or(Ok(()), Err)
-            }
+            Command::Status => self.status().await,
             Command::Doctor => self.doctor().await,
             Command::Top { limit } => self.top(*limit).await,
             Command::Events { follow, limit } => self.events(*limit, *follow).await,
@@ -121,6 +118,9 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Command::Erase(DataCommand::Archive(command)) => self.archive(command).await,
             Command::Erase(DataCommand::Check) => self.check().await,
             Command::Erase(DataCommand::Clock(command)) => self.clock(*command).await,
+            Command::Erase(DataCommand::Dashboard) => {
+                self.print(&LoginLinkView { link: self.admin.login_link().await? })
+            }
             Command::Backup { dir, without_majority } => self.backup(dir, *without_majority).await,
             Command::Restore { dir, drill } => self.restore(dir, *drill).await,
             Command::Bounds(command) => self.bounds(command).await,
@@ -142,6 +142,19 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             Command::ManPages { dir } => clap_mangen::generate_to(Args::command(), dir)
                 .map_err(|error| AdminError::Usage(format!("cannot write into {}: {error}", dir.display()))),
         }
+    }
+
+    async fn status(&mut self) -> Result<(), AdminError> {
+        let mut status = StatusView::from(self.admin.status().await?);
+        // Hubs of earlier releases have no overview, and the rest of the status has all its facts.
+        if !self.json
+            && !self.compat
+            && let Ok(overview) = self.admin.overview().await
+        {
+            status.lead_with(&overview);
+        }
+        self.print(&status)?;
+        status.unwell().map_or(Ok(()), Err)
     }
 
     /// Asks every hub, not only the first that answers.
@@ -386,7 +399,10 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                     Err(error) if invite.archive_only => return Err(error),
                     reply => reply.is_ok_and(|reply| reply.key_id.is_empty()),
                 };
-                let made = InviteView::from(made).with_archive(invite.archive_only, lacks_archive);
+                let has_downloads = self.admin.overview().await.ok().map(|overview| overview.has_downloads);
+                let made = InviteView::from(made)
+                    .with_archive(invite.archive_only, lacks_archive)
+                    .with_downloads(has_downloads);
                 self.print(&if invite.qr { made.with_qr() } else { made })
             }
             Some(InviteCommand::List) => self.print(&JoinCodesView::from(self.admin.join_codes().await?)),

@@ -19,8 +19,8 @@ use crate::{
     linker,
 };
 
-/// The modules of the chat page, of the owners' page and of sharing, by their paths in `hub/web`; `build.rs` lists them.
-const MODULES: &[(&str, &str)] = &include!(concat!(env!("OUT_DIR"), "/modules.rs"));
+/// The modules of the chat page, of the owners' page, of the dashboard and of sharing, by their paths in `hub/web`; `build.rs` lists them.
+pub const MODULES: &[(&str, &str)] = &include!(concat!(env!("OUT_DIR"), "/modules.rs"));
 const CHAT_SCRIPT: &str = "/front/chat.js";
 /// Every hub serves it, because the pages that have it show no pictures without it.
 const SHARING_SCRIPT: &str = "/assist/embed.js";

@@ -42,6 +42,24 @@ pub trait ChatAdmin: Send + Sync {
         false
     }
 
+    /// Creates an account for a normalised address, and returns its random password.
+    #[doc(hidden)]
+    fn create_account(&self, _address: String, _deadline: Instant) -> Reply<'_, String> {
+        Box::pin(async { Err(CallError::Upgrading) })
+    }
+
+    /// Hands a test mail to the mail server. An error is a sentence for the operator.
+    #[doc(hidden)]
+    fn send_test_mail(&self, _address: String) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async { Err("this hub sends no mail".to_owned()) })
+    }
+
+    /// Returns whether the hub's package has brought a peer program for the invitation page.
+    #[doc(hidden)]
+    fn has_bundled_peer(&self) -> bool {
+        false
+    }
+
     /// The public keys that recognise the links in this group's mails.
     fn link_keys(&self) -> Vec<Vec<u8>> {
         Vec::new()

@@ -5,6 +5,8 @@ use http::request::Parts;
 use loop_proto::{ids::ForumKey, v1};
 use tonic::Status;
 
+use crate::setup::Setup;
+
 /// Why a request does not come from an operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NoOperator {
@@ -18,6 +20,12 @@ pub enum NoOperator {
 pub trait Desk: Send + Sync + 'static {
     /// Whether a request comes from an operator, by what it shows itself. Counts who guesses.
     fn admits(&self, request: &Parts) -> Result<(), NoOperator>;
+
+    /// Returns the service behind the overview and the checklist. Implementations for earlier releases have none.
+    #[doc(hidden)]
+    fn setup(&self) -> Option<&dyn Setup> {
+        None
+    }
 
     /// The group of hubs with how far each of them is, and what is not well.
     fn status(&self) -> BoxFuture<'_, v1::StatusReply>;

@@ -7,6 +7,8 @@ mod errors;
 mod invitation;
 mod messages;
 mod refusal;
+#[doc(hidden)]
+pub mod setup;
 
 use std::{net::IpAddr, time::Duration};
 

@@ -17,6 +17,7 @@ use tokio::task::spawn_blocking;
 const FOLDER: &str = "../share/loop-hub";
 
 /// That file, as it was when the hub started.
+#[derive(Clone)]
 pub struct BundledPeer {
     /// How the page offers it.
     pub download: PeerDownload,

@@ -7,11 +7,12 @@ use loop_devices::{
     Door,
     core::{Device, DeviceId},
 };
-use loop_hub_chat::{accounts::Accounts, calls::limits::Limits, sites::Sites};
+use loop_hub_chat::{accounts::Accounts, calls::limits::Limits, mail::Mailer, sites::Sites};
 use loop_hub_edge::gateway::{
     CallError, SiteCall, SiteError,
     chat_admin::{Audience, ChatAdmin, HeldBack},
 };
+use loop_net::io::Io;
 use loop_proto::{ids::ForumId, v1};
 use tokio::time::Instant;
 
@@ -29,6 +30,12 @@ pub struct HubChatAdmin {
     pub public_url: String,
     /// The directories of academics' devices.
     pub devices: Door,
+    /// Sends mail, if this hub has a mail server.
+    pub mailer: Option<Arc<Mailer>>,
+    /// Whether the hub's package has brought a peer program.
+    pub has_bundled_peer: bool,
+    /// Supplies randomness.
+    pub io: Io,
 }
 
 impl ChatAdmin for HubChatAdmin {
@@ -67,6 +74,24 @@ impl ChatAdmin for HubChatAdmin {
 
     fn sends_mail(&self) -> bool {
         self.accounts.sends_mail()
+    }
+
+    fn create_account(&self, address: String, deadline: Instant) -> BoxFuture<'_, Result<String, CallError>> {
+        Box::pin(async move { self.accounts.create(&address, self.io.random_id(), deadline).await })
+    }
+
+    fn send_test_mail(&self, address: String) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async move {
+            let mailer = self
+                .mailer
+                .as_ref()
+                .ok_or("this hub has no mail server: start it with --smtp-url and --mail-from")?;
+            mailer.send_test(&address).await
+        })
+    }
+
+    fn has_bundled_peer(&self) -> bool {
+        self.has_bundled_peer
     }
 
     fn link_keys(&self) -> Vec<Vec<u8>> {

@@ -78,6 +78,7 @@ pub(super) struct Parts {
     pub(super) projection: Option<Arc<Projection>>,
     pub(super) assist: Option<Arc<Hall>>,
     pub(super) devices: loop_devices::Door,
+    bundled_peer: Option<BundledPeer>,
     pub(super) traces: Traces,
     pub(super) shutdown: CancellationToken,
 }
@@ -115,7 +116,6 @@ pub(super) async fn open(
     let log = AgreedLog::new(state, proposer, freshness, mesh.group.clone(), io.clone());
     let opinions = Opinions::new(mesh.clone(), log.clone(), io.clone(), fleet.policy.clone());
     let windows = Windows::new(cache, PeerRows::new(mesh.clone(), io.clone()), Some(opinions));
-    let content = Content::new(mesh.clone(), io.clone(), log.clone());
     let people = People::new(&config, &env, &raft, &log, &windows, &shutdown);
     let beside = beside(io, https, config.https.acme.is_some(), people.mailer.clone(), projection.clone());
     let health =
@@ -126,7 +126,9 @@ pub(super) async fn open(
         assist: mounts::hall(&config, &mesh, &log, &windows),
         devices: mounts::directory(&config, &env.io, &mesh, &log, &shutdown),
         limits: Arc::new(Limits::new(config.limits)),
+        content: Content::new(mesh.clone(), env.io.clone(), log.clone()),
         allowance: Arc::default(),
+        bundled_peer: BundledPeer::find(),
         transfer: transfer(&log, &mesh, &shutdown),
         guard: Guard::new(config.admin_token.as_ref(), config.trusted_proxies.clone()),
         config,
@@ -145,7 +147,6 @@ pub(super) async fn open(
         browsers,
         windows,
         people,
-        content,
         plan: Arc::default(),
         health,
         projection,
@@ -250,7 +251,7 @@ impl Parts {
             mesh: self.mesh.clone(),
             health: self.health.clone(),
             live: self.projection.as_ref().map(|projection| projection.live()),
-            bundled_peer: BundledPeer::find(),
+            bundled_peer: self.bundled_peer.clone(),
             io,
         }
     }
@@ -338,6 +339,9 @@ impl Parts {
                 base_url: self.config.public_base_url(),
                 public_url: self.config.public_url(),
                 devices: self.devices.clone(),
+                mailer: self.people.mailer.clone(),
+                has_bundled_peer: self.bundled_peer.is_some(),
+                io: self.env.io.clone(),
             }),
             allowance: self.allowance.clone(),
             content: self.content.clone(),

@@ -3,33 +3,32 @@
 use std::{
     io::{self, Write},
     net::{Ipv4Addr, Ipv6Addr, SocketAddr},
-    sync::Arc,
     time::Duration,
 };
 
-use loop_hub_ops::health::Health;
 use loop_net::private_file;
 use loop_proto::hub_folder::{ADMIN_TOKEN_FILE, OPS_ADDRESS_FILE};
 use loop_realtime::Realtime;
 use tokio::time::sleep;
 
-use super::ports::Ports;
-use crate::config::HubConfig;
+use super::{parts::Parts, ports::Ports};
 
 /// How often a starting hub checks whether it is ready.
 const CHECK_EVERY: Duration = Duration::from_millis(50);
 
 /// Writes the files, and returns the task that prints the addresses once the hub is ready. Other hubs do neither.
-pub fn welcome(
-    config: &HubConfig,
-    ports: &Ports,
-    health: Arc<Health>,
-    realtime: Arc<Realtime>,
-) -> io::Result<Option<impl Future<Output = ()> + use<>>> {
+pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Output = ()> + use<>>> {
+    let config = &hub.config;
+    let operators = reachable(ports.operators.local_addr()?);
+    let is_encrypted = hub.env.tls().is_some() && !operators.ip().is_loopback();
+    let dashboard = format!("{}://{operators}", if is_encrypted { "https" } else { "http" });
+    hub.guard.login_links().set_dashboard(dashboard.clone());
     if !config.is_self_contained {
         return Ok(None);
     }
-    let operators = reachable(ports.operators.local_addr()?);
+
+    // Later starts print no login link, because their output often goes to a log that other people can read.
+    let is_new = !config.data_dir.join(OPS_ADDRESS_FILE).exists();
     let token = config.admin_token.as_ref().map_or("", |token| token.expose());
     for (name, content) in
         [(ADMIN_TOKEN_FILE, format!("{token}\n")), (OPS_ADDRESS_FILE, format!("{operators}\n"))]
@@ -47,16 +46,17 @@ pub fn welcome(
     let text = format!(
         "Ready.\n\
          chat       {origin}/\n\
-         dashboard  http://{operators}/ (log in with the token in {dir}/{ADMIN_TOKEN_FILE})\n\
+         dashboard  {dashboard}/ (log in with the token in {dir}/{ADMIN_TOKEN_FILE}, or by `hubctl dashboard`)\n\
          embed      <script src=\"{origin}/embed.js\" data-forum=\"my-site\" async></script>\n\
          sites      {origin}/sites (a chat with an owner and moderators)\n\
          manage     hubctl --data-dir {dir} status\n\
          archive    hubctl --data-dir {dir} archive on (a peer and one key then bring this server back)\n"
     );
     let mut waiting = Some(format!("Visitors wait for a restore: hubctl --data-dir {dir} restore BACKUP\n"));
+    let admin = hub.admin();
     Ok(Some(async move {
         loop {
-            let report = health.report();
+            let report = admin.health.report();
             if report.ready {
                 break;
             }
@@ -65,7 +65,15 @@ pub fn welcome(
             }
             sleep(CHECK_EVERY).await;
         }
-        let text = format!("{text}Socket.IO  {}\n", socket_io(&realtime));
+        let mut text = format!("{text}Socket.IO  {}\n", socket_io(&admin.mesh.realtime));
+        if is_new {
+            let made = admin.guard.login_links().make(&admin.io);
+            let minutes = made.valid_ms / 60_000;
+            text += &format!(
+                "\nSet up this server in your browser. This link works once, within {minutes} minutes:\nlogin      {}\n",
+                made.link
+            );
+        }
         // A hub whose output is closed serves all the same.
         let _ = io::stdout().write_all(text.as_bytes());
     }))

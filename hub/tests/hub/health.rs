@@ -104,7 +104,7 @@ async fn a_hub_is_ready_while_a_peer_is_connected_and_peers_may_come_before_it_i
     assert_eq!(hub.told(200).await, "ready\n");
     assert_eq!(hub.get("/readyz").await, (200, "ready\n".into()));
     assert!(
-        hub.ask("/").await.1.contains("<h1>Status of the hubs"),
+        hub.ask("/").await.1.contains("<title>Dashboard"),
         "without a token for whoever is on this machine"
     );
     // A site that has given its name to this machine neither looks nor gives orders.

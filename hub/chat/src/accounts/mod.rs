@@ -5,6 +5,7 @@
 
 pub(crate) mod address;
 mod by_mail;
+mod by_operator;
 mod contacts;
 mod identity;
 mod links;

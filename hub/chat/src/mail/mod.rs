@@ -20,5 +20,6 @@ mod news;
 mod readers;
 mod sender;
 mod smtp;
+mod test_mail;
 
 pub use sender::{Mailer, MailerParts};

@@ -35,6 +35,7 @@ use super::{
     news::{LATE_MS, News},
     readers::Readers,
     smtp::{Answer, Conversation},
+    test_mail,
 };
 use crate::{
     accounts::{Links, address},
@@ -205,6 +206,12 @@ impl Mailer {
     pub async fn ended(&self, within: Duration) {
         // It is given up with the process.
         let _ = timeout(within, self.under_way.lock()).await;
+    }
+
+    /// Hands a test mail to the mail server. An error is a sentence for the operator.
+    #[doc(hidden)]
+    pub async fn send_test(&self, to: &str) -> Result<(), String> {
+        test_mail::send(&self.config, &self.letters, to, self.log.now()).await
     }
 
     /// What operators are told while the mail server cannot be reached, or refuses mail.

@@ -78,18 +78,21 @@ pub(super) fn new_version(cx: &Context<'_>) -> u64 {
 }
 
 pub(super) async fn create(cx: &Context<'_>, asked: v1::CreateSite) -> Reply {
+    let settings = settings::normalize(v1::SiteSettings {
+        name: asked.name,
+        origins: asked.origins,
+        ..Default::default()
+    });
     let (owner, role) = match cx.role {
+        // The dashboard creates a missing account, so it must hear of invalid settings first.
+        SiteRole::Operator if let Err(invalid) = settings => return Err(invalid),
         SiteRole::Operator => (account_of(cx, &asked.owner_email)?.user, SiteRole::Operator),
         _ if !asked.owner_email.is_empty() => {
             return Err(SiteError::Forbidden("only an operator makes sites for others"));
         }
         _ => (cx.read(|state| creator(state, cx.session_id()))?, SiteRole::Owner),
     };
-    let settings = settings::normalize(v1::SiteSettings {
-        name: asked.name,
-        origins: asked.origins,
-        ..Default::default()
-    })?;
+    let settings = settings?;
     // Where the twins would be too many, the typed ones stay alone.
     let with_www =
         v1::SiteSettings { origins: origins::with_www(settings.origins.clone()), ..settings.clone() };

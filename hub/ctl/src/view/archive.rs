@@ -1,7 +1,7 @@
 //! The archive on peers: its key, its copies, and the result of a drill.
 
 use loop_admin::AdminError;
-use loop_proto::v1::{self, ArchiveCondition};
+use loop_proto::v1;
 use serde::Serialize;
 
 use super::{
@@ -61,15 +61,7 @@ impl ArchiveView {
                 .find(|peer| peer.peer_id == copy.peer_id)
                 .map(|peer| peer.name.clone())
                 .unwrap_or_default(),
-            condition: match copy.condition() {
-                ArchiveCondition::Starting => "starting",
-                ArchiveCondition::Current => "current",
-                ArchiveCondition::Behind => "behind",
-                ArchiveCondition::Away => "away",
-                ArchiveCondition::NoRoom => "full",
-                ArchiveCondition::Spare => "spare",
-                ArchiveCondition::Unspecified => "unknown",
-            },
+            condition: copy.condition().word(),
             at_ms: Some(copy.at_ms).filter(|at_ms| *at_ms > 0),
             bytes: copy.bytes,
             failure: Some(copy.failure).filter(|failure| !failure.is_empty()),

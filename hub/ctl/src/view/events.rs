@@ -1,11 +1,9 @@
-//! What has happened in a group, by one look at it or by two: hubs keep no list of that. Pure.
+//! What has happened in a group, by one look at it or by two. Pure.
 
-use std::{
-    collections::BTreeMap,
-    time::{Duration, UNIX_EPOCH},
-};
+use std::time::{Duration, UNIX_EPOCH};
 
 use loop_proto::{
+    cluster_changes::{Change, HubChange, PeerChange, Snapshot, is_under_way},
     time::LAST_SECOND,
     v1::{self, PeerState},
 };
@@ -14,7 +12,7 @@ use serde::Serialize;
 use super::{
     super::{names::Names, table::Width},
     View,
-    migrations::{ended, is_under_way, named_way},
+    migrations::{ended, named_way},
     some,
 };
 
@@ -34,16 +32,14 @@ pub struct EventsView {
 }
 
 /// Below what was before.
-const BACK_AGAIN: &str = "\nHubs forget who was away and came back; --follow tells that as it happens\n";
+const BACK_AGAIN: &str = "\nWho was away and came back is not listed; --follow tells that as it happens\n";
 
 /// What it is, whom it concerns, and the sentence.
 type Happened = (&'static str, Option<String>, String);
 
 /// A group as hubs tell of it at one moment.
 pub struct Scene {
-    status: v1::StatusReply,
-    peers: BTreeMap<u32, v1::PeerInfo>,
-    moves: BTreeMap<u64, v1::InvitationInfo>,
+    cluster: Snapshot,
     names: Names,
 }
 
@@ -69,18 +65,13 @@ impl EventView {
 impl Scene {
     /// What hubs have answered.
     pub fn new(status: v1::StatusReply, peers: Vec<v1::PeerInfo>, moves: Vec<v1::InvitationInfo>) -> Self {
-        Self {
-            status,
-            peers: peers.iter().map(|peer| (peer.peer_id, peer.clone())).collect(),
-            moves: moves.into_iter().map(|info| (info.invitation_id, info)).collect(),
-            names: Names::new(peers),
-        }
+        Self { cluster: Snapshot::new(status, peers.clone(), moves), names: Names::new(peers) }
     }
 
     /// What is known of what was before: who has joined, since when who is away, how moves have ended, and which hubs are not
     /// reached now. The newest `limit`.
     pub fn history(&self, limit: usize, now_ms: u64) -> Vec<EventView> {
-        let known = self.peers.values().filter(|peer| peer.state() != PeerState::Removed);
+        let known = self.cluster.peers.values().filter(|peer| peer.state() != PeerState::Removed);
         let joined = known.clone().map(|peer| {
             EventView::new(peer.registered_at_ms, self.peer("peer-joined", peer.peer_id, "has joined"))
         });
@@ -88,9 +79,9 @@ impl Scene {
             let since_ms = now_ms.saturating_sub(peer.away_ms?);
             Some(EventView::new(since_ms, self.peer("peer-away", peer.peer_id, "went away")))
         });
-        let over = self.moves.values().filter(|info| !is_under_way(info));
+        let over = self.cluster.moves.values().filter(|info| !is_under_way(info));
         let over = over.map(|info| EventView::new(info.changed_at_ms, self.ended(info)));
-        let unreached = self.status.hubs.iter().filter(|hub| !hub.reachable).filter_map(|info| {
+        let unreached = self.cluster.status.hubs.iter().filter(|hub| !hub.reachable).filter_map(|info| {
             let id = info.node.as_ref()?.node_id;
             Some(EventView::new(now_ms, hub("hub-lost", id, "is not reached; since when is not known")))
         });
@@ -102,107 +93,54 @@ impl Scene {
 
     /// What has happened since the look `before`, as of now.
     pub fn since(&self, before: &Self, at_ms: u64) -> Vec<EventView> {
-        let mut all = self.health_since(before);
-        all.extend(self.hubs_since(before));
-        all.extend(self.peers_since(before));
-        all.extend(self.moves_since(before));
-        all.into_iter().map(|happened| EventView::new(at_ms, happened)).collect()
+        let changes = self.cluster.changes_since(&before.cluster);
+        changes.iter().map(|change| EventView::new(at_ms, self.describe(change))).collect()
     }
 
-    fn health_since(&self, before: &Self) -> Vec<Happened> {
-        let mut all = Vec::new();
-        if self.status.leads() != before.status.leads() {
-            all.push(match self.status.leads() {
-                Some(leader) => hub("leader", leader, "leads"),
-                None => ("no-leader", None, "no hub leads".to_owned()),
-            });
+    fn describe(&self, change: &Change<'_>) -> Happened {
+        let reporter = self.cluster.status.hub_id;
+        match *change {
+            Change::Leader(Some(leader)) => hub("leader", leader, "leads"),
+            Change::Leader(None) => ("no-leader", None, "no hub leads".to_owned()),
+            Change::NotServing(why) => hub(
+                "not-serving",
+                reporter,
+                &format!("does not serve: {}", why.unwrap_or("see `hubctl status`")),
+            ),
+            Change::Serving => hub("serving", reporter, "serves"),
+            Change::ForumsLost(count) => {
+                ("forums-lost", None, format!("forums without a live copy: {count}"))
+            }
+            Change::ForumsBack => ("forums-back", None, "every forum has a live copy again".to_owned()),
+            Change::GapsOpened(count) => {
+                ("gaps-opened", None, format!("forums that may lack messages: {count}"))
+            }
+            Change::GapsClosed => ("gaps-closed", None, "no forum has a gap any more".to_owned()),
+            Change::Hub(id, HubChange::Joined) => hub("hub-joined", id, "has joined the group"),
+            Change::Hub(id, HubChange::Lost) => hub("hub-lost", id, "is not reached"),
+            Change::Hub(id, HubChange::Back) => hub("hub-back", id, "is reached again"),
+            Change::Hub(id, HubChange::Left) => hub("hub-left", id, "has left the group"),
+            Change::Peer(id, PeerChange::Joined) => self.peer("peer-joined", id, "has joined"),
+            Change::Peer(id, PeerChange::Away) => self.peer("peer-away", id, "went away"),
+            Change::Peer(id, PeerChange::Back { hub }) => {
+                self.peer("peer-back", id, &format!("is connected to h{hub}"))
+            }
+            Change::Peer(id, PeerChange::State(state)) => {
+                self.peer("peer-state", id, &format!("is {}", state.word()))
+            }
+            Change::Peer(id, PeerChange::Suspended { breach }) => {
+                self.peer("peer-suspended", id, &format!("was suspended for {breach}"))
+            }
+            Change::MoveBegun(info) => {
+                let way = named_way(some(info.replaces), info.target, &self.names);
+                (
+                    "move-begun",
+                    Some(format!("f{}", info.forum_id)),
+                    format!("f{}  {way}  begun", info.forum_id),
+                )
+            }
+            Change::MoveEnded(info) => self.ended(info),
         }
-        let (Some(was), Some(is)) = (&before.status.health, &self.status.health) else { return all };
-        let answers = self.status.hub_id;
-        match (was.ready, is.ready) {
-            (true, false) => {
-                let why = is.problems.first().map_or("see `hubctl status`", String::as_str);
-                all.push(hub("not-serving", answers, &format!("does not serve: {why}")));
-            }
-            (false, true) => all.push(hub("serving", answers, "serves")),
-            _ => {}
-        }
-        // A hub that no leader answers may not see peers that others do.
-        let lost_before = if was.quorum { was.forums_without_live_copy } else { 0 };
-        match (lost_before, is.forums_without_live_copy) {
-            _ if !is.quorum => {}
-            (0, 1..) => {
-                let text = format!("forums without a live copy: {}", is.forums_without_live_copy);
-                all.push(("forums-lost", None, text));
-            }
-            (1.., 0) => all.push(("forums-back", None, "every forum has a live copy again".to_owned())),
-            _ => {}
-        }
-        match (was.forums_with_gap, is.forums_with_gap) {
-            (before, now) if now > before => {
-                all.push(("gaps-opened", None, format!("forums that may lack messages: {now}")));
-            }
-            (1.., 0) if is.quorum => {
-                all.push(("gaps-closed", None, "no forum has a gap any more".to_owned()))
-            }
-            _ => {}
-        }
-        all
-    }
-
-    fn hubs_since(&self, before: &Self) -> Vec<Happened> {
-        let reached = |scene: &Self| -> BTreeMap<u64, bool> {
-            let hubs = scene.status.hubs.iter();
-            hubs.filter_map(|hub| Some((hub.node.as_ref()?.node_id, hub.reachable))).collect()
-        };
-        let (was, is) = (reached(before), reached(self));
-        let came = is.iter().filter_map(|(id, is_reached)| match (was.get(id), is_reached) {
-            (None, _) => Some(hub("hub-joined", *id, "has joined the group")),
-            (Some(true), false) => Some(hub("hub-lost", *id, "is not reached")),
-            (Some(false), true) => Some(hub("hub-back", *id, "is reached again")),
-            _ => None,
-        });
-        let left = was.keys().filter(|id| !is.contains_key(*id));
-        came.chain(left.map(|id| hub("hub-left", *id, "has left the group"))).collect()
-    }
-
-    fn peers_since(&self, before: &Self) -> Vec<Happened> {
-        let mut all = Vec::new();
-        for (id, peer) in &self.peers {
-            let mut tell = |what, does: &str| all.push(self.peer(what, *id, does));
-            let Some(was) = before.peers.get(id) else {
-                tell("peer-joined", "has joined");
-                continue;
-            };
-            match (was.connected_to, peer.connected_to) {
-                (Some(_), None) => tell("peer-away", "went away"),
-                (None, Some(hub)) => tell("peer-back", &format!("is connected to h{hub}")),
-                _ => {}
-            }
-            if was.state != peer.state {
-                tell("peer-state", &format!("is {}", peer.state().word()));
-            }
-            if was.breaches < peer.breaches {
-                tell("peer-suspended", &format!("was suspended for {}", peer.breach));
-            }
-        }
-        all
-    }
-
-    fn moves_since(&self, before: &Self) -> Vec<Happened> {
-        let told = self.moves.iter().filter_map(|(id, info)| {
-            let was_under_way = before.moves.get(id).map(is_under_way);
-            match (was_under_way, is_under_way(info)) {
-                (None, true) => {
-                    let way = named_way(some(info.replaces), info.target, &self.names);
-                    let text = format!("f{}  {way}  begun", info.forum_id);
-                    Some(("move-begun", Some(format!("f{}", info.forum_id)), text))
-                }
-                (None | Some(true), false) => Some(self.ended(info)),
-                _ => None,
-            }
-        });
-        told.collect()
     }
 
     fn ended(&self, info: &v1::InvitationInfo) -> Happened {
@@ -283,7 +221,7 @@ mod tests {
     fn a_new_gap_is_told_and_the_end_of_the_last_one_by_a_hub_that_can_know() {
         let with = |gaps, leader| {
             let mut scene = scene(leader, &[(1, true)]);
-            scene.status.health.as_mut().unwrap().forums_with_gap = gaps;
+            scene.cluster.status.health.as_mut().unwrap().forums_with_gap = gaps;
             scene
         };
         let of_gaps = |before, now, leader| -> Vec<&str> {
@@ -300,9 +238,9 @@ mod tests {
         let before = scene(Some(2), &[(1, true), (2, true), (3, false)]);
         assert!(before.since(&scene(Some(2), &[(1, true), (2, true), (3, false)]), 5).is_empty());
         let mut now = scene(None, &[(1, true), (2, false), (4, true)]);
-        now.peers.insert(3, v1::PeerInfo { state: PeerState::Draining.into(), ..peer(3, None) });
-        now.peers.insert(4, peer(4, Some(1)));
-        now.moves.insert(77, moving(InvitationStatus::Waiting));
+        now.cluster.peers.insert(3, v1::PeerInfo { state: PeerState::Draining.into(), ..peer(3, None) });
+        now.cluster.peers.insert(4, peer(4, Some(1)));
+        now.cluster.moves.insert(77, moving(InvitationStatus::Waiting));
         assert_eq!(
             told(&now.since(&before, 5)),
             [
@@ -318,8 +256,8 @@ mod tests {
             ]
         );
         let mut then = scene(Some(1), &[(1, true), (2, true), (4, true)]);
-        then.moves.insert(77, moving(InvitationStatus::Completed));
-        then.status.health.as_mut().unwrap().forums_without_live_copy = 3;
+        then.cluster.moves.insert(77, moving(InvitationStatus::Completed));
+        then.cluster.status.health.as_mut().unwrap().forums_without_live_copy = 3;
         let events = then.since(&now, 7000);
         assert_eq!(
             events[0],
@@ -327,7 +265,7 @@ mod tests {
         );
         assert!(told(&events).contains(&("forums-lost", "forums without a live copy: 3")), "{events:?}");
         let mut alone = scene(Some(1), &[(1, true), (2, false), (4, false)]);
-        alone.status.health.as_mut().unwrap().quorum = false;
+        alone.cluster.status.health.as_mut().unwrap().quorum = false;
         assert_eq!(told(&alone.since(&then, 8))[0], ("no-leader", "no hub leads"), "it led last");
         // Who is cut off from the others says nothing of their peers.
         let cut_off = now.since(&then, 9);
@@ -339,10 +277,10 @@ mod tests {
     #[test]
     fn what_was_before_is_told_as_far_as_hubs_still_know_it() {
         let mut scene = scene(Some(1), &[(1, true), (2, false)]);
-        scene.peers.insert(3, peer(3, None));
-        scene.moves.insert(77, moving(InvitationStatus::Timeout));
+        scene.cluster.peers.insert(3, peer(3, None));
+        scene.cluster.moves.insert(77, moving(InvitationStatus::Timeout));
         let now_ms = 1_795_232_963_000;
-        scene.moves.get_mut(&77).unwrap().changed_at_ms = now_ms - 120_000;
+        scene.cluster.moves.get_mut(&77).unwrap().changed_at_ms = now_ms - 120_000;
         let events = scene.history(3, now_ms);
         assert_eq!(
             told(&events),

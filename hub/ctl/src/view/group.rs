@@ -9,6 +9,7 @@ use super::{
     View,
     health::HealthView,
     memory::MemoryView,
+    overview::three_answers,
     size,
     storage::StorageView,
 };
@@ -16,6 +17,9 @@ use super::{
 view! {
     #[derive(Debug, Serialize)]
     pub struct StatusView from reply: v1::StatusReply {
+        /// The three answers, as text.
+        #[serde(skip)]
+        overview: String = String::new(),
         answered_by: u64 = reply.hub_id,
         version: String,
         /// Who leads, in words.
@@ -103,6 +107,14 @@ pub fn round_trip(rtt_us: u32) -> String {
 }
 
 impl StatusView {
+    /// Begins the text with the three answers.
+    pub fn lead_with(&mut self, overview: &v1::OverviewReply) {
+        self.overview = three_answers(overview);
+        if let Some(health) = &mut self.health {
+            health.drop_note_on_loss();
+        }
+    }
+
     /// Why this does not serve as it should, in short; `None`: it does.
     pub fn unwell(&self) -> Option<AdminError> {
         self.health.as_ref().and_then(HealthView::unwell)
@@ -196,10 +208,11 @@ impl View for StatusView {
         let health = self.health.as_ref().map(HealthView::text).unwrap_or_default();
         let backup = self.health.as_ref().and_then(|health| health.backup_age_ms);
         format!(
-            "answered by h{} (version {}, applied through {})\n{}\n{health}\n{}\n\
+            "{}answered by h{} (version {}, applied through {})\n{}\n{health}\n{}\n\
              {}\
              peers     {} of {} connected\nforums    {}\nsessions  {}\n\
              tasks     newest t{}, {} open, trimmed through t{}\n{}{}{}{}",
+            self.overview,
             self.answered_by,
             self.version,
             self.applied_index,

@@ -48,6 +48,11 @@ impl HealthView {
         self.notes.iter().fold(self.verdict(), |text, note| format!("{text}note: {note}\n"))
     }
 
+    /// Drops the note that would repeat the overview.
+    pub(super) fn drop_note_on_loss(&mut self) {
+        self.notes.retain(|note| *note != self.cost_of_loss);
+    }
+
     fn verdict(&self) -> String {
         if self.problems.is_empty() {
             return "all is well\n".to_owned();

@@ -1,9 +1,7 @@
 //! Join codes: a new one as it is given to somebody, and what became of the others.
 
-use std::net::SocketAddr;
-
-use loop_net::tls::is_this_machine;
-use loop_proto::v1::{self, JoinCodeState};
+use loop_net::join_code::names_only_this_machine;
+use loop_proto::v1;
 use serde::Serialize;
 
 use super::{
@@ -27,6 +25,8 @@ pub struct InviteView {
     is_archive_only: bool,
     #[serde(skip)]
     lacks_archive: bool,
+    #[serde(skip)]
+    has_downloads: Option<bool>,
     #[serde(flatten)]
     info: CodeView,
 }
@@ -37,13 +37,7 @@ view! {
     struct CodeView from info: v1::JoinCodeInfo {
         code: u32 = info.number,
         owner: String,
-        state: &'static str = match info.state() {
-            JoinCodeState::Good => "good",
-            JoinCodeState::Used => "used",
-            JoinCodeState::Expired => "expired",
-            JoinCodeState::Revoked => "revoked",
-            JoinCodeState::Unspecified => "unknown",
-        },
+        state: &'static str = info.state().word(),
         /// How many machines it lets in.
         uses: u32,
         /// Who came by it.
@@ -61,6 +55,7 @@ impl From<v1::MakeJoinCodeReply> for InviteView {
             qr: None,
             is_archive_only: false,
             lacks_archive: false,
+            has_downloads: None,
             info: reply.info.unwrap_or_default().into(),
         }
     }
@@ -77,11 +72,13 @@ impl InviteView {
         Self { is_archive_only, lacks_archive, ..self }
     }
 
-    /// Whether nobody else can reach the hubs that it names. A hub that was only told to listen everywhere names no machine.
+    /// Notes whether the invitation page offers a download. Hubs of earlier releases do not say.
+    pub fn with_downloads(self, has_downloads: Option<bool>) -> Self {
+        Self { has_downloads, ..self }
+    }
+
     fn stays_here(&self) -> bool {
-        let hubs = self.join_code.split_once('/').map_or("", |(hubs, _)| hubs);
-        let is_nowhere = |hub: &str| hub.parse::<SocketAddr>().is_ok_and(|at| at.ip().is_unspecified());
-        hubs.split(',').all(|hub| is_this_machine(hub) || is_nowhere(hub))
+        names_only_this_machine(&self.join_code)
     }
 }
 
@@ -110,7 +107,16 @@ impl View for InviteView {
         let advice = "The archive is off. After `hubctl archive on`, your peers and one key can bring back a lost server.";
         let advice = if self.lacks_archive { width.wrap(advice, 0) } else { String::new() };
         let [first, next, truth] = [&first, &next, truth].map(|text| width.wrap(text, 0));
-        let send = "Send the volunteer this link. Its page has the code, the downloads, and the steps for their computer:";
+        let send = match self.has_downloads {
+            Some(true) => {
+                "Send the volunteer this link. Its page has the code, the downloads, and the steps for their computer:"
+            }
+            Some(false) => {
+                "This server offers no download of loop-peer: give the volunteer the program yourself, or offer it with \
+                 `hubctl invite publish`. Then send them this link, whose page has the code:"
+            }
+            None => "Send the volunteer this link, whose page has the code:",
+        };
         let link = match self.link.as_str() {
             "" => String::new(),
             link => format!("\n{}\n{link}\n", width.wrap(send, 0)),
@@ -227,6 +233,8 @@ impl View for CodeRevoked {
 
 #[cfg(test)]
 mod tests {
+    use v1::JoinCodeState;
+
     use super::*;
 
     fn info(number: u32, state: JoinCodeState) -> v1::JoinCodeInfo {
@@ -259,6 +267,18 @@ mod tests {
         assert!(json["join_code"] == view.join_code && json["code"] == 3 && json["uses"] == 30, "{json}");
         let with_qr = view.with_qr();
         assert!(with_qr.text(0).contains('█') && serde_json::to_value(&with_qr).unwrap() == json);
+    }
+
+    #[test]
+    fn an_invitation_promises_only_downloads_that_exist() {
+        let text = |has_downloads| {
+            let reply =
+                v1::MakeJoinCodeReply { link: "https://chat.example/join#a".into(), ..Default::default() };
+            InviteView::from(reply).with_downloads(has_downloads).text_within(0, Width::WIDE)
+        };
+        assert!(text(Some(true)).contains("the downloads"));
+        assert!(text(Some(false)).contains("no download") && !text(Some(false)).contains("the downloads"));
+        assert!(!text(None).contains("download"));
     }
 
     #[test]

@@ -202,11 +202,6 @@ impl View for MigrationsView {
     }
 }
 
-/// Whether the copy is still on its way. One that is there may go on with the end of the replica it has replaced.
-pub fn is_under_way(info: &v1::InvitationInfo) -> bool {
-    matches!(info.status(), v1::InvitationStatus::Waiting | v1::InvitationStatus::Accepted)
-}
-
 /// How one that is not under way any more has ended.
 pub fn ended(info: &v1::InvitationInfo, names: &Names) -> String {
     let way = named_way(some(info.replaces), info.target, names);

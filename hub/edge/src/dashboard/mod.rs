@@ -1,16 +1,24 @@
-//! The operators' page at `/` of their port: how hubs, peers and forums do, for browsers, buttons for what can be taken back, and erasures.
+//! The operators' page at `/` of their port: how hubs, peers and forums do, for browsers, the set-up, buttons for orders, and erasures.
 //!
 //! Owns paths, pages and who gets them. What is told comes from the [`Desk`], as hubctl is told it, and orders go there.
 
+mod charts;
 mod door;
+mod events;
 mod newest;
 mod orders;
+mod recorder;
+mod setup;
 mod view;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
 use bytes::Bytes;
-use futures::stream::StreamExt;
+use futures::{FutureExt, StreamExt, future::BoxFuture};
 use http::{
     HeaderValue, Method, Request, StatusCode,
     header::{AUTHORIZATION, CACHE_CONTROL, RETRY_AFTER, SET_COOKIE},
@@ -30,16 +38,19 @@ use loop_proto::{
     php_params::{Limits, Params},
     v1,
 };
+use metrics_exporter_prometheus::PrometheusHandle;
 use tokio_util::sync::CancellationToken;
+use tonic::Status;
 
-use self::{door::Door, newest::Newest, orders::Order};
+use self::{door::Door, newest::Newest, orders::Order, recorder::Recorder};
 pub use crate::gateway::desk::{Desk, NoOperator};
 use crate::{
     answer::{self, Answer},
     assets, base_url,
     body::{Bodies, waits_for_continue},
     environment::Environment,
-    sender,
+    gateway::setup::LinkError,
+    linker, sender,
     shim::{self, Refusal},
 };
 
@@ -55,13 +66,15 @@ const FORUMS_PAGE: u32 = 50;
 
 const PAGE: &str = include_str!("../../../web/dashboard/page.html");
 const LOGIN: &str = include_str!("../../../web/dashboard/login.html");
-const STYLE: &[u8] = include_bytes!("../../../web/dashboard/style.css");
+const LOGIN_SCRIPT: &[u8] = include_bytes!("../../../web/dashboard/login.js");
+const STYLE: &[u8] = concat!(
+    include_str!("../../../web/dashboard/theme.css"),
+    include_str!("../../../web/dashboard/style.css"),
+    include_str!("../../../web/dashboard/picture.css"),
+)
+.as_bytes();
 /// One script, so that no browser runs parts of two versions.
-const SCRIPT: &str = concat!(
-    include_str!("../../../web/dashboard/news.js"),
-    include_str!("../../../web/dashboard/figures.js"),
-    include_str!("../../../web/dashboard/script.js"),
-);
+static SCRIPT: LazyLock<String> = LazyLock::new(|| linker::link(assets::MODULES, &["dashboard/script.js"]));
 const ERASURE_SCRIPT: &[u8] = include_bytes!("../../../web/dashboard/erasure.js");
 const FAVICON: &[u8] = include_bytes!("../../../web/favicon.svg");
 
@@ -85,6 +98,7 @@ pub struct Dashboard {
     /// `None`: operators have no token to show, and this machine alone is served.
     door: Option<Door>,
     newest: Arc<Newest>,
+    recorder: Arc<Recorder>,
     /// For pages that stay open.
     places: Arc<Places>,
     bodies: Bodies,
@@ -103,7 +117,16 @@ impl Dashboard {
     ) -> Self {
         let bodies = Bodies::new(FORM_BYTES_MAX, FORMS_BYTES_MAX, FORM_WITHIN);
         let (door, places) = (token.map(Door::new), Places::new(OPEN_PAGES_MAX, OPEN_PAGES_MAX));
-        Self { desk, env, proxies, door, newest: Arc::default(), places, bodies, down }
+        let recorder = Arc::new(Recorder::default());
+        let newest = Arc::new(Newest::new(recorder.clone()));
+        Self { desk, env, proxies, door, newest, recorder, places, bodies, down }
+    }
+
+    /// Returns the task that records events and the charts' samples, also while no page is open.
+    #[doc(hidden)]
+    pub fn record(&self, metrics: PrometheusHandle) -> BoxFuture<'static, ()> {
+        let recording = self.recorder.clone().run(self.desk.clone(), self.env.clone(), metrics);
+        self.down.clone().run_until_cancelled_owned(recording).map(drop).boxed()
     }
 
     /// Answers one request.
@@ -125,8 +148,13 @@ impl Dashboard {
 
     async fn show(&self, parts: &Parts) -> Answer {
         let path = parts.uri.path();
-        // Whoever is to log in sees these two.
+        // Whoever is to log in sees these.
         match path {
+            "/login" if self.door.is_some() => return login(StatusCode::OK, ""),
+            "/login" => return answer::redirect("/#"),
+            "/login.js" => {
+                return assets::asset(path, Bytes::from_static(LOGIN_SCRIPT)).answer(&parts.headers);
+            }
             "/style.css" => return assets::asset(path, Bytes::from_static(STYLE)).answer(&parts.headers),
             "/favicon.svg" | "/favicon.ico" => {
                 return assets::asset(path, Bytes::from_static(FAVICON)).answer(&parts.headers);
@@ -145,6 +173,9 @@ impl Dashboard {
             "/erasure.js" => assets::asset(path, Bytes::from_static(ERASURE_SCRIPT)).answer(&parts.headers),
             "/api/summary" => answer::json(StatusCode::OK, self.newest.get(&*self.desk).await),
             "/api/live" => self.live(parts),
+            "/api/history" => answer::json(StatusCode::OK, self.recorder.history(&*self.env)),
+            "/api/invitations" => respond(setup::invitations(&*self.desk).await),
+            "/api/forum" => respond(self.forum_by_id(parts)),
             "/api/forums" => self.forums(parts).await,
             "/api/sites" => self.sites(parts).await,
             "/api/titles" => self.titles(parts).await,
@@ -160,7 +191,7 @@ impl Dashboard {
         let said = Params::parse(b"", form, Limits::default()).unwrap_or_default();
         let path = parts.uri.path();
         if path == "/login" {
-            return self.log_in(parts, &said.text("token").unwrap_or_default());
+            return self.log_in(parts, &said);
         }
         if let Some(refusal) = self.refusal(parts) {
             return refusal;
@@ -173,6 +204,12 @@ impl Dashboard {
                     Ok(reply) => answer::json(StatusCode::OK, view::json(&reply)),
                     Err(no) => orders::refused(&no),
                 }
+            }
+            "/api/site" | "/api/archive" | "/api/archive/key" | "/api/invite" | "/api/revoke"
+            | "/api/mail" => {
+                let outcome = setup::run_step(&*self.desk, path, &parts.headers, form).await;
+                self.newest.forget().await;
+                respond(outcome)
             }
             "/api/peer" | "/api/plan" | "/api/move" | "/api/reverse" => {
                 match Order::read(path, &parts.headers, form) {
@@ -229,11 +266,15 @@ impl Dashboard {
         }
     }
 
-    fn log_in(&self, parts: &Parts, typed: &str) -> Answer {
+    fn log_in(&self, parts: &Parts, form: &Params) -> Answer {
         // Else any site's page could have the browser of whoever looks at it use up all tries of that machine.
         if parts.headers.get("sec-fetch-site").is_some_and(|site| site.as_bytes() == b"cross-site") {
             return login(StatusCode::FORBIDDEN, "Another site’s page has sent this: log in here.");
         }
+        if let Some(code) = form.text("code").filter(|code| !code.is_empty()) {
+            return self.log_in_by_link(parts, &code);
+        }
+        let typed = form.text("token").unwrap_or_default();
         // It may have been copied with the hubs' key behind it, as hubctl takes it.
         let token = GroupKey::split(typed.trim()).map_or("", |(token, _)| token);
         match (self.admits_with(parts, token), &self.door) {
@@ -245,6 +286,19 @@ impl Dashboard {
                 login(StatusCode::UNAUTHORIZED, WRONG_TOKEN)
             }
         }
+    }
+
+    fn log_in_by_link(&self, parts: &Parts, code: &str) -> Answer {
+        let (Some(door), Some(service)) = (&self.door, self.desk.setup()) else { return go_home([]) };
+        let reason = match service.redeem_login_link(code) {
+            Ok(()) => {
+                return go_home([door.cookie(authority(parts), self.env.unix_seconds(), is_secure(parts))]);
+            }
+            Err(LinkError::Used) => "This login link has already been used.",
+            Err(LinkError::Expired) => "This login link has expired.",
+            Err(LinkError::Unknown) => "This login link has expired, or is incomplete.",
+        };
+        login(StatusCode::UNAUTHORIZED, &format!("{reason} Run <code>hubctl dashboard</code> for a new one."))
     }
 
     /// Whether whoever sends this request would be an operator if they showed the token with it, as programs do.
@@ -295,6 +349,13 @@ impl Dashboard {
         answer::json(StatusCode::OK, view::json(&titles.collect::<BTreeMap<_, _>>()))
     }
 
+    fn forum_by_id(&self, parts: &Parts) -> Result<Vec<u8>, Status> {
+        let id = shim::query(parts).unwrap_or_default().text("id").and_then(|id| id.parse().ok());
+        let id = id.ok_or_else(|| Status::invalid_argument("`id` must be the number of a forum"))?;
+        let forum = setup::service(&*self.desk)?.forum_by_id(id)?;
+        Ok(view::forums(v1::ListForumsReply { forums: vec![forum], more: false }))
+    }
+
     /// The forum of this name. It comes in a body, because addresses are written down in many places.
     fn forum(&self, name: &[u8]) -> Answer {
         match self.desk.forum(ForumKey::of_name(name)) {
@@ -304,6 +365,13 @@ impl Dashboard {
             }
             None => answer::sentence(StatusCode::NOT_FOUND, "nobody has opened a forum of this name"),
         }
+    }
+}
+
+fn respond(outcome: Result<Vec<u8>, Status>) -> Answer {
+    match outcome {
+        Ok(json) => answer::json(StatusCode::OK, json),
+        Err(refusal) => orders::refused(&refusal),
     }
 }
 

@@ -10,14 +10,14 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::view;
+use super::{recorder::Recorder, view};
 use crate::gateway::desk::Desk;
 
 /// How old it may be: what happens is to be seen within a second.
 const LASTS: Duration = Duration::from_millis(500);
-/// Going through all peers is paid for by a pause of so many times its length, a fiftieth of a processor, but by none longer than
+/// Going through all peers is paid for by a pause of so many times its length, a hundredth of a processor, but by none longer than
 /// [`BEAT_EVERY`]: on a busy machine it takes long for other reasons.
-const PAUSE_FACTOR: u32 = 50;
+const PAUSE_FACTOR: u32 = 100;
 
 /// How often it is looked whether there is another one, for a page that stays open.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -32,18 +32,24 @@ struct Made {
 }
 
 /// What was told last.
-#[derive(Default)]
-pub struct Newest(Mutex<Option<Made>>);
+pub struct Newest {
+    made: Mutex<Option<Made>>,
+    recorder: Arc<Recorder>,
+}
 
 impl Newest {
+    pub fn new(recorder: Arc<Recorder>) -> Self {
+        Self { made: Mutex::default(), recorder }
+    }
+
     /// Something was changed: whoever asks next is told of it.
     pub async fn forget(&self) {
-        *self.0.lock().await = None;
+        *self.made.lock().await = None;
     }
 
     /// The summary, made anew if it is too old. Who asks while it is being made waits for it.
     pub async fn get(&self, desk: &dyn Desk) -> Bytes {
-        let mut newest = self.0.lock().await;
+        let mut newest = self.made.lock().await;
         if let Some(made) = newest.as_ref().filter(|made| Instant::now() < made.until) {
             return made.json.clone();
         }
@@ -51,8 +57,13 @@ impl Newest {
         let began = Instant::now();
         let peers = desk.peers().await;
         let pause = began.elapsed() * PAUSE_FACTOR;
-        let json = view::summary(&status, peers, &desk.moves(view::MOVES_ASKED), &desk.evidence());
-        let json = Bytes::from(json);
+        let mut summary = view::summary(&status, peers, &desk.moves(view::MOVES_ASKED), &desk.evidence());
+        if let (Some(setup), Some(health)) = (desk.setup(), &status.health) {
+            summary["overview"] = view::overview(&setup.overview(health));
+            summary["archive"] = view::archive(setup.archive_copies());
+        }
+        summary["events"] = self.recorder.events();
+        let json = Bytes::from(view::json(&summary));
         *newest = Some(Made { json: json.clone(), until: Instant::now() + pause.clamp(LASTS, BEAT_EVERY) });
         json
     }

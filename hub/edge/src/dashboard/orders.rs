@@ -91,7 +91,7 @@ impl Order {
     }
 }
 
-fn require_json(headers: &HeaderMap) -> Result<(), Status> {
+pub fn require_json(headers: &HeaderMap) -> Result<(), Status> {
     let is_json = |kind: &HeaderValue| kind.as_bytes().starts_with(b"application/json");
     match headers.get(CONTENT_TYPE).is_some_and(is_json) {
         true => Ok(()),

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::readiness::Health;
 
 /// Peers that are told of; those that want looking after come first.
-const PEERS_MAX: usize = 100;
+const PEERS_MAX: usize = 256;
 /// Forums on their way that are told of.
 const MOVES_MAX: usize = 50;
 /// Cases against peers that are told of.
@@ -23,9 +23,9 @@ pub fn summary(
     mut peers: Vec<v1::PeerInfo>,
     moves: &[v1::InvitationInfo],
     evidence: &[v1::EvidenceInfo],
-) -> Vec<u8> {
+) -> Value {
     peers.sort_by_key(|peer| (place(peer), peer.peer_id));
-    json(&json!({
+    json!({
         "answered_by": status.hub_id,
         "leader": status.leader,
         "open_tasks": status.open_tasks,
@@ -66,7 +66,7 @@ pub fn summary(
             // False ones from other readers, thrown away.
             "refused": moved.refused,
         })),
-    }))
+    })
 }
 
 /// Some forums.
@@ -77,18 +77,51 @@ pub fn forums(found: v1::ListForumsReply) -> Vec<u8> {
 
 /// A page of sites, without their settings.
 pub fn sites(found: &v1::SiteReply) -> Vec<u8> {
-    let site = |info: &v1::SiteInfo| {
+    json(&json!({ "sites": found.sites.iter().map(site).collect::<Value>(), "more": found.more }))
+}
+
+/// Describes a site without its keys.
+pub fn site(info: &v1::SiteInfo) -> Value {
+    json!({
+        "id": info.id,
+        "name": info.settings.as_ref().map(|settings| &settings.name),
+        "desk": info.desk,
+        "owner": info.staff.first().map(|owner| &owner.email),
+        "forums": info.forums,
+        "confined": info.confinement.is_some_and(|set| set.confined),
+        "mail": info.support.as_ref().is_some_and(|support| support.mail),
+        "embed": info.embed,
+    })
+}
+
+pub fn overview(overview: &v1::OverviewReply) -> Value {
+    json!({
+        "state": overview.state,
+        "working": overview.working,
+        "is_safe": overview.is_safe,
+        "loss": overview.loss,
+        "next_step": overview.next_step,
+        "next": overview.next,
+        "sites": overview.sites,
+        "volunteers": overview.volunteers,
+        "volunteers_connected": overview.volunteers_connected,
+        "has_downloads": overview.has_downloads,
+        "public_url": overview.public_url,
+    })
+}
+
+/// Describes the archive, which has no list of copies while it is off.
+pub fn archive(copies: Option<Vec<v1::ArchiveCopy>>) -> Value {
+    let describe = |copy: v1::ArchiveCopy| {
         json!({
-            "id": info.id,
-            "name": info.settings.as_ref().map(|settings| &settings.name),
-            "desk": info.desk,
-            "owner": info.staff.first().map(|owner| &owner.email),
-            "forums": info.forums,
-            "confined": info.confinement.is_some_and(|set| set.confined),
-            "mail": info.support.as_ref().is_some_and(|support| support.mail),
+            "peer": copy.peer_id,
+            "condition": copy.condition().word(),
+            "at_ms": copy.at_ms,
+            "bytes": copy.bytes,
+            "failure": copy.failure,
         })
     };
-    json(&json!({ "sites": found.sites.iter().map(site).collect::<Value>(), "more": found.more }))
+    json!({ "on": copies.is_some(), "copies": copies.into_iter().flatten().map(describe).collect::<Value>() })
 }
 
 /// What is to be moved next.
@@ -159,6 +192,8 @@ fn peer_of(peer: &v1::PeerInfo) -> Value {
         "disk_bytes": peer.disk_bytes,
         "free_bytes": peer.free_bytes,
         "is_short_of_disk": peer.disk_short,
+        "anchor_of": (peer.anchor_of > 0).then_some(peer.anchor_of),
+        "archive_only": peer.archive_only,
     })
 }
 
@@ -244,7 +279,7 @@ mod tests {
     use super::*;
 
     fn told(status: &v1::StatusReply, peers: Vec<v1::PeerInfo>) -> serde_json::Value {
-        serde_json::from_slice(&summary(status, peers, &[], &[])).unwrap()
+        summary(status, peers, &[], &[])
     }
 
     #[test]
@@ -285,7 +320,7 @@ mod tests {
         let json = told(&v1::StatusReply::default(), peers);
         let told: Vec<u64> =
             json["peers"].as_array().unwrap().iter().filter_map(|peer| peer["peer"].as_u64()).collect();
-        assert_eq!((told.len(), json["peers_left_out"].as_u64()), (PEERS_MAX, Some(900)));
+        assert_eq!((told.len(), json["peers_left_out"].as_u64()), (PEERS_MAX, Some(744)));
         assert_eq!(told[..3], [500, 900, 2]);
     }
 }

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use http::request::Parts;
-use loop_hub_gateway::desk::{Desk, NoOperator};
+use loop_hub_gateway::{
+    desk::{Desk, NoOperator},
+    setup::Setup,
+};
 use loop_proto::{ids::ForumKey, v1};
 use tonic::{Request, Status, metadata::MetadataMap};
 
@@ -27,6 +30,10 @@ impl Desk for OperatorsDesk {
             Refused::Stranger(status) => NoOperator::Stranger(status.message().to_owned()),
             Refused::TooManyTries(seconds) => NoOperator::TooManyTries(seconds),
         })
+    }
+
+    fn setup(&self) -> Option<&dyn Setup> {
+        Some(&self.cx)
     }
 
     fn status(&self) -> BoxFuture<'_, v1::StatusReply> {

@@ -16,6 +16,8 @@ use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 use tonic::{Request, Status, service::Interceptor};
 
+use super::login_links::LoginLinks;
+
 /// Enough for whoever mistypes, too seldom for whoever guesses.
 const TRIES: Pace = Pace { burst: 10, every: Duration::from_secs(10) };
 /// Addresses whose tries are remembered.
@@ -30,7 +32,7 @@ const WHERE: &str =
 
 /// Lets operators through. Cheap to clone: all clones count tries together.
 #[derive(Clone)]
-pub struct Guard(Arc<Gate>);
+pub struct Guard(Arc<Gate>, Arc<LoginLinks>);
 
 struct Gate {
     token: Option<Fingerprint>,
@@ -64,7 +66,18 @@ impl Guard {
     /// Asks for `token`, or for callers on this machine. `proxies` are believed for whom they ask.
     pub fn new(token: Option<&Secret>, proxies: TrustedProxies) -> Self {
         let (token, tries) = (token.map(Fingerprint::of), Buckets::new(ADDRESSES_MAX));
-        Self(Arc::new(Gate { token, proxies, tries, wrong: Mutex::default() }))
+        Self(Arc::new(Gate { token, proxies, tries, wrong: Mutex::default() }), Arc::default())
+    }
+
+    /// Makes this guard use another one's login links, so that a link works whichever port has made it.
+    #[doc(hidden)]
+    pub fn sharing_login_links(self, other: &Self) -> Self {
+        Self(self.0, other.1.clone())
+    }
+
+    #[doc(hidden)]
+    pub fn login_links(&self) -> &LoginLinks {
+        &self.1
     }
 
     /// Whether whoever calls is an operator; else why not.

@@ -56,6 +56,22 @@ pub(super) async fn peers(cx: &AdminContext) -> Vec<v1::PeerInfo> {
     peers
 }
 
+/// Lists who the peers are and where they are connected. Unlike [`peers`], this visits no forum.
+pub(super) fn peers_without_figures(cx: &AdminContext) -> Vec<v1::PeerInfo> {
+    let present: BTreeMap<PeerId, PeerLocation> = cx.mesh.presence.everyone().into_iter().collect();
+    let own = cx.mesh.group.own_id();
+    let describe = |peer: &Peer| v1::PeerInfo {
+        peer_id: peer.id.get(),
+        name: peer.name.clone(),
+        connected_to: present.get(&peer.id).map(|at| at.hub(own)),
+        state: v1::PeerState::from(peer.state).into(),
+        anchor_of: peer.anchor_of.map_or(0, HubId::get),
+        breaches: peer.breach.map_or(0, |breach| breach.count),
+        ..Default::default()
+    };
+    cx.log.read(|state| state.peers().map(describe).collect())
+}
+
 fn peer_info(
     state: &HubState,
     peer: &Peer,

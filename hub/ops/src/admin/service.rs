@@ -13,8 +13,8 @@ use super::{
     changes::{self, caught_up},
     checks, clock, content,
     context::AdminContext,
-    copies, devices, evidence, import, invitations, join_codes, limits, lists, members, people, plan,
-    projection, realtime, sites, verify,
+    copies, devices, evidence, import, invitations, join_codes, limits, lists, members, overview, people,
+    plan, projection, realtime, sites, verify,
 };
 
 /// Serves operators.
@@ -41,6 +41,8 @@ macro_rules! dispatch {
 
 dispatch! { |cx, call|
     status(StatusRequest) -> StatusReply = members::status(cx);
+    overview(OverviewRequest) -> OverviewReply = overview::overview(cx, &cx.health.report());
+    make_login_link(LoginLinkRequest) -> LoginLinkReply = cx.guard.login_links().make(&cx.io);
     list_peers(ListPeersRequest) -> ListPeersReply =
         v1::ListPeersReply { peers: lists::peers(caught_up(cx).await).await };
     list_tasks(ListTasksRequest) -> ListTasksReply =

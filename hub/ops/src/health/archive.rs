@@ -63,9 +63,7 @@ impl Facts {
                 date(at_ms)
             ),
         };
-        let advice =
-            if self.is_on { "" } else { ". `hubctl archive on` keeps an encrypted archive on peers" };
-        format!("{subject} would cost {cost}{advice}")
+        format!("{subject} would cost {cost}")
     }
 
     fn problem(&self) -> Option<String> {
@@ -113,15 +111,28 @@ impl Health {
         connected.filter(|(_, at)| at.status().is_some_and(has_some)).map(|(peer, _)| peer).collect()
     }
 
-    pub(super) fn add_archive(&self, report: &mut v1::HealthReport) {
-        let facts = Facts {
+    fn archive_facts(&self) -> Facts {
+        Facts {
             is_on: self.log.read(HubState::has_archive),
             copies: self.archive_copies(),
             hubs: self.mesh.group.all().len(),
             has_volunteers: self.log.read(HubState::has_volunteers),
             backup_at_ms: self.log.read(|state| state.sites().backups().verified_at_ms),
-        };
+        }
+    }
+
+    /// Returns whether a loss would cost only the last few seconds, and the cost in words.
+    pub(crate) fn loss_summary(&self) -> (bool, String) {
+        let facts = self.archive_facts();
+        (facts.is_on && facts.with(ArchiveCondition::Current).is_some(), facts.cost_of_loss())
+    }
+
+    pub(super) fn add_archive(&self, report: &mut v1::HealthReport) {
+        let facts = self.archive_facts();
         report.cost_of_loss = facts.cost_of_loss();
+        if !facts.is_on {
+            report.cost_of_loss += ". `hubctl archive on` keeps an encrypted archive on peers";
+        }
         report.notes.push(report.cost_of_loss.clone());
 
         let problem = facts.problem();

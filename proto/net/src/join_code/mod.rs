@@ -61,6 +61,16 @@ pub enum Mistyped {
     Group(usize),
 }
 
+/// Returns whether no other machine can reach the hubs that a join code names before its slash.
+#[doc(hidden)]
+pub fn names_only_this_machine(join_code: &str) -> bool {
+    let hubs = join_code.split_once('/').map_or("", |(hubs, _)| hubs);
+    // A hub that was only told to listen on all interfaces names no machine.
+    let is_unspecified =
+        |hub: &str| hub.parse::<std::net::SocketAddr>().is_ok_and(|at| at.ip().is_unspecified());
+    hubs.split(',').all(|hub| crate::tls::is_this_machine(hub) || is_unspecified(hub))
+}
+
 impl JoinCode {
     /// The code with this secret, for the hubs that are known by `key`.
     pub const fn new(secret: [u8; SECRET_BYTES], key: GroupKey) -> Self {

@@ -11,5 +11,5 @@ mod supervisor;
 mod upload;
 mod writer;
 
-pub(super) use requests::manage;
+pub(super) use requests::{manage, recovery_key};
 pub use supervisor::run_archive;

@@ -99,7 +99,7 @@ fn copies(cx: &AdminContext) -> Vec<v1::ArchiveCopy> {
     copies
 }
 
-fn recovery_key(cx: &AdminContext) -> Result<RecoveryKey, Status> {
+pub(in crate::admin) fn recovery_key(cx: &AdminContext) -> Result<RecoveryKey, Status> {
     let secret = cx.config.group_secret.as_ref().filter(|secret| looks_generated(secret.expose()));
     secret.map(RecoveryKey::of_group).ok_or_else(|| {
         Status::failed_precondition(

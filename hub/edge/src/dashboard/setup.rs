@@ -1,0 +1,123 @@
+//! Translates the JSON of the set-up checklist into calls of [`Setup`]. All rules are behind that trait.
+
+use http::HeaderMap;
+use loop_net::join_code::names_only_this_machine;
+use loop_proto::v1;
+use serde::{Deserialize, de::DeserializeOwned};
+use serde_json::{Value, json};
+use tonic::Status;
+
+use super::{orders::require_json, view};
+use crate::gateway::{desk::Desk, setup::Setup};
+
+const DAY_MS: u64 = 24 * 3_600_000;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct SiteForm {
+    name: String,
+    owner: String,
+    #[serde(default)]
+    origin: String,
+    #[serde(default)]
+    desk: bool,
+}
+
+#[derive(Deserialize)]
+struct ArchiveForm {
+    recovery_key: String,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct InviteForm {
+    owner: String,
+    archive_only: bool,
+    days: u32,
+}
+
+#[derive(Deserialize)]
+struct RevokeForm {
+    code: u32,
+}
+
+#[derive(Deserialize)]
+struct MailForm {
+    to: String,
+}
+
+pub fn service(desk: &dyn Desk) -> Result<&dyn Setup, Status> {
+    desk.setup().ok_or_else(|| Status::not_found("this hub cannot be set up in a browser"))
+}
+
+/// Carries out the step that was posted to `path`. Like all orders it must be JSON, which no other origin can post.
+pub async fn run_step(
+    desk: &dyn Desk,
+    path: &str,
+    headers: &HeaderMap,
+    body: &[u8],
+) -> Result<Vec<u8>, Status> {
+    require_json(headers)?;
+    let setup = service(desk)?;
+    let done = |()| json!({});
+    let reply = match path {
+        "/api/site" => create_site(setup, parse(body)?).await?,
+        "/api/archive/key" => json!({ "recovery_key": setup.recovery_key().await? }),
+        "/api/archive" => setup.enable_archive(parse::<ArchiveForm>(body)?.recovery_key).await.map(done)?,
+        "/api/invite" => invite(setup, parse(body)?).await?,
+        "/api/revoke" => setup.revoke_invitation(parse::<RevokeForm>(body)?.code).await.map(done)?,
+        "/api/mail" => setup.send_test_mail(parse::<MailForm>(body)?.to).await.map(done)?,
+        _ => return Err(Status::not_found("there is no such step")),
+    };
+    Ok(view::json(&reply))
+}
+
+fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Status> {
+    serde_json::from_slice(body).map_err(|error| Status::invalid_argument(error.to_string()))
+}
+
+async fn create_site(setup: &dyn Setup, form: SiteForm) -> Result<Value, Status> {
+    let site = v1::CreateSite {
+        name: form.name,
+        origins: form.origin.replace(',', " ").split_whitespace().map(str::to_owned).collect(),
+        owner_email: form.owner,
+        confinement: None,
+        desk: form.desk,
+    };
+    let created = setup.create_site(site).await?;
+    Ok(json!({ "site": view::site(&created.site), "password": created.password }))
+}
+
+async fn invite(setup: &dyn Setup, form: InviteForm) -> Result<Value, Status> {
+    let request = v1::MakeJoinCodeRequest {
+        owner: form.owner.trim().to_owned(),
+        valid_ms: u64::from(form.days) * DAY_MS,
+        uses: 1,
+    };
+    let made = setup.invite(request, form.archive_only).await?;
+    let info = made.info.unwrap_or_default();
+    Ok(json!({
+        "code": info.number,
+        "join_code": made.code,
+        "link": made.link,
+        "expires_at_ms": info.expires_at_ms,
+        "is_local": names_only_this_machine(&made.code),
+    }))
+}
+
+/// Lists the invitations under the names that `hubctl invite list --json` uses.
+pub async fn invitations(desk: &dyn Desk) -> Result<Vec<u8>, Status> {
+    let describe = |info: v1::JoinCodeInfo| {
+        json!({
+            "code": info.number,
+            "owner": info.owner,
+            "state": info.state().word(),
+            "uses": info.uses,
+            "peers": info.peers,
+            "made_at_ms": info.made_at_ms,
+            "expires_at_ms": info.expires_at_ms,
+        })
+    };
+    let invitations: Value = service(desk)?.invitations().await.into_iter().map(describe).collect();
+    Ok(view::json(&json!({ "invitations": invitations })))
+}

@@ -1,0 +1,147 @@
+//! The steps of the dashboard's checklist. Each is made of the functions that answer `hubctl`.
+
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use loop_archive::RecoveryKey;
+use loop_hub_gateway::setup::{LinkError, NewSite, Reply, Setup};
+use loop_proto::{
+    cluster_changes::Snapshot,
+    v1::{self, archive_request, show_forum_request::Which, site_request},
+};
+use loop_raft_store::machine::HubState;
+use tokio::time::Instant;
+use tonic::{Code, Request, Status};
+
+use super::{
+    accounts, archive,
+    changes::{caught_up, fresh},
+    context::AdminContext,
+    invitations, join_codes, lists, members, overview, sites,
+};
+
+const ACCOUNT_CREATED_WITHIN: Duration = Duration::from_secs(8);
+/// A snapshot has the newest moves. The dashboard shows fewer events than this.
+const MOVES_MAX: u32 = 100;
+
+impl Setup for AdminContext {
+    fn redeem_login_link(&self, code: &str) -> Result<(), LinkError> {
+        self.guard.login_links().redeem(code)
+    }
+
+    fn overview(&self, health: &v1::HealthReport) -> v1::OverviewReply {
+        overview::overview(self, health)
+    }
+
+    fn snapshot(&self) -> Snapshot {
+        let moves =
+            invitations::list(self, v1::ListInvitationsRequest { open_only: false, limit: MOVES_MAX });
+        Snapshot::new(members::status(self), lists::peers_without_figures(self), moves.invitations)
+    }
+
+    fn archive_copies(&self) -> Option<Vec<v1::ArchiveCopy>> {
+        self.log.read(HubState::has_archive).then(|| self.health.archive_copies())
+    }
+
+    fn forum_by_id(&self, id: u32) -> Result<v1::ForumInfo, Status> {
+        lists::forum(self, v1::ShowForumRequest { which: Some(Which::ForumId(id)), people: false })
+    }
+
+    fn create_site(&self, site: v1::CreateSite) -> Reply<'_, NewSite> {
+        Box::pin(create_site_and_owner(self, site))
+    }
+
+    fn recovery_key(&self) -> Reply<'_, String> {
+        Box::pin(async {
+            // The key opens all data for good, so a browser that was left logged in must not give it away later.
+            fresh(self).await?;
+            if self.log.read(HubState::has_archive) {
+                return Err(Status::failed_precondition(
+                    "the archive is already on: `hubctl archive on` shows its recovery key again",
+                ));
+            }
+            let key = archive::recovery_key(self)?;
+            tracing::info!("an operator was shown the recovery key");
+            Ok(key.expose())
+        })
+    }
+
+    fn enable_archive(&self, typed_key: String) -> Reply<'_, ()> {
+        Box::pin(async move {
+            let typed = typed_key
+                .parse::<RecoveryKey>()
+                .map_err(|error| Status::invalid_argument(error.to_string()))?;
+            if typed.id() != archive::recovery_key(self)?.id() {
+                return Err(Status::invalid_argument("this is the recovery key of another server"));
+            }
+            change_archive(self, archive_request::Action::Enable(true)).await
+        })
+    }
+
+    fn invite(
+        &self,
+        request: v1::MakeJoinCodeRequest,
+        is_archive_only: bool,
+    ) -> Reply<'_, v1::MakeJoinCodeReply> {
+        Box::pin(async move {
+            let made = join_codes::make(self, request).await?;
+            // Nobody learns the code unless its restriction is committed.
+            if let Some(info) = made.info.as_ref().filter(|_| is_archive_only) {
+                change_archive(self, archive_request::Action::OnlyCode(info.number)).await?;
+            }
+            Ok(made)
+        })
+    }
+
+    fn invitations(&self) -> BoxFuture<'_, Vec<v1::JoinCodeInfo>> {
+        Box::pin(async { join_codes::list(caught_up(self).await).codes })
+    }
+
+    fn revoke_invitation(&self, number: u32) -> Reply<'_, ()> {
+        Box::pin(
+            async move { join_codes::revoke(self, v1::RevokeJoinCodeRequest { number }).await.map(drop) },
+        )
+    }
+
+    fn send_test_mail(&self, to: String) -> Reply<'_, ()> {
+        Box::pin(async move {
+            self.chat.send_test_mail(accounts::address(&to)?).await.map_err(Status::failed_precondition)
+        })
+    }
+}
+
+async fn change_archive(cx: &AdminContext, action: archive_request::Action) -> Result<(), Status> {
+    archive::manage(cx, &Request::new(v1::ArchiveRequest { action: Some(action) })).await.map(drop)
+}
+
+async fn create_site_and_owner(cx: &AdminContext, site: v1::CreateSite) -> Result<NewSite, Status> {
+    let owner = accounts::address(&site.owner_email)?;
+
+    // The first attempt checks the settings, so a mistake in them leaves no account behind.
+    match create_site(cx, site.clone()).await {
+        Err(refusal) if refusal.code() == Code::NotFound => {}
+        outcome => return outcome.map(|site| NewSite { site, password: None }),
+    }
+
+    let created = cx.chat.create_account(owner, Instant::now() + ACCOUNT_CREATED_WITHIN).await;
+    let password = created.map_err(|error| Status::unavailable(error.to_string()))?;
+    match create_site(cx, site).await {
+        Ok(site) => Ok(NewSite { site, password: Some(password) }),
+        Err(refusal) => Err(Status::new(
+            refusal.code(),
+            format!(
+                "{}. The owner's account was created, so keep its password: `{password}`",
+                refusal.message()
+            ),
+        )),
+    }
+}
+
+async fn create_site(cx: &AdminContext, site: v1::CreateSite) -> Result<v1::SiteInfo, Status> {
+    let request = v1::SiteRequest { action: Some(site_request::Action::Create(site)), ..Default::default() };
+    sites::manage(cx, request)
+        .await?
+        .sites
+        .pop()
+        .ok_or_else(|| Status::internal("the reply lacks the new site"))
+}
