@@ -105,14 +105,15 @@ export default async (person, { forum }) => {
   await isFaultless(ann, 'where operators log in', [WIDE]);
   await ann.page.locator('#token').fill(TOKEN);
   await ann.page.locator('#token').press('Enter');
-  for (const table of ['hubs', 'peers', 'forums']) {
+  for (const [screen, table] of [['Hubs', 'hubs'], ['Forums', 'forums'], ['Volunteers', 'peers']]) {
+    await ann.page.locator('nav').getByText(screen).click();
     await ann.page.locator(`#${table} tbody tr`).first().waitFor();
   }
   await isFaultless(ann, 'the operators\' page');
   // Without a mouse: a peer gets nothing new for a moment.
   const first = ann.page.locator('#peers tbody tr').first();
   await first.getByRole('button', { name: /^Pause/ }).press('Enter');
-  await first.getByText(', paused').waitFor();
+  await first.getByText('Paused').waitFor();
   await first.getByRole('button', { name: /^Resume/ }).press('Enter');
   await first.getByRole('button', { name: /^Pause/ }).waitFor();
 };

@@ -10,6 +10,7 @@ async function takeDown(operator, link) {
   await page.goto(operators);
   await page.locator('#token').fill(TOKEN);
   await page.locator('#token').press('Enter');
+  await page.locator('nav').getByText('Erasure').click();
   await page.locator('#erase-what').fill(link);
   await page.locator('#erase-what').press('Enter');
   await page.locator('#erase-said').filter({ hasText: /would erase 1 message.*an insult/ }).waitFor();

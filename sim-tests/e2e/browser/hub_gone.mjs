@@ -29,25 +29,29 @@ async function isShown(what, place) {
 
 /** From one peer to another, by the buttons that the page has for that. */
 async function movesTheForum({ page, forum }) {
+  await page.locator('nav').getByText('Volunteers').click();
   // On a busy machine a peer may be away for a moment, and then it can take nothing.
-  await page.locator('#peers tbody tr').filter({ hasText: 'connected to' }).nth(2).waitFor();
+  await page.locator('#peers tbody tr').filter({ hasText: 'Connected' }).nth(2).waitFor();
+  await page.locator('nav').getByText('Forums').click();
   await page.locator('#name').fill(forum);
   await page.locator('#name').press('Enter');
   await page.locator('#shown').filter({ hasText: 'The forum of that name' }).waitFor();
-  await page.locator('#forums tbody th').filter({ hasText: /^f\d+ \S/ }).waitFor(); // its title
-  await page.locator('#forums').getByRole('button', { name: /^Move f/ }).click();
+  await page.locator('#forums tbody th').filter({ hasNotText: /^Forum \d+$/ }).waitFor(); // its title
+  await page.locator('#forums').getByRole('button', { name: /^Move (?!back)/ }).click();
   const way = await page.locator('#move option:checked').allTextContents();
   assert.equal(way.length, 2, 'there is a peer that can take it');
   await page.locator('#move').getByRole('button', { name: 'Move', exact: true }).click();
-  const move = page.locator('#moves tbody tr').filter({ hasText: way.join(' → ') });
+  const move = page.locator('#moves tbody tr').filter({ hasText: way.join(' → ').replace(/\p{Bidi_Control}/gu, '') });
   await isShown('that a forum is moved', move);
   // Its new copy serves; the one before is kept for a while.
-  await move.getByText('draining', { exact: true }).waitFor();
+  await move.getByText('Moved', { exact: true }).waitFor();
 }
 
 async function seesIt({ page }, gone) {
-  await isShown('that a hub is gone', gone.getByText('NO', { exact: true }));
-  await page.locator('#news').getByText('h1 is not reached').waitFor();
+  await page.locator('nav').getByText('Hubs').click();
+  await isShown('that a hub is gone', gone.getByText('Not answering', { exact: true }));
+  await page.locator('nav').getByText('Overview').click();
+  await page.locator('#events').getByText('Hub 1 has stopped answering').first().waitFor();
 }
 
 /** Opens a chat on the first hub, with two messages far up. Resolves with a function that changes these, and waits until she has that. */
@@ -84,8 +88,8 @@ export default async (person) => {
 
   const olga = await person('Olga');
   await olga.looksAfterHubs();
-  const gone = olga.page.locator('#hubs tbody tr').filter({ hasText: /^h1 / });
-  await gone.getByText('yes', { exact: true }).waitFor();
+  const gone = olga.page.locator('#hubs tbody tr').filter({ hasText: /^Hub 1 / });
+  await gone.getByText('Running', { exact: true }).waitFor();
   await movesTheForum(olga);
 
   const changeOldMessages = await readsLongChat(await person('Eve'));

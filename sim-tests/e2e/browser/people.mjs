@@ -203,6 +203,7 @@ export class Person {
     await this.page.goto(operators);
     await this.page.locator('#token').fill(TOKEN);
     await this.page.locator('#token').press('Enter');
+    await this.page.locator('nav').getByText('Hubs').click();
     await this.page.locator('#hubs tbody tr').first().waitFor();
   }
 
