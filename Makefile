@@ -7,6 +7,8 @@ SHELL := /bin/bash
 
 # For `make run`: more flags for loop-local, for example  make run ARGS="--http-port 8090 --data-dir /tmp/loop"
 ARGS ?=
+# `make run DEMO=no` starts the system without the tour and its samples.
+DEMO ?= yes
 
 # For `make bench`: rounds in which our system and what it is compared with take turns.
 ROUNDS ?= 3
@@ -60,8 +62,8 @@ AS_ROOT := $(if $(filter 0,$(shell id -u)),,sudo --preserve-env=MIRROR,SECURITY_
 help: ## Show this list
 	@sed -nE 's/^### (.*)/\n\1/p; s/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 22
 
-run: build-servers ## Build, and start 3 hubs and 4 peers, so that forums can move, with their data in ./data (Ctrl-C stops them)
-	@exec $(TARGET)/debug/loop-local $(if $(findstring --peers,$(ARGS)),,--peers 4) $(ARGS)
+run: build-servers ## Build, and start 3 hubs, 4 peers and a tour, with their data in ./data; DEMO=no omits tour and samples
+	@exec $(TARGET)/debug/loop-local $(if $(filter-out no 0 false,$(DEMO)),--demo) $(if $(findstring --peers,$(ARGS)),,--peers 4) $(ARGS)
 
 build-servers:
 	@scripts/install-tools.sh build
@@ -112,9 +114,9 @@ fix: ## Format, apply clippy's fixes, and regenerate the pages of options and pr
 	cargo fmt --all
 	UPDATE_EXPECT=1 cargo test --quiet --workspace --test lint pages_of
 
-screenshot: build ## Take the README's picture of the chat: docs/images/chat.png
+screenshot: build ## Take the pictures of the tour, the dashboard and the chat, in docs/images
 	@scripts/install-tools.sh test
-	@node sim-tests/e2e/browser/screenshot.mjs $(TARGET)/debug docs/images/chat.png
+	@node sim-tests/e2e/browser/screenshot.mjs $(TARGET)/debug docs/images
 
 clean: ## Delete everything that was built or downloaded, but not ./data
 	cargo clean

@@ -1,5 +1,7 @@
 //! `loop-local`: a whole system on this machine. Starts hubs and peers, watches over them, stops them on Ctrl-C.
 
+mod demo;
+
 use std::{
     collections::BTreeMap,
     fmt::Display,
@@ -17,6 +19,8 @@ use tokio::{
     signal::unix::{SignalKind, signal},
     time::{Instant, interval},
 };
+
+use demo::{Control, Demo, SampleFolder};
 
 /// First wait before a process that ended is started again; doubled each time.
 const BACK_OFF_MIN: Duration = Duration::from_secs(1);
@@ -78,6 +82,10 @@ struct Args {
     /// Folder with the programs loop-hub and loop-peer [default: next to this one]
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
+    /// Also serve a page with a guided tour, which can stop and start the processes. A new data folder gets a
+    /// sample forum, a sample support desk and the archive, and its forums move within seconds
+    #[arg(long)]
+    demo: bool,
 }
 
 impl Args {
@@ -129,9 +137,14 @@ async fn run(args: &Args) -> Result<(), LocalError> {
     if needs_migration(&args.data_dir) {
         say(format_args!("{} is of release e4db57e: migrating it. Ctrl-C is safe", args.data_dir.display()));
     }
+    let mut config = args.config();
+    let samples = if args.demo { SampleFolder::claim(&args.data_dir)? } else { None };
+    if samples.is_some() {
+        SampleFolder::speed_up_moves(&mut config);
+    }
     let started = tokio::select! {
         _ = &mut stop => return Ok(()), // what was started is killed as it is dropped
-        started = LocalCluster::launch(args.config(), args.replace_hub) => started,
+        started = LocalCluster::launch(config.clone(), args.replace_hub) => started,
     };
     let (mut cluster, launch) = started?;
     if args.hub_rtt_ms > 0 || args.peer_rtt_ms > 0 {
@@ -141,13 +154,27 @@ async fn run(args: &Args) -> Result<(), LocalError> {
             args.hub_rtt_ms, args.peer_rtt_ms
         ));
     }
-    announce(&cluster, &launch);
+    let serve = async {
+        let demo = if args.demo { start_demo(&cluster, &config, samples).await } else { None };
+        announce(&cluster, &launch, demo.as_ref());
+        watch(&mut cluster, launch.troubles, demo.map(|demo| demo.control)).await;
+    };
     tokio::select! {
         name = &mut stop => say(format_args!("{name}: stopping")),
-        () = watch(&mut cluster, launch.troubles) => {}
+        () = serve => {}
     }
     cluster.stop_all(|name, stopped| say(format_args!("{name:<8} {}", told(stopped)))).await;
     Ok(())
+}
+
+/// Starts the demonstration. If that fails, the system runs without it.
+async fn start_demo(
+    cluster: &LocalCluster,
+    config: &LocalConfig,
+    samples: Option<SampleFolder>,
+) -> Option<Demo> {
+    let started = Demo::start(cluster, config, samples).await;
+    started.inspect_err(|error| say(format_args!("The tour's page cannot be served: {error}\n"))).ok()
 }
 
 /// Resolves with the name of the first signal that asks this process to end.
@@ -168,7 +195,7 @@ fn say(line: impl Display) {
     let _ = writeln!(io::stdout(), "{line}");
 }
 
-fn announce(cluster: &LocalCluster, launch: &Launch) {
+fn announce(cluster: &LocalCluster, launch: &Launch, demo: Option<&Demo>) {
     for done in &launch.done {
         say(format_args!("{done}\n"));
     }
@@ -189,17 +216,22 @@ fn announce(cluster: &LocalCluster, launch: &Launch) {
     say(format_args!(
         "\nFor hubctl: export LOOP_HUBCTL_HUB={hub} LOOP_HUBCTL_ADMIN_TOKEN=\"$(cat {token:?})\""
     ));
-    say(format_args!("Hubs, peers and forums at a glance: http://{hub}/  (log in with what is in {token})"));
+    match demo {
+        Some(Demo { note: Some(note), .. }) => say(format_args!("{note}\n")),
+        Some(_) => say(""),
+        None => say(format_args!(
+            "Hubs, peers and forums at a glance: http://{hub}/  (log in with what is in {token})"
+        )),
+    }
     if let Some(short) = &launch.short_of_disk {
         say(short);
     }
     match (&launch.unserved, launch.ready.first()) {
         (Some(unserved), _) => say(format_args!("{unserved}. Ctrl-C stops everything; the data stays")),
         (None, Some(at)) => {
-            say(format_args!(
-                "Open http://{}/  (Ctrl-C stops everything; the data stays)",
-                cluster.hub_http(*at)
-            ));
+            let front_page = format!("http://{}/", cluster.hub_http(*at));
+            let link = demo.map_or(&front_page, |demo| &demo.link);
+            say(format_args!("Open {link}  (Ctrl-C stops everything; the data stays)"));
         }
         (None, None) => {
             say("No hub serves yet; see the reasons above. Ctrl-C stops everything; the data stays");
@@ -235,8 +267,8 @@ fn tried_again(trouble: &NotRunning) -> bool {
     trouble.trouble.may_pass() && !trouble.trouble.runs()
 }
 
-/// Starts again what ends. Never returns.
-async fn watch(cluster: &mut LocalCluster, troubles: Vec<(Who, NotRunning)>) {
+/// Starts again what ends, and carries out the tour's orders. Never returns.
+async fn watch(cluster: &mut LocalCluster, troubles: Vec<(Who, NotRunning)>, mut tour: Option<Control>) {
     let mut ticks = interval(WATCH_EVERY);
     let mut ended = Ended::default();
     for (who, trouble) in troubles {
@@ -247,7 +279,14 @@ async fn watch(cluster: &mut LocalCluster, troubles: Vec<(Who, NotRunning)>) {
     }
     let mut unserved = cluster.unserved();
     loop {
-        ticks.tick().await;
+        match &mut tour {
+            Some(tour) => {
+                if let Some(done) = tour.serve(cluster, &mut ticks).await {
+                    say(done);
+                }
+            }
+            None => _ = ticks.tick().await,
+        }
         for (who, trouble) in cluster.take_ended() {
             tell_end(cluster, &mut ended, who, trouble);
         }

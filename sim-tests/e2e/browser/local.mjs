@@ -1,4 +1,4 @@
-// A hub with a peer, and a browser, for scripts that run by themselves: the README's picture, the chat page's benchmark, and WebKit's story.
+// Starts a system and a browser for scripts that run by themselves: the tour, the manual's pictures, benchmarks, and WebKit's story.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -13,15 +13,18 @@ import { launch } from './chromium.mjs';
  * @typedef {import('playwright-core').Page} Page
  */
 
+/** The flags that `make run` passes. */
+export const DEMO = ['--demo', '--peers', '4'];
+
 /**
- * Waits until `loop-local` serves, and returns its hub's address.
+ * Waits until `loop-local` serves, and returns the address that it says to open.
  * @param {Readable} output
  */
-async function hubAddress(output) {
+async function printedLink(output) {
   for await (const line of createInterface({ input: output })) {
-    const address = /^Open (http:\S+)\//.exec(line)?.[1];
+    const address = /^Open (http:\S+)/.exec(line)?.[1];
     if (address) {
-      return address;
+      return new URL(address);
     }
     if (line.includes('Ctrl-C stops')) {
       throw new Error(line);
@@ -31,32 +34,61 @@ async function hubAddress(output) {
 }
 
 /**
- * @param {string} programs The folder with `loop-local`.
- * @param {(hub: string) => Promise<void>} use
+ * Provides an empty folder, and deletes it afterwards.
+ * @param {(data: string) => Promise<void>} use
  */
-export async function withHub(programs, use) {
+export async function withFolder(use) {
   const data = await mkdtemp(join(tmpdir(), 'loop-browser-'));
-  const flags = ['--hubs', '1', '--peers', '1', '--http-port', '0', '--grpc-port', '0', '--data-dir', data];
-  const system = spawn(join(programs, 'loop-local'), flags, { stdio: ['ignore', 'pipe', 'inherit'] });
+  try {
+    await use(data);
+  } finally {
+    await rm(data, { recursive: true });
+  }
+}
+
+/**
+ * Runs `loop-local` on free ports, and stops it afterwards.
+ * @template T
+ * @param {string} programs The folder with `loop-local`.
+ * @param {string} data
+ * @param {string[]} flags
+ * @param {(link: URL) => Promise<T>} use
+ */
+export async function withSystem(programs, data, flags, use) {
+  const all = [...flags, '--http-port', '0', '--grpc-port', '0', '--data-dir', data];
+  const system = spawn(join(programs, 'loop-local'), all, { stdio: ['ignore', 'pipe', 'inherit'] });
   const ended = once(system, 'exit');
   try {
-    await use(await hubAddress(system.stdout));
+    return await use(await printedLink(system.stdout));
   } finally {
     system.kill('SIGINT');
     await ended;
-    await rm(data, { recursive: true });
   }
+}
+
+/**
+ * @param {(browser: Browser) => Promise<void>} use
+ * @param {string[]} flags More flags for Chromium.
+ */
+export async function withBrowser(use, flags = []) {
+  const browser = await launch(flags);
+  try {
+    await use(browser);
+  } finally {
+    await browser.close();
+  }
+}
+
+/**
+ * @param {string} programs
+ * @param {(hub: string) => Promise<void>} use
+ */
+export function withHub(programs, use) {
+  return withFolder((data) => withSystem(programs, data, ['--hubs', '1', '--peers', '1'], (link) => use(link.origin)));
 }
 
 /**
  * @param {string} programs
  * @param {(hub: string, browser: Browser) => Promise<void>} use
  */
-export const withHubAndBrowser = (programs, use) => withHub(programs, async (hub) => {
-  const browser = await launch();
-  try {
-    await use(hub, browser);
-  } finally {
-    await browser.close();
-  }
-});
+export const withHubAndBrowser = (programs, use) => withHub(programs, (hub) => withBrowser((browser) => use(hub, browser)));

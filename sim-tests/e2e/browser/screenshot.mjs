@@ -1,12 +1,16 @@
-// Takes the README's picture: `make screenshot`, or `node screenshot.mjs PROGRAMS PICTURE.png`.
+// Takes the pictures of the README and the manual: `make screenshot`, or `node screenshot.mjs PROGRAMS FOLDER`.
 //
-// Starts a real hub and peer, lets three people talk in the chat of an example site, and photographs that page.
-import { withHubAndBrowser } from './local.mjs';
+// All show real systems: three people in the chat of an example site, the dashboard, and the tour after a failover.
+import { join } from 'node:path';
+import { DEMO, withBrowser, withFolder, withHub, withSystem } from './local.mjs';
 
 /** @import { Browser, FrameLocator, Page } from 'playwright-core' */
 /** @typedef {{ page: Page, chat: FrameLocator }} Visitor */
 
 const VIEWPORT = { width: 1000, height: 620 };
+const LAPTOP = { width: 1280, height: 720 };
+/** Text without coloured edges scales better, and makes smaller files. */
+const FLAGS = ['--disable-lcd-text'];
 
 /** The picture shows the page of the first speaker. */
 const CONVERSATION = [
@@ -66,7 +70,7 @@ async function visit(browser, hub, name) {
  * @param {string} hub
  * @param {string} picture
  */
-async function photograph(browser, hub, picture) {
+async function photographChat(browser, hub, picture) {
   /** @type {Map<string, Visitor>} */
   const visitors = new Map();
   for (const [name, text] of CONVERSATION) {
@@ -90,8 +94,43 @@ async function photograph(browser, hub, picture) {
   await first.page.screenshot({ path: picture });
 }
 
-const [programs, picture] = process.argv.slice(2);
-if (!programs || !picture) {
-  throw new Error('usage: node screenshot.mjs PROGRAMS PICTURE.png');
+/**
+ * @param {Browser} browser
+ * @param {URL} link
+ * @param {string} folder
+ */
+async function photographDemo(browser, link, folder) {
+  const context = await browser.newContext({ viewport: LAPTOP, locale: 'en-GB', colorScheme: 'light', reducedMotion: 'reduce' });
+  const page = await context.newPage();
+  await page.goto(link.href);
+  const chat = page.frameLocator('#forum');
+  await chat.getByText('Sample volunteer').first().waitFor();
+  await chat.locator('#message').fill('Hello! What if a server fails?');
+  await chat.locator('#message').press('Enter');
+  await page.getByRole('button', { name: 'Next' }).click();
+  await page.locator('.picture-tag.is-archive').first().waitFor();
+
+  const opened = context.waitForEvent('page');
+  await page.locator('#dashboard').click();
+  const dashboard = await opened;
+  await dashboard.locator('.picture-tag.is-copy').first().waitFor();
+  await dashboard.screenshot({ path: join(folder, 'dashboard.png') });
+  await dashboard.close();
+
+  await page.getByRole('button', { name: /^Stop hub/ }).click();
+  await page.getByText('Now write another message').waitFor();
+  await chat.locator('#message').fill('The leader is gone, and I can still write.');
+  await chat.locator('#message').press('Enter');
+  await page.locator('#step-failover.is-done').waitFor();
+  await page.locator('#picture:has(.is-down):not(:has(.is-away, .is-faint))').waitFor();
+  await page.locator('#events:has(.is-good:first-child)').getByText('is now the leader').first().waitFor();
+  await page.mouse.move(0, 0);
+  await page.screenshot({ path: join(folder, 'demo.png') });
 }
-await withHubAndBrowser(programs, (hub, browser) => photograph(browser, hub, picture));
+
+const [programs, folder] = process.argv.slice(2);
+if (!programs || !folder) {
+  throw new Error('usage: node screenshot.mjs PROGRAMS FOLDER');
+}
+await withHub(programs, (hub) => withBrowser((browser) => photographChat(browser, hub, join(folder, 'chat.png')), FLAGS));
+await withFolder((data) => withSystem(programs, data, DEMO, (link) => withBrowser((browser) => photographDemo(browser, link, folder), FLAGS)));

@@ -47,7 +47,8 @@ def start_group(guides: Guides, shell: Shell) -> LocalSystem:
     make_run, make_test = guides.commands("README.md", "make test")
     # CI runs `make test` itself.
     shell.run(f"{make_test} --dry-run", "nextest")
-    system = LocalSystem(shell, make_run)
+    # The operators' guides describe a real server, whose first forum is the user's and not a sample.
+    system = LocalSystem(shell, f"DEMO=no {make_run}")
     del shell.env["LOOP_HUB_CONFIG"]
     return system
 
@@ -207,7 +208,7 @@ def import_from_atomjump(guides: Guides, shell: Shell) -> None:
     new.examples["/var/lib/imported"] = str(new.folder / "imported")
     new.run_all(guides.commands(page, "/var/lib/imported"))
 
-    system = LocalSystem(new, 'make run ARGS="--hubs 1 --peers 1"')
+    system = LocalSystem(new, 'make run DEMO=no ARGS="--hubs 1 --peers 1"')
     new.run_all(guides.commands(page, "umask 077"))
     new.run(guides.one(page, "hubctl import"))
     new.run(guides.one(page, "static publish"))

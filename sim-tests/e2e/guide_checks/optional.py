@@ -12,7 +12,7 @@ from .operating import query_projection, write_forum
 from .servers import FORUM, LocalSystem, run_sql
 from .shell import Shell
 
-ONE_HUB = 'make run ARGS="--hubs 1 --peers 1"'
+ONE_HUB = 'make run DEMO=no ARGS="--hubs 1 --peers 1"'
 
 
 def project_into_mysql(guides: Guides, shell: Shell) -> None:

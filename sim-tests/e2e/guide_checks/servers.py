@@ -17,8 +17,8 @@ class LocalSystem:
     def __init__(self, shell: Shell, command: str) -> None:
         self.shell = shell
         self.process = shell.start(command)
-        self.process.wait_for("Ctrl-C stops")
-        self.address = self.process.wait_for(r"Open http://(\S+)/")[1]
+        self.process.wait_for(r"Open http://\S+ +\(Ctrl-C stops")
+        self.address = self.process.wait_for(r"hub-1 +pid \d+ +http (\S+)")[1]
         shell.run(self.process.wait_for(r"For hubctl: (export .*)")[1])
         shell.examples["127.0.0.1:8080"] = self.address
 

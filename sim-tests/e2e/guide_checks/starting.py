@@ -13,9 +13,9 @@ from .shell import Shell
 
 
 def start_at_a_distance(guides: Guides, shell: Shell) -> None:
-    small, distant, options = guides.commands("docs/quick-start.md", "--hub-rtt-ms")
+    small, distant, plain, options = guides.commands("docs/quick-start.md", "--hub-rtt-ms")
     shell.examples["/tmp/loop"] = str(shell.folder / "loop")
-    for command in (small, distant):
+    for command in (small, distant, plain):
         system = LocalSystem(shell, command)
         system.visitor("ann").post(FORUM, "hello")
         system.require_message("hello")
