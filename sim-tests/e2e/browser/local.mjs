@@ -66,12 +66,9 @@ export async function withSystem(programs, data, flags, use) {
   }
 }
 
-/**
- * @param {(browser: Browser) => Promise<void>} use
- * @param {string[]} flags More flags for Chromium.
- */
-export async function withBrowser(use, flags = []) {
-  const browser = await launch(flags);
+/** @param {(browser: Browser) => Promise<void>} use */
+export async function withBrowser(use) {
+  const browser = await launch();
   try {
     await use(browser);
   } finally {

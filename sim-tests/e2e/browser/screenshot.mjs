@@ -9,8 +9,6 @@ import { DEMO, withBrowser, withFolder, withHub, withSystem } from './local.mjs'
 
 const VIEWPORT = { width: 1000, height: 620 };
 const LAPTOP = { width: 1280, height: 720 };
-/** Text without coloured edges scales better, and makes smaller files. */
-const FLAGS = ['--disable-lcd-text'];
 
 /** The picture shows the page of the first speaker. */
 const CONVERSATION = [
@@ -132,5 +130,5 @@ const [programs, folder] = process.argv.slice(2);
 if (!programs || !folder) {
   throw new Error('usage: node screenshot.mjs PROGRAMS FOLDER');
 }
-await withHub(programs, (hub) => withBrowser((browser) => photographChat(browser, hub, join(folder, 'chat.png')), FLAGS));
-await withFolder((data) => withSystem(programs, data, DEMO, (link) => withBrowser((browser) => photographDemo(browser, link, folder), FLAGS)));
+await withHub(programs, (hub) => withBrowser((browser) => photographChat(browser, hub, join(folder, 'chat.png'))));
+await withFolder((data) => withSystem(programs, data, DEMO, (link) => withBrowser((browser) => photographDemo(browser, link, folder))));
