@@ -139,7 +139,7 @@ browsers: ## Tell the browser stories with hubs 150 ms apart, in Chromium and in
 	@scripts/install-tools.sh browsers
 	@cargo build-tests
 	@for firefox in "" "$$(command -v firefox-esr)"; do \
-	    FIREFOX=$$firefox HUB_RTT_MS=150 cargo nextest run --locked --workspace --no-capture -E 'binary(=e2e) & test(/^browser::/)'; \
+	    FIREFOX=$$firefox HUB_RTT_MS=150 cargo nextest run --locked --workspace --no-capture -E 'binary(=e2e) & test(/^browser::/) & not test(/dashboard|tour/)'; \
 	done
 	@xvfb-run --auto-servernum node sim-tests/e2e/browser/webkit.mjs $(TARGET)/debug
 

@@ -8,6 +8,7 @@ use std::{
 
 use loop_net::private_file;
 use loop_proto::hub_folder::{ADMIN_TOKEN_FILE, OPS_ADDRESS_FILE};
+use loop_raft_store::machine::HubState;
 use loop_realtime::Realtime;
 use tokio::time::sleep;
 
@@ -27,8 +28,6 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
         return Ok(None);
     }
 
-    // Later starts print no login link, because their output often goes to a log that other people can read.
-    let is_new = !config.data_dir.join(OPS_ADDRESS_FILE).exists();
     let token = config.admin_token.as_ref().map_or("", |token| token.expose());
     for (name, content) in
         [(ADMIN_TOKEN_FILE, format!("{token}\n")), (OPS_ADDRESS_FILE, format!("{operators}\n"))]
@@ -46,13 +45,14 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
     let text = format!(
         "Ready.\n\
          chat       {origin}/\n\
-         dashboard  {dashboard}/ (log in with the token in {dir}/{ADMIN_TOKEN_FILE}, or by `hubctl dashboard`)\n\
+         dashboard  {dashboard}/ (log in with the token in {dir}/{ADMIN_TOKEN_FILE})\n\
          embed      <script src=\"{origin}/embed.js\" data-forum=\"my-site\" async></script>\n\
          sites      {origin}/sites (a chat with an owner and moderators)\n\
          manage     hubctl --data-dir {dir} status\n\
          archive    hubctl --data-dir {dir} archive on (a peer and one key then bring this server back)\n"
     );
     let mut waiting = Some(format!("Visitors wait for a restore: hubctl --data-dir {dir} restore BACKUP\n"));
+    let login_command = format!("log in     hubctl --data-dir {dir} dashboard\n");
     let admin = hub.admin();
     Ok(Some(async move {
         loop {
@@ -66,17 +66,25 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
             sleep(CHECK_EVERY).await;
         }
         let mut text = format!("{text}Socket.IO  {}\n", socket_io(&admin.mesh.realtime));
-        if is_new {
+        // A server that is in use prints no link, because its output often goes to a log that other people can read.
+        if admin.log.read(is_unused) {
             let made = admin.guard.login_links().make(&admin.io);
             let minutes = made.valid_ms / 60_000;
             text += &format!(
                 "\nSet up this server in your browser. This link works once, within {minutes} minutes:\nlogin      {}\n",
                 made.link
             );
+        } else {
+            text += &login_command;
         }
         // A hub whose output is closed serves all the same.
         let _ = io::stdout().write_all(text.as_bytes());
     }))
+}
+
+fn is_unused(state: &HubState) -> bool {
+    let counts = state.counts();
+    counts.forums == 0 && counts.accounts == 0 && !state.has_archive()
 }
 
 /// Socket.IO is on by default and asks for no login, so every start says whether it is open.

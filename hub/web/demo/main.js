@@ -33,6 +33,7 @@ function showHealth(current) {
   const health = current?.overview.state ?? 'unknown';
   setText(byId('health'), HEALTH[health]);
   byId('health').className = `is-${health}`;
+  document.body.classList.toggle('stale', !current);
   byId('health').title = current?.overview.working ?? '';
 }
 
@@ -70,7 +71,8 @@ function show(state) {
   summary = state.summary ?? summary;
   if (summary) {
     picture.update(summary, state.forum, 'the sample forum');
-    showEvents(summary.events);
+    const number = new RegExp(`^Forum ${state.forum?.forum} `);
+    showEvents(summary.events.map((event) => ({ ...event, text: event.text.replace(number, 'The sample forum ') })));
     tour.update({ ...state, summary, isAnswered });
   }
 }

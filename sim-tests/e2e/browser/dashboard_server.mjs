@@ -1,6 +1,6 @@
 // Runs what the dashboard's test needs: a standalone hub, a peer and a mail server, on free ports and in a temporary folder.
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -20,12 +20,14 @@ async function listen(server) {
   return `127.0.0.1:${port}`;
 }
 
-/** @param {number} length */
-async function freeAddresses(length) {
-  const servers = Array.from({ length }, () => createServer());
-  const addresses = await Promise.all(servers.map(listen));
-  await Promise.all(servers.map((server) => once(server.close(), 'close')));
-  return addresses;
+/**
+ * These ports lie outside the ephemeral range, so no outgoing connection takes one before the hub binds it.
+ * @param {string} programs
+ * @param {number} count
+ */
+function freeAddresses(programs, count) {
+  const ports = execFileSync(join(programs, 'free-ports'), [String(count)], { encoding: 'utf8' });
+  return ports.trim().split(/\s+/).map((port) => `127.0.0.1:${port}`);
 }
 
 /**
@@ -117,7 +119,7 @@ export class Server {
   /** Starts a new server, and returns the login link that it prints. */
   async start() {
     const smtp = await listen(this.#smtp);
-    const [http, grpc, ops] = await freeAddresses(3);
+    const [http, grpc, ops] = freeAddresses(this.#programs, 3);
     this.#hubOptions = [
       '--standalone', '--data-dir', 'server', '--http-listen', http, '--grpc-listen', grpc, '--ops-listen', ops,
       '--smtp-url', `smtp://${smtp}`, '--mail-from', 'chat@example.org', '--public-url', `http://${http}`,

@@ -49,6 +49,19 @@ async function call(link, path, body, changed) {
 /** @param {URL} link */
 const stateOf = async (link) => JSON.parse((await call(link, '/api/state')).text);
 
+/**
+ * The state lacks its summary and its forum while no hub answers in time, as during an election.
+ * @param {URL} link
+ * @param {'summary' | 'forum'} part
+ */
+async function stateWith(link, part) {
+  for (const deadline = Date.now() + 60_000; Date.now() < deadline;) {
+    const state = await stateOf(link);
+    if (state[part]) return state;
+  }
+  throw new Error(`the launcher's state has no ${part}`);
+}
+
 /** @param {URL} link */
 const stoppedCount = async (link) => (await stateOf(link)).processes.filter((process) => !process.is_running).length;
 
@@ -129,12 +142,12 @@ async function sleepAndDrain(page, link) {
   await assertAccessible(page);
   assert.equal(await stoppedCount(link), 2, 'the launcher restarts neither the hub nor the peer');
 
-  const before = (await stateOf(link)).forum.replicas;
+  const before = (await stateWith(link, 'forum')).forum.replicas;
   await press(page, 'Next');
   await press(page, /^First wake/);
   await press(page, /^Drain/);
   await completed(page, 'drain');
-  const after = (await stateOf(link)).forum.replicas;
+  const after = (await stateWith(link, 'forum')).forum.replicas;
   assert.equal(after.filter((peer) => !before.includes(peer)).length, 1, `the forum moved from ${before} to ${after}`);
 }
 
@@ -176,7 +189,7 @@ async function finish(page, link) {
  * @type {(page: Page, link: URL) => Promise<void>}
  */
 async function loseHubOfChat(page, link) {
-  const { hub, summary } = await stateOf(link);
+  const { hub, summary } = await stateWith(link, 'summary');
   const own = summary.hubs.find(({ http }) => hub.endsWith(http));
   assert.equal((await call(link, '/api/stop', { name: `hub-${own.hub}` })).status, 200);
 
@@ -243,7 +256,7 @@ await withFolder(async (data) => {
   const first = await withSystem(programs, data, DEMO, async (link) => {
     await checkGuards(link, data);
     await withBrowser((browser) => takeTour(browser, link));
-    assert.ok((await stateOf(link)).summary.archive.on);
+    assert.ok((await stateWith(link, 'summary')).summary.archive.on);
     return inventory(link, data);
   });
 
@@ -256,7 +269,7 @@ await withFolder(async (data) => {
 await withFolder(async (data) => {
   const small = ['--hubs', '1', '--peers', '1'];
   await withSystem(programs, data, small, async (link) => assert.equal(link.hash, ''));
-  const { summary, missing } = await withSystem(programs, data, [...small, '--demo'], stateOf);
+  const { summary, missing } = await withSystem(programs, data, [...small, '--demo'], (link) => stateWith(link, 'summary'));
   assert.deepEqual([summary.forums, summary.archive.on], [0, false], 'a folder that was in use gets no samples');
   assert.match(missing, /no samples/);
 });

@@ -14,6 +14,8 @@ const STORY_WITHIN: Duration = Duration::from_secs(30);
 /// A long story that is told alone has no short ones to make up for it.
 const ALONE_WITHIN: Duration = Duration::from_secs(300);
 
+const NO_NODE: &str = "node does not start: run scripts/install-tools.sh";
+
 /// How a line begins in which a story asks for something.
 const WISH: &str = "please ";
 
@@ -51,6 +53,14 @@ pub async fn tell_standalone(story: &str, hub: &str, variables: &[(&str, &str)])
     follow(child, ALONE_WITHIN, async |wish: &str| -> Result<()> { bail!("nobody here can {wish}") }).await
 }
 
+/// Runs `browser/<script>.mjs`, which starts its own servers from the folder `programs`.
+#[doc(hidden)]
+pub async fn run_script(script: &str, programs: &Path) -> Result<()> {
+    let child = node(script)?.arg(programs).spawn().context(NO_NODE)?;
+    follow(child, ALONE_WITHIN * 2, async |wish: &str| -> Result<()> { bail!("nobody here can {wish}") })
+        .await
+}
+
 async fn follow(mut child: Child, within: Duration, help: impl AsyncFnMut(&str) -> Result<()>) -> Result<()> {
     let told = tokio::time::timeout(within, listen(&mut child, help));
     let (said, errors) =
@@ -69,6 +79,17 @@ fn begin(
     forums: &str,
     variables: &[(&str, &str)],
 ) -> Result<Child> {
+    node("tell")?
+        .args(steps)
+        .env("LOOP_HUBS", hubs.join(","))
+        .env("LOOP_OPERATORS", operators)
+        .env("LOOP_FORUM", forums)
+        .envs(variables.iter().copied())
+        .spawn()
+        .context(NO_NODE)
+}
+
+fn node(script: &str) -> Result<Command> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("e2e/browser");
     for package in ["playwright-core", "axe-core", "simple-peer", "http_ece", "jose"] {
         ensure!(
@@ -76,20 +97,15 @@ fn begin(
             "{package}, which stories need, is missing: run scripts/install-tools.sh"
         );
     }
-    Command::new("node")
-        .arg(folder.join("tell.mjs"))
-        .args(steps)
-        .env("LOOP_HUBS", hubs.join(","))
-        .env("LOOP_OPERATORS", operators)
-        .env("LOOP_FORUM", forums)
-        .envs(variables.iter().copied())
+    let mut command = Command::new("node");
+    command
+        .arg(folder.join(format!("{script}.mjs")))
         .current_dir(&folder)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        .kill_on_drop(true)
-        .spawn()
-        .context("node does not start: run scripts/install-tools.sh")
+        .kill_on_drop(true);
+    Ok(command)
 }
 
 /// Hears stories to their end: what they said, and their errors.

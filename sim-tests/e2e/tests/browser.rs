@@ -11,7 +11,7 @@ use loop_sim_tests::{
     client::client,
     expect::{eventually, unique},
     stories::tell,
-    system::System,
+    system::{System, binary},
 };
 
 use crate::{sink::Sink, uploads::SOON};
@@ -40,6 +40,16 @@ async fn people_chat_through_every_hub_and_go_on_when_theirs_is_gone() -> Result
         Ok(story) => tell_on_three_hubs(&[&story]).await,
         Err(_) => tell_on_three_hubs(&STORIES).await,
     }
+}
+
+#[tokio::test]
+async fn an_operator_sets_up_a_server_in_the_dashboard_and_recovers_it_with_that_key() -> Result<()> {
+    browser::run_script("dashboard", &binary("loop-hub").with_file_name("")).await
+}
+
+#[tokio::test]
+async fn a_newcomer_takes_the_whole_tour_of_the_demonstration() -> Result<()> {
+    browser::run_script("tour", &binary("loop-local").with_file_name("")).await
 }
 
 async fn tell_on_three_hubs(steps: &[&str]) -> Result<()> {

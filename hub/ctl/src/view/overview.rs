@@ -18,8 +18,8 @@ pub(super) fn three_answers(overview: &v1::OverviewReply) -> String {
     };
     format!(
         "Is it working?\n  {}\nWhat would a loss cost?\n  {}\nWhat should I do next?\n  {}{command}\n\n",
-        overview.working,
-        overview.loss,
+        clean(&overview.working),
+        clean(&overview.loss),
         clean(&overview.next),
     )
 }

@@ -15,9 +15,9 @@ use crate::gateway::desk::Desk;
 
 /// How old it may be: what happens is to be seen within a second.
 const LASTS: Duration = Duration::from_millis(500);
-/// Going through all peers is paid for by a pause of so many times its length, a hundredth of a processor, but by none longer than
+/// Going through all peers is paid for by a pause of so many times its length, half a percent of a processor, but by none longer than
 /// [`BEAT_EVERY`]: on a busy machine it takes long for other reasons.
-const PAUSE_FACTOR: u32 = 100;
+const PAUSE_FACTOR: u32 = 200;
 
 /// How often it is looked whether there is another one, for a page that stays open.
 const LOOK_EVERY: Duration = Duration::from_millis(250);

@@ -32,7 +32,10 @@ const WHERE: &str =
 
 /// Lets operators through. Cheap to clone: all clones count tries together.
 #[derive(Clone)]
-pub struct Guard(Arc<Gate>, Arc<LoginLinks>);
+pub struct Guard {
+    gate: Arc<Gate>,
+    login_links: Arc<LoginLinks>,
+}
 
 struct Gate {
     token: Option<Fingerprint>,
@@ -66,24 +69,25 @@ impl Guard {
     /// Asks for `token`, or for callers on this machine. `proxies` are believed for whom they ask.
     pub fn new(token: Option<&Secret>, proxies: TrustedProxies) -> Self {
         let (token, tries) = (token.map(Fingerprint::of), Buckets::new(ADDRESSES_MAX));
-        Self(Arc::new(Gate { token, proxies, tries, wrong: Mutex::default() }), Arc::default())
+        let gate = Arc::new(Gate { token, proxies, tries, wrong: Mutex::default() });
+        Self { gate, login_links: Arc::default() }
     }
 
     /// Makes this guard use another one's login links, so that a link works whichever port has made it.
     #[doc(hidden)]
     pub fn sharing_login_links(self, other: &Self) -> Self {
-        Self(self.0, other.1.clone())
+        Self { login_links: other.login_links.clone(), ..self }
     }
 
     #[doc(hidden)]
     pub fn login_links(&self) -> &LoginLinks {
-        &self.1
+        &self.login_links
     }
 
     /// Whether whoever calls is an operator; else why not.
     pub fn check(&self, request: &Request<()>) -> Result<(), Refused> {
-        match &self.0.token {
-            Some(token) => self.0.check_token(token, request),
+        match &self.gate.token {
+            Some(token) => self.gate.check_token(token, request),
             None => check_origin(request).map_err(Refused::Stranger),
         }
     }

@@ -25,7 +25,11 @@ pub(super) fn overview(cx: &AdminContext, health: &v1::HealthReport) -> v1::Over
         others.map(|peer| peer.id).collect()
     });
     let connected = volunteers.iter().filter(|peer| cx.mesh.presence.find(**peer).is_some());
-    let (is_safe, cost) = cx.health.loss_summary();
+    let (was_safe, cost) = cx.health.loss_summary();
+    // A hub without a quorum knows only what the leader noted last.
+    let is_safe = was_safe && health.quorum;
+    let when =
+        if health.quorum { "Right now" } else { "This hub cannot tell without a leader. When it last knew" };
     let progress = Progress {
         sites: cx.log.read(|state| state.sites().all().len() as u64),
         has_archive: cx.log.read(HubState::has_archive),
@@ -33,13 +37,13 @@ pub(super) fn overview(cx: &AdminContext, health: &v1::HealthReport) -> v1::Over
         is_safe,
     };
 
-    let (state, working) = working(health);
+    let (state, working) = working(health, cx.health.fails_some_requests());
     let (next_step, next) = next_step(health, progress);
     v1::OverviewReply {
         state: state.to_owned(),
         working,
         is_safe,
-        loss: format!("Right now, {cost}."),
+        loss: format!("{when}, {cost}."),
         next_step: next_step.to_owned(),
         next,
         sites: progress.sites,
@@ -55,12 +59,12 @@ fn has_published_peer(state: &HubState) -> bool {
     paths.take_while(|path| path.starts_with(FOLDER)).any(|path| PeerDownload::published_at(path).is_some())
 }
 
-fn working(health: &v1::HealthReport) -> (&'static str, String) {
+fn working(health: &v1::HealthReport, fails_some_requests: bool) -> (&'static str, String) {
     if !health.ready {
         return ("down", "No. This hub cannot serve visitors now.".to_owned());
     }
-    if health.forums_without_live_copy > 0 {
-        return ("warning", "Partly. Some forums have no copy that can be reached.".to_owned());
+    if fails_some_requests || health.forums_without_live_copy > 0 {
+        return ("warning", "Partly. Some forums or images cannot be read or written.".to_owned());
     }
     match health.problems.len() {
         0 => ("ok", "Yes. Visitors can read and write.".to_owned()),
@@ -78,10 +82,11 @@ fn next_step(health: &v1::HealthReport, progress: Progress) -> (&'static str, St
     }
 
     let (step, sentence) = if !health.ready {
-        ("wait", "Wait until this hub has caught up.")
+        ("fix", "Wait until this hub has caught up.")
     } else if awaits_peer {
         ("volunteer", "Invite a volunteer, or add a machine of your own, to keep the archive.")
-    } else if progress.sites == 0 && health.forums == 0 {
+    } else if progress.sites == 0 && health.forums <= 1 && !progress.has_archive {
+        // The one forum may be the front page's. A server with more is in use, and may need no sites.
         ("site", "Create a site, and put its chat on your pages.")
     } else if !progress.has_archive {
         ("archive", "Turn on the archive, so that a lost server can be recovered.")
@@ -99,6 +104,12 @@ mod tests {
 
     fn health(ready: bool, problems: usize) -> v1::HealthReport {
         v1::HealthReport { ready, problems: vec!["a problem".to_owned(); problems], ..Default::default() }
+    }
+
+    #[test]
+    fn a_server_that_refuses_some_requests_works_only_partly() {
+        assert!(working(&health(true, 1), false).1.starts_with("Yes"));
+        assert!(working(&health(true, 1), true).1.starts_with("Partly"));
     }
 
     #[test]
@@ -120,9 +131,9 @@ mod tests {
             (health(true, 0), with_peer, "ok", "wait"),
             (health(true, 0), complete, "ok", "none"),
             (health(true, 1), complete, "warning", "fix"),
-            (health(false, 0), complete, "down", "wait"),
+            (health(false, 0), complete, "down", "fix"),
         ] {
-            assert_eq!(working(&health).0, state, "{health:?}");
+            assert_eq!(working(&health, false).0, state, "{health:?}");
             assert_eq!(next_step(&health, progress).0, step, "{health:?}");
         }
     }

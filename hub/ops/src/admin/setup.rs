@@ -125,16 +125,7 @@ async fn create_site_and_owner(cx: &AdminContext, site: v1::CreateSite) -> Resul
 
     let created = cx.chat.create_account(owner, Instant::now() + ACCOUNT_CREATED_WITHIN).await;
     let password = created.map_err(|error| Status::unavailable(error.to_string()))?;
-    match create_site(cx, site).await {
-        Ok(site) => Ok(NewSite { site, password: Some(password) }),
-        Err(refusal) => Err(Status::new(
-            refusal.code(),
-            format!(
-                "{}. The owner's account was created, so keep its password: `{password}`",
-                refusal.message()
-            ),
-        )),
-    }
+    Ok(NewSite { site: create_site(cx, site).await?, password: Some(password) })
 }
 
 async fn create_site(cx: &AdminContext, site: v1::CreateSite) -> Result<v1::SiteInfo, Status> {

@@ -87,6 +87,12 @@ impl Facts {
                 format!("the archive on p{peer_id} is behind: {cause}. `hubctl archive status` shows all copies")
             }
             (None, Some(peers)) => format!("the archive does not fit on {peers}: raise --max-disk there, or add a machine with `hubctl invite --archive-only`"),
+            (None, None) if self.copies.is_empty() && !self.has_volunteers => {
+                "no peer keeps the archive yet: invite a volunteer, or add a machine with `hubctl invite --archive-only`".to_owned()
+            }
+            (None, None) if self.copies.is_empty() => {
+                "no peer keeps the archive yet: if this lasts, start a peer of version 0.3.0 or later".to_owned()
+            }
             (None, None) => "the archive is behind, because no peer of version 0.3.0 or later is connected to keep it: start one, or add a \
                              machine with `hubctl invite --archive-only`".to_owned(),
         })

@@ -90,6 +90,13 @@ impl Health {
         report
     }
 
+    /// Returns whether some forums or files fail, although the hub as a whole may be ready.
+    pub(crate) fn fails_some_requests(&self) -> bool {
+        let has_unreachable_files = self.files.lock().unreachable > 0;
+        let has_full_forums = self.walked().is_some_and(|walked| walked.census.out_of_room > 0);
+        has_unreachable_files || has_full_forums || self.stalled().count > 0
+    }
+
     /// Reports this about the hub's anchor from now on.
     pub fn set_anchor_problem(&self, problem: Option<String>) {
         *self.anchor_problem.lock() = problem;

@@ -16,9 +16,15 @@ const CONDITIONS = {
   spare: { text: 'Spare', note: 'Enough other machines keep the archive.', tone: 'idle' },
 };
 
-/** @param {import('../types.js').ArchiveCopy} copy */
-function copyRow(copy) {
-  const status = CONDITIONS[copy.condition] ?? { text: copy.condition };
+/** @type {import('../words.js').Status} */
+const UNKNOWN = { text: 'Not known', note: 'This hub reaches no leader.', tone: 'idle' };
+
+/**
+ * @param {import('../types.js').ArchiveCopy} copy
+ * @param {boolean} hasQuorum
+ */
+function copyRow(copy, hasQuorum) {
+  const status = hasQuorum ? CONDITIONS[copy.condition] ?? { text: copy.condition } : UNKNOWN;
   const cells = [
     nameOf(copy.peer),
     { ...status, note: copy.failure || status.note },
@@ -35,7 +41,7 @@ export const backupScreen = {
     const { archive, backup_age_ms: age } = summary;
     setSentence('backup-loss', withNames(summary.overview.loss, summary.peers));
     renderArchiveForm(summary);
-    fillTable('archive-copies', archive.copies.map(copyRow));
+    fillTable('archive-copies', archive.copies.map((copy) => copyRow(copy, Boolean(summary.health?.quorum))));
     byId('archive-invite').hidden = !archive.on || archive.copies.length > 0;
 
     setText('backup-age', age === null ? 'No verified backup is known.' : `The last verified backup is ${duration(age)} old.`);

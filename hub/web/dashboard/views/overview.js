@@ -1,6 +1,6 @@
 // The first screen: whether the server works, what a loss would cost, what to do next, and what has happened.
 import { byId, h } from '../../chat/view/dom.js';
-import { state } from '../state.js';
+import { state, titleOf } from '../state.js';
 import { redraw, sentence, setSentence, setText } from '../widgets.js';
 import { count, dateAndTime, withNames } from '../words.js';
 import { chartsPoll, MAIN_MEASURES } from './charts.js';
@@ -69,12 +69,21 @@ function renderAnswers(summary) {
   showAnswer('next', next, isListed ? 'Begin at the top of the list below.' : overview.next);
 }
 
+/**
+ * The hub knows a forum only by its number, with which the sentence of a move begins.
+ * @param {Summary['events'][number]} event
+ */
+function withTitle(event) {
+  const text = event.text.replace(/\p{Bidi_Control}/gu, '');
+  return { ...event, text: text.replace(/^Forum (\d+)/, (_, forum) => titleOf(Number(forum))) };
+}
+
 /** @param {Summary['events'][number]} event */
 function drawEvent(event) {
   const at = new Date(event.at_ms);
   const isToday = at.toDateString() === new Date().toDateString();
   const time = h('small', {}, isToday ? at.toLocaleTimeString() : dateAndTime(event.at_ms));
-  const text = h('bdi', { dir: 'ltr' }, event.text.replace(/\p{Bidi_Control}/gu, ''));
+  const text = h('bdi', { dir: 'ltr' }, event.text);
   return h('li', { className: `status ${EVENT_TONES[event.level]}` }, h('div', {}, text, time));
 }
 
@@ -88,7 +97,8 @@ export const overviewScreen = {
   },
 
   render(summary) {
-    const { overview, events } = summary;
+    const { overview } = summary;
+    const events = summary.events.map(withTitle);
     renderAnswers(summary);
     renderPicture(summary);
 

@@ -40,6 +40,7 @@ onSubmit('site-form', async (form) => {
     content.push(copyField('Owner’s password', password), h('p', {}, 'Save this password or pass it on now. It is shown only once.'));
   } else {
     content.push(h('p', {}, 'This address already had an account, whose password stays the same. Make sure that it is really the owner’s.'));
+    content.push(h('p', {}, 'If they do not know the password, ', h('code', {}, 'hubctl account reset'), ' makes a new one.'));
   }
 
   const close = password ? 'I have saved the password' : 'Close';
