@@ -42,16 +42,18 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
     let local = format!("{scheme}://{}", reachable(ports.browsers[0].local_addr()?));
     let origin = config.origin.as_ref().unwrap_or(&local);
     let dir = config.data_dir.display();
-    let text = format!(
+    let mut text = format!(
         "Ready.\n\
          chat       {origin}/\n\
          dashboard  {dashboard}/ (log in with the token in {dir}/{ADMIN_TOKEN_FILE})\n\
          embed      <script src=\"{origin}/embed.js\" data-forum=\"my-site\" async></script>\n\
          sites      {origin}/sites (a chat with an owner and moderators)\n\
-         manage     hubctl --data-dir {dir} status\n\
-         archive    hubctl --data-dir {dir} archive on (a peer and one key then bring this server back)\n"
+         manage     hubctl --data-dir {dir} status\n"
     );
     let mut waiting = Some(format!("Visitors wait for a restore: hubctl --data-dir {dir} restore BACKUP\n"));
+    let archive_advice = format!(
+        "archive    hubctl --data-dir {dir} archive on (a peer and one key then bring this server back)\n"
+    );
     let login_command = format!("log in     hubctl --data-dir {dir} dashboard\n");
     let admin = hub.admin();
     Ok(Some(async move {
@@ -65,7 +67,10 @@ pub fn welcome(hub: &Parts, ports: &Ports) -> io::Result<Option<impl Future<Outp
             }
             sleep(CHECK_EVERY).await;
         }
-        let mut text = format!("{text}Socket.IO  {}\n", socket_io(&admin.mesh.realtime));
+        if !admin.log.read(HubState::has_archive) {
+            text += &archive_advice;
+        }
+        text += &format!("Socket.IO  {}\n", socket_io(&admin.mesh.realtime));
         // A server that is in use prints no link, because its output often goes to a log that other people can read.
         if admin.log.read(is_unused) {
             let made = admin.guard.login_links().make(&admin.io);

@@ -1,7 +1,7 @@
 // The types of the JSON that the hub sends to the dashboard. `hub/edge/src/dashboard/` writes it.
 
 /**
- * @typedef {{ hub: number, role: string, reachable: boolean, http: string, version: string, lag: number | null,
+ * @typedef {{ hub: number, role: string, reachable: boolean, http: string, grpc: string, version: string, lag: number | null,
  *   replicating: boolean | null, rtt_us: number | null, clock_ahead_ms: number | null, free_bytes: number | null,
  *   is_short_of_disk: boolean }} Hub
  *
@@ -32,7 +32,7 @@
  *   unreachable_files: number }} Storage
  *
  * @typedef {{ id: string, name: string, desk: boolean, owner: string | null, forums: number, confined: boolean,
- *   mail: boolean, embed: string }} Site
+ *   mail: boolean, origins: string[], embed: string }} Site
  *
  * @typedef {{ code: number, owner: string, state: string, uses: number, peers: number[], made_at_ms: number,
  *   expires_at_ms: number }} Invitation

@@ -12,6 +12,11 @@ const CANONICAL: &str = "canonical";
 /// The origin as browsers write it. Takes any address of a page there, also without its scheme.
 pub fn normalize(typed: &str) -> Option<String> {
     let typed = typed.trim();
+    // A mistyped scheme, as in `https:/example.org` or `https//example.org`, would otherwise pass for the host.
+    let (first_part, after) = typed.split_once('/').unwrap_or_default();
+    if first_part.ends_with(':') != after.starts_with('/') && !first_part.contains('.') {
+        return None;
+    }
     let is_local = ["localhost", "127."].iter().any(|host| typed.starts_with(host));
     let (scheme, rest) = typed.split_once("://").unwrap_or((if is_local { "http" } else { "https" }, typed));
     let rest = rest.strip_prefix("*.").map_or(rest.to_owned(), |domain| format!("{WILDCARD}.{domain}"));
@@ -52,6 +57,13 @@ pub fn with_www(origins: Vec<String>) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_mistyped_scheme_is_no_host() {
+        for typed in ["htp:/example.org", "https:/example.org", "https//example.org", "htp://example.org"] {
+            assert_eq!(normalize(typed), None, "{typed}");
+        }
+    }
 
     #[test]
     fn typed_addresses_become_origins() {

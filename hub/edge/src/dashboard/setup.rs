@@ -79,7 +79,7 @@ fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Status> {
 async fn create_site(setup: &dyn Setup, form: SiteForm) -> Result<Value, Status> {
     let site = v1::CreateSite {
         name: form.name,
-        origins: form.origin.replace(',', " ").split_whitespace().map(str::to_owned).collect(),
+        origins: form.origin.split(',').map(str::to_owned).collect(),
         owner_email: form.owner,
         confinement: None,
         desk: form.desk,

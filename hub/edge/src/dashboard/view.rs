@@ -90,6 +90,7 @@ pub fn site(info: &v1::SiteInfo) -> Value {
         "forums": info.forums,
         "confined": info.confinement.is_some_and(|set| set.confined),
         "mail": info.support.as_ref().is_some_and(|support| support.mail),
+        "origins": info.settings.as_ref().map_or(&[][..], |settings| &settings.origins),
         "embed": info.embed,
     })
 }
@@ -159,6 +160,7 @@ fn hub_of(info: &v1::HubInfo, status: &v1::StatusReply) -> Value {
         // By the hub that answers.
         "reachable": info.reachable,
         "http": http,
+        "grpc": info.node.as_ref().map_or("", |node| &node.grpc_addr),
         "version": info.version,
         // Entries of the log that others have and it has not; nothing: nobody who knows has answered.
         "lag": status.lag(info).or((status.leads() == Some(hub)).then_some(0)),

@@ -17,9 +17,11 @@ const sheetTitle = () => `loop-server-p2p at ${publicUrl()}, ${dateAndTime(Date.
 function recoverySteps() {
   const { protocol, hostname } = new URL(publicUrl());
   const command = `loop-hub --standalone${protocol === 'https:' ? ` --domain ${hostname}` : ''}`;
+  const addresses = state.summary?.hubs.map((hub) => hub.grpc).join(' or ');
   return [
     'Make sure that the old server stays off.',
-    'Install the programs on a new machine, with the old host name and the same open ports.',
+    `Install the programs on a new machine with the old host name. Volunteers’ machines must reach it at ${addresses}; `
+      + 'the option `--grpc-listen` sets that port.',
     'Write the key into the file `key.txt`.',
     `Run the server’s usual command with “recover” on an empty data folder, such as \`${command} recover --key-file key.txt\`. `
       + 'With the Debian package, run `sudo loop-hub-setup --recover key.txt HOST_NAME`.',

@@ -29,13 +29,14 @@ onSubmit('site-form', async (form) => {
   const { site, password } = await order('/api/site', {
     name: inputById('site-name').value.trim(),
     owner,
-    origin: !website || website.includes('://') ? website : `https://${website}`,
+    origin: website,
     desk: inputById('site-desk').checked,
   });
 
   const address = `${publicUrl()}/sites`;
   /** @type {Node[]} */
   const content = [h('p', {}, 'Its owner manages it at ', externalLink(address, address), ', and logs in as ', h('bdi', {}, owner), '.')];
+  if (site.origins.length) content.push(h('p', {}, `Only these websites may show its chat: ${site.origins.join(', ')}.`));
   if (password) {
     content.push(copyField('Owner’s password', password), h('p', {}, 'Save this password or pass it on now. It is shown only once.'));
   } else {

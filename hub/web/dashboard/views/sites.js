@@ -1,7 +1,7 @@
 // Lists the sites page by page, and shows their snippets.
 import { byId, dialogById } from '../../chat/view/dom.js';
 import { ask, Poll } from '../api.js';
-import { publicUrl } from '../state.js';
+import { publicUrl, state } from '../state.js';
 import { fillTable } from '../table.js';
 import { messageOf, setText } from '../widgets.js';
 import { isolated } from '../words.js';
@@ -22,11 +22,11 @@ function siteRow(site) {
     dialogById('snippet').showModal();
   };
   const cells = [
-    { text: name, note: site.desk ? 'Support desk' : 'Public chat' },
+    { text: name, note: `${site.desk ? 'Support desk' : 'Public chat'} for ${site.origins[0] ?? 'any website'}` },
     isolated(site.owner ?? '–'),
     site.forums.toLocaleString(),
     site.confined ? 'Trusted machines' : 'Any volunteer',
-    site.mail ? 'On' : 'Off',
+    site.mail && state.summary?.outbox?.sends_mail ? 'On' : 'Off',
     site.id,
     [{ text: 'Snippet', subject: `of ${name}`, run: showSnippet }],
   ];
