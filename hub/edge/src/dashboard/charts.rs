@@ -56,7 +56,7 @@ impl Reading {
             let quoted = labels.split(',').find_map(|pair| pair.strip_prefix(key)?.strip_prefix('='));
             quoted.unwrap_or_default().trim_matches(['"', '}'])
         };
-        match name {
+        match name.trim_end_matches("_bucket") {
             "loop_tasks_appended_total" => self.writes += value,
             "loop_windows_loaded_total" => self.cache_misses += value,
             "loop_http_watchers" => self.watchers += value,
@@ -75,7 +75,7 @@ impl Reading {
                 }
             }
             // A response to `watch` lasts for as long as the chat is open.
-            "loop_http_request_seconds_bucket" if label("endpoint") != "watch" => {
+            "loop_http_request_seconds" if label("endpoint") != "watch" => {
                 let seconds = label("le").parse().unwrap_or(f64::INFINITY);
                 *self.latency.entry((seconds * 1e6).round() as u64).or_default() += value;
             }

@@ -551,7 +551,7 @@ async fn load_balancers_are_told_whether_and_operators_why() {
     let (code, json) = asked("/readyz", "application/json").await;
     assert!(code == 503 && json.contains(r#""ready":false,"quorum":false"#), "{json}");
     let front = server.get("/").await;
-    assert!(front.text().contains("http://127.0.0.1:8081/") && front.text().contains("ajps_test"));
+    assert!(!front.text().contains("127.0.0.1:8081") && front.text().contains("ajps_test"));
     server.stop().await;
 }
 
