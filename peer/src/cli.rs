@@ -11,6 +11,7 @@ use loop_peer::{
     backend::embedded::TextEncoding,
     backend::embedded::is_in_use,
     config::{Arguments, Settings},
+    contribution::Contribution,
     identity::Identity,
     io::{Io, disk_space},
     limits::Size,
@@ -184,7 +185,7 @@ pub fn status(
     json: bool,
     max_age: Duration,
 ) -> anyhow::Result<String> {
-    let (dir, limits) = (settings.config.data_dir.as_path(), &settings.config.limits);
+    let dir = settings.config.data_dir.as_path();
     let identity = Identity::load(dir)?;
     let kept = kept(dir)?;
     anyhow::ensure!(
@@ -194,8 +195,9 @@ pub fn status(
     );
     let peer_id = identity.as_ref().and_then(|identity| identity.peer_id).map(PeerId::get);
     let joined = identity.as_ref().map_or(0, |identity| identity.joined_at_ms);
-    let disk = disk_space(dir).map(|disk| (disk.free, limits.kept_free(disk.total)));
     let (runs, now_ms) = (is_in_use(dir)?, Io::real().net.now_ms());
+    let limits = Contribution::load(dir).disk_limits(runs, settings.config.limits);
+    let disk = disk_space(dir).map(|disk| (disk.free, limits.kept_free(disk.total)));
     let part = Part::read(dir, settings.monthly_bytes, max_age, runs, now_ms);
     let standing = Standing::load(dir).unwrap_or_default();
     let (received, sent) = standing.traffic(now_ms);

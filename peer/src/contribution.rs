@@ -9,6 +9,7 @@ use loop_proto::v1;
 use prost::Message;
 use serde::{Deserialize, Serialize};
 
+use crate::limits::Limits;
 pub use crate::traffic::MonthlyTraffic;
 
 pub(crate) const FILE: &str = "standing.json";
@@ -32,6 +33,10 @@ pub struct Contribution {
     pub traffic: MonthlyTraffic,
     /// Whether its hub answers a [`Request`]; `None`: the running peer is of release 0.2.0, and passes none on.
     pub hub_reviews: Option<bool>,
+    /// The `--max-disk` of the last run; `None`: its release did not note that.
+    pub(crate) max_disk_bytes: Option<u64>,
+    /// What the last run was told to keep free of the disk.
+    pub(crate) min_free_bytes: Option<u64>,
     /// The last answer, encoded.
     pub(crate) review: Option<Vec<u8>>,
 }
@@ -45,6 +50,15 @@ impl Contribution {
     /// The hubs' last answer.
     pub fn review(&self) -> Option<v1::Review> {
         v1::Review::decode(self.review.as_deref()?).ok()
+    }
+
+    /// The limits of the disk that are in force: those with which the peer was started if it `runs`, and else the `configured` ones.
+    #[doc(hidden)]
+    pub fn disk_limits(&self, runs: bool, configured: Limits) -> Limits {
+        match self.max_disk_bytes.filter(|_| runs) {
+            Some(disk_bytes) => Limits { disk_bytes, free_bytes: self.min_free_bytes, ..configured },
+            None => configured,
+        }
     }
 
     /// This month's traffic. A peer that `runs` has the limit with which it was started, and else the `configured` one counts.

@@ -15,6 +15,7 @@ use crate::{
     config::{Config, Settings},
     io::Io,
     run::run_with,
+    standing::Standing,
 };
 
 /// Runs until `shutdown`. A damaged database does not end it, because other peers have what was in it. Each start gets a new `io`.
@@ -45,6 +46,10 @@ async fn serve_until(
 ) -> anyhow::Result<()> {
     let config = &settings.config;
     tracing::info!(version = env!("CARGO_PKG_VERSION"), data = %config.data_dir.display(), "peer starting");
+    let had_data = Standing::load(&config.data_dir).is_some_and(|standing| standing.kept_bytes > 0);
+    if had_data && !config.data_dir.join("loop.sqlite3").exists() {
+        tracing::warn!("the database is missing: this peer gets its forums from the hubs again");
+    }
     if is_format_1(&config.data_dir) {
         let aside = set_aside(&config.data_dir, "format-1")?.unwrap_or_default();
         tracing::warn!(

@@ -20,6 +20,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     contribution::{Contribution, FILE, Request},
+    limits::Limits,
     said::PAUSED,
     traffic::{DAY_MS, Meter},
 };
@@ -152,6 +153,15 @@ impl Teller {
     /// Changes the totals. The next write has them.
     pub(crate) fn note(&self, change: impl FnOnce(&mut Contribution)) {
         change(&mut self.now.lock().given);
+    }
+
+    /// Writes down this run's limits, because `status` may be called without its options.
+    pub(crate) fn note_limits(&self, limits: &Limits) {
+        self.note(|given| {
+            given.max_disk_bytes = Some(limits.disk_bytes);
+            given.min_free_bytes = limits.free_bytes;
+        });
+        self.save();
     }
 
     /// What `status` or `leave` wants the hub to be asked.

@@ -98,6 +98,8 @@ impl Uploads {
         match self.store(sent, &session.key(), None, head.from).await {
             Ok(path) => told(Some(&format!("{}{path}", head.base_url)), "The picture has been uploaded."),
             Err(UploadError::Refused(why)) => told(None, &why),
+            // AtomJump's widget shows the reason only if it comes with status 200.
+            Err(error) if error == UploadError::NO_ROOM => told(None, &error.to_string()),
             Err(UploadError::Unserved(error)) => answer::unserved(&error),
         }
     }

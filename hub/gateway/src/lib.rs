@@ -277,6 +277,12 @@ pub enum UploadError {
 }
 
 impl UploadError {
+    /// The picture is good, but every peer that could take it is full.
+    #[doc(hidden)]
+    pub const NO_ROOM: Self = Self::Unserved(CallError::NotNow(
+        "No machine that is connected has room for pictures at the moment: try again later.",
+    ));
+
     /// It is refused for this reason.
     pub fn refused(why: impl Into<String>) -> Self {
         Self::Refused(why.into())
@@ -398,6 +404,12 @@ pub trait Gateway: Send + Sync + 'static {
 
     /// Whether visitors must wait until a backup has been restored.
     fn awaits_restore(&self) -> bool {
+        false
+    }
+
+    /// Whether this server has replaced a lost one, which may have had another address.
+    #[doc(hidden)]
+    fn is_recovered(&self) -> bool {
         false
     }
 

@@ -230,6 +230,12 @@ pub trait Backend: Send + Sync + 'static {
     /// Bytes on disk.
     fn disk_bytes(&self) -> u64;
 
+    /// The forums whose passwords may have changed after a record, or `None` if this backend keeps no notes of that.
+    #[doc(hidden)]
+    fn passwords_changed_after(&self, _record: u64) -> Result<Option<Vec<u32>>, BackendError> {
+        Ok(None)
+    }
+
     /// About how many of these a forum takes.
     fn forum_bytes(&self, _forum: ForumId) -> Result<u64, BackendError> {
         Err(BackendError::Unavailable("this backend does not measure forums"))
@@ -237,6 +243,12 @@ pub trait Backend: Send + Sync + 'static {
 
     /// Shrinks logs and free pages to about so many bytes each, and keeps them so. May wait for the disk.
     fn limit_slack(&self, _bytes: u64) {}
+
+    /// Fails if the database's file was deleted or replaced while it was open. May wait for the disk.
+    #[doc(hidden)]
+    fn check_disk(&self) -> Result<(), BackendError> {
+        Ok(())
+    }
 
     /// The forums on their way to this peer, as of the durable cursor.
     fn joining(&self) -> Result<Vec<Joining>, BackendError>;

@@ -22,6 +22,7 @@ use super::{
     content_store::ContentStore,
     forgotten::{Forgotten, remove_folder},
 };
+use crate::contribution::Contribution;
 
 /// One page of a list reads about so much, so that a slow disk answers in time.
 const VERIFIED_BYTES_MAX: usize = 4 << 20;
@@ -39,6 +40,8 @@ pub struct Archive {
 struct Inside {
     pieces: ContentStore,
     writer: Option<u64>,
+    /// Whether a head should be on the disk.
+    has_head: bool,
 }
 
 impl Archive {
@@ -46,8 +49,34 @@ impl Archive {
     pub fn open(data_dir: &Path) -> io::Result<Self> {
         let dir = data_dir.join(FOLDER);
         let pieces = ContentStore::open(&dir, u64::MAX)?;
+        if pieces.disk_bytes() < Contribution::load(data_dir).archive_bytes {
+            tracing::warn!(
+                "the archive is smaller than when this peer last ran: the hubs will send what is missing"
+            );
+        }
         let (bytes, forgotten) = (pieces.disk_bytes().into(), Forgotten::within(data_dir));
-        Ok(Self { dir, forgotten, inside: Mutex::new(Inside { pieces, writer: None }), bytes })
+        let has_head = dir.join(HEAD_FILE).exists();
+        Ok(Self { dir, forgotten, inside: Mutex::new(Inside { pieces, writer: None, has_head }), bytes })
+    }
+
+    /// Looks for pieces or a head that have vanished. The writer's next change is then refused, so it opens and verifies the copy again.
+    pub fn check_disk(&self) {
+        let mut inside = self.inside.lock();
+        inside.pieces.forget_vanished();
+        let pieces = inside.pieces.take_missing(usize::MAX).len();
+        let head = inside.has_head && matches!(self.dir.join(HEAD_FILE).try_exists(), Ok(false));
+        if pieces == 0 && !head {
+            return;
+        }
+
+        tracing::warn!(
+            pieces,
+            head,
+            "parts of the archive are missing from this disk: the hubs will send them again"
+        );
+        inside.writer = None;
+        inside.has_head &= !head;
+        self.bytes.store(inside.pieces.disk_bytes(), Ordering::Relaxed);
     }
 
     /// The size of the copy.
@@ -65,7 +94,9 @@ impl Archive {
             _ => return None,
         }
 
+        let removes_head = matches!(kind, Kind::Clear(_) | Kind::SetAside(_));
         let done = self.carry_out(&mut inside.pieces, kind, room);
+        inside.has_head = (inside.has_head && !removes_head) || self.dir.join(HEAD_FILE).exists();
         self.bytes.store(inside.pieces.disk_bytes(), Ordering::Relaxed);
         let answer = v1::ArchiveAnswer { bytes: self.bytes(), room, ..Default::default() };
         match done {
@@ -84,6 +115,9 @@ impl Archive {
         match kind {
             Kind::Head(_) | Kind::Open(_) => return self.head(),
             Kind::Piece(hash) => {
+                if let Some(saved) = self.forgotten.read(&hash) {
+                    return saved.map(Bytes::from);
+                }
                 return Ok(ContentHash::from_bytes(&hash)
                     .and_then(|hash| pieces.read(hash))
                     .unwrap_or_default()
@@ -151,6 +185,30 @@ mod tests {
 
     fn write(text: &'static str) -> Kind {
         Kind::Write(v1::ArchiveWrite { pieces: vec![text.into()], head: text.into() })
+    }
+
+    #[test]
+    fn a_vanished_piece_or_head_makes_the_writer_open_the_copy_again() {
+        let piece = format!("content/{}", ContentHash(Sha256::digest("one").into()));
+        for (file, pieces_left) in [(piece.as_str(), 0), (HEAD_FILE, 1)] {
+            let folder = tempfile::tempdir().unwrap();
+            let archive = Archive::open(folder.path()).unwrap();
+            let call = |kind| {
+                archive.check_disk();
+                archive.answer(v1::ArchiveCall { writer: 1, kind: Some(kind) }, 5)
+            };
+            call(Kind::Open(true)).unwrap();
+            call(write("one")).unwrap();
+
+            fs::remove_file(archive.dir.join(file)).unwrap();
+            assert_eq!(call(write("two")), None);
+            let listed = call(Kind::List(v1::ArchiveListing::default())).unwrap();
+            assert_eq!(hashes(&listed.data).count(), pieces_left);
+
+            for kind in [Kind::Open(true), write("one"), Kind::Clear(true), write("two")] {
+                call(kind).unwrap();
+            }
+        }
     }
 
     #[test]

@@ -34,6 +34,8 @@ const RESERVED: u64 = 4;
 const BLOCK_BYTES: u64 = 4096;
 /// A file that nobody counts on stays so long: it may just have been stored or asked for, and be published in a moment.
 const SPARED_MS: u64 = 3_600_000;
+/// Missing files that wait to be reported. The hubs' next list brings up any others again.
+const MISSING_MAX: usize = 1 << 20;
 
 /// Why a piece is not taken.
 #[derive(Debug, thiserror::Error)]
@@ -62,6 +64,8 @@ pub struct ContentStore {
     bytes: AtomicU64,
     /// The unused ends of the files' last blocks.
     padding: AtomicU64,
+    /// Files that should be here and are not, until somebody takes note. This lock is never held while the disk is used.
+    missing: Mutex<BTreeSet<ContentHash>>,
 }
 
 #[derive(Default)]
@@ -117,7 +121,15 @@ impl ContentStore {
         let (bytes, padding) = (AtomicU64::new(inside.bytes()), AtomicU64::new(0));
         padding.store(inside.whole.values().copied().map(padding_of).sum(), Ordering::Relaxed);
         let image_bytes_max = bytes_max - bytes_max.div_ceil(RESERVED);
-        Ok(Self { dir, bytes_max, image_bytes_max, inside: Mutex::new(inside), bytes, padding })
+        Ok(Self {
+            dir,
+            bytes_max,
+            image_bytes_max,
+            inside: Mutex::new(inside),
+            bytes,
+            padding,
+            missing: Mutex::default(),
+        })
     }
 
     /// The same in a peer with this disk limit; 0: none. Where files may use all of it, images end where hubs expect it.
@@ -185,7 +197,51 @@ impl ContentStore {
         if let Err(error) = self.drop_whole(&mut self.inside.lock(), hash) {
             tracing::warn!(%hash, %error, "it cannot be removed");
         }
+        self.note_missing(hash);
         None
+    }
+
+    /// Forgets the files that have vanished from the folder, and returns their number.
+    pub fn forget_vanished(&self) -> usize {
+        // Counting names is much cheaper than looking up each file.
+        let entries = fs::read_dir(&self.dir).into_iter().flatten().map_while(Result::ok);
+        let hashes = entries.filter_map(|entry| ContentHash::from_hex(entry.file_name().to_str()?));
+        let found = hashes.filter(|hash| self.inside.lock().whole.contains_key(hash)).count();
+        if found == self.inside.lock().whole.len() {
+            return 0;
+        }
+
+        let mut vanished = 0;
+        for hash in std::iter::successors(self.next_after(None), |hash| self.next_after(Some(*hash))) {
+            let mut inside = self.inside.lock();
+            if inside.whole.contains_key(&hash) && matches!(self.path(hash).try_exists(), Ok(false)) {
+                self.forget(&mut inside, hash);
+                self.note_missing(hash);
+                vanished += 1;
+            }
+        }
+        vanished
+    }
+
+    /// Notes which of the files that hubs count on are not here.
+    pub fn compare_with(&self, kept: &BTreeSet<ContentHash>) {
+        let inside = self.inside.lock();
+        for hash in kept.iter().filter(|hash| !inside.whole.contains_key(hash)) {
+            self.note_missing(*hash);
+        }
+    }
+
+    /// Takes up to `most` of the files that were found missing or damaged. Does not wait for the disk.
+    pub fn take_missing(&self, most: usize) -> Vec<ContentHash> {
+        let mut missing = self.missing.lock();
+        std::iter::from_fn(|| missing.pop_first()).take(most).collect()
+    }
+
+    fn note_missing(&self, hash: ContentHash) {
+        let mut missing = self.missing.lock();
+        if missing.len() < MISSING_MAX {
+            missing.insert(hash);
+        }
     }
 
     /// Takes a piece; whether the file is whole now. A piece without data at the beginning of a file only asks.
@@ -298,7 +354,7 @@ impl ContentStore {
         let is_full = |inside: &Inside| inside.bytes().saturating_add(size) > bytes_max;
         while inside.parts.len() >= if is_full(inside) { PARTS_WHEN_FULL } else { PARTS_MAX } {
             let (oldest, _) = inside.parts.remove(0);
-            fs::remove_file(self.part(oldest))?;
+            loop_net::private_file::remove(&self.part(oldest))?;
         }
         self.count(inside);
         if is_full(inside) {
@@ -322,6 +378,7 @@ impl ContentStore {
                 self.padding.fetch_add(padding_of(size), Ordering::Relaxed);
             }
             inside.add(hash, size);
+            self.missing.lock().remove(&hash);
         } else {
             // Nobody would count it, under either name.
             let _ = fs::remove_file(self.part(hash));
@@ -344,12 +401,16 @@ impl ContentStore {
         Ok(File::open(&self.dir)?.sync_all()?)
     }
 
-    fn drop_whole(&self, inside: &mut Inside, hash: ContentHash) -> io::Result<()> {
+    fn forget(&self, inside: &mut Inside, hash: ContentHash) {
         let size = inside.whole.remove(&hash).unwrap_or(0);
         inside.whole_bytes -= size;
         inside.leased.remove(&hash);
         self.padding.fetch_sub(padding_of(size), Ordering::Relaxed);
         self.count(inside);
+    }
+
+    fn drop_whole(&self, inside: &mut Inside, hash: ContentHash) -> io::Result<()> {
+        self.forget(inside, hash);
         match fs::remove_file(self.path(hash)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => Ok(()),

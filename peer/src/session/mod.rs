@@ -8,6 +8,7 @@ mod content;
 mod content_store;
 mod decode;
 mod departures;
+mod disk_check;
 mod download;
 mod driver;
 mod finding;
@@ -128,6 +129,7 @@ impl Session {
         let run_id = rng.random::<u64>().max(1);
         let plain = io.net.clone();
         let teller = Arc::new(Teller::with_limit(&config.data_dir, &plain, monthly_bytes));
+        teller.note_limits(&config.limits);
         let io = secured(Io { net: teller.counting(io.net), ..io }, &config);
         Self { config, io, plain, hubs, said: Seldom::default(), teller, run_id, shutdown }
     }
@@ -221,6 +223,7 @@ impl Session {
         });
         let watch = Arc::clone(&transfer.space).watch(blocking);
         transfer.jobs.spawn(transfer.ending.clone().run_until_cancelled_owned(watch));
+        disk_check::start(&transfer, reader.content().clone(), broken.clone());
         let (seeding, reports) = Seeding::new(Arc::clone(&transfer), broken);
         let signs = Arc::clone(&signer);
         let traces = Traces::start(self.config.traces.as_ref(), "loop-peer", me, &self.plain);
@@ -564,7 +567,7 @@ impl Session {
     }
 
     fn report(&mut self, hub: &HubAddr, what: &str, error: &LinkError) {
-        self.say(hub, &format!("{what}: {error}"), error.is_denial());
+        self.say(hub, &format!("{what}: {error}"), error.needs_attention());
     }
 
     /// Says what keeps this peer from a hub: to whoever asks for its status, and now and then in the log.

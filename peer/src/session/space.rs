@@ -24,6 +24,8 @@ use crate::{
 
 /// The database's log may keep one part in so many of the limit, and so may its free pages.
 const SLACK: u64 = 40;
+/// With more free space than this, SQLite's own checkpoints keep the log small enough.
+const TIGHT_BYTES: u64 = 64 << 20;
 /// The backend, the content store and the archive count their own files, and copies in transit are gone soon.
 const NOT_WALKED: [&str; 6] = [
     "loop.sqlite3",
@@ -75,12 +77,17 @@ impl Space {
                 .run(move || space.other_bytes.store(other_bytes(&space.folder), Ordering::Relaxed))
                 .await;
             let pause = WALK_EVERY.max(began_at.elapsed() * PAUSE_FACTOR);
-            if self.limits.disk_bytes > 0 {
-                let space = Arc::clone(&self);
-                blocking.run(move || space.backend.limit_slack(space.limits.disk_bytes / SLACK)).await;
-            }
+            let space = Arc::clone(&self);
+            blocking.run(move || space.limit_slack()).await;
             sleep(pause).await;
         }
+    }
+
+    /// A nearly full disk limits the log too, because moving the log into the database takes free space.
+    fn limit_slack(&self) {
+        let free = (self.disk)(&self.folder).map(|disk| disk.free).filter(|free| *free < TIGHT_BYTES);
+        let room = self.given().into_iter().chain(free).min();
+        self.backend.limit_slack(room.map_or(u64::MAX, |room| room / SLACK));
     }
 
     /// Bytes that count against the limit.
@@ -177,7 +184,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        backend::embedded::{EmbeddedBackend, EmbeddedConfig},
+        backend::embedded::{EmbeddedBackend, EmbeddedConfig, WriteMode},
         config::Flags,
         session::{archive::Archive, content_store::ContentStore},
     };
@@ -219,6 +226,23 @@ mod tests {
         left.store(GIB, Ordering::Relaxed);
         space.look();
         assert!(!space.is_short());
+    }
+
+    #[test]
+    fn a_small_disk_limits_the_log_of_a_peer_without_a_limit() {
+        for (free, is_emptied) in [(1 << 30, false), (1 << 20, true)] {
+            let dir = tempfile::tempdir().unwrap();
+            let stored = EmbeddedConfig { writes: WriteMode::WhenTold, ..EmbeddedConfig::new(dir.path()) };
+            let backend = Arc::new(EmbeddedBackend::open(stored).unwrap());
+            let store = ContentStore::open(dir.path(), 0).unwrap();
+            let files = Content::new(store, Archive::open(dir.path()).unwrap(), None);
+            let disk_space: Arc<LookAtDisk> = Arc::new(move |_: &Path| Some(DiskSpace { total: free, free }));
+            let config = Config::read(Flags::default(), "x").unwrap();
+
+            Space::new(&config, &Io { disk_space, ..Io::real() }, backend.clone(), files).limit_slack();
+            backend.commit_queued().unwrap();
+            assert_eq!(fs::metadata(dir.path().join("loop.sqlite3-wal")).unwrap().len() == 0, is_emptied);
+        }
     }
 
     #[test]

@@ -6,7 +6,8 @@ use std::{io, sync::Arc, time::Duration};
 use bytes::Bytes;
 use loop_net::{pulse::Pulse, signed};
 use loop_proto::{
-    content::ContentHash,
+    archive::{PAGE_HASHES, hash_list},
+    content::{ContentHash, MISSING_FILES_ID},
     ids::{ForumId, TaskId},
     v1::{self, hub_to_peer, peer_to_hub},
 };
@@ -290,6 +291,7 @@ impl<'a> Worker<'a> {
                 Due::Status => self.send_status().await?,
                 Due::Tick => {
                     self.push(Input::Tick).await?;
+                    self.report_missing_files().await?;
                     if let Some(request) = self.peer.teller.take_request().filter(|_| self.welcome.reviews) {
                         self.send(peer_to_hub::Kind::Review(request)).await?;
                     }
@@ -300,6 +302,21 @@ impl<'a> Worker<'a> {
         }
         let late = self.reads.expire(now);
         self.reply(late).await
+    }
+
+    /// A report that is lost with its connection is made again, because each connection begins with the list of files to keep.
+    async fn report_missing_files(&self) -> Step {
+        let missing = self.peer.reader.content().store.take_missing(PAGE_HASHES);
+        if missing.is_empty() {
+            return Ok(());
+        }
+        tracing::warn!(
+            files = missing.len(),
+            "files are missing from this disk: asking the hubs to send them again"
+        );
+        let report =
+            v1::RowsReply { id: MISSING_FILES_ID, content: hash_list(&missing), ..Default::default() };
+        self.send(peer_to_hub::Kind::Rows(report)).await
     }
 
     fn why_silent(&self, now: Instant) -> String {
@@ -452,7 +469,10 @@ impl<'a> Worker<'a> {
     /// Published files that nobody counts on go from the disk, beside all else.
     fn let_content_go(&self, page: &v1::ContentKeptPage) -> Step {
         let kept = decode::content_kept(page).map_err(broken)?;
-        self.delete_files(move |store, now_ms| store.retain(&kept.hashes, kept.range, now_ms));
+        self.delete_files(move |store, now_ms| {
+            store.compare_with(&kept.hashes);
+            store.retain(&kept.hashes, kept.range, now_ms)
+        });
         Ok(())
     }
 

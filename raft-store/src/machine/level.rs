@@ -129,8 +129,11 @@ pub const HEIRS: u32 = 27;
 pub const PUSH: u32 = 28;
 /// From here on academics' devices can be invited to a circle and banned, and their papers delisted.
 pub const CIRCLE: u32 = 29;
+/// From here on a peer that has lost a file can be taken off its holders.
+#[doc(hidden)]
+pub const MISSING_FILES: u32 = 30;
 /// The newest level that this version knows.
-pub const KNOWN: u32 = 29;
+pub const KNOWN: u32 = 30;
 
 /// The highest number of a bound that hubs know below [`LASTING_UPLOADS`].
 pub const EARLY_BOUNDS_LAST: u32 = 32;

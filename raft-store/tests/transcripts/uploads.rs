@@ -189,7 +189,7 @@ fn whoever_shares_more_than_their_part_loses_their_own_oldest_pictures_and_nobod
 
 #[test]
 fn another_peer_is_counted_on_for_a_picture_that_too_few_have() {
-    let mut story = Story::with_a_forum(Bounds::STANDARD).at_newest_level();
+    let mut story = Story::with_a_forum(Bounds::STANDARD).at_level(level::EVICTION);
     upload(&mut story, 1);
     let mut hold = |hash: u8, peer_id, instead_of| {
         let path = UploadName { user: 414, number: 1 }.path(Variant::Small);
@@ -205,6 +205,19 @@ fn another_peer_is_counted_on_for_a_picture_that_too_few_have() {
     assert_eq!(hold(1, 9, 0), (Some(RejectionCode::UnknownPeer), [2, 1, 2]));
     assert_eq!(hold(1, 2, 2), (None, [2, 1, 2]), "nobody is evicted in its own favour");
     assert_eq!(hold(1, 2, 1), (None, [1, 1, 2]), "one of three is evicted");
+}
+
+#[test]
+fn a_peer_that_has_lost_a_picture_leaves_its_holders_unless_it_is_the_last() {
+    let mut story = Story::with_a_forum(Bounds::STANDARD).at_newest_level();
+    upload(&mut story, 1);
+    for peer_id in [1, 1, 2, 3] {
+        let path = UploadName { user: 414, number: 1 }.path(Variant::Small);
+        let command = v1::HoldContent { path, sha256: vec![1; 32].into(), peer_id, instead_of: peer_id };
+        story.propose("lose", Body::HoldContent(command));
+        let held = |peer| story.state.uploads().count_held_by(PeerId::new(peer).unwrap());
+        assert_eq!([1, 2, 3].map(held), [1, 0, 2], "after p{peer_id}");
+    }
 }
 
 #[test]

@@ -108,6 +108,10 @@ async fn a_full_server_warns_then_refuses_and_goes_on_with_volunteers() -> Resul
     .await;
     let image = large_noise(9)?;
     assert!(upload(&hub.url, &person.session, &image).await.is_err_and(|told| told.contains("has room")));
+    assert_eq!(
+        person.api_with("POST images", &[("content-type", "image/jpeg")], image.clone()).await?.status,
+        503
+    );
     person.call(&format!("DELETE messages/{first}?forum=tea"), "").await?;
     await_within(&hub.data_dir().join("anchor"), 2).await;
 

@@ -99,9 +99,7 @@ impl Uploads {
         let (with_small, with_large) =
             timeout_at(deadline, handed_out).await.map_err(|_| CallError::Timeout)?;
         if with_small.is_empty() || with_large.is_empty() {
-            return Err(UploadError::refused(
-                "No machine that is connected has room for pictures at the moment: try again later.",
-            ));
+            return Err(UploadError::NO_ROOM);
         }
         let stored = self.log.propose(
             v1::StoreUpload {

@@ -200,6 +200,8 @@ impl Api<'_> {
                 json!({ "url": format!("{base_url}{path}") }).to_string(),
             )),
             Err(UploadError::Refused(why)) => Err(Status::invalid_argument(why)),
+            // Clients get the same reason and the same wait as for a post without room.
+            Err(error) if error == UploadError::NO_ROOM => Err(status::unserved(&CallError::DiskFull)),
             Err(UploadError::Unserved(error)) => Err(status::unserved(&error)),
         }
     }

@@ -133,18 +133,21 @@ impl Content {
             match fetched {
                 Ok(bytes) => return Ok(Some(bytes)),
                 Err(Failure::Lie) => self.note_lie(peer).await,
-                Err(Failure::Missing) if file.holders.contains(&peer) => {
-                    let mut suspects = self.suspects.lock();
-                    if suspects.len() < SUSPECTS_MAX {
-                        suspects.insert(full_path.to_owned());
-                    }
-                }
+                Err(Failure::Missing) if file.holders.contains(&peer) => self.suspect(full_path),
                 Err(Failure::Away | Failure::Missing) => {
                     tracing::debug!(%peer, path, "a peer does not give a published file")
                 }
             }
         }
         if has_answer || began_at.elapsed() >= PIECE_WITHIN { Err(CallError::NoPeer) } else { Ok(None) }
+    }
+
+    /// Has the copies of a file checked soon.
+    pub(super) fn suspect(&self, path: &str) {
+        let mut suspects = self.suspects.lock();
+        if suspects.len() < SUSPECTS_MAX {
+            suspects.insert(path.to_owned());
+        }
     }
 
     /// Whom to ask: the holders, this hub's anchor and the fastest first, then any, which may have it in a folder of

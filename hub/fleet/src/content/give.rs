@@ -233,14 +233,7 @@ impl Content {
 
     fn has_room(&self, state: &HubState, peer: &Peer, image_bytes: u64) -> bool {
         let Some(at) = self.mesh.presence.find(peer.id) else { return false };
-        let status = at.status().unwrap_or_default();
-        let has_room = match status.image_room {
-            Some(room) => room >= image_bytes,
-            None => {
-                state.uploads().count_held_by(peer.id) + (state.manifest().len() as u64) < UNPAGED_FILES_MAX
-            }
-        };
-        has_room && !status.disk_short && state.suspended_ms(peer.id) == 0
+        image_room(state, peer.id, &at).is_some_and(|room| room >= image_bytes)
     }
 
     /// Succeeds when the peer has the whole file on disk. It is asked first: it may have it, or have no room.
@@ -288,6 +281,16 @@ impl Content {
         }
         reply.map(|reply| reply.kept)
     }
+}
+
+/// The bytes of images that a connected peer would still accept; `None`: it is given no files at all.
+pub(crate) fn image_room(state: &HubState, peer: PeerId, at: &PeerLocation) -> Option<u64> {
+    let status = at.status().unwrap_or_default();
+    if status.disk_short || state.suspended_ms(peer) != 0 {
+        return None;
+    }
+    let listed = state.uploads().count_held_by(peer) + state.manifest().len() as u64;
+    status.image_room.or((listed < UNPAGED_FILES_MAX).then_some(u64::MAX))
 }
 
 /// Whether only trusted peers may get the file at this path.

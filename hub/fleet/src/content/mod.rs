@@ -7,10 +7,12 @@ mod check;
 mod copies;
 mod fetch;
 mod give;
+mod missing;
 mod moves;
 mod parts;
 mod piece_size;
 
 pub use copies::{COPIES_MIN, files_held, short_of_copies};
 pub use give::Upload;
+pub(crate) use give::image_room;
 pub use parts::{Content, hash_of};

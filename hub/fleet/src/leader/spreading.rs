@@ -33,7 +33,10 @@ use super::{
 use crate::{
     content::COPIES_MIN,
     mesh::traffic::FileDemand,
-    placement::space::{Space, Watermark},
+    placement::{
+        file_loss::urgent_mark,
+        space::{Space, Watermark},
+    },
 };
 
 /// How often some of the files are looked at.
@@ -227,9 +230,12 @@ impl Holders {
     fn due(&self, path: impl FnOnce() -> String, file: &ContentFile) -> Option<Due> {
         let holders = || file.holders.iter().copied();
         let staying = || holders().filter(|peer| !self.leaving.contains(peer));
+        // A peer that is being drained waits for copies that can be reached now, so sleeping holders do not count then.
+        let is_here = |peer: &PeerId| self.connected.contains(peer);
+        let is_awaited = holders().filter(is_here).any(|peer| self.leaving.contains(&peer));
+        let is_urgent = staying().filter(|peer| !is_awaited || is_here(peer)).count() < COPIES_MIN;
         let mark = match self.demand.of(file.hash).is_wanted(self.demand.now_ms) {
-            _ if self.uses_reserve => Watermark::Full,
-            _ if staying().count() < COPIES_MIN => Watermark::High,
+            _ if self.uses_reserve || is_urgent => urgent_mark(self.uses_reserve),
             true => Watermark::Recall,
             false => Watermark::Fill,
         };
@@ -237,7 +243,7 @@ impl Holders {
             |peer: &PeerId| self.spaces.borrow().get(peer).is_none_or(|space| space.fits(file.size, mark));
         let can_take =
             |peer: &PeerId| self.takers.contains(peer) && !file.holders.contains(peer) && fits(peer);
-        let is_short = staying().count() < self.replicas.clamp(COPIES_MIN, HOLDERS_MAX)
+        let is_short = (is_urgent || staying().count() < self.replicas.min(HOLDERS_MAX))
             && self.takers.iter().any(can_take);
         let lacks_anchor =
             !staying().any(|peer| self.anchors.contains(&peer)) && self.anchors.iter().any(can_take);
@@ -338,6 +344,17 @@ mod tests {
         assert_eq!((is_due(&[1, 3]), is_due(&[3])), (Some(0), Some(0)));
         assert_eq!((is_due(&[1, 3, 4]), is_due(&[3, 9])), (None, None), "two are left");
         assert_eq!((is_due(&[1, 2]), is_due(&[1, 2, 9])), (None, None), "nobody is there who could give it");
+    }
+
+    #[test]
+    fn a_draining_peer_does_not_wait_for_a_sleeping_holder() {
+        let peers = Holders {
+            leaving: [peer(1)].into(),
+            connected: [1, 2, 4].map(peer).into(),
+            takers: [peer(4)].into(),
+            ..Holders::default()
+        };
+        assert_eq!(peers.due(String::new, &on(&[1, 2, 3])).unwrap().instead_of, Some(peer(1)));
     }
 
     #[test]

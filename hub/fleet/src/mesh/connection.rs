@@ -26,6 +26,7 @@ use tokio::{
 use super::{
     archive_only,
     aside::Aside,
+    missing_files::MissingFiles,
     news::News,
     pace::{self, Beat, IDLE_HEARTBEAT, Pace},
     process::Process,
@@ -98,6 +99,7 @@ pub struct PeerConnection {
     /// Where it is connected from; `None`: that says nothing.
     pub(super) place: Option<IpAddr>,
     status: Mutex<Option<v1::PeerStatus>>,
+    pub(crate) missing_files: Mutex<MissingFiles>,
     /// What is done for its forums beside its stream.
     pub aside: Aside,
     /// Records that concern it.
@@ -150,6 +152,7 @@ impl PeerConnection {
             limits: hello.limits.unwrap_or_default(),
             place,
             status: Mutex::default(),
+            missing_files: Mutex::default(),
             aside: Aside::default(),
             news: News::default(),
             wake: Notify::new(),

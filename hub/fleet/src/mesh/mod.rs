@@ -11,11 +11,14 @@ pub mod connection;
 mod keep;
 mod links;
 mod meetings;
+mod missing_files;
 pub mod news;
 pub(crate) mod pace;
 mod parts;
 pub mod presence;
 mod process;
+#[doc(hidden)]
+pub mod refused;
 pub mod rows;
 mod serve;
 mod tell_realtime;
@@ -24,6 +27,7 @@ mod tell_traffic;
 pub mod test_util;
 pub mod traffic;
 mod ways;
+pub(crate) mod witnesses;
 
 pub use keep::LinkKeeper;
 pub use parts::Mesh;

@@ -1,4 +1,4 @@
-//! Tells a peer which published files and shared images it is counted on for. It deletes the others.
+//! Tells a peer which published files and shared images it is counted on for. It deletes the others, and reports those that it lacks.
 //!
 //! Every message is complete for the hashes that it covers, so a list that breaks off never makes a peer delete what is needed.
 
@@ -26,6 +26,8 @@ use crate::mesh::connection::PeerConnection;
 
 /// How often the list is sent.
 const TOLD_EVERY: Duration = Duration::from_secs(3600);
+/// A list that could not be sent is tried again so soon, because a peer that has just started needs it to notice a loss.
+const RETRY_AFTER: Duration = Duration::from_secs(20);
 /// While neither the list nor the peer's files change, only two of so many are sent: with 10,000 files, they would take more traffic
 /// than the heartbeats. It takes two, because the first may have come while the peer still spared a file.
 const UNCHANGED_CYCLE: u32 = 7 * 24;
@@ -43,6 +45,7 @@ pub(super) async fn tell(cx: PeersContext, connection: Arc<PeerConnection>) {
     let mut has_told = false;
     let (mut last_seen, mut unchanged) = (None, 0);
     loop {
+        let mut pause = TOLD_EVERY;
         // A group without files has nothing to tell, unless it had some.
         let has_files = |state: &HubState| !state.manifest().is_empty() || !state.uploads().is_empty();
         if has_told || cx.log.read(has_files) {
@@ -51,11 +54,14 @@ pub(super) async fn tell(cx: PeersContext, connection: Arc<PeerConnection>) {
             let is_known = unchanged >= 2 || tell_once(&cx, &connection, in_pages).await;
             last_seen = seen.filter(|_| is_known);
             has_told |= is_known;
+            if !is_known {
+                pause = RETRY_AFTER;
+            }
         }
         tokio::select! {
             biased;
             _ = gone.wait_for(|gone| *gone) => return,
-            () = sleep(TOLD_EVERY) => {}
+            () = sleep(pause) => {}
         }
     }
 }

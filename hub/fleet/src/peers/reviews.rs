@@ -2,23 +2,28 @@
 //!
 //! The request names no peer: it is about the one whose stream it came on. The drain itself is the leader's, as for an operator.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use loop_hub_consensus::log::PROPOSE_WITHIN;
 use loop_proto::{
     ids::PeerId,
     v1::{self, ArchiveCondition, command, hub_to_peer::Kind},
 };
-use loop_raft_store::machine::{ContentFile, HubState, Peer, PeerState};
+use loop_raft_store::machine::{HubState, Peer, PeerState};
 use tokio::time::{Instant, sleep};
 
 use super::context::PeersContext;
 use crate::{
-    content::{COPIES_MIN, short_of_copies},
+    content::{COPIES_MIN, image_room},
     mesh::{connection::PeerConnection, presence::PeerLocation},
     placement::{
         balance::{Forecast, Load},
         dependents::dependents,
+        file_loss::{Room, Survivors},
     },
 };
 
@@ -39,7 +44,7 @@ pub(super) async fn answer(cx: PeersContext, connection: Arc<PeerConnection>) {
             continue;
         }
         let began_at = Instant::now();
-        if let Some(review) = review(&cx, connection.peer, request.asked_at_ms).await {
+        if let Some(review) = review(&cx, &connection, request.asked_at_ms).await {
             // The volunteer asks again if it is lost.
             let _ = connection.try_send(Kind::Review(review));
         }
@@ -60,55 +65,46 @@ async fn prepare(cx: &PeersContext, peer: PeerId, leaves: bool) -> Option<()> {
     Some(())
 }
 
-async fn review(cx: &PeersContext, peer: PeerId, asked_at_ms: u64) -> Option<v1::Review> {
+async fn review(cx: &PeersContext, connection: &PeerConnection, asked_at_ms: u64) -> Option<v1::Review> {
+    let peer = connection.peer;
     let cursors = cx.mesh.presence.cursors();
     let (sole, drains) = cx.log.read(|state| {
         let drains = state.peer(peer).is_some_and(|known| known.state == PeerState::Draining);
         (dependents(state, cursors, [peer].into()), drains)
     });
-    let handover = drains.then(|| handover(cx, peer));
+    let handover = drains.then(|| handover(cx, connection));
     let walk =
         move || v1::Review { asked_at_ms, sole: Some(sole()), handover: handover.map(|count| count()) };
     cx.work.run(walk).await.ok()
 }
 
 /// Forums and files are left by the same rules as in `hubctl peer drain --watch`. The returned function counts them without a lock.
-fn handover(cx: &PeersContext, peer: PeerId) -> impl FnOnce() -> v1::Handover + use<> {
+fn handover(cx: &PeersContext, connection: &PeerConnection) -> impl FnOnce() -> v1::Handover + use<> {
+    let peer = connection.peer;
     let (config, connected, now_ms) = (cx.config.clone(), cx.mesh.presence.everyone(), cx.log.now().0);
-    let (state, published, images, files_left) = cx.log.read(|state| {
-        let files_left = short_of_copies(state, peer, COPIES_MIN);
-        (state.holders_only(), state.manifest().clone(), state.uploads().clone(), files_left)
+    let lost = connection.missing_files.lock().lost.clone();
+    let (state, files) = cx.log.read(|state| {
+        let others = connected.iter().map(|(other, _)| *other).filter(|other| *other != peer);
+        let mut survivors = Survivors::new(state, others.collect(), COPIES_MIN);
+        survivors.rooms = rooms(state, &connected);
+        survivors.lost = lost;
+        (state.holders_only(), survivors.loss_of(state, [peer].into()))
     });
     move || {
+        let files = files();
         let forums = state.forums_of(peer).count() as u64;
         let copied_forums = forums.saturating_sub(state.holdings(peer).replicas as u64);
         // The leader deletes the copy when another peer has a current one.
         let archive = state.archive().copies.iter().any(|copy| copy.peer_id == peer.get() && copy.at_ms > 0);
-        let left = v1::Dependents { forums, files: files_left(), archive };
+        let left = v1::Dependents { forums, files: files.short, archive };
 
         let load = Load::of_connected(&connected, now_ms);
         let blocked = Forecast::new(&state, &load, &config.policy).stuck_on(&[peer]);
         let blocked: BTreeSet<_> = blocked.iter().map(|(_, blocked)| blocked.forum).collect();
-        let rooms = rooms(&state, &connected);
-        let can_move = |file: &ContentFile, is_confined: bool| {
-            let takes = |(other, room): &(PeerId, u64)| {
-                *room >= file.size
-                    && !file.holders.contains(other)
-                    && (!is_confined || state.is_trusted(*other))
-            };
-            let counts =
-                |holder: &&PeerId| state.peer(**holder).is_some_and(|one| one.stays() && one.is_present());
-            let is_left =
-                file.holders.contains(&peer) && file.holders.iter().filter(counts).count() < COPIES_MIN;
-            is_left && rooms.iter().any(takes)
-        };
-        let any_can_move = published.held_by(peer).any(|file| can_move(file, false))
-            || images.of_holder(peer).any(|image| {
-                image.files().into_iter().any(|file| can_move(file, state.needs_trusted_peer(Some(image))))
-            });
         let stuck = v1::Dependents {
             forums: blocked.len() as u64,
-            files: if any_can_move { 0 } else { left.files },
+            // The number is final only when all that fits has moved.
+            files: if files.stuck == files.short { files.stuck } else { 0 },
             archive: archive
                 && state.has_archive()
                 && !connected.iter().any(|(other, at)| takes_archive(&state, *other, at)),
@@ -118,11 +114,11 @@ fn handover(cx: &PeersContext, peer: PeerId) -> impl FnOnce() -> v1::Handover + 
 }
 
 /// The peers that take more files, with the bytes that fit.
-fn rooms(state: &HubState, connected: &[(PeerId, PeerLocation)]) -> Vec<(PeerId, u64)> {
+fn rooms(state: &HubState, connected: &[(PeerId, PeerLocation)]) -> BTreeMap<PeerId, Room> {
     let room = |(peer, at): &(PeerId, PeerLocation)| {
-        let status = at.status().unwrap_or_default();
-        let takes = state.peer(*peer)?.state == PeerState::Active && !status.disk_short;
-        takes.then_some((*peer, status.image_room.unwrap_or(u64::MAX)))
+        let known = state.peer(*peer).filter(|known| known.state == PeerState::Active)?;
+        let image_bytes = image_room(state, *peer, at)?;
+        Some((*peer, Room { image_bytes, space: at.space(known.is_anchor()) }))
     };
     connected.iter().filter_map(room).collect()
 }

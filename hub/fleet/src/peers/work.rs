@@ -10,6 +10,7 @@ use loop_atomjump::Rule;
 use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError, Stale};
 use loop_net::{queue::Queue, rtt::RTT_MAX};
 use loop_proto::{
+    content::MISSING_FILES_ID,
     ids::{ForumId, PeerId},
     v1::{self, command, peer_to_hub},
 };
@@ -111,7 +112,8 @@ async fn catch_up_with(cx: &PeersContext, cursor: u64) -> Result<(), Status> {
         Ok(false) => {
             let newest = cx.log.read(HubState::newest);
             Err(Status::failed_precondition(format!(
-                "cursor {cursor} lies above the log's newest record {newest}: this data is of another group of hubs"
+                "cursor {cursor} lies above the log's newest record {newest}: this peer has worked for a recovered or newer \
+                 copy of this server"
             )))
         }
         Err(_) => Err(Status::unavailable(
@@ -232,6 +234,12 @@ async fn take(
         peer_to_hub::Kind::Status(status) => {
             answers::is_in_the_log(cx, status.cursor).await?;
             connection.on_status(status);
+        }
+        peer_to_hub::Kind::Rows(report) if report.id == MISSING_FILES_ID => {
+            let held = cx
+                .log
+                .read(|state| state.uploads().count_held_by(connection.peer) + state.manifest().len() as u64);
+            connection.missing_files.lock().add(&report.content, held);
         }
         peer_to_hub::Kind::Rows(reply) => connection.replied(reply),
         peer_to_hub::Kind::Answer(answer) => take_answer(cx, connection, answer).await?,

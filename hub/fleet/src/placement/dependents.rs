@@ -8,9 +8,9 @@ use loop_proto::{
     ids::PeerId,
     v1::{self, ArchiveCondition},
 };
-use loop_raft_store::machine::{ContentFile, Forum, HubState};
+use loop_raft_store::machine::{Forum, HubState};
 
-use super::liveness::live;
+use super::{file_loss::Survivors, liveness::live};
 use crate::mesh::presence::Presence;
 
 /// Peers that one message names.
@@ -24,8 +24,8 @@ pub(crate) fn dependents(
     without: BTreeSet<PeerId>,
 ) -> impl FnOnce() -> v1::Dependents + use<> {
     cursors.retain(|peer, _| !without.contains(peer) && !state.is_removed(*peer));
-    let (published, images, state) =
-        (state.manifest().clone(), state.uploads().clone(), state.holders_only());
+    let files = Survivors::new(state, cursors.keys().copied().collect(), 1).loss_of(state, without.clone());
+    let state = state.holders_only();
     move || {
         let is_needed = |forum: &Forum, peer| {
             let has_copy = forum.replica(peer).is_some_and(|replica| replica.joining().is_none());
@@ -33,22 +33,13 @@ pub(crate) fn dependents(
             let is_served = live(forum, |other| cursors.get(&other).copied()).next().is_some();
             has_copy && (!is_served || forum.donor(peer).is_some())
         };
-        let is_only_here =
-            |file: &&ContentFile| !file.holders.iter().any(|holder| cursors.contains_key(holder));
 
-        let (mut forums, mut files) = (BTreeSet::new(), BTreeSet::new());
+        let mut forums = BTreeSet::new();
         for &peer in &without {
             forums.extend(state.forums_of(peer).filter(|forum| is_needed(forum, peer)).map(|forum| forum.id));
-            files.extend(
-                published
-                    .held_by(peer)
-                    .chain(images.held_by(peer))
-                    .filter(is_only_here)
-                    .map(|file| file.hash),
-            );
         }
         let archive = state.has_archive() && is_last_archive(&state.archive().copies, &without, &cursors);
-        v1::Dependents { forums: forums.len() as u64, files: files.len() as u64, archive }
+        v1::Dependents { forums: forums.len() as u64, files: files().unreachable, archive }
     }
 }
 

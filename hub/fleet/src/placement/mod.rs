@@ -3,6 +3,7 @@
 mod choose;
 pub(crate) mod dependents;
 mod drains;
+pub(crate) mod file_loss;
 pub(crate) mod file_moves;
 pub(crate) mod full;
 

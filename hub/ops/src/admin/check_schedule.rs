@@ -32,7 +32,9 @@ const RECHECK_EVERY: Duration = Duration::from_secs(600);
 pub fn run_checks(cx: AdminContext) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         cx.shutdown
-            .run_until_cancelled(async { tokio::join!(check_suspects(&cx), check_in_turn(&cx)) })
+            .run_until_cancelled(async {
+                tokio::join!(check_suspects(&cx), check_in_turn(&cx), cx.content.replace_missing())
+            })
             .await;
     })
 }

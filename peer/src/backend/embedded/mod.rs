@@ -297,6 +297,12 @@ impl Backend for EmbeddedBackend {
         self.directory.user(&self.store, id)
     }
 
+    fn passwords_changed_after(&self, record: u64) -> Result<Option<Vec<u32>>, BackendError> {
+        let mut notes = self.store.snapshot()?.passwords_changed()?;
+        notes.retain(|_, changed| *changed > record);
+        Ok(Some(notes.into_keys().collect()))
+    }
+
     fn joining(&self) -> Result<Vec<Joining>, BackendError> {
         self.store.joining()
     }
@@ -381,6 +387,10 @@ impl Backend for EmbeddedBackend {
 
     fn forum_bytes(&self, forum: ForumId) -> Result<u64, BackendError> {
         self.store.forum_bytes(forum.get())
+    }
+
+    fn check_disk(&self) -> Result<(), BackendError> {
+        self.store.check_disk()
     }
 
     fn limit_slack(&self, bytes: u64) {

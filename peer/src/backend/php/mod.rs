@@ -229,6 +229,10 @@ impl Backend for PhpBackend {
         self.store.forum_bytes(forum)
     }
 
+    fn check_disk(&self) -> Result<(), BackendError> {
+        self.store.check_disk()
+    }
+
     fn limit_slack(&self, bytes: u64) {
         self.store.limit_slack(bytes);
     }

@@ -38,17 +38,24 @@ pub(super) fn hold(state: &HubState, command: &HoldContent) -> Decided {
     let file = picture.map(|(.., file)| file).or_else(|| state.manifest.get(path));
     let is_restricted =
         picture.is_some_and(|(name, ..)| state.needs_trusted_peer(state.uploads.upload(name)));
-    if is_restricted && !state.is_trusted(*peer) {
+    // A peer that is named in its own place has lost the file.
+    let is_missing = state.level >= level::MISSING_FILES && *instead_of == Some(*peer);
+    if is_restricted && !is_missing && !state.is_trusted(*peer) {
         return Err(untrusted(*peer));
     }
-    let is_withdrawn = is_restricted && instead_of.is_some_and(|other| !state.is_trusted(other));
-    // Only a full list gets shorter, so two holders are always left.
+    let is_withdrawn =
+        is_restricted && !is_missing && instead_of.is_some_and(|other| !state.is_trusted(other));
+    // An eviction shortens only a full list, so two holders are always left.
     let is_evicted = |file: &ContentFile| {
         state.level >= level::EVICTION
             && file.holders.len() == HOLDERS_MAX
             && instead_of.is_some_and(|other| other != *peer && file.holders.contains(&other))
     };
-    let is_changed = |file: &ContentFile| is_withdrawn || is_evicted(file) || !file.holders.contains(peer);
+    let is_changed = |file: &ContentFile| match is_missing {
+        // The last holder stays, because a file without any could not be read from a snapshot.
+        true => file.holders.contains(peer) && file.holders.iter().any(|holder| holder != peer),
+        false => is_withdrawn || is_evicted(file) || !file.holders.contains(peer),
+    };
     let Some(file) = file.filter(|file| file.hash == *hash && is_changed(file)) else {
         return Ok(Decision::done(Vec::new()));
     };
@@ -57,7 +64,9 @@ pub(super) fn hold(state: &HubState, command: &HoldContent) -> Decided {
     if holders.len() >= HOLDERS_MAX {
         return Err(full(HOLDERS_MAX as u64));
     }
-    holders.push(*peer);
+    if !is_missing {
+        holders.push(*peer);
+    }
     let change = match picture {
         Some((name, size, _)) => Change::UploadStepped(UploadStep::Held(name, size, holders)),
         None => {

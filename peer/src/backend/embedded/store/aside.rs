@@ -18,6 +18,8 @@ use crate::backend::BackendError;
 
 /// Databases that may lie aside for the same reason: a disk that damages one after the other must not be filled with them.
 const KEPT_MAX: usize = 3;
+/// Ends the name of what was saved of a deleted database. That is no sign of a bad disk, so it does not count.
+pub(super) const RESCUED: &str = "-rescued.sqlite3";
 
 /// Gives the database of a folder that nobody uses another name: `reason`, and when it was last written. `None`: there is none.
 pub fn set_aside(dir: &Path, reason: &str) -> Result<Option<PathBuf>, BackendError> {
@@ -29,7 +31,8 @@ pub fn set_aside(dir: &Path, reason: &str) -> Result<Option<PathBuf>, BackendErr
     let _lock = lock(dir)?;
     // The log of a database that is missing has rows too.
     open_private(&database).map_err(failed)?;
-    let kept = list(dir, &format!("{reason}-")).map_err(failed)?.len();
+    let kept = list(dir, &format!("{reason}-")).map_err(failed)?;
+    let kept = kept.iter().filter(|path| !path.to_string_lossy().ends_with(RESCUED)).count();
     if kept >= KEPT_MAX {
         return Err(BackendError::Fatal(format!(
             "{kept} databases lie in {} that were put aside ({reason}-….sqlite3): delete them, and replace the disk if it is \
@@ -64,9 +67,14 @@ pub fn is_other_database(name: &str) -> bool {
     name.contains(".sqlite3") && !is_own && !name.ends_with("-shm")
 }
 
+/// When a file or a folder was last changed, as a part of a file's name.
+pub(super) fn written_at(path: &Path) -> io::Result<String> {
+    let written = fs::metadata(path)?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
+    Ok(dates::sql(written.as_secs()).replace(' ', "T").replace(':', "-"))
+}
+
 fn rename(dir: &Path, database: &Path, reason: &str) -> io::Result<PathBuf> {
-    let written = fs::metadata(database)?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
-    let date = dates::sql(written.as_secs()).replace(' ', "T").replace(':', "-");
+    let date = written_at(database)?;
     let names = ["", "-2", "-3"].map(|more| dir.join(format!("{reason}-{date}{more}.sqlite3")));
     let aside = names.into_iter().find(|name| !name.exists()).ok_or(ErrorKind::AlreadyExists)?;
     // The database first: without it SQLite takes nothing out of the log that is left beside it.

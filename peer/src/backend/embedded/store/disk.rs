@@ -17,7 +17,7 @@ use super::{
     change::Change,
     changes,
     error::failed,
-    free_pages::{Pages, Reclaimer},
+    free_pages::{self, Pages, Reclaimer},
     index_damage, joining, name_index, rows, search_index,
 };
 use crate::{
@@ -254,6 +254,8 @@ impl Disk {
                     Err(BackendError::Unavailable(_)) => {
                         self.unwritten = Some(Message::Batch { changes, through });
                         self.note_full();
+                        // The log itself may have filled the disk, and SQLite empties it only after a commit.
+                        let _ = free_pages::truncate(&self.connection);
                     }
                     Err(_) => {}
                 }

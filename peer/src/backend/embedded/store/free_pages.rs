@@ -113,7 +113,7 @@ fn is_incremental(connection: &Connection) -> rusqlite::Result<bool> {
 }
 
 /// Moves the log into the database, and shrinks both files. False: a reader is in the way, and is not waited for.
-fn truncate(connection: &Connection) -> rusqlite::Result<bool> {
+pub fn truncate(connection: &Connection) -> rusqlite::Result<bool> {
     connection.busy_timeout(Duration::ZERO)?;
     let is_busy = connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get::<_, bool>(0));
     connection.busy_timeout(BUSY_TIMEOUT)?;

@@ -24,6 +24,7 @@ mod salvage;
 mod schema;
 mod search_index;
 mod snapshot;
+mod vanished;
 mod wholeness;
 mod writeback;
 mod writer;
@@ -72,6 +73,8 @@ pub struct Store {
     lock: Mutex<Option<File>>,
     /// The cursor at which this process has last rewritten the database. Locked during a rewrite.
     rewritten_at: Mutex<Option<u64>>,
+    /// The inode of the file that the writer has open.
+    inode: Mutex<Option<u64>>,
 }
 
 impl Store {
@@ -93,7 +96,8 @@ impl Store {
         let cursor = rows::cursor(&connection).map_err(failed)?;
         let writer = Writer::start(connection, cursor, mode)?;
         let (readers, lock) = (Arc::new(Readers::new(dir.join(DATABASE))), Mutex::new(Some(lock)));
-        Ok(Self { dir: dir.to_owned(), writer, mode, readers, lock, rewritten_at: Mutex::default() })
+        let inode = Mutex::new(vanished::inode(dir).map_err(fatal)?);
+        Ok(Self { dir: dir.to_owned(), inode, writer, mode, readers, lock, rewritten_at: Mutex::default() })
     }
 
     /// Queues rows and the cursor, in order. Waits only while the queue is full.
@@ -134,6 +138,19 @@ impl Store {
     /// Fails once the writer has, or damage was found.
     pub fn check(&self) -> Result<(), BackendError> {
         self.writer.check()
+    }
+
+    /// Treats a database that was deleted, emptied or replaced as a damaged one.
+    pub fn check_disk(&self) -> Result<(), BackendError> {
+        // A rewrite replaces the file on purpose.
+        let Some(_no_rewrite) = self.rewritten_at.try_lock() else { return Ok(()) };
+        if !vanished::inode(&self.dir).is_ok_and(|found| found != *self.inode.lock()) {
+            return Ok(());
+        }
+        let dir = self.dir.clone();
+        let give_up = move |connection: &mut Connection| Ok(vanished::give_up(connection, &dir));
+        let damage = self.writer.run_alone(give_up, &|| {})?;
+        self.noticed(Err(damage))
     }
 
     /// Passes on what came of reading. Damage that it tells of ends all use of the database.
@@ -360,6 +377,7 @@ impl Store {
     ///
     /// `secure_delete` would not do: it misses what earlier releases have deleted, and the copies that SQLite leaves when it moves rows.
     pub fn scrub(&self, through: u64) -> Result<(), BackendError> {
+        self.check_disk()?;
         let mut rewritten_at = self.rewritten_at.lock();
         if *rewritten_at < Some(through) {
             let (dir, readers, mode) = (self.dir.clone(), Arc::clone(&self.readers), self.mode);
@@ -379,7 +397,11 @@ impl Store {
                 }
                 rows::cursor(connection).map_err(failed)
             };
-            *rewritten_at = Some(self.writer.run_alone(work, &|| {})?);
+            let rewritten = self.writer.run_alone(work, &|| {});
+            if let Ok(Some(inode)) = vanished::inode(&self.dir) {
+                *self.inode.lock() = Some(inode);
+            }
+            *rewritten_at = Some(rewritten?);
         }
         Ok(())
     }

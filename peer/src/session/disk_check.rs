@@ -1,0 +1,39 @@
+//! Notices when the database, files or pieces of the archive vanish under a running peer. Reads no contents, and sends nothing.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::{
+    sync::mpsc,
+    time::{Instant, sleep},
+};
+
+use super::{content::Content, download::CheckpointTransfer};
+
+/// A pause of so many times its length follows each check, within bounds that let hubs learn of a loss in a minute.
+const PAUSE_FACTOR: u32 = 200;
+const PAUSE_MIN: Duration = Duration::from_secs(5);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// Checks until `transfer` ends. A lost database is reported to `broken`, which makes the peer start over.
+pub fn start(transfer: &CheckpointTransfer, content: Content, broken: mpsc::Sender<String>) {
+    let backend = Arc::clone(&transfer.backend);
+    let check = move || {
+        content.store.forget_vanished();
+        content.archive.check_disk();
+        if let Err(error) = backend.check_disk() {
+            // If the channel is full, the session is ending already.
+            let _ = broken.try_send(error.to_string());
+        }
+    };
+
+    let blocking = transfer.io.blocking;
+    transfer.jobs.spawn(transfer.ending.clone().run_until_cancelled_owned(async move {
+        let mut pause = PAUSE_MIN;
+        loop {
+            sleep(pause).await;
+            let began_at = Instant::now();
+            blocking.run(check.clone()).await;
+            pause = (began_at.elapsed() * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX);
+        }
+    }));
+}
