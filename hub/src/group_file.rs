@@ -1,6 +1,6 @@
 //! The options that a hub keeps in its data folder: the secrets that a standalone hub makes, or that a new hub gets for its code.
 //!
-//! Flags, the environment and `--config` override them.
+//! Flags, the environment and `--config` override them. A secret that is overridden is also replaced in the file.
 
 use std::{
     fs::{self, File},
@@ -12,7 +12,7 @@ use anyhow::{Context, bail, ensure};
 use data_encoding::HEXLOWER;
 use loop_hub::{
     config::{HubConfig, Options, data_dir},
-    recovery::{RECOVER, noted_hubs},
+    recovery::{Lock, RECOVER, noted_hubs},
     run::claim_format,
 };
 use loop_net::{
@@ -44,7 +44,8 @@ pub fn load(given: &Options, is_dry_run: bool) -> anyhow::Result<Option<Options>
     let dir = data_dir(given);
     let path = dir.join(GROUP_FILE);
     match read(given)? {
-        Stored::Intact(stored) => return Ok(Some(*stored)),
+        Stored::Intact(stored) if is_dry_run => return Ok(Some(*stored)),
+        Stored::Intact(stored) => return replace_secrets(*stored, given, &path).map(Some),
         Stored::Damaged(damage) if is_of_group(&dir) => bail!("{damage}. Replace this hub: {REPLACE}"),
         Stored::Damaged(damage) => bail!("{damage}. To repair that, {RECOVER}"),
         Stored::None => {}
@@ -74,6 +75,40 @@ pub fn load(given: &Options, is_dry_run: bool) -> anyhow::Result<Option<Options>
         .with_context(|| format!("cannot write {}", path.display()))?;
     private_file::remove(&dir.join(CLAIM_FILE))?;
     Ok(Some(stored))
+}
+
+/// Stores the secrets that the operator has changed. Otherwise a start without the option would bring a leaked one back.
+fn replace_secrets(mut stored: Options, given: &Options, path: &Path) -> anyhow::Result<Options> {
+    let mut replaced = Vec::new();
+    for (option, old, new) in [
+        ("--group-secret", &mut stored.group_secret, &given.group_secret),
+        ("--admin-token", &mut stored.admin_token, &given.admin_token),
+        ("--join-token", &mut stored.join_token, &given.join_token),
+        ("--smtp-url", &mut stored.smtp_url, &given.smtp_url),
+    ] {
+        if old.is_some() && new.is_some() && old != new {
+            old.clone_from(new);
+            replaced.push(option);
+        }
+    }
+    if replaced.is_empty() {
+        return Ok(stored);
+    }
+    if replaced.contains(&"--group-secret") {
+        stored.group_secret_old = None;
+    }
+
+    // A start that fails for a bad option, or because the hub still runs, must not cost the only copy of a secret.
+    let config = HubConfig::try_from(given.clone().or(stored.clone()))?;
+    let text = format!("{HEADER}{}", stored.to_toml()?);
+    let written =
+        Lock::take(&config.data_dir).and_then(|_lock| Ok(private_file::replace(path, text.as_bytes())?));
+    let options = replaced.join(" and ");
+    match written {
+        Ok(()) => eprintln!("loop-hub: {} now has the new {options}", path.display()),
+        Err(error) => eprintln!("loop-hub: {} still has the old {options}: {error:#}", path.display()),
+    }
+    Ok(stored)
 }
 
 /// What the data folder has of the file.

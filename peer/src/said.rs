@@ -12,6 +12,9 @@ pub const COPIED: &str = "there are two of this peer";
 /// It has joined, and the hubs know nothing of that.
 pub const UNKNOWN: &str = "the hubs do not know this peer";
 
+/// A hub cannot work with it as it is, for example because it is ahead of that hub's log.
+pub(crate) const TURNED_AWAY: &str = "it said no to this peer";
+
 /// It has asked a hub to let it join.
 pub const NOT_JOINED: &str = "cannot join";
 /// A hub is there, and does not serve it.

@@ -11,6 +11,7 @@ mod generation;
 mod key;
 mod rebuild;
 mod selection;
+mod states;
 mod store;
 mod verify;
 

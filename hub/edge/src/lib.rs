@@ -29,6 +29,7 @@ mod linker;
 mod mail_links;
 mod measure;
 mod mount;
+mod moved_images;
 mod operators;
 mod pages;
 mod payment;

@@ -28,6 +28,7 @@ use super::{
     environment::Environment,
     forms, mail_links, measure,
     mount::Mounts,
+    moved_images::NewOrigin,
     pages, payment, plugins,
     programs::{self, ForumRpc, Services},
     readiness,
@@ -375,6 +376,10 @@ impl Edge {
                     changes =
                         changes.map(move |change| assist::change_with_hashes(change, &*gateway)).boxed();
                 }
+                if let Some(origin) = NewOrigin::of(&head.base_url, &*self.gateway) {
+                    let gateway = self.gateway.clone();
+                    changes = changes.map(move |change| origin.change(change, &*gateway)).boxed();
+                }
                 answer::watched(&reply, watching::events(changes, place), self.env.unix_seconds())
             }
             Err(error) => answer::unserved(&error),
@@ -389,7 +394,10 @@ impl Edge {
             Err(refusal) => return answer::refused(refusal),
         };
         let within = self.config.search_within;
-        let found = in_time(self.gateway.search(call, within), within, CallError::Timeout).await;
+        let mut found = in_time(self.gateway.search(call, within), within, CallError::Timeout).await;
+        if let Some(origin) = NewOrigin::of(&head.base_url, &*self.gateway) {
+            found = found.map(|made| origin.answer(made, &reply.named, &*self.gateway));
+        }
         let mut answer = self.told(&reply, found);
         answer::show_to_all_sites(answer.headers_mut());
         answer
@@ -475,7 +483,8 @@ impl Edge {
         let HttpConfig { read_within: read, write_within: write, download_within: download, .. } =
             self.config;
         let stops_typing = shim::stops_typing(&call);
-        let told = match door {
+        let origin = NewOrigin::of(&call.request.base_url, &*self.gateway);
+        let mut told = match door {
             Door::Read => in_time(self.gateway.read(call, read), read, CallError::Timeout).await,
             Door::Write => in_time(self.gateway.write(call, write), write, CallError::Indeterminate).await,
             Door::Account => return self.account(call, reply).await,
@@ -486,6 +495,9 @@ impl Edge {
         // AtomJump's page asks for this again at once, and for ever, until it is told that it is done. What then stays goes by itself.
         if stops_typing && matches!(told, Err(CallError::TooFast(_))) {
             return answer::nothing_removed(&reply, self.env.unix_seconds());
+        }
+        if let Some(origin) = origin {
+            told = told.map(|made| origin.answer(made, &reply.named, &*self.gateway));
         }
         self.told(&reply, told)
     }

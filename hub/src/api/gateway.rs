@@ -256,6 +256,10 @@ impl Gateway for HubGateway {
         self.health.awaits_restore()
     }
 
+    fn is_recovered(&self) -> bool {
+        self.log.read(|state| state.archive_epoch() > 0)
+    }
+
     fn has_sites(&self) -> bool {
         self.log.read(|state| state.sites().policy().is_some_and(|policy| policy.enabled))
     }

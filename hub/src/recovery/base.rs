@@ -122,7 +122,7 @@ impl<'a> Sources<'a> {
         });
         base.later = self.later_than(saved.record, report);
         let notes = self.newest_notes(&base, saved, report);
-        self.roll_forward(&mut base, saved.record, &notes, stored, report)?;
+        self.roll_forward(&mut base, saved, &notes, stored, report)?;
         Ok(base)
     }
 
@@ -192,11 +192,12 @@ impl<'a> Sources<'a> {
     fn roll_forward(
         &self,
         base: &mut Base<'a>,
-        base_record: u64,
+        saved: Moment,
         notes: &SiteNotes,
         stored: &Stored,
         report: &mut Report,
     ) -> Result<()> {
+        let base_record = saved.record;
         let absence = self.absence(base, base_record);
         let Base { state, anchor, restored, later, must_skip_records, lost_end, .. } = base;
         let (anchor, is_own, recovery) =
@@ -209,6 +210,8 @@ impl<'a> Sources<'a> {
             state,
             anchor,
             base_record,
+            saved_at_ms: Some(saved.at_ms).filter(|at_ms| *at_ms > 0),
+            now_ms: Io::system().now_ms(),
             absence,
             keeps_records: *must_skip_records,
             changes: Changes::default(),

@@ -28,12 +28,6 @@ use super::{
 };
 use crate::{rebuild::key_of, site_notes::SiteNotes};
 
-/// The lost entries may have given out more ids than the databases show. Browsers and volunteers' peers remember those.
-const SPARE_IDS: u32 = 1000;
-/// The same where no database shows how far the ids went. Days may be missing then.
-const SPARE_IDS_UNSEEN: u32 = 1_000_000;
-/// A message takes several records.
-pub const SPARE_RECORDS: u64 = 1 << 24;
 /// What a row takes in a command besides its own bytes, at most.
 const ROW_HEAD_BYTES: usize = 16;
 
@@ -45,6 +39,9 @@ pub struct Forward<'a> {
     pub base_record: u64,
     /// The state's inboxes have had all messages before this one, and the teams may have dealt with them.
     pub first_new_message: u64,
+    /// The time of the state, or of the backup that it was restored from, if there is either.
+    pub saved_at_ms: Option<u64>,
+    pub now_ms: u64,
     pub absence: Absence<'a>,
     /// There is no database, and the anchor's new one is made from the state's records.
     pub keeps_records: bool,
@@ -113,12 +110,13 @@ impl Forward<'_> {
         let surveys: Vec<Survey> = databases.iter().map(|one| Survey::of(one)).collect::<Result<_>>()?;
         if !self.keeps_records {
             let cursors = databases.iter().filter_map(|database| database.cursor);
-            self.state.skip_records(cursors.fold(self.base_record, u64::max) + SPARE_RECORDS);
+            self.state.skip_lost_records(cursors.fold(self.base_record, u64::max), self.now_ms);
         }
-        let spare = if self.absence == Absence::Deleted { SPARE_IDS } else { SPARE_IDS_UNSEEN };
-        self.skip_ids(&surveys, notes, spare)?;
+        self.skip_seen_ids(&surveys, notes)?;
         let outside = self.forums(databases, &surveys)?;
-        self.skip_forum_ids(u32::try_from(self.state.ids().forum)?.saturating_add(spare))?;
+        // An intact anchor that was the only peer shows how far the ids went, however old the state is.
+        let unseen_since_ms = self.saved_at_ms.filter(|_| self.absence != Absence::Deleted);
+        self.state.skip_lost_ids(unseen_since_ms.unwrap_or(self.now_ms), self.now_ms);
 
         // Sites come first, for they decide about the images and conversations of messages.
         sites::align(self.state, notes, &outside, report)?;
@@ -148,16 +146,14 @@ impl Forward<'_> {
         Ok(self.changes)
     }
 
-    /// Skips the ids of messages and users that any source shows, and `spare` more.
-    fn skip_ids(&mut self, surveys: &[Survey], notes: &SiteNotes, spare: u32) -> Result<()> {
+    /// Skips the ids of messages and users that any source shows.
+    fn skip_seen_ids(&mut self, surveys: &[Survey], notes: &SiteNotes) -> Result<()> {
         let next = self.state.ids();
         let (message_first, user_first) = (u32::try_from(next.message)?, u32::try_from(next.user)?);
-        // The state refuses to skip more than half of what is left.
-        let spare = spare.min(u32::try_from(next.message_max.saturating_sub(next.message) / 4)?);
         let users = surveys.iter().map(|survey| survey.last_user).chain([u32::try_from(notes.next_user)?]);
         let messages = surveys.iter().map(|survey| survey.last_message);
-        let message_last = messages.fold(message_first, u32::max).saturating_add(spare);
-        let user_last = users.fold(user_first, u32::max).saturating_add(spare);
+        let message_last = messages.fold(message_first, u32::max);
+        let user_last = users.fold(user_first, u32::max);
         let ids = v1::SetIdsApart { message_first, message_last, user_first, user_last };
         apply(self.state, Body::SetIdsApart(ids)).context("cannot keep the ids of messages and users")
     }

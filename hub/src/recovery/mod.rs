@@ -277,7 +277,7 @@ fn rebuild_database(sources: &Sources<'_>, base: &mut Base<'_>, old: &Path, new:
     }
     let outcome = merge.finish(0)?;
     if base.must_skip_records {
-        base.state.skip_records(base.state.newest() + forward::SPARE_RECORDS);
+        base.state.skip_lost_records(base.state.newest(), Io::system().now_ms());
     }
     out.finish(base.state.newest())?;
     Ok(outcome)

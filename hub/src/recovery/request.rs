@@ -15,6 +15,9 @@ pub struct Request {
     /// With --key-file: how long to wait for the other peers once the first has come [default: up to 33, and 39 more for each further hub that was lost]
     #[arg(long, value_name = "SECONDS", requires = "key_file")]
     pub wait_s: Option<u64>,
+    /// With --key-file: the history to recover if the peers' archives have diverged. A run without this option lists them
+    #[arg(long, value_name = "NAME", requires = "key_file")]
+    pub history: Option<String>,
     /// The newest backup. It supplies what cannot be read
     #[arg(long, value_name = "DIR")]
     pub backup: Option<PathBuf>,

@@ -377,6 +377,7 @@ impl Parts {
             held.push(("relays", relays.held()));
             held.push(("audit_listeners", mesh.audits.held()));
             held.push(("audit_reports", mesh.audits.kept()));
+            held.push(("refused_peers", mesh.presence.refused.size()));
             held.push(("evidence", mesh.evidence.held()));
             held.push(("forums_below", health.held()));
             held.extend(projection.as_ref().map(|projection| ("projection_rows", projection.held())));

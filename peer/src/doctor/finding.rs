@@ -65,6 +65,8 @@ pub enum AtHub {
     Way(Step),
     /// Whether it serves a peer that has joined, or takes the token of one that has not.
     Service { has_joined: bool, served: Result<(), LinkError> },
+    /// It knows this peer, but the peer was refused for this reason when it last tried to work.
+    TurnedAway(String),
     /// Whether it hears what this peer says in a call that goes on.
     LongCalls(bool),
     /// How far this machine's clock is ahead of its clock, milliseconds.
@@ -163,6 +165,12 @@ impl AtHub {
             }
             Self::Service { served: Ok(()), .. } => Line::fine("service", "it takes the join token"),
             Self::Service { served: Err(error), has_joined } => refused(error, *has_joined),
+            Self::TurnedAway(why) => Line::wrong(
+                "service",
+                format!("this peer was refused at its last attempt: {why}"),
+                "keep the data folder, and tell the hubs' operator. If the server has moved, start the peer with --hub and the new \
+                 address. A running peer tries again by itself",
+            ),
             Self::LongCalls(true) => Line::fine("long calls", "they get through"),
             Self::LongCalls(false) => Line::wrong(
                 "long calls",

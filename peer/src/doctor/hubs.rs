@@ -9,10 +9,12 @@ use crate::{
     config::{Config, HubAddr, JoinToken},
     identity::PeerSecret,
     io::Io,
+    said,
     session::{
         link::{Caller, Link, LinkError, Me},
         secured::secured_to_look,
     },
+    standing::Standing,
 };
 
 /// What was found at a hub, for the peer `member` or, if it has not joined, for who has the token.
@@ -57,8 +59,10 @@ async fn ask(
         served => served,
     };
     let member = member.filter(|_| served.is_ok());
-    // That there is no token has been said.
-    if has_joined || token.is_some() {
+    if let Some(refusal) = member.and_then(|_| refused_greeting(config)) {
+        found.push(AtHub::TurnedAway(refusal));
+    } else if has_joined || token.is_some() {
+        // A missing token has been reported already.
         found.push(AtHub::Service { has_joined, served });
     }
     if let Some((id, secret)) = member {
@@ -67,6 +71,12 @@ async fn ask(
     let now_ms = i64::try_from(io.net.now_ms()).unwrap_or(i64::MAX);
     found.extend(time_of(&tried.beside).map(|theirs_ms| AtHub::Clock(now_ms.saturating_sub(theirs_ms))));
     found.extend(word(&tried.beside, VERSION).map(|version| AtHub::Version(version.to_owned())));
+}
+
+/// Why the peer's last greeting was refused. The doctor cannot greet a hub itself, because it would take the running peer's place.
+fn refused_greeting(config: &Config) -> Option<String> {
+    let trouble = Standing::load(&config.data_dir)?.trouble?;
+    [said::TURNED_AWAY, said::COPIED].iter().any(|words| trouble.contains(words)).then_some(trouble)
 }
 
 fn word<'a>(beside: &'a MetadataMap, name: &str) -> Option<&'a str> {

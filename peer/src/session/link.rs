@@ -69,6 +69,11 @@ impl LinkError {
         }
     }
 
+    /// Whether somebody has to act before this peer is served, here or at the hubs.
+    pub(crate) fn needs_attention(&self) -> bool {
+        self.is_denial() || matches!(self, Self::Refused(status) if status.code() == Code::FailedPrecondition)
+    }
+
     /// The same to whoever wanted to join, with what to do.
     pub fn to_do(&self) -> String {
         match self {
@@ -129,6 +134,7 @@ fn code_word(code: Code) -> &'static str {
             "it does not know this peer, its secret or its token"
         }
         Code::AlreadyExists => said::COPIED,
+        Code::FailedPrecondition => said::TURNED_AWAY,
         Code::Unimplemented => {
             "no peers are served there: a hub's port for them is 9080 unless its operator says otherwise"
         }

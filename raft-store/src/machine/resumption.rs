@@ -1,7 +1,7 @@
 //! Turns a state from the archive into that of a standalone server whose hubs and anchors were all lost.
 //!
 //! The old log went on for an unknown time after this state. Browsers and volunteers remember the ids that it gave out, so all ids jump.
-//! The jump grows with the time since, which also parts two recoveries from the same archive.
+//! Recoveries from a backup or a damaged log use the same jump.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,6 +19,7 @@ use super::{
     content::ContentFile,
     decide::archive::{end_invitations, rehome},
     evolve::{Change, evolve},
+    level,
     peers::PeerState,
     state::{BrokenInvariant, HubState},
     uploads::UploadStep,
@@ -28,6 +29,8 @@ use super::{
 const SPARE_IDS: u64 = 1_000_000;
 /// One more for so many milliseconds since the state: the archive may have been behind for long.
 const MS_PER_SPARE_ID: u64 = 20;
+/// The clock decides where in a cycle of so many ids a jump lands. A longer cycle would waste more of the 32 bits in each recovery.
+const ID_CYCLE: u64 = 10_000_000;
 /// Record ids jump to this multiple of the time, which no log keeps up with. So a later recovery outruns every earlier server, whichever
 /// archive it is from.
 const RECORDS_PER_MS: u64 = 100;
@@ -44,6 +47,9 @@ pub struct Salvaged {
     pub files: BTreeSet<ContentHash>,
     /// The time of an older state from which another server was recovered before.
     pub forked_at_ms: Option<u64>,
+    /// The next ids of messages, users and forums in each other history of this server that is known.
+    #[doc(hidden)]
+    pub ids_elsewhere: Vec<[u64; 3]>,
 }
 
 impl HubState {
@@ -70,12 +76,39 @@ impl HubState {
         }
 
         if !breakage::is_on(Breakage::IdsReusedAfterLoss) {
-            let jump = |from_ms: u64| SPARE_IDS + now_ms.saturating_sub(from_ms) / MS_PER_SPARE_ID;
-            self.skip_ids(jump(self.now.0) + salvaged.forked_at_ms.map_or(0, jump));
+            for &[message, user, forum] in &salvaged.ids_elsewhere {
+                self.next_message = self.next_message.max(message);
+                self.next_user = self.next_user.max(user);
+                self.forums.go_on_from(self.forums.next_id().max(forum));
+            }
+            if let Some(forked_at_ms) = salvaged.forked_at_ms {
+                // This repeats the jump of the server that was recovered before.
+                self.skip_lost_ids(forked_at_ms, now_ms);
+            }
+            self.skip_lost_ids(self.now.0, now_ms);
         }
-        self.skip_records((now_ms.max(self.now.0) * RECORDS_PER_MS).max(self.newest() + SPARE_IDS));
+        self.skip_lost_records(self.newest(), now_ms);
         self.note_recovery(recovery);
         self.check_invariants()
+    }
+
+    /// Skips the ids of messages, users and forums that a lost server may have given out since `since_ms`. Only for a hub that does
+    /// not run.
+    #[doc(hidden)]
+    pub fn skip_lost_ids(&mut self, since_ms: u64, now_ms: u64) {
+        let jump = |next, max| first_id_after_loss(next, max, since_ms, now_ms);
+        self.next_message = jump(self.next_message, self.bounds.message_id_max);
+        self.next_user = jump(self.next_user, self.bounds.user_id_max);
+        if self.level() >= level::RESTORES {
+            self.forums.go_on_from(jump(self.forums.next_id(), i32::MAX.unsigned_abs()));
+        }
+    }
+
+    /// Skips the record ids of every earlier server, of which `last_seen` is the highest that is known. Only for a hub that does not run.
+    #[doc(hidden)]
+    pub fn skip_lost_records(&mut self, last_seen: u64, now_ms: u64) {
+        let by_clock = now_ms.max(self.now.0) * RECORDS_PER_MS;
+        self.skip_records(by_clock.max(last_seen + SPARE_IDS));
     }
 
     /// Notes that the state was repaired outside the log, so that its next archive outranks the earlier ones.
@@ -165,15 +198,53 @@ impl HubState {
         }
     }
 
-    /// Three quarters of each range stay free.
-    fn skip_ids(&mut self, spare: u64) {
-        let skipped = |next: u64, max: u32| next + spare.min(u64::from(max).saturating_sub(next) / 4);
-        self.next_message = skipped(self.next_message, self.bounds.message_id_max);
-        self.next_user = skipped(self.next_user, self.bounds.user_id_max);
-        self.forums.go_on_from(skipped(self.forums.next_id(), i32::MAX.unsigned_abs()));
-    }
-
     fn change(&mut self, changes: impl IntoIterator<Item = Change>) {
         changes.into_iter().for_each(|change| evolve(self, change, &mut Vec::new()));
+    }
+}
+
+/// Where ids go on at `now_ms`, if they had reached `next` at `since_ms`.
+///
+/// Two recoveries may know nothing of each other, and share only the clock. So the result, modulo [`ID_CYCLE`], depends on nothing but
+/// the time. Whichever sources they start from, the later one leaves the earlier one an id for each [`MS_PER_SPARE_ID`] between them.
+fn first_id_after_loss(next: u64, max: u32, since_ms: u64, now_ms: u64) -> u64 {
+    // Most of the range stays free, however old the source is.
+    let left = u64::from(max).saturating_sub(next);
+    let spare = SPARE_IDS + now_ms.saturating_sub(since_ms) / MS_PER_SPARE_ID;
+    let lowest = next + spare.min(left / 4);
+
+    let cycle = (left / 8).clamp(1, ID_CYCLE);
+    let place = now_ms / MS_PER_SPARE_ID % cycle;
+    lowest + (place + cycle - lowest % cycle) % cycle
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MINUTE: u64 = 60_000;
+    const YEAR: u64 = 365 * 1440 * MINUTE;
+    const NOW: u64 = 57 * YEAR;
+
+    #[test]
+    fn recoveries_a_minute_apart_leave_each_other_a_minute_of_ids() {
+        for (case, first_since_ms, second_next, second_since_ms) in [
+            ("the same source", NOW - MINUTE, 3000, NOW - MINUTE),
+            ("sources of the same age", NOW - MINUTE, 3001, NOW),
+            ("a source so old that the jump is capped", NOW - YEAR, 3000, NOW - YEAR),
+        ] {
+            let first = first_id_after_loss(3000, u32::MAX, first_since_ms, NOW);
+            let second = first_id_after_loss(second_next, u32::MAX, second_since_ms, NOW + MINUTE);
+            assert!(first.min(second) >= 3000 + SPARE_IDS, "{case}");
+            assert!(first.abs_diff(second) >= MINUTE / MS_PER_SPARE_ID, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_jump_takes_less_than_half_of_what_is_left() {
+        for left in [0, 1, 100, 5_000_000, 4_000_000_000] {
+            let next = u64::from(u32::MAX) - left;
+            assert!(first_id_after_loss(next, u32::MAX, 0, NOW) - next <= left / 2, "{left}");
+        }
     }
 }

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use futures::future::BoxFuture;
+use futures::{TryFutureExt, future::BoxFuture};
 use http::{HeaderValue, Request, Response};
 use http_body_util::{BodyExt, Limited};
 use loop_hub_consensus::log::AgreedLog;
@@ -25,7 +25,7 @@ use super::{
     joining::{Shown, known_code},
     lines::Lines,
 };
-use crate::identity::identify;
+use crate::{identity::identify, mesh::presence::Presence};
 
 /// Longest request to join, bytes: three labels and a secret.
 const JOIN_BYTES_MAX: usize = 4096;
@@ -50,6 +50,7 @@ pub struct PeerGuard<S> {
 
 struct Gate {
     log: AgreedLog,
+    presence: Arc<Presence>,
     /// `None`: only join codes let anybody in.
     join_token: Option<Fingerprint>,
     calls_max: usize,
@@ -86,13 +87,31 @@ impl Drop for Call {
 
 impl<S> PeerGuard<S> {
     /// Lets peers call `service`, `calls_max` times at once, and whoever shows `join_token` or a join code become one.
-    pub fn new(service: S, log: AgreedLog, join_token: Option<&Secret>, calls_max: usize) -> Self {
+    pub fn new(
+        service: S,
+        log: AgreedLog,
+        presence: Arc<Presence>,
+        join_token: Option<&Secret>,
+        calls_max: usize,
+    ) -> Self {
         let join_token = join_token.map(Fingerprint::of);
-        Self { service, gate: Arc::new(Gate { log, join_token, calls_max, calls: Mutex::default() }) }
+        Self {
+            service,
+            gate: Arc::new(Gate { log, presence, join_token, calls_max, calls: Mutex::default() }),
+        }
     }
 }
 
 impl Gate {
+    /// Notes whether a peer, or a machine that wants to become one, was let in. A refusal has its status among the headers.
+    fn note_outcome(&self, claimed: Option<PeerId>, answer: &Response<Body>) {
+        match (Status::from_header_map(answer.headers()), claimed) {
+            (Some(status), _) => self.presence.refused.note(claimed, &status),
+            (None, Some(peer)) => self.presence.refused.forget(peer),
+            (None, None) => {}
+        }
+    }
+
     async fn check_newcomer(&self, shown: &MetadataMap) -> Result<Shown, Status> {
         let shown = credentials::join_token(shown).ok_or_else(|| Status::permission_denied(UPGRADE))?;
         if self.join_token.as_ref().is_some_and(|token| token.matches(&shown)) {
@@ -141,10 +160,13 @@ where
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         let (gate, mut service) = (self.gate.clone(), self.service.clone());
-        Box::pin(async move {
-            let shown = MetadataMap::from_headers(request.headers().clone());
+        let shown = MetadataMap::from_headers(request.headers().clone());
+        let is_join = request.uri().path().ends_with("/Join");
+        let is_work = request.uri().path().ends_with("/Work");
+        let claimed = credentials::peer(&shown).filter(|_| is_work).and_then(|(id, _)| PeerId::new(id));
+        let answering = async move {
             let asks_version = shown.contains_key(credentials::VERSION);
-            if request.uri().path().ends_with("/Join") {
+            if is_join {
                 let shown = match gate.check_newcomer(&shown).await {
                     Ok(shown) => shown,
                     Err(refused) => return Ok(refused.into_http()),
@@ -177,7 +199,14 @@ where
                     frame
                 }))
             }))
-        })
+        };
+
+        let gate = self.gate.clone();
+        Box::pin(answering.inspect_ok(move |answer| {
+            if is_join || is_work {
+                gate.note_outcome(claimed, answer);
+            }
+        }))
     }
 }
 

@@ -14,8 +14,9 @@ pub fn mount(
     connections_max: usize,
 ) -> Routes {
     let log = cx.log.clone();
+    let presence = cx.mesh.presence.clone();
     let server = PeerServiceServer::new(PeerGrpc { cx })
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
-    routes.add_service(PeerGuard::new(server, log, join_token, connections_max))
+    routes.add_service(PeerGuard::new(server, log, presence, join_token, connections_max))
 }

@@ -69,10 +69,7 @@ pub(super) async fn run(cx: PeersContext, connection: Arc<PeerConnection>, hello
         sent = send_all(&cx, &connection, &hello, access) => match sent {
             Ok(Stop::MajorityIsBack) => "this hub reaches a majority again: connect anew",
             Ok(Stop::Trimmed(Trimmed { trimmed_through })) => {
-                tracing::warn!(
-                    peer = %connection.peer, cursor = hello.cursor, trimmed_through,
-                    "the records this peer needs are gone: it was away longer than the log is kept"
-                );
+                log_trimmed(&cx, connection.peer, hello.cursor, trimmed_through);
                 "the records after your cursor are gone"
             }
             Err(Gone) => "",
@@ -81,6 +78,17 @@ pub(super) async fn run(cx: PeersContext, connection: Arc<PeerConnection>, hello
     // If the stream is full or broken the peer notices by itself.
     let _ = connection.try_send(Kind::GoAway(v1::GoAway { reason: why.into() }));
     connection.gone.send_replace(true);
+}
+
+/// A recovery skips record ids, so every peer from before it starts over. That is no reason for a warning.
+fn log_trimmed(cx: &PeersContext, peer: PeerId, cursor: u64, trimmed_through: u64) {
+    let resumed =
+        cx.log.read(|state| state.archive().recoveries.last().map(|recovery| recovery.resumed_record));
+    if resumed.is_some_and(|record| cursor < record) {
+        tracing::info!(%peer, cursor, "a peer meets the recovered server for the first time");
+    } else {
+        tracing::warn!(%peer, cursor, trimmed_through, "the records this peer needs are gone: the log begins after its cursor");
+    }
 }
 
 async fn send_all(
@@ -316,8 +324,8 @@ async fn describe(connection: &PeerConnection, forum: v1::ForumState, in_parts: 
 
 fn greet(cx: &PeersContext, state: &HubState, peer: PeerId, cursor: u64) -> v1::Welcome {
     let forgotten = state.recovery_without(cursor).copied();
-    let remembered =
-        forgotten.into_iter().flat_map(|_| state.forums_of(peer)).filter(|forum| forum.is_served_by(peer));
+    let is_kept = |forum: &&Forum| forum.is_served_by(peer) || forum.donor(peer).is_some();
+    let remembered = forgotten.into_iter().flat_map(|_| state.forums_of(peer)).filter(is_kept);
     v1::Welcome {
         hub_id: cx.mesh.group.own_id(),
         heartbeat_ms: u32::try_from(cx.config.peer_heartbeat.as_millis()).unwrap_or(u32::MAX),

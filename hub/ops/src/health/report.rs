@@ -70,6 +70,7 @@ impl Health {
         }
         let mut warnings = self.log.read(usage::warnings);
         warnings.extend(self.memory_warning());
+        warnings.extend(self.log_room_warning());
         warnings.extend(report.quorum.then(|| self.overdue_erasures()).flatten());
         report.not_urgent += warnings.len() as u64;
         report.problems.extend(warnings);
@@ -85,6 +86,7 @@ impl Health {
         self.damage.lock().add_to(&mut report);
         self.add_archive(&mut report);
         self.add_backups(&mut report);
+        self.add_refused(&mut report);
         report.problems.splice(..0, self.anchor_problem.lock().clone());
         gauges::set_problems(&report);
         report

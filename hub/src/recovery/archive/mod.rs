@@ -1,5 +1,7 @@
 //! `loop-hub recover --key-file`: makes a lost server's data folder from the archive on its peers.
 
+mod coverage;
+mod history;
 mod install;
 mod pool;
 mod rescue;
@@ -21,9 +23,10 @@ use loop_raft_store::machine::HubState;
 use tokio::runtime::Builder;
 
 use self::{
+    history::{date, position},
     install::Install,
     rescue::Visits,
-    search::{Found, Search, date},
+    search::{Found, Search},
 };
 use super::{
     exchange::{self, DOWNLOAD_FOLDER, Preparation},
@@ -71,34 +74,26 @@ fn prepare(config: &HubConfig, request: &Request, key: &RecoveryKey) -> Result<(
 
     let (cipher, downloads, visits) =
         (Cipher::new(key), Folder::create(&data_dir.join(DOWNLOAD_FOLDER))?, Arc::<Visits>::default());
-    let search = search(config, request, key, Search::new(&cipher, &downloads), visits.clone());
-    let Found { generation, source, absent, unreadable, given_up_ms } =
-        Builder::new_current_thread().enable_all().build()?.block_on(search)?;
+    let copies = Search::new(&cipher, &downloads, request.history.as_deref());
+    // The worker keeps the peers' connections alive while this thread replays a state.
+    let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+    let found = runtime.block_on(search(config, request, key, copies, visits.clone()))?;
+    drop(runtime);
 
-    let (end, mut report) = (generation.head.position.unwrap_or_default(), Report::default());
-    report.note(format!("the archive from {source} has everything up to {}", date(end.at_ms)));
-    if !absent.is_empty() {
-        report.note(format!("{} did not come, and may have a newer one", listed(&absent)));
-    }
-    if !unreadable.is_empty() {
-        report.note(format!(
-            "the archive from {} cannot be read, and may have been newer",
-            listed(&unreadable)
-        ));
-    }
-    if let Some(at_ms) = given_up_ms {
-        report.lost(format!("all from then until {}, where an incomplete archive ends", date(at_ms)));
-    }
+    let mut report = describe(&found);
+    let Found { generation, rejected, .. } = found;
+    let end = position(&generation.head);
     if !request.yes {
         confirm(&report)?;
     }
 
     eprintln!("rebuilding the server as of {}", date(end.at_ms));
     let work = Preparation::begin(data_dir).context("cannot write into the data folder")?;
-    // The last quarter of an anchor's limit is for new writes.
-    let room = config.anchor.and_then(|anchor| anchor.disk_bytes).map_or(u64::MAX, |limit| limit / 4 * 3);
-    let rebuilt =
+    // The volunteers may be lost too, so the anchor takes all that fits on the disk, even above its own limit.
+    let room = loop_net::disk::free(data_dir)? / 4 * 3;
+    let mut rebuilt =
         generation.rebuild(&cipher, &downloads, &work.new.join(ANCHOR_FOLDER), room, &mut |_, _| {})?;
+    rebuilt.salvaged.ids_elsewhere = rejected.iter().map(|history| history.next_ids).collect();
     warn_of_old_peers(&visits, rebuilt.state.newest(), &mut report);
     warn_of_unknown_peers(&visits, &rebuilt.state, &mut report);
     let install = Install {
@@ -110,6 +105,33 @@ fn prepare(config: &HubConfig, request: &Request, key: &RecoveryKey) -> Result<(
     };
     install.run(rebuilt, &mut report)?;
     work.commit(&report.to_string()).context("cannot write into the data folder")
+}
+
+fn describe(found: &Found) -> Report {
+    let Found { generation, source, absent, unreadable, given_up_ms, incomplete_fuller, rejected } = found;
+    let mut report = Report::default();
+    let end = position(&generation.head);
+    report.note(format!("the archive from {source} has everything up to {}", date(end.at_ms)));
+    if !absent.is_empty() {
+        report.note(format!("{} did not come, and may have a newer one", listed(absent)));
+    }
+    if !unreadable.is_empty() {
+        report
+            .note(format!("the archive from {} cannot be read, and may have been newer", listed(unreadable)));
+    }
+    if !incomplete_fuller.is_empty() {
+        report.note(format!(
+            "the archive from {} lists more forums or files, but is incomplete",
+            listed(incomplete_fuller)
+        ));
+    }
+    for history in rejected {
+        report.note(format!("another history is left out: {history}"));
+    }
+    if let Some(at_ms) = given_up_ms {
+        report.lost(format!("all from then until {}, where an incomplete archive ends", date(*at_ms)));
+    }
+    report
 }
 
 async fn search(
@@ -126,9 +148,11 @@ async fn search(
         let callers = rescue::listen(config, key, visits.clone()).await?;
         eprintln!("waiting for peers at {}", config.own_node().grpc_addr);
         search.listen(callers, visits, request.wait_s.map(Duration::from_secs)).await?;
+    } else {
+        search.download().await?;
+        search.download_fuller().await?;
     }
-    search.download().await?;
-    search.finish(request.accept_loss)
+    search.finish(request.accept_loss).await
 }
 
 async fn add_folder(search: &mut Search<'_>, dir: &Path) -> Result<()> {

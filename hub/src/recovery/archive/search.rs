@@ -1,6 +1,9 @@
 //! Finds the newest complete copy of the archive among peers who may be away, outdated or lying, and downloads it.
+//!
+//! A copy with more forums and files takes its place if it is hardly older. Between diverged histories, the operator chooses.
 
 use std::{
+    cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, atomic::Ordering},
     time::Duration,
@@ -8,8 +11,8 @@ use std::{
 
 use anyhow::{Result, bail, ensure};
 use loop_archive::{Cipher, Error, Folder, Generation, Store};
-use loop_atomjump::dates;
 use loop_proto::v1;
+use loop_raft_store::machine::HubState;
 use tokio::{
     sync::mpsc,
     time::{Instant, timeout},
@@ -17,6 +20,8 @@ use tokio::{
 
 use super::{
     super::report::listed,
+    coverage,
+    history::{History, continues, date, name_of, position},
     pool::Pool,
     rescue::{Caller, Visits},
 };
@@ -39,14 +44,8 @@ const TOLERANCE_MS: u64 = 10_000;
 const REFUSALS_MIN: u64 = 3;
 /// Bounds what strangers can make this remember.
 const CALLERS_MAX: usize = 4096;
-
-pub fn date(at_ms: u64) -> String {
-    dates::sql(at_ms / 1000) + " UTC"
-}
-
-fn position(head: &v1::ArchiveHead) -> v1::LogPosition {
-    head.position.unwrap_or_default()
-}
+/// So many tables of contents are compared. The hubs write five copies, but a liar can offer every head that it has ever had.
+const COMPARED_MAX: usize = 32;
 
 /// Later heads have higher ones.
 fn rank(head: &v1::ArchiveHead) -> (u64, u64) {
@@ -72,6 +71,11 @@ struct Offer {
     is_tried: bool,
 }
 
+/// All copies as one store, in which the offer at `source` is asked first.
+fn pool(offers: &[Offer], source: usize) -> Pool<'_> {
+    Pool::new(offers.iter().map(|offer| &*offer.store as &dyn Store).collect(), source)
+}
+
 /// What a search has ended with.
 pub struct Found {
     pub generation: Generation,
@@ -82,12 +86,18 @@ pub struct Found {
     pub unreadable: Vec<String>,
     /// The time of a much newer copy that is incomplete.
     pub given_up_ms: Option<u64>,
+    /// Copies that are incomplete, and would have had more forums or files.
+    pub incomplete_fuller: Vec<String>,
+    /// The histories that the operator has decided against.
+    pub rejected: Vec<History>,
 }
 
 /// A search in progress.
 pub struct Search<'a> {
     cipher: &'a Cipher,
     downloads: &'a Folder,
+    /// The name of the history that the operator has chosen.
+    chosen: Option<&'a str>,
     offers: Vec<Offer>,
     /// Why copies cannot be used, by their names.
     failures: BTreeMap<String, String>,
@@ -97,14 +107,19 @@ pub struct Search<'a> {
     pieces_done: usize,
     /// When an attempt last failed that had come further than all before.
     interrupted_at: Option<Instant>,
+    /// The newest copy that is complete, and its source.
     best: Option<(Generation, String)>,
+    /// A complete copy that can stand in for it, and has more forums and files.
+    fuller: Option<(Generation, String)>,
+    incomplete_fuller: Vec<String>,
 }
 
 impl<'a> Search<'a> {
-    pub fn new(cipher: &'a Cipher, downloads: &'a Folder) -> Self {
+    pub fn new(cipher: &'a Cipher, downloads: &'a Folder, chosen: Option<&'a str>) -> Self {
         Self {
             cipher,
             downloads,
+            chosen,
             offers: Vec::new(),
             failures: BTreeMap::new(),
             unreadable: BTreeSet::new(),
@@ -112,6 +127,8 @@ impl<'a> Search<'a> {
             pieces_done: 0,
             interrupted_at: None,
             best: None,
+            fuller: None,
+            incomplete_fuller: Vec::new(),
         }
     }
 
@@ -142,34 +159,89 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// The offers of the chosen history, or all if none is chosen, with their places in the list.
+    fn eligible(&self) -> impl Iterator<Item = (usize, &Offer)> {
+        let named =
+            self.chosen.and_then(|name| self.offers.iter().find(|offer| name_of(&offer.head) == name));
+        self.offers.iter().enumerate().filter(move |(_, offer)| match named {
+            Some(named) => continues(&named.head, &offer.head) || continues(&offer.head, &named.head),
+            None => self.chosen.is_none(),
+        })
+    }
+
     /// Downloads the newest copy that is complete, unless a newer one is here already.
     pub async fn download(&mut self) -> Result<()> {
         loop {
             let have = self.best.as_ref().map(|(generation, _)| rank(&generation.head));
-            let better = self
-                .offers
-                .iter()
-                .enumerate()
-                .filter(|(_, offer)| !offer.is_tried && Some(rank(&offer.head)) > have);
-            let Some((at, offer)) = better.max_by_key(|(_, offer)| rank(&offer.head)) else { return Ok(()) };
-            let (name, before) = (offer.name.clone(), self.pieces_done);
-            match self.download_one(at).await {
-                Ok(generation) => self.best = Some((generation, name)),
-                Err(Error::Disk(error)) => bail!("cannot write into the data folder: {error}"),
-                Err(error) => {
-                    if self.pieces_done > before {
-                        self.interrupted_at = Some(Instant::now());
-                    }
-                    self.fail(name, &error);
-                }
+            let better =
+                self.eligible().filter(|(_, offer)| !offer.is_tried && Some(rank(&offer.head)) > have);
+            let Some((at, _)) = better.max_by_key(|(_, offer)| rank(&offer.head)) else { return Ok(()) };
+            if let Some(complete) = self.attempt(at).await? {
+                self.best = Some(complete);
             }
             self.offers[at].is_tried = true;
         }
     }
 
+    /// Downloads the copy with the most forums and files among those that can stand in for the newest, if it has more than that one.
+    pub async fn download_fuller(&mut self) -> Result<()> {
+        self.fuller = None;
+        self.incomplete_fuller.clear();
+        for at in self.fuller_offers().await? {
+            self.fuller = self.attempt(at).await?;
+            if self.fuller.is_some() {
+                break;
+            }
+            self.incomplete_fuller.push(self.offers[at].name.clone());
+        }
+        Ok(())
+    }
+
+    /// The places of the offers that are worth more than the newest complete one, the best first.
+    async fn fuller_offers(&self) -> Result<Vec<usize>> {
+        let Some((newest, _)) = &self.best else { return Ok(Vec::new()) };
+        let mut seen = vec![&newest.head];
+        let mut others = Vec::new();
+        for (at, Offer { head, .. }) in self.eligible() {
+            let is_close = continues(&newest.head, head) && can_stand_in(head, &newest.head);
+            if !is_close || seen.contains(&head) || others.len() == COMPARED_MAX {
+                continue;
+            }
+            seen.push(head);
+            match Generation::load(self.cipher, head.clone(), &pool(&self.offers, at)).await {
+                Ok(other) if coverage::may_have_more(&other, newest) => others.push((at, other)),
+                Ok(_) => {}
+                Err(error) => eprintln!("{}: {error}", self.offers[at].name),
+            }
+        }
+
+        let generations: Vec<_> = others.iter().map(|(_, other)| other).collect();
+        let gains = coverage::gains(&generations, newest, self.cipher, self.downloads)?;
+        let mut fuller: Vec<_> = others.iter().zip(gains).filter(|(_, gain)| *gain > 0).collect();
+        fuller.sort_by_key(|((_, other), gain)| Reverse((*gain, rank(&other.head))));
+        Ok(fuller.into_iter().map(|((at, _), _)| *at).collect())
+    }
+
+    /// Downloads an offer, and returns it with its source if it is complete.
+    async fn attempt(&mut self, at: usize) -> Result<Option<(Generation, String)>> {
+        let name = self.offers[at].name.clone();
+        let done_before = self.pieces_done;
+        match self.download_one(at).await {
+            Ok(generation) => Ok(Some((generation, name))),
+            Err(Error::Disk(error)) => bail!("cannot write into the data folder: {error}"),
+            Err(error) => {
+                if self.pieces_done > done_before {
+                    self.interrupted_at = Some(Instant::now());
+                }
+                self.fail(name, &error);
+                Ok(None)
+            }
+        }
+    }
+
     async fn download_one(&mut self, at: usize) -> Result<Generation, Error> {
-        let stores = self.offers.iter().map(|offer| &*offer.store as &dyn Store).collect();
-        let (offer, pool) = (&self.offers[at], Pool::new(stores, at));
+        let offer = &self.offers[at];
+        let pool = pool(&self.offers, at);
         let generation = Generation::load(self.cipher, offer.head.clone(), &pool).await?;
         let (all, mut shown_at) = (generation.pieces.len(), Instant::now());
         let progress = |done| {
@@ -183,8 +255,63 @@ impl<'a> Search<'a> {
         Ok(generation)
     }
 
+    /// Downloads and replays the state of an offer, without its rows and files.
+    async fn state_of(&self, at: usize) -> Result<HubState, Error> {
+        let head = &self.offers[at].head;
+        if let Some((generation, _)) = self.best.as_ref().filter(|(best, _)| best.head == *head) {
+            return generation.replay_state(self.cipher, self.downloads, &mut |_, _| {});
+        }
+        let pool = pool(&self.offers, at);
+        let generation = Generation::load(self.cipher, head.clone(), &pool).await?;
+        self.downloads.download(&pool, generation.state_pieces(), |_| {}).await?;
+        generation.replay_state(self.cipher, self.downloads, &mut |_, _| {})
+    }
+
+    /// The histories on offer, of which none is known to contain another.
+    async fn histories(&self) -> Vec<History> {
+        let mut offers: Vec<_> = self.offers.iter().enumerate().collect();
+        offers.sort_by_key(|(_, offer)| Reverse(rank(&offer.head)));
+        // Usually the heads alone show that there is one history, and no state has to be read.
+        let is_one_line = offers.iter().all(|(_, offer)| continues(&offers[0].1.head, &offer.head));
+
+        let mut histories: Vec<History> = Vec::new();
+        for (at, offer) in offers {
+            if !histories.iter().any(|history| history.contains(&offer.head)) {
+                let state = if is_one_line { None } else { self.state_of(at).await.ok() };
+                histories.push(History::new(offer.head.clone(), state.as_ref()));
+            }
+            if let Some(history) = histories.iter_mut().find(|history| continues(&history.head, &offer.head))
+            {
+                history.sources.insert(offer.name.clone());
+            }
+        }
+        histories
+    }
+
+    /// The histories beside the one that is recovered. Fails if the operator has yet to choose.
+    async fn rejected_histories(&self) -> Result<Vec<History>> {
+        let mut histories = self.histories().await;
+        let choice = |history: &History| format!("\n  --history {}: {history}", name_of(&history.head));
+        let choices: String = histories.iter().map(choice).collect();
+        match self.chosen {
+            None => ensure!(
+                histories.len() <= 1,
+                "the archives have diverged: each of these histories may have writes that the others lack. Choose one, and run \
+                 this again with its option{choices}"
+            ),
+            Some(name) => ensure!(
+                self.newest().is_some(),
+                "--history {name}: no peer has offered it. Start the peer that has it, or choose another{choices}"
+            ),
+        }
+        if let Some((taken, _)) = &self.best {
+            histories.retain(|history| !continues(&history.head, &taken.head));
+        }
+        Ok(histories)
+    }
+
     fn newest(&self) -> Option<&v1::ArchiveHead> {
-        self.offers.iter().map(|offer| &offer.head).max_by_key(|head| rank(head))
+        self.eligible().map(|(_, offer)| &offer.head).max_by_key(|head| rank(head))
     }
 
     fn absent(&self) -> Vec<String> {
@@ -230,7 +357,11 @@ impl<'a> Search<'a> {
                     has_peers,
                     "{connections} connections came, and none has accepted this key: it is the recovery key of another server, or no peer reaches this machine yet. {IF_SECRET_CHANGED}"
                 );
-                return Ok(());
+                let interrupted_before = self.interrupted_at;
+                self.download_fuller().await?;
+                if self.interrupted_at == interrupted_before {
+                    return Ok(());
+                }
             }
             if reminded_at.elapsed() >= REMIND_EVERY {
                 reminded_at = Instant::now();
@@ -251,7 +382,8 @@ impl<'a> Search<'a> {
     }
 
     /// An older copy takes the place of an incomplete one only if the operator accepts that loss.
-    pub fn finish(mut self, accepts_loss: bool) -> Result<Found> {
+    pub async fn finish(mut self, accepts_loss: bool) -> Result<Found> {
+        let rejected = self.rejected_histories().await?;
         let absent = if self.arrived.is_empty() { Vec::new() } else { self.absent() };
         let failures: String = self.failures.iter().map(|(name, why)| format!("\n  {name}: {why}")).collect();
         let Some((generation, source)) = self.best.take() else {
@@ -271,12 +403,15 @@ impl<'a> Search<'a> {
                 date(position(&generation.head).at_ms)
             );
         }
+        let (generation, source) = self.fuller.unwrap_or((generation, source));
         Ok(Found {
             generation,
             source,
             absent,
             unreadable: self.unreadable.into_iter().collect(),
             given_up_ms,
+            incomplete_fuller: self.incomplete_fuller,
+            rejected,
         })
     }
 }

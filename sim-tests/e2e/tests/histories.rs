@@ -1,0 +1,157 @@
+//! Servers that are recovered more than once, or elsewhere: diverged archives, refused peers, ids, addresses and secrets.
+
+use std::{fs, path::Path};
+
+use anyhow::{Context, Result, anyhow, ensure};
+use loop_sim_tests::{
+    client::client,
+    damage::copy_folder,
+    expect::eventually,
+    images::{fetch, noise, upload},
+    installation::{Installation, PATIENCE},
+    site::Person,
+};
+
+use crate::archive::{Key, lose, reports};
+
+/// Stops a peer once its archive is current, and copies its folder.
+async fn save_copy(hub: &Installation, peer: &mut Installation, to: &Path) -> Result<()> {
+    hub.until("a current copy", "archive wait", |_| true).await;
+    peer.kill().await?;
+    copy_folder(&peer.data_dir(), to)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_an_abandoned_recovery_the_peer_is_reported_and_the_operator_chooses() -> Result<()> {
+    let mut hub = Installation::standalone().await?;
+    let folder = tempfile::tempdir()?;
+    let [early, real, trial, old_hub, scrap] =
+        ["early", "real", "trial", "hub", "scrap"].map(|name| folder.path().join(name));
+    let key = Key::of(&hub).await?;
+    let mut peer = hub.add_peer("--archive-only", "", None).await?;
+    let ann = Person::new(&hub.url, "Ann", 1)?;
+    ann.write("tea", "common").await?;
+    save_copy(&hub, &mut peer, &early).await?;
+    peer.start("")?;
+    ann.write("tea", "for real").await?;
+    save_copy(&hub, &mut peer, &real).await?;
+    lose(&mut hub, &old_hub).await?;
+
+    copy_folder(&early, &peer.data_dir())?;
+    key.recover_from(&mut hub, &early).await?;
+    peer.start("")?;
+    let trial_id = ann.write("tea", "on trial").await?;
+    save_copy(&hub, &mut peer, &trial).await?;
+    peer.start("")?;
+    eventually("the peer has stored the trial's position", PATIENCE, || async {
+        let cursor = loop_peer::backend::embedded::Salvage::of_folder(&peer.data_dir()).cursor;
+        cursor.filter(|cursor| *cursor > u64::from(u32::MAX)).context("not yet")
+    })
+    .await;
+    lose(&mut hub, &scrap).await?;
+
+    copy_folder(&old_hub, &hub.data_dir())?;
+    hub.start("")?;
+    reports(&hub, 5, "was refused").await;
+    assert!(hub.log().contains("a peer was refused"));
+    eventually("the doctor knows", PATIENCE, || async {
+        let said = peer.run("doctor").await?;
+        ensure!(said.code == Some(1) && said.out.contains("this peer was refused"), "{said:?}");
+        Ok(())
+    })
+    .await;
+    lose(&mut hub, &scrap).await?;
+
+    let with_ancestor = format!("--peer {} --peer {}", early.display(), trial.display());
+    let said = key.recover(&hub, &with_ancestor).await?;
+    assert_eq!(said.code, Some(0), "{said:?}");
+    fs::remove_dir_all(hub.data_dir())?;
+
+    let all = format!("{with_ancestor} --peer {}", real.display());
+    assert_eq!(key.recover(&hub, &format!("{all} --history 7")).await?.code, Some(1));
+    let said = key.recover(&hub, &format!("{all} --accept-loss")).await?;
+    assert!(said.code == Some(1) && said.err.matches("--history").count() == 2, "{said:?}");
+    let (choice, _) =
+        said.err.lines().find_map(|line| line.trim().split_once(": the original")).context("no choice")?;
+    let said = key.recover(&hub, &format!("{all} {choice}")).await?;
+    ensure!(said.code == Some(0) && hub.starts().await?, "{said:?}");
+    assert!(ann.read("tea").await?.concat().contains("for real"));
+    assert!(ann.write("tea", "at last").await? > trial_id + 500_000);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_fullest_copy_brings_its_images_to_a_new_address() -> Result<()> {
+    let mut hub = Installation::standalone().await?;
+    let mut volunteer = hub.add_volunteer("vera").await?;
+    let ann = Person::new(&hub.url, "Ann", 1)?;
+    let url = upload(&hub.url, &ann.session, &noise(1)?).await.map_err(|told| anyhow!(told))?;
+    ann.write("tea", &url).await?;
+    let image = fetch("", &url).await?;
+    hub.until("the volunteer has it", "peers", |said| said["peers"][1]["files"] == 2).await;
+    let mut keeper = hub.add_peer("--archive-only", "", None).await?;
+    let key = Key::of(&hub).await?;
+    hub.until("two copies", "archive wait", |said| {
+        (0..2).all(|at| said["copies"][at]["condition"] == "current")
+    })
+    .await;
+    for program in [&mut hub, &mut volunteer, &mut keeper] {
+        program.kill().await?;
+    }
+
+    // Of two copies that end together, the last one would otherwise be taken.
+    let mut new = Installation::hub()?.with("--standalone");
+    let copies =
+        format!("--peer {} --peer {}/archive", keeper.data_dir().display(), volunteer.data_dir().display());
+    let said = key.recover(&new, &copies).await?;
+    ensure!(said.code == Some(0) && new.starts().await?, "{said:?}");
+    let moved = url.replace(&hub.url, &new.url);
+    let list =
+        client(PATIENCE).get(format!("{}/search-chat.php?passcode=tea&callback=c", new.url)).send().await?;
+    let list = list.text().await?;
+    assert!(list.contains(&moved), "{list}");
+    assert!(fetch("", &moved).await? == image, "{said:?}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_recoveries_from_one_backup_give_out_different_ids() -> Result<()> {
+    let mut hub = Installation::standalone().await?;
+    let folder = tempfile::tempdir()?;
+    let backup = folder.path().join("backup");
+    let ann = Person::new(&hub.url, "Ann", 1)?;
+    let mut last_id = ann.write("tea", "saved").await?;
+    hub.done(&format!("backup {}", backup.display())).await?;
+    for _ in 0..2 {
+        hub.kill().await?;
+        for name in ["log", "anchor"] {
+            fs::remove_dir_all(hub.data_dir().join(name))?;
+        }
+        fs::write(hub.data_dir().join("snapshots/current.snapshot"), "rot")?;
+        let said = hub.run(&format!("recover --backup {}", backup.display())).await?;
+        ensure!(said.code == Some(3) && hub.starts().await?, "{said:?}");
+        let id = ann.write("cake", "new").await?;
+        assert!(id > last_id, "{id} follows {last_id}");
+        last_id = id;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_group_secret_replaces_the_stored_one_when_the_hub_starts_with_it() -> Result<()> {
+    const NEW: &str = "a-secret-that-has-not-leaked-to-anybody";
+    let mut hub = Installation::standalone().await?;
+    let file = hub.data_dir().join("group.toml");
+    let before = fs::read_to_string(&file)?;
+    assert_eq!(hub.run(&format!("--group-secret {NEW}")).await?.code, Some(1));
+    hub.kill().await?;
+    hub.run(&format!("--group-secret {NEW} --check")).await?;
+    hub.run("--group-secret short").await?;
+    assert_eq!(fs::read_to_string(&file)?, before);
+
+    let mut hub = hub.with(&format!("--group-secret {NEW}"));
+    ensure!(hub.starts().await?, "{}", hub.log());
+    let old = before.lines().find_map(|line| line.strip_prefix("group-secret = ")).context("no secret")?;
+    assert_eq!(fs::read_to_string(&file)?, before.replace(old.trim_matches('"'), NEW));
+    Ok(())
+}
