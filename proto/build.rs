@@ -76,10 +76,12 @@ const ADDED_METHODS: &[&str] = &[
     "request_password_reset",
     "overview",
     "make_login_link",
+    "reclaim",
 ];
 
 /// Messages whose Rust types only our own crates use. They are not offered to other programs, so they can gain fields.
-const INTERNAL: &[&str] = &["OverviewRequest", "OverviewReply", "LoginLinkRequest", "LoginLinkReply"];
+const INTERNAL: &[&str] =
+    &["OverviewRequest", "OverviewReply", "LoginLinkRequest", "LoginLinkReply", "ReclaimRequest"];
 
 fn add_default_bodies(generated: &Path) -> Result<(), Box<dyn Error>> {
     let mut code = fs::read_to_string(generated)?;

@@ -23,6 +23,8 @@ pub mod zone;
 
 pub mod backend;
 pub mod replica;
+#[doc(hidden)]
+pub mod saved_forums;
 mod session;
 pub mod signing_key;
 

@@ -240,6 +240,13 @@ impl Admin {
         ask!(patient, import, v1::ImportRequest { part, state })
     }
 
+    /// Hands over messages that a recovery has lost.
+    #[doc(hidden)]
+    pub async fn reclaim(&self, request: v1::ReclaimRequest) -> Result<v1::ImportReply, AdminError> {
+        let patient = self.waiting(self.within.saturating_add(IMPORT_WITHIN));
+        ask!(patient, reclaim, request)
+    }
+
     /// Up to `limit` accounts by user, and whether there are more; `full`: with whole addresses.
     pub async fn accounts(&self, limit: u32, full: bool) -> Result<(Vec<v1::AccountInfo>, bool), AdminError> {
         self.list_accounts(v1::ListAccountsRequest { full, ..Default::default() }, limit).await

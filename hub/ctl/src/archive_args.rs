@@ -2,9 +2,9 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 
-use super::invite::time;
+use super::{ids::ForumRef, invite::time, names::PeerRef};
 
 /// What can be done with the archive.
 #[derive(Clone, Debug, Subcommand)]
@@ -45,4 +45,24 @@ pub enum ArchiveCommand {
         #[arg(long)]
         yes: bool,
     },
+    /// Take back the messages that a recovery has lost from a peer's folder `forgotten`
+    ///
+    /// The hubs cannot verify these messages, so name only a peer that you believe. What was erased or deleted stays out, and running it
+    /// again adds nothing twice. Exit code 1: something else was left out.
+    Reclaim(ReclaimArgs),
+}
+
+/// Where lost messages come from.
+#[derive(Clone, Debug, Args)]
+#[doc(hidden)]
+pub struct ReclaimArgs {
+    /// A connected peer, by id or name; `hubctl status` names those that have such a folder
+    #[arg(required_unless_present = "folder", conflicts_with = "folder")]
+    pub(crate) peer: Option<PeerRef>,
+    /// Read a copy of the folder instead, or of the peer's data folder. Peers of version 0.3.0 need this
+    #[arg(long, value_name = "DIR")]
+    pub(crate) folder: Option<PathBuf>,
+    /// Treat these saved forums as public, although the hubs cannot tell whether they were: f178,f179
+    #[arg(long, value_name = "FORUMS", value_delimiter = ',')]
+    pub(crate) public: Vec<ForumRef>,
 }

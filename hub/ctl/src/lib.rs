@@ -7,6 +7,7 @@ mod amount;
 mod archive;
 mod archive_args;
 mod archive_drill;
+mod archive_reclaim;
 mod args;
 mod backup;
 mod backup_files;

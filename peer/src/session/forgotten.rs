@@ -20,9 +20,12 @@ use loop_proto::{
 };
 use prost::Message;
 
-use crate::backend::{
-    Backend, BackendError,
-    embedded::{NO_ROOM, export_rows},
+use crate::{
+    backend::{
+        Backend, BackendError,
+        embedded::{NO_ROOM, export_rows},
+    },
+    saved_forums::{Part, SAME_PASSWORD},
 };
 
 /// So much is saved also beyond the volunteer's limit. It holds the messages of the few seconds that are usually lost.
@@ -60,10 +63,17 @@ impl Forgotten {
         let mut saving = Saving { dir, room: room.max(ROOM_MIN), left_out: 0 };
         let mut forums = backend.forums_on_disk()?;
         forums.sort_by_key(|forum| !remembered.contains(&forum.get()));
+        let new_passwords = backend.passwords_changed_after(recovery.last_record)?;
         for forum in forums {
             // A forum that has moved here in the lost end may be gone where the hubs look for it.
             let known_through = if remembered.contains(&forum.get()) { recovery.last_message } else { 0 };
             saving.forum(backend, forum, known_through)?;
+
+            let has_same_password = remembered.contains(&forum.get())
+                && new_passwords.as_ref().is_some_and(|forums| !forums.contains(&forum.get()));
+            if has_same_password && saving.dir.join(format!("{forum}.sql")).exists() {
+                saving.file(&format!("{forum}.{SAME_PASSWORD}"), 0, |to| Ok(File::create(to).map(|_| 0)?))?;
+            }
         }
 
         let since = UNIX_EPOCH + Duration::from_millis(recovery.at_ms);
@@ -98,6 +108,11 @@ impl Forgotten {
         fs::rename(copy, make_folder(&dir)?.join(archive::FOLDER))?;
         tracing::warn!(dir = %dir.display(), "this peer had an archive that the hubs do not know, which is kept here");
         Ok(())
+    }
+
+    /// Reads a part of the saved forums, if `name` is that of one.
+    pub fn read(&self, name: &[u8]) -> Option<io::Result<Vec<u8>>> {
+        Part::of_name(name).map(|part| part.read(&self.dir))
     }
 
     /// Deletes all of it.

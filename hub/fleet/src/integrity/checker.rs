@@ -1,6 +1,7 @@
 //! Reads peers' copies of one forum page by page, and puts right rows into the log where a copy has wrong ones.
 //!
-//! No source is believed: a row is taken only if it has the message's fingerprint, which the log checks once more.
+//! No source is believed: a row is taken only if it has the message's fingerprint, which the log checks once more. The only
+//! exception is a change that a recovery has lost, which `lost_changes.rs` decides about.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,11 +18,14 @@ use loop_proto::{
     import_file::ROWS_BYTES_MAX,
     v1::{self, command, rows_request},
 };
-use loop_raft_store::machine::{Forum, HubState, KnownMessages, command::REPAIRED_MAX};
+use loop_raft_store::machine::{Fingerprint, Forum, HubState, KnownMessages, command::REPAIRED_MAX};
 use prost::Message;
 use tokio::time::{Instant, timeout};
 
-use super::difference::{Difference, Missing, difference};
+use super::{
+    difference::{Difference, Missing, difference},
+    lost_changes::{self, Repetition, Statement},
+};
 use crate::mesh::Mesh;
 
 /// About 150 kilobytes, behind which readers on the same connection wait.
@@ -30,6 +34,8 @@ const PAGE_WITHIN: Duration = Duration::from_secs(10);
 /// A full page earns the time for the next one, so a peer that sends one row at a time cannot hold up a check.
 const PATIENCE_PER_ROW: Duration = Duration::from_millis(20);
 const LOST_IDS_MAX: usize = 100;
+/// Messages about which witnesses are asked at once. Each witness's rows take at most four megabytes.
+const WITNESSED_MAX: usize = 100;
 
 /// Why a check ended early.
 #[derive(Debug, thiserror::Error)]
@@ -70,6 +76,14 @@ struct Page {
     last: u32,
 }
 
+/// Some of a witness's messages, by id.
+struct Witnessed {
+    owner: String,
+    rows: BTreeMap<u32, v1::MessageStored>,
+    /// Whether the absence of a row means that it was deleted.
+    has_forum: bool,
+}
+
 /// Checks the copies of one forum.
 pub struct Checker<'a> {
     log: &'a AgreedLog,
@@ -108,13 +122,25 @@ impl<'a> Checker<'a> {
 
     /// Those of `ids` that a copy has, by its own word: for messages without a fingerprint.
     pub async fn present(&mut self, peer: PeerId, ids: &BTreeSet<u32>) -> Result<BTreeSet<u32>, CheckError> {
-        let (mut after, mut present) = (0, BTreeSet::new());
+        let mut present = BTreeSet::new();
+        self.visit(peer, ids, |row| _ = present.insert(row.id)).await?;
+        Ok(present)
+    }
+
+    /// Hands each of a copy's rows that has one of `ids` to `take`, unchecked.
+    async fn visit(
+        &mut self,
+        peer: PeerId,
+        ids: &BTreeSet<u32>,
+        mut take: impl FnMut(v1::MessageStored),
+    ) -> Result<(), CheckError> {
+        let mut after = 0;
         while let Some(next) = ids.range((Excluded(after), Unbounded)).next() {
             let page = self.page(peer, next - 1).await?;
-            present.extend(page.rows.iter().map(|row| row.id).filter(|id| ids.contains(id)));
+            page.rows.into_iter().filter(|row| ids.contains(&row.id)).for_each(&mut take);
             after = page.last;
         }
-        Ok(present)
+        Ok(())
     }
 
     /// Whether a copy has a message with one of `ids`, by its own word.
@@ -158,7 +184,9 @@ impl<'a> Checker<'a> {
                 for hidden in found.deleted.chunks(REPAIRED_MAX) {
                     self.propose(Vec::new(), hidden.to_vec()).await?;
                 }
+                self.restore(&page.rows, &mut found.missing).await?;
                 self.fetch_missing(donors, &mut found.missing).await?;
+                self.repeat_lost_changes(donors, &mut found.missing).await?;
                 report.lost += found.missing.len() as u64;
                 report.lost_ids.extend(found.missing.keys().take(LOST_IDS_MAX - report.lost_ids.len()));
             }
@@ -233,13 +261,101 @@ impl<'a> Checker<'a> {
         Ok(())
     }
 
+    /// Repeats the edits and deletions that a recovery has lost, and takes their messages out of `missing`.
+    async fn repeat_lost_changes(
+        &mut self,
+        donors: &mut Vec<PeerId>,
+        missing: &mut Missing,
+    ) -> Result<(), CheckError> {
+        let Some(witnesses) = self.mesh.presence.witnesses.of(self.forum) else { return Ok(()) };
+        // A recovered hub is alone. Once there are others, it does not see which copies they replace.
+        if missing.is_empty() || witnesses.peers.len() < 2 || self.mesh.group.all().len() > 1 {
+            return Ok(());
+        }
+        let unfinished: BTreeSet<u32> =
+            self.read(|state, _| state.blank_unfinished_rows().map(|row| row.id).collect())?;
+        let is_due = |old: &Fingerprint| missing.get(&old.id) == Some(old) && !unfinished.contains(&old.id);
+        let due: Vec<_> =
+            witnesses.recovered.with_ids(1..=witnesses.last_message).copied().filter(is_due).collect();
+
+        for messages in due.chunks(WITNESSED_MAX) {
+            let ids = messages.iter().map(|old| old.id).collect();
+            let mut copies = Vec::new();
+            for &peer in &witnesses.peers {
+                match self.ask_witness(peer, &ids, &witnesses.sample).await {
+                    Ok(copy) => copies.extend(copy),
+                    Err(CheckError::Unreadable(_)) => donors.retain(|other| *other != peer),
+                    Err(error) => return Err(error),
+                }
+            }
+            self.repeat_agreed(messages, &copies, missing).await?;
+        }
+        Ok(())
+    }
+
+    /// What a witness has of these messages, or `None` if its copy says nothing about them.
+    async fn ask_witness(
+        &mut self,
+        peer: PeerId,
+        ids: &BTreeSet<u32>,
+        sample: &BTreeSet<u32>,
+    ) -> Result<Option<Witnessed>, CheckError> {
+        let mut rows = BTreeMap::new();
+        self.visit(peer, ids, |row| drop(rows.insert(row.id, loop_atomjump::restored(row)))).await?;
+        let has_forum = !self.present(peer, sample).await?.is_empty();
+        // Its copy may have been replaced while it was read.
+        let is_witness =
+            self.mesh.presence.witnesses.of(self.forum).is_some_and(|now| now.peers.contains(&peer));
+        self.read(|state, forum| {
+            let owner = state.peer(peer)?.owner.clone();
+            let counts = is_witness && forum.gap.is_some() && forum.replica(peer).is_some();
+            counts.then_some(Witnessed { owner, rows, has_forum })
+        })
+    }
+
+    async fn repeat_agreed(
+        &self,
+        messages: &[Fingerprint],
+        copies: &[Witnessed],
+        missing: &mut Missing,
+    ) -> Result<(), CheckError> {
+        let mut message_ids = Vec::new();
+        for old in messages {
+            let statements: Vec<_> = copies
+                .iter()
+                .filter(|copy| copy.has_forum || copy.rows.contains_key(&old.id))
+                .map(|copy| Statement { owner: &copy.owner, row: copy.rows.get(&old.id) })
+                .collect();
+            let Some(Statement { row, .. }) = lost_changes::agreed(&statements) else { continue };
+            match self
+                .read(|state, forum| lost_changes::repetition(state.tombstones(), forum.key, *old, row))?
+            {
+                Repetition::Revise(revision) => {
+                    self.log.propose(command::Body::ReviseMessage(revision), PROPOSE_WITHIN).await?;
+                }
+                Repetition::Remove => message_ids.push(old.id),
+                Repetition::Refuse => continue,
+            }
+            tracing::info!(forum = %self.forum, id = old.id, "repeating a change of a message that a recovery has lost");
+            missing.remove(&old.id);
+        }
+        if !message_ids.is_empty() {
+            let removal = v1::RemoveMessages { forum_id: self.forum.get(), message_ids, expired_before_s: 0 };
+            self.log.propose(command::Body::RemoveMessages(removal), PROPOSE_WITHIN).await?;
+        }
+        Ok(self.log.fresh(Instant::now() + PAGE_WITHIN).await?)
+    }
+
     /// Moves the messages that `rows` have intact from `missing` into the log. Returns their number.
     async fn restore(&self, rows: &[v1::MessageStored], missing: &mut Missing) -> Result<u64, CheckError> {
         let Some(known) = self.known()? else { return Ok(0) };
-        let is_missing = |row: &&v1::MessageStored| {
-            missing.get(&row.id).is_some_and(|right| *right == known.fingerprint(row))
+        let was_recovered = self.log.read(HubState::archive_epoch) > 0;
+        let right_form = |row: &v1::MessageStored| {
+            let right = missing.get(&row.id)?;
+            let earlier = was_recovered.then(|| lost_changes::earlier_forms(row)).into_iter().flatten();
+            std::iter::once(row.clone()).chain(earlier).find(|form| known.fingerprint(form) == *right)
         };
-        let found: Vec<_> = rows.iter().filter(is_missing).cloned().map(loop_atomjump::restored).collect();
+        let found: Vec<_> = rows.iter().filter_map(right_form).map(loop_atomjump::restored).collect();
         let count = found.iter().filter_map(|row| missing.remove(&row.id)).count();
         for restored in batches(found) {
             self.propose(restored, Vec::new()).await?;

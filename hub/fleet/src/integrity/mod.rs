@@ -4,6 +4,7 @@
 
 mod checker;
 mod difference;
+mod lost_changes;
 
 pub use checker::{CheckError, Checker, CopyReport};
 pub use difference::count_wrong;

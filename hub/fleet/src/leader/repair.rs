@@ -155,6 +155,15 @@ async fn pass(cx: &LeaderContext, repair: Repair) -> Result<u64, Failed> {
     if !is_known.ok_or(Failed::Overtaken)? {
         return Err(Failed::Unknown);
     }
+    if missing == 0 {
+        cx.mesh.presence.witnesses.forget(forum);
+    } else if let Some(witnesses) = cx.mesh.presence.witnesses.of(forum) {
+        // A witness keeps its copy while a donor that may agree with it has not been asked.
+        let all_donors = cx.log.read(|state| Some(state.forum(forum)?.gap.as_ref()?.donors.len()));
+        if all_donors > Some(donors.len()) {
+            donors.retain(|peer| !witnesses.peers.contains(peer));
+        }
+    }
     // Donors that failed to answer have left the list, because they may still have something.
     let exhausted = donors.iter().map(|peer| peer.get()).collect();
     let note = v1::NoteRepair { forum_id: forum.get(), gap_record: gap.get(), missing, exhausted };

@@ -142,6 +142,11 @@ pub struct Presence {
     changed_anywhere: watch::Sender<u64>,
     /// This hub's anchor, and when its connection ended last.
     pub(super) anchor_left: Mutex<Option<(PeerId, Instant)>>,
+    /// The peers that this hub has turned away lately.
+    #[doc(hidden)]
+    pub refused: super::refused::RefusedPeers,
+    /// The copies that show what a recovery has lost.
+    pub(crate) witnesses: super::witnesses::Witnesses,
 }
 
 #[derive(Default)]

@@ -25,8 +25,9 @@ pub(super) async fn restart_replicas(cx: &PeersContext, peer: PeerId, hello: &v1
     }
     let due: Vec<ForumId> =
         cx.log.read(|state| state.missed_by(peer, missing_from).map(|forum| forum.id).collect());
-    tracing::warn!(%peer, missing_from, forums = due.len(), "a peer was away longer than the log is kept and starts over");
+    tracing::info!(%peer, missing_from, forums = due.len(), "a peer starts over, and gets its outdated forums again");
     let proposals = due.into_iter().map(|forum| async move {
+        cx.log.read(|state| cx.mesh.presence.witnesses.note_restart(state, forum, peer, missing_from));
         let (forum_id, peer_id) = (forum.get(), peer.get());
         let restart = v1::RestartReplica { forum_id, peer_id, missing_from, keeps_outdated };
         let body = command::Body::RestartReplica(restart);

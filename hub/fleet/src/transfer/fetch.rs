@@ -42,7 +42,11 @@ impl Transfer {
         let wanted = wanted(request.forum_id, request.invitation_id, request.offset, request.sha256)?;
         let place = self.relays.enter(wanted.forum_id)?;
         let sources = source::choose(self, caller, &wanted).await?;
-        Ok(self.open_one_of(sources, &wanted, &caller.to_string(), place).await?.1)
+        let (_, copy) = self.open_one_of(sources, &wanted, &caller.to_string(), place).await?;
+        if let Some(forum) = ForumId::new(wanted.forum_id) {
+            self.mesh.presence.witnesses.dismiss(forum, caller);
+        }
+        Ok(copy)
     }
 
     /// Gets a forum's copy for an operator, with all in it that this hub has applied.

@@ -242,7 +242,7 @@ impl Import<'_> {
     }
 
     /// Gives the forum of this name the file's settings. Without a `password` it keeps its own: what was written behind one stays there.
-    async fn begin(
+    pub async fn begin(
         &mut self,
         key: ForumKey,
         row: v1::ForumStored,

@@ -10,6 +10,7 @@ mod ids;
 mod merge;
 mod people;
 mod piece;
+mod reclaim;
 mod rejoin;
 mod rows;
 mod sites;
@@ -32,8 +33,7 @@ const BACKLOG_PAUSE: Duration = Duration::from_millis(50);
 /// Peers that are away slow an import down, and do not stop it.
 const BACKLOG_PAUSES_MAX: u32 = 10;
 
-/// Takes a piece.
-pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Result<v1::ImportReply, Status> {
+fn check_room(cx: &AdminContext) -> Result<(), Status> {
     if cx.log.is_short_of_disk() {
         return Err(Status::resource_exhausted(
             "hubs are short of disk space: give those room that `hubctl status` names",
@@ -42,6 +42,19 @@ pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Resul
     if cx.log.read(is_full) {
         return Err(Status::resource_exhausted(FULL));
     }
+    Ok(())
+}
+
+/// Takes back messages that a recovery has lost.
+pub(super) async fn reclaim(cx: &AdminContext, asked: v1::ReclaimRequest) -> Result<v1::ImportReply, Status> {
+    check_room(cx)?;
+    let_peers_catch_up(cx).await;
+    reclaim::take(cx, asked).await
+}
+
+/// Takes a piece.
+pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Result<v1::ImportReply, Status> {
+    check_room(cx)?;
     let part = v1::ImportPart::decode(asked.part).ok().and_then(|part| part.kind).ok_or_else(damaged)?;
     let state = v1::ImportState::decode(asked.state).map_err(|_| damaged())?;
     let mut import = Import { cx, state, opened: None, notes: Vec::new() };

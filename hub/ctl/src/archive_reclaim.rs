@@ -1,0 +1,214 @@
+//! `hubctl archive reclaim`: reads the forums that a peer has saved in its folder `forgotten`, and hands their messages to the hubs.
+//!
+//! The hubs decide what is taken, so nothing is kept between two runs.
+
+use std::{
+    collections::BTreeSet,
+    fs::File,
+    io::{self, Read, Seek, Write},
+    path::PathBuf,
+};
+
+use bytes::Bytes;
+use data_encoding::HEXLOWER_PERMISSIVE;
+use loop_admin::{Admin, AdminError};
+use loop_peer::{
+    backend::embedded::read_checkpoint,
+    saved_forums::{Part, SavedForum},
+};
+use loop_proto::{
+    ids::ForumKey,
+    import_file::ROWS_BYTES_MAX,
+    v1::{self, archive_request::Action, fact::Kind as Row},
+};
+use prost::Message;
+use serde::Serialize;
+use tokio::{sync::mpsc, task::spawn_blocking};
+
+use super::{
+    archive_args::ReclaimArgs,
+    environment::Run,
+    folder,
+    import::{REMARKS_MAX, patiently},
+    names::Names,
+    table::{Width, clean},
+    view::View,
+};
+
+/// These bound what a lying peer can make hubctl store. The list has room for half a million forums.
+const LIST_BYTES_MAX: u64 = 16 << 20;
+const FORUM_BYTES_MAX: u64 = 2 << 30;
+
+/// Where the folder is.
+enum Source {
+    Peer(u32),
+    Folder(PathBuf),
+}
+
+impl Source {
+    async fn read(&self, admin: &Admin, part: Part) -> Result<Bytes, AdminError> {
+        match self {
+            Self::Peer(peer) => {
+                let read = v1::ArchiveRead { peer_id: *peer, piece: part.name().into() };
+                Ok(admin.archive(Action::Read(read)).await?.data)
+            }
+            Self::Folder(dir) => {
+                part.read(dir).map(Bytes::from).map_err(|error| folder::unreadable(dir, &error))
+            }
+        }
+    }
+
+    /// Copies everything from `part` on into a file without a name.
+    async fn fetch(&self, admin: &Admin, mut part: Part, bytes_max: u64) -> Result<File, AdminError> {
+        let mut file = tempfile::tempfile()?;
+        while part.offset <= bytes_max {
+            let bytes = self.read(admin, part).await?;
+            if bytes.is_empty() {
+                file.rewind()?;
+                return Ok(file);
+            }
+            file.write_all(&bytes)?;
+            part.offset += bytes.len() as u64;
+        }
+        Err(AdminError::Impossible(format!(
+            "a saved file has more than {bytes_max} bytes, which is the limit"
+        )))
+    }
+
+    async fn list(&self, admin: &Admin) -> Result<Vec<SavedForum>, AdminError> {
+        let list = io::read_to_string(self.fetch(admin, Part::default(), LIST_BYTES_MAX).await?)?;
+        let saved: Vec<_> = list.lines().filter_map(SavedForum::parse).collect();
+        match self {
+            _ if !saved.is_empty() => Ok(saved),
+            Self::Peer(peer) => Err(AdminError::NotFound(format!(
+                "p{peer} offers no saved messages. If it has version 0.3.0, upgrade it, or name a copy of its folder `forgotten` with --folder"
+            ))),
+            Self::Folder(dir) => Err(AdminError::NotFound(format!(
+                "{} has no saved messages: name a peer's folder `forgotten`",
+                dir.display()
+            ))),
+        }
+    }
+}
+
+impl<I: Read, O: Write, E: Write> Run<I, O, E> {
+    pub(super) async fn reclaim(&mut self, args: &ReclaimArgs) -> Result<(), AdminError> {
+        let dir = args.folder.clone().unwrap_or_default();
+        let source = match &args.peer {
+            Some(peer) => Source::Peer(Names::new(self.admin.peers().await?).known(peer)?),
+            None if dir.join("forgotten").is_dir() => Source::Folder(dir.join("forgotten")),
+            None => Source::Folder(dir),
+        };
+
+        let mut view = ReclaimedView::default();
+        for SavedForum { epoch, forum, has_same_password } in source.list(&self.admin).await? {
+            let file = source.fetch(&self.admin, Part { epoch, forum, offset: 0 }, FORUM_BYTES_MAX).await?;
+            let request = v1::ReclaimRequest {
+                epoch,
+                has_same_password,
+                is_public: args.public.iter().any(|public| public.0.get() == forum),
+                peer_id: if let Source::Peer(peer) = source { peer } else { 0 },
+                ..Default::default()
+            };
+            let (sender, mut requests) = mpsc::channel(1);
+            let reading = spawn_blocking(move || split(file, forum, request, &sender));
+            while let Some(request) = requests.recv().await {
+                view.add(patiently(true, || self.admin.reclaim(request.clone())).await?);
+            }
+            if let Err(error) = reading.await.map_err(io::Error::other)? {
+                let left_out = format!("recovery-{epoch}/f{forum}.sql, which is damaged: {error}");
+                view.add(v1::ImportReply { left_out, ..Default::default() });
+            }
+        }
+
+        self.print(&view)?;
+        if view.left_out.is_empty() {
+            return Ok(());
+        }
+        Err(AdminError::Unequal("some messages were left out".to_owned()))
+    }
+}
+
+/// Cuts a saved forum into requests that each fit into a record of the log.
+fn split(
+    mut file: File,
+    forum: u32,
+    mut request: v1::ReclaimRequest,
+    requests: &mpsc::Sender<v1::ReclaimRequest>,
+) -> io::Result<()> {
+    // Damage may only show at the file's end, and nothing of a damaged file is sent.
+    for row in read_checkpoint(&file, forum) {
+        match row? {
+            Row::ForumStored(row) => {
+                let key = HEXLOWER_PERMISSIVE.decode(row.passcode.as_bytes()).ok();
+                let key = key.filter(|key| ForumKey::from_bytes(key).is_some());
+                request.forum = key.map(|key| v1::ImportForum { key: key.into(), row: Some(row) });
+            }
+            Row::MessageStored(row) if request.first_message == 0 => request.first_message = row.id,
+            _ => {}
+        }
+    }
+    if request.forum.is_none() {
+        return Err(io::Error::other("it names no forum"));
+    }
+    file.rewind()?;
+
+    let send = |messages| {
+        let sent = requests.blocking_send(v1::ReclaimRequest { messages, ..request.clone() });
+        sent.map_err(|_| io::Error::from(io::ErrorKind::BrokenPipe))
+    };
+    let mut messages = Vec::new();
+    let mut bytes = 0;
+    for row in read_checkpoint(&file, forum) {
+        let Row::MessageStored(row) = row? else { continue };
+        if bytes + row.encoded_len() > ROWS_BYTES_MAX {
+            send(std::mem::take(&mut messages))?;
+            bytes = 0;
+        }
+        bytes += row.encoded_len();
+        messages.push(row);
+    }
+    send(messages)
+}
+
+/// What this run has done.
+#[derive(Default, Serialize)]
+struct ReclaimedView {
+    messages: u64,
+    /// The forums that were opened again.
+    forums: Vec<ReopenedForum>,
+    messages_left_out: u64,
+    left_out: BTreeSet<String>,
+    notes: BTreeSet<String>,
+}
+
+#[derive(Serialize)]
+struct ReopenedForum {
+    forum: u32,
+    title: String,
+}
+
+impl ReclaimedView {
+    fn add(&mut self, reply: v1::ImportReply) {
+        let totals = reply.totals.unwrap_or_default();
+        self.messages += totals.messages;
+        self.messages_left_out += totals.messages_left_out;
+        self.forums.extend(reply.forum.map(|one| ReopenedForum { forum: one.forum_id, title: one.title }));
+        if !reply.left_out.is_empty() && self.left_out.len() < REMARKS_MAX {
+            self.left_out.insert(reply.left_out);
+        }
+        if self.notes.len() < REMARKS_MAX {
+            self.notes.extend(reply.notes);
+        }
+    }
+}
+
+impl View for ReclaimedView {
+    fn text_within(&self, _now_ms: u64, width: Width) -> String {
+        let mut lines = vec![format!("messages taken back: {}", self.messages)];
+        lines.extend(self.forums.iter().map(|one| format!("forum taken back: f{} {}", one.forum, one.title)));
+        lines.extend(self.notes.iter().cloned());
+        lines.extend(self.left_out.iter().map(|what| format!("left out: {what}")));
+        lines.iter().map(|line| width.wrap(&clean(line), 0)).collect()
+    }
+}

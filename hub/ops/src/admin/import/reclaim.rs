@@ -1,0 +1,257 @@
+//! Takes back messages that a recovery has lost, and that a peer has saved in its folder `forgotten`.
+//!
+//! They are merged like a backup of this server. They keep their ids, which the recovery has skipped, so tombstones apply to them and a
+//! repetition adds nothing. Nobody can verify them, so they never replace a message, and never change a forum that exists.
+
+use std::collections::BTreeSet;
+
+use loop_atomjump::import::{is_shown, sanitized};
+use loop_proto::{
+    ids::{ForumId, ForumKey, PeerId},
+    sites::Scope,
+    v1::{self, backup_step::Step, fact::Kind as Row},
+};
+use loop_raft_store::machine::{HubState, level, tombstones::of_forum};
+use tokio::task::spawn_blocking;
+use tonic::Status;
+
+use super::{
+    super::{changes::fresh, context::AdminContext},
+    piece::{Import, LeftOut},
+};
+
+/// A recovery that loses the end of the log skips at least so many message ids. Higher ones may be in use again.
+const SKIPPED_IDS: u32 = 1_000_000;
+
+/// Where a saved forum's messages go.
+enum Destination {
+    Existing(ForumId),
+    /// The recovery has lost the whole forum.
+    New,
+    /// The forum was deleted on purpose.
+    Deleted,
+    Withheld(String),
+}
+
+/// A saved forum, and the recovery that has lost its messages.
+#[derive(Clone)]
+struct Saved {
+    recovery: v1::Recovery,
+    key: ForumKey,
+    row: v1::ForumStored,
+    request: v1::ReclaimRequest,
+}
+
+pub(super) async fn take(
+    cx: &AdminContext,
+    mut request: v1::ReclaimRequest,
+) -> Result<v1::ImportReply, Status> {
+    fresh(cx).await?;
+    let (state, _) = cx.log.state().copy();
+    if state.level() < level::FAITHFUL_RESTORES {
+        return Err(Status::failed_precondition("upgrade all hubs first"));
+    }
+    let forum = request.forum.take().and_then(|forum| ForumKey::from_bytes(&forum.key).zip(forum.row));
+    let (key, row) = forum.ok_or_else(|| Status::invalid_argument("no forum is named"))?;
+    let messages = std::mem::take(&mut request.messages);
+    let is_meant = |one: &&v1::Recovery| one.epoch == request.epoch && one.last_record < one.resumed_record;
+
+    let mut import = Import { cx, state: own_backup(cx, &state), opened: None, notes: Vec::new() };
+    let left_out = match state.archive().recoveries.iter().find(is_meant).copied() {
+        Some(recovery) => import.reclaim(state, Saved { recovery, key, row, request }, messages).await?,
+        None => import.withhold(
+            messages.len(),
+            row.id,
+            "they were saved for a recovery that this server does not know",
+        ),
+    };
+    Ok(v1::ImportReply {
+        totals: import.state.totals,
+        left_out: left_out.unwrap_or_default(),
+        forum: import.opened,
+        notes: import.notes,
+        ..Default::default()
+    })
+}
+
+/// The state in which a backup of this server is merged, with all ids that have been given out.
+fn own_backup(cx: &AdminContext, state: &HubState) -> v1::ImportState {
+    let last = |next: u64| u32::try_from(next - 1).unwrap_or(u32::MAX);
+    let had = v1::ImportHead {
+        message_first: 1,
+        message_last: last(state.ids().message),
+        user_first: 1,
+        user_last: last(state.ids().user),
+    };
+    v1::ImportState {
+        backup_of: Some(cx.log.group_id()),
+        had: Some(had),
+        has_end: true,
+        is_repeated: true,
+        merge: Some(v1::ImportMerge::default()),
+        ..Default::default()
+    }
+}
+
+impl Import<'_> {
+    async fn reclaim(
+        &mut self,
+        state: HubState,
+        saved: Saved,
+        messages: Vec<v1::MessageStored>,
+    ) -> Result<LeftOut, Status> {
+        let destination = saved.destination(&state);
+        let sifting = saved.clone();
+        // This looks through the fingerprints of all forums.
+        let sifted = spawn_blocking(move || sifting.sift(&state, messages)).await;
+        let Sifted { messages, lacking, impossible } =
+            sifted.map_err(|error| Status::unavailable(error.to_string()))?;
+        let refused =
+            self.withhold(impossible, saved.row.id, "the lost server cannot have written some of them");
+
+        let erased = self.erased();
+        let mut rows: Vec<_> =
+            messages.into_iter().map(|row| v1::Fact { kind: Some(Row::MessageStored(row)) }).collect();
+        rows.retain_mut(|row| !erased.leaves_out(Some(saved.key), row));
+        match destination {
+            _ if rows.is_empty() => return Ok(refused),
+            Destination::Existing(forum) => self.state.forum_id = forum.get(),
+            Destination::New => self.reopen(&saved).await?,
+            Destination::Deleted => {
+                self.notes.push(format!("f{} has been deleted, so its messages stay out", saved.row.id));
+                return Ok(refused);
+            }
+            Destination::Withheld(why) => return Ok(self.withhold(lacking, saved.row.id, &why).or(refused)),
+        }
+        let left_out = self.rows(v1::ImportRows { forum_key: saved.key.0.to_vec().into(), rows }).await?;
+        Ok(left_out.or(refused))
+    }
+
+    fn withhold(&mut self, messages: usize, forum: u32, why: &str) -> LeftOut {
+        self.totals().messages_left_out += messages as u64;
+        (messages > 0).then(|| format!("messages of f{forum}: {why}"))
+    }
+
+    /// Opens a forum that the recovery has lost. Peers know neither sites nor passwords, so it is closed to strangers.
+    async fn reopen(&mut self, saved: &Saved) -> Result<(), Status> {
+        let is_closed = !saved.request.is_public;
+        let confinement =
+            v1::ConfinementRecord { confined: is_closed, members_only: is_closed, by_operator: false };
+        self.begin(saved.key, saved.row.clone(), None, confinement).await?;
+        fresh(self.cx).await?;
+        let id = self.state.forum_id;
+        if is_closed && !self.cx.log.read(|state| state.confinement_of(saved.key, None).members_only) {
+            return Err(Status::aborted(format!("a visitor has just opened f{id}: run this again")));
+        }
+
+        let note = |id| v1::Tombstone { forum: of_forum(saved.notes_key()), id, keep_messages: false };
+        let tombstones = vec![note(saved.row.id), note(id)];
+        self.propose(Step::Tombstones(v1::TombstonePage { tombstones }), None).await?;
+        if is_closed {
+            self.notes.push(format!(
+                "f{id} may have been private, so it is closed. `hubctl confine forum f{id} --off` opens it to everybody, and \
+                 `hubctl forum owner f{id} EMAIL` to one person"
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// The messages of one request that may be merged.
+#[derive(Default)]
+struct Sifted {
+    messages: Vec<v1::MessageStored>,
+    /// How many of them the forum has no fingerprint of.
+    lacking: usize,
+    /// How many others were refused for their ids or their size.
+    impossible: usize,
+}
+
+impl Saved {
+    /// Tombstones under this key note the old and the new id of a reopened forum. They outlast it, so it is reopened only once.
+    fn notes_key(&self) -> ForumKey {
+        ForumKey(u128::from(of_forum(self.key) ^ self.recovery.epoch).to_be_bytes())
+    }
+
+    fn destination(&self, state: &HubState) -> Destination {
+        let v1::ReclaimRequest { first_message, has_same_password, is_public, peer_id, .. } = self.request;
+        let is_noted = |forum: u32| state.tombstones().has_message(self.notes_key(), forum);
+        let here = state.forum_by_key(self.key).and_then(|id| state.forum(id));
+        if let Some(reopened) = here.filter(|here| is_noted(here.id.get())) {
+            return Destination::Existing(reopened.id);
+        }
+
+        let was_here = has_same_password
+            || first_message <= self.recovery.last_message
+            || self.row.owner_since_s < self.recovery.at_ms / 1000
+            || is_noted(self.row.id);
+        let Some(here) = here else { return if was_here { Destination::Deleted } else { Destination::New } };
+
+        let is_same = here.id.get() == self.row.id;
+        let confinement = state.confinement_of(self.key, None);
+        let is_untrusted = PeerId::new(peer_id).is_some_and(|peer| !state.is_trusted(peer));
+        let doubt = match is_same {
+            false if was_here => return Destination::Deleted,
+            _ if confinement.confined && is_untrusted => {
+                let why = "the forum is confined, and this peer is not trusted. If you believe it, name a copy of its folder with --folder";
+                return Destination::Withheld(why.to_owned());
+            }
+            _ if is_public => return Destination::Existing(here.id),
+            true if has_same_password || here.is_private() || confinement.members_only => {
+                return Destination::Existing(here.id);
+            }
+            true => {
+                "they may have been written behind a password that is lost. Let the owner set one".to_owned()
+            }
+            false => format!("they may have been private, and {} has the forum's name now", here.id),
+        };
+        Destination::Withheld(format!(
+            "{doubt}. If its readers may see them, add `--public f{}`",
+            self.row.id
+        ))
+    }
+
+    fn sift(&self, state: &HubState, messages: Vec<v1::MessageStored>) -> Sifted {
+        let (here, elsewhere) = self.ids_in_use(state, &messages);
+        let scope = state.sites().of_forum(self.key).unwrap_or(Scope::of_forum(self.key));
+        let next = state.ids();
+        let last_skipped = self.recovery.last_message.saturating_add(SKIPPED_IDS);
+
+        let mut sifted = Sifted::default();
+        for row in messages.into_iter().filter(is_shown) {
+            // A message that the forum has is passed on, because it may repair a copy.
+            let is_lacking = !here.contains(&row.id);
+            let is_deleted = row.id <= self.recovery.last_message
+                || state.tombstones().covers(self.key, row.id, row.shouted_at_s);
+            let is_banned = row.author_id.is_some_and(|user| state.is_banned(scope, user, state.now()));
+            if is_lacking && (is_deleted || is_banned) {
+                continue;
+            }
+            let has_free_id =
+                row.id <= last_skipped && u64::from(row.id) < next.message && !elsewhere.contains(&row.id);
+            let has_users = u64::from(row.author_id.max(row.whisper_to_id).unwrap_or(0)) < next.user;
+            match sanitized(row) {
+                Ok(row) if has_free_id && has_users => {
+                    sifted.lacking += usize::from(is_lacking);
+                    sifted.messages.push(loop_atomjump::restored(row));
+                }
+                _ => sifted.impossible += 1,
+            }
+        }
+        sifted
+    }
+
+    /// Those ids of `messages` that this forum has, and those that other forums have.
+    fn ids_in_use(&self, state: &HubState, messages: &[v1::MessageStored]) -> (BTreeSet<u32>, BTreeSet<u32>) {
+        let ids: BTreeSet<u32> = messages.iter().map(|row| row.id).collect();
+        let mut here = BTreeSet::new();
+        let mut elsewhere = BTreeSet::new();
+        let Some((&first, &last)) = ids.first().zip(ids.last()) else { return (here, elsewhere) };
+        for forum in state.forums() {
+            let Some(known) = state.known_messages(forum.id) else { continue };
+            let found = if forum.key == self.key { &mut here } else { &mut elsewhere };
+            found.extend(known.with_ids(first..=last).map(|one| one.id).filter(|id| ids.contains(id)));
+        }
+        (here, elsewhere)
+    }
+}
