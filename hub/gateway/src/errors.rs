@@ -1,4 +1,4 @@
-//! Why any call, or one in a forum, is not served.
+//! Why any call, one in a forum, an edit or an upload is not served.
 
 use loop_proto::sites::Denial;
 
@@ -80,4 +80,45 @@ pub enum ForumError {
     /// It was not served.
     #[error(transparent)]
     Unserved(#[from] CallError),
+}
+
+/// Why a message is not edited, or its reactions do not change.
+#[derive(Debug, thiserror::Error)]
+pub enum ReviseError {
+    /// The change itself is refused.
+    #[error(transparent)]
+    Refused(#[from] loop_atomjump::RevisionError),
+    /// As for any call in a forum.
+    #[error(transparent)]
+    Forum(ForumError),
+}
+
+impl From<CallError> for ReviseError {
+    fn from(error: CallError) -> Self {
+        Self::Forum(error.into())
+    }
+}
+
+/// Why a picture is not taken.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum UploadError {
+    /// For whoever has sent it, in a sentence.
+    #[error("{0}")]
+    Refused(String),
+    /// It was not served.
+    #[error(transparent)]
+    Unserved(#[from] CallError),
+}
+
+impl UploadError {
+    /// The picture is good, but every peer that could take it is full.
+    #[doc(hidden)]
+    pub const NO_ROOM: Self = Self::Unserved(CallError::NotNow(
+        "No machine that is connected has room for pictures at the moment: try again later.",
+    ));
+
+    /// It is refused for this reason.
+    pub fn refused(why: impl Into<String>) -> Self {
+        Self::Refused(why.into())
+    }
 }

@@ -26,7 +26,7 @@ use loop_proto::{
 };
 
 pub use self::{
-    errors::{CallError, ForumError},
+    errors::{CallError, ForumError, ReviseError, UploadError},
     invitation::Invitation,
     messages::{Anchor, EventCursor, Events, FINGERPRINT_MARK, MessageError, Sent, SharedEvent, Span},
     refusal::AccessRefusal,
@@ -246,47 +246,6 @@ pub struct Published {
     pub size: u64,
     /// What it is.
     pub kind: v1::ContentType,
-}
-
-/// Why a message is not edited, or its reactions do not change.
-#[derive(Debug, thiserror::Error)]
-pub enum ReviseError {
-    /// The change itself is refused.
-    #[error(transparent)]
-    Refused(#[from] loop_atomjump::RevisionError),
-    /// As for any call in a forum.
-    #[error(transparent)]
-    Forum(ForumError),
-}
-
-impl From<CallError> for ReviseError {
-    fn from(error: CallError) -> Self {
-        Self::Forum(error.into())
-    }
-}
-
-/// Why a picture is not taken.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum UploadError {
-    /// For whoever has sent it, in a sentence.
-    #[error("{0}")]
-    Refused(String),
-    /// It was not served.
-    #[error(transparent)]
-    Unserved(#[from] CallError),
-}
-
-impl UploadError {
-    /// The picture is good, but every peer that could take it is full.
-    #[doc(hidden)]
-    pub const NO_ROOM: Self = Self::Unserved(CallError::NotNow(
-        "No machine that is connected has room for pictures at the moment: try again later.",
-    ));
-
-    /// It is refused for this reason.
-    pub fn refused(why: impl Into<String>) -> Self {
-        Self::Refused(why.into())
-    }
 }
 
 /// What a browser that watches a forum is told.

@@ -112,7 +112,7 @@ async fn catch_up_with(cx: &PeersContext, cursor: u64) -> Result<(), Status> {
         Ok(false) => {
             let newest = cx.log.read(HubState::newest);
             Err(Status::failed_precondition(format!(
-                "cursor {cursor} lies above the log's newest record {newest}: this peer has worked for a recovered or newer \
+                "cursor {cursor} lies above the newest record {newest}: this peer has worked for a recovered or newer \
                  copy of this server"
             )))
         }
