@@ -46,13 +46,17 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             }
             ArchiveCommand::Status => self.print_archive(self.admin.archive(None).await?).await,
             ArchiveCommand::Wait { patience } => {
+                let until = Instant::now() + *patience;
                 let index = self.admin.archive(None).await?.written_index;
-                let reply = self.wait_for_copies(index, *patience).await?;
-                self.print_archive(reply).await
+                self.wait_for_copies(index, *patience).await?;
+                let verdict = self.wait_until_safe(until).await;
+                self.print_archive(self.admin.archive(None).await?).await?;
+                verdict
             }
             ArchiveCommand::Drill { key_file, scratch } => {
                 self.drill_archive(key_file, &scratch.clone().unwrap_or_else(std::env::temp_dir)).await
             }
+            ArchiveCommand::Reclaim(args) => self.reclaim(args).await,
             ArchiveCommand::Discard { yes } => {
                 if !yes {
                     self.confirm("This deletes the last copies of what a recovery has lost.", "discard")?;
@@ -85,7 +89,9 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                 }
                 Ok(reply) if reply.copies.iter().any(|copy| copy.verified_index >= index) => {
                     until = until.min(Instant::now() + OTHERS_WITHIN);
-                    let lags = |copy: &v1::ArchiveCopy| is_written(copy) && copy.verified_index < index;
+                    let lags = |copy: &v1::ArchiveCopy| {
+                        is_written(copy) && (copy.verified_index < index || copy.lacking > 0)
+                    };
                     if !reply.copies.iter().any(lags) || Instant::now() >= until {
                         return Ok(reply);
                     }
@@ -97,6 +103,25 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                     ));
                 }
                 _ => {}
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Waits for the hubs' verdict that a loss would cost only seconds. A current copy alone may leave out what volunteers hold.
+    async fn wait_until_safe(&self, until: Instant) -> Result<(), AdminError> {
+        loop {
+            let failure = match self.admin.overview().await {
+                Ok(overview) if overview.is_safe => return Ok(()),
+                Ok(overview) => {
+                    AdminError::Unfinished(format!("no peer has a complete archive. {}", overview.loss))
+                }
+                Err(error @ AdminError::Unreachable { .. }) => error,
+                // Hubs before 0.4.0 give no verdict.
+                Err(_) => return Ok(()),
+            };
+            if Instant::now() >= until {
+                return Err(failure);
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -118,7 +143,8 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             view.copies.push(self.drill_copy(copy.peer_id, &cipher, scratch).await?);
         }
         self.print(&view)?;
-        view.failure().map_or(Ok(()), Err)
+        view.failure().map_or(Ok(()), Err)?;
+        self.wait_until_safe(Instant::now() + OTHERS_WITHIN).await
     }
 
     async fn drill_copy(

@@ -33,6 +33,15 @@ impl Progress {
         Self { copy, synced_at: Instant::now(), failed_at: None, is_chosen: true }
     }
 
+    /// Notes that no server could be recovered from what the peer has now.
+    pub fn note_unusable(&mut self) {
+        if self.copy.at_ms > 0 {
+            self.copy.set_condition(ArchiveCondition::Behind);
+        }
+        self.copy.at_ms = 0;
+        self.copy.verified_index = 0;
+    }
+
     /// The copy with its condition at this moment.
     pub fn judged(&self, is_connected: bool) -> v1::ArchiveCopy {
         let (age, has_failed) = (self.synced_at.elapsed(), !self.copy.failure.is_empty());

@@ -52,7 +52,7 @@ impl HubState {
         recoveries.find(|recovery| recovery.last_record < record && record < recovery.resumed_record)
     }
 
-    /// Whether the archive must have a forum's rows.
+    /// Whether every copy of the archive must have a forum's rows.
     ///
     /// That includes an anchor's forums that volunteers have too. Their copies run ahead of the archive, so a recovery could only
     /// repair them, while it can replay the archive's exactly.
@@ -64,10 +64,10 @@ impl HubState {
         is_needed && !(breakage::is_on(Breakage::ConfinedUnarchived) && self.is_confined(forum))
     }
 
-    /// Whether the archive must have a file: no volunteer has it, or they are long away while another peer can still give it.
+    /// Whether every copy must have a file: no volunteer has it, or they are long away while another peer can still give it.
     pub fn archives_file(&self, file: &ContentFile) -> bool {
         let is_recent = |peer| {
-            let away_ms = self.peer(peer).and_then(|peer| peer.attendance.away_ms(self.now));
+            let away_ms = self.peer(peer).and_then(|peer| peer.attendance.away_ms(self.elapsed_time()));
             away_ms.is_none_or(|ms| ms < ABSENCE_MS_MAX)
         };
         let (volunteers, others): (Vec<PeerId>, Vec<PeerId>) =

@@ -89,7 +89,7 @@ impl CheckView {
 
     pub fn problem(&self) -> Option<AdminError> {
         Some(if self.lost() > 0 {
-            AdminError::Unequal("no connected peer has a good copy of what is listed as lost: `hubctl restore DIR` repairs it from a backup".to_owned())
+            AdminError::Unequal("no connected peer has a good copy of what is listed as lost: `hubctl restore DIR` repairs it from a backup. To give up a file, run `hubctl erase image PATH` or `hubctl static remove PATH`".to_owned())
         } else if let Some(forum) = self.undecided.first() {
             AdminError::Unequal(format!(
                 "copies differ, and the hubs cannot safely replace one: see `hubctl verify f{forum}`"

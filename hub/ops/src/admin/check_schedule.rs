@@ -45,6 +45,7 @@ async fn check_suspects(cx: &AdminContext) {
     let mut handled = BTreeMap::new();
     loop {
         sleep(SUSPECTS_EVERY).await;
+        forget_deleted_files(cx);
         let cases = cx.mesh.evidence.cases();
         handled.retain(|known, _| cases.iter().any(|seen| key(seen) == *known));
         for seen in cases.iter().filter(|seen| seen.case.rule == Rule::Rows) {
@@ -81,6 +82,19 @@ fn suspect_forums(state: &HubState, seen: &Seen) -> Vec<ForumId> {
     match seen.case.is_proven {
         true => state.forums_of(seen.case.peer).map(|forum| forum.id).collect(),
         false => ForumId::new(seen.case.forum).into_iter().collect(),
+    }
+}
+
+/// Ends the alarm about a lost file soon after the operator has given it up.
+fn forget_deleted_files(cx: &AdminContext) {
+    let (_, mut paths) = cx.health.unrepaired();
+    // A hub that is still replaying its log may not know a file yet.
+    if paths.is_empty() || !cx.log.freshness().is_current() {
+        return;
+    }
+    cx.log.read(|state| paths.retain(|path| checks::file_at(state, path).is_none()));
+    for path in paths {
+        cx.health.damage.lock().note_file(&path, false, 0);
     }
 }
 

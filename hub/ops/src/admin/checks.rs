@@ -232,7 +232,12 @@ pub(super) async fn file(cx: &AdminContext, path: &str, totals: &mut v1::FilesCh
     let find = || cx.log.read(|state| file_at(state, path));
     let (file, repaired, unfinished) = (find(), totals.repaired, totals.unfinished);
     if let Some(file) = &file {
-        cx.content.check(path, file, totals).await;
+        if cx.log.read(|state| file.holders.iter().all(|peer| state.is_removed(*peer))) {
+            totals.files += 1;
+            totals.lost.push(path.to_owned());
+        } else {
+            cx.content.check(path, file, totals).await;
+        }
     }
     // Peers rightly drop a file that is deleted meanwhile.
     totals.lost.pop_if(|lost| lost == path && find() != file);

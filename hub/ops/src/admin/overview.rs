@@ -9,6 +9,7 @@ use loop_proto::{
 use loop_raft_store::machine::{HubState, PeerState};
 
 use super::context::AdminContext;
+use crate::loss::Protection;
 
 /// How far the server is set up.
 #[derive(Clone, Copy, Default)]
@@ -17,6 +18,7 @@ struct Progress {
     has_archive: bool,
     volunteers: u64,
     is_safe: bool,
+    needs_offline_volunteers: bool,
 }
 
 pub(super) fn overview(cx: &AdminContext, health: &v1::HealthReport) -> v1::OverviewReply {
@@ -25,9 +27,9 @@ pub(super) fn overview(cx: &AdminContext, health: &v1::HealthReport) -> v1::Over
         others.map(|peer| peer.id).collect()
     });
     let connected = volunteers.iter().filter(|peer| cx.mesh.presence.find(**peer).is_some());
-    let (was_safe, cost) = cx.health.loss_summary();
+    let loss = cx.health.loss();
     // A hub without a quorum knows only what the leader noted last.
-    let is_safe = was_safe && health.quorum;
+    let is_safe = loss.protection().is_safe() && health.quorum;
     let when =
         if health.quorum { "Right now" } else { "This hub cannot tell without a leader. When it last knew" };
     let progress = Progress {
@@ -35,6 +37,7 @@ pub(super) fn overview(cx: &AdminContext, health: &v1::HealthReport) -> v1::Over
         has_archive: cx.log.read(HubState::has_archive),
         volunteers: volunteers.len() as u64,
         is_safe,
+        needs_offline_volunteers: loss.protection() == Protection::Uncertain,
     };
 
     let (state, working) = working(health, cx.health.fails_some_requests());
@@ -43,7 +46,7 @@ pub(super) fn overview(cx: &AdminContext, health: &v1::HealthReport) -> v1::Over
         state: state.to_owned(),
         working,
         is_safe,
-        loss: format!("{when}, {cost}."),
+        loss: format!("{when}, {}.", loss.cost()),
         next_step: next_step.to_owned(),
         next,
         sites: progress.sites,
@@ -90,6 +93,8 @@ fn next_step(health: &v1::HealthReport, progress: Progress) -> (&'static str, St
         ("site", "Create a site, and put its chat on your pages.")
     } else if !progress.has_archive {
         ("archive", "Turn on the archive, so that a lost server can be recovered.")
+    } else if progress.needs_offline_volunteers {
+        ("volunteer", "Add a machine that keeps only the archive. It also gets what volunteers hold.")
     } else if !progress.is_safe {
         ("wait", "Wait until the archive is complete.")
     } else {

@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 use loop_proto::ids::{ForumId, PeerId};
 use loop_raft_store::machine::Forum;
 
+use crate::loss::Unarchived;
+
 /// Forums named as examples; there may be a million of them.
 const FORUMS_NAMED: usize = 3;
 /// Peers named as examples.
@@ -37,6 +39,7 @@ pub struct Census {
     pub out_of_room: u64,
     /// Bytes of those that no anchor holds.
     pub volunteer_only_bytes: u64,
+    pub unarchived: Unarchived,
     /// Bytes of those without a live copy.
     pub unreachable_bytes: u64,
 }

@@ -15,7 +15,7 @@ use loop_proto::{
     ids::{ForumId, PeerId},
     v1::peer_service_server::PeerServiceServer,
 };
-use loop_raft_store::machine::Forum;
+use loop_raft_store::machine::{Forum, HubState};
 use tokio::{
     sync::watch,
     time::{Instant, sleep, sleep_until},
@@ -166,6 +166,9 @@ impl Health {
                 if !forum.serving().any(|peer| anchors.contains(&peer)) {
                     census.volunteer_only_bytes = census.volunteer_only_bytes.saturating_add(bytes());
                 }
+                if !state.archives_forum(forum) {
+                    census.unarchived.add(!live.is_empty());
+                }
                 if live.is_empty() {
                     census.unreachable_bytes = census.unreachable_bytes.saturating_add(bytes());
                 }
@@ -193,6 +196,7 @@ impl Health {
     async fn walk_files(&self) {
         loop {
             let connected = self.mesh.presence.cursors().into_keys().collect();
+            let state = self.log.read(HubState::holders_only);
             let (peers, published, images) = self.log.read(|state| {
                 (Holders::new(state, connected), state.manifest().clone(), state.uploads().clone())
             });
@@ -204,13 +208,14 @@ impl Health {
                 .chain(images.after(None).map(|(_, image)| image.files()));
             for (count, files) in (1_usize..).zip(files) {
                 census.count(&files, &peers);
+                census.count_unarchived(&files, &peers, &state);
                 if count.is_multiple_of(PORTION) {
                     busy += began_at.elapsed();
                     tokio::task::yield_now().await;
                     began_at = Instant::now();
                 }
             }
-            drop((published, images));
+            drop((state, published, images));
             *self.files.lock() = census;
             sleep((busy * PAUSE_FACTOR).max(WALK_EVERY)).await;
         }

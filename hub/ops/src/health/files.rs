@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use loop_proto::ids::PeerId;
 use loop_raft_store::machine::{ContentFile, HubState, Peer, PeerState};
 
+use crate::loss::Unarchived;
+
 /// What a walk over all of them has found. An image counts once, for both of its sizes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct FileCensus {
@@ -18,6 +20,7 @@ pub(super) struct FileCensus {
     pub volunteer_only_bytes: u64,
     /// Bytes of the unreachable ones.
     pub unreachable_bytes: u64,
+    pub unarchived: Unarchived,
 }
 
 /// The peers, as they matter to a census.
@@ -40,6 +43,15 @@ impl Holders {
 }
 
 impl FileCensus {
+    /// Counts those of the files that a volunteer's copy of the archive leaves out.
+    pub fn count_unarchived(&mut self, files: &[&ContentFile], peers: &Holders, state: &HubState) {
+        let outlives_hubs = |peer: &PeerId| peers.connected.contains(peer) && !peers.anchors.contains(peer);
+        let distinct = files.chunk_by(|one, other| one.hash == other.hash).map(|same| same[0]);
+        for file in distinct.filter(|file| !state.archives_file(file)) {
+            self.unarchived.add(file.holders.iter().any(outlives_hubs));
+        }
+    }
+
     /// Counts a published file, or the sizes of an image.
     pub fn count(&mut self, files: &[&ContentFile], peers: &Holders) {
         let lacks =

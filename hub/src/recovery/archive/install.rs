@@ -57,11 +57,24 @@ impl Install<'_> {
         database.finish(state.newest())?;
         eprintln!("checking the messages against their fingerprints");
         describe(&state, anchor, verify(&state, &salvaged, &dir)?, report).store(&dir)?;
+        self.warn_if_above_limit(&dir, report)?;
 
         // Hubs of the old group that return must take this one for a stranger, and not for a member that has lost its log.
         let group_id = if self.settings.hubs > 1 { 0 } else { self.settings.group_id };
         stored::install(self.config, self.new, &state, (0, group_id), self.index + 1)?;
         self.write_settings(report)
+    }
+
+    fn warn_if_above_limit(&self, anchor: &Path, report: &mut Report) -> Result<()> {
+        let Some(limit) = self.config.anchor.and_then(|anchor| anchor.disk_bytes) else { return Ok(()) };
+        let mut bytes = 0;
+        for entry in anchor.read_dir()?.chain(anchor.join(files::CONTENT).read_dir()?) {
+            bytes += entry?.metadata()?.len();
+        }
+        if bytes > limit {
+            report.note(format!("the data takes {} MiB, which is more than --anchor-disk-mib. All of it can be read, but new messages may be refused until volunteers have taken it over or you raise that limit", bytes.div_ceil(1 << 20)));
+        }
+        Ok(())
     }
 
     fn copy_files(
@@ -139,7 +152,7 @@ fn describe(state: &HubState, anchor: PeerId, verified: Verified, report: &mut R
     let files = files_of(state, |file| !file.holders.contains(&anchor)).count();
     if counts.forums > here || files > 0 {
         report.note(format!(
-            "{} forums and {files} files of images are on volunteers' machines, and return with them",
+            "{} forums and {files} files of images are on volunteers' machines, and return only with them",
             counts.forums - here
         ));
     }

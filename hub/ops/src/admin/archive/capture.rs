@@ -1,7 +1,6 @@
 //! Puts a snapshot, and checked copies of forums and files, into one peer's archive.
 
 use std::{
-    collections::BTreeSet,
     io::{self, Read, Write},
     sync::{
         Arc,
@@ -10,84 +9,28 @@ use std::{
 };
 
 use futures::{StreamExt, TryStreamExt};
-use loop_archive::{Generation, files_of};
+use loop_archive::Generation;
 use loop_hub_fleet::transfer::CopyStream;
 use loop_peer::backend::embedded::read_directory;
 use loop_proto::{
     breakage::{self, Breakage},
-    content::ContentHash,
     digest::Digester,
     ids::ForumId,
     v1,
 };
 use loop_raft_store::{
     log_store::Sink,
-    machine::{ContentFile, HubState, snapshot},
+    machine::{HubState, snapshot},
 };
 use tokio::runtime::Handle;
 use tonic::Status;
 
-use super::{link::Fault, upload::Upload};
+use super::{
+    items::{Item, ItemId, Room, Source},
+    link::Fault,
+    upload::Upload,
+};
 use crate::admin::{changes::fresh, context::AdminContext, copies::OpenCopy, copy_verifier::ChunkReader};
-
-/// Something that the archive has beside the state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum ItemId {
-    /// Of a forum; 0: the users.
-    Rows(u32),
-    File(ContentHash),
-}
-
-/// The same, with what is needed to get it.
-pub(super) enum Item {
-    Rows { forum_id: u32, newest_record: u64 },
-    File { path: String, file: ContentFile },
-}
-
-impl Item {
-    pub fn id(&self) -> ItemId {
-        match self {
-            Self::Rows { forum_id, .. } => ItemId::Rows(*forum_id),
-            Self::File { file, .. } => ItemId::File(file.hash),
-        }
-    }
-}
-
-/// What a generation has.
-#[derive(Clone)]
-pub(super) struct Coverage {
-    pub items: BTreeSet<ItemId>,
-    /// Later forums follow from the log.
-    pub next_forum: u64,
-}
-
-impl Coverage {
-    pub const NONE: Self = Self { items: BTreeSet::new(), next_forum: u64::MAX };
-
-    pub fn of(generation: &Generation) -> Self {
-        let (rows, files) = (generation.rows.keys().copied(), generation.files.keys().copied());
-        Self {
-            items: rows.map(ItemId::Rows).chain(files.map(ItemId::File)).collect(),
-            next_forum: generation.base.next_forum,
-        }
-    }
-
-    /// What else the archive of this state needs. It walks all forums and files.
-    pub fn missing(&self, state: &HubState) -> Vec<Item> {
-        let forums = state
-            .forums()
-            .filter(|forum| u64::from(forum.id.get()) < self.next_forum && state.archives_forum(forum));
-        let streams = [(0, state.directory_newest())]
-            .into_iter()
-            .chain(forums.map(|forum| (forum.id.get(), forum.newest_record)));
-        let rows = streams.map(|(forum_id, newest_record)| Item::Rows { forum_id, newest_record });
-        let files = files_of(state, |file| {
-            state.archives_file(file) && !self.items.contains(&ItemId::File(file.hash))
-        });
-        let files = files.map(|(path, file)| Item::File { path, file: file.clone() });
-        rows.filter(|rows| !self.items.contains(&rows.id())).chain(files).collect()
-    }
-}
 
 impl From<Status> for Fault {
     fn from(status: Status) -> Self {
@@ -113,14 +56,23 @@ impl Capture {
         items: Vec<Item>,
         settings: v1::ArchiveSettings,
         previous: Option<Generation>,
+        room: Room,
     ) -> Result<v1::Blob, Fault> {
         let next_forum = state.ids().forum;
         let snapshot = self.upload.stream(move |out| snapshot::write(&state, out)).await?;
+        let mut excess = room.excess();
         for item in items {
+            if excess > 0 && self.can_drop(&item) {
+                excess = excess.saturating_sub(item.bytes);
+                continue;
+            }
             if previous.as_ref().is_some_and(|previous| self.reuse(&item, previous)) {
                 continue;
             }
             let is_at_risk = matches!(item.id(), ItemId::Rows(id) if id != 0 && previous.as_ref().is_some_and(|previous| previous.covers(id)));
+            if !is_at_risk && !room.admits(&item, self.upload.taken_bytes()) {
+                continue;
+            }
             match self.add(&item).await {
                 Err(Fault::Source(why)) if is_at_risk => return Err(Fault::ForumAtRisk(why)),
                 Err(Fault::Source(why)) if item.id() != ItemId::Rows(0) => {
@@ -156,6 +108,20 @@ impl Capture {
         self.upload.merge(other.upload).await
     }
 
+    /// Returns whether an item may make room. It is optional, and a connected peer has it, so this is not its last copy.
+    fn can_drop(&self, item: &Item) -> bool {
+        let holders = match &item.source {
+            Source::File { file, .. } => file.holders.to_vec(),
+            Source::Rows { forum_id, .. } => self.cx.log.read(|state| {
+                ForumId::new(*forum_id)
+                    .and_then(|id| state.forum(id))
+                    .map(|forum| forum.serving().collect())
+                    .unwrap_or_default()
+            }),
+        };
+        item.is_optional && holders.into_iter().any(|peer| self.cx.mesh.presence.find(peer).is_some())
+    }
+
     fn newly_damaged(&self, previous: &Generation) -> Option<u32> {
         let mut damaged = self.items.rows.iter().filter(|rows| rows.is_damaged).map(|rows| rows.forum_id);
         damaged.find(|forum| {
@@ -164,8 +130,8 @@ impl Capture {
     }
 
     fn reuse(&mut self, item: &Item, previous: &Generation) -> bool {
-        match item {
-            Item::Rows { forum_id, newest_record } => {
+        match &item.source {
+            Source::Rows { forum_id, newest_record } => {
                 let is_same = |rows: &&v1::ArchivedRows| {
                     !rows.is_damaged
                         && (rows.newest_record == *newest_record
@@ -179,7 +145,7 @@ impl Capture {
                 self.items.rows.extend(rows.cloned());
                 rows.is_some()
             }
-            Item::File { file, .. } => {
+            Source::File { file, .. } => {
                 let file =
                     previous.files.get(&file.hash).filter(|file| self.upload.has(file.content.as_ref()));
                 self.items.files.extend(file.cloned());
@@ -190,8 +156,8 @@ impl Capture {
 
     /// Gets an item from the peers that have it. Rows are of a position that this hub has applied when this returns.
     pub async fn add(&mut self, item: &Item) -> Result<(), Fault> {
-        match *item {
-            Item::File { ref path, ref file } => {
+        match item.source {
+            Source::File { ref path, ref file } => {
                 let bytes = self.cx.content.fetch(path, file).await;
                 let bytes = bytes.map_err(|_| {
                     Fault::Source("no peer gives an image or file: run `hubctl check`".into())
@@ -201,7 +167,7 @@ impl Capture {
                     .files
                     .push(v1::ArchivedFile { sha256: file.hash.to_bytes(), content: Some(content) });
             }
-            Item::Rows { forum_id, newest_record } => {
+            Source::Rows { forum_id, newest_record } => {
                 let (name, rows) = match ForumId::new(forum_id) {
                     Some(forum) if self.cx.log.read(|state| state.forum(forum).is_none()) => return Ok(()),
                     Some(forum) => (forum.to_string(), self.forum(forum).await),

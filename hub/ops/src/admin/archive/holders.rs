@@ -25,15 +25,15 @@ pub(super) enum Standing {
     Failing,
 }
 
-/// Prefers peers that work, then different owners, then machines that were invited for it.
+/// Prefers peers that work, then archive-only peers, whose copies are complete, then different owners.
 pub(super) fn choose(mut candidates: Vec<Candidate>) -> BTreeSet<PeerId> {
     let (mut chosen, mut owners) = (BTreeSet::new(), BTreeSet::new());
     while chosen.len() < HOLDERS_MAX {
         let rank = |one: &Candidate| {
             (
                 one.standing == Standing::Failing,
-                owners.contains(&one.owner),
                 !one.is_archive_only,
+                owners.contains(&one.owner),
                 one.standing,
                 one.peer,
             )
@@ -63,6 +63,7 @@ mod tests {
             (candidate(6, "e", false, Failing), candidate(1, "2", false, New), 6),
             (candidate(6, "2", false, Written), candidate(1, "f", false, New), 6),
             (candidate(6, "e", false, Written), candidate(1, "f", true, New), 6),
+            (candidate(6, "e", false, Written), candidate(1, "2", true, New), 2),
         ] {
             let four = (2..=5).map(|id| candidate(id, &id.to_string(), false, Written));
             let chosen = choose(four.chain([fifth, sixth]).collect());

@@ -5,6 +5,7 @@
 
 mod capture;
 mod holders;
+mod items;
 mod link;
 mod requests;
 mod supervisor;

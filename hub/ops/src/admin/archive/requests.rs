@@ -66,11 +66,13 @@ pub(in crate::admin) async fn manage(
     }
 
     fresh(cx).await?;
+    let copies = copies(cx);
     Ok(v1::ArchiveReply {
         key_id: cx.log.read(|state| state.archive().key_id.clone()),
-        copies: copies(cx),
+
         written_index: cx.log.state().position().written_index,
-        cost_of_loss: cx.health.report().cost_of_loss,
+        cost_of_loss: cx.health.loss_with(copies.clone()).cost_with_advice(),
+        copies,
         ..reply
     })
 }

@@ -122,7 +122,7 @@ impl Supervisor {
             let is_outdated = copy.scrubbed_as_of_ms < scrubbed_as_of_ms(&state)
                 || !state.peer(peer).is_some_and(Peer::stays);
             if !chosen.contains(&peer) {
-                let must_go = !state.has_archive() || is_outdated && cx.health.archive.is_safe_without(peer);
+                let must_go = !state.has_archive() || is_outdated && cx.health.can_spare_archive_of(peer);
                 jobs.extend(must_go.then_some((peer, Job::Delete)));
             } else if state.archive().key_id == self.key_id {
                 jobs.insert(peer, Job::Write(at.limits()));
@@ -225,6 +225,7 @@ async fn note_copies(cx: &AdminContext) -> bool {
             copy.scrubbed_as_of_ms,
             copy.at_ms > 0,
             copy.bytes > 0,
+            copy.lacking > 0,
             copy.failure.is_empty(),
         )
     };
@@ -283,7 +284,7 @@ async fn keep_writing(shared: Arc<Shared>, peer: PeerId) {
 
 /// Deletes the unfinished generation. The old one goes too if another peer has a current copy, because one alone may fit.
 async fn make_room(shared: &Shared, link: &Link) -> Result<(), Error> {
-    if !shared.cx.health.archive.is_safe_without(link.peer) {
+    if !shared.cx.health.can_spare_archive_of(link.peer) {
         if let Some(generation) = shared.generation(link).await? {
             return link.retain(&generation.pieces).await;
         }

@@ -72,6 +72,11 @@ impl Upload {
         Self { link, cipher, work, known: BTreeSet::new(), batch: Vec::new(), batch_bytes: 0, sent_bytes: 0 }
     }
 
+    /// Returns what the pieces so far will take on the peer's disk, including those that are not sent yet.
+    pub fn taken_bytes(&self) -> u64 {
+        self.sent_bytes + self.batch_bytes
+    }
+
     /// Whether the peer has all of a blob.
     pub fn has(&self, blob: Option<&v1::Blob>) -> bool {
         blob.is_some_and(|blob| hashes(&blob.pieces).all(|hash| self.known.contains(&hash)))
@@ -137,7 +142,9 @@ impl Upload {
         let head = head.map(|head| self.cipher.seal_head(head)).unwrap_or_default();
         let write = v1::ArchiveWrite { pieces: take(&mut self.batch), head };
         let (begun, bytes) = (Instant::now(), write.encoded_len() as u64);
-        let answer = self.link.call(Kind::Write(write)).await?;
+        let mut answer = self.link.call(Kind::Write(write)).await?;
+        // The peer has measured its room before the write.
+        answer.room = answer.room.saturating_sub(self.batch_bytes);
         self.sent_bytes += take(&mut self.batch_bytes);
         if let Some(ms) = (bytes * 1000).checked_div(self.link.limits().bytes_per_second) {
             sleep_until(begun + Duration::from_millis(ms)).await;

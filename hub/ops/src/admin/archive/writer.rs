@@ -25,11 +25,15 @@ use tokio::{
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
-    capture::{Capture, Coverage, Item, ItemId},
+    capture::Capture,
+    items::{self, Coverage, Item, ItemId, Room},
     link::{Fault, Link},
     upload::{Sealed, Upload},
 };
-use crate::admin::{changes::fresh, context::AdminContext};
+use crate::{
+    admin::{changes::fresh, context::AdminContext},
+    archive_progress::Progress,
+};
 
 /// Segments that the head lists itself. It is sent with each of them.
 const PAGE_SEGMENTS: usize = 16;
@@ -47,6 +51,8 @@ const DAMAGED_AGE_MAX: Duration = Duration::from_secs(600);
 const ITEMS_WITHIN: Duration = Duration::from_secs(4);
 /// What was out of reach is tried again after so long.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
+/// An idle copy gets an empty write this often. The peer refuses it if pieces have vanished from its disk.
+const PROBE_AFTER: Duration = Duration::from_secs(20);
 /// Pieces that are read back from a new generation, beside its table of contents.
 const SAMPLES: usize = 4;
 
@@ -95,6 +101,20 @@ impl Shared {
         Ok(last.insert((range, self.work.run(seal).await??)).1.clone())
     }
 
+    /// Returns a peer's generation if none of its pieces is missing. Otherwise the copy stops counting.
+    async fn intact_generation(&self, link: &Link, head: &[u8]) -> Result<Option<Generation>, Error> {
+        if let Some(generation) = self.generation(link).await?
+            && generation.pieces.is_subset(&link.list(false).await?)
+        {
+            return Ok(Some(generation));
+        }
+        // After a change of the group secret, the former key still opens the copy.
+        if !matches!(self.cipher.open_head(head), Err(Error::WrongKey)) {
+            self.cx.health.archive.update(link.peer, Progress::note_unusable);
+        }
+        Ok(None)
+    }
+
     /// The generation that a peer has; `None`: none that can be read.
     pub async fn generation(&self, link: &Link) -> Result<Option<Generation>, Error> {
         let Ok(head) = self.cipher.open_head(&link.fetch(None).await?) else { return Ok(None) };
@@ -126,6 +146,20 @@ struct Written {
     hubs: usize,
 }
 
+/// An item that a copy lacks.
+#[derive(Clone, Copy)]
+struct Missing {
+    is_optional: bool,
+    tried_at: Option<Instant>,
+    has_room: bool,
+}
+
+impl Missing {
+    fn is_due(&self) -> bool {
+        self.tried_at.is_none_or(|at| at.elapsed() >= RETRY_AFTER)
+    }
+}
+
 /// One copy, from its opening to the first fault.
 pub(super) struct Writer {
     shared: Arc<Shared>,
@@ -142,14 +176,15 @@ pub(super) struct Writer {
     next_segments: Option<Vec<v1::ArchiveSegment>>,
     written: Option<Written>,
     coverage: Arc<Coverage>,
-    /// The items that it lacked at `position`, with their last attempts.
-    missing: BTreeMap<ItemId, Option<Instant>>,
+    /// The items that it lacked at `position`.
+    missing: BTreeMap<ItemId, Missing>,
     damaged_forums: usize,
     /// Why the last item that was out of reach is missing.
     item_failure: String,
     /// Why a new generation is put off.
     generation_failure: String,
     last_answer: v1::ArchiveAnswer,
+    answered_at: Instant,
 }
 
 impl Writer {
@@ -172,11 +207,13 @@ impl Writer {
             _ => {}
         }
 
-        let continued = shared.generation(&link).await?.filter(|Generation { head, .. }| {
-            let position = head.position.unwrap_or_default();
-            head.epoch == log.read(HubState::archive_epoch)
-                && log.state().commands_between(&position, position.index).is_some()
-        });
+        let continued = shared.intact_generation(&link, &last_answer.data).await?.filter(
+            |Generation { head, .. }| {
+                let position = head.position.unwrap_or_default();
+                head.epoch == log.read(HubState::archive_epoch)
+                    && log.state().commands_between(&position, position.index).is_some()
+            },
+        );
         Ok(Self {
             tick: shared.tick.subscribe(),
             capture: shared.capture(&link),
@@ -191,6 +228,7 @@ impl Writer {
             generation_failure: String::new(),
             synced_at,
             last_answer,
+            answered_at: Instant::now(),
             shared,
             link,
         })
@@ -240,10 +278,13 @@ impl Writer {
         let may_lack = cx.log.state().placed_index() > self.position.index
             || position.index > self.position.index
                 && position.at_ms / IDLE_MS_MAX != self.position.at_ms / IDLE_MS_MAX;
-        if may_lack || self.missing.values().any(is_attempt_due) {
+        if may_lack || self.missing.values().any(Missing::is_due) {
             self.append_with_items().await?;
         } else if is_due && position.index >= self.position.index {
             self.append(position, taken_at).await?;
+        } else if self.answered_at.elapsed() >= PROBE_AFTER {
+            self.last_answer = self.capture.upload.flush(None).await?;
+            self.answered_at = Instant::now();
         }
         self.synced_at = self.synced_at.max(taken_at);
         self.report(position.at_ms);
@@ -253,22 +294,25 @@ impl Writer {
     /// Appends all that is applied, with the items that it needs, and returns the state there.
     async fn append_with_items(&mut self) -> Result<HubState, Fault> {
         let until = Instant::now() + ITEMS_WITHIN;
+        let room = Room::of(&self.last_answer);
+        let taken_before = self.capture.upload.taken_bytes();
         loop {
             let ((state, position), taken_at) =
                 (self.shared.cx.log.state().copy_with_position(), Instant::now());
             let mut items = self.find_missing(self.coverage.clone(), state.clone()).await?;
-            self.missing = items
-                .iter()
-                .map(|item| (item.id(), self.missing.get(&item.id()).copied().flatten()))
-                .collect();
-            items.retain(|item| is_attempt_due(&self.missing[&item.id()]));
-            items.sort_by_key(|item| self.missing[&item.id()]);
+            self.note_missing(&items);
+            items.retain(|item| self.missing[&item.id()].is_due());
+            // While a base is being written, it alone spends the room for optional items.
+            items.retain(|item| !item.is_optional || self.next_segments.is_none());
+            items.sort_by_key(|item| (item.is_optional, self.missing[&item.id()].tried_at));
 
             // Rows are of a later position, and what is out of reach may have been deleted since.
             let mut needs_later_state = false;
             for item in items {
-                if Instant::now() < until {
-                    needs_later_state |= matches!(item, Item::Rows { .. });
+                if !room.admits(&item, self.capture.upload.taken_bytes() - taken_before) {
+                    self.note_attempt(item.id(), false);
+                } else if Instant::now() < until {
+                    needs_later_state |= matches!(item.id(), ItemId::Rows(_));
                     needs_later_state |= !self.add(item, until).await?;
                 }
             }
@@ -280,7 +324,26 @@ impl Writer {
     }
 
     async fn find_missing(&self, coverage: Arc<Coverage>, state: HubState) -> io::Result<Vec<Item>> {
-        self.shared.work.run(move || coverage.missing(&state)).await
+        let with_optional = state.is_archive_only(self.link.peer);
+        let sizes = self.shared.cx.mesh.traffic.sizes();
+        self.shared.work.run(move || coverage.missing(&state, with_optional, &sizes)).await
+    }
+
+    /// Replaces the list of missing items, and keeps what is known of earlier attempts.
+    fn note_missing(&mut self, items: &[Item]) {
+        let entry = |item: &Item| {
+            let untried = Missing { is_optional: item.is_optional, tried_at: None, has_room: true };
+            let known = self.missing.get(&item.id()).filter(|known| known.is_optional == item.is_optional);
+            (item.id(), known.copied().unwrap_or(untried))
+        };
+        self.missing = items.iter().map(entry).collect();
+    }
+
+    fn note_attempt(&mut self, item: ItemId, has_room: bool) {
+        if let Some(missing) = self.missing.get_mut(&item) {
+            missing.tried_at = Some(Instant::now());
+            missing.has_room = has_room;
+        }
     }
 
     /// Returns whether the item was within reach. If it takes longer than `until`, the segments go on without it.
@@ -310,7 +373,7 @@ impl Writer {
                 Ok(true)
             }
             Err(Fault::Source(why)) => {
-                self.missing.insert(id, Some(Instant::now()));
+                self.note_attempt(id, true);
                 self.item_failure = why;
                 Ok(false)
             }
@@ -336,6 +399,7 @@ impl Writer {
             (head.position, head.holders) = (Some(self.position), self.tick.borrow().holders.clone());
         }
         self.last_answer = self.capture.upload.flush(self.head.as_ref()).await?;
+        self.answered_at = Instant::now();
         self.synced_at = taken_at;
         Ok(())
     }
@@ -400,6 +464,7 @@ impl Writer {
         self.coverage = Arc::new(Coverage { items: in_both.collect(), next_forum: state.ids().forum });
         self.next_segments = Some(Vec::new());
 
+        let room = Room::of(&self.last_answer);
         let (shared, link, index) = (self.shared.clone(), self.link.clone(), self.position.index);
         Ok(AbortOnDropHandle::new(tokio::spawn(async move {
             if breakage::is_on(Breakage::ArchiveDeletedEarly) {
@@ -410,13 +475,13 @@ impl Writer {
             let previous = shared.generation(&link).await?;
             let (group_id, hubs) = (shared.cx.log.group_id(), u32::try_from(hubs).unwrap_or(u32::MAX));
             let settings = v1::ArchiveSettings { group_id, hubs, ..shared.settings.clone() };
-            capture.base((state, index), items, settings, previous).await
+            capture.base((state, index), items, settings, previous, room).await
         })))
     }
 
     /// Checks a new generation before its head replaces the old one, and learns what it covers.
     async fn read_back(&mut self) -> Result<(), Fault> {
-        self.capture.upload.flush(None).await?;
+        self.last_answer = self.capture.upload.flush(None).await?;
         let generation = self.load().await?;
         for _ in 0..SAMPLES {
             let sample =
@@ -432,6 +497,36 @@ impl Writer {
         Generation::load(&self.shared.cipher, self.head.clone().ok_or(Error::Empty)?, &self.link).await
     }
 
+    fn lacks_required(&self) -> bool {
+        self.damaged_forums > 0 || self.missing.values().any(|missing| !missing.is_optional)
+    }
+
+    /// Explains why the copy is incomplete or cannot be renewed. The text is empty if neither is so.
+    fn failure(&self) -> String {
+        if self.damaged_forums > 0 {
+            return format!(
+                "{} forums are damaged on all their peers: run `hubctl check`",
+                self.damaged_forums
+            );
+        }
+        let tried = |has_room| {
+            let those = self
+                .missing
+                .iter()
+                .filter(|(_, missing)| missing.tried_at.is_some() && missing.has_room == has_room);
+            items::describe(those.map(|(item, _)| *item))
+        };
+        let unreachable = tried(true);
+        let too_large = tried(false);
+        if !unreachable.is_empty() {
+            format!("it lacks {unreachable}, because {}", self.item_failure)
+        } else if !too_large.is_empty() && self.generation_failure.is_empty() {
+            format!("it has no room for {too_large}: raise --max-disk there")
+        } else {
+            self.generation_failure.clone()
+        }
+    }
+
     /// Says that the copy has all that was written up to this time.
     fn report(&self, at_ms: u64) {
         if self.head.is_none() {
@@ -441,16 +536,13 @@ impl Writer {
             let copy = &mut progress.copy;
             (copy.at_ms, copy.bytes) = (at_ms.max(self.position.at_ms), self.last_answer.bytes);
             copy.lacking = u32::try_from(self.missing.len() + self.damaged_forums).unwrap_or(u32::MAX);
-            copy.failure = match self.damaged_forums {
-                0 if self.missing.values().any(Option::is_some) => self.item_failure.clone(),
-                0 => self.generation_failure.clone(),
-                forums => format!("{forums} forums are damaged on all their peers: run `hubctl check`"),
-            };
+            copy.failure = self.failure();
             if let Some(written) = &self.written {
                 copy.scrubbed_as_of_ms = copy.scrubbed_as_of_ms.max(written.scrubbed_as_of_ms);
             }
             // After a failure, a copy must pass a read-back before it counts again.
-            if copy.lacking == 0 && (self.written.is_some() || copy.condition() == ArchiveCondition::Current)
+            if !self.lacks_required()
+                && (self.written.is_some() || copy.condition() == ArchiveCondition::Current)
             {
                 copy.verified_index = self.written.as_ref().map_or(0, |_| self.position.index);
                 copy.set_condition(ArchiveCondition::Current);
@@ -458,10 +550,6 @@ impl Writer {
             }
         });
     }
-}
-
-fn is_attempt_due(last: &Option<Instant>) -> bool {
-    last.is_none_or(|at| at.elapsed() >= RETRY_AFTER)
 }
 
 fn count_damaged(generation: &Generation) -> usize {

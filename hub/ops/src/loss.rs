@@ -1,0 +1,331 @@
+//! Calculates what the loss of all hubs would cost now. It is pure.
+//!
+//! Status, the dashboard, `archive status`, `archive wait` and `archive drill` all report this one result.
+
+use loop_atomjump::dates;
+use loop_proto::v1::{self, ArchiveCondition};
+
+/// A number of forums and of files. An image has two files.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Amount {
+    pub forums: u64,
+    pub files: u64,
+}
+
+/// Counts the forums, or the files, that a volunteer's copy of the archive leaves out.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Unarchived {
+    pub all: u64,
+    pub offline: u64,
+}
+
+impl Unarchived {
+    pub fn add(&mut self, has_connected_holder: bool) {
+        self.all += 1;
+        self.offline += u64::from(!has_connected_holder);
+    }
+}
+
+/// Everything on which the cost depends.
+#[derive(Clone, Default)]
+pub struct Loss {
+    pub has_archive: bool,
+    pub copies: Vec<v1::ArchiveCopy>,
+    /// These peers also get what volunteers hold.
+    pub archive_only: Vec<u32>,
+    /// Other peers' copies leave this out, because volunteers hold it.
+    pub at_volunteers: Amount,
+    /// No connected volunteer holds this part of it, so nobody knows whether it would return.
+    pub offline: Amount,
+    pub hubs: usize,
+    pub has_volunteers: bool,
+    /// The time of the last verified backup, or 0 if there is none.
+    pub backup_at_ms: u64,
+}
+
+/// How well the data is protected, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Protection {
+    /// One peer and the key bring back all but the last seconds.
+    Complete,
+    /// The archive does that together with volunteers who are connected.
+    WithVolunteers,
+    /// The same holds, but a connected archive-only peer does not have everything that it should.
+    Unfinished,
+    /// Some data would return only with volunteers who are offline.
+    Uncertain,
+    /// No copy of the archive is current.
+    Lacking,
+}
+
+impl Protection {
+    pub fn is_safe(self) -> bool {
+        matches!(self, Self::Complete | Self::WithVolunteers)
+    }
+}
+
+impl Loss {
+    pub fn protection(&self) -> Protection {
+        let is_connected_backup =
+            |copy: &v1::ArchiveCopy| self.is_archive_only(copy) && copy.condition() != ArchiveCondition::Away;
+        if self.current().next().is_none() {
+            Protection::Lacking
+        } else if self.complete().next().is_some() {
+            Protection::Complete
+        } else if !self.offline.is_empty() {
+            Protection::Uncertain
+        } else if self.copies.iter().any(is_connected_backup) || self.current().all(|copy| copy.lacking > 0) {
+            Protection::Unfinished
+        } else {
+            Protection::WithVolunteers
+        }
+    }
+
+    fn is_archive_only(&self, copy: &v1::ArchiveCopy) -> bool {
+        self.archive_only.contains(&copy.peer_id)
+    }
+
+    pub fn with(&self, condition: ArchiveCondition) -> impl Iterator<Item = &v1::ArchiveCopy> {
+        self.copies.iter().filter(move |copy| self.has_archive && copy.condition() == condition)
+    }
+
+    fn current(&self) -> impl Iterator<Item = &v1::ArchiveCopy> {
+        self.with(ArchiveCondition::Current)
+    }
+
+    fn complete(&self) -> impl Iterator<Item = &v1::ArchiveCopy> {
+        self.current()
+            .filter(|copy| copy.lacking == 0 && (self.is_archive_only(copy) || self.at_volunteers.is_empty()))
+    }
+
+    fn newest(&self) -> Option<&v1::ArchiveCopy> {
+        self.copies.iter().filter(|copy| self.has_archive && copy.at_ms > 0).max_by_key(|copy| copy.at_ms)
+    }
+
+    /// Describes the cost in a sentence.
+    pub fn cost(&self) -> String {
+        let subject = match self.hubs {
+            0 | 1 => "losing this machine".to_owned(),
+            hubs => format!("losing all {hubs} hubs"),
+        };
+        let cost = match self.protection() {
+            Protection::Complete => {
+                format!("the last few seconds: the archive is current on {}", peers(self.complete()))
+            }
+            Protection::Lacking => {
+                self.newest().map_or_else(|| self.cost_without_archive(), |copy| self.cost_since(copy))
+            }
+            _ => format!(
+                "the last few seconds{}: the archive is current on {}",
+                self.proviso(),
+                peers(self.current())
+            ),
+        };
+        format!("{subject} would cost {cost}")
+    }
+
+    pub fn cost_with_advice(&self) -> String {
+        let advice =
+            if self.has_archive { "" } else { ". `hubctl archive on` keeps an encrypted archive on peers" };
+        self.cost() + advice
+    }
+
+    /// Says what an incomplete copy leaves to volunteers.
+    fn proviso(&self) -> String {
+        if !self.offline.is_empty() {
+            format!(", and up to {} whose volunteers are offline", self.offline.words())
+        } else if !self.at_volunteers.is_empty() {
+            format!(", as long as volunteers keep {}", self.at_volunteers.words())
+        } else {
+            String::new()
+        }
+    }
+
+    fn cost_since(&self, copy: &v1::ArchiveCopy) -> String {
+        let mut cost = format!("all since {}, where the archive on p{} ends", date(copy.at_ms), copy.peer_id);
+        if copy.lacking > 0 {
+            cost += &format!(", and {} forums or files", copy.lacking);
+        }
+        if !self.is_archive_only(copy) {
+            cost += &self.proviso();
+        }
+        cost
+    }
+
+    fn cost_without_archive(&self) -> String {
+        let reason = if self.has_archive {
+            "no peer has the archive yet, and there is no backup"
+        } else {
+            "there is no archive and no backup"
+        };
+        match self.backup_at_ms {
+            0 if self.has_volunteers => format!("all accounts, sites, confined forums and images: {reason}"),
+            0 => format!("everything: {reason}"),
+            at_ms => format!(
+                "all since the backup of {}, and that too unless it is on another machine",
+                date(at_ms)
+            ),
+        }
+    }
+
+    /// Returns what the operator must fix, if anything.
+    pub fn problem(&self) -> Option<String> {
+        let is_first_start =
+            self.newest().is_none() && self.with(ArchiveCondition::Starting).next().is_some();
+        if !self.has_archive || is_first_start {
+            return None;
+        }
+        if self.protection() == Protection::Lacking {
+            return Some(self.why_none_is_current());
+        }
+
+        let mut stuck = self.with(ArchiveCondition::NoRoom).chain(self.with(ArchiveCondition::Behind));
+        if self.protection() != Protection::Complete
+            && let Some(copy) = stuck.find(|copy| self.is_archive_only(copy) && !copy.failure.is_empty())
+        {
+            return Some(format!(
+                "the archive on p{} is behind, and the other copies leave out what volunteers hold: {}",
+                copy.peer_id, copy.failure
+            ));
+        }
+
+        let copy = self.current().find(|copy| !copy.failure.is_empty())?;
+        let fault =
+            if copy.lacking > 0 { "is incomplete" } else { "cannot be renewed, so erasures do not reach it" };
+        Some(format!("the archive on p{} {fault}: {}", copy.peer_id, copy.failure))
+    }
+
+    fn why_none_is_current(&self) -> String {
+        const ADD: &str = "or add a machine with `hubctl invite --archive-only`";
+        let full = peers(self.with(ArchiveCondition::NoRoom));
+        if let Some(copy) =
+            self.with(ArchiveCondition::Behind).chain(self.with(ArchiveCondition::Starting)).next()
+        {
+            let cause = if copy.failure.is_empty() { "it is still being sent" } else { &copy.failure };
+            format!(
+                "the archive on p{} is behind: {cause}. `hubctl archive status` shows all copies",
+                copy.peer_id
+            )
+        } else if !full.is_empty() {
+            format!("the archive does not fit on {full}: raise --max-disk there, {ADD}")
+        } else if !self.copies.is_empty() {
+            format!("the archive is behind, because no peer that keeps it is connected: start one, {ADD}")
+        } else if self.has_volunteers {
+            format!(
+                "no peer keeps the archive yet: if this lasts, start one of version 0.3.0 or later, {ADD}"
+            )
+        } else {
+            format!("no peer keeps the archive yet: invite a volunteer, {ADD}")
+        }
+    }
+}
+
+impl Amount {
+    pub fn is_empty(self) -> bool {
+        self == Self::default()
+    }
+
+    fn words(self) -> String {
+        let parts =
+            [(self.forums, "forum"), (self.files, "file")].into_iter().filter(|(count, _)| *count > 0);
+        parts.map(|(count, noun)| counted(count, noun)).collect::<Vec<_>>().join(" and ")
+    }
+}
+
+pub fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+pub fn peers<'a>(copies: impl Iterator<Item = &'a v1::ArchiveCopy>) -> String {
+    copies.map(|copy| format!("p{}", copy.peer_id)).collect::<Vec<_>>().join(", ")
+}
+
+fn date(at_ms: u64) -> String {
+    dates::sql(at_ms / 1000) + " UTC"
+}
+
+#[cfg(test)]
+mod tests {
+    use ArchiveCondition::{Away, Behind, Current, NoRoom, Starting};
+
+    use super::*;
+
+    fn on(copies: &[(ArchiveCondition, u64)]) -> Loss {
+        let copy = |(peer_id, &(condition, at_ms)): (u32, &(ArchiveCondition, u64))| v1::ArchiveCopy {
+            peer_id,
+            condition: condition.into(),
+            at_ms,
+            ..Default::default()
+        };
+        Loss { has_archive: true, copies: (2..).zip(copies).map(copy).collect(), ..Loss::default() }
+    }
+
+    #[test]
+    fn only_an_archive_only_peer_makes_a_server_independent_of_its_volunteers() {
+        use Protection::{Complete, Lacking, Uncertain, Unfinished, WithVolunteers};
+        // Each case has the volunteer p2, the archive-only p3 with what it lacks, and the files of offline volunteers.
+        for (volunteer, backup, lacking, offline, protection, words) in [
+            (Current, Current, 0, 0, Complete, "few seconds: the archive is current on p3"),
+            (Away, Current, 0, 2, Complete, "few seconds: the archive is current on p3"),
+            (Current, Away, 0, 0, WithVolunteers, "as long as volunteers keep 1 forum and 4 files"),
+            (Current, Starting, 0, 0, Unfinished, "as long as volunteers keep"),
+            (Current, NoRoom, 0, 0, Unfinished, "as long as volunteers keep"),
+            (Current, Current, 1, 0, Unfinished, "as long as volunteers keep"),
+            (Current, Away, 0, 2, Uncertain, "up to 2 files whose volunteers are offline"),
+            (Away, Current, 1, 2, Uncertain, "up to 2 files whose volunteers are offline"),
+            (Away, Away, 0, 2, Lacking, "on p2 ends, and up to 2 files"),
+        ] {
+            let mut loss = Loss {
+                archive_only: vec![3],
+                at_volunteers: Amount { forums: 1, files: 4 },
+                offline: Amount { forums: 0, files: offline },
+                ..on(&[(volunteer, 2), (backup, 1)])
+            };
+            loss.copies[1].lacking = lacking;
+            assert_eq!(loss.protection(), protection, "{}", loss.cost());
+            assert!(loss.cost().contains(words), "{}", loss.cost());
+        }
+    }
+
+    #[test]
+    fn a_volunteers_copy_does_not_make_up_for_a_full_archive_only_peer() {
+        let mut loss = Loss { archive_only: vec![3], ..on(&[(Current, 1), (NoRoom, 0)]) };
+        loss.copies[1].failure = "it has no room".into();
+        assert_eq!(loss.problem(), None);
+        loss.at_volunteers.files = 2;
+        assert!(loss.problem().unwrap().starts_with("the archive on p3 is behind"));
+    }
+
+    #[test]
+    fn a_failure_is_a_problem_also_if_the_copy_is_current() {
+        let mut loss = on(&[(Current, 1), (Behind, 1)]);
+        loss.copies[1].failure = "too slow".into();
+        assert_eq!(loss.problem(), None);
+        loss.copies[0].failure = "f178 is damaged".into();
+        assert!(loss.problem().unwrap().ends_with("f178 is damaged"));
+    }
+
+    #[test]
+    fn the_cost_follows_the_best_copy_and_only_a_current_one_is_no_problem() {
+        for (loss, cost, problem) in [
+            (Loss::default(), "this machine would cost everything", None),
+            (
+                Loss { has_volunteers: true, hubs: 3, ..Loss::default() },
+                "all 3 hubs would cost all accounts",
+                None,
+            ),
+            (Loss { backup_at_ms: 1000, ..Loss::default() }, "backup of 1970-01-01 00:00:01", None),
+            (Loss { has_archive: false, ..on(&[(Current, 1)]) }, "everything", None),
+            (on(&[]), "everything", Some("no peer")),
+            (on(&[(Starting, 0)]), "everything", None),
+            (on(&[(NoRoom, 0)]), "everything", Some("does not fit on p2")),
+            (on(&[(NoRoom, 0), (Current, 1)]), "few seconds", None),
+            (on(&[(Away, 5000), (Behind, 1000)]), "since 1970-01-01 00:00:05", Some("p3 is behind")),
+            (on(&[(Away, 5000), (Starting, 0)]), "on p2 ends", Some("p3 is behind")),
+        ] {
+            assert!(loss.cost().contains(cost), "{}", loss.cost());
+            assert_eq!(loss.problem().is_some(), problem.is_some(), "{cost}");
+            assert!(loss.problem().unwrap_or_default().contains(problem.unwrap_or_default()), "{cost}");
+        }
+    }
+}
