@@ -79,6 +79,7 @@ pub fn load(given: &Options, is_dry_run: bool) -> anyhow::Result<Option<Options>
 
 /// Stores the secrets that the operator has changed. Otherwise a start without the option would bring a leaked one back.
 fn replace_secrets(mut stored: Options, given: &Options, path: &Path) -> anyhow::Result<Options> {
+    let former = stored.to_toml()?;
     let mut replaced = Vec::new();
     for (option, old, new) in [
         ("--group-secret", &mut stored.group_secret, &given.group_secret),
@@ -101,11 +102,21 @@ fn replace_secrets(mut stored: Options, given: &Options, path: &Path) -> anyhow:
     // A start that fails for a bad option, or because the hub still runs, must not cost the only copy of a secret.
     let config = HubConfig::try_from(given.clone().or(stored.clone()))?;
     let text = format!("{HEADER}{}", stored.to_toml()?);
-    let written =
-        Lock::take(&config.data_dir).and_then(|_lock| Ok(private_file::replace(path, text.as_bytes())?));
+    // The new secret may be a mistake, so the former ones stay in a file that no start reads.
+    let mut former_paths =
+        (1_u64..=u64::MAX).map(|number| path.with_extension(format!("replaced-{number}.toml")));
+    let former_path = former_paths.find(|path| !path.exists()).context("no file name is free")?;
+    let written = Lock::take(&config.data_dir).and_then(|_lock| {
+        private_file::replace(&former_path, former.as_bytes())?;
+        Ok(private_file::replace(path, text.as_bytes())?)
+    });
     let options = replaced.join(" and ");
     match written {
-        Ok(()) => eprintln!("loop-hub: {} now has the new {options}", path.display()),
+        Ok(()) => eprintln!(
+            "loop-hub: {} now has the new {options}. Delete {}, which has the former secrets, once all works",
+            path.display(),
+            former_path.display()
+        ),
         Err(error) => eprintln!("loop-hub: {} still has the old {options}: {error:#}", path.display()),
     }
     Ok(stored)

@@ -45,7 +45,7 @@ impl Admin {
     }
 }
 
-fn if_known<T>(answer: Result<Response<T>, Status>) -> Result<Response<Option<T>>, Status> {
+pub(super) fn if_known<T>(answer: Result<Response<T>, Status>) -> Result<Response<Option<T>>, Status> {
     match answer {
         Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
         answer => Ok(answer?.map(Some)),

@@ -14,6 +14,7 @@ use tonic::Request;
 
 use super::{
     admin::{Admin, Client},
+    backups::if_known,
     error::AdminError,
 };
 
@@ -50,10 +51,11 @@ impl Admin {
         ask!(self, status, v1::StatusRequest {})
     }
 
-    /// Asks for the three answers with which the status begins. Hubs before 0.4.0 refuse this.
+    /// Asks for the three answers with which the status begins. Hubs before 0.4.0 have none.
     #[doc(hidden)]
-    pub async fn overview(&self) -> Result<v1::OverviewReply, AdminError> {
-        ask!(self, overview, v1::OverviewRequest {})
+    pub async fn overview(&self) -> Result<Option<v1::OverviewReply>, AdminError> {
+        let ask = |mut hub: Client, request| async move { if_known(hub.overview(request).await) };
+        self.ask(v1::OverviewRequest {}, ask).await
     }
 
     /// Makes a link that logs a browser in to the dashboard of the hub that answers.

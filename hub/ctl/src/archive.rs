@@ -112,13 +112,13 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     async fn wait_until_safe(&self, until: Instant) -> Result<(), AdminError> {
         loop {
             let failure = match self.admin.overview().await {
-                Ok(overview) if overview.is_safe => return Ok(()),
-                Ok(overview) => {
+                Ok(Some(overview)) if overview.is_safe => return Ok(()),
+                Ok(Some(overview)) => {
                     AdminError::Unfinished(format!("no peer has a complete archive. {}", overview.loss))
                 }
-                Err(error @ AdminError::Unreachable { .. }) => error,
+                Err(error) => error,
                 // Hubs before 0.4.0 give no verdict.
-                Err(_) => return Ok(()),
+                Ok(None) => return Ok(()),
             };
             if Instant::now() >= until {
                 return Err(failure);

@@ -149,7 +149,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         // Hubs of earlier releases have no overview, and the rest of the status has all its facts.
         if !self.json
             && !self.compat
-            && let Ok(overview) = self.admin.overview().await
+            && let Ok(Some(overview)) = self.admin.overview().await
         {
             status.lead_with(&overview);
         }
@@ -399,7 +399,8 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
                     Err(error) if invite.archive_only => return Err(error),
                     reply => reply.is_ok_and(|reply| reply.key_id.is_empty()),
                 };
-                let has_downloads = self.admin.overview().await.ok().map(|overview| overview.has_downloads);
+                let has_downloads =
+                    self.admin.overview().await.ok().flatten().map(|overview| overview.has_downloads);
                 let made = InviteView::from(made)
                     .with_archive(invite.archive_only, lacks_archive)
                     .with_downloads(has_downloads);

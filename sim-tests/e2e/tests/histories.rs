@@ -153,5 +153,6 @@ async fn a_new_group_secret_replaces_the_stored_one_when_the_hub_starts_with_it(
     ensure!(hub.starts().await?, "{}", hub.log());
     let old = before.lines().find_map(|line| line.strip_prefix("group-secret = ")).context("no secret")?;
     assert_eq!(fs::read_to_string(&file)?, before.replace(old.trim_matches('"'), NEW));
+    assert!(fs::read_to_string(file.with_extension("replaced-1.toml"))?.contains(old));
     Ok(())
 }

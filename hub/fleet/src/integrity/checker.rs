@@ -307,7 +307,7 @@ impl<'a> Checker<'a> {
         let is_witness =
             self.mesh.presence.witnesses.of(self.forum).is_some_and(|now| now.peers.contains(&peer));
         self.read(|state, forum| {
-            let owner = state.peer(peer)?.owner.clone();
+            let owner = loop_hub_placement::space::owner_of(state.peer(peer)?).to_owned();
             let counts = is_witness && forum.gap.is_some() && forum.replica(peer).is_some();
             counts.then_some(Witnessed { owner, rows, has_forum })
         })

@@ -4,6 +4,7 @@ use loop_proto::{
     ids::PeerId,
     v1::{self, ArchiveCondition},
 };
+use loop_raft_store::machine::level;
 use metrics::gauge;
 
 use super::seen::Health;
@@ -38,7 +39,12 @@ impl Health {
         self.log.read(|state| Loss {
             has_archive: state.has_archive(),
             copies,
-            archive_only: state.archive().only_peers.clone(),
+            // Below this level, the leader may be of a version that gives these peers the smaller copy too.
+            archive_only: if state.level() >= level::MISSING_FILES {
+                state.archive().only_peers.clone()
+            } else {
+                Vec::new()
+            },
             at_volunteers: Amount { forums: forums.all, files: files.all },
             offline: Amount { forums: forums.offline, files: files.offline },
             hubs,
@@ -51,7 +57,10 @@ impl Health {
     pub(crate) fn can_spare_archive_of(&self, peer: PeerId) -> bool {
         let mut others = self.loss();
         others.copies.retain(|copy| copy.peer_id != peer.get());
-        let has_last_copies = others.archive_only.contains(&peer.get()) && !others.protection().is_safe();
+        let (damaged_forums, lost_files) = self.unrepaired();
+        let is_all_intact = self.walked().is_some() && damaged_forums.is_empty() && lost_files.is_empty();
+        let has_last_copies =
+            others.archive_only.contains(&peer.get()) && !(is_all_intact && others.protection().is_safe());
         self.archive.is_safe_without(peer) && !has_last_copies
     }
 

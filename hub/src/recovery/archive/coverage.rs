@@ -29,7 +29,12 @@ pub fn gains(
     newest.replay_state(cipher, folder, &mut |state, index| {
         for (other, gain) in others.iter().zip(&mut gains) {
             if index == position(&other.head).index.max(newest.base.index).min(last_index) {
-                *gain = count(other, state).saturating_sub(count(newest, state));
+                // No number of files makes up for a forum.
+                let lacks_forum = state
+                    .forums()
+                    .any(|forum| newest.covers(forum.id.get()) && !other.covers(forum.id.get()));
+                *gain =
+                    if lacks_forum { 0 } else { count(other, state).saturating_sub(count(newest, state)) };
             }
         }
     })?;

@@ -62,7 +62,7 @@ impl Capture {
         let snapshot = self.upload.stream(move |out| snapshot::write(&state, out)).await?;
         let mut excess = room.excess();
         for item in items {
-            if excess > 0 && self.can_drop(&item) {
+            if excess > 0 && item.is_optional && self.has_other_copy(&item).await {
                 excess = excess.saturating_sub(item.bytes);
                 continue;
             }
@@ -108,18 +108,15 @@ impl Capture {
         self.upload.merge(other.upload).await
     }
 
-    /// Returns whether an item may make room. It is optional, and a connected peer has it, so this is not its last copy.
-    fn can_drop(&self, item: &Item) -> bool {
-        let holders = match &item.source {
-            Source::File { file, .. } => file.holders.to_vec(),
-            Source::Rows { forum_id, .. } => self.cx.log.read(|state| {
-                ForumId::new(*forum_id)
-                    .and_then(|id| state.forum(id))
-                    .map(|forum| forum.serving().collect())
-                    .unwrap_or_default()
-            }),
-        };
-        item.is_optional && holders.into_iter().any(|peer| self.cx.mesh.presence.find(peer).is_some())
+    /// Returns whether a peer can give an item now, so that the archive's copy is not the last one.
+    async fn has_other_copy(&self, item: &Item) -> bool {
+        match &item.source {
+            Source::File { path, file } => self.cx.content.fetch(path, file).await.is_ok(),
+            Source::Rows { forum_id, .. } => match ForumId::new(*forum_id) {
+                Some(forum) => OpenCopy::of(&self.cx, forum, false).await.is_ok(),
+                None => false,
+            },
+        }
     }
 
     fn newly_damaged(&self, previous: &Generation) -> Option<u32> {

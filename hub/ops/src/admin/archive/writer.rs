@@ -51,6 +51,8 @@ const DAMAGED_AGE_MAX: Duration = Duration::from_secs(600);
 const ITEMS_WITHIN: Duration = Duration::from_secs(4);
 /// What was out of reach is tried again after so long.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
+/// Room grows seldom, and each attempt walks all forums and files.
+const ROOM_RETRY_AFTER: Duration = Duration::from_secs(120);
 /// An idle copy gets an empty write this often. The peer refuses it if pieces have vanished from its disk.
 const PROBE_AFTER: Duration = Duration::from_secs(20);
 /// Pieces that are read back from a new generation, beside its table of contents.
@@ -156,7 +158,8 @@ struct Missing {
 
 impl Missing {
     fn is_due(&self) -> bool {
-        self.tried_at.is_none_or(|at| at.elapsed() >= RETRY_AFTER)
+        let pause = if self.has_room { RETRY_AFTER } else { ROOM_RETRY_AFTER };
+        self.tried_at.is_none_or(|at| at.elapsed() >= pause)
     }
 }
 
@@ -278,7 +281,7 @@ impl Writer {
         let may_lack = cx.log.state().placed_index() > self.position.index
             || position.index > self.position.index
                 && position.at_ms / IDLE_MS_MAX != self.position.at_ms / IDLE_MS_MAX;
-        if may_lack || self.missing.values().any(Missing::is_due) {
+        if may_lack || self.missing.values().any(|missing| self.is_wanted_now(missing)) {
             self.append_with_items().await?;
         } else if is_due && position.index >= self.position.index {
             self.append(position, taken_at).await?;
@@ -301,9 +304,7 @@ impl Writer {
                 (self.shared.cx.log.state().copy_with_position(), Instant::now());
             let mut items = self.find_missing(self.coverage.clone(), state.clone()).await?;
             self.note_missing(&items);
-            items.retain(|item| self.missing[&item.id()].is_due());
-            // While a base is being written, it alone spends the room for optional items.
-            items.retain(|item| !item.is_optional || self.next_segments.is_none());
+            items.retain(|item| self.is_wanted_now(&self.missing[&item.id()]));
             items.sort_by_key(|item| (item.is_optional, self.missing[&item.id()].tried_at));
 
             // Rows are of a later position, and what is out of reach may have been deleted since.
@@ -337,6 +338,11 @@ impl Writer {
             (item.id(), known.copied().unwrap_or(untried))
         };
         self.missing = items.iter().map(entry).collect();
+    }
+
+    /// While a base is being written, it alone spends the room for optional items.
+    fn is_wanted_now(&self, missing: &Missing) -> bool {
+        missing.is_due() && (!missing.is_optional || self.next_segments.is_none())
     }
 
     fn note_attempt(&mut self, item: ItemId, has_room: bool) {

@@ -106,8 +106,11 @@ impl Import<'_> {
         let sifted = spawn_blocking(move || sifting.sift(&state, messages)).await;
         let Sifted { messages, lacking, impossible } =
             sifted.map_err(|error| Status::unavailable(error.to_string()))?;
-        let refused =
-            self.withhold(impossible, saved.row.id, "the lost server cannot have written some of them");
+        let refused = self.withhold(
+            impossible,
+            saved.row.id,
+            "the hubs cannot tell that the lost server wrote and kept them",
+        );
 
         let erased = self.erased();
         let mut rows: Vec<_> =
@@ -181,10 +184,13 @@ impl Saved {
             return Destination::Existing(reopened.id);
         }
 
-        let was_here = has_same_password
-            || first_message <= self.recovery.last_message
-            || self.row.owner_since_s < self.recovery.at_ms / 1000
-            || is_noted(self.row.id);
+        let was_here =
+            has_same_password || first_message <= self.recovery.last_message || is_noted(self.row.id);
+        let is_older = self.row.owner_since_s < self.recovery.at_ms / 1000;
+        if is_older && !was_here && here.is_none_or(|here| here.id.get() != self.row.id) {
+            let why = "the forum is older than the loss and no longer exists, so it was either deleted or imported in the lost time";
+            return Destination::Withheld(why.to_owned());
+        }
         let Some(here) = here else { return if was_here { Destination::Deleted } else { Destination::New } };
 
         let is_same = here.id.get() == self.row.id;
@@ -197,12 +203,11 @@ impl Saved {
                 return Destination::Withheld(why.to_owned());
             }
             _ if is_public => return Destination::Existing(here.id),
-            true if has_same_password || here.is_private() || confinement.members_only => {
+            true if has_same_password || confinement.members_only => {
                 return Destination::Existing(here.id);
             }
-            true => {
-                "they may have been written behind a password that is lost. Let the owner set one".to_owned()
-            }
+            true => "they may have been written behind a password that is lost. Let the owner set a new one"
+                .to_owned(),
             false => format!("they may have been private, and {} has the forum's name now", here.id),
         };
         Destination::Withheld(format!(
@@ -217,6 +222,9 @@ impl Saved {
         let next = state.ids();
         let last_skipped = self.recovery.last_message.saturating_add(SKIPPED_IDS);
 
+        let known = state.forum_by_key(self.key).and_then(|forum| state.known_messages(forum));
+        let knows_all = known.is_some_and(|known| known.is_complete());
+
         let mut sifted = Sifted::default();
         for row in messages.into_iter().filter(is_shown) {
             // A message that the forum has is passed on, because it may repair a copy.
@@ -225,6 +233,8 @@ impl Saved {
                 || state.tombstones().covers(self.key, row.id, row.shouted_at_s);
             let is_banned = row.author_id.is_some_and(|user| state.is_banned(scope, user, state.now()));
             if is_lacking && (is_deleted || is_banned) {
+                // Without all hashes, nobody can tell whether an old message was deleted or lost.
+                sifted.impossible += usize::from(row.id <= self.recovery.last_message && !knows_all);
                 continue;
             }
             let has_free_id =
