@@ -36,7 +36,7 @@ async fn sigterm_ends_it_cleanly_within_three_seconds_and_status_tells_how_far_i
     let mut hub = Hub::start(1).await;
     let dir = tempfile::tempdir().unwrap();
     let mut command = program(&dir);
-    command.args(["--hub", &hub.addr, "--join-token", "hush-token", "--name", "binary"]);
+    command.args(["--hub", &hub.addr, "--join-token", "hush-token", "--name", "binary", "--max-disk", "10G"]);
     let systemd = tempfile::tempdir().unwrap();
     let heard = UnixDatagram::bind(systemd.path().join("notify")).unwrap();
     command.env("NOTIFY_SOCKET", systemd.path().join("notify")).env("WATCHDOG_USEC", "300000");
@@ -58,7 +58,7 @@ async fn sigterm_ends_it_cleanly_within_three_seconds_and_status_tells_how_far_i
     talk.cursor(3).await;
     assert_eq!(told.await.unwrap(), ["READY=1\n", "WATCHDOG=1\n", "WATCHDOG=1\n"], "what systemd is told");
     let mut status = program(&dir);
-    status.args(["--max-disk", "10G", "status"]);
+    status.arg("status");
     let status = text(&finished(status).await.stdout);
     let connected = format!("runs, connected to {} for ", hub.addr);
     for part in [connected.as_str(), "used of 10.0 GB", "sent today"] {
