@@ -28,8 +28,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 const PAUSE_FACTOR: u32 = 10;
 /// Other tasks run after so many images of a walk.
 const WALKED_AT_ONCE: usize = 4096;
-/// So many corrections share a sync of the log. Each has a file in memory for a moment.
-const PROPOSED_AT_ONCE: usize = 8;
+/// So many corrections share a sync of the log, and visitors' writes still get in between.
+const PROPOSED_AT_ONCE: usize = 32;
 /// Files that wait to be sent again. Any more are left to the leader.
 const QUEUED_MAX: usize = 4096;
 const SENT_WITHIN: Duration = Duration::from_secs(60);
@@ -94,12 +94,10 @@ impl Content {
     async fn stop_counting(&self, connection: &PeerConnection, path: String, resends: &Resends) {
         let peer = connection.peer;
         let Some(file) = self.log.read(|state| file_at(state, &path)) else { return };
-        // The peer deletes what it is not listed for, and its folder may only be unmounted. So another copy must prove to exist.
-        let others = ContentFile {
-            holders: file.holders.iter().copied().filter(|holder| *holder != peer).collect(),
-            ..file.clone()
-        };
-        if others.holders.is_empty() || self.fetch(&path, &others).await.is_err() {
+        if self
+            .log
+            .read(|state| file.holders.iter().all(|holder| *holder == peer || state.is_removed(*holder)))
+        {
             connection.missing_files.lock().lost.insert(file.hash);
             // The check names the file in the status.
             return self.suspect(&path);

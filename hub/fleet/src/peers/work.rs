@@ -113,7 +113,7 @@ async fn catch_up_with(cx: &PeersContext, cursor: u64) -> Result<(), Status> {
             let newest = cx.log.read(HubState::newest);
             Err(Status::failed_precondition(format!(
                 "cursor {cursor} lies above the newest record {newest}: this peer has worked for a recovered or newer \
-                 copy of this server"
+                 copy of this server, or for another group of hubs"
             )))
         }
         Err(_) => Err(Status::unavailable(
