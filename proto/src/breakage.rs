@@ -184,6 +184,14 @@ breakages! {
     SharedFileReleased = "shared-file-released",
     /// A peer that is short of space gives up a copy although too few others stay.
     EvictedTooEarly = "evicted-too-early",
+    /// An archive-only peer does not get what only volunteers hold.
+    VolunteerDataUnarchived = "volunteer-data-unarchived",
+    /// Status counts on a volunteer's copy that is out of reach.
+    AbsentCopyCounted = "absent-copy-counted",
+    /// A recovered server drops an old message that was changed in the lost seconds.
+    ChangedMessageLost = "changed-message-lost",
+    /// A recovery prefers the archive of an abandoned recovery, without asking.
+    AbandonedRecoveryWins = "abandoned-recovery-wins",
 }
 
 impl Breakage {
