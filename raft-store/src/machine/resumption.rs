@@ -27,10 +27,10 @@ use super::{
 
 /// More ids of any kind than minutes at full speed give out.
 const SPARE_IDS: u64 = 1_000_000;
-/// One more for so many milliseconds since the state: the archive may have been behind for long.
-const MS_PER_SPARE_ID: u64 = 20;
-/// The clock decides where in a cycle of so many ids a jump lands. A longer cycle would waste more of the 32 bits in each recovery.
-const ID_CYCLE: u64 = 10_000_000;
+/// A lost server is assumed to have given out ids at this rate, which is that of a load test.
+const IDS_PER_MS: u64 = 10;
+/// The unused ids last for at least so many cycles. A cycle is the unit that limits a jump, so the ids never run out.
+const CYCLES_LEFT_MIN: u64 = 16;
 /// Record ids jump to this multiple of the time, which no log keeps up with. So a later recovery outruns every earlier server, whichever
 /// archive it is from.
 const RECORDS_PER_MS: u64 = 100;
@@ -82,7 +82,7 @@ impl HubState {
                 self.forums.go_on_from(self.forums.next_id().max(forum));
             }
             if let Some(forked_at_ms) = salvaged.forked_at_ms {
-                // This repeats the jump of the server that was recovered before.
+                // This repeats the jump of the server that was recovered before. The next jump then adds at least a cycle.
                 self.skip_lost_ids(forked_at_ms, now_ms);
             }
             self.skip_lost_ids(self.now.0, now_ms);
@@ -205,46 +205,75 @@ impl HubState {
 
 /// Where ids go on at `now_ms`, if they had reached `next` at `since_ms`.
 ///
-/// Two recoveries may know nothing of each other, and share only the clock. So the result, modulo [`ID_CYCLE`], depends on nothing but
-/// the time. Whichever sources they start from, the later one leaves the earlier one an id for each [`MS_PER_SPARE_ID`] between them.
+/// Two recoveries may know nothing of each other, and share only the clock. So the ids follow a counter that runs at [`IDS_PER_MS`], and
+/// the later recovery leaves the earlier one all ids that the counter has passed between them. That would use up 32 bits in five days,
+/// so whole cycles of the counter are left out. `docs/limits.md` says when ids can repeat because of that.
 fn first_id_after_loss(next: u64, max: u32, since_ms: u64, now_ms: u64) -> u64 {
-    // Most of the range stays free, however old the source is.
     let left = u64::from(max).saturating_sub(next);
-    let spare = SPARE_IDS + now_ms.saturating_sub(since_ms) / MS_PER_SPARE_ID;
-    let lowest = next + spare.min(left / 4);
+    // With a power of two, sources that have used different numbers of ids agree on the cycle.
+    let Some(cycle) = (left / CYCLES_LEFT_MIN).checked_ilog2().map(|bits| 1_u64 << bits) else { return next };
 
-    let cycle = (left / 8).clamp(1, ID_CYCLE);
-    let place = now_ms / MS_PER_SPARE_ID % cycle;
-    lowest + (place + cycle - lowest % cycle) % cycle
+    let maybe_used = SPARE_IDS + now_ms.saturating_sub(since_ms) * IDS_PER_MS;
+    let lowest = next + maybe_used.min(2 * cycle);
+    lowest + (now_ms * IDS_PER_MS).wrapping_sub(lowest) % cycle
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const MINUTE: u64 = 60_000;
-    const YEAR: u64 = 365 * 1440 * MINUTE;
-    const NOW: u64 = 57 * YEAR;
+    const SECOND: u64 = 1000;
+    const HOUR: u64 = 3600 * SECOND;
+    const DAY: u64 = 24 * HOUR;
+
+    /// Each minute of a day, which includes every part of the cycle.
+    fn times() -> impl Iterator<Item = u64> {
+        (20_000 * DAY..20_001 * DAY).step_by(60_000)
+    }
+
+    fn jump(next: u64, since_ms: u64, now_ms: u64) -> u64 {
+        first_id_after_loss(next, u32::MAX, since_ms, now_ms)
+    }
 
     #[test]
-    fn recoveries_a_minute_apart_leave_each_other_a_minute_of_ids() {
-        for (case, first_since_ms, second_next, second_since_ms) in [
-            ("the same source", NOW - MINUTE, 3000, NOW - MINUTE),
-            ("sources of the same age", NOW - MINUTE, 3001, NOW),
-            ("a source so old that the jump is capped", NOW - YEAR, 3000, NOW - YEAR),
-        ] {
-            let first = first_id_after_loss(3000, u32::MAX, first_since_ms, NOW);
-            let second = first_id_after_loss(second_next, u32::MAX, second_since_ms, NOW + MINUTE);
-            assert!(first.min(second) >= 3000 + SPARE_IDS, "{case}");
-            assert!(first.abs_diff(second) >= MINUTE / MS_PER_SPARE_ID, "{case}");
+    fn a_later_recovery_from_one_source_passes_a_load_test_on_a_prompt_one() {
+        for now in times() {
+            let since = now - HOUR;
+            let first = jump(3000, since, now);
+            for pause in [SECOND, HOUR, (1 << 27) / 10, 9 * HOUR, DAY, 7 * DAY, 400 * DAY] {
+                let used = pause.min(2 * HOUR) / SECOND * 10_000;
+                assert!(jump(3000, since, now + pause) >= first + used, "{pause} ms after {now}");
+            }
         }
     }
 
     #[test]
-    fn a_jump_takes_less_than_half_of_what_is_left() {
+    fn recoveries_from_any_sources_stay_apart_for_three_hours() {
+        for now in times() {
+            for (first_age, second_age) in [(SECOND, SECOND), (DAY, DAY), (400 * DAY, 0), (0, DAY)] {
+                for pause in [SECOND, HOUR, 3 * HOUR] {
+                    let first = jump(3000, now - first_age, now);
+                    let second = jump(70_000, now + pause - second_age, now + pause);
+                    let used = pause / SECOND * 10_000;
+                    assert!(second >= first + used || second + 26_000_000 <= first, "{pause} ms after {now}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn twenty_recoveries_from_old_backups_leave_many_ids() {
+        for now in times() {
+            let next = (0..20).fold(3000, |next, day| jump(next, 0, now + day * DAY));
+            assert!(u64::from(u32::MAX) - next > 250_000_000, "{now}");
+        }
+    }
+
+    #[test]
+    fn a_jump_takes_at_most_a_fifth_of_what_is_left() {
         for left in [0, 1, 100, 5_000_000, 4_000_000_000] {
             let next = u64::from(u32::MAX) - left;
-            assert!(first_id_after_loss(next, u32::MAX, 0, NOW) - next <= left / 2, "{left}");
+            assert!(times().all(|now| jump(next, 0, now) - next <= left / 5), "{left}");
         }
     }
 }
