@@ -116,7 +116,7 @@ impl SiteRules for Rules {
 
     fn may_stay(&self, site: Scope, user: u32, origin: Option<&str>) -> Result<(), Refusal> {
         self.check(|state, now| {
-            state.site_access(user, site, now).map_err(excluded)?;
+            check_access(state, site, user, now)?;
             check_origin(state, site, origin)
         })
     }
@@ -129,12 +129,24 @@ impl SiteRules for Rules {
         from: Option<IpAddr>,
     ) -> Result<(), Refusal> {
         self.check(|state, now| {
-            state.site_access(sender, site, now).map_err(excluded)?;
+            check_access(state, site, sender, now)?;
             state.site_access(recipient, site, now).map_err(|_| Refusal::offline())?;
             let address = from.map_or(0, |from| address_hash(state, site, None, from));
             let message = v1::Sender { scope: site.to_bytes(), address, recipient, ..Default::default() };
             state.admit_direct(sender, &message, now).map_err(|denial| denied(&denial))
         })
+    }
+}
+
+fn check_access(state: &HubState, site: Scope, user: u32, now: HubTime) -> Result<(), Refusal> {
+    let tombstones = state.tombstones();
+    let may_be_erased =
+        || tombstones.of_user(user).is_some() || tombstones.len() as u64 >= state.bounds().tombstones_max;
+    match state.site_access(user, site, now) {
+        Ok(_) => Ok(()),
+        // The removal of a site deletes its members' identities before its own record.
+        Err(Exclusion::MembersOnly) if !may_be_erased() => Err(excluded(Exclusion::Closed)),
+        Err(exclusion) => Err(excluded(exclusion)),
     }
 }
 
@@ -159,5 +171,38 @@ fn excluded(exclusion: Exclusion) -> Refusal {
             Refusal::new("desk", "the visitors of a desk do not see one another")
         }
         _ => Refusal::new("erased", "this user has been erased"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use loop_proto::v1::command::Body;
+    use loop_raft_store::machine::{apply_command, bounds::Bounds, level, sites::Entry};
+
+    use super::*;
+
+    fn store(scope: Scope, value: Value) -> Body {
+        let store = vec![Entry::of(scope, value).to_wire()];
+        Body::ChangeSites(v1::ChangeSites { scope: scope.to_bytes(), store, ..Default::default() })
+    }
+
+    #[test]
+    fn only_an_erased_member_is_told_so_while_their_site_is_being_removed() {
+        let site = Scope([b'1'; 16]);
+        let mut state = HubState::new(Bounds::default());
+        let bodies = [
+            Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN }),
+            store(site, Value::Site(Box::default())),
+            store(Scope::GROUP, Value::Erasure(v1::UserErasure { user_id: 7, ..Default::default() })),
+        ];
+        for (number, body) in (1..).zip(bodies) {
+            let command = v1::Command { request_id: vec![number; 16].into(), at_ms: 1, body: Some(body) };
+            apply_command(&mut state, command);
+        }
+
+        for (user, code) in [(7, "erased"), (8, "no_site")] {
+            let refusal = check_access(&state, site, user, state.now()).unwrap_err();
+            assert!(format!("{refusal:?}").contains(code), "{refusal:?}");
+        }
     }
 }
