@@ -43,6 +43,8 @@ struct Seen {
     open: Vec<v1::InvitationInfo>,
     /// Its files that too few other peers have.
     files: u64,
+    /// The problem that status reports if no other peer can take them.
+    stuck_files: Option<String>,
     /// None while nobody plans: the lead moves, say.
     plan: Option<v1::ShowPlanReply>,
 }
@@ -98,7 +100,14 @@ async fn look(admin: &Admin, peer: u32) -> Result<Seen, AdminError> {
     };
     let files =
         admin.peers().await?.iter().find(|info| info.peer_id == peer).map_or(0, |info| info.files_to_move);
-    Ok(Seen { forums, open, files, plan })
+    let stuck_files = if forums.is_empty() && files > 0 { drain_problem(admin, peer).await? } else { None };
+    Ok(Seen { forums, open, files, stuck_files, plan })
+}
+
+async fn drain_problem(admin: &Admin, peer: u32) -> Result<Option<String>, AdminError> {
+    let problems = admin.status().await?.health.unwrap_or_default().problems;
+    let beginning = format!("the drain of p{peer} is stuck");
+    Ok(problems.into_iter().find(|problem| problem.starts_with(&beginning)))
 }
 
 /// What was seen so far.
@@ -174,7 +183,7 @@ impl Watching {
         if self.is_quiet(at) {
             look.waits = self.waits();
         }
-        look.end = self.end(at);
+        look.end = self.end(at, seen.stuck_files);
         look
     }
 
@@ -213,6 +222,7 @@ impl Watching {
         // Of very many blocked forums only the first are listed.
         let truncated = plan.blocked_total > plan.blocked.len() as u64;
         let outlook = match view.blocked.len() {
+            _ if seen.stuck_files.is_some() => Outlook::Blocked,
             _ if left.is_empty() || planned || !view.moving.is_empty() => Outlook::Open,
             some if some == left.len() || truncated => Outlook::Blocked,
             _ if plan.by_hand => Outlook::ByHand,
@@ -221,13 +231,16 @@ impl Watching {
         (view, outlook)
     }
 
-    fn end(&self, at: Duration) -> Option<Result<(), AdminError>> {
+    fn end(&self, at: Duration, stuck_files: Option<String>) -> Option<Result<(), AdminError>> {
         let is_believed = |since: Option<Duration>| since.is_some_and(|since| at >= since + HOPELESS_FOR);
         if self.view.empty {
             return Some(Ok(()));
         }
         let typed = self.names.typed(self.peer);
         if is_believed(self.blocked_since) {
+            if let Some(problem) = stuck_files {
+                return Some(Err(AdminError::Impossible(problem)));
+            }
             return Some(Err(AdminError::Impossible(format!(
                 "no other peer can take what {} still holds ({}): free or start one of those named above, or add a \
                  peer. The draining goes on when one can; `hubctl peer resume {typed}` ends it",
@@ -398,7 +411,7 @@ mod tests {
         open: Vec<v1::InvitationInfo>,
         plan: v1::ShowPlanReply,
     ) -> Option<Seen> {
-        Some(Seen { forums, open, files: 0, plan: Some(plan) })
+        Some(Seen { forums, open, files: 0, stuck_files: None, plan: Some(plan) })
     }
 
     fn seconds(seconds: u64) -> Duration {

@@ -5,6 +5,5 @@ pub mod admin;
 mod archive_progress;
 pub mod doctor;
 pub mod health;
-mod loss;
 pub mod sizes;
 mod usage;

@@ -86,6 +86,7 @@ async fn an_image_that_depends_on_an_offline_volunteer_is_named_before_and_after
     for command in ["archive wait --for 3s", &drill] {
         assert_exit(&hub, command, 6, "2 files whose volunteers are offline").await?;
     }
+    reports(&hub, 8, "the archive leaves out 2 files whose volunteers are offline").await;
 
     lose(&mut hub, scrap.path()).await?;
     fs::remove_dir_all(holder.data_dir())?;

@@ -105,6 +105,52 @@ async fn a_volunteer_sees_their_part_and_leaves_once_others_have_everything() ->
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn volunteer_and_operator_are_told_when_no_peer_has_room_for_the_files() -> Result<()> {
+    let hub = bare_hub().await?;
+    let ann = hub.add_volunteer("ann").await?;
+    let _full = hub.add_peer("--owner otto", "--content-mib 0", None).await?;
+    status_when(&ann, "connected", |status| status["safe_to_switch_off"] == true).await;
+    let pat = Person::new(&hub.url, "Pat", 1)?;
+    upload(&hub.url, &pat.session, &noise(1)?).await.map_err(|told| anyhow!(told))?;
+
+    let stuck = ann.run("leave").await?;
+    assert!(stuck.code == Some(1) && stuck.err.contains("no other peer can take over 2 files"), "{stuck:?}");
+    operator_reads(&hub, "is stuck: no other peer can take 2 files").await;
+    let id = &ann.run("status --json").await?.json()?["peer_id"];
+    let watched = hub.hubctl(&format!("peer drain p{id} --watch")).await?;
+    assert!(watched.code == Some(7) && watched.err.contains("can take 2 files"), "{watched:?}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_volunteers_archive_does_not_replace_what_only_an_archive_only_peer_has() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let mut holder = hub.add_volunteer("vera").await?;
+    share(&Person::new(&hub.url, "Pat", 1)?, &noise(1)?).await?;
+    hub.until("the volunteer has it", "peers", |said| said["peers"][1]["files"] == 2).await;
+    let _other = hub.add_peer("--owner otto", "--content-mib 0", None).await?;
+    let backup = hub.add_peer("--archive-only", "", None).await?;
+    Key::of(&hub).await?;
+    hub.until("all keep the archive", "archive status", |said| {
+        (0..3).all(|copy| said["copies"][copy]["condition"] == "current")
+    })
+    .await;
+    for peer in [&holder, &backup] {
+        status_when(peer, "either is enough", |status| status["safe_to_switch_off"] == true).await;
+    }
+
+    holder.kill().await?;
+    status_when(&backup, "needed", |status| status["safe_to_switch_off"] == false).await;
+    let stuck = backup.run("leave --no-wait").await?;
+    assert!(stuck.code == Some(1) && stuck.err.contains("take over the encrypted archive"), "{stuck:?}");
+
+    // The peer that waits for a successor still protects everything.
+    share(&Person::new(&hub.url, "Sam", 2)?, &noise(2)?).await?;
+    hub.done("archive wait").await?;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_last_archive_keeps_an_archive_only_peer_until_another_has_it() -> Result<()> {
     let hub = Installation::standalone().await?;
     let first = hub.add_peer("--archive-only", "", None).await?;

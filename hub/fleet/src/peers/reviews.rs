@@ -2,11 +2,7 @@
 //!
 //! The request names no peer: it is about the one whose stream it came on. The drain itself is the leader's, as for an operator.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use loop_hub_consensus::log::PROPOSE_WITHIN;
 use loop_proto::{
@@ -18,12 +14,12 @@ use tokio::time::{Instant, sleep};
 
 use super::context::PeersContext;
 use crate::{
-    content::{COPIES_MIN, image_room},
     mesh::{connection::PeerConnection, presence::PeerLocation},
     placement::{
         balance::{Forecast, Load},
         dependents::dependents,
-        file_loss::{Room, Survivors},
+        drains::successors,
+        loss::Protection,
     },
 };
 
@@ -73,24 +69,28 @@ async fn review(cx: &PeersContext, connection: &PeerConnection, asked_at_ms: u64
         (dependents(state, cursors, [peer].into()), drains)
     });
     let handover = drains.then(|| handover(cx, connection));
-    let walk =
-        move || v1::Review { asked_at_ms, sole: Some(sole()), handover: handover.map(|count| count()) };
+    let walk = move || {
+        let (sole, protection) = sole();
+        v1::Review { asked_at_ms, sole: Some(sole), handover: handover.map(|count| count(protection)) }
+    };
     cx.work.run(walk).await.ok()
 }
 
 /// Forums and files are left by the same rules as in `hubctl peer drain --watch`. The returned function counts them without a lock.
-fn handover(cx: &PeersContext, connection: &PeerConnection) -> impl FnOnce() -> v1::Handover + use<> {
+/// It takes the protection that would be left, if a recovery depends on this peer.
+fn handover(
+    cx: &PeersContext,
+    connection: &PeerConnection,
+) -> impl FnOnce(Option<Protection>) -> v1::Handover + use<> {
     let peer = connection.peer;
     let (config, connected, now_ms) = (cx.config.clone(), cx.mesh.presence.everyone(), cx.log.now().0);
     let lost = connection.missing_files.lock().lost.clone();
     let (state, files) = cx.log.read(|state| {
-        let others = connected.iter().map(|(other, _)| *other).filter(|other| *other != peer);
-        let mut survivors = Survivors::new(state, others.collect(), COPIES_MIN);
-        survivors.rooms = rooms(state, &connected);
+        let mut survivors = successors(state, &connected);
         survivors.lost = lost;
         (state.holders_only(), survivors.loss_of(state, [peer].into()))
     });
-    move || {
+    move |protection| {
         let files = files();
         let forums = state.forums_of(peer).count() as u64;
         let copied_forums = forums.saturating_sub(state.holdings(peer).replicas as u64);
@@ -101,26 +101,18 @@ fn handover(cx: &PeersContext, connection: &PeerConnection) -> impl FnOnce() -> 
         let load = Load::of_connected(&connected, now_ms);
         let blocked = Forecast::new(&state, &load, &config.policy).stuck_on(&[peer]);
         let blocked: BTreeSet<_> = blocked.iter().map(|(_, blocked)| blocked.forum).collect();
+        // Only an archive-only peer could take over what offline volunteers hold.
+        let needs_complete_copy = state.is_archive_only(peer) && protection == Some(Protection::Uncertain);
+        let is_successor = |(other, at): &(PeerId, PeerLocation)| {
+            takes_archive(&state, *other, at) && (!needs_complete_copy || state.is_archive_only(*other))
+        };
         let stuck = v1::Dependents {
             forums: blocked.len() as u64,
-            // The number is final only when all that fits has moved.
-            files: if files.stuck == files.short { files.stuck } else { 0 },
-            archive: archive
-                && state.has_archive()
-                && !connected.iter().any(|(other, at)| takes_archive(&state, *other, at)),
+            files: files.finally_stuck(),
+            archive: archive && state.has_archive() && !connected.iter().any(is_successor),
         };
         v1::Handover { left: Some(left), stuck: Some(stuck), copied_forums, by_hand: !config.balance }
     }
-}
-
-/// The peers that take more files, with the bytes that fit.
-fn rooms(state: &HubState, connected: &[(PeerId, PeerLocation)]) -> BTreeMap<PeerId, Room> {
-    let room = |(peer, at): &(PeerId, PeerLocation)| {
-        let known = state.peer(*peer).filter(|known| known.state == PeerState::Active)?;
-        let image_bytes = image_room(state, *peer, at)?;
-        Some((*peer, Room { image_bytes, space: at.space(known.is_anchor()) }))
-    };
-    connected.iter().filter_map(room).collect()
 }
 
 fn takes_archive(state: &HubState, peer: PeerId, at: &PeerLocation) -> bool {

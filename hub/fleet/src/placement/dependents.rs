@@ -8,23 +8,29 @@ use loop_proto::{
     ids::PeerId,
     v1::{self, ArchiveCondition},
 };
-use loop_raft_store::machine::{Forum, HubState};
+use loop_raft_store::machine::{ContentFile, Forum, HubState};
 
-use super::{file_loss::Survivors, liveness::live};
+use super::{
+    file_loss::Survivors,
+    liveness::live,
+    loss::{Loss, Protection, Unarchived},
+};
 use crate::mesh::presence::Presence;
 
 /// Peers that one message names.
 const NAMED_MAX: usize = 3;
 
 /// Counts what only the peers in `without` can give. `cursors` has the connected ones. The returned function makes the count, and needs
-/// no lock on the state: a peer may have millions of files.
+/// no lock on the state: a peer may have millions of files. If a recovery depends on these peers, the function also returns the protection
+/// that would be left.
 pub(crate) fn dependents(
     state: &HubState,
     mut cursors: BTreeMap<PeerId, u64>,
     without: BTreeSet<PeerId>,
-) -> impl FnOnce() -> v1::Dependents + use<> {
+) -> impl FnOnce() -> (v1::Dependents, Option<Protection>) + use<> {
     cursors.retain(|peer, _| !without.contains(peer) && !state.is_removed(*peer));
     let files = Survivors::new(state, cursors.keys().copied().collect(), 1).loss_of(state, without.clone());
+    let protection = state.has_archive().then(|| protection_without(state, cursors.clone(), without.clone()));
     let state = state.holders_only();
     move || {
         let is_needed = |forum: &Forum, peer| {
@@ -38,26 +44,56 @@ pub(crate) fn dependents(
         for &peer in &without {
             forums.extend(state.forums_of(peer).filter(|forum| is_needed(forum, peer)).map(|forum| forum.id));
         }
-        let archive = state.has_archive() && is_last_archive(&state.archive().copies, &without, &cursors);
-        v1::Dependents { forums: forums.len() as u64, files: files().unreachable, archive }
+        let protection = protection.and_then(|calculate| calculate());
+        let sole = v1::Dependents {
+            forums: forums.len() as u64,
+            files: files().unreachable,
+            archive: protection.is_some(),
+        };
+        (sole, protection)
     }
 }
 
-/// Whether one of these peers has a usable copy of the archive, and none of the `others` has a current one.
-fn is_last_archive(
-    copies: &[v1::ArchiveCopy],
-    peers: &BTreeSet<PeerId>,
-    others: &BTreeMap<PeerId, u64>,
-) -> bool {
-    let usable = || {
-        copies
-            .iter()
-            .filter(|copy| copy.at_ms > 0)
-            .filter_map(|copy| Some((PeerId::new(copy.peer_id)?, copy)))
-    };
-    usable().any(|(peer, _)| peers.contains(&peer))
-        && !usable()
-            .any(|(peer, copy)| others.contains_key(&peer) && copy.condition() == ArchiveCondition::Current)
+/// Gathers the facts for [`Loss::left_without`]. `others` has the cursors of the peers that stay connected.
+fn protection_without(
+    state: &HubState,
+    others: BTreeMap<PeerId, u64>,
+    without: BTreeSet<PeerId>,
+) -> impl FnOnce() -> Option<Protection> + use<> {
+    let published = state.manifest().clone();
+    let images = state.uploads().clone();
+    let state = state.holders_only();
+    move || {
+        let connected: BTreeSet<PeerId> = others.keys().copied().collect();
+        let mut forums = Unarchived::default();
+        let mut files = Unarchived::default();
+        let mut count_forum = |forum: &Forum| {
+            let has_live_copy = live(forum, |other| others.get(&other).copied()).next().is_some();
+            forums.count_forum(&state, forum, has_live_copy);
+        };
+        let mut count_file = |file: &ContentFile| files.count_file(&state, file, &connected);
+
+        // Only what these peers hold can depend on them, and an archive-only peer holds everything.
+        for &peer in &without {
+            if state.is_archive_only(peer) {
+                state.forums().for_each(&mut count_forum);
+                published.after("").for_each(|(_, file)| count_file(file));
+                images.after(None).flat_map(|(_, image)| image.files()).for_each(&mut count_file);
+            } else {
+                state.forums_of(peer).for_each(&mut count_forum);
+                published.held_by(peer).for_each(&mut count_file);
+                images.held_by(peer).for_each(&mut count_file);
+            }
+        }
+
+        let mut loss = Loss::new(&state, forums, files);
+        for copy in &mut loss.copies {
+            if !PeerId::new(copy.peer_id).is_some_and(|peer| connected.contains(&peer)) {
+                copy.set_condition(ArchiveCondition::Away);
+            }
+        }
+        loss.left_without(&without)
+    }
 }
 
 /// Tells the operator of peers at or near their monthly limit of traffic. It is a problem if their pause would take something away.
@@ -77,11 +113,11 @@ pub fn add_traffic_limits(report: &mut v1::HealthReport, log: &AgreedLog, presen
 
     let warning =
         format!("{} will soon pause at the monthly limit of traffic (loop-peer --max-traffic)", names(&here));
-    let sole = log.read(|state| dependents(state, cursors, here))();
+    let (sole, _) = log.read(|state| dependents(state, cursors, here))();
     if sole == v1::Dependents::default() {
         return report.notes.push(format!("{warning}; other peers have all that is there"));
     }
-    let archive = if sole.archive { ", and the only current archive" } else { "" };
+    let archive = if sole.archive { ", and data that a recovery from the archive needs" } else { "" };
     report.problems.push(format!(
         "{warning}, with the only reachable copies of {} forums and {} files{archive}: add or start a peer, or ask the volunteer to raise \
          the limit",
@@ -94,32 +130,4 @@ fn names(peers: &BTreeSet<PeerId>) -> String {
     let named: Vec<String> = peers.iter().take(NAMED_MAX).map(PeerId::to_string).collect();
     let others = if peers.len() > NAMED_MAX { " and others" } else { "" };
     format!("{}{others}", named.join(", "))
-}
-
-#[cfg(test)]
-mod tests {
-    use ArchiveCondition::{Behind, Current, Spare, Starting};
-
-    use super::{super::balance::world::peer, *};
-
-    #[test]
-    fn the_archive_depends_on_a_peer_until_a_connected_one_has_a_current_copy() {
-        for (own, other, is_connected, is_last) in [
-            (Current, Current, true, false),
-            (Current, Current, false, true),
-            (Current, Behind, true, true),
-            (Spare, Starting, true, true),
-            (Starting, Behind, true, false),
-        ] {
-            let copy = |peer_id, condition: ArchiveCondition| v1::ArchiveCopy {
-                peer_id,
-                condition: condition.into(),
-                at_ms: u64::from(condition != Starting),
-                ..Default::default()
-            };
-            let others = is_connected.then_some((peer(2), 0)).into_iter().collect();
-            let found = is_last_archive(&[copy(1, own), copy(2, other)], &[peer(1)].into(), &others);
-            assert_eq!(found, is_last, "{own:?} beside {other:?}");
-        }
-    }
 }

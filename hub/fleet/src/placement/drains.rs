@@ -1,11 +1,19 @@
 //! Drains that cannot finish because no other peer can take over, as a problem for the health report.
 
+use std::collections::BTreeMap;
+
 use loop_hub_consensus::log::AgreedLog;
 use loop_proto::ids::PeerId;
-use loop_raft_store::machine::PeerState;
+use loop_raft_store::machine::{ContentFile, HubState, PeerState, Upload};
 
-use super::balance::{Forecast, Load, Policy};
-use crate::mesh::Mesh;
+use super::{
+    balance::{Forecast, Load, Policy},
+    file_loss::{FileLoss, Kind, Room, Survivors},
+};
+use crate::{
+    content::{COPIES_MIN, image_room},
+    mesh::{Mesh, presence::PeerLocation},
+};
 
 /// Peers that one message names.
 const NAMED_MAX: usize = 3;
@@ -32,4 +40,51 @@ pub fn stuck_drains(policy: &Policy, log: &AgreedLog, mesh: &Mesh) -> Option<Str
         names.join(", "),
         blocked.forum
     ))
+}
+
+/// Returns the peers that could take over files, with the room that they have.
+pub(crate) fn successors(state: &HubState, connected: &[(PeerId, PeerLocation)]) -> Survivors {
+    let room = |(peer, at): &(PeerId, PeerLocation)| {
+        let known = state.peer(*peer).filter(|known| known.state == PeerState::Active)?;
+        let image_bytes = image_room(state, *peer, at)?;
+        Some((*peer, Room { image_bytes, space: at.space(known.is_anchor()) }))
+    };
+    let mut survivors = Survivors::new(state, connected.iter().map(|(peer, _)| *peer).collect(), COPIES_MIN);
+    survivors.rooms = connected.iter().filter_map(room).collect();
+    survivors
+}
+
+/// Finds the drains that are stuck on files, during a walk over all files.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct FileDrains {
+    successors: Survivors,
+    left: BTreeMap<PeerId, FileLoss>,
+}
+
+impl FileDrains {
+    pub fn new(state: &HubState, connected: &[(PeerId, PeerLocation)]) -> Self {
+        let draining = state.peers().filter(|peer| peer.state == PeerState::Draining);
+        let left: BTreeMap<_, _> = draining.map(|peer| (peer.id, FileLoss::default())).collect();
+        if left.is_empty() {
+            return Self::default();
+        }
+        Self { successors: successors(state, connected), left }
+    }
+
+    /// Counts a published file, or the sizes of an image.
+    pub fn count(&mut self, state: &HubState, files: &[&ContentFile], image: Option<&Upload>) {
+        for file in files.chunk_by(|one, other| one.hash == other.hash).map(|same| same[0]) {
+            for holder in &file.holders {
+                let Some(left) = self.left.get_mut(holder) else { continue };
+                let kind = image.map_or(Kind::Published, |image| Kind::of_image(state, image));
+                left.add(&self.successors.cost(file, kind));
+            }
+        }
+    }
+
+    /// Returns the first peer whose drain is stuck, with the number of files.
+    pub fn stuck(self) -> Option<(PeerId, u64)> {
+        self.left.iter().map(|(peer, left)| (*peer, left.finally_stuck())).find(|(_, files)| *files > 0)
+    }
 }

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use loop_proto::{content::ContentHash, ids::PeerId};
-use loop_raft_store::machine::{ContentFile, HubState};
+use loop_raft_store::machine::{ContentFile, HubState, Upload};
 
 use super::space::{Space, Watermark};
 
@@ -39,10 +39,16 @@ pub(crate) struct Survivors {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+pub(super) enum Kind {
     Published,
     Image,
     RestrictedImage,
+}
+
+impl Kind {
+    pub fn of_image(state: &HubState, image: &Upload) -> Self {
+        if state.needs_trusted_peer(Some(image)) { Self::RestrictedImage } else { Self::Image }
+    }
 }
 
 /// How far a file is from having enough copies on the survivors.
@@ -55,7 +61,7 @@ enum Handover {
 
 /// The cost for one file.
 #[derive(Debug, PartialEq, Eq)]
-struct Cost {
+pub(super) struct Cost {
     is_reachable: bool,
     handover: Handover,
 }
@@ -68,7 +74,19 @@ pub(crate) struct FileLoss {
     /// Files that too few survivors have.
     pub short: u64,
     /// Those of the short ones that no survivor can get.
-    pub stuck: u64,
+    stuck: u64,
+}
+
+impl FileLoss {
+    pub(super) fn add(&mut self, cost: &Cost) {
+        self.short += u64::from(cost.handover != Handover::Done);
+        self.stuck += u64::from(cost.handover == Handover::Stuck);
+    }
+
+    /// Returns how many files cannot move. That is known only when all others have moved, and is 0 until then.
+    pub fn finally_stuck(&self) -> u64 {
+        if self.stuck == self.short { self.stuck } else { 0 }
+    }
 }
 
 impl Survivors {
@@ -92,17 +110,12 @@ impl Survivors {
             let mut add = |file: &ContentFile, kind| {
                 let cost = self.cost(file, kind);
                 unreachable.extend((!cost.is_reachable).then_some(file.hash));
-                loss.short += u64::from(cost.handover != Handover::Done);
-                loss.stuck += u64::from(cost.handover == Handover::Stuck);
+                loss.add(&cost);
             };
             for peer in without {
                 published.held_by(peer).for_each(|file| add(file, Kind::Published));
                 for image in images.of_holder(peer) {
-                    let kind = if state.needs_trusted_peer(Some(image)) {
-                        Kind::RestrictedImage
-                    } else {
-                        Kind::Image
-                    };
+                    let kind = Kind::of_image(&state, image);
                     let held = image.files().into_iter().filter(|file| file.holders.contains(&peer));
                     held.for_each(|file| add(file, kind));
                 }
@@ -111,7 +124,7 @@ impl Survivors {
         }
     }
 
-    fn cost(&self, file: &ContentFile, kind: Kind) -> Cost {
+    pub(super) fn cost(&self, file: &ContentFile, kind: Kind) -> Cost {
         let is_restricted = kind == Kind::RestrictedImage;
         let allowed = if is_restricted { &self.trusted } else { &self.staying };
         let copies = file.holders.iter().filter(|holder| allowed.contains(holder)).count();

@@ -2,13 +2,17 @@
 
 mod choose;
 pub(crate) mod dependents;
-mod drains;
+pub(crate) mod drains;
 pub(crate) mod file_loss;
 pub(crate) mod file_moves;
 pub(crate) mod full;
+#[doc(hidden)]
+pub mod loss;
 
 pub use choose::{Placement, takes_forums};
 pub use dependents::add_traffic_limits;
+#[doc(hidden)]
+pub use drains::FileDrains;
 pub use drains::stuck_drains;
 pub use full::is_out_of_room;
 pub use loop_hub_placement::{balance, demand, liveness, space};

@@ -2,6 +2,7 @@
 //!
 //! The dashboard and `hubctl status` both begin with these answers.
 
+use loop_hub_fleet::placement::loss::Protection;
 use loop_proto::{
     peer_downloads::{FOLDER, PeerDownload},
     v1,
@@ -9,7 +10,6 @@ use loop_proto::{
 use loop_raft_store::machine::{HubState, PeerState};
 
 use super::context::AdminContext;
-use crate::loss::Protection;
 
 /// How far the server is set up.
 #[derive(Clone, Copy, Default)]

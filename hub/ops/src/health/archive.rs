@@ -1,14 +1,15 @@
 //! Gathers the facts for the calculation of what a loss would cost, and adds its result to the status.
 
+use loop_hub_fleet::placement::loss::{self, Loss};
 use loop_proto::{
     ids::PeerId,
     v1::{self, ArchiveCondition},
 };
-use loop_raft_store::machine::level;
+use loop_raft_store::machine::Peer;
 use metrics::gauge;
 
 use super::seen::Health;
-use crate::loss::{self, Amount, Loss};
+use crate::archive_progress::NewerData;
 
 impl Health {
     /// All copies: as they are now if this hub leads, and else as the log has them.
@@ -33,35 +34,34 @@ impl Health {
     }
 
     pub(crate) fn loss_with(&self, copies: Vec<v1::ArchiveCopy>) -> Loss {
-        let forums = self.walked().map(|walked| walked.census.unarchived).unwrap_or_default();
-        let files = self.files.lock().unarchived;
-        let hubs = self.mesh.group.all().len();
-        self.log.read(|state| Loss {
-            has_archive: state.has_archive(),
+        let forums = self.walked().map(|walked| walked.census.unarchived);
+        let files = *self.files.lock();
+        Loss {
             copies,
-            // Below this level, the leader may be of a version that gives these peers the smaller copy too.
-            archive_only: if state.level() >= level::MISSING_FILES {
-                state.archive().only_peers.clone()
-            } else {
-                Vec::new()
-            },
-            at_volunteers: Amount { forums: forums.all, files: files.all },
-            offline: Amount { forums: forums.offline, files: files.offline },
-            hubs,
-            has_volunteers: state.has_volunteers(),
-            backup_at_ms: state.sites().backups().verified_at_ms,
-        })
+            is_uncounted: forums.is_none() || !files.is_finished,
+            hubs: self.mesh.group.all().len(),
+            ..self.log.read(|state| Loss::new(state, forums.unwrap_or_default(), files.unarchived))
+        }
     }
 
-    /// Returns whether a peer's copy may be deleted. That of an archive-only peer may be the last of what offline volunteers hold.
+    /// Returns whether a peer's copy may be deleted.
     pub(crate) fn can_spare_archive_of(&self, peer: PeerId) -> bool {
-        let mut others = self.loss();
-        others.copies.retain(|copy| copy.peer_id != peer.get());
+        self.archive.is_safe_without(peer) && !self.needs_complete_copy_of(peer)
+    }
+
+    /// Returns whether this is an archive-only peer that may have the last copy of something that volunteers should hold.
+    pub(crate) fn needs_complete_copy_of(&self, peer: PeerId) -> bool {
+        let mut loss = self.loss();
+        if !loss.archive_only.contains(&peer.get()) {
+            return false;
+        }
+        // Two peers that leave at once must not rely on each other.
+        let stays = |id| self.log.read(|state| state.peer(id).is_some_and(Peer::stays));
+        loss.copies.retain(|copy| PeerId::new(copy.peer_id).is_some_and(|id| id == peer || stays(id)));
+
         let (damaged_forums, lost_files) = self.unrepaired();
-        let is_all_intact = self.walked().is_some() && damaged_forums.is_empty() && lost_files.is_empty();
-        let has_last_copies =
-            others.archive_only.contains(&peer.get()) && !(is_all_intact && others.protection().is_safe());
-        self.archive.is_safe_without(peer) && !has_last_copies
+        let is_all_intact = !loss.is_uncounted && damaged_forums.is_empty() && lost_files.is_empty();
+        !is_all_intact || loss.left_without(&[peer].into()).is_some()
     }
 
     pub(super) fn add_archive(&self, report: &mut v1::HealthReport) {
@@ -75,15 +75,48 @@ impl Health {
         if problem.is_none() && !cramped.is_empty() {
             report.notes.push(format!("the archive does not fit on {cramped}"));
         }
+        if let Some(warning) = loss.warning().filter(|_| problem.is_none() && report.quorum) {
+            report.problems.push(warning);
+            report.not_urgent += 1;
+        }
         let urgent = report.problems.len() - report.not_urgent as usize;
         report.problems.splice(urgent..urgent, problem);
 
-        let keepers: Vec<String> = self.peers_with_forgotten_data().iter().map(ToString::to_string).collect();
+        self.add_forgotten_data(report);
+    }
+
+    /// Reports one of the peers with newer data, because the others often have the same.
+    fn add_forgotten_data(&self, report: &mut v1::HealthReport) {
+        let keepers = self.peers_with_forgotten_data();
+        let newer = self.archive.newer_data.lock().clone();
+        let first = keepers.iter().filter_map(|peer| Some((*newer.get(peer)?, *peer))).min();
+        if let Some((data, peer)) = first {
+            report.problems.push(newer_data_problem(peer, data));
+            report.not_urgent += 1;
+        }
         if !keepers.is_empty() {
+            let keepers: Vec<String> = keepers.iter().map(ToString::to_string).collect();
             report.notes.push(format!(
-                "data that this server has lost is in the folder `forgotten` of {}. Erasures do not reach it: `hubctl archive reclaim PEER` takes its messages back, and `hubctl archive discard` deletes it",
+                "erasures do not reach the folder `forgotten` of {}. `hubctl archive discard` deletes it",
                 keepers.join(", ")
             ));
         }
     }
+}
+
+fn newer_data_problem(peer: PeerId, data: NewerData) -> String {
+    let advice = match data {
+        NewerData::Messages => format!(
+            "has newer messages that this server lacks. `hubctl archive reclaim {peer}` takes them back"
+        ),
+        NewerData::Archive(number) => format!(
+            "has an archive with newer writes than this server was recovered with. To go back to it, and lose what was written since \
+             the recovery, run `loop-hub recover --key-file FILE --peer DIR` with a copy of its folder `forgotten/archive-{number}`"
+        ),
+        NewerData::Unknown => format!(
+            "may have newer messages in its folder `forgotten`, which the hubs cannot read. If it has version 0.3.0, have it upgraded. \
+             Then `hubctl archive reclaim {peer}` takes them back"
+        ),
+    };
+    format!("{peer} {advice}. Otherwise, `hubctl archive discard` gives up such data on all connected peers")
 }

@@ -4,10 +4,9 @@
 
 use std::collections::BTreeSet;
 
+use loop_hub_fleet::placement::loss::Unarchived;
 use loop_proto::ids::{ForumId, PeerId};
 use loop_raft_store::machine::Forum;
-
-use crate::loss::Unarchived;
 
 /// Forums named as examples; there may be a million of them.
 const FORUMS_NAMED: usize = 3;

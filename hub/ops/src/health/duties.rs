@@ -6,7 +6,7 @@ use std::{sync::Arc, time::Duration};
 use loop_hub_fleet::{
     leader::guessed_size,
     placement::{
-        is_out_of_room,
+        FileDrains, is_out_of_room,
         liveness::{self, Wanted},
     },
 };
@@ -166,9 +166,7 @@ impl Health {
                 if !forum.serving().any(|peer| anchors.contains(&peer)) {
                     census.volunteer_only_bytes = census.volunteer_only_bytes.saturating_add(bytes());
                 }
-                if !state.archives_forum(forum) {
-                    census.unarchived.add(!live.is_empty());
-                }
+                census.unarchived.count_forum(state, forum, !live.is_empty());
                 if live.is_empty() {
                     census.unreachable_bytes = census.unreachable_bytes.saturating_add(bytes());
                 }
@@ -196,6 +194,7 @@ impl Health {
     async fn walk_files(&self) {
         loop {
             let connected = self.mesh.presence.cursors().into_keys().collect();
+            let locations = self.mesh.presence.everyone();
             let state = self.log.read(HubState::holders_only);
             let (peers, published, images) = self.log.read(|state| {
                 (Holders::new(state, connected), state.manifest().clone(), state.uploads().clone())
@@ -204,9 +203,11 @@ impl Health {
                 (FileCensus::default(), Duration::ZERO, Instant::now());
             let files = published
                 .after("")
-                .map(|(_, file)| [file; 2])
-                .chain(images.after(None).map(|(_, image)| image.files()));
-            for (count, files) in (1_usize..).zip(files) {
+                .map(|(_, file)| ([file; 2], None))
+                .chain(images.after(None).map(|(_, image)| (image.files(), Some(image))));
+            let mut drains = self.log.read(|state| FileDrains::new(state, &locations));
+            for (count, (files, image)) in (1_usize..).zip(files) {
+                drains.count(&state, &files, image);
                 census.count(&files, &peers);
                 census.count_unarchived(&files, &peers, &state);
                 if count.is_multiple_of(PORTION) {
@@ -215,8 +216,8 @@ impl Health {
                     began_at = Instant::now();
                 }
             }
-            drop((state, published, images));
-            *self.files.lock() = census;
+            drop((state, published, images, locations));
+            *self.files.lock() = FileCensus { stuck_drain: drains.stuck(), is_finished: true, ..census };
             sleep((busy * PAUSE_FACTOR).max(WALK_EVERY)).await;
         }
     }

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use loop_hub_fleet::placement::loss::Unarchived;
 use loop_proto::ids::PeerId;
 use loop_raft_store::machine::{ContentFile, HubState, Peer, PeerState};
-
-use crate::loss::Unarchived;
 
 /// What a walk over all of them has found. An image counts once, for both of its sizes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -21,6 +20,9 @@ pub(super) struct FileCensus {
     /// Bytes of the unreachable ones.
     pub unreachable_bytes: u64,
     pub unarchived: Unarchived,
+    /// A peer that is being drained, and the number of its files, none of which another peer can take.
+    pub stuck_drain: Option<(PeerId, u64)>,
+    pub is_finished: bool,
 }
 
 /// The peers, as they matter to a census.
@@ -45,10 +47,8 @@ impl Holders {
 impl FileCensus {
     /// Counts those of the files that a volunteer's copy of the archive leaves out.
     pub fn count_unarchived(&mut self, files: &[&ContentFile], peers: &Holders, state: &HubState) {
-        let outlives_hubs = |peer: &PeerId| peers.connected.contains(peer) && !peers.anchors.contains(peer);
-        let distinct = files.chunk_by(|one, other| one.hash == other.hash).map(|same| same[0]);
-        for file in distinct.filter(|file| !state.archives_file(file)) {
-            self.unarchived.add(file.holders.iter().any(outlives_hubs));
+        for same in files.chunk_by(|one, other| one.hash == other.hash) {
+            self.unarchived.count_file(state, same[0], &peers.connected);
         }
     }
 

@@ -3,7 +3,9 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use loop_hub_consensus::group::is_off;
-use loop_hub_fleet::placement::{add_traffic_limits, balance::PeerLoad, stuck_drains, takes_forums};
+use loop_hub_fleet::placement::{
+    add_traffic_limits, balance::PeerLoad, loss::counted, stuck_drains, takes_forums,
+};
 use loop_proto::{
     breakage::{self, Breakage},
     ids::{ForumId, PeerId},
@@ -62,9 +64,7 @@ impl Health {
         // Before those that can wait.
         let urgent = report.problems.len() - report.not_urgent as usize;
         drop(report.problems.splice(urgent..urgent, (self.beside)()));
-        if let Some(stuck) =
-            report.quorum.then(|| stuck_drains(&self.fleet.policy, &self.log, &self.mesh)).flatten()
-        {
+        if let Some(stuck) = report.quorum.then(|| self.stuck_drain()).flatten() {
             report.problems.push(stuck);
             report.not_urgent += 1;
         }
@@ -90,6 +90,18 @@ impl Health {
         report.problems.splice(..0, self.anchor_problem.lock().clone());
         gauges::set_problems(&report);
         report
+    }
+
+    /// `hubctl peer drain --watch` recognises this problem by its first words.
+    fn stuck_drain(&self) -> Option<String> {
+        stuck_drains(&self.fleet.policy, &self.log, &self.mesh).or_else(|| {
+            let (peer, files) = self.files.lock().stuck_drain?;
+            Some(format!(
+                "the drain of {peer} is stuck: no other peer can take {}; add or start a peer, give one more disk space, \
+                 or cancel the drain with `hubctl peer resume {peer}`",
+                counted(files, "file")
+            ))
+        })
     }
 
     /// Returns whether some forums or files fail, although the hub as a whole may be ready.

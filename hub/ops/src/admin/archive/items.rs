@@ -6,11 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use loop_archive::{Generation, files_of};
-use loop_hub_fleet::leader::guessed_size;
-use loop_proto::{content::ContentHash, ids::ForumId, v1};
+use loop_hub_fleet::{leader::guessed_size, placement::loss::counted};
+use loop_proto::{
+    breakage::{self, Breakage},
+    content::ContentHash,
+    ids::ForumId,
+    v1,
+};
 use loop_raft_store::machine::{ContentFile, HubState};
-
-use crate::loss::counted;
 
 /// A quarter of a peer's space stays free for segments and for the next generation, but never more than this.
 const RESERVE_BYTES_MAX: u64 = 1 << 30;
@@ -70,6 +73,7 @@ impl Coverage {
         with_optional: bool,
         sizes: &BTreeMap<ForumId, u64>,
     ) -> Vec<Item> {
+        let with_optional = with_optional && !breakage::is_on(Breakage::VolunteerDataUnarchived);
         let users = Item {
             source: Source::Rows { forum_id: 0, newest_record: state.directory_newest() },
             is_optional: false,

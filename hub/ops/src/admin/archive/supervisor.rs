@@ -172,20 +172,18 @@ pub(super) fn chosen(cx: &AdminContext) -> BTreeSet<PeerId> {
         peers.map(candidate).collect()
     }));
 
-    // A peer that is being drained may have the only archive, which must not grow old while it waits for a successor.
+    // A recovery may depend on a peer that is being drained. Its copy must not grow old while it waits for a successor.
     let with_copy = || copies.iter().filter_map(|copy| Some((PeerId::new(copy.peer_id)?, copy)));
-    if !with_copy()
-        .any(|(peer, copy)| chosen.contains(&peer) && copy.condition() == ArchiveCondition::Current)
-    {
-        let is_draining = |peer: PeerId| {
-            let drains = |known: &Peer| known.state == PeerState::Draining;
-            cx.log.read(|state| state.has_archive() && state.peer(peer).is_some_and(drains))
-                && connected.iter().any(|(other, _)| *other == peer)
-        };
-        chosen.extend(
-            with_copy().filter(|(peer, copy)| copy.at_ms > 0 && is_draining(*peer)).map(|(peer, _)| peer),
-        );
-    }
+    let has_successor = with_copy()
+        .any(|(peer, copy)| chosen.contains(&peer) && copy.condition() == ArchiveCondition::Current);
+    let is_draining = |peer: PeerId| {
+        let drains = |known: &Peer| known.state == PeerState::Draining;
+        cx.log.read(|state| state.has_archive() && state.peer(peer).is_some_and(drains))
+            && connected.iter().any(|(other, _)| *other == peer)
+    };
+    let leaving =
+        with_copy().filter(|(peer, copy)| copy.at_ms > 0 && is_draining(*peer)).map(|(peer, _)| peer);
+    chosen.extend(leaving.filter(|peer| !has_successor || cx.health.needs_complete_copy_of(*peer)));
     chosen
 }
 

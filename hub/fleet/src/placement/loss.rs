@@ -1,9 +1,17 @@
 //! Calculates what the loss of all hubs would cost now. It is pure.
 //!
-//! Status, the dashboard, `archive status`, `archive wait` and `archive drill` all report this one result.
+//! Status, the dashboard, `archive status`, `archive wait` and `archive drill` all report this one result. `loop-peer leave`
+//! and "safe to switch off" ask what it would be without a peer.
+
+use std::collections::BTreeSet;
 
 use loop_atomjump::dates;
-use loop_proto::v1::{self, ArchiveCondition};
+use loop_proto::{
+    breakage::{self, Breakage},
+    ids::PeerId,
+    v1::{self, ArchiveCondition},
+};
+use loop_raft_store::machine::{ContentFile, Forum, HubState, level};
 
 /// A number of forums and of files. An image has two files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -20,9 +28,24 @@ pub struct Unarchived {
 }
 
 impl Unarchived {
-    pub fn add(&mut self, has_connected_holder: bool) {
+    pub fn count_forum(&mut self, state: &HubState, forum: &Forum, has_live_copy: bool) {
+        if !state.archives_forum(forum) {
+            self.add(has_live_copy);
+        }
+    }
+
+    pub fn count_file(&mut self, state: &HubState, file: &ContentFile, connected: &BTreeSet<PeerId>) {
+        let outlives_hubs = |peer: &PeerId| {
+            connected.contains(peer) && state.peer(*peer).is_some_and(|known| !known.is_anchor())
+        };
+        if !state.archives_file(file) {
+            self.add(file.holders.iter().any(outlives_hubs));
+        }
+    }
+
+    fn add(&mut self, has_connected_holder: bool) {
         self.all += 1;
-        self.offline += u64::from(!has_connected_holder);
+        self.offline += u64::from(!has_connected_holder && !breakage::is_on(Breakage::AbsentCopyCounted));
     }
 }
 
@@ -37,6 +60,8 @@ pub struct Loss {
     pub at_volunteers: Amount,
     /// No connected volunteer holds this part of it, so nobody knows whether it would return.
     pub offline: Amount,
+    /// The hub has just started, and does not know these two amounts yet.
+    pub is_uncounted: bool,
     pub hubs: usize,
     pub has_volunteers: bool,
     /// The time of the last verified backup, or 0 if there is none.
@@ -50,7 +75,7 @@ pub enum Protection {
     Complete,
     /// The archive does that together with volunteers who are connected.
     WithVolunteers,
-    /// The same holds, but a connected archive-only peer does not have everything that it should.
+    /// A connected archive-only peer does not have everything that it should, or the hub has not counted the rest yet.
     Unfinished,
     /// Some data would return only with volunteers who are offline.
     Uncertain,
@@ -65,6 +90,43 @@ impl Protection {
 }
 
 impl Loss {
+    /// Takes all facts from the state, including the copies as the leader noted them last.
+    pub fn new(state: &HubState, forums: Unarchived, files: Unarchived) -> Self {
+        // Below this level, the leader may be of a version that gives archive-only peers the smaller copy too.
+        let has_complete_copies = state.level() >= level::MISSING_FILES;
+        Self {
+            has_archive: state.has_archive(),
+            copies: state.archive().copies.clone(),
+            archive_only: if has_complete_copies { state.archive().only_peers.clone() } else { Vec::new() },
+            at_volunteers: Amount { forums: forums.all, files: files.all },
+            offline: Amount { forums: forums.offline, files: files.offline },
+            has_volunteers: state.has_volunteers(),
+            backup_at_ms: state.sites().backups().verified_at_ms,
+            ..Self::default()
+        }
+    }
+
+    /// Returns the protection that would be left without these peers, if a recovery depends on them.
+    ///
+    /// The caller counts what only they hold as `offline`.
+    pub fn left_without(mut self, peers: &BTreeSet<PeerId>) -> Option<Protection> {
+        let is_theirs = |copy: &v1::ArchiveCopy| peers.iter().any(|peer| peer.get() == copy.peer_id);
+        let usable =
+            || self.copies.iter().filter(|copy| self.has_archive && is_theirs(copy) && copy.at_ms > 0);
+        let has_copy = usable().next().is_some();
+        let has_complete_copy = usable().any(|copy| self.is_archive_only(copy));
+
+        self.copies.retain(|copy| !is_theirs(copy));
+        let left = self.protection();
+        let is_needed = match left {
+            Protection::Complete | Protection::WithVolunteers => false,
+            Protection::Unfinished => has_complete_copy,
+            Protection::Uncertain => true,
+            Protection::Lacking => has_copy,
+        };
+        is_needed.then_some(left)
+    }
+
     pub fn protection(&self) -> Protection {
         let is_connected_backup =
             |copy: &v1::ArchiveCopy| self.is_archive_only(copy) && copy.condition() != ArchiveCondition::Away;
@@ -74,7 +136,10 @@ impl Loss {
             Protection::Complete
         } else if !self.offline.is_empty() {
             Protection::Uncertain
-        } else if self.copies.iter().any(is_connected_backup) || self.current().all(|copy| copy.lacking > 0) {
+        } else if self.is_uncounted
+            || self.copies.iter().any(is_connected_backup)
+            || self.current().all(|copy| copy.lacking > 0)
+        {
             Protection::Unfinished
         } else {
             Protection::WithVolunteers
@@ -94,8 +159,9 @@ impl Loss {
     }
 
     fn complete(&self) -> impl Iterator<Item = &v1::ArchiveCopy> {
+        let leaves_out_nothing = !self.is_uncounted && self.at_volunteers.is_empty();
         self.current()
-            .filter(|copy| copy.lacking == 0 && (self.is_archive_only(copy) || self.at_volunteers.is_empty()))
+            .filter(move |copy| copy.lacking == 0 && (self.is_archive_only(copy) || leaves_out_nothing))
     }
 
     fn newest(&self) -> Option<&v1::ArchiveCopy> {
@@ -136,6 +202,8 @@ impl Loss {
             format!(", and up to {} whose volunteers are offline", self.offline.words())
         } else if !self.at_volunteers.is_empty() {
             format!(", as long as volunteers keep {}", self.at_volunteers.words())
+        } else if self.is_uncounted {
+            ", as long as volunteers keep what they hold".to_owned()
         } else {
             String::new()
         }
@@ -195,6 +263,17 @@ impl Loss {
         Some(format!("the archive on p{} {fault}: {}", copy.peer_id, copy.failure))
     }
 
+    /// Returns a problem that is not urgent, because it ends when the volunteers return.
+    pub fn warning(&self) -> Option<String> {
+        (self.protection() == Protection::Uncertain).then(|| {
+            format!(
+                "the archive leaves out {} whose volunteers are offline. A connected archive-only peer keeps such data too: \
+                 start yours, or add one with `hubctl invite --archive-only`",
+                self.offline.words()
+            )
+        })
+    }
+
     fn why_none_is_current(&self) -> String {
         const ADD: &str = "or add a machine with `hubctl invite --archive-only`";
         let full = peers(self.with(ArchiveCondition::NoRoom));
@@ -248,7 +327,7 @@ fn date(at_ms: u64) -> String {
 mod tests {
     use ArchiveCondition::{Away, Behind, Current, NoRoom, Starting};
 
-    use super::*;
+    use super::{super::balance::world::peer, *};
 
     fn on(copies: &[(ArchiveCondition, u64)]) -> Loss {
         let copy = |(peer_id, &(condition, at_ms)): (u32, &(ArchiveCondition, u64))| v1::ArchiveCopy {
@@ -284,7 +363,49 @@ mod tests {
             loss.copies[1].lacking = lacking;
             assert_eq!(loss.protection(), protection, "{}", loss.cost());
             assert!(loss.cost().contains(words), "{}", loss.cost());
+            assert_eq!(loss.warning().is_some(), protection == Uncertain, "{}", loss.cost());
         }
+    }
+
+    #[test]
+    fn a_peer_is_needed_if_status_would_not_be_safe_without_it() {
+        use Protection::{Lacking, Uncertain, Unfinished};
+        // Each case has the copies of p2 and p3, the archive-only peers, and the files that are offline without p2.
+        for (own, other, archive_only, offline, left) in [
+            ((Current, 1), (Current, 1), vec![], 0, None),
+            ((Current, 1), (Away, 1), vec![], 0, Some(Lacking)),
+            ((Current, 1), (Behind, 1), vec![], 0, Some(Lacking)),
+            ((ArchiveCondition::Spare, 1), (Starting, 0), vec![], 0, Some(Lacking)),
+            ((Starting, 0), (Behind, 1), vec![], 0, None),
+            ((Starting, 0), (Current, 1), vec![], 2, Some(Uncertain)),
+            ((Current, 1), (Current, 1), vec![3], 2, None),
+            ((Current, 1), (Current, 1), vec![2], 0, None),
+            ((Current, 1), (Current, 1), vec![2], 2, Some(Uncertain)),
+            ((Current, 1), (Current, 1), vec![2, 3], 2, None),
+        ] {
+            let loss = Loss {
+                archive_only,
+                at_volunteers: Amount { forums: 0, files: 4 },
+                offline: Amount { forums: 0, files: offline },
+                ..on(&[own, other])
+            };
+            assert_eq!(loss.left_without(&[peer(2)].into()), left, "{own:?} beside {other:?}");
+        }
+
+        let successor_starts = Loss {
+            archive_only: vec![2, 4],
+            at_volunteers: Amount { forums: 1, files: 0 },
+            ..on(&[(Current, 1), (Current, 1), (Starting, 0)])
+        };
+        assert_eq!(successor_starts.left_without(&[peer(2)].into()), Some(Unfinished));
+    }
+
+    #[test]
+    fn a_hub_that_has_not_counted_yet_relies_only_on_an_archive_only_peer() {
+        let mut loss = Loss { is_uncounted: true, ..on(&[(Current, 1)]) };
+        assert!(!loss.protection().is_safe());
+        loss.archive_only = vec![2];
+        assert_eq!(loss.protection(), Protection::Complete);
     }
 
     #[test]
