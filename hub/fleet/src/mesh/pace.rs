@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use loop_proto::v1::hub_to_peer::Kind;
+use loop_proto::v1::{self, archive_call, hub_to_peer::Kind, rows_request};
 use tokio::time::Instant;
 
 /// The interval of an idle peer's heartbeats. It is shorter than that of HTTP/2's pings, which therefore never come on top, and than any
@@ -78,6 +78,10 @@ impl Pace {
 pub(super) fn is_work(message: &Kind) -> bool {
     match message {
         Kind::Records(batch) => !batch.records.is_empty(),
+        // An empty write is the regular check of an idle peer's archive.
+        Kind::Rows(v1::RowsRequest { kind: Some(rows_request::Kind::Archive(call)), .. }) => {
+            call.kind != Some(archive_call::Kind::Write(v1::ArchiveWrite::default()))
+        }
         Kind::Heartbeat(_) | Kind::Review(_) | Kind::GoAway(_) => false,
         _ => true,
     }
@@ -108,6 +112,17 @@ mod tests {
         assert!(pace.work(now, Duration::default) && !pace.work(now, Duration::default));
         assert_eq!(pace.beat(now, HEARTBEAT), Beat::Busy);
         assert_eq!(Pace::new(start).beat(now, IDLE_HEARTBEAT), Beat::Busy, "it would save nothing");
+    }
+
+    #[test]
+    fn the_check_of_its_archive_does_not_wake_a_peer() {
+        for (head, wakes) in [("", false), ("a new head", true)] {
+            let write = v1::ArchiveWrite { pieces: Vec::new(), head: head.into() };
+            let call = v1::ArchiveCall { writer: 1, kind: Some(archive_call::Kind::Write(write)) };
+            let request =
+                v1::RowsRequest { kind: Some(rows_request::Kind::Archive(call)), ..Default::default() };
+            assert_eq!(is_work(&Kind::Rows(request)), wakes);
+        }
     }
 
     #[test]
