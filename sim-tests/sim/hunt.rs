@@ -28,6 +28,7 @@ const USERS: &[&str] = &["one user per session"];
 
 const LIES: (&str, &[&str]) = ("liars", &[ANSWERS]);
 const LOSS: (&str, &[&str]) = ("lost-hubs", &["the archive brings the server back"]);
+const PROMISE: (&str, &[&str]) = ("promises", &["what status promised is back"]);
 const RACE: (&str, &[&str]) = ("one-name", DRAFTS);
 const SNAPSHOTS: (&str, &[&str]) = ("from-snapshots", ONE_STATE);
 
@@ -95,6 +96,9 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
         Breakage::ConfinedUnarchived => ("lost-hubs", &["the archive has everything"]),
         Breakage::ArchiveSkipsEntries | Breakage::ArchiveDeletedEarly | Breakage::ArchiveReusesStale => LOSS,
         Breakage::IdsReusedAfterLoss => LOSS,
+        Breakage::VolunteerDataUnarchived | Breakage::AbsentCopyCounted => PROMISE,
+        Breakage::ChangedMessageLost => ("promises", &["a changed message survives"]),
+        Breakage::AbandonedRecoveryWins => ("promises", &["an abandoned recovery never wins"]),
         Breakage::SharedFileReleased => ("disk-limits", &["no limit costs an image"]),
         Breakage::EvictedTooEarly => ("disk-limits", TAKEN),
         Breakage::JumpBelieved => ("wrong-clocks", &["nothing expires early"]),

@@ -1,7 +1,6 @@
 //! Changes the state of a stopped hub by ordinary commands, so that all rules of the state machine hold.
 
 use anyhow::{Result, bail};
-use loop_net::io::Io;
 use loop_proto::{
     ids::ForumId,
     uploads::UploadName,
@@ -15,7 +14,7 @@ use loop_raft_store::machine::{
 
 /// Applies a command at the state's own time.
 pub fn apply(state: &mut HubState, body: Body) -> Result<()> {
-    let request_id = Io::system().random_id().to_vec().into();
+    let request_id = super::outside::io().random_id().to_vec().into();
     let command = v1::Command { request_id, at_ms: state.now().0, body: Some(body) };
     match machine::apply_command(state, command).outcome.kind {
         Some(Kind::Rejection(no)) => {

@@ -14,7 +14,6 @@ use loop_hub_consensus::{
     config::ConsensusConfig,
     membership::{Folder, Identity, whose},
 };
-use loop_net::io::Io;
 use loop_proto::{
     hub_folder::{ANCHOR_FOLDER, LOG_FOLDER, SNAPSHOT_FOLDER},
     v1::{self, command::Body},
@@ -30,6 +29,7 @@ use openraft::{EntryPayload, storage::RaftLogStorage};
 
 use super::{
     log_reader::{self, copy_folder},
+    outside,
     plan::Log,
 };
 use crate::{advice::cause, config::HubConfig, site_notes::SiteNotes};
@@ -174,12 +174,12 @@ pub fn read_snapshot(config: &ConsensusConfig, scratch: &Path) -> Result<Result<
 
 /// Writes a state into the data folder `new`, with the notes on its sites. `ids` are the folder's and the group's; 0: a new one.
 pub fn install(config: &HubConfig, new: &Path, state: &HubState, ids: (u64, u64), index: u64) -> Result<()> {
-    let random = u128::from_be_bytes(Io::system().random_id()) as u64 | 1;
+    let random = u128::from_be_bytes(outside::io().random_id()) as u64 | 1;
     let [folder_id, group_id] = [ids.0, ids.1].map(|id| if id == 0 { random } else { id });
     SiteNotes::of(state, group_id).store(&new.join(ANCHOR_FOLDER))?;
     let node = v1::HubNode { folder_id, group_id, ..config.own_node() };
     let new = ConsensusConfig { data_dir: new.to_owned(), ..config.consensus() };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = outside::runtime(&mut tokio::runtime::Builder::new_current_thread())?;
     runtime.block_on(write(&new, &node, state, index)).context("cannot write the new log")
 }
 

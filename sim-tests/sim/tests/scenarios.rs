@@ -8,7 +8,7 @@ use loop_sim_tests::{
     runs,
     world::{
         report::{Outcome, sometimes},
-        scenario::{PARTS, PATTERN_PARTS, SCENARIOS},
+        scenario::{PARTS, PATTERN_PARTS, SCENARIOS, SITUATIONS},
     },
 };
 
@@ -23,6 +23,7 @@ fn seeds_of(story: &str) -> std::ops::RangeInclusive<u64> {
         "chaos" => CHAOS_SEEDS,
         "phases" => 1..=PARTS,
         "link-patterns" => 1..=PATTERN_PARTS,
+        "promises" => 1..=SITUATIONS,
         "migration-steps" | "hub-monorepo-823" => 1..=2,
         _ => 1..=1,
     }

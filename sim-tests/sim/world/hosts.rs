@@ -35,6 +35,8 @@ use super::{
 /// What the hubs' clocks show when a run begins, Unix milliseconds.
 pub(super) const EPOCH_MS: u64 = 1_795_000_000_000;
 const TOKEN: &str = "simulated-token";
+/// What a peer shows that joins with the only join code of a run.
+pub const JOIN_CODE: &str = "join-code:simulated";
 /// For how long a peer is suspended that lies for the first time: runs are short.
 const SUSPENSION_MS: u64 = 500;
 /// What hubs show one another, who have no TLS here.
@@ -220,7 +222,7 @@ pub struct HubHost {
 }
 
 impl HubHost {
-    fn config(&self) -> Result<HubConfig, loop_hub::config::ConfigError> {
+    pub(super) fn config(&self) -> Result<HubConfig, loop_hub::config::ConfigError> {
         let tuning = *self.tuning.lock();
         let data_dir = match tuning.log_engine {
             LogEngineKind::Sled => self.folder.clone(),
@@ -273,7 +275,7 @@ impl HubHost {
         })
     }
 
-    fn env(&self, seed: u64) -> loop_hub::environment::Environment {
+    pub(super) fn io(&self, seed: u64) -> loop_net::io::Io {
         let (binding, dialling) = (self.machine.net.clone(), self.machine.net.clone());
         let bind = move |addr| -> BoxFuture<'static, _> {
             let net = binding.clone();
@@ -286,10 +288,13 @@ impl HubHost {
                 Ok(Box::new(socket) as loop_net::io::BoxedConnection)
             })
         };
-        let disk = self.disk.clone();
         let rng = StdRng::seed_from_u64(seed);
-        let io = loop_net::io::Io::new(Arc::new(bind), Arc::new(dial), self.machine.clock(), rng);
-        loop_hub::environment::Environment::new(io)
+        loop_net::io::Io::new(Arc::new(bind), Arc::new(dial), self.machine.clock(), rng)
+    }
+
+    fn env(&self, seed: u64) -> loop_hub::environment::Environment {
+        let disk = self.disk.clone();
+        loop_hub::environment::Environment::new(self.io(seed))
             .with_disk(Arc::new(move |path: &Path| Ok(disk.dir(path))))
             .with_anchor_folder(self.folder.with_file_name(format!("peer-{}", self.id)))
             .with_witness(self.ledger.witness(self.id))
@@ -322,6 +327,8 @@ pub struct Given {
     pub bandwidth: Option<u64>,
     /// It is no volunteer's, but the anchor of this hub.
     pub anchor_of: Option<u64>,
+    /// It joins with [`JOIN_CODE`], and not with the token.
+    pub has_join_code: bool,
 }
 
 /// A peer and its data folder.
@@ -352,12 +359,13 @@ impl PeerHost {
         if let Some(hub) = given.anchor_of {
             hubs = vec![format!("hub-{hub}")];
         }
+        let token = if given.has_join_code { JOIN_CODE } else { TOKEN };
         let flags = Flags {
             max_disk: given.disk.map(Size),
             max_bandwidth: given.bandwidth.map(Size),
             data_dir: Some(self.folder.clone()),
             hub: hubs.iter().map(|hub| format!("{hub}:{GRPC_PORT}")).collect(),
-            join_token: given.anchor_of.is_none().then(|| TOKEN.into()),
+            join_token: given.anchor_of.is_none().then(|| token.into()),
             owner: Some(self.machine.name.clone()),
             insecure_plaintext: true,
             ..Flags::default()

@@ -81,6 +81,7 @@ struct Inner {
     scrubbed_through: u64,
     /// The whole state at each index of Raft's log, if a scenario has asked for that.
     kept_states: Option<BTreeMap<u64, HubState>>,
+    ignores_records: bool,
 }
 
 impl Ledger {
@@ -103,6 +104,11 @@ impl Ledger {
     /// Keeps all states from here on.
     pub fn keep_states(&self) {
         self.inner.lock().kept_states = Some(BTreeMap::new());
+    }
+
+    /// Takes no note of records. That is for a recovered server, whose log does not begin with the first one.
+    pub fn ignore_records(&self) {
+        self.inner.lock().ignores_records = true;
     }
 
     /// The kept state at this index of Raft's log.
@@ -301,6 +307,9 @@ impl Ledger {
 
     fn heard(&self, hub: u64, id: u64, encoded: &Bytes) {
         let mut inner = self.inner.lock();
+        if inner.ignores_records {
+            return;
+        }
         let at = usize::try_from(id).unwrap_or(usize::MAX);
         if at == 0 || at > inner.records.len() + 1 {
             let newest = inner.records.len();

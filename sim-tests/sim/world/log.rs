@@ -18,6 +18,9 @@ use tracing::{
 
 use super::{ledger::Gap, trace::Trace};
 
+/// The name of a world's folder is this, followed by random letters and digits.
+pub const FOLDER_PREFIX: &str = "loop-sim-";
+
 /// What was logged that somebody must know.
 #[derive(Default)]
 pub struct Logged {
@@ -146,7 +149,7 @@ impl Subscriber for Listener {
         let level = *event.metadata().level();
         let turn = self.entered.lock().last().copied();
         let node = turn.and_then(|id| self.hosts.lock().name(id).cloned()).unwrap_or_default();
-        let line = format!("{level:<5} {}", fields.text);
+        let line = format!("{level:<5} {}", without_random_folder(&fields.text));
         {
             let mut logged = self.logged.lock();
             if logged.secrets.iter().any(|secret| line.contains(secret.as_str())) {
@@ -182,6 +185,13 @@ impl Subscriber for Listener {
             self.trace.remark(&node, &line);
         }
     }
+}
+
+/// Removes the random part of paths, because a line must be the same in each run of a seed.
+fn without_random_folder(text: &str) -> String {
+    let Some((before, after)) = text.split_once(FOLDER_PREFIX) else { return text.to_owned() };
+    let rest = without_random_folder(after.trim_start_matches(char::is_alphanumeric));
+    format!("{before}{FOLDER_PREFIX}{rest}")
 }
 
 /// The peer of which a hub says that it has connected.

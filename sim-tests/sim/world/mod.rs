@@ -22,6 +22,7 @@ pub mod scenario;
 mod settle;
 mod shape;
 mod sizes;
+mod successor;
 mod trace;
 mod visitor;
 mod volunteers;
@@ -477,7 +478,7 @@ fn simulation(seed: u64, pace: Pace) -> turmoil::Sim<'static> {
 fn folder() -> std::io::Result<TempDir> {
     let memory = std::path::Path::new("/dev/shm");
     let mut builder = tempfile::Builder::new();
-    builder.prefix("loop-sim-");
+    builder.prefix(log::FOLDER_PREFIX);
     match memory.is_dir() {
         true => builder.tempdir_in(memory).or_else(|_| builder.tempdir()),
         false => builder.tempdir(),

@@ -29,7 +29,7 @@ use tonic::{
 use tower::service_fn;
 
 use super::{
-    hosts::{ADMIN_TOKEN, GROUP_SECRET, Roster, Tuning},
+    hosts::{ADMIN_TOKEN, GROUP_SECRET, JOIN_CODE, Roster, Tuning},
     ledger::Ledger,
     net::{GRPC_PORT, Net},
     trace::Trace,
@@ -83,6 +83,10 @@ pub enum Order {
     Entrust(u32),
     /// Switch the archive on.
     Archive,
+    /// Make the only join code of a run.
+    MakeJoinCode,
+    /// Make that code one for an archive-only peer.
+    RestrictJoinCode,
     /// Name an owner of its own for this peer.
     Vouch(u32),
     /// Switch drafting on or off.
@@ -243,6 +247,11 @@ fn set_bound(name: &str, value: u64) -> Option<command::Body> {
     Some(command::Body::SetBounds(v1::SetBounds { bounds, founding: false }))
 }
 
+fn archive_step(step: v1::archive_step::Step) -> command::Body {
+    let step = v1::backup_step::Step::Archive(v1::ArchiveStep { step: Some(step) });
+    command::Body::BackupStep(Box::new(v1::BackupStep { step: Some(step) }))
+}
+
 impl Operator {
     /// Carries out orders, one after the other, for ever.
     pub async fn sit(self) -> turmoil::Result {
@@ -320,6 +329,8 @@ impl Operator {
             | Order::Drafting(_)
             | Order::EraseWithin(_)
             | Order::Archive
+            | Order::MakeJoinCode
+            | Order::RestrictJoinCode
             | Order::Access { .. }
             | Order::SetIdsApart { .. } => Err(Status::not_found("no such forum")),
             Order::RemoveHub(node_id) => {
@@ -377,14 +388,14 @@ impl Operator {
                 entrusted: Some(true),
                 ..Default::default()
             }),
-            Order::Archive => {
-                let step = v1::ArchiveStep {
-                    step: Some(v1::archive_step::Step::KeyId(super::hosts::recovery_key().id())),
-                };
-                command::Body::BackupStep(Box::new(v1::BackupStep {
-                    step: Some(v1::backup_step::Step::Archive(step)),
-                }))
-            }
+            Order::Archive => archive_step(v1::archive_step::Step::KeyId(super::hosts::recovery_key().id())),
+            Order::MakeJoinCode => command::Body::MakeJoinCode(v1::MakeJoinCode {
+                code: loop_net::join_code::hash_of_token(JOIN_CODE.as_bytes())?.to_vec().into(),
+                owner: "keeper".to_owned(),
+                valid_ms: 3_600_000,
+                uses: 1,
+            }),
+            Order::RestrictJoinCode => archive_step(v1::archive_step::Step::OnlyCode(1)),
             Order::Vouch(peer_id) => command::Body::TrustPeer(v1::TrustPeer {
                 peer_id,
                 owner: format!("owner-{peer_id}"),

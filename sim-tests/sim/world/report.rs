@@ -143,6 +143,7 @@ pub fn sometimes() -> Vec<String> {
     all.extend(scenario::move_steps());
     all.extend(Area::ALL.map(Area::coverage));
     all.extend(scenario::link_patterns());
+    all.extend(scenario::RECOVERIES.map(str::to_owned));
     all.extend(SEEN.iter().map(|what| (*what).to_owned()));
     all
 }

@@ -1,6 +1,7 @@
 //! AtomJump's browser on the simulated network: types, writes, hides, reads, and sends a commit without an answer again,
 //! the same, until it is acknowledged. Any request of its one session may go through any hub, and to any forum.
 
+pub mod author;
 mod canary;
 pub mod confidant;
 pub(super) mod contender;

@@ -10,6 +10,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use loop_peer::identity::Identity;
+
 use super::{World, hosts::Given};
 
 /// How somebody leaves.
@@ -117,6 +119,20 @@ impl World {
         remove(&self.peers[peer].folder)
     }
 
+    /// A peer that is out loses all that it has on its disk, except for its identity.
+    pub fn wipe(&mut self, peer: usize) -> anyhow::Result<()> {
+        assert!(self.is_out(peer), "only a disk that nobody uses is wiped");
+        let name = self.peer_name(peer);
+        self.trace.tell("volunteer", &format!("the disk of {name} is wiped"));
+        self.forget_peer(peer, false);
+        self.volunteers.older.insert(name);
+
+        let folder = &self.peers[peer].folder;
+        let identity = Identity::load(folder)?.expect("it has joined");
+        remove(folder)?;
+        Ok(identity.store(folder)?)
+    }
+
     /// Keeps what a peer has on its disk now.
     pub fn set_aside(&mut self, peer: usize) -> io::Result<()> {
         let name = self.peer_name(peer);
@@ -151,7 +167,7 @@ fn remove(folder: &Path) -> io::Result<()> {
 }
 
 /// Copies a folder with all that is in it. SQLite's shared memory is made anew by whoever opens the database.
-fn copy(from: &Path, to: &Path) -> io::Result<()> {
+pub(super) fn copy(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;

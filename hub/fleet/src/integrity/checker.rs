@@ -14,6 +14,7 @@ use std::{
 
 use loop_hub_consensus::log::{AgreedLog, PROPOSE_WITHIN, ProposeError, Stale};
 use loop_proto::{
+    breakage::{self, Breakage},
     ids::{ForumId, PeerId},
     import_file::ROWS_BYTES_MAX,
     v1::{self, command, rows_request},
@@ -186,7 +187,9 @@ impl<'a> Checker<'a> {
                 }
                 self.restore(&page.rows, &mut found.missing).await?;
                 self.fetch_missing(donors, &mut found.missing).await?;
-                self.repeat_lost_changes(donors, &mut found.missing).await?;
+                if !breakage::is_on(Breakage::ChangedMessageLost) {
+                    self.repeat_lost_changes(donors, &mut found.missing).await?;
+                }
                 report.lost += found.missing.len() as u64;
                 report.lost_ids.extend(found.missing.keys().take(LOST_IDS_MAX - report.lost_ids.len()));
             }

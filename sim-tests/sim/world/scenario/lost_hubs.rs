@@ -71,7 +71,7 @@ pub(super) fn lost_hubs(world: &mut World) -> Result<(), Failure> {
     catches_up(world, &cipher)
 }
 
-fn until(world: &mut World, what: &str, holds: impl Fn(&World) -> bool) -> Result<(), Failure> {
+pub(super) fn until(world: &mut World, what: &str, holds: impl Fn(&World) -> bool) -> Result<(), Failure> {
     world.run_until(what, secs(120), |world| holds(world).then_some(()).ok_or_else(|| "not yet".into()))
 }
 

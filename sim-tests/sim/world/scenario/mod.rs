@@ -20,6 +20,7 @@ mod moves;
 mod outdated;
 mod peers;
 mod phased;
+mod promises;
 mod rot;
 mod sessions;
 mod sites;
@@ -42,6 +43,7 @@ pub use self::{
     moves::{GREW, LATE, move_steps},
     outdated::KEPT,
     phased::PARTS,
+    promises::{RECOVERIES, SITUATIONS},
 };
 
 /// How long hubs and peers may take to be there at first.
@@ -328,6 +330,8 @@ pub const SCENARIOS: &[Scenario] = &[
     )
     .in_a(mixed::with_others),
     Scenario::new("chaos", "everything, overlapping, in any order", mixed::chaos),
+    Scenario::new("promises", "what status promised is back after the loss of all hubs", promises::promises)
+        .in_a(promises::shape),
 ];
 
 /// The story of this name.

@@ -22,7 +22,7 @@ use crate::{
     world::{World, net::HTTP_PORT},
 };
 
-const SESSION: &str = "photographer";
+pub(super) const SESSION: &str = "photographer";
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// What has become of the images.
@@ -72,7 +72,7 @@ impl World {
 }
 
 /// Tries until it is acknowledged, and returns its path.
-async fn upload(client: &mut Client, image: &[u8]) -> String {
+pub(super) async fn upload(client: &mut Client, image: &[u8]) -> String {
     loop {
         let told = exchange(client, "POST /api/v1/images", image).await.unwrap_or_default();
         let told: Value = serde_json::from_str(&told).unwrap_or_default();
@@ -84,7 +84,7 @@ async fn upload(client: &mut Client, image: &[u8]) -> String {
 }
 
 /// The body of a successful answer, as far as it is text.
-async fn exchange(client: &mut Client, request: &str, body: &[u8]) -> Option<String> {
+pub(super) async fn exchange(client: &mut Client, request: &str, body: &[u8]) -> Option<String> {
     let (hub, mut answer) = (client.next_hub(), Vec::new());
     let head = format!(
         "{request} HTTP/1.1\r\nHost: {hub}\r\nConnection: close\r\nloop-session: {SESSION}\r\nContent-Type: image/jpeg\r\n\
