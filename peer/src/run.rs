@@ -32,7 +32,7 @@ pub(crate) fn run_with(
 ) -> BoxFuture<'static, Result<(), PeerError>> {
     Box::pin(async move {
         let ended = Session::new(settings, io, shutdown).run(Arc::clone(&backend)).await;
-        // A read may have failed on a deleted database before the regular check came to it.
+        // This is the last chance to save the rows of a deleted database.
         let _ = backend.check_disk();
         backend.close();
         ended

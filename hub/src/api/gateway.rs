@@ -16,7 +16,10 @@ use loop_hub_edge::gateway::{
     CallError, Change, ClientCall, FollowedLink, Gateway, Identified, Invitation, LinkOutcome, Published,
     UploadError,
 };
-use loop_hub_fleet::{content::Content, mesh::Mesh};
+use loop_hub_fleet::{
+    content::{Content, file_at},
+    mesh::Mesh,
+};
 use loop_hub_ops::{admin::hubs_in_join_code, health::Health};
 use loop_hub_projection::{Live, Wants};
 use loop_net::io::Io;
@@ -27,7 +30,7 @@ use loop_proto::{
     uploads::UploadName,
     v1::{self, Endpoint},
 };
-use loop_raft_store::machine::{ContentFile, HubState};
+use loop_raft_store::machine::HubState;
 use tokio::time::{Instant, timeout};
 
 use super::BundledPeer;
@@ -260,6 +263,10 @@ impl Gateway for HubGateway {
         self.log.read(|state| state.archive_epoch() > 0)
     }
 
+    fn has_image(&self, path: &str) -> bool {
+        self.log.read(|state| file_at(state, path).is_some())
+    }
+
     fn has_sites(&self) -> bool {
         self.log.read(|state| state.sites().policy().is_some_and(|policy| policy.enabled))
     }
@@ -290,12 +297,6 @@ impl Gateway for HubGateway {
     fn hub_http_addrs(&self) -> Vec<String> {
         self.mesh.group.all().into_iter().map(|node| node.http_addr).collect()
     }
-}
-
-/// The file that is served at a path: of a picture that somebody has uploaded, else what an operator has published there.
-fn file_at<'a>(state: &'a HubState, path: &str) -> Option<&'a ContentFile> {
-    let uploaded = UploadName::of_path(path).and_then(|(name, variant)| state.uploads().get(name, variant));
-    uploaded.or_else(|| state.manifest().get(path))
 }
 
 fn published(state: &HubState, path: &str) -> Option<Published> {

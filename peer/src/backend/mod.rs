@@ -244,6 +244,11 @@ pub trait Backend: Send + Sync + 'static {
     /// Shrinks logs and free pages to about so many bytes each, and keeps them so. May wait for the disk.
     fn limit_slack(&self, _bytes: u64) {}
 
+    /// Names the recovery that has lost the last records applied here. The next directory that is installed undoes their changes of
+    /// older messages, in the transaction that moves the cursor.
+    #[doc(hidden)]
+    fn set_recovery(&self, _recovery: Option<v1::Recovery>) {}
+
     /// Fails if the database's file was deleted or replaced while it was open. May wait for the disk.
     #[doc(hidden)]
     fn check_disk(&self) -> Result<(), BackendError> {

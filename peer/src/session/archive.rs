@@ -62,7 +62,7 @@ impl Archive {
     /// Looks for pieces or a head that have vanished. The writer's next change is then refused, so it opens and verifies the copy again.
     pub fn check_disk(&self) {
         let mut inside = self.inside.lock();
-        inside.pieces.forget_vanished();
+        inside.pieces.check_folder();
         let pieces = inside.pieces.take_missing(usize::MAX).len();
         let head = inside.has_head && matches!(self.dir.join(HEAD_FILE).try_exists(), Ok(false));
         if pieces == 0 && !head {

@@ -22,7 +22,7 @@ use rustix::fs::{Timespec, Timestamps, UTIME_NOW, UTIME_OMIT, futimens};
 use sha2::{Digest, Sha256};
 use tokio::time::Instant;
 
-use super::decode::ContentPiece;
+use super::{decode::ContentPiece, reported_files::ReportedFiles};
 
 /// Files on their way at once; the one begun first makes room.
 const PARTS_MAX: usize = 64;
@@ -36,6 +36,8 @@ const BLOCK_BYTES: u64 = 4096;
 const SPARED_MS: u64 = 3_600_000;
 /// Missing files that wait to be reported. The hubs' next list brings up any others again.
 const MISSING_MAX: usize = 1 << 20;
+/// One check of the folder reads about so many bytes of files that have appeared there.
+const ADOPTED_BYTES_MAX: u64 = 256 << 20;
 
 /// Why a piece is not taken.
 #[derive(Debug, thiserror::Error)]
@@ -66,6 +68,8 @@ pub struct ContentStore {
     padding: AtomicU64,
     /// Files that should be here and are not, until somebody takes note. This lock is never held while the disk is used.
     missing: Mutex<BTreeSet<ContentHash>>,
+    /// The same for files that were reported missing, and are here again.
+    returned: Mutex<BTreeSet<ContentHash>>,
 }
 
 #[derive(Default)]
@@ -79,6 +83,7 @@ struct Inside {
     marked: BTreeMap<ContentHash, u64>,
     /// Whole files that are not released, and until when.
     leased: BTreeMap<ContentHash, Instant>,
+    reported: ReportedFiles,
 }
 
 impl Inside {
@@ -103,7 +108,7 @@ impl ContentStore {
     /// Finds what is there. The folder is made when the first file comes.
     pub fn open(data_dir: &Path, bytes_max: u64) -> io::Result<Self> {
         let dir = data_dir.join("content");
-        let mut inside = Inside::default();
+        let mut inside = Inside { reported: ReportedFiles::load(data_dir)?, ..Inside::default() };
         let entries = match fs::read_dir(&dir) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             entries => Some(entries?),
@@ -121,6 +126,7 @@ impl ContentStore {
         let (bytes, padding) = (AtomicU64::new(inside.bytes()), AtomicU64::new(0));
         padding.store(inside.whole.values().copied().map(padding_of).sum(), Ordering::Relaxed);
         let image_bytes_max = bytes_max - bytes_max.div_ceil(RESERVED);
+        let returned = inside.whole.keys().copied().filter(|hash| inside.reported.contains(*hash)).collect();
         Ok(Self {
             dir,
             bytes_max,
@@ -129,6 +135,7 @@ impl ContentStore {
             bytes,
             padding,
             missing: Mutex::default(),
+            returned: Mutex::new(returned),
         })
     }
 
@@ -182,8 +189,7 @@ impl ContentStore {
     pub fn read(&self, hash: ContentHash) -> Option<Vec<u8>> {
         self.inside.lock().whole.get(&hash)?;
         let mut bytes = Vec::new();
-        let read = File::open(self.path(hash))
-            .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+        let read = self.read_unchecked(hash, &mut bytes);
         match &read {
             Ok(_) if is(&bytes, hash) => return Some(bytes),
             // It may be as good as ever: this process has too many files open, or the disk a bad moment.
@@ -201,26 +207,51 @@ impl ContentStore {
         None
     }
 
-    /// Forgets the files that have vanished from the folder, and returns their number.
-    pub fn forget_vanished(&self) -> usize {
+    fn read_unchecked(&self, hash: ContentHash, bytes: &mut Vec<u8>) -> io::Result<usize> {
+        File::open(self.path(hash))?.take(FILE_BYTES_MAX + 1).read_to_end(bytes)
+    }
+
+    /// Takes in the files that have appeared in the folder, and forgets those that have vanished.
+    pub fn check_folder(&self) {
+        self.inside.lock().reported.save();
+
         // Counting names is much cheaper than looking up each file.
         let entries = fs::read_dir(&self.dir).into_iter().flatten().map_while(Result::ok);
         let hashes = entries.filter_map(|entry| ContentHash::from_hex(entry.file_name().to_str()?));
-        let found = hashes.filter(|hash| self.inside.lock().whole.contains_key(hash)).count();
+        let is_known = |hash: &ContentHash| self.inside.lock().whole.contains_key(hash);
+        let mut budget = ADOPTED_BYTES_MAX;
+        let found = hashes.filter(|hash| is_known(hash) || self.adopt(*hash, &mut budget)).count();
         if found == self.inside.lock().whole.len() {
-            return 0;
+            return;
         }
 
-        let mut vanished = 0;
         for hash in std::iter::successors(self.next_after(None), |hash| self.next_after(Some(*hash))) {
             let mut inside = self.inside.lock();
             if inside.whole.contains_key(&hash) && matches!(self.path(hash).try_exists(), Ok(false)) {
                 self.forget(&mut inside, hash);
                 self.note_missing(hash);
-                vanished += 1;
             }
         }
-        vanished
+    }
+
+    /// Returns whether an unknown file was taken in. One with wrong bytes is left alone, because somebody may still be copying it.
+    fn adopt(&self, hash: ContentHash, budget: &mut u64) -> bool {
+        let mut bytes = Vec::new();
+        if *budget == 0 || self.read_unchecked(hash, &mut bytes).is_err() {
+            return false;
+        }
+        let size = bytes.len() as u64;
+        *budget = budget.saturating_sub(size);
+        if !is(&bytes, hash) {
+            return false;
+        }
+
+        let mut inside = self.inside.lock();
+        self.add_whole(&mut inside, hash, size);
+        if inside.reported.contains(hash) {
+            self.returned.lock().insert(hash);
+        }
+        true
     }
 
     /// Notes which of the files that hubs count on are not here.
@@ -237,7 +268,19 @@ impl ContentStore {
         std::iter::from_fn(|| missing.pop_first()).take(most).collect()
     }
 
+    /// Notes files before they are reported missing, so that they are kept if they return.
+    pub fn note_reported(&self, files: Vec<ContentHash>) {
+        self.inside.lock().reported.add(files);
+    }
+
+    /// Takes up to `most` of the reported files that are here again. Does not wait for the disk.
+    pub fn take_returned(&self, most: usize) -> Vec<ContentHash> {
+        let mut returned = self.returned.lock();
+        std::iter::from_fn(|| returned.pop_first()).take(most).collect()
+    }
+
     fn note_missing(&self, hash: ContentHash) {
+        self.returned.lock().remove(&hash);
         let mut missing = self.missing.lock();
         if missing.len() < MISSING_MAX {
             missing.insert(hash);
@@ -289,6 +332,8 @@ impl ContentStore {
     }
 
     /// Removes files in `range` that are not among `kept`, those that have just come excepted. How many.
+    ///
+    /// A file that was reported missing is offered to the hubs instead, because they do not know that it is here.
     pub fn retain(
         &self,
         kept: &BTreeSet<ContentHash>,
@@ -298,7 +343,10 @@ impl ContentStore {
         let others: Vec<_> = {
             let inside = self.inside.lock();
             let others = inside.whole.range(range).filter(|(hash, _)| !kept.contains(hash));
-            others.map(|(hash, _)| (*hash, SPARED_MS)).collect()
+            let (returned, others): (Vec<_>, Vec<_>) =
+                others.map(|(hash, _)| *hash).partition(|hash| inside.reported.contains(*hash));
+            self.returned.lock().extend(returned);
+            others.into_iter().map(|hash| (hash, SPARED_MS)).collect()
         };
         self.remove(others, now_ms)
     }
@@ -374,11 +422,8 @@ impl ContentStore {
         inside.parts.retain(|(begun, _)| *begun != hash);
         let named = self.name(hash);
         if named.is_ok() {
-            if !inside.whole.contains_key(&hash) {
-                self.padding.fetch_add(padding_of(size), Ordering::Relaxed);
-            }
-            inside.add(hash, size);
-            self.missing.lock().remove(&hash);
+            self.add_whole(inside, hash, size);
+            inside.reported.remove(hash);
         } else {
             // Nobody would count it, under either name.
             let _ = fs::remove_file(self.part(hash));
@@ -401,6 +446,15 @@ impl ContentStore {
         Ok(File::open(&self.dir)?.sync_all()?)
     }
 
+    fn add_whole(&self, inside: &mut Inside, hash: ContentHash, size: u64) {
+        if !inside.whole.contains_key(&hash) {
+            self.padding.fetch_add(padding_of(size), Ordering::Relaxed);
+        }
+        inside.add(hash, size);
+        self.missing.lock().remove(&hash);
+        self.count(inside);
+    }
+
     fn forget(&self, inside: &mut Inside, hash: ContentHash) {
         let size = inside.whole.remove(&hash).unwrap_or(0);
         inside.whole_bytes -= size;
@@ -412,9 +466,11 @@ impl ContentStore {
     fn drop_whole(&self, inside: &mut Inside, hash: ContentHash) -> io::Result<()> {
         self.forget(inside, hash);
         match fs::remove_file(self.path(hash)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            _ => Ok(()),
+            Ok(()) => inside.reported.remove(hash),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(error),
         }
+        Ok(())
     }
 
     fn count(&self, inside: &Inside) {
@@ -614,6 +670,31 @@ mod tests {
         );
         assert_eq!(store.retain(&wanted, .., came_ms + SPARED_MS + 1000).unwrap(), 1);
         assert!(store.read(kept).is_some() && store.read(other).is_none());
+    }
+
+    #[test]
+    fn a_reported_file_that_returns_is_offered_and_stays_until_the_hubs_name_it() {
+        let (dir, store) = store(100);
+        let hash = hash_of(b"whole");
+        store.put(hash, b"whole".to_vec()).unwrap();
+        fs::remove_file(store.path(hash)).unwrap();
+        store.check_folder();
+        store.note_reported(store.take_missing(9));
+
+        fs::write(store.path(hash), "who").unwrap();
+        store.check_folder();
+        assert!(!store.counts(hash) && store.path(hash).exists(), "it is still being copied");
+        fs::write(store.path(hash), "whole").unwrap();
+        store.check_folder();
+        assert_eq!((store.take_returned(9), store.bytes()), (vec![hash], 5));
+
+        let restarted = ContentStore::open(dir.path(), 100).unwrap();
+        assert_eq!(restarted.take_returned(9), [hash]);
+        assert_eq!(restarted.retain(&BTreeSet::new(), .., u64::MAX).unwrap(), 0);
+        assert_eq!(restarted.take_returned(9), [hash], "the first offer may have been lost");
+        assert_eq!(restarted.remove(vec![(hash, SPARED_MS)], u64::MAX).unwrap(), 1);
+        restarted.check_folder();
+        assert!(!dir.path().join("missing-files").exists());
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Notices when the database, files or pieces of the archive vanish under a running peer. Reads no contents, and sends nothing.
+//! Notices when the database, files or pieces of the archive vanish under a running peer, and when files return. Sends nothing.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,6 +8,7 @@ use tokio::{
 };
 
 use super::{content::Content, download::CheckpointTransfer};
+use crate::backend::BackendError;
 
 /// A pause of so many times its length follows each check, within bounds that let hubs learn of a loss in a minute.
 const PAUSE_FACTOR: u32 = 200;
@@ -18,9 +19,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 pub fn start(transfer: &CheckpointTransfer, content: Content, broken: mpsc::Sender<String>) {
     let backend = Arc::clone(&transfer.backend);
     let check = move || {
-        content.store.forget_vanished();
+        content.store.check_folder();
         content.archive.check_disk();
-        if let Err(error) = backend.check_disk() {
+        if let Err(error @ (BackendError::Fatal(_) | BackendError::Damaged(_))) = backend.check_disk() {
             // If the channel is full, the session is ending already.
             let _ = broken.try_send(error.to_string());
         }

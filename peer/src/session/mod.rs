@@ -26,6 +26,7 @@ mod outbox;
 mod parts;
 mod peer;
 mod renewal;
+mod reported_files;
 mod rescue;
 mod rows;
 mod scrubbing;

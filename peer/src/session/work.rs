@@ -292,6 +292,7 @@ impl<'a> Worker<'a> {
                 Due::Tick => {
                     self.push(Input::Tick).await?;
                     self.report_missing_files().await?;
+                    self.report_returned_files().await?;
                     if let Some(request) = self.peer.teller.take_request().filter(|_| self.welcome.reviews) {
                         self.send(peer_to_hub::Kind::Review(request)).await?;
                     }
@@ -316,6 +317,20 @@ impl<'a> Worker<'a> {
         );
         let report =
             v1::RowsReply { id: MISSING_FILES_ID, content: hash_list(&missing), ..Default::default() };
+        let store = Arc::clone(&self.peer.reader.content().store);
+        self.peer.transfer.io.blocking.run(move || store.note_reported(missing)).await;
+        self.send(peer_to_hub::Kind::Rows(report)).await
+    }
+
+    /// The flag `kept` tells this report from one of missing files.
+    async fn report_returned_files(&self) -> Step {
+        let returned = self.peer.reader.content().store.take_returned(PAGE_HASHES);
+        if returned.is_empty() {
+            return Ok(());
+        }
+        tracing::info!(files = returned.len(), "files that were missing are back: offering them to the hubs");
+        let content = hash_list(&returned);
+        let report = v1::RowsReply { id: MISSING_FILES_ID, kept: true, content, ..Default::default() };
         self.send(peer_to_hub::Kind::Rows(report)).await
     }
 

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Copies a peer's archive as it is now. A recovery from that copy loses all that follows.
-async fn archive_now(hub: &Installation, peer: &Installation) -> Result<TempDir> {
+pub async fn archive_now(hub: &Installation, peer: &Installation) -> Result<TempDir> {
     hub.done("archive wait").await?;
     let copy = tempfile::tempdir()?;
     // The head is read first, because the pieces that it names are on the disk before it.
@@ -35,13 +35,13 @@ async fn archive_now(hub: &Installation, peer: &Installation) -> Result<TempDir>
 /// Writes elsewhere until the log has dropped its present records, from which a recovery would restore the old rows.
 async fn trim_log(hub: &Installation, writer: &Person) -> Result<()> {
     hub.done("bounds set records=100").await?;
-    let newest = hub.done("status").await?["newest_task"].as_u64();
+    let newest = hub.hubctl("--json status").await?.json()?["newest_task"].as_u64();
     for _ in 0..70 {
         writer.write("filler", "more").await?;
     }
     eventually("the log is trimmed", PATIENCE, || async {
         writer.write("filler", "more").await?;
-        ensure!(hub.done("status").await?["trimmed_through"].as_u64() >= newest);
+        ensure!(hub.hubctl("--json status").await?.json()?["trimmed_through"].as_u64() >= newest);
         Ok(())
     })
     .await;
@@ -56,11 +56,14 @@ async fn texts(reader: &Person, forum: &str) -> Result<Vec<String>> {
     Ok(texts)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn changed_messages_stay_in_a_forum_that_only_volunteers_hold() -> Result<()> {
-    let mut hub = Installation::standalone().await?;
-    let peers = [hub.add_volunteer("vera").await?, hub.add_volunteer("walt").await?];
-    hub.until("all are here", "status", |said| said["connected_peers"] == 3).await;
+fn database(peer: &Installation) -> rusqlite::Result<rusqlite::Connection> {
+    rusqlite::Connection::open(peer.data_dir().join("loop.sqlite3"))
+}
+
+/// Changes four messages that only the volunteers hold, and loses the server. Returns an archive from before the changes.
+async fn change_and_lose(hub: &mut Installation, peers: &[Installation]) -> Result<(Key, TempDir)> {
+    let with_anchor = peers.len() as u64 + 1;
+    hub.until("all are here", "status", |said| said["connected_peers"] == with_anchor).await;
     hub.done("peer pause p1").await?;
     let ann = Person::new(&hub.url, "Ann", 1)?;
     let liked = ann.write("tea", "liked").await?;
@@ -69,26 +72,60 @@ async fn changed_messages_stay_in_a_forum_that_only_volunteers_hold() -> Result<
     let deleted = ann.write("tea", "deleted").await?;
     let like = |id| format!("messages/{id}/reactions/%F0%9F%91%8D?forum=tea");
     ann.call(&format!("PUT {}", like(unliked)), "").await?;
-    trim_log(&hub, &ann).await?;
-    let key = Key::of(&hub).await?;
-    let archive = archive_now(&hub, &peers[0]).await?;
+    trim_log(hub, &ann).await?;
+    let key = Key::of(hub).await?;
+    let archive = archive_now(hub, &peers[0]).await?;
 
     ann.call(&format!("PUT {}", like(liked)), "").await?;
     ann.call(&format!("DELETE {}", like(unliked)), "").await?;
     ann.call(&format!("PATCH messages/{edited}?forum=tea"), json!({"text": "edited"})).await?;
     ann.call(&format!("DELETE messages/{deleted}?forum=tea"), "").await?;
-    settled(&hub, 3).await?;
-    lose(&mut hub, tempfile::tempdir()?.path()).await?;
-    key.recover_from(&mut hub, archive.path()).await?;
+    for peer in peers {
+        eventually("the last change is on the peer's disk", PATIENCE, || async {
+            let shown = "SELECT 1 FROM tbl_ssshout WHERE var_shouted LIKE '%deleted' AND enm_active = 'true'";
+            ensure!(!database(peer)?.prepare(shown)?.exists([])?);
+            Ok(())
+        })
+        .await;
+    }
+    lose(hub, tempfile::tempdir()?.path()).await?;
+    Ok((key, archive))
+}
 
+async fn await_texts(hub: &Installation, expected: &[&str]) -> Result<()> {
+    let reader = Person::new(&hub.url, "Ben", 2)?;
     eventually("the messages are back", PATIENCE, || async {
-        let texts = texts(&ann, "tea").await?;
-        ensure!(texts == ["edited", "liked", "unliked"], "{texts:?}");
+        let texts = texts(&reader, "tea").await?;
+        ensure!(texts == expected, "{texts:?}");
         Ok(())
     })
     .await;
     hub.until("nothing is missing", "check", |_| true).await;
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_volunteer_undoes_the_lost_changes_also_after_a_restart() -> Result<()> {
+    let mut hub = Installation::standalone().await?;
+    let mut peers = [hub.add_volunteer("vera").await?];
+    let (key, archive) = change_and_lose(&mut hub, &peers).await?;
+    peers[0].kill().await?;
+    peers[0].start("")?;
+    key.recover_from(&mut hub, archive.path()).await?;
+    await_texts(&hub, &["deleted", "draft", "liked", "unliked"]).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn changed_messages_stay_in_a_forum_that_only_volunteers_hold() -> Result<()> {
+    let mut hub = Installation::standalone().await?;
+    let peers = [hub.add_volunteer("vera").await?, hub.add_volunteer("walt").await?];
+    let (key, archive) = change_and_lose(&mut hub, &peers).await?;
+    // Like peers of version 0.3.0, these have no earlier forms. So the hub repeats the changes on which they agree.
+    for peer in &peers {
+        database(peer)?.execute("DELETE FROM undo", [])?;
+    }
+    key.recover_from(&mut hub, archive.path()).await?;
+    await_texts(&hub, &["edited", "liked", "unliked"]).await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,6 +1,6 @@
 //! Data that vanishes from a peer's disk stops counting, and comes back.
 
-use std::fs;
+use std::{fs, time::UNIX_EPOCH};
 
 use anyhow::{Result, anyhow, ensure};
 use loop_sim_tests::{
@@ -50,16 +50,31 @@ async fn what_is_deleted_on_a_volunteer_does_not_count_until_it_is_back() -> Res
     await_forum(&ann).await;
     await_files(&hub, [2, 2]).await;
     assert!(ann.log().contains("loop.sqlite3 is missing"));
+    for file in fs::read_dir(ben.data_dir().join("content"))? {
+        let file = file?;
+        assert_eq!(fs::read(ann.data_dir().join("content").join(file.file_name()))?, fs::read(file.path())?);
+    }
     let mut ben = ben.without("--max-disk 10G");
     assert!(ben.run("status").await?.out.contains("used of 10.0 GB"));
 
     // Ben's files vanish while he is off.
     ann.kill().await?;
     ben.kill().await?;
-    fs::remove_dir_all(ben.data_dir().join("content"))?;
+    let unmounted = ben.data_dir().join("unmounted");
+    fs::rename(ben.data_dir().join("content"), &unmounted)?;
     ben.start("")?;
     await_files(&hub, [2, 0]).await;
-    ann.start("")?;
+
+    // They return, too old to be spared as new uploads, and Ann never does.
+    ben.kill().await?;
+    for file in fs::read_dir(&unmounted)? {
+        fs::File::open(file?.path())?.set_modified(UNIX_EPOCH)?;
+    }
+    // An attempt to send them again may have made a new folder.
+    let _ = fs::remove_dir_all(ben.data_dir().join("content"));
+    fs::rename(&unmounted, ben.data_dir().join("content"))?;
+    ben.start("")?;
+    await_files(&hub, [2, 2]).await;
     eventually("the image", PATIENCE, || fetch("", &image)).await;
     Ok(())
 }

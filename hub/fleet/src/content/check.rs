@@ -28,11 +28,9 @@ impl Content {
             }
         }
         totals.files += 1;
-        // A removed peer can be brought back, so its files are not lost yet.
-        totals.unfinished +=
-            u64::from(self.log.read(|state| file.holders.iter().all(|peer| state.is_removed(*peer))));
         let Some(body) = good else {
-            return totals.lost.extend((!bad.is_empty()).then(|| path.to_owned()));
+            let is_deserted = self.log.read(|state| file.holders.iter().all(|peer| state.is_removed(*peer)));
+            return totals.lost.extend((is_deserted || !bad.is_empty()).then(|| path.to_owned()));
         };
         let upload = Upload { path: untold(path).to_owned(), hash: file.hash, body };
         bad.retain(|peer| self.log.read(|state| state.is_trusted(*peer) || !needs_trusted_peer(state, path)));

@@ -1,12 +1,19 @@
-//! Counts the copies of published files and shared images.
+//! Finds published files and shared images, and counts their copies.
 
-use loop_proto::ids::PeerId;
-use loop_raft_store::machine::HubState;
+use loop_proto::{ids::PeerId, uploads::UploadName};
+use loop_raft_store::machine::{ContentFile, HubState};
 
 use crate::placement::file_loss::Survivors;
 
 /// Peers that shall have a file.
 pub const COPIES_MIN: usize = 2;
+
+/// The file that is served at a path: a shared image, or else what an operator has published there.
+#[doc(hidden)]
+pub fn file_at<'a>(state: &'a HubState, path: &str) -> Option<&'a ContentFile> {
+    let image = UploadName::of_path(path).and_then(|(name, size)| state.uploads().get(name, size));
+    image.or_else(|| state.manifest().get(path))
+}
 
 /// How many files a peer is counted on for.
 pub fn files_held(state: &HubState, peer: PeerId) -> u64 {

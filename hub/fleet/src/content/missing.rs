@@ -1,26 +1,27 @@
 //! Takes a peer off the holders of the files that it has reported missing, and then sends them to it again.
 //!
 //! The holders are corrected in the log, so that every hub and every command counts the same copies. A lying peer can take off only
-//! itself. Whatever is not sent again here is short of a copy, which the leader makes as for any other file.
+//! itself, and only within a quota. Whatever is not sent again here is short of a copy, which the leader makes
+//! as for any other file.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use loop_hub_consensus::log::PROPOSE_WITHIN;
+use loop_hub_consensus::log::{PROPOSE_WITHIN, ProposeError};
 use loop_proto::{
-    content::{ContentHash, HOLDERS_MAX},
+    content::HOLDERS_MAX,
     ids::PeerId,
-    uploads::{UploadName, Variant},
+    uploads::Variant,
     v1::{self, command},
 };
 use loop_raft_store::machine::{ContentFile, HubState, level};
 use tokio::{
-    sync::mpsc,
+    sync::{Notify, mpsc},
     task::yield_now,
     time::{Instant, sleep, timeout},
 };
 
-use super::{give::needs_trusted_peer, parts::Content};
+use super::{copies::file_at, give::needs_trusted_peer, parts::Content};
 use crate::mesh::connection::PeerConnection;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -41,11 +42,15 @@ impl Content {
     #[doc(hidden)]
     pub async fn replace_missing(&self) {
         let (resends, mut queued) = mpsc::channel(QUEUED_MAX);
+        let has_returned = Notify::new();
         let correct = async {
             loop {
                 sleep(LOOK_EVERY).await;
                 for connection in self.mesh.presence.all_here() {
                     self.take_report(&connection, &resends).await;
+                    if !connection.missing_files.lock().returned.is_empty() {
+                        has_returned.notify_one();
+                    }
                 }
             }
         };
@@ -54,7 +59,15 @@ impl Content {
                 let _ = timeout(SENT_WITHIN, self.resend(peer, &path)).await;
             }
         };
-        futures::future::join(correct, resend).await;
+        let adopt = async {
+            loop {
+                has_returned.notified().await;
+                for connection in self.mesh.presence.all_here() {
+                    self.take_returned(&connection).await;
+                }
+            }
+        };
+        futures::future::join3(correct, resend, adopt).await;
     }
 
     async fn take_report(&self, connection: &PeerConnection, resends: &Resends) {
@@ -62,9 +75,9 @@ impl Content {
         if reported.is_empty() {
             return;
         }
-        let began_at = Instant::now();
-        let paths = self.paths_of(connection.peer, &reported).await;
-        let pause = began_at.elapsed() * PAUSE_FACTOR;
+        let is_meant =
+            |file: &ContentFile| file.holders.contains(&connection.peer) && reported.contains(&file.hash);
+        let (paths, pause) = self.paths_of(is_meant).await;
         if !paths.is_empty() {
             tracing::warn!(peer = %connection.peer, files = paths.len(), "files are missing from a peer's disk");
         }
@@ -74,10 +87,10 @@ impl Content {
         sleep(pause).await;
     }
 
-    /// The paths of the files with these hashes for which the peer is counted on.
-    async fn paths_of(&self, peer: PeerId, hashes: &BTreeSet<ContentHash>) -> Vec<String> {
+    /// The paths of the files that are meant, and the pause that must follow this walk.
+    pub(super) async fn paths_of(&self, is_meant: impl Fn(&ContentFile) -> bool) -> (Vec<String>, Duration) {
+        let began_at = Instant::now();
         let (published, images) = self.log.read(|state| (state.manifest().clone(), state.uploads().clone()));
-        let is_meant = |file: &ContentFile| file.holders.contains(&peer) && hashes.contains(&file.hash);
         let mut paths: Vec<String> =
             published.after("").filter(|(_, file)| is_meant(file)).map(|(path, _)| path.clone()).collect();
         for (count, (name, image)) in (1_usize..).zip(images.after(None)) {
@@ -88,12 +101,12 @@ impl Content {
                 yield_now().await;
             }
         }
-        paths
+        (paths, began_at.elapsed() * PAUSE_FACTOR)
     }
 
     async fn stop_counting(&self, connection: &PeerConnection, path: String, resends: &Resends) {
         let peer = connection.peer;
-        let Some(file) = self.log.read(|state| file_at(state, &path)) else { return };
+        let Some(file) = self.log.read(|state| file_at(state, &path).cloned()) else { return };
         if self
             .log
             .read(|state| file.holders.iter().all(|holder| *holder == peer || state.is_removed(*holder)))
@@ -104,7 +117,7 @@ impl Content {
         }
 
         let is_known = self.log.read(HubState::level) >= level::MISSING_FILES;
-        if is_known && !self.propose_holder(&path, &file, peer, Some(peer)).await {
+        if is_known && !self.correct_holders(&path, &file, peer, Some(peer)).await {
             connection.missing_files.lock().reported.insert(file.hash);
             return;
         }
@@ -116,34 +129,46 @@ impl Content {
             let file = file_at(state, path)?;
             let has_place = file.holders.len() < HOLDERS_MAX || file.holders.contains(&peer);
             let is_allowed = state.is_trusted(peer) || !needs_trusted_peer(state, path);
-            (has_place && is_allowed && self.takes_files(state, state.peer(peer)?, 0)).then_some(file)
+            (has_place && is_allowed && self.takes_files(state, state.peer(peer)?, 0)).then(|| file.clone())
         });
         if let Some(file) = wanted
             && self.bring(path, &file, peer).await == Some(true)
+            && self.log.fresh(Instant::now() + PROPOSE_WITHIN).await.is_ok()
+            && self.log.read(|state| file_at(state, path).is_some_and(|now| !now.holders.contains(&peer)))
         {
-            self.propose_holder(path, &file, peer, None).await;
+            self.correct_holders(path, &file, peer, None).await;
         }
     }
 
-    /// Returns whether the log has taken the change.
-    async fn propose_holder(
+    /// Changes a file's holders, unless the peer has used up its quota. Returns `false` if that should be tried again.
+    pub(super) async fn correct_holders(
         &self,
         path: &str,
         file: &ContentFile,
         peer: PeerId,
         instead_of: Option<PeerId>,
     ) -> bool {
+        let held = self.log.read(|state| state.uploads().count_held_by(peer) + state.manifest().len() as u64);
+        if !self.report_quotas.lock().entry(peer).or_default().take(held, Instant::now()) {
+            if self.report_quotas.lock().entry(peer).or_default().should_warn() {
+                tracing::warn!(
+                    %peer,
+                    "a peer loses files too often, and may count for some that it lacks: check its disk, or remove it"
+                );
+            }
+            return true;
+        }
+
         let hold = v1::HoldContent {
             path: path.to_owned(),
             sha256: file.hash.to_bytes(),
             peer_id: peer.get(),
             instead_of: instead_of.map_or(0, PeerId::get),
         };
-        self.log.propose(command::Body::HoldContent(hold), PROPOSE_WITHIN).await.is_ok()
+        let outcome = self.log.propose(command::Body::HoldContent(hold), PROPOSE_WITHIN).await;
+        if !matches!(outcome, Ok(_) | Err(ProposeError::Rejected(_))) {
+            self.report_quotas.lock().entry(peer).or_default().give_back();
+        }
+        outcome.is_ok()
     }
-}
-
-fn file_at(state: &HubState, path: &str) -> Option<ContentFile> {
-    let image = UploadName::of_path(path).and_then(|(name, size)| state.uploads().get(name, size));
-    image.or_else(|| state.manifest().get(path)).cloned()
 }

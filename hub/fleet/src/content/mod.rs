@@ -11,8 +11,10 @@ mod missing;
 mod moves;
 mod parts;
 mod piece_size;
+mod report_quota;
+mod returned;
 
-pub use copies::{COPIES_MIN, files_held, short_of_copies};
+pub use copies::{COPIES_MIN, file_at, files_held, short_of_copies};
 pub use give::Upload;
 pub(crate) use give::image_room;
 pub use parts::{Content, hash_of};

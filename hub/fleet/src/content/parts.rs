@@ -21,6 +21,7 @@ use tokio::{
     time::timeout,
 };
 
+use super::report_quota::ReportQuota;
 use crate::{
     breaches::{Case, note_breach},
     mesh::{Mesh, presence::PeerLocation},
@@ -48,6 +49,7 @@ pub struct Content {
     uploads: Arc<Semaphore>,
     /// Paths of files that a holder has failed to deliver.
     pub(super) suspects: Mutex<BTreeSet<String>>,
+    pub(super) report_quotas: Mutex<BTreeMap<PeerId, ReportQuota>>,
 }
 
 impl Content {
@@ -60,6 +62,7 @@ impl Content {
             fetches: Semaphore::new(FETCHES_MAX),
             uploads: Arc::new(Semaphore::new(UPLOADS_MAX)),
             suspects: Mutex::default(),
+            report_quotas: Mutex::default(),
             own_fetches: Semaphore::new(OWN_FETCHES_MAX),
             paces: Mutex::default(),
         })

@@ -1,7 +1,8 @@
 //! Decides about a message that was changed in the end of the log that a recovery has lost. Pure.
 //!
-//! The hubs have the fingerprint of its old form, and the peers have only the new one. New reactions can be taken off until the row
-//! matches its fingerprint, which needs nobody's word. Any other change is repeated if the copies of two owners agree on it.
+//! The hubs have the fingerprint of its old form, which a peer normally puts back by itself. This file is for peers that have only the
+//! new form, such as those of version 0.3.0. New reactions can be taken off until the row matches its fingerprint, which needs nobody's
+//! word. Any other change is repeated if the copies of two owners agree on it.
 
 use loop_atomjump::{Message, import, traces};
 use loop_proto::{ids::ForumKey, v1};

@@ -239,7 +239,7 @@ async fn take(
             let held = cx
                 .log
                 .read(|state| state.uploads().count_held_by(connection.peer) + state.manifest().len() as u64);
-            connection.missing_files.lock().add(&report.content, held);
+            connection.missing_files.lock().add(&report, held);
         }
         peer_to_hub::Kind::Rows(reply) => connection.replied(reply),
         peer_to_hub::Kind::Answer(answer) => take_answer(cx, connection, answer).await?,

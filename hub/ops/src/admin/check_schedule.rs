@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures::future::BoxFuture;
 use loop_atomjump::Rule;
-use loop_hub_fleet::breaches::Seen;
+use loop_hub_fleet::{breaches::Seen, content::file_at};
 use loop_proto::{
     breakage::{self, Breakage},
     ids::ForumId,
@@ -92,7 +92,7 @@ fn forget_deleted_files(cx: &AdminContext) {
     if paths.is_empty() || !cx.log.freshness().is_current() {
         return;
     }
-    cx.log.read(|state| paths.retain(|path| checks::file_at(state, path).is_none()));
+    cx.log.read(|state| paths.retain(|path| file_at(state, path).is_none()));
     for path in paths {
         cx.health.damage.lock().note_file(&path, false, 0);
     }

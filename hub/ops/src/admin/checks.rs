@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use loop_hub_fleet::{
+    content::file_at,
     integrity::{CheckError, Checker},
     leader::take_away,
     placement::balance::Fault,
@@ -13,7 +14,7 @@ use loop_proto::{
     uploads::{UploadName, Variant},
     v1,
 };
-use loop_raft_store::machine::{ContentFile, HubState, Manifest, Peer, Replica, Uploads};
+use loop_raft_store::machine::{ContentFile, Manifest, Peer, Replica, Uploads};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
@@ -229,15 +230,10 @@ pub(super) fn files_after<'a>(
 }
 
 pub(super) async fn file(cx: &AdminContext, path: &str, totals: &mut v1::FilesCheck) {
-    let find = || cx.log.read(|state| file_at(state, path));
+    let find = || cx.log.read(|state| file_at(state, path).cloned());
     let (file, repaired, unfinished) = (find(), totals.repaired, totals.unfinished);
     if let Some(file) = &file {
-        if cx.log.read(|state| file.holders.iter().all(|peer| state.is_removed(*peer))) {
-            totals.files += 1;
-            totals.lost.push(path.to_owned());
-        } else {
-            cx.content.check(path, file, totals).await;
-        }
+        cx.content.check(path, file, totals).await;
     }
     // Peers rightly drop a file that is deleted meanwhile.
     totals.lost.pop_if(|lost| lost == path && find() != file);
@@ -245,11 +241,6 @@ pub(super) async fn file(cx: &AdminContext, path: &str, totals: &mut v1::FilesCh
     if is_lost || totals.unfinished == unfinished {
         cx.health.damage.lock().note_file(path, is_lost, totals.repaired - repaired);
     }
-}
-
-pub(super) fn file_at(state: &HubState, path: &str) -> Option<ContentFile> {
-    let image = UploadName::of_path(path).and_then(|(name, size)| state.uploads().get(name, size));
-    image.or_else(|| state.manifest().get(path)).cloned()
 }
 
 #[cfg(test)]

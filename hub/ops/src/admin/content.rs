@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use bytes::BytesMut;
-use loop_hub_fleet::content::{Upload, hash_of};
+use loop_hub_fleet::content::{Upload, file_at, hash_of};
 use loop_proto::{
     content::{self, ContentHash, FILE_BYTES_MAX, FILES_PER_COMMAND_MAX, PIECE_BYTES_MAX},
     ids::ForumId,
@@ -17,7 +17,6 @@ use tonic::{Status, Streaming};
 
 use super::{
     changes::{fresh, propose},
-    checks::file_at,
     context::AdminContext,
     page::page,
     refusal::Asked,
@@ -70,7 +69,7 @@ pub(super) fn images(cx: &AdminContext, request: v1::ListImagesRequest) -> v1::L
 
 /// The bytes of a published file or a shared image.
 pub(super) async fn read(cx: &AdminContext, path: &str) -> Result<v1::ReadContentReply, Status> {
-    let find = || cx.log.read(|state| file_at(state, path));
+    let find = || cx.log.read(|state| file_at(state, path).cloned());
     // A backup leaves out what is not found, so this hub must not be behind when it says that.
     if find().is_none() {
         fresh(cx).await?;

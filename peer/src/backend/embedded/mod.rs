@@ -95,6 +95,8 @@ pub struct EmbeddedBackend {
     directory: Directory,
     /// Held while records are applied, so that queue and memory take them in the same order.
     applying: Mutex<JoiningForums>,
+    /// The recovery whose lost changes are undone when a directory is installed.
+    recovery: Mutex<Option<v1::Recovery>>,
 }
 
 impl EmbeddedBackend {
@@ -107,6 +109,7 @@ impl EmbeddedBackend {
             forums: Forums::new(config.window_messages.max(1), config.resident_forums_max.max(1)),
             directory: Directory::new(),
             applying: Mutex::new(joining),
+            recovery: Mutex::default(),
         })
     }
 
@@ -210,7 +213,9 @@ impl Backend for EmbeddedBackend {
             Ok((record, disposition))
         };
         let records = records.into_iter().map(decode).collect::<Result<Vec<_>, BackendError>>()?;
-        let changes = records.iter().flat_map(|(record, disposition)| record.changes(*disposition)).collect();
+        let room = self.store.undo_room();
+        let changes =
+            records.iter().flat_map(|(record, disposition)| record.changes(*disposition, room)).collect();
         self.store.write(changes, through)?;
         let durable = self.store.durable();
         self.forums.unwritten.forget_through(durable);
@@ -387,6 +392,10 @@ impl Backend for EmbeddedBackend {
 
     fn forum_bytes(&self, forum: ForumId) -> Result<u64, BackendError> {
         self.store.forum_bytes(forum.get())
+    }
+
+    fn set_recovery(&self, recovery: Option<v1::Recovery>) {
+        *self.recovery.lock() = recovery;
     }
 
     fn check_disk(&self) -> Result<(), BackendError> {

@@ -1,12 +1,13 @@
 //! A committed record, decoded: which of its facts belong to its stream, and which rows they become.
 
 use bytes::Bytes;
+use loop_atomjump::message_of;
 use loop_proto::{
     ids::{ForumId, TaskId},
     v1,
 };
 
-use super::store::{Change, changes_of, note_for, read_facts};
+use super::store::{Change, Touched, changes_of, note_for, read_facts};
 use crate::backend::{AppliedRecord, BackendError};
 
 /// Where the rows of a record go.
@@ -44,12 +45,17 @@ impl Decoded {
         Ok(Self { id, forum, closes, facts, encoded: record.facts })
     }
 
-    /// What it changes on disk.
-    pub fn changes(&self, disposition: Disposition) -> Vec<Change> {
+    /// What it changes on disk. The earlier forms of messages may take `undo_room` bytes there.
+    pub fn changes(&self, disposition: Disposition, undo_room: u64) -> Vec<Change> {
         match (disposition, self.forum) {
             (Disposition::Apply, _) | (Disposition::Stage, None) => {
                 let mut changes = changes_of(&self.facts);
                 changes.splice(..0, self.facts.iter().filter_map(|fact| note_for(self.id, fact)));
+                let ids: Vec<_> = self.facts.iter().filter_map(message_of).collect();
+                if let Some(forum) = self.forum.filter(|_| !ids.is_empty()) {
+                    let touched = Touched { record: self.id, forum, ids, room: undo_room };
+                    changes.insert(0, Change::KeepEarlier(touched));
+                }
                 changes
             }
             (Disposition::Stage, Some(forum)) => vec![Change::Staged {

@@ -229,6 +229,10 @@ impl Backend for PhpBackend {
         self.store.forum_bytes(forum)
     }
 
+    fn set_recovery(&self, recovery: Option<v1::Recovery>) {
+        self.store.set_recovery(recovery);
+    }
+
     fn check_disk(&self) -> Result<(), BackendError> {
         self.store.check_disk()
     }

@@ -117,7 +117,9 @@ impl EmbeddedBackend {
         self.add_users(proven, is_ahead, watcher)?;
         let mut joining = self.applying.lock();
         // Records of forums on their way here are skipped with the rest. The hubs invite anew.
-        let changes = if is_ahead { vec![Change::EndAllJoining] } else { Vec::new() };
+        let mut changes = if is_ahead { vec![Change::EndAllJoining] } else { Vec::new() };
+        let recovery = self.recovery.lock().take().filter(|_| is_ahead);
+        changes.extend(recovery.map(Change::RollBack));
         self.store.write(changes, cursor)?;
         if is_ahead {
             joining.clear();
@@ -125,6 +127,12 @@ impl EmbeddedBackend {
         self.forums.set_applied_through(cursor);
         drop(joining);
         self.store.wait_durable(cursor)?;
+        if recovery.is_some() {
+            for forum in self.store.forums()? {
+                self.forums.forget(forum.get());
+            }
+            self.forums.unwritten.forget_through(cursor);
+        }
         self.forget(None);
         Ok(())
     }

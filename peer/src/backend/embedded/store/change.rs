@@ -3,6 +3,19 @@
 use bytes::Bytes;
 use loop_proto::v1;
 
+/// The messages that one record writes or deletes.
+#[derive(Clone, Debug)]
+pub struct Touched {
+    /// The record's id.
+    pub record: u64,
+    /// The forum of the messages.
+    pub forum: u32,
+    /// Their ids. Most are those of new messages.
+    pub ids: Vec<u32>,
+    /// How many bytes the earlier forms of all messages may take.
+    pub room: u64,
+}
+
 /// One row to write.
 #[derive(Clone, Debug)]
 pub enum Change {
@@ -44,6 +57,10 @@ pub enum Change {
         /// The same as rows.
         rows: Vec<Change>,
     },
+    /// Keep the present forms of messages that are about to change.
+    KeepEarlier(Touched),
+    /// Undo the changes of messages that this recovery has lost.
+    RollBack(v1::Recovery),
     /// Open an invitation.
     BeginJoining {
         /// To this forum.

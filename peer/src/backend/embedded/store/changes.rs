@@ -2,7 +2,7 @@
 
 use rusqlite::Connection;
 
-use super::{change::Change, joining, passwords, rows};
+use super::{change::Change, joining, passwords, rows, undo};
 
 /// Makes one change.
 pub fn write(connection: &Connection, change: &Change) -> rusqlite::Result<()> {
@@ -17,6 +17,8 @@ pub fn write(connection: &Connection, change: &Change) -> rusqlite::Result<()> {
         }
         Change::ForumMayBeNew(forum) => passwords::note_if_new(connection, *forum),
         Change::PasswordChanged { forum, record } => passwords::note(connection, *forum, *record),
+        Change::KeepEarlier(touched) => undo::keep(connection, touched),
+        Change::RollBack(recovery) => undo::roll_back(connection, recovery),
         Change::DropForum(forum) => joining::drop_forum(connection, *forum),
         Change::DropEmptyForum(forum) => joining::drop_empty_forum(connection, *forum),
         Change::KeepForum(forum) => joining::keep_forum(connection, *forum),

@@ -18,7 +18,7 @@ use super::{
     changes,
     error::failed,
     free_pages::{self, Pages, Reclaimer},
-    index_damage, joining, name_index, rows, search_index,
+    index_damage, joining, name_index, rows, search_index, undo,
 };
 use crate::{
     backend::{BackendError, ROOM_EVERY},
@@ -349,7 +349,8 @@ fn write_changes(connection: &mut Connection, changes: &[Change], through: u64) 
     }
     name_index::fill(&transaction)?;
     // The cursor never falls, so that a repeated record cannot move it back.
-    let held = rows::cursor(&transaction)?;
-    rows::set_cursor(&transaction, held.max(through))?;
+    let cursor = rows::cursor(&transaction)?.max(through);
+    undo::follow_cursor(&transaction, cursor)?;
+    rows::set_cursor(&transaction, cursor)?;
     transaction.commit()
 }

@@ -12,7 +12,7 @@ use rusqlite::{Connection, OptionalExtension, params, types::Type};
 use super::{
     change::Change,
     facts::{changes_of, read_facts},
-    passwords, rows,
+    passwords, rows, undo,
 };
 use crate::backend::Joining;
 
@@ -99,6 +99,7 @@ fn unreadable(error: DecodeError) -> rusqlite::Error {
 /// The forum is not this peer's any more.
 pub fn drop_forum(connection: &Connection, forum: u32) -> rusqlite::Result<()> {
     close(connection, forum)?;
+    undo::forget_forum(connection, forum)?;
     passwords::forget(connection, Some(forum))?;
     connection.execute("DELETE FROM kept WHERE forum = ?1", [forum])?;
     discard(connection, forum, ROWS)

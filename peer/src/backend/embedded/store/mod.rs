@@ -24,6 +24,7 @@ mod salvage;
 mod schema;
 mod search_index;
 mod snapshot;
+mod undo;
 mod vanished;
 mod wholeness;
 mod writeback;
@@ -52,7 +53,7 @@ use readers::Readers;
 use writer::{Alarm, Writer};
 
 pub use aside::{is_other_database, remove_set_aside, set_aside, was_any_set_aside};
-pub use change::Change;
+pub use change::{Change, Touched};
 pub use facts::{changes_of, read_facts};
 pub use joining::StagedFacts;
 pub use name_index::HolderQuery;
@@ -71,7 +72,7 @@ pub struct Store {
     readers: Arc<Readers>,
     /// Held while the folder is ours.
     lock: Mutex<Option<File>>,
-    /// The cursor at which this process has last rewritten the database. Locked during a rewrite.
+    /// The record through which this process has last scrubbed the database. Locked during a rewrite.
     rewritten_at: Mutex<Option<u64>>,
     /// The inode of the file that the writer has open.
     inode: Mutex<Option<u64>>,
@@ -140,7 +141,7 @@ impl Store {
         self.writer.check()
     }
 
-    /// Treats a database that was deleted, emptied or replaced as a damaged one.
+    /// Treats a database that was deleted, emptied or replaced as a damaged one. Returns `Unavailable` until its rows are saved.
     pub fn check_disk(&self) -> Result<(), BackendError> {
         // A rewrite replaces the file on purpose.
         let Some(_no_rewrite) = self.rewritten_at.try_lock() else { return Ok(()) };
@@ -277,7 +278,8 @@ impl Store {
     /// Everything that is on disk now, unchanged for as long as it is looked at.
     pub fn snapshot(&self) -> Result<Snapshot, BackendError> {
         let _no_rewrite = self.rewritten_at.lock();
-        self.noticed(readers::open(&self.dir.join(DATABASE)).and_then(Snapshot::begin).map_err(failed))
+        let snapshot = readers::open(&self.dir.join(DATABASE)).and_then(Snapshot::begin);
+        self.noticed(snapshot.map_err(|error| vanished::read_failed(&self.dir, error)))
     }
 
     /// Hands `look` what is on disk once everything queued so far is there, and nothing later. Not waited for; `look`
@@ -286,11 +288,12 @@ impl Store {
         &self,
         look: impl FnOnce(Snapshot) -> Result<(), BackendError> + Send + 'static,
     ) -> Result<(), BackendError> {
-        let path = self.dir.join(DATABASE);
+        let dir = self.dir.clone();
         let (mode, alarm) = (self.mode, self.writer.alarm());
         self.writer.queue_job(Box::new(move |_| {
             // The snapshot is of this moment; what is written from here on is not in it.
-            let snapshot = readers::open(&path).and_then(Snapshot::begin).map_err(failed)?;
+            let snapshot = readers::open(&dir.join(DATABASE)).and_then(Snapshot::begin);
+            let snapshot = snapshot.map_err(|error| vanished::read_failed(&dir, error))?;
             let look = move || look_at(snapshot, look, &alarm);
             match mode {
                 WriteMode::WhenTold => look(),
@@ -385,6 +388,7 @@ impl Store {
                 if joining::has_discards(connection).map_err(failed)? {
                     return Err(BackendError::Unavailable("rows are still being deleted"));
                 }
+                let clean_through = undo::forget_through(connection, through).map_err(failed)?;
                 let rewrite = |connection: &mut Connection| {
                     search_index::purge(connection).map_err(failed)?;
                     rewrite::rewrite(connection, &dir, &readers, mode)
@@ -395,7 +399,7 @@ impl Store {
                     }
                     rewritten => rewritten?,
                 }
-                rows::cursor(connection).map_err(failed)
+                Ok(clean_through)
             };
             let rewritten = self.writer.run_alone(work, &|| {});
             if let Ok(Some(inode)) = vanished::inode(&self.dir) {
@@ -409,6 +413,11 @@ impl Store {
     /// About how many bytes a forum takes.
     pub fn forum_bytes(&self, forum: u32) -> Result<u64, BackendError> {
         self.read(|connection| forum_size::estimate(connection, forum))
+    }
+
+    /// How many bytes the earlier forms of messages may take.
+    pub fn undo_room(&self) -> u64 {
+        self.writer.slack().clamp(undo::BYTES_MIN, undo::BYTES_MAX)
     }
 
     /// Keeps the log and the free pages to about so many bytes each.
@@ -454,11 +463,13 @@ impl Store {
         &self,
         query: impl FnOnce(&Connection) -> rusqlite::Result<T>,
     ) -> Result<T, BackendError> {
-        self.readers.read(|connection| query(&*connection.unchecked_transaction()?)).map_err(failed)
+        self.readers
+            .read(|connection| query(&*connection.unchecked_transaction()?))
+            .map_err(|error| vanished::read_failed(&self.dir, error))
     }
 
     fn read<T>(&self, query: impl FnOnce(&Connection) -> rusqlite::Result<T>) -> Result<T, BackendError> {
-        self.noticed(self.readers.read(query).map_err(failed))
+        self.noticed(self.readers.read(query).map_err(|error| vanished::read_failed(&self.dir, error)))
     }
 }
 

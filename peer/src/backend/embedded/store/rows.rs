@@ -213,6 +213,8 @@ fn insert(connection: &Connection, verb: &str, row: &Change) -> rusqlite::Result
         | Change::SubscriptionRemoved(..)
         | Change::ForumMayBeNew(_)
         | Change::PasswordChanged { .. }
+        | Change::KeepEarlier(_)
+        | Change::RollBack(_)
         | Change::Staged { .. }
         | Change::BeginJoining { .. }
         | Change::EndJoining(_)

@@ -150,7 +150,7 @@ pub fn prepare(connection: &mut Connection) -> Result<(), BackendError> {
 /// Has each statement compiled once. By default SQLite compiles one again whenever a value is bound that might change its plan, such as
 /// that of a `LIMIT`.
 pub fn cache_statements(connection: &Connection) -> rusqlite::Result<()> {
-    connection.set_prepared_statement_cache_capacity(32);
+    connection.set_prepared_statement_cache_capacity(40);
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true).map(drop)
 }
 

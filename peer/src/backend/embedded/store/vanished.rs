@@ -10,9 +10,13 @@ use rusqlite::Connection;
 
 use super::{
     aside::{RESCUED, written_at},
-    files::{DATABASE, open_private},
+    error::{NO_ROOM, failed},
+    files::{DATABASE, make_folder, open_private, refused},
+    free_pages::Pages,
 };
 use crate::backend::BackendError;
+
+const UNSAVED: BackendError = BackendError::Unavailable("the rows of the missing database are not saved yet");
 
 /// The inode of the folder's database; `None`: the file is missing or empty.
 pub fn inode(dir: &Path) -> io::Result<Option<u64>> {
@@ -23,16 +27,93 @@ pub fn inode(dir: &Path) -> io::Result<Option<u64>> {
     }
 }
 
-/// Saves what the connection can still read among the damaged databases, because it may be the only copy. Returns the error that ends
-/// all use of the store.
+/// The error for a failed read. No new reader can open a missing database, and that must not end the peer before the rescue.
+pub fn read_failed(dir: &Path, error: rusqlite::Error) -> BackendError {
+    if matches!(dir.join(DATABASE).try_exists(), Ok(false)) { UNSAVED } else { failed(error) }
+}
+
+/// Saves what the connection can still read among the damaged databases, because it may be the only copy.
+///
+/// Returns `Damaged`, which ends all use of the store. While readable rows cannot be saved it returns `Unavailable`, because closing
+/// the database would destroy them.
 pub fn give_up(connection: &Connection, dir: &Path) -> BackendError {
-    let path = dir.join(format!("damaged-{}{RESCUED}", written_at(dir).unwrap_or_default()));
-    if !path.exists() && open_private(&path).is_ok() {
-        let saved = connection.execute("VACUUM INTO CAST(?1 AS TEXT)", [path.as_os_str().as_bytes()]);
-        if let Err(error) = saved {
-            tracing::warn!(%error, "the rows of the missing database cannot be saved");
-            let _ = fs::remove_file(&path);
+    match rescue(connection, dir) {
+        Ok(()) => {}
+        Err(BackendError::Damaged(error)) => {
+            tracing::warn!(%error, "the rows of the missing database cannot be read");
+        }
+        Err(error) => {
+            tracing::error!(
+                %error,
+                "{DATABASE} is missing, and its rows are lost if this peer stops before it has saved them: \
+                 make sure that the data folder is writable and has room"
+            );
+            return UNSAVED;
         }
     }
     BackendError::Damaged(format!("{DATABASE} is missing, or was replaced while this peer ran"))
+}
+
+fn rescue(connection: &Connection, dir: &Path) -> Result<(), BackendError> {
+    make_folder(dir).map_err(|error| refused(dir, &error))?;
+    // Otherwise each attempt would fill the disk.
+    let needed = Pages::of(connection).map_err(failed)?.used_bytes();
+    if rustix::fs::statvfs(dir).is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < needed) {
+        return Err(NO_ROOM);
+    }
+
+    let date = written_at(dir).unwrap_or_default();
+    let mut names = (1..=u32::MAX).map(|number| dir.join(format!("damaged-{date}-{number}{RESCUED}")));
+    let path = names.find(|name| !name.exists()).ok_or(NO_ROOM)?;
+    let file = open_private(&path).map_err(|error| refused(dir, &error))?;
+    let copied = connection.execute("VACUUM INTO CAST(?1 AS TEXT)", [path.as_os_str().as_bytes()]);
+    let saved = copied.map_err(failed).and_then(|_| file.sync_all().map_err(|error| refused(dir, &error)));
+    if saved.is_err() {
+        let _ = fs::remove_file(&path);
+    }
+    saved
+}
+
+#[cfg(test)]
+mod tests {
+    use loop_proto::v1;
+
+    use super::{
+        super::{Change, Store, WriteMode, aside, rows},
+        *,
+    };
+
+    fn store_with_message(dir: &Path) -> Store {
+        let store = Store::open(dir, WriteMode::WhenTold).unwrap();
+        let row = v1::MessageStored { id: 1, forum_id: 178, ..Default::default() };
+        store.write(vec![Change::Message(row)], 1).unwrap();
+        store.flush().unwrap();
+        store
+    }
+
+    #[test]
+    fn a_deleted_database_stays_open_until_its_rows_are_saved() {
+        let temp = tempfile::tempdir().unwrap();
+        let dir = temp.path().join("peer");
+        let store = store_with_message(&dir);
+        fs::remove_dir_all(&dir).unwrap();
+        // Not even root can write through a link that leads nowhere.
+        std::os::unix::fs::symlink("nowhere", &dir).unwrap();
+        assert!(matches!(store.check_disk(), Err(BackendError::Unavailable(_))));
+        assert!(matches!(store.message(178, 1), Err(BackendError::Unavailable(_))));
+
+        fs::remove_file(&dir).unwrap();
+        assert!(matches!(store.check_disk(), Err(BackendError::Damaged(_))));
+        let rescued = Connection::open(&aside::list(&dir, "damaged-").unwrap()[0]).unwrap();
+        assert!(rows::message(&rescued, 178, 1).unwrap().is_some());
+    }
+
+    #[test]
+    fn an_emptied_database_is_given_up_at_once() {
+        let dir = tempfile::tempdir().unwrap();
+        store_with_message(dir.path()).close();
+        let store = Store::open(dir.path(), WriteMode::WhenTold).unwrap();
+        fs::write(dir.path().join(DATABASE), "").unwrap();
+        assert!(matches!(store.check_disk(), Err(BackendError::Damaged(_))));
+    }
 }

@@ -189,6 +189,11 @@ impl Writer {
         }
     }
 
+    /// How large the log and the free pages may each stay.
+    pub fn slack(&self) -> u64 {
+        self.shared.slack_bytes.load(Ordering::Relaxed)
+    }
+
     /// Ends the pause between two transactions, or leaves out the next one.
     fn hurry(&self) {
         self.shared.progress.lock().is_hurried = true;
