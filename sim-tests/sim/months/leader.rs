@@ -206,6 +206,9 @@ impl World {
         for step in due {
             let moves_primary = matches!(step.body, command::Body::MovePrimary(_));
             *self.counts.steps.entry(step.why.to_string()).or_default() += 1;
+            if matches!(step.body, command::Body::InvitePeer(_)) {
+                *self.counts.invitations.entry(step.why.clone()).or_default() += 1;
+            }
             if self.change(step.forum, step.body, &step.what) {
                 let at = self.log_now();
                 self.leader.moved_at.insert(step.forum, at);

@@ -90,6 +90,8 @@ pub struct Report {
     pub blocked: f64,
     /// Steps, by reason.
     pub steps: BTreeMap<String, u64>,
+    /// Those of them that began a copy.
+    pub invitations: BTreeMap<String, u64>,
     /// Steps that were refused, by code.
     pub refused: BTreeMap<String, u64>,
     /// Promises that were not kept: what, and the story.
@@ -176,6 +178,7 @@ impl Report {
             plans: world.counts.plans,
             blocked: world.counts.blocked as f64 / world.counts.plans.max(1) as f64,
             steps: world.counts.steps.clone(),
+            invitations: world.counts.invitations.clone(),
             refused: world.counts.refused.clone(),
             broken_promises: world.broken.len(),
             broken: world.broken.iter().filter(|broken| broken.is_told()).map(Promise::of).collect(),
@@ -297,7 +300,8 @@ impl fmt::Display for Report {
         let days: Vec<String> = self.copied_by_day.iter().map(|copied| format!("{copied:.2}")).collect();
         writeln!(f, "  {:<32} {}", "  day by day", days.join(" "))?;
         for (why, count) in &self.steps {
-            writeln!(f, "  step: {why:<40} {count:>8}")?;
+            let copies = self.invitations.get(why).unwrap_or(&0);
+            writeln!(f, "  step: {why:<40} {count:>8}, of them {copies} copies")?;
         }
         for (code, count) in &self.refused {
             writeln!(f, "  refused: {code:<37} {count:>8}")?;

@@ -79,6 +79,8 @@ pub struct Counts {
     pub plans: u64,
     /// Steps proposed, by their reason.
     pub steps: BTreeMap<String, u64>,
+    /// Those of them that begin a copy.
+    pub invitations: BTreeMap<String, u64>,
     /// Steps that were refused.
     pub refused: BTreeMap<String, u64>,
     /// Steps that waited for others, over all plans.

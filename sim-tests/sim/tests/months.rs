@@ -52,7 +52,11 @@ const POPULATIONS: [Population; 12] = [
     // With anchors, every forum is served by day and by night.
     ("anchors", 48, |report| assert!(report.visits > 40, "{report}")),
     // An anchor that has a twentieth of the forums is enough where volunteers sleep at different times.
-    ("small-anchor", 48, |report| assert!(report.reads_served >= 0.999, "{report}")),
+    ("small-anchor", 4 * 24, |report| {
+        assert!(report.reads_served >= 0.9999, "{report}");
+        // Hubs learn the habits in the first days. A day without any copy has no entry.
+        assert!(report.copied_by_day.iter().skip(3).all(|copied| *copied <= 0.5), "{report}");
+    }),
 ];
 
 fn guests_cost_nothing(report: &Report) {
@@ -62,7 +66,7 @@ fn guests_cost_nothing(report: &Report) {
 
 fn population(name: &str) -> Scenario {
     let mut scenario = scenarios::find(name).expect("a population of that name");
-    if scenario.promises.copied_per_day.is_none() {
+    if scenario.promises.copied_per_day.is_none() && name != "small-anchor" {
         scenario.forums = scenario.forums.min(FORUMS);
     }
     scenario.habits.truncate(MACHINES);

@@ -4,6 +4,10 @@
 const IN_USE_MS: u64 = 3_600_000;
 /// So many uses in different seconds make a demand. One look by a crawler does not.
 const USES_MIN: u8 = 3;
+/// So many make a forum popular. One visitor who opens it, writes and reads the answer already causes several.
+const POPULAR_USES_MIN: u8 = 20;
+/// A forum stays popular for a day, so that it does not leave its anchor every night, milliseconds.
+const POPULAR_MS: u64 = 24 * 3_600_000;
 
 /// The uses of one forum or file. The default: none is known.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -12,23 +16,42 @@ pub struct Demand {
     last_ms: u64,
     /// Uses since it was last idle.
     uses: u8,
+    popular_until_ms: u64,
 }
 
 impl Demand {
     /// It was used in the second up to `now_ms`, on any clock that does not fall.
     pub fn note(&mut self, now_ms: u64) {
-        let uses = if self.is_in_use(now_ms) { self.uses.saturating_add(1) } else { 1 };
-        *self = Self { last_ms: now_ms, uses };
+        self.uses = if self.is_in_use(now_ms) { self.uses.saturating_add(1) } else { 1 };
+        self.last_ms = now_ms;
+        if self.uses >= POPULAR_USES_MIN {
+            self.popular_until_ms = now_ms.saturating_add(POPULAR_MS);
+        }
     }
 
-    /// Whether an anchor keeps it for as long as it can.
+    /// Whether an anchor keeps a file for as long as it can.
     pub fn is_in_use(self, now_ms: u64) -> bool {
         self.uses > 0 && now_ms.saturating_sub(self.last_ms) < IN_USE_MS
     }
 
-    /// Whether an anchor takes it back.
+    /// Whether an anchor takes a file back.
     pub fn is_wanted(self, now_ms: u64) -> bool {
         self.is_in_use(now_ms) && self.uses >= USES_MIN
+    }
+
+    /// Returns whether it was used a lot at some time in the last day.
+    pub(crate) fn is_popular(self, now_ms: u64) -> bool {
+        now_ms < self.popular_until_ms
+    }
+
+    /// Returns whether an anchor keeps a forum for as long as it can.
+    pub(crate) fn keeps_forum(self, now_ms: u64) -> bool {
+        self.is_in_use(now_ms) || self.is_popular(now_ms)
+    }
+
+    /// Returns whether an anchor takes a forum back, even if quiet ones have to leave for it.
+    pub(crate) fn recalls_forum(self, now_ms: u64) -> bool {
+        self.is_in_use(now_ms) && self.uses >= POPULAR_USES_MIN
     }
 }
 

@@ -1,5 +1,7 @@
 //! Gives every forum a copy on an anchor, as far as anchors have room.
 
+use std::cmp::Reverse;
+
 use loop_proto::ids::ForumId;
 use loop_raft_store::machine::Forum;
 
@@ -65,8 +67,11 @@ impl Planner<'_> {
             let is_full = forum.serving.len() >= self.policy.replicas_max.max(forum.wanted);
             let movable =
                 forum.serving.iter().copied().filter(|peer| is_full && !view.is_pinned(forum, *peer));
-            let replaces =
-                movable.min_by_key(|peer| (view.peers[*peer].connected, view.peers[*peer].standing, *peer));
+            let replaces = movable.min_by_key(|peer| {
+                let on = &view.peers[*peer];
+                let is_dependable = on.connected || on.habit.is_some();
+                (is_dependable, on.standing, Reverse(view.shared_nights(forum, *peer, None)), *peer)
+            });
             if is_full && replaces.is_none() {
                 continue;
             }

@@ -34,6 +34,9 @@ impl View<'_> {
             {
                 continue;
             }
+            if self.rests_with_reserve(forum, wanted) {
+                continue;
+            }
             if settled { &mut waiting } else { &mut moving }.push(self.due(forum));
         }
         let wanting = (0..self.peers.len()).filter(|peer| self.may_want(*peer));
@@ -61,6 +64,15 @@ impl View<'_> {
         for forum in forums.into_iter().filter_map(|id| state.forum(id)) {
             self.look_at(forum);
         }
+    }
+
+    /// Most forums may have a reserve copy, and they must not crowd out those that need something.
+    fn rests_with_reserve(&self, forum: &Forum, wanted: usize) -> bool {
+        let serving: Vec<usize> = forum.serving().map(position).collect();
+        let is_exposed = forum.is_private() && serving.iter().any(|peer| self.is_barred(*peer));
+        !is_exposed
+            && forum.replicas.iter().all(Replica::is_confirmed)
+            && self.keeps_reserve(&serving, wanted)
     }
 
     fn due(&self, forum: &Forum) -> Due {

@@ -119,10 +119,14 @@ impl Planner<'_> {
         forum.live.len() + forum.serving.iter().filter(away).count()
     }
 
-    /// Who holds a place and no live copy: the longest lost first.
+    /// Returns the absent holder that can best give up its place. Lost peers come first, and sleepers last.
     fn replaceable(&self, forum: &ForumView) -> Option<usize> {
         let gone = forum.serving.iter().copied().filter(|peer| !self.view.peers[*peer].connected);
-        gone.min_by_key(|peer| (!self.view.peers[*peer].lost, *peer))
+        let order = |peer: &usize| {
+            let view = &self.view.peers[*peer];
+            (!view.lost, view.habit.is_some(), *peer)
+        };
+        self.view.middle_sleeper(gone.clone()).or_else(|| gone.min_by_key(order))
     }
 
     /// Lets go of copies that were replaced, once their successors' are known to be as good and enough others are there.

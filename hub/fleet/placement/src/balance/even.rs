@@ -80,8 +80,10 @@ impl Planner<'_> {
                 let forum = &view.forums[at];
                 let before = view.clashes(forum, from, None);
                 let after = view.clashes(forum, to, Some(from));
+                let keeps_hours =
+                    view.shared_nights(forum, to, Some(from)) <= view.shared_nights(forum, from, None);
                 // A forum that stood well apart is not moved for the sake of a count.
-                (after <= before).then(|| {
+                (after <= before && keeps_hours).then(|| {
                     let fits = (forum.primary == from) == primary_goes;
                     let gain = before - after;
                     let turn = turn([forum.id.get(), view.peers[from].id.get(), view.peers[to].id.get()]);
@@ -140,6 +142,8 @@ impl Planner<'_> {
             heirs.map(move |heir| (at, heir))
         });
         pairs
+            // A forum pauses for a moment whenever its primary goes to sleep.
+            .filter(|(_, heir)| !view.sleeps_before(*heir, from))
             .filter(|(_, heir)| {
                 let peer = &view.peers[*heir];
                 view.is_even(*heir) && is_uneven(view.peers[from].primaries, peer.primaries, mean)

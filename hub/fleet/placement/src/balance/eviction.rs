@@ -15,8 +15,6 @@ use crate::space::{Space, Watermark, are_enough};
 
 /// Forums of one peer that a plan tries to move.
 pub(super) const TRIED_MAX: usize = 4096;
-/// Peers that have connected within so many milliseconds of each other may well sleep at the same time.
-const SAME_HABIT_MS: u64 = 4 * 3_600_000;
 
 /// How a copy can leave its peer.
 enum Exit {
@@ -50,12 +48,15 @@ impl Planner<'_> {
             forum.is_served_by(id) && !(view.peers[peer].is_anchor && state.is_confined(forum))
         };
         let mut forums: Vec<&Forum> = state.forums_of(id).filter(may_leave).collect();
-        forums.sort_by_cached_key(|forum| (view.demand(forum.id), forum.newest_facts));
+        forums.sort_by_cached_key(|forum| {
+            let (demand, now_ms) = view.demand(forum.id);
+            (demand.is_popular(now_ms), demand, forum.newest_facts)
+        });
 
         for forum in forums.into_iter().take(TRIED_MAX) {
             let (demand, now_ms) = self.view.demand(forum.id);
             if self.is_full()
-                || leaving >= space.excess_of(space.used - space.files, demand.is_in_use(now_ms))
+                || leaving >= space.excess_of(space.used - space.files, demand.keeps_forum(now_ms))
             {
                 return;
             }
@@ -115,27 +116,17 @@ impl Planner<'_> {
                 && view.may_take(*other, at)
                 && (is_no_loss || self.are_enough(&keepers, Some(*other)))
         };
-        let best =
-            suitable.into_iter().filter(takes).min_by_key(|other| self.rank(forum, peer, &keepers, *other));
+        let best = suitable.into_iter().filter(takes).min_by_key(|other| self.rank(forum, peer, *other));
         best.map(Exit::MoveTo)
     }
 
-    /// Orders the peers that could take the place of `from`: far from the keepers by owner, network and habit, and then the emptiest.
-    pub(super) fn rank(
-        &self,
-        forum: &ForumView,
-        from: usize,
-        keepers: &[usize],
-        target: usize,
-    ) -> impl Ord + use<> {
+    /// Orders the peers that could take the place of `from`: far from the other holders by owner, network and habit, and then the emptiest.
+    pub(super) fn rank(&self, forum: &ForumView, from: usize, target: usize) -> impl Ord + use<> {
         let (view, on) = (&self.view, &self.view.peers[target]);
-        let since =
-            |peer: usize| view.state.peer(view.peers[peer].id).map_or(0, |peer| peer.attendance.since.0);
-        let sleeps_with_all =
-            keepers.iter().all(|keeper| since(*keeper).abs_diff(since(target)) < SAME_HABIT_MS);
+        let shared_nights = view.shared_nights(forum, target, Some(from));
         let waits = on.inflow.all >= self.policy.per_target_max;
         let room = on.space.map_or(u64::MAX, |space| space.room(Watermark::Fill));
-        (view.clashes(forum, target, Some(from)), sleeps_with_all, waits, on.replicas, Reverse(room))
+        (view.clashes(forum, target, Some(from)), shared_nights, waits, on.replicas, Reverse(room))
     }
 
     pub(super) fn are_enough(&self, keepers: &[usize], target: Option<usize>) -> bool {

@@ -13,6 +13,7 @@ use loop_raft_store::machine::{
 
 use super::{
     Action, Step, Usage, plan_within,
+    safety_tests::holders,
     world::{World, forum, peer},
 };
 use crate::space::Space;
@@ -99,11 +100,35 @@ fn an_anchor_keeps_what_is_used_and_takes_back_what_is_wanted() {
     usage.demand.entry(forum(1)).or_default().note(0);
     assert_eq!(settle(&mut world, &mut usage, 1, 1100), [1, 6, 7, 8, 9, 10]);
 
-    (0..3).for_each(|_| usage.demand.entry(forum(2)).or_default().note(0));
+    (0..20).for_each(|_| usage.demand.entry(forum(2)).or_default().note(0));
     usage.demand.entry(forum(3)).or_default().note(0);
     assert_eq!(settle(&mut world, &mut usage, 1, 1100), [1, 2, 7, 8, 9, 10]);
     assert_eq!(settle(&mut world, &mut usage, 1, 5000).len(), 10, "the limit was raised");
     world.assert_all_on(3);
+}
+
+#[test]
+fn one_write_recalls_no_forum_and_a_recall_costs_no_volunteer_its_copy() {
+    const HOUR_MS: u64 = 3_600_000;
+    let (mut world, mut usage) = group(&["a", "b", "c"]);
+    let held = settle(&mut world, &mut usage, 1, 1100);
+    let copies = world.copies;
+
+    // A visitor opens the page, writes, and reads the answer.
+    (0..5).for_each(|_| usage.demand.entry(forum(1)).or_default().note(0));
+    assert_eq!(settle(&mut world, &mut usage, 1, 1100), held);
+    assert_eq!(world.copies, copies);
+
+    (0..20).for_each(|_| usage.demand.entry(forum(1)).or_default().note(0));
+    for (hours, expected) in [(0, &[1, 2, 3, 4][..]), (8, &[1, 2, 3, 4]), (25, &[2, 3, 4])] {
+        usage.now_ms = hours * HOUR_MS;
+        for id in &held {
+            usage.demand.entry(forum(*id)).or_default().note(usage.now_ms);
+        }
+        settle(&mut world, &mut usage, 1, 1100);
+        assert_eq!(holders(&world, 1), expected, "after {hours} hours");
+        assert_eq!(world.copies, copies + 1, "after {hours} hours");
+    }
 }
 
 #[test]
@@ -112,9 +137,9 @@ fn an_anchor_makes_room_for_a_large_forum_that_is_confined_or_wanted() {
     // The anchor's limit is 1700, so the ten small forums just stay while nothing waits.
     for (bytes, is_confined, uses, others_in_use, has_it, others_left) in [
         (500, false, 0, 0, false, 10),
-        (500, false, 3, 0, true, 4),
-        (500, false, 3, 4, false, 10),
-        (700, false, 3, 0, false, 10),
+        (500, false, 20, 0, true, 4),
+        (500, false, 20, 4, false, 10),
+        (700, false, 20, 0, false, 10),
         (600, true, 0, 0, true, 4),
         (600, true, 0, 10, true, 4),
         (1800, true, 0, 0, false, 10),

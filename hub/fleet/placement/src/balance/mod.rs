@@ -10,8 +10,8 @@
 //!    Those with the fewest healthy copies come first. Then forums without a copy on an anchor get one.
 //! 3. A replaced copy is let go once its successor's was confirmed and has been for a while. Forums leave peers that are short of space.
 //! 4. A busy forum gets one more replica while there are peers with less to do, then its peers are relieved.
-//! 5. A forum with more replicas than it should have loses one. Copies of a forum with a password go from others to owners who are trusted
-//!    with it.
+//! 5. A forum with more replicas than it should have loses one, unless it would soon need it again (`habits.rs`).
+//!    Copies of a forum with a password go from others to owners who are trusted with it.
 //! 6. Replicas move from the fullest peers to the emptiest, until all are within a tenth of even; new peers are tried with
 //!    additional copies; primaries go to peers that are counted on, then from the fullest to the emptiest.
 //!
@@ -32,6 +32,9 @@ mod eviction_tests;
 mod exposed;
 mod forecast;
 mod forum_view;
+#[cfg(test)]
+mod habit_tests;
+mod habits;
 mod heat;
 mod home;
 mod load;

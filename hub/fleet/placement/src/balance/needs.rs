@@ -136,6 +136,11 @@ impl Planner<'_> {
     /// The copy that a forum can best do without; `None`: none.
     fn spare(&self, forum: &ForumView) -> Option<usize> {
         let view = &self.view;
+        let has_exposed = forum.serving.iter().any(|peer| view.is_exposed(forum, *peer));
+        if !has_exposed && view.keeps_reserve(&forum.serving, forum.wanted) {
+            return None;
+        }
+
         let can_go = |peer: &usize| self.safe_others(forum, *peer) >= forum.wanted;
         // One more beside what is wanted is how a new peer is tried.
         let is_tried = |peer: &usize| {
@@ -151,7 +156,8 @@ impl Planner<'_> {
         let candidates = forum.serving.iter().copied().filter(|peer| can_go(peer) && !stays(peer));
         candidates.max_by_key(|peer| {
             let (on, clashes) = (&view.peers[*peer], view.clashes(forum, *peer, None));
-            let safe = forum.live.contains(peer) && forum.confirmed.contains(peer);
+            let is_asleep = !on.connected && on.habit.is_some();
+            let safe = (is_asleep || forum.live.contains(peer)) && forum.confirmed.contains(peer);
             let is_exposed = view.is_exposed(forum, *peer);
             (
                 !view.counts(*peer),
@@ -162,6 +168,7 @@ impl Planner<'_> {
                 // A second anchor got its copy while the volunteers were away, and would get it again the next night.
                 if on.is_anchor { 2 * usize::from(anchors > 2) } else { 1 },
                 clashes,
+                (view.shared_nights(forum, *peer, None), on.habit.is_some()),
                 *peer != forum.primary,
                 on.replicas,
                 Reverse(on.id),

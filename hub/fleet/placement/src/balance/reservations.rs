@@ -54,7 +54,7 @@ impl View<'_> {
             holders().filter(|peer| peer.stays && self.state.is_trusted(peer.id)).count()
                 < self.wanted.of(self.state, forum)
         } else {
-            demand.is_wanted(now_ms) && !holders().any(|peer| peer.stays && peer.is_anchor)
+            demand.recalls_forum(now_ms) && !holders().any(|peer| peer.stays && peer.is_anchor)
         };
         lacks_copy && holders().any(|peer| peer.connected)
     }
@@ -93,7 +93,7 @@ impl View<'_> {
             let ((demand, now_ms), bytes) = (self.demand(forum.id), self.size(forum.id).unwrap_or(0));
             if self.state.is_confined(forum) {
                 confined = confined.saturating_add(bytes);
-            } else if demand.is_in_use(now_ms) {
+            } else if demand.keeps_forum(now_ms) {
                 in_use = in_use.saturating_add(bytes);
             }
         }

@@ -8,7 +8,10 @@ use super::{
     load::Usage,
     view::View,
 };
-use crate::{demand::Demand, space::Watermark};
+use crate::{
+    demand::Demand,
+    space::{Space, Watermark},
+};
 
 /// A new copy may be missing from its peer's report for so long, milliseconds.
 const REPORTED_WITHIN_MS: u64 = 3_000;
@@ -19,8 +22,13 @@ impl<'a> View<'a> {
     /// Has the plan respect disk limits.
     pub fn count_space(&mut self, usage: &'a Usage) {
         self.usage = Some(usage);
+        let forum_bytes = usage.sizes.values().copied().fold(0, u64::saturating_add);
+        let is_small = |space: Space| {
+            space.used.max(forum_bytes.saturating_add(space.files)) >= space.level(Watermark::Fill)
+        };
         for peer in &mut self.peers {
             peer.space = usage.spaces.get(&peer.id).copied();
+            peer.is_small_anchor = peer.is_anchor && peer.space.is_some_and(is_small);
         }
         let state = self.state;
         for copy in state.open_invitations() {
@@ -75,7 +83,7 @@ impl<'a> View<'a> {
     pub fn has_spare_room(&self, peer: usize, forum: ForumId) -> bool {
         self.peers[peer].space.is_none_or(|space| {
             let (demand, now_ms) = self.demand(forum);
-            let mark = if demand.is_wanted(now_ms) { Watermark::Recall } else { Watermark::Fill };
+            let mark = if demand.recalls_forum(now_ms) { Watermark::Recall } else { Watermark::Fill };
             let bytes = self.size(forum).or_else(|| self.size_max(forum)).unwrap_or(0);
             space.fits(bytes, mark) && space.fits(bytes.saturating_mul(MARGIN), Watermark::Warning)
         })

@@ -132,7 +132,7 @@ impl Planner<'_> {
         helpful.min_by_key(|peer| {
             let is_tight = !view.has_spare_room(*peer, forum.id);
             let is_busy = view.peers[*peer].inflow.all >= self.policy.per_target_max;
-            (!ends_stall(*peer), is_tight, is_busy, self.rank(forum, from, keepers, *peer))
+            (!ends_stall(*peer), is_tight, is_busy, self.rank(forum, from, *peer))
         })
     }
 }

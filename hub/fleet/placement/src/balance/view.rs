@@ -19,6 +19,7 @@ use loop_raft_store::machine::{Forum, HubState, JoinStage, Peer, PeerState, Repl
 use super::{
     blocked::Obstacle,
     forum_view::{APPLY_SHARE, ForumView, forum_view, position, share},
+    habits::Habit,
     home::Home,
     load::{Load, PeerLoad, Usage},
     mean::Mean,
@@ -55,6 +56,10 @@ pub(super) struct PeerView {
     pub is_trusted: bool,
     /// It runs in a hub.
     pub is_anchor: bool,
+    /// It is an anchor without room for everything, so it evicts quiet forums.
+    pub is_small_anchor: bool,
+    /// When it sleeps, if it is a proven volunteer that does so regularly and is not lost.
+    pub habit: Option<Habit>,
     /// Not only since a moment ago.
     pub has_stayed: bool,
     /// Orders those who are not proven.
@@ -95,7 +100,7 @@ pub(super) struct PeerView {
 pub(super) struct View<'a> {
     pub state: &'a HubState,
     load: &'a Load,
-    policy: &'a Policy,
+    pub policy: &'a Policy,
     pub usage: Option<&'a Usage>,
     pub peers: Vec<PeerView>,
     pub forums: Vec<ForumView>,
@@ -345,6 +350,7 @@ impl<'a> View<'a> {
         let may = |peer: &usize| {
             self.may_take(*peer, at)
                 && (urgent || self.peers[*peer].has_stayed)
+                && (!urgent || replaces.is_none_or(|absent| self.is_worth_replacing(forum, absent, *peer)))
                 && (is_needed || !self.is_exposed(forum, *peer))
                 && (why != Why::Busy
                     || !self.is_vacated(forum, *peer) && self.has_spare_room(*peer, forum.id))
@@ -366,6 +372,7 @@ impl<'a> View<'a> {
                 waits,
                 load,
                 unwanted,
+                self.shared_nights(forum, *position, replaces),
                 overfull,
                 self.clashes(forum, *position, replaces),
                 peer.replicas,
@@ -504,6 +511,7 @@ fn peer_view(
     let lost = removed || away(patience.grace_ms(peer));
     let connected = told.absent_ms.is_none() && !removed;
     let doubted = patience.is_doubted(peer);
+    let proven = patience.is_proven(peer) && !doubted;
     let refused = doubted.then_some(Obstacle::Differed);
     let refused = refused.or(refusals.peers.get(&peer.id).copied());
     let obstacle = obstacle(peer, told, refused);
@@ -516,11 +524,14 @@ fn peer_view(
         was_here: !removed
             && !away(MOMENT_MS.min(policy.grace_ms))
             && told.behind_ms.is_none_or(|ms| ms < BEHIND_MAX_MS),
-        proven: patience.is_proven(peer) && !doubted,
+        proven,
         is_new: patience.is_new(peer),
         is_stranger: patience.is_stranger(peer),
         is_trusted: policy.trusts(state, peer),
         is_anchor: peer.anchor_of.is_some(),
+        is_small_anchor: false,
+        habit: Habit::of(attendance, connected, patience.now)
+            .filter(|_| proven && !lost && !peer.is_anchor()),
         has_stayed: patience.is_proven(peer) || attendance.present_ms(patience.now) >= STAY_MS,
         standing: patience.standing(peer),
         stays: !lost && matches!(peer.state, PeerState::Active | PeerState::Paused),
