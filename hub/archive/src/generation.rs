@@ -32,6 +32,23 @@ pub struct Generation {
     pub pieces: BTreeSet<ContentHash>,
     /// The oldest first.
     pub(crate) segments: Vec<v1::ArchiveSegment>,
+    pub(crate) lenders: Vec<Lender>,
+}
+
+/// An older copy from which forums are borrowed.
+pub(crate) struct Lender {
+    pub generation: Generation,
+    /// Each forum with the last record that it needs from the lender's log. The borrower's log has the later ones.
+    pub forums: BTreeMap<u32, u64>,
+}
+
+/// Whether a recovery has kept all writes of the copy with this head.
+#[doc(hidden)]
+pub fn has_kept(recovery: &v1::Recovery, head: &v1::ArchiveHead) -> bool {
+    let end = head.position.unwrap_or_default();
+    // The repair of a damaged log notes no index.
+    let has_index = recovery.from_index == 0 || end.written_index <= recovery.from_index;
+    recovery.from_epoch == head.epoch && has_index && end.written_at_ms <= recovery.at_ms
 }
 
 impl Generation {

@@ -5,7 +5,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::{DirBuilder, File, OpenOptions},
-    io::{self, BufReader, BufWriter, Read, Seek, Write},
+    io::{self, BufReader, BufWriter, Seek, Write},
     os::unix::fs::{DirBuilderExt, OpenOptionsExt},
     path::Path,
 };
@@ -13,7 +13,7 @@ use std::{
 use bytes::Bytes;
 use loop_peer::backend::embedded::Rebuild;
 use loop_proto::{content::ContentHash, ids::ForumId, v1};
-use loop_raft_store::machine::{self, Event, HubState, Salvaged, level, snapshot};
+use loop_raft_store::machine::{Event, HubState, Salvaged, snapshot};
 use prost::Message;
 use sha2::{Digest, Sha256};
 
@@ -21,7 +21,7 @@ use crate::{
     blob::{BlobReader, read_frame, write_frame},
     cipher::Cipher,
     error::Error,
-    generation::Generation,
+    generation::{Generation, Lender},
     selection::select,
     store::Folder,
 };
@@ -90,34 +90,20 @@ impl Reader<'_> {
     }
 
     fn replay(&self, spool: &File, watch: &mut dyn FnMut(&HubState, u64)) -> Result<HubState, Error> {
-        let Generation { head, base, segments, .. } = self.generation;
-        let size = base.snapshot.as_ref().map_or(0, |blob| blob.size);
-        let mut state = snapshot::read(&mut self.blob(base.snapshot.as_ref()), size, level::KNOWN)
-            .map_err(Error::content)?;
-        let (mut index, mut spool) = (base.index, BufWriter::new(spool));
-        watch(&state, index);
-
-        for segment in segments {
-            let mut bytes = Vec::new();
-            self.blob(segment.entries.as_ref()).read_to_end(&mut bytes)?;
-            // From a slice, so that what the state keeps of a command does not keep its whole segment.
-            for command in v1::ArchiveEntries::decode(&bytes[..]).map_err(Error::content)?.commands {
-                if !command.is_empty() {
-                    apply(&mut state, command, &mut spool)?;
-                }
-                index += 1;
-                watch(&state, index);
-            }
+        let mut spool = BufWriter::new(spool);
+        let mut keep = |record: Option<Spooled>| {
+            record.map_or(Ok(()), |record| write_frame(&mut spool, &record.encode_to_vec()))
+        };
+        for Lender { generation, forums } in &self.generation.lenders {
+            let is_lent = |one: &Spooled| {
+                one.forum.and_then(|forum| forums.get(&forum)).is_some_and(|last| one.record <= *last)
+            };
+            let mut on_event = |event| keep(spooled(event).filter(is_lent));
+            generation.replay(self.cipher, self.folder, &mut |_, _| {}, &mut on_event)?;
         }
+        let state =
+            self.generation.replay(self.cipher, self.folder, watch, &mut |event| keep(spooled(event)))?;
         spool.flush()?;
-
-        let end = head.position.unwrap_or_default();
-        if (index, state.now().0) != (end.index, end.at_ms) {
-            return Err(Error::Content(format!(
-                "its entries end at {index}, and its head says {}",
-                end.index
-            )));
-        }
         Ok(state)
     }
 
@@ -163,21 +149,10 @@ fn bytes_by_forum(spool: &mut File) -> Result<BTreeMap<u32, u64>, Error> {
     Ok(bytes)
 }
 
-fn apply(state: &mut HubState, command: Bytes, spool: &mut impl Write) -> Result<(), Error> {
-    let applied = machine::apply_bytes(state, command, level::KNOWN);
-    for event in applied.map_err(|_| Error::content("it was written by a newer version"))?.events {
-        if let Event::RecordAppended(record) = event
-            && let Some(body) = record.facts()
-        {
-            let spooled = Spooled {
-                record: record.id.get(),
-                forum: record.forum.map(ForumId::get),
-                facts: body.facts.clone(),
-            };
-            write_frame(spool, &spooled.encode_to_vec())?;
-        }
-    }
-    Ok(())
+fn spooled(event: Event) -> Option<Spooled> {
+    let Event::RecordAppended(record) = event else { return None };
+    let facts = record.facts()?.facts.clone();
+    Some(Spooled { record: record.id.get(), forum: record.forum.map(ForumId::get), facts })
 }
 
 /// What a state at this Raft index is compared by.

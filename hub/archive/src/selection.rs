@@ -12,9 +12,13 @@ use crate::generation::Generation;
 /// A database with its indexes takes about so many times the size of its rows.
 const DATABASE_FACTOR: u64 = 3;
 
-#[derive(Clone, Copy)]
-enum Item {
+/// Something that a copy may have or lack.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Item {
+    /// The rows of a forum.
     Forum(ForumId),
+    /// One size of an image, or a published file.
     File(ContentHash),
 }
 

@@ -10,14 +10,12 @@ use std::{
 };
 
 use bytes::Bytes;
-use data_encoding::HEXLOWER_PERMISSIVE;
 use loop_admin::{Admin, AdminError};
 use loop_peer::{
     backend::embedded::read_checkpoint,
-    saved_forums::{Part, SavedForum},
+    saved_forums::{Entry, Part, SavedForum},
 };
 use loop_proto::{
-    ids::ForumKey,
     import_file::ROWS_BYTES_MAX,
     v1::{self, archive_request::Action, fact::Kind as Row},
 };
@@ -75,9 +73,10 @@ impl Source {
         )))
     }
 
-    async fn list(&self, admin: &Admin) -> Result<Vec<SavedForum>, AdminError> {
+    async fn list(&self, admin: &Admin) -> Result<Vec<Entry>, AdminError> {
         let list = io::read_to_string(self.fetch(admin, Part::default(), LIST_BYTES_MAX).await?)?;
-        let saved: Vec<_> = list.lines().filter_map(SavedForum::parse).collect();
+        let saved: Vec<_> =
+            list.lines().filter_map(Entry::parse).filter(|entry| *entry != Entry::End).collect();
         match self {
             _ if !saved.is_empty() => Ok(saved),
             Self::Peer(peer) => Err(AdminError::NotFound(format!(
@@ -101,17 +100,22 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         };
 
         let mut view = ReclaimedView::default();
-        for SavedForum { epoch, forum, has_same_password } in source.list(&self.admin).await? {
-            let file = source.fetch(&self.admin, Part { epoch, forum, offset: 0 }, FORUM_BYTES_MAX).await?;
-            let request = v1::ReclaimRequest {
-                epoch,
-                has_same_password,
-                is_public: args.public.iter().any(|public| public.0.get() == forum),
-                peer_id: if let Source::Peer(peer) = source { peer } else { 0 },
-                ..Default::default()
+        for entry in source.list(&self.admin).await? {
+            let Entry::Forum(saved) = entry else {
+                view.add(remark_on(entry));
+                continue;
             };
+            let SavedForum { epoch, forum, .. } = saved;
+            let file = source.fetch(&self.admin, Part { epoch, forum, offset: 0 }, FORUM_BYTES_MAX).await?;
+            let is_public = args.public.iter().any(|public| public.0.get() == forum);
+            let peer_id = if let Source::Peer(peer) = source { peer } else { 0 };
             let (sender, mut requests) = mpsc::channel(1);
-            let reading = spawn_blocking(move || split(file, forum, request, &sender));
+            let reading = spawn_blocking(move || {
+                // Damage may only show at the file's end, and nothing of a damaged file is sent.
+                let summary = saved.summarize(&file)?;
+                let request = v1::ReclaimRequest { is_public, peer_id, messages: Vec::new(), ..summary };
+                split(file, forum, &request, &sender)
+            });
             while let Some(request) = requests.recv().await {
                 view.add(patiently(true, || self.admin.reclaim(request.clone())).await?);
             }
@@ -129,28 +133,29 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     }
 }
 
+/// Names what the folder lists beside saved messages.
+fn remark_on(entry: Entry) -> v1::ImportReply {
+    let mut reply = v1::ImportReply::default();
+    match entry {
+        Entry::LeftOut(forum) => {
+            reply.left_out = format!("messages of f{forum}: this peer had no room to save them. Another peer may have them");
+        }
+        Entry::Archive(number) => reply.notes.push(format!(
+            "`forgotten/archive-{number}` is an archive, which may have more. Only `loop-hub recover --peer` reads it"
+        )),
+        Entry::Files => reply.notes.push("the folder also has images or files, which are not taken back".to_owned()),
+        Entry::Forum(_) | Entry::End => {}
+    }
+    reply
+}
+
 /// Cuts a saved forum into requests that each fit into a record of the log.
 fn split(
     mut file: File,
     forum: u32,
-    mut request: v1::ReclaimRequest,
+    request: &v1::ReclaimRequest,
     requests: &mpsc::Sender<v1::ReclaimRequest>,
 ) -> io::Result<()> {
-    // Damage may only show at the file's end, and nothing of a damaged file is sent.
-    for row in read_checkpoint(&file, forum) {
-        match row? {
-            Row::ForumStored(row) => {
-                let key = HEXLOWER_PERMISSIVE.decode(row.passcode.as_bytes()).ok();
-                let key = key.filter(|key| ForumKey::from_bytes(key).is_some());
-                request.forum = key.map(|key| v1::ImportForum { key: key.into(), row: Some(row) });
-            }
-            Row::MessageStored(row) if request.first_message == 0 => request.first_message = row.id,
-            _ => {}
-        }
-    }
-    if request.forum.is_none() {
-        return Err(io::Error::other("it names no forum"));
-    }
     file.rewind()?;
 
     let send = |messages| {
@@ -209,6 +214,12 @@ impl View for ReclaimedView {
         lines.extend(self.forums.iter().map(|one| format!("forum taken back: f{} {}", one.forum, one.title)));
         lines.extend(self.notes.iter().cloned());
         lines.extend(self.left_out.iter().map(|what| format!("left out: {what}")));
+        if self.left_out.len().max(self.notes.len()) >= REMARKS_MAX {
+            lines.push("further remarks are not shown".to_owned());
+        }
+        if self.messages_left_out > 0 {
+            lines.push(format!("messages left out: {}", self.messages_left_out));
+        }
         lines.iter().map(|line| width.wrap(&clean(line), 0)).collect()
     }
 }

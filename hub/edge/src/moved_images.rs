@@ -26,7 +26,7 @@ impl NewOrigin {
             return answer;
         }
         let mut answer = answer.naming(session);
-        if let Some(moved) = self.rewrite(&answer.body, |path| gateway.published(path).is_some()) {
+        if let Some(moved) = self.rewrite(&answer.body, |path| gateway.has_image(path)) {
             answer.body = moved.into_bytes();
         }
         answer
@@ -35,7 +35,7 @@ impl NewOrigin {
     /// Corrects what a watcher of a forum is told.
     pub fn change(&self, mut change: Change, gateway: &dyn Gateway) -> Change {
         if let Change::List { json, .. } = &mut change
-            && let Some(moved) = self.rewrite(json, |path| gateway.published(path).is_some())
+            && let Some(moved) = self.rewrite(json, |path| gateway.has_image(path))
         {
             *json = moved.into();
         }

@@ -372,6 +372,12 @@ pub trait Gateway: Send + Sync + 'static {
         false
     }
 
+    /// Whether this server has an image. Unlike [`Self::published`], this does not count as a read of it.
+    #[doc(hidden)]
+    fn has_image(&self, _path: &str) -> bool {
+        false
+    }
+
     /// Whether accounts can make sites.
     fn has_sites(&self) -> bool {
         false

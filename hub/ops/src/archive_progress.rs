@@ -9,8 +9,8 @@ use loop_proto::{
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// A copy is behind if it has not been complete for so long. An election or a peer's restart takes less.
-const BEHIND_AFTER: Duration = Duration::from_secs(15);
+/// A copy is behind if it has not been complete for so long. A recovery goes by the same time.
+const BEHIND_AFTER: Duration = loop_archive::CURRENT_FOR;
 /// A first generation that takes longer is reported, although a slow line may need that.
 const STARTS_WITHIN: Duration = Duration::from_secs(600);
 
@@ -66,12 +66,24 @@ impl Progress {
     }
 }
 
-/// All copies. It is empty while another hub leads.
+/// What a peer's folder `forgotten` has that this server lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NewerData {
+    Messages,
+    /// The archive with this number has later writes.
+    Archive(u64),
+    /// The hubs cannot read the folder.
+    Unknown,
+}
+
+/// All copies. There are none while another hub leads.
 #[derive(Default)]
 pub struct ArchiveProgress {
     pub copies: Mutex<BTreeMap<PeerId, Progress>>,
     /// A drill waits until the copies have this Raft entry.
     pub awaited_index: AtomicU64,
+    /// Every hub knows this of the connected peers.
+    pub newer_data: Mutex<BTreeMap<PeerId, NewerData>>,
 }
 
 impl ArchiveProgress {

@@ -21,7 +21,7 @@ use super::{
     backup, files,
     forward::{Changes, Forward},
     plan::{Log, Plan},
-    report::{Report, listed},
+    report::{Report, counted, listed},
     sites,
     stored::Stored,
 };
@@ -240,7 +240,7 @@ impl<'a> Sources<'a> {
             report.lost(NO_DATABASE.to_owned());
         }
         if unknown_images > 0 {
-            report.lost(format!("{unknown_images} images that were shared since then"));
+            report.lost(format!("{} shared since then", counted(unknown_images, "image")));
         }
         report_changes(&changes, report);
         if !later.is_empty()
@@ -259,7 +259,9 @@ fn lost_elsewhere(forums: usize, images: usize, is_saved: bool) -> String {
         "The data folders of their peers have them: copy these before the peers connect again"
     };
     format!(
-        "changes since then to {forums} forums and {images} images that the anchor does not have. Volunteers may have them. {rest}"
+        "changes since then to {} and {} that the anchor does not have. Volunteers may have them. {rest}",
+        counted(forums, "forum"),
+        counted(images, "image")
     )
 }
 
@@ -281,8 +283,9 @@ fn report_changes(changes: &Changes, report: &mut Report) {
     }
     if changes.closed + changes.erased > 0 {
         report.note(format!(
-            "{} forums and {} accounts were deleted since then, and stay out",
-            changes.closed, changes.erased
+            "{} and {} were deleted since then, and stay out",
+            counted(changes.closed, "forum"),
+            counted(changes.erased, "account")
         ));
     }
 }

@@ -14,6 +14,7 @@ mod exchange;
 mod files;
 mod forward;
 pub mod log_reader;
+mod outside;
 mod plan;
 mod report;
 mod request;
@@ -59,6 +60,8 @@ use crate::{
 };
 pub(crate) use check::check;
 pub use exchange::check_finished;
+#[doc(hidden)]
+pub use outside::simulated;
 pub use request::{Recovered, Request};
 
 /// Keeps hubs and other recoveries out of a data folder while it lives.
@@ -227,11 +230,14 @@ fn rebuild_anchor(
     let others: Vec<PathBuf> = request.peers.iter().chain(&request.backup).cloned().collect();
     let paths = files::gather(state, *anchor, &own, &others, new)?;
 
-    missing
-        .iter()
-        .for_each(|(forum, ids)| report.lost(format!("{} messages of {forum}: {}", ids.len(), listed(ids))));
+    missing.iter().for_each(|(forum, ids)| {
+        report.lost(format!("{} of {forum}: {}", report::counted(ids.len(), "message"), listed(ids)))
+    });
     if !paths.is_empty() {
-        report.lost(format!("{} files of images or published files; `hubctl check` lists them", paths.len()));
+        report.lost(format!(
+            "{} of images or published files; `hubctl check` lists them",
+            report::counted(paths.len(), "file")
+        ));
     }
     if !uncertain.is_empty() {
         report.lost(format!(

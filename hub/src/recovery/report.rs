@@ -53,6 +53,12 @@ pub fn conclusion(text: &str) -> &'static str {
     }
 }
 
+/// A number with its noun, such as "1 forum" or "2 forums".
+pub fn counted(count: impl Display, noun: &str) -> String {
+    let count = count.to_string();
+    format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
+}
+
 /// The first of these, with commas.
 pub fn listed(all: &[impl Display]) -> String {
     let named: Vec<String> = all.iter().take(NAMED_MAX).map(ToString::to_string).collect();

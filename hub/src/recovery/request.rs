@@ -15,7 +15,7 @@ pub struct Request {
     /// With --key-file: how long to wait for the other peers once the first has come [default: up to 33, and 39 more for each further hub that was lost]
     #[arg(long, value_name = "SECONDS", requires = "key_file")]
     pub wait_s: Option<u64>,
-    /// With --key-file: the history to recover if the peers' archives have diverged. A run without this option lists them
+    /// With --key-file: the copy to recover if the peers' archives have diverged, or if one was passed over. A run without this option names them
     #[arg(long, value_name = "NAME", requires = "key_file")]
     pub history: Option<String>,
     /// The newest backup. It supplies what cannot be read

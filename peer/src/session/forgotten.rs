@@ -25,7 +25,7 @@ use crate::{
         Backend, BackendError,
         embedded::{NO_ROOM, export_rows},
     },
-    saved_forums::{Part, SAME_PASSWORD},
+    saved_forums::{LEFT_OUT, Part, SAME_PASSWORD},
 };
 
 /// So much is saved also beyond the volunteer's limit. It holds the messages of the few seconds that are usually lost.
@@ -149,7 +149,11 @@ impl Saving {
             return Ok(());
         }
 
-        self.file(&format!("{forum}.sql"), bytes, |to| {
+        // The mark comes first, because the attempt may fill the disk.
+        let mark = format!("{forum}.{LEFT_OUT}");
+        self.file(&mark, 0, |to| Ok(File::create(to).map(|_| 0)?))?;
+        let name = format!("{forum}.sql");
+        self.file(&name, bytes, |to| {
             let page = backend.forum_rows(forum, None, 1)?;
             let own = page.forum.into_iter().map(Kind::ForumStored);
             let own = own.chain(page.subscriptions.into_iter().map(Kind::SubscriptionStored)).map(Ok);
@@ -158,7 +162,12 @@ impl Saving {
                 .chain(users.map(|user| user.map(Kind::UserStored)))
                 .chain(messages_after(backend, forum, after).map(|message| message.map(Kind::MessageStored)));
             Ok(export_rows(to, forum.get(), backend.durable_cursor(), rows)?)
-        })
+        })?;
+        if self.dir.join(name).exists() {
+            // A mark that stays beside the saved file is ignored.
+            let _ = fs::remove_file(self.dir.join(mark));
+        }
+        Ok(())
     }
 
     /// Has `write` make a file of about so many `bytes`, unless an earlier attempt has. `write` returns its size.
@@ -271,6 +280,8 @@ mod tests {
         for (room, expected) in [(0, [None, Some(2)]), (u64::MAX, [Some(1000), Some(2)])] {
             forgotten.keep_lost_end(&backend, &recovery, &[2].into(), room).unwrap();
             assert_eq!([1, 2].map(saved), expected, "{room}");
+            let list = String::from_utf8(Part::default().read(&forgotten.dir).unwrap()).unwrap();
+            assert_eq!(list.contains("left-out 1"), room == 0, "{list}");
         }
     }
 

@@ -82,6 +82,25 @@ pub async fn lose(hub: &mut Installation, to: &Path) -> Result<()> {
 /// Waits until so many peers are connected, all is well, and all copies are equal. Nobody may have been blamed on the way.
 pub async fn settled(hub: &Installation, peers: u64) -> Result<()> {
     hub.until("all are back", "status", |said| said["connected_peers"] == peers).await;
+    copies_agree(hub).await
+}
+
+/// Does the same after a recovery that has lost writes. As status advises, the operator gives up what the peers have kept of them.
+pub async fn settled_without_lost_writes(hub: &Installation, peers: u64) -> Result<()> {
+    eventually("the lost writes are given up", PATIENCE, || async {
+        let said = hub.hubctl("--json status").await?;
+        ensure!(said.json()?["connected_peers"] == peers, "{said:?}");
+        hub.done("archive wait").await?;
+        hub.done("archive discard --yes").await?;
+        let said = hub.done("status").await?;
+        ensure!(!said.to_string().contains("archive discard"), "{said}");
+        Ok(())
+    })
+    .await;
+    copies_agree(hub).await
+}
+
+async fn copies_agree(hub: &Installation) -> Result<()> {
     for forum in hub.done("forums").await?["forums"].as_array().into_iter().flatten() {
         hub.until("equal copies", &format!("verify f{}", forum["forum"]), |_| true).await;
     }
@@ -255,7 +274,8 @@ async fn a_volunteer_keeps_what_a_server_from_an_old_archive_has_forgotten() -> 
 
     lose(&mut hub, &scrap).await?;
     key.recover_from(&mut hub, &old).await?;
-    settled(&hub, 2).await?;
+    reports(&hub, 8, "p2 offers newer messages").await;
+    copies_agree(&hub).await?;
     assert_eq!((ann.read("tea").await?.len(), ann.read("cake").await?.len()), (1, 0));
     let forgotten = peer.data_dir().join("forgotten");
     for text in ["later tea", "later cake"] {
@@ -263,13 +283,30 @@ async fn a_volunteer_keeps_what_a_server_from_an_old_archive_has_forgotten() -> 
     }
     assert!(files_with(&forgotten, b"remembered").is_empty());
     assert_exit(&hub, "erase wait", 6, "hubctl archive discard").await?;
+    assert_exit(&hub, "archive reclaim p2", 0, "forgotten/archive-1").await?;
+    reports(&hub, 8, "p2 has an archive with newer writes").await;
     let in_between = ann.write("tea", "in between").await?;
+    hub.until("the peer has it", "verify f178", |_| true).await;
+    hub.done("archive wait").await?;
 
     lose(&mut hub, &scrap).await?;
     key.recover_from(&mut hub, &forgotten.join("archive-1")).await?;
-    settled(&hub, 2).await?;
+    reports(&hub, 8, "p2 offers newer messages").await;
+    copies_agree(&hub).await?;
     assert_eq!((ann.read("tea").await?.len(), ann.read("cake").await?.len()), (2, 1));
     assert!(ann.write("tea", "at last").await? > in_between + 500_000);
+
+    // The message of the rejected history has an id from beyond that history's jump.
+    assert_exit(&hub, "archive reclaim p2", 0, "messages taken back: 1").await?;
+    assert!(ann.read("tea").await?.concat().contains("in between"));
+    fs::create_dir(forgotten.join("recovery-7"))?;
+    fs::write(forgotten.join("recovery-7/f9.no-room"), "")?;
+    assert_exit(&hub, "archive reclaim p2", 1, "f9: this peer had no room").await?;
+
+    // The server has all that is in `archive-1`, so only the rejected history's archive is left.
+    reports(&hub, 8, "forgotten/archive-2").await;
+    fs::remove_dir_all(forgotten.join("archive-2"))?;
+    reports(&hub, 0, "Erasures do not reach").await;
     hub.done("archive discard --yes").await?;
     assert!(!forgotten.exists());
     hub.done("erase wait").await.map(drop)
@@ -381,7 +418,7 @@ async fn a_small_server_returns_with_what_only_volunteers_have() -> Result<()> {
 
     lose(hub, &scrap).await?;
     key.recover_from(hub, &old).await?;
-    settled(hub, 6).await?;
+    settled_without_lost_writes(hub, 6).await?;
     for (forum, written) in forums.iter().zip(&written) {
         written.check(&hub.url).await?;
         assert!(!ann.read(forum).await?.concat().contains("too late"));

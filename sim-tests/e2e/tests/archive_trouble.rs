@@ -133,7 +133,7 @@ async fn messages_are_archived_beside_a_large_file_and_set_up_reports_its_loss()
     fs::set_permissions(hub.data_dir(), fs::Permissions::from_mode(0o700))?;
     let arguments = ["--recover", &key, "--wait-s", "1", "--peer", &copy, "--accept-loss", "--yes"];
     let said = set_up(&hub, folder.path(), &arguments).await?;
-    assert!(said.code == Some(3) && said.out.contains("LOST     1 files"), "{said:?}");
+    assert!(said.code == Some(3) && said.out.contains("LOST     1 file of"), "{said:?}");
     assert!(
         said.out.contains("enable --now") && !folder.path().join("loop-hub.toml.key").exists(),
         "{said:?}"
@@ -176,7 +176,7 @@ async fn a_damaged_forum_does_not_keep_the_others_out_of_the_archive() -> Result
     peer.kill().await?;
     let said = key.recover(&hub, &format!("--peer {}", peer.data_dir().display())).await?;
     ensure!(
-        said.code == Some(3) && said.out.contains("1 messages of f178") && hub.starts().await?,
+        said.code == Some(3) && said.out.contains("1 message of f178") && hub.starts().await?,
         "{said:?}"
     );
     assert_eq!(ann.read("cake").await?.len(), 1);

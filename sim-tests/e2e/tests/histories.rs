@@ -12,7 +12,10 @@ use loop_sim_tests::{
     site::Person,
 };
 
-use crate::archive::{Key, lose, reports};
+use crate::{
+    archive::{Key, lose, reports},
+    lost_messages::archive_now,
+};
 
 /// Stops a peer once its archive is current, and copies its folder.
 async fn save_copy(hub: &Installation, peer: &mut Installation, to: &Path) -> Result<()> {
@@ -76,7 +79,8 @@ async fn after_an_abandoned_recovery_the_peer_is_reported_and_the_operator_choos
     let said = key.recover(&hub, &format!("{all} {choice}")).await?;
     ensure!(said.code == Some(0) && hub.starts().await?, "{said:?}");
     assert!(ann.read("tea").await?.concat().contains("for real"));
-    assert!(ann.write("tea", "at last").await? > trial_id + 500_000);
+    // The peer's position shows that there was another recovery, so the ids skip three cycles.
+    assert!(ann.write("tea", "at last").await? > trial_id + (3 << 27));
     Ok(())
 }
 
@@ -115,6 +119,56 @@ async fn the_fullest_copy_brings_its_images_to_a_new_address() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_older_copy_lends_its_forums_or_is_named() -> Result<()> {
+    let mut hub = Installation::standalone().await?;
+    let folder = tempfile::tempdir()?;
+    let scrap = folder.path().join("scrap");
+    let mut holder = hub.add_volunteer("vera").await?;
+    let mut keeper = hub.add_peer("--archive-only", "", None).await?;
+    hub.until("all are here", "status", |said| said["connected_peers"] == 3).await;
+    hub.done("peer pause p1").await?;
+    let ann = Person::new(&hub.url, "Ann", 1)?;
+    ann.write("tea", "in the rows").await?;
+    let key = Key::of(&hub).await?;
+    let early = archive_now(&hub, &keeper).await?;
+    let early = early.path();
+    ann.write("tea", "in the older log").await?;
+    ann.write("cake", "only in the older log").await?;
+    // This begins a new generation at the volunteer, which leaves both forums out.
+    holder.kill().await?;
+    fs::remove_dir_all(holder.data_dir().join("archive"))?;
+    holder.start("")?;
+    eventually("a new head", PATIENCE, || async { holder.data_dir().join("archive/head").metadata() }).await;
+    ann.write("tea", "in both logs").await?;
+    save_copy(&hub, &mut keeper, &scrap).await?;
+    ann.write("tea", "in the newer log").await?;
+    hub.done("archive wait").await?;
+    lose(&mut hub, &scrap).await?;
+
+    let newest = format!("--peer {}", holder.data_dir().display());
+    let recover = async |flags: &str| {
+        let said = key.recover(&hub, format!("{newest} {flags}").trim()).await?;
+        fs::remove_dir_all(hub.data_dir()).map(|()| said).context("no data folder")
+    };
+    let said = recover("").await?;
+    assert!(said.code == Some(3) && said.out.contains("f178, f179. The archive-only peer"), "{said:?}");
+    let said = recover(&format!("--peer {}", keeper.data_dir().display())).await?;
+    assert!(said.code == Some(0) && said.out.contains("2 forums with 5 messages"), "{said:?}");
+
+    // The early copy ends before the newest one begins. Its age decides which is taken, and the report leads to the other.
+    let first = recover(&format!("--peer {}", early.display())).await?;
+    let choice = first.out.split('`').find(|part| part.starts_with("--history")).context("no choice")?;
+    let second = recover(&format!("--peer {} {choice}", early.display())).await?;
+    let mut both = [first, second];
+    both.sort_by_key(|said| said.code);
+    let [fuller, newer] = both;
+    assert!(fuller.code == Some(0) && fuller.out.contains("1 forum with 1 message "), "{fuller:?}");
+    assert!(fuller.out.contains("It has later writes"), "{fuller:?}");
+    assert!(newer.code == Some(3) && newer.out.contains("f178. The archive from"), "{newer:?}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn two_recoveries_from_one_backup_give_out_different_ids() -> Result<()> {
     let mut hub = Installation::standalone().await?;
     let folder = tempfile::tempdir()?;
@@ -131,7 +185,7 @@ async fn two_recoveries_from_one_backup_give_out_different_ids() -> Result<()> {
         let said = hub.run(&format!("recover --backup {}", backup.display())).await?;
         ensure!(said.code == Some(3) && hub.starts().await?, "{said:?}");
         let id = ann.write("cake", "new").await?;
-        assert!(id > last_id, "{id} follows {last_id}");
+        assert!(id > last_id + 1000, "{id} follows {last_id}");
         last_id = id;
     }
     Ok(())

@@ -153,7 +153,7 @@ async fn peers_folders_and_a_backup_become_a_new_server() -> Result<()> {
         &new,
         &format!("recover --peer {} --backup {}", peer.display(), backup.display()),
         3,
-        "1 images",
+        "1 image ",
     )
     .await?;
     ensure!(new.starts().await?, "{}", new.log());
@@ -242,7 +242,7 @@ async fn what_was_evicted_in_the_lost_log_returns_and_what_was_deleted_does_not(
     fs::remove_dir_all(hub.data_dir().join("log"))?;
     fs::write(&snapshot, before)?;
 
-    assert_run(hub, "recover --open all", 3, "1 forums and 0 accounts were deleted").await?;
+    assert_run(hub, "recover --open all", 3, "1 forum and 0 accounts were deleted").await?;
     ensure!(hub.starts().await?, "{}", hub.log());
     for (forum, written) in forums.iter().zip(&written) {
         eventually("all is back", PATIENCE, || written.check(&hub.url)).await;

@@ -81,6 +81,9 @@ pub struct Scripted {
     pub files: Mutex<BTreeMap<String, Held>>,
     /// Whether this hub has not heard of any of them.
     pub behind: std::sync::atomic::AtomicBool,
+    pub is_recovered: std::sync::atomic::AtomicBool,
+    /// How often a file has counted as read.
+    pub file_reads: AtomicU64,
     /// Paths of files that peers were asked for.
     pub fetched: Mutex<Vec<String>>,
     /// Pictures that were sent, each with its session.
@@ -162,7 +165,16 @@ impl Gateway for Scripted {
         Box::pin(async move { Ok(Bytes::from(said.await?.body)) })
     }
 
+    fn is_recovered(&self) -> bool {
+        self.is_recovered.load(Ordering::Relaxed)
+    }
+
+    fn has_image(&self, path: &str) -> bool {
+        self.files.lock().contains_key(path)
+    }
+
     fn published(&self, path: &str) -> Option<Published> {
+        self.file_reads.fetch_add(1, Ordering::Relaxed);
         let is_behind = self.behind.load(Ordering::Relaxed);
         self.files.lock().get(path).filter(|_| !is_behind).map(|held| held.file.clone())
     }
@@ -332,6 +344,8 @@ fn start_on(
         asked: Mutex::new(Vec::new()),
         files: Mutex::default(),
         behind: false.into(),
+        is_recovered: false.into(),
+        file_reads: 0.into(),
         fetched: Mutex::default(),
         uploads: Mutex::default(),
         next: Mutex::default(),

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use loop_hub_edge::{HttpConfig, gateway::CallError};
 use tokio::time::sleep;
 
-use crate::support::{Server, start_in_memory, start_usual, usual};
+use crate::support::{Server, json, start_in_memory, start_usual, usual};
 
 const PARTS: (&str, &str) = ("Content-Type", "multipart/form-data; boundary=b");
 const COOKIE: (&str, &str) = ("Cookie", "PHPSESSID=abc");
@@ -154,4 +154,16 @@ async fn a_hub_that_is_behind_finds_out_whether_there_is_such_a_picture() {
     let unknown = server.get(PICTURE).await;
     assert_eq!((unknown.status, unknown.body.len()), (503, 0), "not that there is none");
     server.stop().await;
+}
+
+#[tokio::test]
+async fn a_list_that_names_a_moved_picture_is_no_read_of_it() {
+    let list = format!(r#"{{"res":["<img src='http://old{PICTURE}'>"]}}"#);
+    let server = start_in_memory(HttpConfig::default(), move |_| json(&list)).await;
+    server.publish(PICTURE, Ok("JPEG"));
+    server.cluster.is_recovered.store(true, Ordering::Relaxed);
+
+    let read = server.request("GET", "/search-chat.php?passcode=f", &[("Host", "new")], b"").await;
+    assert!(read.text().contains(&format!("http://new{PICTURE}")), "{}", read.text());
+    assert_eq!(server.cluster.file_reads.load(Ordering::Relaxed), 0);
 }

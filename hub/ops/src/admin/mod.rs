@@ -46,6 +46,8 @@ mod verify;
 mod waits_for;
 
 pub use archive::run_archive;
+#[doc(hidden)]
+pub use archive::watch_newer_data;
 pub use check_schedule::run_checks;
 pub use context::AdminContext;
 pub use desk::desk;

@@ -35,7 +35,7 @@ impl Health {
 
     pub(crate) fn loss_with(&self, copies: Vec<v1::ArchiveCopy>) -> Loss {
         let forums = self.walked().map(|walked| walked.census.unarchived);
-        let files = *self.files.lock();
+        let files = self.files.lock().clone();
         Loss {
             copies,
             is_uncounted: forums.is_none() || !files.is_finished,
@@ -85,19 +85,26 @@ impl Health {
         self.add_forgotten_data(report);
     }
 
-    /// Reports one of the peers with newer data, because the others often have the same.
+    /// Gives advice for one of the peers with newer data, and names the others, which often have the same.
     fn add_forgotten_data(&self, report: &mut v1::HealthReport) {
         let keepers = self.peers_with_forgotten_data();
         let newer = self.archive.newer_data.lock().clone();
         let first = keepers.iter().filter_map(|peer| Some((*newer.get(peer)?, *peer))).min();
         if let Some((data, peer)) = first {
-            report.problems.push(newer_data_problem(peer, data));
+            let others = keepers.iter().filter(|other| **other != peer && newer.contains_key(other));
+            let others: Vec<String> = others.map(ToString::to_string).collect();
+            let also = if others.is_empty() {
+                String::new()
+            } else {
+                format!(", including the newer data of {}", others.join(", "))
+            };
+            report.problems.push(newer_data_problem(peer, data) + &also);
             report.not_urgent += 1;
         }
         if !keepers.is_empty() {
             let keepers: Vec<String> = keepers.iter().map(ToString::to_string).collect();
             report.notes.push(format!(
-                "erasures do not reach the folder `forgotten` of {}. `hubctl archive discard` deletes it",
+                "data that this server has lost may be in the folder `forgotten` of {}. Erasures do not reach it: `hubctl archive reclaim PEER` takes its messages back, and `hubctl archive discard` deletes it",
                 keepers.join(", ")
             ));
         }
@@ -107,7 +114,7 @@ impl Health {
 fn newer_data_problem(peer: PeerId, data: NewerData) -> String {
     let advice = match data {
         NewerData::Messages => format!(
-            "has newer messages that this server lacks. `hubctl archive reclaim {peer}` takes them back"
+            "offers newer messages that this server lacks. If you believe that peer, `hubctl archive reclaim {peer}` takes them back"
         ),
         NewerData::Archive(number) => format!(
             "has an archive with newer writes than this server was recovered with. To go back to it, and lose what was written since \

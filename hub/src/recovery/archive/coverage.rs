@@ -1,48 +1,109 @@
-//! Compares how many forums and files the copies of one history have. An archive-only peer's copy has all, and a volunteer's has fewer.
+//! Fetches what the chosen copy lacks from another one. An archive-only peer's copy has all forums and files, and a volunteer's has fewer.
 
-use loop_archive::{Cipher, Error, Folder, Generation, files_of};
-use loop_raft_store::machine::HubState;
+use loop_archive::{Cipher, Error, Folder, Generation, Item, Lacking, Store};
+use loop_proto::v1;
 
-use super::history::position;
+use super::{
+    super::report::{counted, listed},
+    history::continues,
+};
 
-/// Whether `other` can have anything that `newest` lacks. This needs only their tables of contents.
-pub fn may_have_more(other: &Generation, newest: &Generation) -> bool {
-    other.base.next_forum < newest.base.next_forum
-        || other.rows.keys().any(|forum| !newest.covers(*forum))
-        || other.files.keys().any(|hash| !newest.files.contains_key(hash))
+/// A copy that has forums or files which the recovery does without.
+pub struct PassedOver {
+    pub source: String,
+    pub head: v1::ArchiveHead,
+    pub surplus: Surplus,
 }
 
-/// How many more forums and files each of the `others` has than `newest`, whose pieces are in `folder`.
-///
-/// Only what existed at the end of the other copy counts. So a copy gains nothing by deleted files, and loses nothing by later ones.
-pub fn gains(
-    others: &[&Generation],
-    newest: &Generation,
-    cipher: &Cipher,
-    folder: &Folder,
-) -> Result<Vec<usize>, Error> {
-    let mut gains = vec![0; others.len()];
-    if others.is_empty() {
-        return Ok(gains);
-    }
-    let last_index = position(&newest.head).index;
-    newest.replay_state(cipher, folder, &mut |state, index| {
-        for (other, gain) in others.iter().zip(&mut gains) {
-            if index == position(&other.head).index.max(newest.base.index).min(last_index) {
-                // No number of files makes up for a forum.
-                let lacks_forum = state
-                    .forums()
-                    .any(|forum| newest.covers(forum.id.get()) && !other.covers(forum.id.get()));
-                *gain =
-                    if lacks_forum { 0 } else { count(other, state).saturating_sub(count(newest, state)) };
+/// What a copy has, and could not lend.
+#[derive(Default)]
+pub struct Surplus {
+    /// These forums have changed since its end, and no copy has those changes.
+    pub outdated: Vec<Item>,
+    /// The pieces of these did not arrive.
+    pub unreadable: Vec<Item>,
+    /// Whether the copy has every forum that existed at its end.
+    pub has_all_forums: bool,
+}
+
+/// The chosen copy, while it is completed.
+pub struct Borrower<'a> {
+    pub cipher: &'a Cipher,
+    pub downloads: &'a Folder,
+    pub generation: &'a mut Generation,
+    pub lacking: &'a mut Lacking,
+}
+
+impl Borrower<'_> {
+    /// Borrows all that it can from the copy with this head.
+    pub async fn borrow(&mut self, head: &v1::ArchiveHead, store: &dyn Store) -> Result<Surplus, Error> {
+        let other = Generation::load(self.cipher, head.clone(), store).await?;
+        let offered = self.lacking.items.iter().copied().filter(|item| other.has(*item));
+        let (forums, mut wanted): (Vec<_>, Vec<_>) = offered.partition(|item| matches!(item, Item::Forum(_)));
+        let mut surplus = Surplus::default();
+        match self.bridged_forums(&other, &forums, store, &mut surplus).await {
+            Ok(bridged) => wanted.extend(bridged),
+            Err(error @ Error::Disk(_)) => return Err(error),
+            Err(_) => surplus.unreadable = forums,
+        }
+
+        if !wanted.is_empty() {
+            eprintln!("fetching {} from another copy", in_words(&wanted));
+        }
+        // One download is faster, but ends at the first piece that is missing.
+        if self.fetch(&other, &wanted, store).await.is_err() {
+            let mut items = std::mem::take(&mut wanted).into_iter();
+            while let Some(item) = items.next() {
+                match self.fetch(&other, &[item], store).await {
+                    Ok(()) => wanted.push(item),
+                    Err(error @ Error::Disk(_)) => return Err(error),
+                    Err(Error::Unreachable(_)) => surplus.unreadable.extend(items.by_ref().chain([item])),
+                    Err(_) => surplus.unreadable.push(item),
+                }
             }
         }
-    })?;
-    Ok(gains)
+        self.generation.borrow_from(other, &wanted, self.lacking);
+        Ok(surplus)
+    }
+
+    /// Returns those of the `forums` whose changes are all in the two logs, and notes the others in `surplus`.
+    async fn bridged_forums(
+        &self,
+        other: &Generation,
+        forums: &[Item],
+        store: &dyn Store,
+        surplus: &mut Surplus,
+    ) -> Result<Vec<Item>, Error> {
+        if forums.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.downloads.download(store, other.state_pieces(), |_| {}).await?;
+        let state = other.replay_state(self.cipher, self.downloads)?;
+        surplus.has_all_forums = state.forums().all(|forum| other.covers(forum.id.get()));
+
+        let is_same_history = continues(&self.generation.head, &other.head);
+        let existed = |item: &Item| matches!(item, Item::Forum(forum) if state.forum(*forum).is_some());
+        let is_bridged = |item: &Item| is_same_history && self.lacking.is_bridged(*item, state.newest());
+        let (bridged, outdated) = forums.iter().copied().filter(existed).partition(is_bridged);
+        surplus.outdated = outdated;
+        Ok(bridged)
+    }
+
+    async fn fetch(&self, other: &Generation, items: &[Item], store: &dyn Store) -> Result<(), Error> {
+        let pieces: Vec<_> = items.iter().flat_map(|item| other.item_pieces(*item)).collect();
+        self.downloads.download(store, pieces, |_| {}).await
+    }
 }
 
-fn count(generation: &Generation, state: &HubState) -> usize {
-    let forums = state.forums().filter(|forum| generation.covers(forum.id.get()));
-    let files = files_of(state, |file| generation.files.contains_key(&file.hash));
-    forums.count() + files.count()
+/// Names the forums, and counts the files.
+pub fn in_words(items: &[Item]) -> String {
+    let forums: Vec<_> = items
+        .iter()
+        .filter_map(|item| if let Item::Forum(forum) = item { Some(forum) } else { None })
+        .collect();
+    match items.len() - forums.len() {
+        0 => listed(&forums),
+        files if forums.is_empty() => counted(files, "file"),
+        files => format!("{} and {}", listed(&forums), counted(files, "file")),
+    }
 }

@@ -5,6 +5,7 @@
 
 use std::{collections::BTreeSet, fmt};
 
+use loop_archive::has_kept;
 use loop_atomjump::dates;
 use loop_proto::v1;
 use loop_raft_store::machine::HubState;
@@ -59,13 +60,7 @@ impl History {
 
     /// Whether it has all writes of the copy with this head.
     pub fn contains(&self, head: &v1::ArchiveHead) -> bool {
-        let end = position(head);
-        let has_kept = |recovery: &v1::Recovery| {
-            // The repair of a damaged log notes no index.
-            let has_index = recovery.from_index == 0 || end.written_index <= recovery.from_index;
-            recovery.from_epoch == head.epoch && has_index && end.written_at_ms <= recovery.at_ms
-        };
-        continues(&self.head, head) || self.recoveries.iter().any(has_kept)
+        continues(&self.head, head) || self.recoveries.iter().any(|recovery| has_kept(recovery, head))
     }
 }
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use loop_archive::{Rebuilt, Verified, files_of, verify};
-use loop_net::{io::Io, private_file};
+use loop_net::private_file;
 use loop_peer::identity::{Identity, PeerSecret};
 use loop_proto::{
     hub_folder::{ANCHOR_FOLDER, GROUP_FILE},
@@ -16,8 +16,8 @@ use loop_raft_store::machine::{HubState, Salvaged};
 use super::super::{
     commands,
     exchange::FORMER_SETTINGS_FILE,
-    files,
-    report::{Report, listed},
+    files, outside,
+    report::{Report, counted, listed},
     stored,
 };
 use crate::{
@@ -43,7 +43,7 @@ pub struct Install<'a> {
 
 impl Install<'_> {
     pub fn run(&self, rebuilt: Rebuilt, report: &mut Report) -> Result<()> {
-        let (Rebuilt { mut state, database, mut salvaged, .. }, io) = (rebuilt, Io::system());
+        let (Rebuilt { mut state, database, mut salvaged, .. }, io) = (rebuilt, outside::io());
         let dir = self.new.join(ANCHOR_FOLDER);
         let anchor = register_anchor(&mut state, self.config.hub_id, &dir)?;
         self.copy_files(&state, anchor, &dir, &mut salvaged)?;
@@ -125,7 +125,7 @@ impl Install<'_> {
 
 /// Gives the hub's anchor a new secret, or the hub its first anchor.
 fn register_anchor(state: &mut HubState, hub: HubId, dir: &Path) -> Result<PeerId> {
-    let io = Io::system();
+    let io = outside::io();
     let secret = PeerSecret::random(&io);
     let commands = match anchor_of(state, hub) {
         Some(anchor) => replace_secret(anchor, secret.sha256()).to_vec(),
@@ -144,16 +144,18 @@ fn register_anchor(state: &mut HubState, hub: HubId, dir: &Path) -> Result<PeerI
 fn describe(state: &HubState, anchor: PeerId, verified: Verified, report: &mut Report) -> Losses {
     let (counts, here) = (state.counts(), state.forums_of(anchor).count());
     report.note(format!(
-        "{} accounts, {} sites, and {here} forums with {} messages are back",
-        counts.accounts,
-        state.sites().all().len(),
-        verified.messages
+        "{}, {}, and {} with {} are back",
+        counted(counts.accounts, "account"),
+        counted(state.sites().all().len(), "site"),
+        counted(here, "forum"),
+        counted(verified.messages, "message")
     ));
     let files = files_of(state, |file| !file.holders.contains(&anchor)).count();
     if counts.forums > here || files > 0 {
         report.note(format!(
-            "{} forums and {files} files of images are on volunteers' machines, and return only with them",
-            counts.forums - here
+            "{} and {} of images are on volunteers' machines, and return only with them",
+            counted(counts.forums - here, "forum"),
+            counted(files, "file")
         ));
     }
 
@@ -161,14 +163,15 @@ fn describe(state: &HubState, anchor: PeerId, verified: Verified, report: &mut R
     if !forums.is_empty() {
         let messages: usize = verified.damaged.values().sum();
         report.lost(format!(
-            "{messages} messages of {}, unless a volunteer still has them: `hubctl check` looks",
+            "{} of {}, unless a volunteer still has them: `hubctl check` looks",
+            counted(messages, "message"),
             listed(&forums)
         ));
     }
     if !verified.missing_files.is_empty() {
         report.lost(format!(
-            "{} files of images or published files; `hubctl check` lists them",
-            verified.missing_files.len()
+            "{} of images or published files; `hubctl check` lists them",
+            counted(verified.missing_files.len(), "file")
         ));
     }
     Losses { forums, paths: verified.missing_files, lacks_settings: false }

@@ -1,6 +1,7 @@
 //! `loop-hub recover --key-file`: makes a lost server's data folder from the archive on its peers.
 
 mod coverage;
+mod findings;
 mod history;
 mod install;
 mod pool;
@@ -18,6 +19,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use loop_archive::{Cipher, Folder, RecoveryKey, Store};
 use loop_hub_consensus::membership::claim_format;
+use loop_peer::{backend::embedded::Salvage, identity::Identity};
 use loop_proto::hub_folder::{ANCHOR_FOLDER, GROUP_FILE, LOG_FOLDER, RECOVERY_FOLDER, SNAPSHOT_FOLDER};
 use loop_raft_store::machine::HubState;
 use tokio::runtime::Builder;
@@ -34,6 +36,9 @@ use super::{
     request::{Recovered, Request},
 };
 use crate::config::HubConfig;
+
+/// Every recovery skips at least so many record ids.
+const RECORD_JUMP_MIN: u64 = 1_000_000;
 
 /// Recovers into the empty data folder. An error leaves it empty; an interruption leaves what was fetched, for the next run.
 pub fn recover(config: &HubConfig, request: &Request, key: &RecoveryKey) -> Result<Recovered> {
@@ -76,12 +81,12 @@ fn prepare(config: &HubConfig, request: &Request, key: &RecoveryKey) -> Result<(
         (Cipher::new(key), Folder::create(&data_dir.join(DOWNLOAD_FOLDER))?, Arc::<Visits>::default());
     let copies = Search::new(&cipher, &downloads, request.history.as_deref());
     // The worker keeps the peers' connections alive while this thread replays a state.
-    let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+    let runtime = super::outside::runtime(Builder::new_multi_thread().worker_threads(1))?;
     let found = runtime.block_on(search(config, request, key, copies, visits.clone()))?;
     drop(runtime);
 
-    let mut report = describe(&found);
-    let Found { generation, rejected, .. } = found;
+    let mut report = findings::describe(&found);
+    let Found { generation, rejected, archive_only, .. } = found;
     let end = position(&generation.head);
     if !request.yes {
         confirm(&report)?;
@@ -94,6 +99,14 @@ fn prepare(config: &HubConfig, request: &Request, key: &RecoveryKey) -> Result<(
     let mut rebuilt =
         generation.rebuild(&cipher, &downloads, &work.new.join(ANCHOR_FOLDER), room, &mut |_, _| {})?;
     rebuilt.salvaged.ids_elsewhere = rejected.iter().map(|history| history.next_ids).collect();
+    if shows_other_recovery(&visits, &rebuilt.state) {
+        report.note("a peer has worked for another recovered server, so the ids jump further".to_owned());
+        // That server's source may have been of any age.
+        rebuilt.salvaged.forked_at_ms = Some(0);
+    }
+    if !archive_only.is_empty() {
+        findings::name_unused(&generation, &rebuilt, &mut report);
+    }
     warn_of_old_peers(&visits, rebuilt.state.newest(), &mut report);
     warn_of_unknown_peers(&visits, &rebuilt.state, &mut report);
     let install = Install {
@@ -107,33 +120,6 @@ fn prepare(config: &HubConfig, request: &Request, key: &RecoveryKey) -> Result<(
     work.commit(&report.to_string()).context("cannot write into the data folder")
 }
 
-fn describe(found: &Found) -> Report {
-    let Found { generation, source, absent, unreadable, given_up_ms, incomplete_fuller, rejected } = found;
-    let mut report = Report::default();
-    let end = position(&generation.head);
-    report.note(format!("the archive from {source} has everything up to {}", date(end.at_ms)));
-    if !absent.is_empty() {
-        report.note(format!("{} did not come, and may have a newer one", listed(absent)));
-    }
-    if !unreadable.is_empty() {
-        report
-            .note(format!("the archive from {} cannot be read, and may have been newer", listed(unreadable)));
-    }
-    if !incomplete_fuller.is_empty() {
-        report.note(format!(
-            "the archive from {} lists more forums or files, but is incomplete",
-            listed(incomplete_fuller)
-        ));
-    }
-    for history in rejected {
-        report.note(format!("another history is left out: {history}"));
-    }
-    if let Some(at_ms) = given_up_ms {
-        report.lost(format!("all from then until {}, where an incomplete archive ends", date(*at_ms)));
-    }
-    report
-}
-
 async fn search(
     config: &HubConfig,
     request: &Request,
@@ -142,7 +128,7 @@ async fn search(
     visits: Arc<Visits>,
 ) -> Result<Found> {
     for dir in &request.peers {
-        add_folder(&mut search, dir).await?;
+        add_folder(&mut search, dir, &visits).await?;
     }
     if request.peers.is_empty() {
         let callers = rescue::listen(config, key, visits.clone()).await?;
@@ -155,10 +141,15 @@ async fn search(
     search.finish(request.accept_loss).await
 }
 
-async fn add_folder(search: &mut Search<'_>, dir: &Path) -> Result<()> {
+async fn add_folder(search: &mut Search<'_>, dir: &Path, visits: &Visits) -> Result<()> {
     ensure!(dir.is_dir(), "--peer {}: there is no such folder", dir.display());
     let folder = Folder::of_peer(dir);
-    search.add(dir.display().to_string(), &folder.fetch(None).await?, folder);
+    let secret_hash = Identity::load(dir).ok().flatten().map(|identity| identity.secret.sha256());
+    if let Some((hash, cursor)) = secret_hash.zip(Salvage::cursor_in(dir)) {
+        // Several folders may be copies of one peer.
+        visits.cursors.lock().entry(hash).and_modify(|last| *last = cursor.max(*last)).or_insert(cursor);
+    }
+    search.add(dir.display().to_string(), secret_hash, &folder.fetch(None).await?, folder);
     Ok(())
 }
 
@@ -173,6 +164,13 @@ fn confirm(found: &Report) -> Result<()> {
         "the recovery was not confirmed; a script gives --yes"
     );
     Ok(())
+}
+
+fn shows_other_recovery(visits: &Visits, state: &HubState) -> bool {
+    let cursors = visits.cursors.lock();
+    cursors.iter().any(|(hash, cursor)| {
+        *cursor >= state.newest() + RECORD_JUMP_MIN && state.peer_by_secret_hash(hash).is_some()
+    })
 }
 
 fn warn_of_old_peers(visits: &Visits, last_record: u64, report: &mut Report) {

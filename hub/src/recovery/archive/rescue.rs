@@ -57,6 +57,7 @@ const VISITS_MAX: usize = 1024;
 /// A peer that has dialled in.
 pub struct Caller {
     pub connection: Arc<PeerConnection>,
+    pub secret_hash: [u8; 32],
     /// What it has offered as its head.
     pub head: Bytes,
 }
@@ -89,11 +90,13 @@ pub struct Visits {
     pub connections: AtomicU64,
     /// The cursors of the peers that are too old to keep an archive.
     pub old_peers: Mutex<BTreeMap<PeerId, u64>>,
+    /// The cursors of all peers, by the hashes of their secrets.
+    pub cursors: Mutex<BTreeMap<[u8; 32], u64>>,
     /// The hashes of the secrets that peers of all versions have shown.
     pub secret_hashes: Mutex<BTreeMap<PeerId, [u8; 32]>>,
 }
 
-fn remember<T>(table: &Mutex<BTreeMap<PeerId, T>>, peer: PeerId, value: T) {
+fn remember<K: Ord, T>(table: &Mutex<BTreeMap<K, T>>, peer: K, value: T) {
     let mut table = table.lock();
     if table.len() < VISITS_MAX {
         table.insert(peer, value);
@@ -165,6 +168,7 @@ impl PeerService for Rescue {
         let mut incoming = request.into_inner();
         let first = timeout(ANSWER_WITHIN, incoming.message()).await.ok().and_then(|first| first.ok()??.kind);
         let Some(peer_to_hub::Kind::Hello(hello)) = first else { return wait() };
+        remember(&self.visits.cursors, secret_hash(&secret), hello.cursor);
         if !hello.capabilities().any(|capability| capability == v1::Capability::Archive) {
             remember(&self.visits.old_peers, peer, hello.cursor);
             return wait();
@@ -178,7 +182,7 @@ impl PeerService for Rescue {
 
         let mut gone = connection.gone.subscribe();
         tokio::spawn(receive(connection.clone(), incoming));
-        tokio::spawn(offer(connection, self.callers.clone()));
+        tokio::spawn(offer(connection, secret_hash(&secret), self.callers.clone()));
         Ok(Response::new(
             outgoing.map(Ok).take_until(async move { gone.wait_for(|gone| *gone).await.is_ok() }).boxed(),
         ))
@@ -216,8 +220,8 @@ async fn receive(connection: Arc<PeerConnection>, mut incoming: Streaming<v1::Pe
     connection.gone.send_replace(true);
 }
 
-async fn offer(connection: Arc<PeerConnection>, callers: mpsc::Sender<Caller>) {
-    let caller = Caller { connection: connection.clone(), head: Bytes::new() };
+async fn offer(connection: Arc<PeerConnection>, secret_hash: [u8; 32], callers: mpsc::Sender<Caller>) {
+    let caller = Caller { connection: connection.clone(), secret_hash, head: Bytes::new() };
     if let Ok(head) = caller.fetch(None).await
         && callers.try_send(Caller { head, ..caller }).is_err()
     {

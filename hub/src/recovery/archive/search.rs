@@ -1,6 +1,6 @@
 //! Finds the newest complete copy of the archive among peers who may be away, outdated or lying, and downloads it.
 //!
-//! A copy with more forums and files takes its place if it is hardly older. Between diverged histories, the operator chooses.
+//! The other copies lend it the forums and files that it lacks. Between diverged histories, the operator chooses.
 
 use std::{
     cmp::Reverse,
@@ -10,9 +10,13 @@ use std::{
 };
 
 use anyhow::{Result, bail, ensure};
-use loop_archive::{Cipher, Error, Folder, Generation, Store};
-use loop_proto::v1;
-use loop_raft_store::machine::HubState;
+use loop_archive::{CURRENT_FOR, Cipher, Error, Folder, Generation, Item, Store};
+use loop_proto::{
+    breakage::{self, Breakage},
+    ids::PeerId,
+    v1,
+};
+use loop_raft_store::machine::{HubState, level};
 use tokio::{
     sync::mpsc,
     time::{Instant, timeout},
@@ -20,7 +24,7 @@ use tokio::{
 
 use super::{
     super::report::listed,
-    coverage,
+    coverage::{Borrower, PassedOver, Surplus},
     history::{History, continues, date, name_of, position},
     pool::Pool,
     rescue::{Caller, Visits},
@@ -38,8 +42,6 @@ const IF_SECRET_CHANGED: &str =
 /// How often the operator hears that nothing has happened.
 const REMIND_EVERY: Duration = Duration::from_secs(10);
 const CHECK_EVERY: Duration = Duration::from_millis(250);
-/// Current copies differ by a segment or two, so one may stand in for another that is so much newer.
-const TOLERANCE_MS: u64 = 10_000;
 /// So many connections without a single peer are no longer taken for port scans.
 const REFUSALS_MIN: u64 = 3;
 /// Bounds what strangers can make this remember.
@@ -52,9 +54,10 @@ fn rank(head: &v1::ArchiveHead) -> (u64, u64) {
     (head.epoch, position(head).index)
 }
 
-/// Whether little or nothing is lost if `older` is taken in place of `newest`.
+/// Whether `older` was still current at the last write of `newest`, so that it can take that one's place.
 fn can_stand_in(older: &v1::ArchiveHead, newest: &v1::ArchiveHead) -> bool {
-    older.epoch == newest.epoch && position(newest).written_at_ms <= position(older).at_ms + TOLERANCE_MS
+    let lost_ms = position(newest).written_at_ms.saturating_sub(position(older).at_ms);
+    older.epoch == newest.epoch && Duration::from_millis(lost_ms) <= CURRENT_FOR
 }
 
 /// How long the peers of so many lost hubs are waited for, unless the operator says so.
@@ -66,6 +69,8 @@ fn default_patience(hubs: u32, is_complete: bool) -> Duration {
 /// A copy whose head the key opens.
 struct Offer {
     name: String,
+    /// Anybody can claim an id, so a peer is recognised by the hash of its secret.
+    secret_hash: Option<[u8; 32]>,
     head: v1::ArchiveHead,
     store: Box<dyn Store + Send>,
     is_tried: bool,
@@ -86,8 +91,16 @@ pub struct Found {
     pub unreadable: Vec<String>,
     /// The time of a much newer copy that is incomplete.
     pub given_up_ms: Option<u64>,
-    /// Copies that are incomplete, and would have had more forums or files.
-    pub incomplete_fuller: Vec<String>,
+    /// The forums and files that only volunteers can bring back.
+    pub lacking: Vec<Item>,
+    /// The copies that have some of those.
+    pub passed_over: Vec<PassedOver>,
+    /// The peers whose copies were meant to have everything.
+    pub archive_only: BTreeSet<PeerId>,
+    /// The peers that have offered a head which the key opens.
+    pub offerers: BTreeSet<PeerId>,
+    /// The copies of the same history with later writes, by their sources.
+    pub newer: BTreeMap<String, v1::ArchiveHead>,
     /// The histories that the operator has decided against.
     pub rejected: Vec<History>,
 }
@@ -103,15 +116,18 @@ pub struct Search<'a> {
     failures: BTreeMap<String, String>,
     unreadable: BTreeSet<String>,
     arrived: BTreeSet<u32>,
+    offerers: BTreeSet<PeerId>,
     /// The most pieces that one attempt has got.
     pieces_done: usize,
     /// When an attempt last failed that had come further than all before.
     interrupted_at: Option<Instant>,
     /// The newest copy that is complete, and its source.
     best: Option<(Generation, String)>,
-    /// A complete copy that can stand in for it, and has more forums and files.
-    fuller: Option<(Generation, String)>,
-    incomplete_fuller: Vec<String>,
+    lacking: Vec<Item>,
+    /// The fewest items that were lacking when a lender failed.
+    fewest_lacking: usize,
+    passed_over: Vec<PassedOver>,
+    archive_only: BTreeSet<PeerId>,
 }
 
 impl<'a> Search<'a> {
@@ -124,22 +140,31 @@ impl<'a> Search<'a> {
             failures: BTreeMap::new(),
             unreadable: BTreeSet::new(),
             arrived: BTreeSet::new(),
+            offerers: BTreeSet::new(),
             pieces_done: 0,
             interrupted_at: None,
             best: None,
-            fuller: None,
-            incomplete_fuller: Vec::new(),
+            lacking: Vec::new(),
+            fewest_lacking: usize::MAX,
+            passed_over: Vec::new(),
+            archive_only: BTreeSet::new(),
         }
     }
 
     /// Takes note of a copy with this head.
-    pub fn add(&mut self, name: String, head: &[u8], store: impl Store + Send + 'static) {
+    pub fn add(
+        &mut self,
+        name: String,
+        secret_hash: Option<[u8; 32]>,
+        head: &[u8],
+        store: impl Store + Send + 'static,
+    ) {
         match self.cipher.open_head(head) {
             Ok(head) if self.offers.len() < CALLERS_MAX => {
                 eprintln!("{name} has the archive up to {}", date(position(&head).at_ms));
                 // It may have the piece that another one lacks.
                 self.offers.iter_mut().for_each(|offer| offer.is_tried = false);
-                self.offers.push(Offer { name, head, store: Box::new(store), is_tried: false });
+                self.offers.push(Offer { name, secret_hash, head, store: Box::new(store), is_tried: false });
             }
             Ok(_) => {}
             Err(error) => {
@@ -159,12 +184,12 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// The offers of the chosen history, or all if none is chosen, with their places in the list.
+    /// The offers up to the chosen one in its history, or all if none is chosen, with their places in the list.
     fn eligible(&self) -> impl Iterator<Item = (usize, &Offer)> {
         let named =
             self.chosen.and_then(|name| self.offers.iter().find(|offer| name_of(&offer.head) == name));
         self.offers.iter().enumerate().filter(move |(_, offer)| match named {
-            Some(named) => continues(&named.head, &offer.head) || continues(&offer.head, &named.head),
+            Some(named) => continues(&named.head, &offer.head),
             None => self.chosen.is_none(),
         })
     }
@@ -183,43 +208,81 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Downloads the copy with the most forums and files among those that can stand in for the newest, if it has more than that one.
+    /// Completes the newest copy from the others. If a forum cannot be borrowed, a current copy with all forums takes its place.
     pub async fn download_fuller(&mut self) -> Result<()> {
-        self.fuller = None;
-        self.incomplete_fuller.clear();
-        for at in self.fuller_offers().await? {
-            self.fuller = self.attempt(at).await?;
-            if self.fuller.is_some() {
-                break;
-            }
-            self.incomplete_fuller.push(self.offers[at].name.clone());
+        self.borrow().await?;
+        let Some(newest) = self.newest().filter(|_| self.chosen.is_none()) else { return Ok(()) };
+        let fuller = self.passed_over.iter().find(|PassedOver { head, surplus, .. }| {
+            surplus.has_all_forums && !surplus.outdated.is_empty() && can_stand_in(head, newest)
+        });
+        let at = fuller.and_then(|fuller| self.offers.iter().position(|offer| offer.head == fuller.head));
+        if let Some(at) = at
+            && let Some(complete) = self.attempt(at).await?
+        {
+            self.best = Some(complete);
+            self.borrow().await?;
         }
         Ok(())
     }
 
-    /// The places of the offers that are worth more than the newest complete one, the best first.
-    async fn fuller_offers(&self) -> Result<Vec<usize>> {
-        let Some((newest, _)) = &self.best else { return Ok(Vec::new()) };
-        let mut seen = vec![&newest.head];
-        let mut others = Vec::new();
-        for (at, Offer { head, .. }) in self.eligible() {
-            let is_close = continues(&newest.head, head) && can_stand_in(head, &newest.head);
-            if !is_close || seen.contains(&head) || others.len() == COMPARED_MAX {
-                continue;
+    /// Borrows what the best copy lacks, and notes the copies that have more than they can lend.
+    async fn borrow(&mut self) -> Result<()> {
+        let Some((generation, _)) = &mut self.best else { return Ok(()) };
+        let (state, mut lacking) = generation.lacking(self.cipher, self.downloads)?;
+        // Below this level, those peers got the same copy as volunteers.
+        let gets_all = |peer: &PeerId| state.level() >= level::MISSING_FILES && state.is_archive_only(*peer);
+        self.archive_only =
+            state.peers().filter(|peer| peer.stays()).map(|peer| peer.id).filter(gets_all).collect();
+        let peer_of = |offer: &Offer| Some(state.peer_by_secret_hash(&offer.secret_hash?)?.id);
+        self.offerers = self.offers.iter().filter_map(peer_of).collect();
+
+        let mut others: Vec<_> =
+            self.offers.iter().enumerate().filter(|(_, offer)| offer.head != generation.head).collect();
+        // The complete copies come first, so that a liar's many heads cannot crowd them out.
+        others.sort_by_key(|(_, offer)| {
+            Reverse((peer_of(offer).as_ref().is_some_and(gets_all), rank(&offer.head)))
+        });
+        drop(state);
+        others.dedup_by(|(_, one), (_, other)| one.head == other.head);
+
+        self.passed_over.clear();
+        for (at, offer) in others.into_iter().take(COMPARED_MAX) {
+            if lacking.items.is_empty() {
+                break;
             }
-            seen.push(head);
-            match Generation::load(self.cipher, head.clone(), &pool(&self.offers, at)).await {
-                Ok(other) if coverage::may_have_more(&other, newest) => others.push((at, other)),
-                Ok(_) => {}
-                Err(error) => eprintln!("{}: {error}", self.offers[at].name),
-            }
+            let mut borrower = Borrower {
+                cipher: self.cipher,
+                downloads: self.downloads,
+                generation,
+                lacking: &mut lacking,
+            };
+            let surplus = match borrower.borrow(&offer.head, &pool(&self.offers, at)).await {
+                Ok(surplus) => surplus,
+                Err(Error::Disk(error)) => bail!("cannot write into the data folder: {error}"),
+                Err(error) => {
+                    eprintln!("{}: {error}", offer.name);
+                    Surplus { unreadable: lacking.items.iter().copied().collect(), ..Surplus::default() }
+                }
+            };
+            self.passed_over.push(PassedOver {
+                source: offer.name.clone(),
+                head: offer.head.clone(),
+                surplus,
+            });
         }
 
-        let generations: Vec<_> = others.iter().map(|(_, other)| other).collect();
-        let gains = coverage::gains(&generations, newest, self.cipher, self.downloads)?;
-        let mut fuller: Vec<_> = others.iter().zip(gains).filter(|(_, gain)| *gain > 0).collect();
-        fuller.sort_by_key(|((_, other), gain)| Reverse((*gain, rank(&other.head))));
-        Ok(fuller.into_iter().map(|((at, _), _)| *at).collect())
+        for PassedOver { surplus, .. } in &mut self.passed_over {
+            surplus.outdated.retain(|item| lacking.items.contains(item));
+            surplus.unreadable.retain(|item| lacking.items.contains(item));
+        }
+        // A lender whose line broke is waited for, as long as each attempt brings something.
+        let is_broken_off = self.passed_over.iter().any(|copy| !copy.surplus.unreadable.is_empty());
+        if is_broken_off && lacking.items.len() < self.fewest_lacking {
+            self.fewest_lacking = lacking.items.len();
+            self.interrupted_at = Some(Instant::now());
+        }
+        self.lacking = lacking.items.into_iter().collect();
+        Ok(())
     }
 
     /// Downloads an offer, and returns it with its source if it is complete.
@@ -259,12 +322,12 @@ impl<'a> Search<'a> {
     async fn state_of(&self, at: usize) -> Result<HubState, Error> {
         let head = &self.offers[at].head;
         if let Some((generation, _)) = self.best.as_ref().filter(|(best, _)| best.head == *head) {
-            return generation.replay_state(self.cipher, self.downloads, &mut |_, _| {});
+            return generation.replay_state(self.cipher, self.downloads);
         }
         let pool = pool(&self.offers, at);
         let generation = Generation::load(self.cipher, head.clone(), &pool).await?;
         self.downloads.download(&pool, generation.state_pieces(), |_| {}).await?;
-        generation.replay_state(self.cipher, self.downloads, &mut |_, _| {})
+        generation.replay_state(self.cipher, self.downloads)
     }
 
     /// The histories on offer, of which none is known to contain another.
@@ -295,7 +358,7 @@ impl<'a> Search<'a> {
         let choices: String = histories.iter().map(choice).collect();
         match self.chosen {
             None => ensure!(
-                histories.len() <= 1,
+                histories.len() <= 1 || breakage::is_on(Breakage::AbandonedRecoveryWins),
                 "the archives have diverged: each of these histories may have writes that the others lack. Choose one, and run \
                  this again with its option{choices}"
             ),
@@ -332,7 +395,7 @@ impl<'a> Search<'a> {
             if let Ok(Some(caller)) = timeout(CHECK_EVERY, callers.recv()).await {
                 let peer = caller.connection.peer;
                 self.arrived.extend((self.arrived.len() < CALLERS_MAX).then_some(peer.get()));
-                self.add(peer.to_string(), &caller.head.clone(), caller);
+                self.add(peer.to_string(), Some(caller.secret_hash), &caller.head.clone(), caller);
             }
             let has_peers = !self.arrived.is_empty() || !visits.old_peers.lock().is_empty();
             let connections = visits.connections.load(Ordering::Relaxed);
@@ -403,14 +466,28 @@ impl<'a> Search<'a> {
                 date(position(&generation.head).at_ms)
             );
         }
-        let (generation, source) = self.fuller.unwrap_or((generation, source));
+        let is_newer = |offer: &&Offer| {
+            continues(&offer.head, &generation.head)
+                && !continues(&generation.head, &offer.head)
+                && !self.failures.contains_key(&offer.name)
+        };
+        let newer = self
+            .offers
+            .iter()
+            .filter(is_newer)
+            .map(|offer| (offer.name.clone(), offer.head.clone()))
+            .collect();
         Ok(Found {
             generation,
             source,
             absent,
             unreadable: self.unreadable.into_iter().collect(),
             given_up_ms,
-            incomplete_fuller: self.incomplete_fuller,
+            lacking: self.lacking,
+            passed_over: self.passed_over,
+            archive_only: self.archive_only,
+            offerers: self.offerers,
+            newer,
             rejected,
         })
     }
@@ -441,7 +518,8 @@ mod tests {
         for (newest, expected) in [
             (head(0, 104, 104), true),
             (head(0, 3000, 100), true),
-            (head(0, 120, 120), false),
+            (head(0, 115, 115), true),
+            (head(0, 116, 116), false),
             (head(1, 101, 101), false),
         ] {
             assert_eq!(can_stand_in(&older, &newest), expected, "{newest:?}");

@@ -21,7 +21,7 @@ use loop_sim_tests::{
 use tokio::{sync::mpsc, time::sleep};
 
 use super::world::{World, items};
-use crate::archive::{Key, lose, settled};
+use crate::archive::{Key, lose, settled_without_lost_writes};
 
 /// Dials a server that is being recovered with a true head, and answers every request for a piece with other bytes.
 async fn lie(address: String, head: Vec<u8>) -> Result<()> {
@@ -147,9 +147,9 @@ async fn a_lost_server_is_the_same_for_everybody_and_survives_a_second_loss() ->
     println!("{}", returned.and(said)?);
     away.start("")?;
     world.live(15).await?;
-    settled(&world.hub, 5).await?;
+    settled_without_lost_writes(&world.hub, 5).await?;
     println!("{}", world.lose_and_recover(&key, &mut honest, &scrap).await?);
-    settled(&world.hub, 5).await?;
+    settled_without_lost_writes(&world.hub, 5).await?;
 
     // The first server returns at the same address, and no volunteer works for it.
     let head = || fs::read(honest.data_dir().join("archive/head"));
@@ -168,7 +168,7 @@ async fn a_lost_server_is_the_same_for_everybody_and_survives_a_second_loss() ->
     world.hub.kill().await?;
     copy_folder(&scrap, &folder)?;
     ensure!(world.hub.starts().await?, "{}", world.hub.log());
-    settled(&world.hub, 5).await?;
+    settled_without_lost_writes(&world.hub, 5).await?;
 
     world.hub.done("archive discard --yes").await?;
     world.search_files().await

@@ -7,10 +7,12 @@ mod capture;
 mod holders;
 mod items;
 mod link;
+mod newer_data;
 mod requests;
 mod supervisor;
 mod upload;
 mod writer;
 
+pub use newer_data::watch_newer_data;
 pub(super) use requests::{manage, recovery_key};
 pub use supervisor::run_archive;

@@ -25,6 +25,7 @@ use tokio::time::sleep;
 use tonic::Status;
 
 use self::piece::{FULL, Import, damaged};
+pub(super) use self::reclaim::lacks_saved_messages;
 use super::context::AdminContext;
 
 /// With more bytes of records that peers lack, rows wait a moment: until then, those are in the memory of every hub.

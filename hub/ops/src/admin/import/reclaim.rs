@@ -11,7 +11,10 @@ use loop_proto::{
     sites::Scope,
     v1::{self, backup_step::Step, fact::Kind as Row},
 };
-use loop_raft_store::machine::{HubState, level, tombstones::of_forum};
+use loop_raft_store::machine::{
+    Forum, HubState, level,
+    tombstones::{UserTombstone, of_forum},
+};
 use tokio::task::spawn_blocking;
 use tonic::Status;
 
@@ -20,7 +23,7 @@ use super::{
     piece::{Import, LeftOut},
 };
 
-/// A recovery that loses the end of the log skips at least so many message ids. Higher ones may be in use again.
+/// A recovery that loses the end of the log skips at least so many message ids. Higher ones are another history's, or in use again.
 const SKIPPED_IDS: u32 = 1_000_000;
 
 /// Where a saved forum's messages go.
@@ -36,6 +39,7 @@ enum Destination {
 /// A saved forum, and the recovery that has lost its messages.
 #[derive(Clone)]
 struct Saved {
+    /// Its epoch is 0 if this server does not know it.
     recovery: v1::Recovery,
     key: ForumKey,
     row: v1::ForumStored,
@@ -51,19 +55,19 @@ pub(super) async fn take(
     if state.level() < level::FAITHFUL_RESTORES {
         return Err(Status::failed_precondition("upgrade all hubs first"));
     }
-    let forum = request.forum.take().and_then(|forum| ForumKey::from_bytes(&forum.key).zip(forum.row));
-    let (key, row) = forum.ok_or_else(|| Status::invalid_argument("no forum is named"))?;
     let messages = std::mem::take(&mut request.messages);
-    let is_meant = |one: &&v1::Recovery| one.epoch == request.epoch && one.last_record < one.resumed_record;
+    let saved = Saved::new(&state, request).ok_or_else(|| Status::invalid_argument("no forum is named"))?;
 
     let mut import = Import { cx, state: own_backup(cx, &state), opened: None, notes: Vec::new() };
-    let left_out = match state.archive().recoveries.iter().find(is_meant).copied() {
-        Some(recovery) => import.reclaim(state, Saved { recovery, key, row, request }, messages).await?,
-        None => import.withhold(
-            messages.len(),
-            row.id,
+    let left_out = if saved.recovery.epoch == 0 {
+        let lacking = messages.iter().filter(|row| is_shown(row) && saved.is_lacking(&state, row));
+        import.withhold(
+            lacking.count(),
+            saved.row.id,
             "they were saved for a recovery that this server does not know",
-        ),
+        )
+    } else {
+        import.reclaim(state, saved, messages).await?
     };
     Ok(v1::ImportReply {
         totals: import.state.totals,
@@ -72,6 +76,18 @@ pub(super) async fn take(
         notes: import.notes,
         ..Default::default()
     })
+}
+
+/// Whether the server lacks one of the messages in a saved forum's summary, and has not removed it on purpose.
+pub(in crate::admin) fn lacks_saved_messages(state: &HubState, summary: &v1::ReclaimRequest) -> bool {
+    Saved::new(state, summary.clone()).is_some_and(|saved| {
+        !matches!(saved.destination(state), Destination::Deleted)
+            && summary.messages.iter().any(|row| saved.is_lacking(state, row))
+    })
+}
+
+fn both(one: LeftOut, other: LeftOut) -> LeftOut {
+    one.into_iter().chain(other).reduce(|one, other| format!("{one}; {other}"))
 }
 
 /// The state in which a backup of this server is merged, with all ids that have been given out.
@@ -104,13 +120,19 @@ impl Import<'_> {
         let sifting = saved.clone();
         // This looks through the fingerprints of all forums.
         let sifted = spawn_blocking(move || sifting.sift(&state, messages)).await;
-        let Sifted { messages, lacking, impossible } =
+        let Sifted { messages, lacking, impossible, has_removed } =
             sifted.map_err(|error| Status::unavailable(error.to_string()))?;
         let refused = self.withhold(
             impossible,
             saved.row.id,
-            "the hubs cannot tell that the lost server wrote and kept them",
+            "their ids may be in use here, or the hubs cannot tell that the lost server wrote and kept them",
         );
+        if has_removed {
+            self.notes.push(format!(
+                "messages of f{} stay out that were deleted, or whose authors were erased or banned",
+                saved.row.id
+            ));
+        }
 
         let erased = self.erased();
         let mut rows: Vec<_> =
@@ -124,10 +146,12 @@ impl Import<'_> {
                 self.notes.push(format!("f{} has been deleted, so its messages stay out", saved.row.id));
                 return Ok(refused);
             }
-            Destination::Withheld(why) => return Ok(self.withhold(lacking, saved.row.id, &why).or(refused)),
+            Destination::Withheld(why) => {
+                return Ok(both(self.withhold(lacking, saved.row.id, &why), refused));
+            }
         }
         let left_out = self.rows(v1::ImportRows { forum_key: saved.key.0.to_vec().into(), rows }).await?;
-        Ok(left_out.or(refused))
+        Ok(both(left_out, refused))
     }
 
     fn withhold(&mut self, messages: usize, forum: u32, why: &str) -> LeftOut {
@@ -168,9 +192,50 @@ struct Sifted {
     lacking: usize,
     /// How many others were refused for their ids or their size.
     impossible: usize,
+    /// Whether others stay out on purpose.
+    has_removed: bool,
 }
 
 impl Saved {
+    fn new(state: &HubState, mut request: v1::ReclaimRequest) -> Option<Self> {
+        let forum = request.forum.take()?;
+        let is_meant =
+            |one: &&v1::Recovery| one.epoch == request.epoch && one.last_record < one.resumed_record;
+        let recovery = state.archive().recoveries.iter().find(is_meant).copied().unwrap_or_default();
+        Some(Self { recovery, key: ForumKey::from_bytes(&forum.key)?, row: forum.row?, request })
+    }
+
+    /// Whether a message that the server does not have was removed on purpose, or would be.
+    fn is_removed(&self, state: &HubState, row: &v1::MessageStored) -> bool {
+        let scope = state.sites().of_forum(self.key).unwrap_or(Scope::of_forum(self.key));
+        let is_unwanted = |user| {
+            let is_erased =
+                state.tombstones().of_user(user).is_some_and(|extent| extent != UserTombstone::Account);
+            is_erased || state.is_banned(scope, user, state.now())
+        };
+        row.id <= self.recovery.last_message
+            || state.tombstones().covers(self.key, row.id, row.shouted_at_s)
+            || row.author_id.is_some_and(is_unwanted)
+    }
+
+    fn is_lacking(&self, state: &HubState, row: &v1::MessageStored) -> bool {
+        let known = state.forum_by_key(self.key).and_then(|forum| state.known_messages(forum));
+        !self.is_removed(state, row)
+            && known.is_none_or(|known| known.with_ids(row.id..=row.id).next().is_none())
+    }
+
+    fn last_skipped(&self) -> u32 {
+        self.recovery.last_message.saturating_add(SKIPPED_IDS)
+    }
+
+    /// Whether the hubs have the hash of every message since the recovery, and so know which of the higher ids are free.
+    fn knows_later_ids(&self, state: &HubState) -> bool {
+        let recovered_at = (self.recovery.epoch / 1000, 0);
+        let is_known =
+            |forum: &Forum| state.known_messages(forum.id).is_some_and(|known| known.reaches(recovered_at));
+        state.forums().filter(|forum| forum.newest_facts > self.recovery.resumed_record).all(is_known)
+    }
+
     /// Tombstones under this key note the old and the new id of a reopened forum. They outlast it, so it is reopened only once.
     fn notes_key(&self) -> ForumKey {
         ForumKey(u128::from(of_forum(self.key) ^ self.recovery.epoch).to_be_bytes())
@@ -186,7 +251,9 @@ impl Saved {
 
         let was_here =
             has_same_password || first_message <= self.recovery.last_message || is_noted(self.row.id);
-        let is_older = self.row.owner_since_s < self.recovery.at_ms / 1000;
+        // A rejected history ran beside this one, so its forums can be older than the loss without ever having been here.
+        let is_older =
+            self.row.owner_since_s < self.recovery.at_ms / 1000 && first_message <= self.last_skipped();
         if is_older && !was_here && here.is_none_or(|here| here.id.get() != self.row.id) {
             let why = "the forum is older than the loss and no longer exists, so it was either deleted or imported in the lost time";
             return Destination::Withheld(why.to_owned());
@@ -218,9 +285,8 @@ impl Saved {
 
     fn sift(&self, state: &HubState, messages: Vec<v1::MessageStored>) -> Sifted {
         let (here, elsewhere) = self.ids_in_use(state, &messages);
-        let scope = state.sites().of_forum(self.key).unwrap_or(Scope::of_forum(self.key));
         let next = state.ids();
-        let last_skipped = self.recovery.last_message.saturating_add(SKIPPED_IDS);
+        let last_free = if self.knows_later_ids(state) { u32::MAX } else { self.last_skipped() };
 
         let known = state.forum_by_key(self.key).and_then(|forum| state.known_messages(forum));
         let knows_all = known.is_some_and(|known| known.is_complete());
@@ -229,16 +295,14 @@ impl Saved {
         for row in messages.into_iter().filter(is_shown) {
             // A message that the forum has is passed on, because it may repair a copy.
             let is_lacking = !here.contains(&row.id);
-            let is_deleted = row.id <= self.recovery.last_message
-                || state.tombstones().covers(self.key, row.id, row.shouted_at_s);
-            let is_banned = row.author_id.is_some_and(|user| state.is_banned(scope, user, state.now()));
-            if is_lacking && (is_deleted || is_banned) {
+            if is_lacking && self.is_removed(state, &row) {
+                sifted.has_removed = true;
                 // Without all hashes, nobody can tell whether an old message was deleted or lost.
                 sifted.impossible += usize::from(row.id <= self.recovery.last_message && !knows_all);
                 continue;
             }
             let has_free_id =
-                row.id <= last_skipped && u64::from(row.id) < next.message && !elsewhere.contains(&row.id);
+                row.id <= last_free && u64::from(row.id) < next.message && !elsewhere.contains(&row.id);
             let has_users = u64::from(row.author_id.max(row.whisper_to_id).unwrap_or(0)) < next.user;
             match sanitized(row) {
                 Ok(row) if has_free_id && has_users => {

@@ -1,0 +1,134 @@
+//! Finds the peers whose folder `forgotten` has messages or an archive that this server lacks.
+//!
+//! The folder alone proves nothing: it may hold only what the server has, or what another peer has already given back. So each hub
+//! compares it with its own state. It remembers one lacking forum for each peer, and looks for another when that one is back.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use loop_archive::{Cipher, Error};
+use loop_peer::saved_forums::{Entry, PART_BYTES, Part, SUMMARY_MESSAGES};
+use loop_proto::{
+    ids::PeerId,
+    v1::{self, archive_call::Kind},
+};
+use prost::Message;
+use tokio::time::sleep;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::{link::Link, requests::recovery_key};
+use crate::{
+    admin::{context::AdminContext, import::lacks_saved_messages},
+    archive_progress::NewerData,
+};
+
+const TICK: Duration = Duration::from_secs(1);
+/// A folder mostly changes just after its peer has connected, so the pause between two looks doubles up to this.
+const PAUSE_MAX: Duration = Duration::from_secs(300);
+
+/// Runs on every hub, for as long as it does.
+#[doc(hidden)]
+pub fn watch_newer_data(cx: AdminContext) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let mut watchers = BTreeMap::new();
+        loop {
+            cx.log.next_tick(TICK).await;
+            let peers = cx.health.peers_with_forgotten_data();
+            watchers.retain(|peer, _| peers.contains(peer));
+            cx.health.archive.newer_data.lock().retain(|peer, _| peers.contains(peer));
+            for peer in peers {
+                watchers
+                    .entry(peer)
+                    .or_insert_with(|| AbortOnDropHandle::new(tokio::spawn(watch(cx.clone(), peer))));
+            }
+        }
+    })
+}
+
+async fn watch(cx: AdminContext, peer: PeerId) {
+    let mut folder = Folder { link: Link::new(&cx, peer), cx, compared: None };
+    let mut pause = TICK;
+    loop {
+        if let Err(error) = folder.compare().await {
+            tracing::debug!(%peer, %error, "cannot read the folder `forgotten`");
+            folder.cx.health.archive.newer_data.lock().entry(peer).or_insert(NewerData::Unknown);
+            folder.compared = None;
+        }
+        sleep(pause).await;
+        pause = PAUSE_MAX.min(pause * 2);
+    }
+}
+
+/// One peer's folder `forgotten`.
+struct Folder {
+    cx: AdminContext,
+    link: Link,
+    /// The list of its contents that was last compared to its end.
+    compared: Option<Bytes>,
+}
+
+impl Folder {
+    /// Returns only when the server lacks none of the saved messages.
+    async fn compare(&mut self) -> Result<(), Error> {
+        let list = self.read(Part::default()).await?;
+        if self.compared.as_ref() == Some(&list) {
+            return Ok(());
+        }
+
+        let text = String::from_utf8_lossy(&list).into_owned();
+        let entries: Vec<Entry> = text.lines().filter_map(Entry::parse).collect();
+        // A peer of version 0.3.0 sends no list, and one with thousands of forums does not fit into one answer.
+        let is_recovered = self.cx.log.read(|state| state.archive_epoch() > 0);
+        let mut rest = (is_recovered && !entries.contains(&Entry::End)).then_some(NewerData::Unknown);
+        for entry in entries {
+            match entry {
+                Entry::Forum(saved) if is_recovered => self.await_messages(Part::summary(saved)).await?,
+                Entry::Archive(number) if self.is_newer_archive(number).await? => {
+                    rest = Some(NewerData::Archive(number));
+                }
+                _ => {}
+            }
+        }
+
+        let mut found = self.cx.health.archive.newer_data.lock();
+        found.remove(&self.link.peer);
+        found.extend(rest.map(|rest| (self.link.peer, rest)));
+        self.compared = Some(list);
+        Ok(())
+    }
+
+    /// Reports a saved forum for as long as the server lacks some of its newest messages.
+    async fn await_messages(&self, summary: Part) -> Result<(), Error> {
+        let mut saved = v1::ReclaimRequest::decode(self.read(summary).await?)
+            .map_err(|error| Error::Content(error.to_string()))?;
+        saved.messages.truncate(SUMMARY_MESSAGES);
+        saved.messages.shrink_to_fit();
+        while self.cx.log.read(|state| lacks_saved_messages(state, &saved)) {
+            self.cx.health.archive.newer_data.lock().insert(self.link.peer, NewerData::Messages);
+            self.cx.log.next_tick(TICK).await;
+        }
+        Ok(())
+    }
+
+    /// An archive that the key does not open is another server's.
+    async fn is_newer_archive(&self, number: u64) -> Result<bool, Error> {
+        let sealed = self.read(Part::head(number)).await?;
+        let head = recovery_key(&self.cx).ok().and_then(|key| Cipher::new(&key).open_head(&sealed).ok());
+        let Some(head) = head else { return Ok(false) };
+        let index = self.cx.log.state().position().index;
+        Ok(self.cx.log.read(|state| {
+            // The present history contains what a recovery at this moment would keep.
+            let present = state.recovery(index, 0);
+            !state.archive().recoveries.iter().chain([&present]).any(|end| loop_archive::has_kept(end, &head))
+        }))
+    }
+
+    async fn read(&self, part: Part) -> Result<Bytes, Error> {
+        let data = self.link.call(Kind::Piece(part.name().into())).await?.data;
+        if data.len() as u64 > PART_BYTES {
+            return Err(Error::Content("its answer is too long".to_owned()));
+        }
+        Ok(data)
+    }
+}
