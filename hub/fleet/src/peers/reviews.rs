@@ -102,7 +102,8 @@ fn handover(
         let blocked = Forecast::new(&state, &load, &config.policy).stuck_on(&[peer]);
         let blocked: BTreeSet<_> = blocked.iter().map(|(_, blocked)| blocked.forum).collect();
         // Only an archive-only peer could take over what offline volunteers hold.
-        let needs_complete_copy = state.is_archive_only(peer) && protection == Some(Protection::Uncertain);
+        let needs_complete_copy = state.is_archive_only(peer)
+            && matches!(protection, Some(Protection::Uncertain | Protection::Unfinished));
         let is_successor = |(other, at): &(PeerId, PeerLocation)| {
             takes_archive(&state, *other, at) && (!needs_complete_copy || state.is_archive_only(*other))
         };

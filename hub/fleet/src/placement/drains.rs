@@ -83,8 +83,12 @@ impl FileDrains {
         }
     }
 
-    /// Returns the first peer whose drain is stuck, with the number of files.
-    pub fn stuck(self) -> Option<(PeerId, u64)> {
-        self.left.iter().map(|(peer, left)| (*peer, left.finally_stuck())).find(|(_, files)| *files > 0)
+    /// Returns the peers whose drains are stuck, with their numbers of files.
+    pub fn stuck(self) -> Vec<(PeerId, u64)> {
+        self.left
+            .iter()
+            .map(|(peer, left)| (*peer, left.finally_stuck()))
+            .filter(|(_, files)| *files > 0)
+            .collect()
     }
 }

@@ -217,7 +217,7 @@ impl Health {
                 }
             }
             drop((state, published, images, locations));
-            *self.files.lock() = FileCensus { stuck_drain: drains.stuck(), is_finished: true, ..census };
+            *self.files.lock() = FileCensus { stuck_drains: drains.stuck(), is_finished: true, ..census };
             sleep((busy * PAUSE_FACTOR).max(WALK_EVERY)).await;
         }
     }

@@ -7,7 +7,7 @@ use loop_proto::ids::PeerId;
 use loop_raft_store::machine::{ContentFile, HubState, Peer, PeerState};
 
 /// What a walk over all of them has found. An image counts once, for both of its sizes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct FileCensus {
     /// No anchor that is connected has them.
     pub without_anchor: u64,
@@ -20,8 +20,8 @@ pub(super) struct FileCensus {
     /// Bytes of the unreachable ones.
     pub unreachable_bytes: u64,
     pub unarchived: Unarchived,
-    /// A peer that is being drained, and the number of its files, none of which another peer can take.
-    pub stuck_drain: Option<(PeerId, u64)>,
+    /// The peers that are being drained, with their numbers of files, if no other peer can take any of these.
+    pub stuck_drains: Vec<(PeerId, u64)>,
     pub is_finished: bool,
 }
 

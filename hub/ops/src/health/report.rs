@@ -64,11 +64,8 @@ impl Health {
         // Before those that can wait.
         let urgent = report.problems.len() - report.not_urgent as usize;
         drop(report.problems.splice(urgent..urgent, (self.beside)()));
-        if let Some(stuck) = report.quorum.then(|| self.stuck_drain()).flatten() {
-            report.problems.push(stuck);
-            report.not_urgent += 1;
-        }
-        let mut warnings = self.log.read(usage::warnings);
+        let mut warnings = if report.quorum { self.drain_problems() } else { Vec::new() };
+        warnings.extend(self.log.read(usage::warnings));
         warnings.extend(self.memory_warning());
         warnings.extend(self.log_room_warning());
         warnings.extend(report.quorum.then(|| self.overdue_erasures()).flatten());
@@ -92,16 +89,17 @@ impl Health {
         report
     }
 
-    /// `hubctl peer drain --watch` recognises this problem by its first words.
-    fn stuck_drain(&self) -> Option<String> {
-        stuck_drains(&self.fleet.policy, &self.log, &self.mesh).or_else(|| {
-            let (peer, files) = self.files.lock().stuck_drain?;
-            Some(format!(
+    /// `hubctl peer drain --watch` recognises these problems by their first words.
+    fn drain_problems(&self) -> Vec<String> {
+        let mut problems = Vec::from_iter(stuck_drains(&self.fleet.policy, &self.log, &self.mesh));
+        for (peer, files) in &self.files.lock().stuck_drains {
+            problems.push(format!(
                 "the drain of {peer} is stuck: no other peer can take {}; add or start a peer, give one more disk space, \
                  or cancel the drain with `hubctl peer resume {peer}`",
-                counted(files, "file")
-            ))
-        })
+                counted(*files, "file")
+            ));
+        }
+        problems
     }
 
     /// Returns whether some forums or files fail, although the hub as a whole may be ready.

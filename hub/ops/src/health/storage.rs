@@ -50,7 +50,7 @@ impl Health {
     /// Where the data is.
     pub(crate) fn storage(&self) -> v1::StorageStatus {
         let (disks, files, walked) =
-            (self.peer_disks(), *self.files.lock(), self.walked().unwrap_or_default());
+            (self.peer_disks(), self.files.lock().clone(), self.walked().unwrap_or_default());
         let sum = |of_anchors: bool, bytes: fn(&Disk) -> u64| {
             let those = disks.iter().filter(|disk| disk.peer.is_anchor() == of_anchors);
             those.map(bytes).reduce(u64::saturating_add)
