@@ -57,6 +57,11 @@ fn forums_take_posts_while_disk_limits_shrink() {
 }
 
 #[test]
+fn what_status_promised_is_back_after_a_loss() {
+    must_be_fine("promises", 1);
+}
+
+#[test]
 fn fixed_seeds_end_well() {
     let stories = SCENARIOS.iter().map(|scenario| scenario.name);
     let all = stories.flat_map(|name| seeds_of(name).map(move |seed| (name, seed))).collect();

@@ -120,13 +120,16 @@ impl Written {
         lost_from: Duration,
     ) -> Result<Option<Failure>, Failure> {
         let pages = server.read_forums(&FORUMS)?;
-        let differences = self.forums.iter().zip(&pages).map(|(messages, page)| match page {
-            Some(page) => difference(messages, page, lost_from),
-            None => Some(format!("{PROMISED}: a forum is not served")),
-        });
-        let differences: Vec<String> = differences.flatten().collect();
-        if differences.len() > promise.offline_forums {
-            return Ok(Some(Failure(differences.join("; "))));
+        let unserved = pages.iter().filter(|page| page.is_none()).count();
+        if unserved > promise.offline_forums {
+            return Ok(Some(Failure(format!("{PROMISED}: {unserved} forums are not served"))));
+        }
+        // Offline volunteers excuse a forum that is not served, but never one that is served wrongly.
+        let mut forums = self.forums.iter().zip(&pages);
+        if let Some(wrong) =
+            forums.find_map(|(messages, page)| difference(messages, page.as_ref()?, lost_from))
+        {
+            return Ok(Some(Failure(wrong)));
         }
 
         let missing = server.count_missing_images(&self.images)?;
