@@ -22,6 +22,7 @@ const LIAR_FIRST: &str = "a liar's copy is confirmed before an honest one";
 const DRAFTS: &[&str] = &["drafts equal executions"];
 const FORUMS: &str = "each forum is linearizable";
 const ONE_STATE: &[&str] = &["hubs hold one state", "one log"];
+const RESTARTED: &str = "a peer to which a copy was on its way had to start again";
 const STOPPED: &str = "nobody stops without a reason";
 const TAKEN: &[&str] = &["no live copy is taken"];
 const USERS: &[&str] = &["one user per session"];
@@ -54,9 +55,7 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
         Breakage::FinishedHidden => ("undrafted", &[FORUMS]),
         Breakage::CutOverByWallClock => ("vitess-16563", &["nothing is logged as an error"]),
         Breakage::EffectLostAtElection => ("migration", &["not every replica has everything within 120s"]),
-        Breakage::TrimPastSeeding => {
-            ("target-away", &["a peer to which a copy was on its way had to start again"])
-        }
+        Breakage::TrimPastSeeding => ("target-away", &[RESTARTED]),
         Breakage::ChangeHalfDone => ("half-done-change", &["not a new hub votes within 60s"]),
         Breakage::GapForgotten => ("beyond-retention", COPIES),
         Breakage::StagedFactsDropped => ("drain", COPIES),
@@ -64,9 +63,7 @@ const fn expected(breakage: Breakage) -> (&'static str, &'static [&'static str])
         Breakage::LostSync => ("failover", &[STOPPED]),
         // openraft's own assertions are there for it.
         Breakage::VoteNotDurable => ("power-cuts", &["panicked", "the run's process fell"]),
-        Breakage::TornWriteTaken => {
-            ("nats-7564", &["nobody stops without a reason", "hubs hold one state", "one log"])
-        }
+        Breakage::TornWriteTaken => ("nats-7564", &[STOPPED, "hubs hold one state", "one log"]),
         Breakage::LeadRestored => ("leader-restart", ONE_STATE),
         Breakage::IdReuseAfterFailover | Breakage::SnapshotForgetsRequests => SNAPSHOTS,
         Breakage::SnapshotForgetsSessions => SNAPSHOTS,

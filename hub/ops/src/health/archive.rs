@@ -118,12 +118,15 @@ fn newer_data_problem(peer: PeerId, data: NewerData) -> String {
         ),
         NewerData::Archive(number) => format!(
             "has an archive with newer writes than this server was recovered with. To go back to it, and lose what was written since \
-             the recovery, run `loop-hub recover --key-file FILE --peer DIR` with a copy of its folder `forgotten/archive-{number}`"
+             the recovery, stop the hub and move its data folder away. Then add `recover --key-file FILE --peer DIR` to its usual \
+             command, with a copy of the peer's folder `forgotten/archive-{number}`"
         ),
         NewerData::Unknown => format!(
             "may have newer messages in its folder `forgotten`, which the hubs cannot read. If it has version 0.3.0, have it upgraded. \
              Then `hubctl archive reclaim {peer}` takes them back"
         ),
     };
-    format!("{peer} {advice}. Otherwise, `hubctl archive discard` gives up such data on all connected peers")
+    format!(
+        "{peer} {advice}. Otherwise, `hubctl archive discard` deletes the newer messages, images and archives of all connected peers"
+    )
 }

@@ -13,7 +13,10 @@ pub fn describe(found: &Found) -> Report {
     let Found { generation, source, absent, unreadable, given_up_ms, rejected, newer, .. } = found;
     let mut report = Report::default();
     let end = position(&generation.head);
-    report.note(format!("the archive from {source} has everything up to {}", date(end.at_ms)));
+    report.note(format!(
+        "the archive from {source} has everything up to {}. Repeat any later deletions, erasures and bans",
+        date(end.at_ms)
+    ));
     if !absent.is_empty() {
         report.note(format!("{} did not come, and may have a newer one", listed(absent)));
     }

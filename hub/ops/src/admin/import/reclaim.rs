@@ -264,7 +264,8 @@ impl Saved {
         let confinement = state.confinement_of(self.key, None);
         let is_untrusted = PeerId::new(peer_id).is_some_and(|peer| !state.is_trusted(peer));
         let doubt = match is_same {
-            false if was_here => return Destination::Deleted,
+            // A forum that was deleted and opened again has a higher id. A lower one is the original, which a rejected history reopened.
+            false if was_here && here.id.get() > self.row.id => return Destination::Deleted,
             _ if confinement.confined && is_untrusted => {
                 let why = "the forum is confined, and this peer is not trusted. If you believe it, name a copy of its folder with --folder";
                 return Destination::Withheld(why.to_owned());
@@ -327,5 +328,40 @@ impl Saved {
             found.extend(known.with_ids(first..=last).map(|one| one.id).filter(|id| ids.contains(id)));
         }
         (here, elsewhere)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use loop_proto::v1::command::Body;
+    use loop_raft_store::machine::{apply_command, bounds::Bounds};
+
+    use super::*;
+
+    #[test]
+    fn only_a_later_forum_of_the_same_name_shows_that_the_saved_one_was_deleted() {
+        let key = ForumKey([7; 16]);
+        let peer =
+            v1::RegisterPeer { name: "p".into(), secret_hash: vec![1; 32].into(), ..Default::default() };
+        let forum = v1::OpenForum { key: key.0.to_vec().into(), replicas: vec![1], ..Default::default() };
+        let mut state = HubState::new(Bounds::default());
+        for (number, body) in (1..).zip([Body::RegisterPeer(peer), Body::OpenForum(forum)]) {
+            let command = v1::Command { request_id: vec![number; 16].into(), at_ms: 1, body: Some(body) };
+            apply_command(&mut state, command);
+        }
+        let here = state.forum_by_key(key).unwrap().get();
+
+        let destination = |id, is_public| {
+            let saved = Saved {
+                recovery: v1::Recovery { last_message: 10, ..Default::default() },
+                key,
+                row: v1::ForumStored { id, ..Default::default() },
+                request: v1::ReclaimRequest { first_message: 5, is_public, ..Default::default() },
+            };
+            saved.destination(&state)
+        };
+        assert!(matches!(destination(here - 1, true), Destination::Deleted));
+        assert!(matches!(destination(here + 1, false), Destination::Withheld(_)));
+        assert!(matches!(destination(here + 1, true), Destination::Existing(_)));
     }
 }
