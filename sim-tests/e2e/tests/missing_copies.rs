@@ -10,9 +10,14 @@ use loop_sim_tests::{
     site::Person,
 };
 
+/// Waits until Ann and Ben hold so many files. Either of them may have joined first.
 async fn await_files(hub: &Installation, files: [u64; 2]) {
     hub.until("the files of both peers", "peers", |said| {
-        (0..2).all(|at| said["peers"][at]["files"] == files[at])
+        let peers = [&said["peers"][0], &said["peers"][1]];
+        ["ann", "ben"]
+            .into_iter()
+            .zip(files)
+            .all(|(name, held)| peers.iter().any(|peer| peer["name"] == name && peer["files"] == held))
     })
     .await;
 }

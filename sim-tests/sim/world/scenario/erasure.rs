@@ -1,6 +1,7 @@
 //! What was erased stays so.
 
-use loop_proto::v1::PeerState;
+use loop_proto::{sites::Scope, v1::PeerState};
+use loop_raft_store::machine::sites;
 
 use super::{begin, mixed::strikes, secs, strike};
 use crate::world::{
@@ -35,7 +36,16 @@ pub(super) fn erasure(world: &mut World) -> Result<(), Failure> {
     world.leaves(OLD, Exit::Power);
     world.run_for(secs(15))?;
     *stage.lock() = Stage::Regretted;
-    until(world, "erased", |_| *stage.lock() == Stage::Erased)?;
+    until(world, "answered", |_| *stage.lock() >= Stage::Pending)?;
+    if *stage.lock() == Stage::Pending {
+        // The absent peer must not hold the erasure up.
+        world.run_until("erased", secs(5), |world| {
+            let state = world.ledger.newest_state();
+            let is_done = state.sites().of_kind(Scope::GROUP, sites::Kind::Erasure).next().is_none();
+            is_done.then_some(()).ok_or_else(|| "it is still pending".into())
+        })?;
+        *stage.lock() = Stage::Erased;
+    }
     let erased_at = world.ledger.newest();
     until(world, "the log has moved on", |world| world.ledger.trimmed_through() > erased_at)?;
     *stage.lock() = Stage::Reading;

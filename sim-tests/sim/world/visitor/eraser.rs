@@ -14,7 +14,7 @@ const ERASED: &str = "regretful";
 const KEPT: &str = "bystander";
 const MESSAGES: u64 = 10;
 
-/// How far the story is. The scenario sets every second stage.
+/// How far the story is. The client and the scenario take turns to advance it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
     /// Both write.
@@ -23,7 +23,9 @@ pub enum Stage {
     Written,
     /// One of them may ask for the erasure.
     Regretted,
-    /// The hubs have said that it is done. The other goes on writing.
+    /// The hubs have said that it is under way, as they do if they are far apart.
+    Pending,
+    /// It is done. The other goes on writing.
     Erased,
     /// From now on there is only reading.
     Reading,
@@ -49,8 +51,11 @@ async fn run(mut client: Client, stage: Arc<Mutex<Stage>>) -> turmoil::Result {
         sleep(PAUSE).await;
     }
     let reply = client.site(ERASED, json!({"action": {"erase_self": {}}})).await;
-    assert_eq!(reply["pending"], false, "nothing was in the erasure's way");
-    *stage.lock() = Stage::Erased;
+    let is_pending = reply["pending"].as_bool().expect("the erasure is accepted");
+    *stage.lock() = if is_pending { Stage::Pending } else { Stage::Erased };
+    while *stage.lock() < Stage::Erased {
+        sleep(PAUSE).await;
+    }
 
     let download = format!("GET /download.php?uniqueFeedbackId={FORUM}&format=json");
     for number in (MESSAGES + 1..).take_while(|_| *stage.lock() < Stage::Reading) {
