@@ -9,10 +9,13 @@ use std::{
     sync::Arc,
 };
 
-use loop_proto::v1::{self, fact, record::Body};
+use loop_proto::{
+    sites::Scope,
+    v1::{self, fact, record::Body},
+};
 use loop_raft_store::{
     adapter::ApplySink,
-    machine::{Event, HubState, snapshot},
+    machine::{Event, HubState, sites, snapshot},
 };
 use parking_lot::Mutex;
 use prost::{Message, bytes::Bytes};
@@ -77,6 +80,7 @@ struct Inner {
     /// The group's newest feature level, and how many records it kept by its newest bounds.
     settings: (u32, u64),
     is_drafting: bool,
+    is_erasing: bool,
     /// The position of the newest scrub.
     scrubbed_through: u64,
     /// The whole state at each index of Raft's log, if a scenario has asked for that.
@@ -126,6 +130,11 @@ impl Ledger {
             .next_back()
             .cloned()
             .expect("states are kept")
+    }
+
+    /// Returns whether the erasure of a user is under way.
+    pub(super) fn is_erasing(&self) -> bool {
+        self.inner.lock().is_erasing
     }
 
     /// Whether the group takes drafts.
@@ -288,6 +297,7 @@ impl Ledger {
                 inner.scrubbed_through.max(state.scrub().map_or(0, |scrub| scrub.through_record));
             // One that is behind knows less.
             if applied_index >= inner.aside.0 {
+                inner.is_erasing = state.sites().of_kind(Scope::GROUP, sites::Kind::Erasure).next().is_some();
                 let records = state.aside().after(0).flat_map(|(_, kept)| kept.records());
                 inner.aside = (applied_index, records.map(|record| record.id.get()).collect());
             }

@@ -1,7 +1,6 @@
 //! What was erased stays so.
 
-use loop_proto::{sites::Scope, v1::PeerState};
-use loop_raft_store::machine::sites;
+use loop_proto::v1::PeerState;
 
 use super::{begin, mixed::strikes, secs, strike};
 use crate::world::{
@@ -40,9 +39,7 @@ pub(super) fn erasure(world: &mut World) -> Result<(), Failure> {
     if *stage.lock() == Stage::Pending {
         // The absent peer must not hold the erasure up.
         world.run_until("erased", secs(5), |world| {
-            let state = world.ledger.newest_state();
-            let is_done = state.sites().of_kind(Scope::GROUP, sites::Kind::Erasure).next().is_none();
-            is_done.then_some(()).ok_or_else(|| "it is still pending".into())
+            if world.ledger.is_erasing() { Err("it is still pending".into()) } else { Ok(()) }
         })?;
         *stage.lock() = Stage::Erased;
     }
