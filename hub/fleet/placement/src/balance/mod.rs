@@ -10,7 +10,7 @@
 //!    Those with the fewest healthy copies come first. Then forums without a copy on an anchor get one.
 //! 3. A replaced copy is let go once its successor's was confirmed and has been for a while. Forums leave peers that are short of space.
 //! 4. A busy forum gets one more replica while there are peers with less to do, then its peers are relieved.
-//! 5. A forum with more replicas than it should have loses one, unless it would soon need it again (`habits.rs`).
+//! 5. A forum with more replicas than it should have loses one, unless it would soon need it again (`sleepers.rs`).
 //!    Copies of a forum with a password go from others to owners who are trusted with it.
 //! 6. Replicas move from the fullest peers to the emptiest, until all are within a tenth of even; new peers are tried with
 //!    additional copies; primaries go to peers that are counted on, then from the fullest to the emptiest.
@@ -53,6 +53,7 @@ mod reservations;
 mod room;
 #[cfg(test)]
 mod safety_tests;
+mod sleepers;
 mod stalled;
 mod standing;
 mod step;
