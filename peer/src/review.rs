@@ -112,7 +112,7 @@ pub fn leaving(dir: &Path, review: &v1::Review) -> Option<(Stage, String)> {
     } else if left == nothing {
         (Stage::Done, "everything is handed over".to_owned())
     } else if stuck != nothing {
-        let remedy = "the hubs' operator has to add or start a peer, or to give one more disk space";
+        let remedy = "the hubs' operator has to add or start a peer, to give one more disk space, or to fix what `hubctl status` reports";
         (Stage::Stuck, format!("no other peer can take over {}: {remedy}", listed(stuck)))
     } else if handover.by_hand && left.forums > 0 {
         let remedy = "the hubs' operator has to run `hubctl plan --carry-out`";

@@ -6,7 +6,7 @@ use std::{
     fs::{self, DirBuilder, File, OpenOptions},
     io::{self, Read},
     ops::{Bound, RangeBounds},
-    os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt},
+    os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt},
     path::{Path, PathBuf},
     sync::atomic::{AtomicU64, Ordering},
     time::{Duration, UNIX_EPOCH},
@@ -84,6 +84,8 @@ struct Inside {
     /// Whole files that are not released, and until when.
     leased: BTreeMap<ContentHash, Instant>,
     reported: ReportedFiles,
+    /// Files that have appeared with wrong bytes. They are read again only when their size or time of change differs.
+    rejected: BTreeMap<ContentHash, (u64, i64, i64)>,
 }
 
 impl Inside {
@@ -236,6 +238,12 @@ impl ContentStore {
 
     /// Returns whether an unknown file was taken in. One with wrong bytes is left alone, because somebody may still be copying it.
     fn adopt(&self, hash: ContentHash, budget: &mut u64) -> bool {
+        let Ok(metadata) = fs::metadata(self.path(hash)) else { return false };
+        let version = (metadata.len(), metadata.ctime(), metadata.ctime_nsec());
+        if self.inside.lock().rejected.get(&hash) == Some(&version) {
+            return false;
+        }
+
         let mut bytes = Vec::new();
         if *budget == 0 || self.read_unchecked(hash, &mut bytes).is_err() {
             return false;
@@ -243,10 +251,12 @@ impl ContentStore {
         let size = bytes.len() as u64;
         *budget = budget.saturating_sub(size);
         if !is(&bytes, hash) {
+            self.inside.lock().rejected.insert(hash, version);
             return false;
         }
 
         let mut inside = self.inside.lock();
+        inside.rejected.remove(&hash);
         self.add_whole(&mut inside, hash, size);
         if inside.reported.contains(hash) {
             self.returned.lock().insert(hash);
@@ -684,6 +694,9 @@ mod tests {
         fs::write(store.path(hash), "who").unwrap();
         store.check_folder();
         assert!(!store.counts(hash) && store.path(hash).exists(), "it is still being copied");
+        let mut budget = 9;
+        store.adopt(hash, &mut budget);
+        assert_eq!(budget, 9, "the same wrong bytes were read again");
         fs::write(store.path(hash), "whole").unwrap();
         store.check_folder();
         assert_eq!((store.take_returned(9), store.bytes()), (vec![hash], 5));

@@ -151,6 +151,29 @@ async fn a_volunteers_archive_does_not_replace_what_only_an_archive_only_peer_ha
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_archive_only_peer_with_the_last_good_copy_of_a_file_is_told_that_it_cannot_leave() -> Result<()> {
+    let hub = bare_hub().await?;
+    let holder = hub.add_volunteer("vera").await?;
+    hub.ready().await;
+    share(&Person::new(&hub.url, "Pat", 1)?, &noise(1)?).await?;
+    let backup = hub.add_peer("--archive-only", "", None).await?;
+    Key::of(&hub).await?;
+    hub.until("both keep the archive", "archive status", |said| {
+        (0..2).all(|copy| said["copies"][copy]["condition"] == "current")
+    })
+    .await;
+
+    fs::remove_dir_all(holder.data_dir().join("content"))?;
+    hub.hubctl("check").await?;
+    operator_reads(&hub, "are damaged").await;
+    backup.run("leave --no-wait").await?;
+    operator_reads(&hub, "cannot be handed over: it may have the last good copy").await;
+    let stuck = status_when(&backup, "told", |status| status["leaving"] == "stuck").await;
+    assert!(stuck["safe_to_switch_off"] == false && stuck["archive_bytes"] != 0, "{stuck:#}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_last_archive_keeps_an_archive_only_peer_until_another_has_it() -> Result<()> {
     let hub = Installation::standalone().await?;
     let first = hub.add_peer("--archive-only", "", None).await?;

@@ -228,7 +228,9 @@ impl Content {
 
     /// Whether a peer is connected, is to hold something, and has room for a file and for so many bytes of images.
     pub(crate) fn takes_files(&self, state: &HubState, peer: &Peer, image_bytes: u64) -> bool {
-        peer.state == PeerState::Active && self.has_room(state, peer, image_bytes)
+        let loses_files =
+            self.report_quotas.lock().get(&peer.id).is_some_and(|quota| quota.is_used_up(Instant::now()));
+        peer.state == PeerState::Active && !loses_files && self.has_room(state, peer, image_bytes)
     }
 
     fn has_room(&self, state: &HubState, peer: &Peer, image_bytes: u64) -> bool {

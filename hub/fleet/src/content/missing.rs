@@ -1,7 +1,7 @@
 //! Takes a peer off the holders of the files that it has reported missing, and then sends them to it again.
 //!
 //! The holders are corrected in the log, so that every hub and every command counts the same copies. A lying peer can take off only
-//! itself, and only within a quota. Whatever is not sent again here is short of a copy, which the leader makes
+//! itself, and is added again only within a quota. Whatever is not sent again here is short of a copy, which the leader makes
 //! as for any other file.
 
 use std::time::Duration;
@@ -21,7 +21,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use super::{copies::file_at, give::needs_trusted_peer, parts::Content};
+use super::{copies::file_at, give::needs_trusted_peer, parts::Content, report_quota::Change};
 use crate::mesh::connection::PeerConnection;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -87,7 +87,7 @@ impl Content {
         sleep(pause).await;
     }
 
-    /// The paths of the files that are meant, and the pause that must follow this walk.
+    /// Returns the paths of the files that are meant, and the pause that must follow this walk.
     pub(super) async fn paths_of(&self, is_meant: impl Fn(&ContentFile) -> bool) -> (Vec<String>, Duration) {
         let began_at = Instant::now();
         let (published, images) = self.log.read(|state| (state.manifest().clone(), state.uploads().clone()));
@@ -140,7 +140,7 @@ impl Content {
         }
     }
 
-    /// Changes a file's holders, unless the peer has used up its quota. Returns `false` if that should be tried again.
+    /// Changes a file's holders. Returns `false` if that should be tried again.
     pub(super) async fn correct_holders(
         &self,
         path: &str,
@@ -149,14 +149,17 @@ impl Content {
         instead_of: Option<PeerId>,
     ) -> bool {
         let held = self.log.read(|state| state.uploads().count_held_by(peer) + state.manifest().len() as u64);
-        if !self.report_quotas.lock().entry(peer).or_default().take(held, Instant::now()) {
-            if self.report_quotas.lock().entry(peer).or_default().should_warn() {
-                tracing::warn!(
-                    %peer,
-                    "a peer loses files too often, and may count for some that it lacks: check its disk, or remove it"
-                );
+        let change = if instead_of == Some(peer) { Change::Removal } else { Change::Addition };
+        {
+            let mut quotas = self.report_quotas.lock();
+            let quota = quotas.entry(peer).or_default();
+            let is_allowed = quota.take(change, held, Instant::now());
+            if quota.is_used_up(Instant::now()) && quota.should_warn() {
+                tracing::warn!(%peer, "a peer loses files too often, so this hub gives it no more today: check its disk");
             }
-            return true;
+            if !is_allowed {
+                return true;
+            }
         }
 
         let hold = v1::HoldContent {

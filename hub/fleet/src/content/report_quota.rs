@@ -10,6 +10,14 @@ const CHANGES_PER_FILE: u64 = 6;
 /// A peer that is counted on for nothing must be able to return its first files.
 const CHANGES_MIN: u64 = 64;
 
+/// A change of a file's holders.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Change {
+    Addition,
+    /// This is always allowed, because a copy that does not exist must not count.
+    Removal,
+}
+
 /// What one peer has used. It outlasts the peer's connections.
 #[derive(Default)]
 pub(super) struct ReportQuota {
@@ -21,14 +29,19 @@ pub(super) struct ReportQuota {
 
 impl ReportQuota {
     /// Counts one change of a file's holders, unless a peer with `held` files has had too many.
-    pub fn take(&mut self, held: u64, now: Instant) -> bool {
+    pub fn take(&mut self, change: Change, held: u64, now: Instant) -> bool {
         if self.ends_at.is_none_or(|end| now >= end) {
             *self = Self { ends_at: Some(now + PERIOD), ..Self::default() };
         }
         self.most_held = self.most_held.max(held);
-        let is_allowed = self.changes < CHANGES_MIN + CHANGES_PER_FILE * self.most_held;
+        let is_allowed = change == Change::Removal || !self.is_used_up(now);
         self.changes += u64::from(is_allowed);
         is_allowed
+    }
+
+    pub fn is_used_up(&self, now: Instant) -> bool {
+        self.ends_at.is_some_and(|end| now < end)
+            && self.changes >= CHANGES_MIN + CHANGES_PER_FILE * self.most_held
     }
 
     /// Returns `true` once in a period.
@@ -51,9 +64,12 @@ mod tests {
         let mut quota = ReportQuota::default();
         let now = Instant::now();
         let back_and_gone = (0..1000).chain((1..=1000).rev());
-        let allowed = back_and_gone.cycle().take(20_000).take_while(|held| quota.take(*held, now));
+        let allowed =
+            back_and_gone.cycle().take(20_000).take_while(|held| quota.take(Change::Addition, *held, now));
         assert_eq!(allowed.count(), 6064);
-        assert!(!quota.take(1000, now + PERIOD / 2));
-        assert!(quota.take(1000, now + PERIOD));
+        assert!(!quota.take(Change::Addition, 1000, now + PERIOD / 2));
+        assert!(quota.take(Change::Removal, 1000, now + PERIOD / 2));
+        assert!(!quota.is_used_up(now + PERIOD));
+        assert!(quota.take(Change::Addition, 1000, now + PERIOD));
     }
 }

@@ -108,7 +108,7 @@ impl Content {
         })
     }
 
-    /// Whether one of these peers sends the right bytes. Only one file is read at a time, so it takes no place from visitors.
+    /// Returns whether one of these peers sends the right bytes. Only one file is read at a time, so it takes no place from visitors.
     async fn is_shown_by(&self, peers: &[PeerId], path: &str, file: &ContentFile) -> bool {
         for &peer in peers {
             let Some(at) = self.mesh.presence.find(peer) else { continue };

@@ -107,10 +107,11 @@ fn handover(
         let is_successor = |(other, at): &(PeerId, PeerLocation)| {
             takes_archive(&state, *other, at) && (!needs_complete_copy || state.is_archive_only(*other))
         };
+        let can_pass_on = protection != Some(Protection::Damaged) && connected.iter().any(is_successor);
         let stuck = v1::Dependents {
             forums: blocked.len() as u64,
             files: files.finally_stuck(),
-            archive: archive && state.has_archive() && !connected.iter().any(is_successor),
+            archive: archive && state.has_archive() && !can_pass_on,
         };
         v1::Handover { left: Some(left), stuck: Some(stuck), copied_forums, by_hand: !config.balance }
     }

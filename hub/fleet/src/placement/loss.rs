@@ -11,7 +11,11 @@ use loop_proto::{
     ids::PeerId,
     v1::{self, ArchiveCondition},
 };
-use loop_raft_store::machine::{ContentFile, Forum, HubState, level};
+use loop_raft_store::machine::{ContentFile, Forum, HubState, Peer, level};
+
+/// The leader notes this as the failure of a leaving peer's copy. Other hubs learn from it that there is damage.
+pub const KEPT_FOR_REPAIR: &str =
+    "it may have the last good copy of damaged data, which `hubctl check` lists";
 
 /// A number of forums and of files. An image has two files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -62,6 +66,10 @@ pub struct Loss {
     pub offline: Amount,
     /// The hub has just started, and does not know these two amounts yet.
     pub is_uncounted: bool,
+    /// Some data has no good copy on a connected peer, unless it is in a complete archive.
+    pub has_damage: bool,
+    /// The copies of these peers will be deleted, so no other peer may rely on them.
+    pub leaving: Vec<u32>,
     pub hubs: usize,
     pub has_volunteers: bool,
     /// The time of the last verified backup, or 0 if there is none.
@@ -79,6 +87,8 @@ pub enum Protection {
     Unfinished,
     /// Some data would return only with volunteers who are offline.
     Uncertain,
+    /// Damaged data might lose its last good copy. Only [`Loss::left_without`] gives this result.
+    Damaged,
     /// No copy of the archive is current.
     Lacking,
 }
@@ -94,9 +104,13 @@ impl Loss {
     pub fn new(state: &HubState, forums: Unarchived, files: Unarchived) -> Self {
         // Below this level, the leader may be of a version that gives archive-only peers the smaller copy too.
         let has_complete_copies = state.level() >= level::MISSING_FILES;
+        let copies = &state.archive().copies;
+        let stays = |id: &u32| PeerId::new(*id).and_then(|id| state.peer(id)).is_some_and(Peer::stays);
         Self {
+            has_damage: copies.iter().any(|copy| copy.failure == KEPT_FOR_REPAIR),
+            leaving: copies.iter().map(|copy| copy.peer_id).filter(|id| !stays(id)).collect(),
             has_archive: state.has_archive(),
-            copies: state.archive().copies.clone(),
+            copies: copies.clone(),
             archive_only: if has_complete_copies { state.archive().only_peers.clone() } else { Vec::new() },
             at_volunteers: Amount { forums: forums.all, files: files.all },
             offline: Amount { forums: forums.offline, files: files.offline },
@@ -115,13 +129,19 @@ impl Loss {
             || self.copies.iter().filter(|copy| self.has_archive && is_theirs(copy) && copy.at_ms > 0);
         let has_copy = usable().next().is_some();
         let has_complete_copy = usable().any(|copy| self.is_archive_only(copy));
+        if has_complete_copy && self.has_damage {
+            return Some(Protection::Damaged);
+        }
+        if has_complete_copy && self.is_uncounted {
+            return Some(Protection::Unfinished);
+        }
 
-        self.copies.retain(|copy| !is_theirs(copy));
+        self.copies.retain(|copy| !is_theirs(copy) && !self.leaving.contains(&copy.peer_id));
         let left = self.protection();
         let is_needed = match left {
             Protection::Complete | Protection::WithVolunteers => false,
             Protection::Unfinished => has_complete_copy,
-            Protection::Uncertain => true,
+            Protection::Uncertain | Protection::Damaged => true,
             Protection::Lacking => has_copy,
         };
         is_needed.then_some(left)
@@ -258,8 +278,13 @@ impl Loss {
         }
 
         let copy = self.current().find(|copy| !copy.failure.is_empty())?;
-        let fault =
-            if copy.lacking > 0 { "is incomplete" } else { "cannot be renewed, so erasures do not reach it" };
+        let fault = if copy.failure == KEPT_FOR_REPAIR {
+            "cannot be handed over"
+        } else if copy.lacking > 0 {
+            "is incomplete"
+        } else {
+            "cannot be renewed, so erasures do not reach it"
+        };
         Some(format!("the archive on p{} {fault}: {}", copy.peer_id, copy.failure))
     }
 
@@ -398,6 +423,19 @@ mod tests {
             ..on(&[(Current, 1), (Current, 1), (Starting, 0)])
         };
         assert_eq!(successor_starts.left_without(&[peer(2)].into()), Some(Unfinished));
+    }
+
+    #[test]
+    fn a_second_complete_copy_does_not_help_if_it_leaves_too_or_if_there_is_damage() {
+        let two = Loss { archive_only: vec![2, 3], ..on(&[(Current, 1), (Current, 1)]) };
+        for (loss, left) in [
+            (two.clone(), None),
+            (Loss { leaving: vec![2, 3], ..two.clone() }, Some(Protection::Lacking)),
+            (Loss { has_damage: true, ..two.clone() }, Some(Protection::Damaged)),
+            (Loss { has_damage: true, archive_only: vec![3], ..two }, None),
+        ] {
+            assert_eq!(loss.left_without(&[peer(2)].into()), left);
+        }
     }
 
     #[test]

@@ -5,7 +5,7 @@ use loop_proto::{
     ids::PeerId,
     v1::{self, ArchiveCondition},
 };
-use loop_raft_store::machine::Peer;
+use loop_raft_store::machine::{HubState, Peer};
 use metrics::gauge;
 
 use super::seen::Health;
@@ -18,7 +18,28 @@ impl Health {
         if own.is_empty() {
             return self.log.read(|state| state.archive().copies.clone());
         }
-        own.iter().map(|(peer, progress)| progress.judged(self.mesh.presence.find(*peer).is_some())).collect()
+
+        let has_damage = self.has_damage();
+        let judged = own.iter().map(|(peer, progress)| {
+            let mut copy = progress.judged(self.mesh.presence.find(*peer).is_some());
+            // A new leader starts with its predecessor's notes.
+            if copy.failure == loss::KEPT_FOR_REPAIR {
+                copy.failure.clear();
+            }
+            let is_leaving_backup = |state: &HubState| {
+                state.is_archive_only(*peer) && !state.peer(*peer).is_some_and(Peer::stays)
+            };
+            if has_damage && copy.failure.is_empty() && copy.at_ms > 0 && self.log.read(is_leaving_backup) {
+                copy.failure.push_str(loss::KEPT_FOR_REPAIR);
+            }
+            copy
+        });
+        judged.collect()
+    }
+
+    fn has_damage(&self) -> bool {
+        let (forums, files) = self.damage.lock().unrepaired();
+        !forums.is_empty() || !files.is_empty()
     }
 
     /// The connected peers that keep what a recovery has lost, or another server's archive.
@@ -39,6 +60,7 @@ impl Health {
         Loss {
             copies,
             is_uncounted: forums.is_none() || !files.is_finished,
+            has_damage: self.has_damage(),
             hubs: self.mesh.group.all().len(),
             ..self.log.read(|state| Loss::new(state, forums.unwrap_or_default(), files.unarchived))
         }
@@ -51,17 +73,8 @@ impl Health {
 
     /// Returns whether this is an archive-only peer that may have the last copy of something that volunteers should hold.
     pub(crate) fn needs_complete_copy_of(&self, peer: PeerId) -> bool {
-        let mut loss = self.loss();
-        if !loss.archive_only.contains(&peer.get()) {
-            return false;
-        }
-        // Two peers that leave at once must not rely on each other.
-        let stays = |id| self.log.read(|state| state.peer(id).is_some_and(Peer::stays));
-        loss.copies.retain(|copy| PeerId::new(copy.peer_id).is_some_and(|id| id == peer || stays(id)));
-
-        let (damaged_forums, lost_files) = self.unrepaired();
-        let is_all_intact = !loss.is_uncounted && damaged_forums.is_empty() && lost_files.is_empty();
-        !is_all_intact || loss.left_without(&[peer].into()).is_some()
+        let loss = self.loss();
+        loss.archive_only.contains(&peer.get()) && loss.left_without(&[peer].into()).is_some()
     }
 
     pub(super) fn add_archive(&self, report: &mut v1::HealthReport) {
