@@ -77,11 +77,20 @@ const ADDED_METHODS: &[&str] = &[
     "overview",
     "make_login_link",
     "reclaim",
+    "share_problems",
+    "select_images",
 ];
 
 /// Messages whose Rust types only our own crates use. They are not offered to other programs, so they can gain fields.
-const INTERNAL: &[&str] =
-    &["OverviewRequest", "OverviewReply", "LoginLinkRequest", "LoginLinkReply", "ReclaimRequest"];
+const INTERNAL: &[&str] = &[
+    "OverviewRequest",
+    "OverviewReply",
+    "LoginLinkRequest",
+    "LoginLinkReply",
+    "ReclaimRequest",
+    "ShareProblemsRequest",
+    "ShareProblemsReply",
+];
 
 fn add_default_bodies(generated: &Path) -> Result<(), Box<dyn Error>> {
     let mut code = fs::read_to_string(generated)?;

@@ -1,6 +1,6 @@
 // The bytes that a hub sends to 20 readers of another site's page with 2 MB of pictures, with and without sharing:
 // `node benches/node/sharing.mjs PROGRAMS [FIRST_PORT]`. Readers come one after the other, and stay. All of the hub's HTTP and WebSocket
-// bytes count, also the script and the introductions.
+// bytes count, also the script and the introductions. Then it measures how much later a picture is shown if no reader can be reached.
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { launch } from '../../sim-tests/e2e/browser/chromium.mjs';
@@ -36,8 +36,54 @@ async function measure(url) {
   }
 }
 
+/** Takes the addresses out of what other browsers offer, so that none of them can be reached. */
+const UNREACHABLE = `{
+  const { setRemoteDescription } = RTCPeerConnection.prototype;
+  RTCPeerConnection.prototype.setRemoteDescription = function ({ type, sdp }) {
+    return setRemoteDescription.call(this, { type, sdp: sdp.replace(/a=candidate:.*\\r\\n/g, '') });
+  };
+  document.addEventListener('load', ({ target }) => { if (target.localName === 'img') window.shownAt = performance.now(); }, true);
+}`;
+
+/**
+ * Returns the median time until a newcomer sees the page's picture, beside one other reader.
+ * @param {string} url
+ */
+async function delay(url) {
+  const browser = await launch(['--allow-loopback-in-peer-connection']);
+  const come = async () => {
+    const someone = await reader(browser);
+    await someone.page.addInitScript(UNREACHABLE);
+    await someone.sees(url);
+    return someone;
+  };
+  try {
+    const times = [];
+    for (let round = 0; round < 7; round += 1) {
+      const earlier = await come();
+      const newcomer = await come();
+      times.push(await newcomer.page.evaluate("shownAt - performance.getEntriesByType('navigation')[0].responseEnd"));
+      await Promise.all([earlier.leave(), newcomer.leave()]);
+    }
+    return Math.round(times.sort((a, b) => a - b)[times.length >> 1]);
+  } finally {
+    await browser.close();
+  }
+}
+
+/** @param {string} markup */
+const withoutSharing = (markup) => markup.replace(/<script.*<\/script>/, '').replaceAll('data-assist-src', 'src');
+
 await withShop({ programs, ports, pictures: PICTURES }, async (/** @type {any} */ { markup, serve }) => {
-  const plain = await measure(serve('/plain', markup(counted).replace(/<script.*<\/script>/, '').replaceAll('data-assist-src', 'src')));
-  const shared = await measure(serve('/shared', markup(counted)));
-  console.log(`The hub has sent ${shared} bytes with sharing, and ${plain} without: ${(shared / plain).toFixed(3)} times as many.`);
+  const plain = await measure(serve('/plain', withoutSharing(markup(counted))));
+  for (const waitMs of [0, 2500]) {
+    const shared = await measure(serve('/shared', markup(counted).replace(' async', ` data-wait-ms="${waitMs}" async`)));
+    console.log(`data-wait-ms="${waitMs}": the hub has sent ${shared} bytes with sharing, and ${plain} without: ${(shared / plain).toFixed(3)} times as many.`);
+  }
+});
+
+await withShop({ programs, ports }, async (/** @type {any} */ { markup, serve }) => {
+  const plain = await delay(serve('/plain', withoutSharing(markup())));
+  const shared = await delay(serve('/shared', markup()));
+  console.log(`With no reachable reader, a picture is shown after ${shared} ms with sharing, and after ${plain} ms without.`);
 });

@@ -20,11 +20,18 @@ use loop_hub::{
     environment::Environment,
     helper, recovery, run,
 };
-use loop_net::{doctor::Report, io::Io, log_filter, settings, systemd};
+use loop_net::{
+    doctor::Report,
+    io::Io,
+    log_filter,
+    paths::{self, Need},
+    settings,
+    signals::StopSignals,
+    systemd,
+};
 use metrics_exporter_prometheus::PrometheusBuilder;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{Builder, Runtime};
-use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 /// As fast here as mimalloc, which keeps what was freed while the hub is idle. Its settings are in `malloc_conf.c`.
@@ -178,6 +185,7 @@ fn try_main() -> anyhow::Result<ExitCode> {
         format = log_filter::LogFormat::Bare;
     }
     log_filter::start_log(&filter, format).with_context(|| format!("--log {:?}", config.log))?;
+    log_doubts(&config.data_dir);
     let metrics =
         PrometheusBuilder::new().set_buckets(&SECONDS).and_then(PrometheusBuilder::install_recorder);
     let metrics = metrics.context("cannot set up metrics")?;
@@ -186,12 +194,30 @@ fn try_main() -> anyhow::Result<ExitCode> {
     let env = with_tls(Environment::new(Io::system()).with_helper(OWN_PROGRAM), &config)?;
     runtime.block_on(async {
         let shutdown = CancellationToken::new();
-        tokio::spawn(stop_on_signal(shutdown.clone()));
+        let signals = StopSignals::listen().context("cannot listen to signals")?;
+        tokio::spawn(stop_on_signal(signals, shutdown.clone()));
         tokio::spawn(systemd::tell());
-        run::run(config, env, metrics, shutdown).await
+        run::run(config, env, metrics, shutdown).await.map_err(anyhow::Error::from)
     })?;
     tracing::info!("stopped");
     Ok(ExitCode::SUCCESS)
+}
+
+/// Fails if anything but damage keeps this process from the hub's data.
+fn check_folder(dir: &Path) -> Result<(), run::HubError> {
+    paths::HUB
+        .check(dir, Need::Write)
+        .map_err(|obstacle| run::HubError::data(dir, io::Error::other(obstacle)))
+}
+
+/// Logs the signs of a start in the wrong folder, or as the wrong user.
+fn log_doubts(dir: &Path) {
+    if let Some(absence) = paths::HUB.absence(dir) {
+        tracing::info!("this hub starts without data, because {absence}");
+    }
+    if let Some(warning) = paths::HUB.root_warning(dir) {
+        tracing::warn!("{warning}");
+    }
 }
 
 fn recover(
@@ -203,6 +229,11 @@ fn recover(
         options = options.or(Options::from_file(path)?);
     }
     let dir = data_dir(&options);
+    check_folder(&dir)?;
+    for peer in &request.peers {
+        paths::PEER.check(peer, Need::Read).with_context(|| format!("--peer {}", peer.display()))?;
+    }
+
     if request.key_file.is_some() {
         DirBuilder::new()
             .recursive(true)
@@ -254,10 +285,17 @@ fn read(
         let join_token = format!("{:032x}", u128::from_be_bytes(Io::system().random_id()));
         options = options.or(Options::from_classic(path, id, join_token)?);
     }
+    let dir = data_dir(&options);
     if !is_dry_run {
-        recovery::check_finished(&data_dir(&options))?;
+        check_folder(&dir)?;
+        recovery::check_finished(&dir)?;
     }
-    let stored = group_file::load(&options, is_dry_run)?;
+    let stored = group_file::load(&options, is_dry_run);
+    // A dry run needs no usable folder. But if it fails, the folder may be the cause.
+    if stored.is_err() && dir.exists() {
+        paths::HUB.check(&dir, Need::Read)?;
+    }
+    let stored = stored?;
     let is_self_contained = stored.is_some();
     options = options.or(stored.unwrap_or_default());
     let available_mib = MemoryBudget::default_mib();
@@ -320,24 +358,11 @@ fn raise_open_files() -> u64 {
 }
 
 /// The first signal takes the hub down gracefully, the second one at once.
-async fn stop_on_signal(shutdown: CancellationToken) {
-    let (Ok(mut terminate), Ok(mut interrupt)) =
-        (signal(SignalKind::terminate()), signal(SignalKind::interrupt()))
-    else {
-        tracing::error!("cannot listen to signals");
-        return;
-    };
-    let mut heard = 0;
-    loop {
-        tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
-        }
-        heard += 1;
-        if heard > 1 {
-            std::process::exit(130);
-        }
-        tracing::info!("stopping; a second signal stops at once");
-        shutdown.cancel();
-    }
+async fn stop_on_signal(mut signals: StopSignals, shutdown: CancellationToken) {
+    signals.recv().await;
+    tracing::info!("stopping; a second signal stops at once");
+    shutdown.cancel();
+
+    signals.recv().await;
+    std::process::exit(130);
 }

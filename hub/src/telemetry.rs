@@ -93,6 +93,11 @@ const METRICS: &[(Kind, &str, &str)] = &[
     (Gauge, "loop_held_limit", "The most of it this hub may keep."),
     (Gauge, "loop_connections", "Open connections, by port: http, peers, hubs, operators."),
     (Gauge, "loop_http_requests_in_flight", "Requests of clients being answered."),
+    (
+        Counter,
+        "loop_overload_refusals_total",
+        "What was refused or dropped for lack of a shared resource, by resource.",
+    ),
     (Gauge, "loop_http_watchers", "Browsers and programs that watch a forum."),
     (Counter, "loop_http_requests_total", "Answered requests, by endpoint and class of status."),
     (Histogram, "loop_http_request_seconds", "How long answers took, by endpoint."),

@@ -10,6 +10,7 @@ mod update;
 
 use std::{
     io::{self, Write},
+    path::Path,
     process::ExitCode,
     time::Duration,
 };
@@ -19,14 +20,16 @@ use clap::CommandFactory;
 use loop_net::{
     doctor::Report,
     log_filter::{LogFormat, start_log},
-    settings, systemd,
+    paths::{self, Need},
+    settings,
+    signals::StopSignals,
+    systemd,
 };
 use loop_peer::{
     config::{Flags, Settings},
     io::Io,
     said::ENDED,
 };
-use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 use cli::{Cli, Command};
@@ -76,13 +79,22 @@ fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
         let _ = writeln!(io::stderr(), "loop-peer: {warning}");
     }
     let dir = &config.data_dir;
+    if matches!(
+        cli.command,
+        Some(Command::Leave { .. } | Command::Export(_) | Command::Import(_) | Command::ResetIdentity)
+    ) {
+        paths::PEER.check(dir, Need::Write)?;
+    }
+    let explained = |error| explain(dir, error);
     let mut code = ExitCode::SUCCESS;
     let printed = match cli.command {
         Some(Command::Status { json, max_age }) => {
             let max_age = Duration::from_secs(max_age);
-            Some(cli::status(&settings, php::obstacles(config)?, json, max_age)?)
+            Some(cli::status(&settings, php::obstacles(config)?, json, max_age).map_err(explained)?)
         }
-        Some(Command::Leave { no_wait }) => Some(review::leave(dir, !no_wait, &mut io::stdout())?),
+        Some(Command::Leave { no_wait }) => {
+            Some(review::leave(dir, !no_wait, &mut io::stdout()).map_err(explained)?)
+        }
         Some(Command::Export(export)) => Some(copies::export(dir, export)?),
         Some(Command::Import(import)) => {
             let (printed, is_readable) = copies::import(dir, import)?;
@@ -92,7 +104,7 @@ fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
             Some(printed)
         }
         Some(Command::Php { command }) => Some(php::run(config, &command)?),
-        Some(Command::ResetIdentity) => Some(reset::reset(dir)?),
+        Some(Command::ResetIdentity) => Some(reset::reset(dir).map_err(explained)?),
         Some(Command::Update(what)) => Some(update::run(&what)?),
         Some(Command::Doctor { .. } | Command::ManPages { .. }) | None => None,
     };
@@ -104,8 +116,31 @@ fn start(mut cli: Cli) -> anyhow::Result<ExitCode> {
         print!("{}", settings.print());
         return Ok(ExitCode::SUCCESS);
     }
+    run(settings)
+}
+
+/// Adds to the error of a command what may be wrong with the choice of the data folder.
+fn explain(dir: &Path, error: anyhow::Error) -> anyhow::Error {
+    match (paths::PEER.check(dir, Need::Read), paths::PEER.absence(dir)) {
+        (Err(obstacle), _) => obstacle.into(),
+        (Ok(()), Some(absence)) => anyhow::anyhow!("{error:#}; {}", absence.remedy),
+        (Ok(()), None) => error,
+    }
+}
+
+/// Runs the peer, unless something keeps it from its data folder.
+fn run(settings: Settings) -> anyhow::Result<ExitCode> {
+    let config = &settings.config;
+    paths::PEER.check(&config.data_dir, Need::Write)?;
     start_log(&config.log, LogFormat::Text)
         .with_context(|| format!("--log `{}` is no filter", config.log))?;
+    if let Some(absence) = paths::PEER.absence(&config.data_dir) {
+        tracing::info!("this peer starts as a new one, because {absence}");
+    }
+    if let Some(warning) = paths::PEER.root_warning(&config.data_dir) {
+        tracing::warn!("{warning}");
+    }
+
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let ended = runtime.block_on(serve(settings));
     // A read that is still on its way to the disk must not hold up the end.
@@ -133,18 +168,13 @@ async fn serve(settings: Settings) -> anyhow::Result<ExitCode> {
 
 /// The first signal asks the peer to stop; a second one, or too long a stop, ends the process.
 fn stop_on_signal(shutdown: CancellationToken) -> anyhow::Result<()> {
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut signals = StopSignals::listen()?;
     tokio::spawn(async move {
-        tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
-        }
+        signals.recv().await;
         tracing::info!("stopping");
         shutdown.cancel();
         tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
+            () = signals.recv() => {}
             () = tokio::time::sleep(STOP_WITHIN) => {}
         }
         tracing::warn!("stopped without waiting; whatever was not on disk comes again from the hubs");

@@ -16,6 +16,8 @@ pub mod hub_folder;
 pub mod ids;
 pub mod import_file;
 pub mod limits;
+#[doc(hidden)]
+pub mod overload;
 pub mod peer_downloads;
 pub mod php_params;
 pub mod pieces;

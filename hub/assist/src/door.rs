@@ -14,7 +14,7 @@ use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    hall::{Hall, Place, Reader},
+    hall::{BanCheck, Hall, Place, Reader},
     readers::Newcomer,
     session::{self, Party},
     strangers::Strangers,
@@ -38,15 +38,27 @@ impl Door {
 
     /// Answers one request of somebody who wants to meet readers of a forum, and comes from this address, if that can be counted.
     pub async fn answer(&self, request: Request<Incoming>, reader: Reader, from: Option<IpAddr>) -> Answer {
+        self.answer_unless_banned(request, reader, from, Arc::new(|| false)).await
+    }
+
+    /// The same for somebody who may be banned, now or while they are connected.
+    #[doc(hidden)]
+    pub async fn answer_unless_banned(
+        &self,
+        request: Request<Incoming>,
+        reader: Reader,
+        from: Option<IpAddr>,
+        is_banned: BanCheck,
+    ) -> Answer {
         let (accepted, place) = match self.accept(&request, from) {
             Ok(accepted) => accepted,
             Err(status) => return refusal(status),
         };
-        if !self.hall.gate.admits(&reader).await {
+        if !self.hall.admits(&reader, &is_banned).await {
             return refusal(StatusCode::FORBIDDEN);
         }
         let hall = self.hall.clone();
-        self.begin(request, place, move || Newcomer::enter(hall, reader, from));
+        self.begin(request, place, move || Newcomer::enter(hall, reader, from, is_banned));
         accepted
     }
 

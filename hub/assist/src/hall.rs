@@ -53,6 +53,9 @@ pub trait Gate: Send + Sync + 'static {
     fn admits<'a>(&'a self, reader: &'a Reader) -> BoxFuture<'a, bool>;
 }
 
+/// Says whether one reader is banned now. Banned people may still read, but must not learn other readers' IP addresses.
+pub(crate) type BanCheck = Arc<dyn Fn() -> bool + Send + Sync>;
+
 /// The ways to other hubs.
 pub trait Ways: Send + Sync + 'static {
     /// Hands what a browser says to the way to a hub; `false`: there is none, or too much waits for it.
@@ -77,6 +80,8 @@ pub struct Hall {
 struct State {
     introductions: Introductions,
     seats: BTreeMap<ConnectionId, Seat>,
+    /// The check for each browser that is connected to this hub itself.
+    ban_checks: BTreeMap<ConnectionId, BanCheck>,
     /// The other hubs that introduce browsers and can be reached.
     hubs: BTreeSet<u64>,
     /// Who has left, and the hub at which they met others, where there was no room to tell it.
@@ -155,12 +160,28 @@ impl Hall {
 
     /// Ends introductions that take too long, and tells other hubs who has left, where there was no room for it.
     pub(crate) fn look_after(&self) {
+        self.disconnect_banned();
         let now = self.now_ms();
         let mut state = self.state.lock();
         let follows = state.introductions.expire(now);
         state.tell(follows);
         state.untold.retain(|(hub, browser)| !self.ways.say(*hub, gone(*browser)));
         measure::connections(state.places);
+    }
+
+    /// Returns whether a reader may meet others now. The gate comes first, because it waits for what other hubs have agreed on.
+    pub(crate) async fn admits(&self, reader: &Reader, is_banned: &BanCheck) -> bool {
+        self.gate.admits(reader).await && !is_banned()
+    }
+
+    fn disconnect_banned(&self) {
+        // The checks lock the replicated state, so they must run outside this hall's lock.
+        let checks = self.state.lock().ban_checks.clone();
+        for (connection, is_banned) in checks {
+            if is_banned() {
+                self.state.lock().seats.remove(&connection);
+            }
+        }
     }
 
     /// Another hub introduces browsers, too, and can be reached. Readers of some forums meet there from now on.
@@ -305,6 +326,11 @@ impl State {
 }
 
 impl Guest {
+    /// Has its session ended soon after a ban.
+    pub fn disconnect_if(&self, is_banned: BanCheck) {
+        self.hall.state.lock().ban_checks.insert(self.connection, is_banned);
+    }
+
     /// Whether it may say one more thing now.
     pub fn may_speak(&mut self) -> bool {
         self.allowance.take(self.hall.now_ms())
@@ -351,6 +377,7 @@ impl Drop for Guest {
         let now = self.hall.now_ms();
         let mut state = self.hall.state.lock();
         state.seats.remove(&self.connection);
+        state.ban_checks.remove(&self.connection);
         let Some(hub) = self.elsewhere else {
             let follows = state.introductions.left(self.connection, now);
             return state.tell(follows);

@@ -9,7 +9,7 @@ use crate::{
         message::{Said, leads_to_others},
         whereabouts::Whereabouts,
     },
-    hall::{Guest, Hall, Reader},
+    hall::{BanCheck, Guest, Hall, Reader},
     session::Party,
 };
 
@@ -17,6 +17,7 @@ use crate::{
 pub(crate) struct Newcomer {
     hall: Arc<Hall>,
     reader: Reader,
+    is_banned: BanCheck,
     guest: Guest,
     /// What it is told next. Kept here, as whoever waits for it may give up.
     next: Option<String>,
@@ -24,14 +25,15 @@ pub(crate) struct Newcomer {
 
 impl Newcomer {
     /// Somebody enters who may read their forum, and comes from this address, if that can be counted.
-    pub fn enter(hall: Arc<Hall>, reader: Reader, from: Option<IpAddr>) -> Self {
+    pub fn enter(hall: Arc<Hall>, reader: Reader, from: Option<IpAddr>, is_banned: BanCheck) -> Self {
         let whereabouts = match (from, &hall.settings.geo) {
             (Some(address), Some(database)) => database.locate(network(address), address),
             (Some(address), None) => Whereabouts { network: network(address), ..Whereabouts::default() },
             (None, _) => Whereabouts::default(),
         };
         let guest = hall.enter(reader.forum, whereabouts);
-        Self { hall, reader, guest, next: None }
+        guest.disconnect_if(is_banned.clone());
+        Self { hall, reader, is_banned, guest, next: None }
     }
 }
 
@@ -49,7 +51,7 @@ impl Party for Newcomer {
             self.next = self.guest.inbox.recv().await;
         }
         // A search may have waited for long: the forum may have got a password since. Each side is asked for at its own hub.
-        if leads_to_others(self.next.as_deref()?) && !self.hall.gate.admits(&self.reader).await {
+        if leads_to_others(self.next.as_deref()?) && !self.hall.admits(&self.reader, &self.is_banned).await {
             return None;
         }
         self.next.take().map(Message::text)
@@ -66,7 +68,9 @@ impl Party for Newcomer {
         };
         let Some(said) = Said::read(&words) else { return false };
         // A forum may have got a password since.
-        if matches!(said, Said::RequestingPeers { .. }) && !self.hall.gate.admits(&self.reader).await {
+        if matches!(said, Said::RequestingPeers { .. })
+            && !self.hall.admits(&self.reader, &self.is_banned).await
+        {
             return false;
         }
         self.guest.says(said, &words);
@@ -120,12 +124,30 @@ mod tests {
 
     /// Somebody comes and looks for others.
     async fn seeks(hall: &Arc<Hall>, name: &str) -> Newcomer {
+        seeks_unless(hall, name, Arc::new(|| false)).await
+    }
+
+    async fn seeks_unless(hall: &Arc<Hall>, name: &str, is_banned: BanCheck) -> Newcomer {
         let reader = Reader { session_id: name.to_owned(), forum: ForumKey([1; 16]) };
-        let mut reader = Newcomer::enter(hall.clone(), reader, None);
+        let mut reader = Newcomer::enter(hall.clone(), reader, None, is_banned);
         assert_eq!(is_told(&mut reader).await.as_deref(), Some("welcome"));
         says(&mut reader, &format!(r#"{{"action":"i_am","client_id":"{name}"}}"#)).await;
         says(&mut reader, r#"{"action":"requesting_peers","context_id":"x"}"#).await;
         reader
+    }
+
+    #[tokio::test]
+    async fn a_reader_who_is_banned_while_waiting_is_not_introduced() {
+        let hall =
+            Hall::new(Settings::new(16), Arc::new(Admitted(Mutex::new(vec!["ann", "ben"]))), Arc::new(NoWay));
+        let ban = Arc::new(Mutex::new(false));
+        let is_banned = ban.clone();
+        let mut ann = seeks_unless(&hall, "ann", Arc::new(move || *is_banned.lock())).await;
+        assert_eq!(is_told(&mut ann).await.as_deref(), Some("waiting"));
+
+        *ban.lock() = true;
+        let _ben = seeks(&hall, "ben").await;
+        assert_eq!(is_told(&mut ann).await, None);
     }
 
     #[tokio::test]

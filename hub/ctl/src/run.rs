@@ -1,7 +1,6 @@
 //! One question from the command line, answered; or one change, made.
 
 use std::{
-    fs,
     io::{Read, Write},
     path::Path,
     time::Duration,
@@ -11,9 +10,9 @@ use clap::CommandFactory;
 use clap_complete::{Shell, generate};
 use futures::future::join_all;
 use loop_admin::{Admin, AdminError};
-use loop_proto::{
-    content::FILES_MAX,
-    v1::{BoundInfo, BoundUnit, HubNode, PeerState, archive_request::Action, show_forum_request::Which},
+use loop_net::{paths, settings};
+use loop_proto::v1::{
+    BoundInfo, BoundUnit, HubNode, PeerState, archive_request::Action, show_forum_request::Which,
 };
 use serde_json::Value;
 
@@ -174,7 +173,8 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
     }
 
     async fn limits(&mut self, limit: u32) -> Result<(), AdminError> {
-        let view = LimitsView::from(self.admin.held_back(limit).await?);
+        let mut view = LimitsView::from(self.admin.held_back(limit).await?);
+        view.overloads = self.admin.overview().await?.unwrap_or_default().overloads;
         let (peers, names) = (view.peers(), self.names().await?);
         self.print(&Named::new(view, peers, &names))
     }
@@ -191,7 +191,11 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
             let file = file.display();
             AdminError::Usage(format!("{file}: {why}; it should have what `hubctl evidence --json` prints"))
         };
-        let text = fs::read_to_string(file).map_err(|error| unreadable(error.to_string()))?;
+        // The hubs keep far less evidence than this.
+        let bytes = paths::read(file, 256 << 20);
+        let text = bytes
+            .and_then(|bytes| settings::decode(&bytes))
+            .map_err(|error| unreadable(error.to_string()))?;
         let answer: Value = serde_json::from_str(&text).map_err(|error| unreadable(error.to_string()))?;
         let view = SaidView::of(&answer);
         self.print(&view)?;
@@ -287,9 +291,7 @@ impl<I: Read, O: Write, E: Write> Run<I, O, E> {
         match command {
             StaticCommand::Publish { dir, prefix, prune, dry_run } => {
                 let prefix = folder::prefix(prefix)?;
-                let limit =
-                    self.admin.bounds().await?.into_iter().find(|bound| bound.name == "published-files");
-                let found = folder::walk(dir, &prefix, limit.map_or(FILES_MAX as u64, |limit| limit.value))?;
+                let found = folder::walk(dir, &prefix, publish::files_max(&self.admin).await?)?;
                 let watched = self.is_watched();
                 let publish = Publish { found, prefix, prune: *prune, dry_run: *dry_run, watched };
                 let view = publish.run(&self.admin).await?;

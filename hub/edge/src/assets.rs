@@ -37,7 +37,7 @@ const STYLES: [&str; 5] = [
 const FAVICON: &[u8] = include_bytes!("../../web/favicon.svg");
 
 /// Files compiled in: path, content.
-const ASSETS: [(&str, &[u8]); 19] = [
+const ASSETS: [(&str, &[u8]); 18] = [
     ("/front/refused.js", include_bytes!("../../web/front/refused.js")),
     ("/front/close.js", include_bytes!("../../web/front/close.js")),
     ("/front/popup.js", include_bytes!("../../web/front/popup.js")),
@@ -53,8 +53,6 @@ const ASSETS: [(&str, &[u8]); 19] = [
     ("/front/join/style.css", include_bytes!("../../web/join/style.css")),
     ("/front/sites-192.png", include_bytes!("../../web/sites/app/icon-192.png")),
     ("/front/sites-512.png", include_bytes!("../../web/sites/app/icon-512.png")),
-    // A service worker's scope is within the folder of its script.
-    ("/sites-worker.js", include_bytes!("../../web/sites/app/worker.js")),
     ("/sites.webmanifest", include_bytes!("../../web/sites/app/manifest.json")),
     ("/favicon.svg", FAVICON),
     ("/favicon.ico", FAVICON),
@@ -65,7 +63,6 @@ const ASSIST_ASSETS: [(&str, &[u8]); 28] = [
     ("/assist/allowance.js", include_bytes!("../../web/assist/allowance.js")),
     ("/assist/backoff.js", include_bytes!("../../web/assist/backoff.js")),
     ("/assist/bytes.js", include_bytes!("../../web/assist/bytes.js")),
-    ("/assist/client.js", include_bytes!("../../web/assist/client.js")),
     ("/assist/conditions.js", include_bytes!("../../web/assist/conditions.js")),
     ("/assist/crowd.js", include_bytes!("../../web/assist/crowd.js")),
     ("/assist/disk.js", include_bytes!("../../web/assist/disk.js")),
@@ -74,6 +71,7 @@ const ASSIST_ASSETS: [(&str, &[u8]); 28] = [
     ("/assist/hash.js", include_bytes!("../../web/assist/hash.js")),
     ("/assist/link.js", include_bytes!("../../web/assist/link.js")),
     ("/assist/packing.js", include_bytes!("../../web/assist/packing.js")),
+    ("/assist/patience.js", include_bytes!("../../web/assist/patience.js")),
     ("/assist/peer.js", include_bytes!("../../web/assist/peer.js")),
     ("/assist/pieces.js", include_bytes!("../../web/assist/pieces.js")),
     ("/assist/player.html", include_bytes!("../../web/assist/player.html")),
@@ -101,6 +99,8 @@ static USUAL: LazyLock<Assets> = LazyLock::new(|| {
         ("/embed.js", widget()),
         (SHARING_SCRIPT, format!("(()=>{{{}}})();\n", linker::link(MODULES, &["assist/unshared.js"]))),
         ("/front/sites.js", linker::link(MODULES, &["sites/main.js"])),
+        // A service worker's scope is within the folder of its script.
+        ("/sites-worker.js", linker::link(MODULES, &["sites/app/worker.js"])),
         ("/front/sites.css", [WORDS_STYLE, include_str!("../../web/sites/style.css")].concat()),
     ];
     let made = made.into_iter().map(|(path, text)| (path, text.into()));
@@ -112,7 +112,8 @@ static ASSISTED: LazyLock<Assets> = LazyLock::new(|| {
         CHAT_SCRIPT,
         linker::link(MODULES, &["chat/sharing.js", "chat/view/consent.js", "chat/main.js"]).into(),
     );
-    let made = [chat, (SHARING_SCRIPT, sharing_script().into())];
+    let made =
+        [chat, (SHARING_SCRIPT, sharing_script().into()), ("/assist/client.js", sharing_client().into())];
     prepare(ASSIST_ASSETS.map(|(path, body)| (path, Bytes::from_static(body))).into_iter().chain(made))
 });
 
@@ -214,6 +215,17 @@ fn sharing_script() -> String {
         .replacen("{en:['TEXTS']}", &serde_json::Value::from(texts).to_string(), 1)
         .replace("import.meta.url", "''");
     format!("(()=>{{'use strict';{script}}})();\n")
+}
+
+/// The sharing client with all that it imports, because a chat's first pictures wait for it.
+fn sharing_client() -> String {
+    let entry = ("assist/entry.js", "import { Client } from './client.js';\nexported = Client;");
+    let modules: Vec<_> = MODULES.iter().copied().chain([entry]).collect();
+    // Workers are only used by a module that is called `work.js`, and has their files beside it.
+    let script = linker::link(&modules, &[entry.0]).replace("import.meta.url", "ownUrl");
+    format!(
+        "const ownUrl=new URL('work.js',import.meta.url).href;let exported;{script}export{{exported as Client}};\n"
+    )
 }
 
 fn prepare(files: impl Iterator<Item = (&'static str, Bytes)>) -> Assets {

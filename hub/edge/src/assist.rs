@@ -32,7 +32,7 @@ use super::{
     static_dir,
     statics::Statics,
 };
-use crate::gateway::{Change, Gateway};
+use crate::gateway::{Change, ClientCall, Gateway};
 
 /// Most files that are named in one answer.
 const NAMED_MAX: usize = 32;
@@ -46,7 +46,7 @@ pub fn newcomer(
     rules: &Rules,
     env: &dyn Environment,
     gateway: &dyn Gateway,
-) -> Result<Newcomer, Refusal> {
+) -> Result<(Newcomer, ClientCall), Refusal> {
     let head = shim::head(parts, rules)?;
     // Any page may open a WebSocket, and the browser adds the cookies that belong here. What is no browser names no page.
     let foreign = parts.headers.get(ORIGIN).filter(|page| !sender::is_own(page, &head.base_url));
@@ -66,7 +66,8 @@ pub fn newcomer(
         }
     }
     let forum = call.call.forum.ok_or(Refusal::NoForum)?;
-    Ok(Newcomer { session_id: call.call.request.session_id, forum, from: counted(head.from) })
+    let session_id = call.call.request.session_id.clone();
+    Ok((Newcomer { session_id, forum, from: counted(head.from) }, call.call))
 }
 
 /// As for the widget, an origin with `http` allows its `https` too.

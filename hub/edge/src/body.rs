@@ -7,6 +7,7 @@ use http::{HeaderMap, header::EXPECT};
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
 use loop_net::places::{Place, Places, SHARE};
+use loop_proto::overload::{Refusals, Resource};
 use tokio::time::{Instant, timeout_at};
 
 /// Bytes of a too long body that are read and thrown away so that the client gets to read why.
@@ -66,11 +67,11 @@ pub struct Bodies {
 impl Bodies {
     /// One body is at most `bytes_max` long and takes at most `within`, or longer as far as it has come; all together are
     /// `bytes_total_max` long.
-    pub fn new(bytes_max: usize, bytes_total_max: usize, within: Duration) -> Self {
+    pub fn new(bytes_max: usize, bytes_total_max: usize, within: Duration, refusals: &Refusals) -> Self {
         let total = bytes_total_max.max(bytes_max);
         // Always enough for one.
-        let shares = Places::new(total, bytes_max.max(total / SHARE));
-        let coming = Places::new(COMING_MAX, COMING_FROM_ONE_MAX);
+        let shares = Places::counting(total, bytes_max.max(total / SHARE), refusals.of(Resource::Buffers));
+        let coming = Places::counting(COMING_MAX, COMING_FROM_ONE_MAX, refusals.of(Resource::Requests));
         Self { bytes_max, within, shares, coming }
     }
 
@@ -167,18 +168,18 @@ mod tests {
 
     #[test]
     fn whoever_sends_much_leaves_room_for_others() {
-        let bodies = Bodies::new(10, 100, Duration::ZERO);
+        let bodies = Bodies::new(10, 100, Duration::ZERO, &Refusals::default());
         let [eve, ann] = [1, 2].map(|last| IpAddr::from([192, 0, 2, last]));
         let eves: Vec<_> = (0..100).map_while(|_| bodies.shares.take_many(eve, 10)).collect();
         assert_eq!(eves.len(), 2);
         assert!(bodies.shares.take_many(ann, 10).is_some());
-        let few = Bodies::new(10, 20, Duration::ZERO);
+        let few = Bodies::new(10, 20, Duration::ZERO, &Refusals::default());
         assert!(few.shares.take_many(eve, 10).is_some(), "one fits");
     }
 
     #[test]
     fn whoever_sends_slowly_keeps_others_from_nothing_and_a_proxy_on_this_machine_is_many() {
-        let coming = Bodies::new(1, 1, Duration::ZERO).coming;
+        let coming = Bodies::new(1, 1, Duration::ZERO, &Refusals::default()).coming;
         let eve = IpAddr::from([192, 0, 2, 1]);
         let mut slow: Vec<_> = (0..1000).map_while(|_| coming.take(eve)).collect();
         assert_eq!(slow.len(), COMING_FROM_ONE_MAX);

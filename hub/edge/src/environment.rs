@@ -1,6 +1,7 @@
 //! What the edge takes from outside beside connections: chance and the wall clock.
 
 use loop_net::io::Io;
+use loop_proto::overload::Refusals;
 
 /// Chance and time of day.
 pub trait Environment: Send + Sync + 'static {
@@ -9,6 +10,12 @@ pub trait Environment: Send + Sync + 'static {
 
     /// Seconds of Unix time, for `Date`, `Last-Modified` and cookies.
     fn unix_seconds(&self) -> u64;
+
+    /// Returns where the edge counts what it refuses for lack of resources.
+    #[doc(hidden)]
+    fn refusals(&self) -> Refusals {
+        Refusals::default()
+    }
 }
 
 impl Environment for Io {
@@ -18,5 +25,9 @@ impl Environment for Io {
 
     fn unix_seconds(&self) -> u64 {
         self.now_ms() / 1000
+    }
+
+    fn refusals(&self) -> Refusals {
+        Self::refusals(self).clone()
     }
 }

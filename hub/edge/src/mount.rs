@@ -42,7 +42,7 @@ pub trait Introduces: Send + Sync + 'static {
     /// Whether they may ask now. Else the request is not handed over.
     fn admits(&self, newcomer: &Newcomer) -> Result<(), CallError>;
 
-    /// Answers one request of a page of ours, or of the forum's site.
+    /// Answers one request of a page of ours, or of the forum's site. Its extensions hold the parsed `ClientCall`.
     fn answer(&self, request: Request<Incoming>, newcomer: Newcomer) -> BoxFuture<'_, Response<Full<Bytes>>>;
 
     /// Whether some site lists this origin.

@@ -22,7 +22,10 @@ use loop_net::{
     server::{self, Limits, Protocol},
     timed_io::Patience,
 };
-use loop_proto::v1;
+use loop_proto::{
+    overload::{Refusals, Resource},
+    v1,
+};
 use tokio_util::sync::CancellationToken;
 use tonic::{
     Status,
@@ -75,17 +78,20 @@ impl Port {
     /// Serves peers, and whoever else `routes` are for; `streams_max` calls at once on one connection.
     pub fn serve_peers(self, streams_max: u32, routes: Routes, io: Io) -> BoxFuture<'static, ()> {
         let limits = Limits { of_one_address_max: PEERS_OF_ONE_ADDRESS_MAX, ..self.grpc_limits("peers") };
-        self.serve(server::grpc(streams_max, PEER_WINDOW_BYTES), limits, dated(routes, io))
+        let http = server::grpc(streams_max, PEER_WINDOW_BYTES);
+        self.serve(http, limits, io.refusals().clone(), Resource::PeerConnections, dated(routes, io))
     }
 
     /// Serves other hubs.
     pub fn serve_hubs(self, routes: Routes, io: Io) -> BoxFuture<'static, ()> {
         let limits = self.grpc_limits("hubs");
-        self.serve(server::grpc(HUB_STREAMS_MAX, WINDOW_BYTES), limits, dated(routes, io))
+        let http = server::grpc(HUB_STREAMS_MAX, WINDOW_BYTES);
+        self.serve(http, limits, io.refusals().clone(), Resource::InternalConnections, dated(routes, io))
     }
 
     /// Serves operators: `routes` to hubctl, and what their other programs and their browsers ask.
     pub fn serve_operators(self, operators: Operators, routes: Routes) -> BoxFuture<'static, ()> {
+        let refusals = operators.env.refusals();
         let (operators, grpc) = (Arc::new(operators), answering(routes));
         let service = move |request: Request<Incoming>| {
             // That is HTTP/2, which no page can have a browser speak without TLS. Else one of a site that has given its name to this machine
@@ -97,7 +103,7 @@ impl Port {
             async move { operators.answer(request).await.map(Body::new) }.boxed()
         };
         let limits = limits("operators", &self.config);
-        self.serve(protocol(), limits, Box::new(service))
+        self.serve(protocol(), limits, refusals, Resource::InternalConnections, Box::new(service))
     }
 
     /// Serves servers of node-multi-server-chat, which come from `addresses`. Nobody else is answered, nor a browser on one of their machines,
@@ -115,7 +121,8 @@ impl Port {
             async move { door.answer(request, from).await.map(Body::new) }.boxed()
         };
         let limits = limits("mesh", &self.config);
-        self.serve(protocol(), limits, Box::new(service))
+        // The listed servers have a few connections each, so a full port does not show that the hub is overloaded.
+        self.serve(protocol(), limits, Refusals::default(), Resource::InternalConnections, Box::new(service))
     }
 
     fn grpc_limits(&self, port: &'static str) -> Limits {
@@ -131,8 +138,16 @@ impl Port {
         }
     }
 
-    fn serve(self, http: Protocol, limits: Limits, service: Answering) -> BoxFuture<'static, ()> {
-        server::serve(vec![self.acceptor], http, limits, service, self.down).boxed()
+    fn serve(
+        self,
+        http: Protocol,
+        limits: Limits,
+        refusals: Refusals,
+        resource: Resource,
+        service: Answering,
+    ) -> BoxFuture<'static, ()> {
+        server::serve_counting(vec![self.acceptor], http, limits, service, self.down, refusals, resource)
+            .boxed()
     }
 }
 

@@ -12,6 +12,7 @@ use loop_net::{
     server::{self, Limits, Protocol},
     timed_io::Patience,
 };
+use loop_proto::overload::Resource;
 use tokio_util::sync::CancellationToken;
 
 use super::{config::HttpConfig, environment::Environment, mount::Mounts, service::Edge};
@@ -42,12 +43,22 @@ pub fn serve(
 ) -> BoxFuture<'static, io::Result<()>> {
     Box::pin(async move {
         let limits = limits("http", &config);
+        let refusals = env.refusals();
         let edge = Arc::new(Edge::new(config, gateway, mounts, env, shutdown.clone())?);
         let service = move |request| {
             let edge = edge.clone();
             async move { edge.answer(request).await }
         };
-        server::serve(acceptors, protocol(), limits, service, shutdown).await;
+        server::serve_counting(
+            acceptors,
+            protocol(),
+            limits,
+            service,
+            shutdown,
+            refusals,
+            Resource::Connections,
+        )
+        .await;
         Ok(())
     })
 }

@@ -1,6 +1,8 @@
 //! One request, from head to answer. Owns the order of things; the parts know the rules.
 
+mod circle_page;
 mod join;
+mod sharing;
 mod typed;
 
 use std::{io, net::IpAddr, sync::Arc};
@@ -11,7 +13,7 @@ use http::{Method, Request, StatusCode, header::UPGRADE, request::Parts};
 use hyper::body::{Body, Incoming};
 use loop_atomjump::Answer as Made;
 use loop_net::buckets::Buckets;
-use loop_proto::{ids::ForumKey, v1::Endpoint};
+use loop_proto::{ids::ForumKey, overload::Resource, v1::Endpoint};
 use tokio::{
     sync::SemaphorePermit,
     time::{Instant, timeout},
@@ -86,15 +88,22 @@ impl Edge {
             trusted_proxies: config.trusted_proxies.clone(),
             pays: config.payment_url.is_some(),
         };
-        let watching = Watching::new(config.lasting_max, shutdown);
+        let refusals = env.refusals();
+        let statics = Statics::new(&config, gateway.clone(), mounts.assist.is_some(), refusals.clone())?;
+        let watching = Watching::new(config.lasting_max, refusals.of(Resource::Connections), shutdown);
         let served = |forums| ForumRpc::among(watching.clone(), forums, env.clone(), &config);
         Ok(Self {
             services: mounts.forums.clone().map(served).map(Services::new),
             rules,
-            statics: Arc::new(Statics::new(&config, gateway.clone(), mounts.assist.is_some())?),
-            bodies: Bodies::new(config.form_bytes_max, config.form_bytes_total_max, config.body_timeout),
-            uploads: Uploads::new(&config, gateway.clone()),
-            slots: Slots::new(config.requests_max),
+            statics: Arc::new(statics),
+            bodies: Bodies::new(
+                config.form_bytes_max,
+                config.form_bytes_total_max,
+                config.body_timeout,
+                &refusals,
+            ),
+            uploads: Uploads::new(&config, gateway.clone(), refusals.clone()),
+            slots: Slots::new(config.requests_max, refusals),
             watching,
             answers: measure::Answers::default(),
             join_checks: Buckets::new(JOIN_ADDRESSES_MAX),
@@ -119,15 +128,25 @@ impl Edge {
         // Others, such as curl, ask whether they may go on with HTTP/2.
         let upgrades =
             request.headers().get(UPGRADE).is_some_and(|to| to.as_bytes().eq_ignore_ascii_case(b"websocket"));
+        if let Some(page) = circle_page::answer(&request).filter(|_| !self.gateway.awaits_restore()) {
+            return self.lasting("devices", self.sender(&request), page);
+        }
         if let Some((mount, label)) = self.mounts.at(request.uri().path(), upgrades) {
             let from = self.sender(&request);
-            let answer = match mount.admits(from) {
+            let must_wait =
+                label != "metrics" && request.method() != Method::OPTIONS && self.gateway.awaits_restore();
+            let admitted = if must_wait { Err(readiness::RESTORING) } else { mount.admits(from) };
+            let answer = match admitted {
                 Ok(()) => mount.answer(request, from).await.map(AnswerBody::from),
                 Err(error) => answer::unserved(&error),
             };
             return self.lasting(label, from, answer);
         }
-        if route::is_assist(request.uri().path()) && self.mounts.assist.is_some() {
+        // During a restore, `dispatch` refuses it.
+        if route::is_assist(request.uri().path())
+            && self.mounts.assist.is_some()
+            && !self.gateway.awaits_restore()
+        {
             let from = self.sender(&request);
             return self.lasting(route::label(Route::Assist), from, self.introduce(request).await);
         }
@@ -169,26 +188,6 @@ impl Edge {
         answer::dated(answer, self.env.unix_seconds())
     }
 
-    /// Somebody wants to meet others who read a forum.
-    async fn introduce(&self, request: Request<Incoming>) -> Answer {
-        let Some(mount) = &self.mounts.assist else { return answer::no_such_script() };
-        let (parts, body) = request.into_parts();
-        let newcomer = match assist::newcomer(&parts, &self.rules, &*self.env, &*self.gateway) {
-            Ok(newcomer) => newcomer,
-            Err(refusal) => return answer::refused(refusal),
-        };
-        match mount.admits(&newcomer) {
-            Ok(()) => mount.answer(Request::from_parts(parts, body), newcomer).await.map(AnswerBody::from),
-            Err(error) => answer::unserved(&error),
-        }
-    }
-
-    fn savings(&self, parts: &Parts) -> Answer {
-        let Some(mount) = &self.mounts.assist else { return answer::no_such_script() };
-        let asker = assist::newcomer(parts, &self.rules, &*self.env, &*self.gateway);
-        asker.map_or_else(answer::refused, |asker| assist::savings(&**mount, parts, asker))
-    }
-
     async fn dispatch(&self, parts: &Parts, body: Incoming) -> Answered {
         if self.gateway.awaits_restore() && readiness::waits_for_restore(parts) {
             return simple(answer::unserved(&readiness::RESTORING), "refused", Some(body));
@@ -221,7 +220,7 @@ impl Edge {
             Route::Plugin if self.config.plugins => return self.plugin(parts, &head, body).await,
             Route::ImageExists => uploads::exists(parts),
             Route::MissingImage => uploads::missing(),
-            Route::File => self.file(parts, &head).await,
+            Route::File => join::or_invitation(parts, self.file(parts, &head).await),
             Route::Front => pages::front(&self.config, &head.base_url, &hubs()),
             Route::Site => return self.site(parts, &head, body).await,
             Route::Join => return self.join(parts, &head, body).await,

@@ -1,7 +1,10 @@
 //! Places for requests that are being answered. Where there is too much to do files are given up first and then reads, so that people can
 //! still say something.
 
-use loop_proto::v1::Endpoint;
+use loop_proto::{
+    overload::{Refusals, Resource},
+    v1::Endpoint,
+};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// What somebody wants. The first is given up first.
@@ -54,19 +57,24 @@ impl Wanted {
 pub struct Slots {
     places: usize,
     free: Semaphore,
+    refusals: Refusals,
 }
 
 impl Slots {
     /// So many.
-    pub fn new(places: usize) -> Self {
+    pub fn new(places: usize, refusals: Refusals) -> Self {
         let places = places.min(Semaphore::MAX_PERMITS);
-        Self { places, free: Semaphore::new(places) }
+        Self { places, free: Semaphore::new(places), refusals }
     }
 
     /// One of them, until it is dropped; `None`: there is none for this.
     pub fn take(&self, wanted: Wanted) -> Option<SemaphorePermit<'_>> {
         let is_left = self.free.available_permits() > wanted.leaves(self.places);
-        if is_left { self.free.try_acquire().ok() } else { None }
+        let slot = if is_left { self.free.try_acquire().ok() } else { None };
+        if slot.is_none() {
+            self.refusals.count(Resource::Requests);
+        }
+        slot
     }
 }
 
@@ -82,15 +90,16 @@ mod tests {
 
     #[test]
     fn files_are_given_up_first_then_reads_and_what_is_written_last() {
-        let slots = Slots::new(8);
+        let slots = Slots::new(8, Refusals::default());
         let files = all(&slots, Wanted::File);
         let looks = all(&slots, Wanted::of(Endpoint::SearchChat));
         let changes = all(&slots, Wanted::of(Endpoint::Index));
         assert_eq!((files.len(), looks.len(), changes.len()), (4, 2, 2));
+        assert_eq!(slots.refusals.total(Resource::Requests), 3);
         drop(files);
         assert!(slots.take(Wanted::File).is_none(), "half of all are left to others");
         assert_eq!(all(&slots, Wanted::of_program("/loop.p2p.v1.ForumService/Read")).len(), 2);
         assert_eq!(all(&slots, Wanted::of_program("/loop.p2p.v1.ForumService/Post")).len(), 4);
-        assert_eq!(all(&Slots::new(1), Wanted::File).len(), 1);
+        assert_eq!(all(&Slots::new(1, Refusals::default()), Wanted::File).len(), 1);
     }
 }

@@ -18,6 +18,7 @@ use loop_net::{
 };
 use loop_proto::{
     content::ContentHash,
+    overload::{Refusals, Resource},
     pieces::{self, Part, Pieces},
     uploads::{UploadName, is_picture},
     v1::ContentType,
@@ -66,6 +67,7 @@ pub struct Statics {
     fetched: Buckets<IpAddr>,
     /// What peers are being asked for. They are asked once, however many want it.
     flights: Mutex<BTreeMap<ContentHash, Flight>>,
+    refusals: Refusals,
     gateway: Arc<dyn Gateway>,
 }
 
@@ -87,7 +89,12 @@ impl Drop for Landed {
 
 impl Statics {
     /// `assists`: browsers pass pictures to one another. Fails if the operator's folder cannot be opened.
-    pub fn new(config: &HttpConfig, gateway: Arc<dyn Gateway>, assists: bool) -> io::Result<Self> {
+    pub fn new(
+        config: &HttpConfig,
+        gateway: Arc<dyn Gateway>,
+        assists: bool,
+        refusals: Refusals,
+    ) -> io::Result<Self> {
         let open = |root| StaticDir::open(root, config.static_file_bytes_max);
         Ok(Self {
             assists,
@@ -95,6 +102,7 @@ impl Statics {
             cache: Mutex::new(FileCache::new(config.static_cache_bytes_max)),
             fetched: Buckets::new(ADDRESSES_MAX),
             flights: Mutex::default(),
+            refusals,
             gateway,
         })
     }
@@ -272,6 +280,7 @@ impl Statics {
             return Ok(flight.clone());
         }
         if flights.len() >= FLIGHTS_MAX {
+            self.refusals.count(Resource::Files);
             return Err(CallError::Overloaded);
         }
         self.pay(found.size, reader.from)?;

@@ -18,7 +18,11 @@ use loop_net::{
     buckets::{Buckets, Pace, seconds},
     callers::counted,
 };
-use loop_proto::{php_params, session::IdempotencyKey};
+use loop_proto::{
+    overload::{Refusals, Resource},
+    php_params,
+    session::IdempotencyKey,
+};
 use multer::Multipart;
 use serde::Serialize;
 use tokio::sync::Semaphore;
@@ -47,6 +51,7 @@ const ADDRESSES_MAX: usize = 65_536;
 pub struct Uploads {
     bodies: Bodies,
     places: Semaphore,
+    refusals: Refusals,
     taken: Buckets<IpAddr>,
     within: Duration,
     gateway: Arc<dyn Gateway>,
@@ -61,12 +66,18 @@ struct Told<'a> {
 
 impl Uploads {
     /// As many and as large ones as `config` says.
-    pub fn new(config: &HttpConfig, gateway: Arc<dyn Gateway>) -> Self {
+    pub fn new(config: &HttpConfig, gateway: Arc<dyn Gateway>, refusals: Refusals) -> Self {
         let (each, most) = (config.upload_bytes_max, config.uploads_max);
         Self {
             // As many may come as are worked on meanwhile.
-            bodies: Bodies::new(each, each.saturating_mul(most).saturating_mul(2), config.body_timeout),
+            bodies: Bodies::new(
+                each,
+                each.saturating_mul(most).saturating_mul(2),
+                config.body_timeout,
+                &refusals,
+            ),
             places: Semaphore::new(most),
+            refusals,
             taken: Buckets::new(ADDRESSES_MAX),
             within: config.upload_within,
             gateway,
@@ -124,7 +135,10 @@ impl Uploads {
         from: IpAddr,
     ) -> Result<String, UploadError> {
         // Only now: whoever sends slowly keeps no place from others.
-        let _place = self.places.try_acquire().map_err(|_| CallError::Overloaded)?;
+        let Ok(_place) = self.places.try_acquire() else {
+            self.refusals.count(Resource::Uploads);
+            return Err(CallError::Overloaded.into());
+        };
         // Others may have come from there meanwhile.
         let from = counted(from).map(|from| (from, PACE));
         self.taken.take(1, from.as_slice()).map_err(|wait| CallError::TooFast(seconds(wait)))?;

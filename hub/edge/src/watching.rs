@@ -20,7 +20,7 @@ use loop_net::{
     places::{self, Places},
     timed_io::UntilClosed,
 };
-use loop_proto::v1;
+use loop_proto::{overload::RefusalCounter, v1};
 use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
@@ -64,8 +64,9 @@ pub struct Place {
 
 impl Watching {
     /// At most `most` browsers, each until `shutdown`. A school's that find no place poll.
-    pub fn new(most: usize, shutdown: CancellationToken) -> Self {
-        Self { places: Places::new(most, most.div_ceil(places::SHARE)), entered: Arc::default(), shutdown }
+    pub fn new(most: usize, refusals: RefusalCounter, shutdown: CancellationToken) -> Self {
+        let places = Places::counting(most, most.div_ceil(places::SHARE), refusals);
+        Self { places, entered: Arc::default(), shutdown }
     }
 
     /// A place for one more who comes `from` there; none if all are taken, or all that address may have.
@@ -183,7 +184,7 @@ mod tests {
 
     fn watching(most: usize) -> (Watching, CancellationToken) {
         let shutdown = CancellationToken::new();
-        (Watching::new(most, shutdown.clone()), shutdown)
+        (Watching::new(most, RefusalCounter::default(), shutdown.clone()), shutdown)
     }
 
     #[tokio::test(start_paused = true)]

@@ -51,6 +51,14 @@ impl HubService for HubGrpc {
         Ok(Response::new(self.realtime.poll(request.into_inner()).await))
     }
 
+    async fn share_problems(
+        &self,
+        request: Request<v1::ShareProblemsRequest>,
+    ) -> Result<Response<v1::ShareProblemsReply>, Status> {
+        self.links.mesh.presence.hub_problems.replace(request.into_inner());
+        Ok(Response::new(v1::ShareProblemsReply {}))
+    }
+
     async fn propose(
         &self,
         request: Request<Streaming<v1::ToLeader>>,

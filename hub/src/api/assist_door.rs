@@ -4,15 +4,19 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, ready};
-use http::{Request, Response};
+use http::{Request, Response, StatusCode};
 use http_body_util::Full;
 use hyper::body::Incoming;
 use loop_assist::{Door, Gate, Hall, Reader};
 use loop_atomjump::Role;
 use loop_hub_chat::calls::{Readers, limits::Limits};
 use loop_hub_consensus::log::AgreedLog;
-use loop_hub_edge::{Introduces, Mount, Newcomer, gateway::CallError};
+use loop_hub_edge::{
+    Introduces, Mount, Newcomer,
+    gateway::{CallError, ClientCall},
+};
 use loop_net::callers::counted;
+use loop_proto::overload::Resource;
 use loop_raft_store::machine::HubState;
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -42,9 +46,23 @@ impl Introduces for AssistDoor {
         self.limits.meet(session_id, *from, *forum)
     }
 
-    fn answer(&self, request: Request<Incoming>, newcomer: Newcomer) -> BoxFuture<'_, Response<Full<Bytes>>> {
+    fn answer(
+        &self,
+        mut request: Request<Incoming>,
+        newcomer: Newcomer,
+    ) -> BoxFuture<'_, Response<Full<Bytes>>> {
         let Newcomer { session_id, forum, from } = newcomer;
-        Box::pin(self.door.answer(request, Reader { session_id, forum }, from))
+        let call = request.extensions_mut().remove::<ClientCall>().expect("the edge adds the parsed call");
+        let is_banned = Arc::new(Readers::ban_check(self.log.clone(), call));
+        Box::pin(async move {
+            let answer =
+                self.door.answer_unless_banned(request, Reader { session_id, forum }, from, is_banned).await;
+            let (_, (places, places_max)) = self.hall.held();
+            if answer.status() == StatusCode::SERVICE_UNAVAILABLE && places >= places_max {
+                self.log.refusals().count(Resource::Connections);
+            }
+            answer
+        })
     }
 
     fn is_site_origin(&self, origin: &str) -> bool {

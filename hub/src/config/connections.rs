@@ -44,6 +44,22 @@ impl Connections {
         usize::try_from(memory / MEMORY_FOR_A_BROWSER).unwrap_or(usize::MAX).max(BROWSERS_MIN)
     }
 
+    /// Says how to make room for more browsers. It names the limit that binds, since raising the other one would change nothing.
+    pub(crate) fn remedy(self, open_files: Option<u64>) -> String {
+        let browsers = self.browsers;
+        let binds =
+            |files: &u64| Self::within(*files, Some(usize::MAX)).is_ok_and(|most| most.browsers <= browsers);
+        match open_files.filter(binds) {
+            Some(files) => format!(
+                "the limit of {files} open files leaves room for only {browsers} connections; raise it (`ulimit -n`, or LimitNOFILE= in a \
+                 unit of systemd), and restart the hub"
+            ),
+            None => format!(
+                "the hub takes {browsers} connections at once; raise --connections-max, whose default follows --memory-mib, or add a hub"
+            ),
+        }
+    }
+
     /// As many as `open_files` allow. `browsers`: as an operator wants it, if that fits.
     pub fn within(open_files: u64, browsers: Option<usize>) -> Result<Self, ConfigError> {
         let free = usize::try_from(open_files.saturating_sub(OWN_FILES)).unwrap_or(usize::MAX);
@@ -73,6 +89,13 @@ mod tests {
             assert!(all.iter().all(|part| *part > 0), "{open_files}: {parts:?}");
         }
         assert_eq!(Connections::within(1 << 20, None).unwrap(), Connections::USUAL);
+    }
+
+    #[test]
+    fn the_remedy_names_the_limit_that_binds() {
+        let remedy = |wanted| Connections::within(1024, Some(wanted)).unwrap().remedy(Some(1024));
+        assert!(remedy(16_000).contains("1024 open files leaves room for only 580"));
+        assert!(remedy(579).contains("--connections-max"));
     }
 
     #[test]

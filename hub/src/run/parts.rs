@@ -39,11 +39,12 @@ use loop_raft_store::{
     adapter::{ApplySink, SnapshotInbox},
     log_store::{Sink, disk::Dir},
 };
+use rustix::process::{Resource, getrlimit};
 use tokio_util::sync::CancellationToken;
 
-use super::{beside::beside, following::follow_leader, mounts, people::People};
+use super::{beside::beside, device_papers::DevicePapers, following::follow_leader, mounts, people::People};
 use crate::{
-    api::{BundledPeer, HubChatAdmin, HubGateway},
+    api::{BundledPackage, HubChatAdmin, HubGateway},
     config::HubConfig,
     environment::Environment,
     error::HubError,
@@ -78,7 +79,8 @@ pub(super) struct Parts {
     pub(super) projection: Option<Arc<Projection>>,
     pub(super) assist: Option<Arc<Hall>>,
     pub(super) devices: loop_devices::Door,
-    bundled_peer: Option<BundledPeer>,
+    pub(super) device_papers: Arc<DevicePapers>,
+    bundled: Vec<BundledPackage>,
     pub(super) traces: Traces,
     pub(super) shutdown: CancellationToken,
 }
@@ -117,18 +119,20 @@ pub(super) async fn open(
     let opinions = Opinions::new(mesh.clone(), log.clone(), io.clone(), fleet.policy.clone());
     let windows = Windows::new(cache, PeerRows::new(mesh.clone(), io.clone()), Some(opinions));
     let people = People::new(&config, &env, &raft, &log, &windows, &shutdown);
-    let beside = beside(io, https, config.https.acme.is_some(), people.mailer.clone(), projection.clone());
+    let beside = beside(io, https, &config, log.clone(), people.mailer.clone(), projection.clone());
     let health =
         Health::new(consensus.clone(), fleet.clone(), log.clone(), mesh.clone(), raft.clone(), beside);
-    watch_memory(&health, &config, &env, windows.clone());
+    watch_resources(&health, &config, &env, windows.clone());
+    let devices = mounts::directory(&config, &env.io, &mesh, &log, &shutdown);
     Ok(Parts {
         placement: Arc::new(Placement::new(fleet.policy.clone(), log.clone(), mesh.presence.clone())),
         assist: mounts::hall(&config, &mesh, &log, &windows),
-        devices: mounts::directory(&config, &env.io, &mesh, &log, &shutdown),
+        device_papers: DevicePapers::open(devices.clone(), &config.data_dir, shutdown.clone()),
+        devices,
         limits: Arc::new(Limits::new(config.limits)),
         content: Content::new(mesh.clone(), env.io.clone(), log.clone()),
         allowance: Arc::default(),
-        bundled_peer: BundledPeer::find(),
+        bundled: BundledPackage::find(),
         transfer: transfer(&log, &mesh, &shutdown),
         guard: Guard::new(config.admin_token.as_ref(), config.trusted_proxies.clone()),
         config,
@@ -155,9 +159,11 @@ pub(super) async fn open(
     })
 }
 
-fn watch_memory(health: &Health, config: &HubConfig, env: &Environment, windows: Arc<Windows>) {
+fn watch_resources(health: &Health, config: &HubConfig, env: &Environment, windows: Arc<Windows>) {
     // The hubs of a simulation share one process.
     let is_alone = env.sink() == Sink::Thread;
+    let open_files = getrlimit(Resource::Nofile).current.filter(|_| is_alone);
+    health.set_connections_remedy(config.connections.remedy(open_files));
     health.watch_memory(
         config.memory.bytes(),
         move || windows.bytes() as u64,
@@ -221,7 +227,7 @@ impl Parts {
             assisted_forums: self.config.assisted_forums(),
             traffic: self.mesh.traffic.clone(),
             traces: self.traces.clone(),
-            downloads: Downloads::new(self.config.scripts.feed_delay),
+            downloads: Downloads::counting(self.config.scripts.feed_delay, self.log.refusals()),
             searches: search_turns(),
             pressure: Default::default(),
             sends_mail: self.config.scripts.mail.is_some(),
@@ -251,7 +257,7 @@ impl Parts {
             mesh: self.mesh.clone(),
             health: self.health.clone(),
             live: self.projection.as_ref().map(|projection| projection.live()),
-            bundled_peer: self.bundled_peer.clone(),
+            bundled: self.bundled.clone(),
             io,
         }
     }
@@ -340,7 +346,7 @@ impl Parts {
                 public_url: self.config.public_url(),
                 devices: self.devices.clone(),
                 mailer: self.people.mailer.clone(),
-                has_bundled_peer: self.bundled_peer.is_some(),
+                has_bundled_peer: self.bundled.iter().any(|package| package.download.has_peer()),
                 io: self.env.io.clone(),
             }),
             allowance: self.allowance.clone(),

@@ -3,6 +3,7 @@
 import { Backoff } from './backoff.js';
 import { randomName } from './hash.js';
 import { Link } from './link.js';
+import { PATIENCE_MS, pause } from './patience.js';
 import { Peer } from './peer.js';
 import { Signalling } from './signalling.js';
 
@@ -12,10 +13,12 @@ const USUAL = {
   most: 10, // with those who look for their own: as each finds four, there is always somebody who has room
   leavesHub: false, // while it knows so many: nobody else finds it then
   meeting: 0, // milliseconds after its start for which the hub is not asked, while the first other browser is being met
+  patience: () => pause(PATIENCE_MS), // resolves when the hub is asked without that setting, unless another browser has been reached
 };
 
 const LEISURE = 5000; // milliseconds
-const SETTLED_WITHIN = 1000; // milliseconds after a page was opened: somebody may be there in a moment
+const SETTLED_WITHIN = 2500; // milliseconds after a page was opened: two homes need some ten round trips to connect
+const OPENED_WITHIN = 1000; // milliseconds for the channel to a browser that has been reached
 const EXCEPTED = 11; // of each kind that the hub is told not to introduce, beside those one knows
 const REMEMBERED = 100; // of each kind
 
@@ -42,6 +45,7 @@ export class Crowd {
   #isOn = false;
   #settled = Promise.resolve();
   #settle = () => {};
+  #waitedEnough = Promise.resolve();
 
   /**
    * `address()`: of the hub that introduces. `source`: what may be passed on, and `source.tally`, of which the hub is told.
@@ -52,7 +56,10 @@ export class Crowd {
     this.#address = address;
     this.#source = source;
     this.#limits = { ...USUAL, ...limits };
-    this.#signalling = new Signalling(address, device, (message) => this.#hear(message), () => this.#end());
+    this.#signalling = new Signalling(address, device, (message) => this.#hear(message), () => {
+      this.#end();
+      this.#settle();
+    });
   }
 
   /** Takes part from now on. If it does already, it sees whether the hub is still there. */
@@ -63,8 +70,8 @@ export class Crowd {
     }
     this.#isOn = true;
     this.#settled = new Promise((resolve) => { this.#settle = resolve; });
-    const settle = this.#settle;
-    setTimeout(() => (this.#search?.device && this.#limits.meeting ? setTimeout(settle, this.#limits.meeting - SETTLED_WITHIN) : settle()), SETTLED_WITHIN);
+    setTimeout(this.#settle, Math.max(SETTLED_WITHIN, this.#limits.meeting));
+    this.#waitedEnough = Promise.race([this.#settled, this.#losePatience()]);
     this.#signalling.start();
   }
 
@@ -85,9 +92,18 @@ export class Crowd {
     return [...this.#peers.values()];
   }
 
-  /** Resolves when somebody is there, or nobody is who could be. */
-  settled() {
-    return this.#settled;
+  /** Resolves when somebody is there, or nobody is who could be. If a reader is waiting (`isUrgent`), it gives up much sooner. */
+  settled({ isUrgent = false } = {}) {
+    return isUrgent ? this.#waitedEnough : this.#settled;
+  }
+
+  /** An introduction proves nothing, because many readers cannot reach one another. Only an answer over the network is worth more time. */
+  async #losePatience() {
+    const { meeting, patience } = this.#limits;
+    await (meeting ? pause(meeting) : patience());
+    if (this.#search?.link?.isReached()) {
+      await pause(OPENED_WITHIN);
+    }
   }
 
   /** Parts with a browser for good. */
@@ -134,9 +150,9 @@ export class Crowd {
     }
   }
 
-  #seekAfter(pause) {
+  #seekAfter(delay) {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#seek(), pause);
+    this.#timer = setTimeout(() => this.#seek(), delay);
   }
 
   /** Looks for somebody anew, unless one is being met. `isForOthers`: only whoever needs somebody may come. */

@@ -21,8 +21,8 @@ const BUTTON_STYLE = `min-height: 40px; margin: .5rem 0 0; margin-inline-end: .5
   color: inherit; background: #f3f5f8; font: inherit; cursor: pointer`;
 
 const line = /** @type {HTMLScriptElement} */ (document.currentScript);
-const { forum, consent } = line.dataset;
-const sharing = new Sharing({ hub: new URL('..', line.src).href, forum: forum ?? '' });
+const { forum, consent, waitMs } = line.dataset;
+const sharing = new Sharing({ hub: new URL('..', line.src).href, forum: forum ?? '', waitMs: Number(waitMs) || 0 });
 const language = [document.documentElement.lang, ...navigator.languages].map((tag) => tag.toLowerCase().split('-')[0]).find((code) => TEXTS[code]) ?? 'en';
 const [dir, told, yes, no, label] = TEXTS[language];
 
@@ -139,5 +139,11 @@ if (!forum) {
     offerChoice();
   }
 }
+// The browser's menu copies, opens and saves a picture by its address, and that of a blob works nowhere else.
+document.addEventListener('contextmenu', ({ target }) => {
+  if (target instanceof HTMLImageElement && target.dataset.assistSrc && target.src.startsWith('blob:')) {
+    target.src = target.dataset.assistSrc;
+  }
+}, { capture: true });
 new MutationObserver(scan).observe(document, { childList: true, subtree: true, attributeFilter: ['data-assist-src'] });
 scan();

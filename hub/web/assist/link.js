@@ -89,6 +89,11 @@ export class Link {
     await this.#connection.setRemoteDescription(plain(answer, 'answer'));
   }
 
+  /** Whether the other browser has answered over the network. The channel opens some round trips later. */
+  isReached() {
+    return ['connected', 'completed'].includes(this.#connection.iceConnectionState);
+  }
+
   /** The channel; `null` if it does not open soon. */
   opened() {
     setTimeout(() => this.#end(null), OPEN_WITHIN);

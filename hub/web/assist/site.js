@@ -12,8 +12,6 @@ const REVALIDATE_MS = 60_000;
 const NAMED_WITHIN_MS = 5000;
 /** Files that are checked for erasure in turn: as many as the client offers to others. */
 const REMEMBERED = 1000;
-/** Two homes need some ten round trips to connect. */
-const MEETING_MS = 2500;
 
 /** All pages of a browser are one device, so that they are not introduced to one another. */
 function deviceSecret() {
@@ -29,6 +27,7 @@ function deviceSecret() {
 export class Sharing {
   #hub;
   #forum;
+  #waitMs;
   /** @type {Promise<Client> | null} `null`: the reader does not share. */
   #client = null;
   /** @type {(Name & { url: string })[]} */
@@ -41,9 +40,11 @@ export class Sharing {
 
   /**
    * Before `start`, it only removes what the hub has erased since an earlier visit.
-   * @param {{ hub: string, forum: string }} where The hub's address, and the forum whose readers meet.
+   * @param {{ hub: string, forum: string, waitMs?: number }} where The hub's address, and the forum whose readers meet. With `waitMs`, the
+   *   first pictures wait so long for a connection to another reader, which saves more bytes but can make the page slower.
    */
-  constructor({ hub, forum }) {
+  constructor({ hub, forum, waitMs = 0 }) {
+    this.#waitMs = waitMs;
     this.#hub = new URL(hub.replace(/\/?$/, '/'));
     this.#forum = forum;
     sweepDisk(this);
@@ -60,7 +61,7 @@ export class Sharing {
     }
     const door = new URL(`assist?${new URLSearchParams({ passcode: this.#forum })}`, this.#hub).href.replace('http', 'ws');
     const device = hashOf(new TextEncoder().encode(`${keeps ? deviceSecret() : randomName()} ${this.#forum}`));
-    this.#client = device.then((name) => new Client(() => door, name, { limits: { meeting: MEETING_MS }, usesDisk: () => this.#keeps }));
+    this.#client = device.then((name) => new Client(() => door, name, { limits: { meeting: this.#waitMs }, usesDisk: () => this.#keeps }));
     this.#timer = setInterval(() => this.#revalidate(), REVALIDATE_MS);
   }
 

@@ -2,6 +2,8 @@
 // the hash that the hub told. Whoever gives other bytes is parted with. Whoever was waited for in vain is not asked again soon, unless they
 // answer after all: a browser that has much else to do is slow, and no worse than that.
 
+import { isResource } from './hash.js';
+import { PATIENCE_MS, pause } from './patience.js';
 import { Newest } from './store.js';
 import { checked } from './work.js';
 
@@ -14,8 +16,6 @@ const LOOK_EVERY = 25;
 const ALONE = 30000; // the most that others have where the hub does not give it
 
 const REMEMBERED = 100; // other browsers
-
-const pause = (milliseconds) => new Promise((resolve) => { setTimeout(resolve, milliseconds); });
 
 export class Sources {
   #crowd;
@@ -96,16 +96,21 @@ export class Sources {
 
   async #fromOthers(resource, signal, race) {
     await this.#crowd.settled();
+    signal.throwIfAborted();
     return this.fromPeers(resource, this.#crowd.peers(), signal, race);
   }
 
   async #headStart(race, signal) {
-    await this.#crowd.settled();
+    await this.#crowd.settled({ isUrgent: true });
+    if (!this.#crowd.peers().length) {
+      return; // a browser that connects later can still overtake the hub
+    }
     const began = performance.now();
     const isAhead = (now) => {
       // They may send this one after another one.
       const { hasGiven = false, movedAt = 0 } = race.source ? this.#of(race.source) : {};
-      return now - Math.max(began, race.since, movedAt) < STILL && now - began < (hasGiven ? HEAD_START : TRIAL);
+      const silenceMax = race.source ? STILL : PATIENCE_MS;
+      return now - Math.max(began, race.since, movedAt) < silenceMax && now - began < (hasGiven ? HEAD_START : TRIAL);
     };
     while (!race.isLost && !signal.aborted && isAhead(performance.now())) {
       await pause(LOOK_EVERY);
@@ -120,8 +125,9 @@ export class Sources {
   /** The same from the hub; `options`: as `fetch` takes them. */
   async fromHub(resource, options) {
     const answer = await fetch(resource.url, options);
-    const bytes = await checked(new Uint8Array(await answer.arrayBuffer()), resource);
-    if (!bytes) {
+    const bytes = new Uint8Array(await answer.arrayBuffer());
+    // There is nothing to unpack, and a worker would take longer to start than the browser takes for the hash.
+    if (!await isResource(bytes, resource)) {
       throw new Error('not the bytes that the hub has named');
     }
     this.#took(resource, bytes, 'hub');

@@ -4,6 +4,8 @@
 // So it does for a reader who refuses.
 
 import { eraseDisk, hasDisk } from '../assist/disk.js';
+import { hashOf, randomName } from '../assist/hash.js';
+import { PATIENCE_MS, pause } from '../assist/patience.js';
 import { apiUrl, get, received, session } from './state/api.js';
 import { consent } from './state/consent.js';
 import { page, withoutFolder } from './state/page.js';
@@ -21,11 +23,6 @@ const NAMED_MAX = 32;
 const REMEMBERED = 1000;
 /** How often the hub is asked whether the pictures that it has named longest ago still exist. */
 const REVALIDATE_MS = 60_000;
-/** `client.js` and all that it imports, so that browsers fetch them at once. */
-const MODULES = [
-  'allowance', 'backoff', 'bytes', 'client', 'conditions', 'crowd', 'disk', 'hash', 'link', 'packing', 'peer', 'protobuf', 'shares', 'signalling',
-  'slices', 'sources', 'store', 'tally', 'tasks', 'words', 'work', 'workers',
-];
 
 const fromHub = { ...media };
 /** @type {WeakMap<Element, Resource & { url: string }>} */
@@ -38,6 +35,8 @@ const unnamed = [];
 let client;
 /** @type {Promise<any> | undefined} */
 let films;
+/** Resolves when the first pictures have waited long enough, for the client's code and for other readers together. */
+let patience = Promise.resolve();
 
 function address() {
   const url = new URL(`assist?${new URLSearchParams({ passcode: page.forum, sessionId: session() })}`, window.location.href);
@@ -45,8 +44,9 @@ function address() {
 }
 
 async function connect() {
-  document.head.append(...MODULES.map((name) => h('link', { rel: 'modulepreload', href: `assist/${name}.js` })));
-  const [{ Client }, { hashOf, randomName }] = await Promise.all([import('../assist/client.js'), import('../assist/hash.js')]);
+  // The time counts from when the messages are drawn, because a plain picture would not begin to load before that either.
+  patience = pause(0).then(() => pause(PATIENCE_MS));
+  const { Client } = await import('../assist/client.js');
   if (!consent.isGiven()) {
     return null;
   }
@@ -54,7 +54,7 @@ async function connect() {
   const secret = store.get('device') || randomName();
   store.set('device', secret);
   const usesDisk = () => isStored() || consent.answer() === true;
-  return new Client(address, await hashOf(new TextEncoder().encode(`${secret} ${page.forum}`)), { usesDisk });
+  return new Client(address, await hashOf(new TextEncoder().encode(`${secret} ${page.forum}`)), { usesDisk, limits: { patience: () => patience } });
 }
 
 /** Only once there is something to load: a forum may have no picture. */
@@ -73,23 +73,36 @@ function followConsent() {
     return;
   }
   for (const image of /** @type {NodeListOf<HTMLImageElement>} */ (document.querySelectorAll('.picture img[src^=http]'))) {
-    const resource = image.complete && named.get(pathOf(new URL(image.src)));
-    if (resource) {
-      started().then((sharing) => sharing?.keep({ ...resource, url: image.src })).catch(() => {});
-    }
+    offer(image);
+  }
+}
+
+/**
+ * Offers others a picture that has come straight from the hub.
+ * @param {HTMLImageElement} image
+ */
+function offer(image) {
+  const resource = image.complete && named.get(pathOf(new URL(image.src)));
+  if (resource) {
+    started().then((sharing) => sharing?.keep({ ...resource, url: image.src })).catch(() => {});
   }
 }
 
 /** @param {HTMLImageElement} image */
 async function load(image) {
-  const [resource, sharing] = [resources.get(image), await started()];
+  const resource = resources.get(image);
+  // A client that is ready wins this race, also when the patience has ended.
+  const sharing = await Promise.race([started(), patience]);
   if (!sharing) {
+    image.addEventListener('load', () => offer(image), { once: true });
     fromHub.showPicture(image, new URL(resource?.url ?? ''));
     return;
   }
   try {
     const url = URL.createObjectURL(new Blob([await sharing.get(resource)], { type: 'image/jpeg' }));
     ['load', 'error'].forEach((type) => image.addEventListener(type, () => URL.revokeObjectURL(url), { once: true }));
+    // The browser's menu copies, opens and saves a picture by its address, and that of a blob works nowhere else.
+    image.addEventListener('contextmenu', () => fromHub.showPicture(image, new URL(resource?.url ?? '')), { once: true });
     image.src = url;
   } catch {
     image.dispatchEvent(new Event('error'));

@@ -1,7 +1,7 @@
 //! `loop-device`: reads the configuration, runs the device, prints where its page is. Never logic.
 
 use std::{
-    io::{self, Write},
+    io::{self, IsTerminal, Write},
     path::PathBuf,
     process::ExitCode,
     time::Duration,
@@ -13,7 +13,11 @@ use loop_device::{
     config::{Config, Options},
     passphrase, pdf, run_invited,
 };
-use loop_net::log_filter;
+use loop_net::{
+    log_filter,
+    paths::{self, Need},
+    signals::StopSignals,
+};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tracing_subscriber::EnvFilter;
@@ -72,6 +76,14 @@ fn start(cli: Cli) -> anyhow::Result<()> {
     if let Some(warning) = log_filter::filter_warning(&config.log) {
         tracing::warn!("{warning}");
     }
+    paths::DEVICE.check(&config.data_dir, Need::Write)?;
+    if let Some(absence) = paths::DEVICE.absence(&config.data_dir) {
+        tracing::info!("this device starts as a new one, because {absence}");
+    }
+    if let Some(warning) = paths::DEVICE.root_warning(&config.data_dir) {
+        tracing::warn!("{warning}");
+    }
+
     let passphrase = passphrase::of(&config.data_dir, config.passphrase_file.as_deref())
         .context("the passphrase cannot be read")?;
     let program = std::env::current_exe().context("this program cannot be found")?;
@@ -79,6 +91,9 @@ fn start(cli: Cli) -> anyhow::Result<()> {
     let ended = runtime.block_on(async {
         let shutdown = CancellationToken::new();
         stop_on_signal(shutdown.clone())?;
+        if io::stderr().is_terminal() {
+            stop_with_terminal(shutdown.clone())?;
+        }
         let ready = |page: &str| println!("Your page: {page}");
         run_invited(config, cli.join.as_deref(), passphrase, program, shutdown, ready)
             .await
@@ -88,17 +103,28 @@ fn start(cli: Cli) -> anyhow::Result<()> {
     ended
 }
 
+/// Stops the device when its terminal is closed, because it would otherwise stay unlocked without its owner seeing it.
+fn stop_with_terminal(shutdown: CancellationToken) -> io::Result<()> {
+    let mut hangup = signal(SignalKind::hangup())?;
+    tokio::spawn(async move {
+        hangup.recv().await;
+        // The signal can come before the terminal is gone, or from somebody else.
+        while io::stderr().is_terminal() {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+        shutdown.cancel();
+    });
+    Ok(())
+}
+
 /// The first signal asks the device to stop, a second one ends it.
 fn stop_on_signal(shutdown: CancellationToken) -> anyhow::Result<()> {
-    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let mut signals = StopSignals::listen()?;
     tokio::spawn(async move {
-        for stop in [true, false] {
-            tokio::select! {
-                _ = terminate.recv() => {}
-                _ = interrupt.recv() => {}
-            }
-            if stop { shutdown.cancel() } else { std::process::exit(1) }
-        }
+        signals.recv().await;
+        shutdown.cancel();
+        signals.recv().await;
+        std::process::exit(1);
     });
     Ok(())
 }

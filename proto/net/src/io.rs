@@ -11,7 +11,7 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use loop_proto::time::millis;
+use loop_proto::{overload::Refusals, time::millis};
 use parking_lot::Mutex;
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use tokio::{
@@ -71,6 +71,7 @@ pub struct Io {
     dial: Arc<Dial>,
     wall_clock_ms: Arc<dyn Fn() -> u64 + Send + Sync>,
     rng: Arc<Mutex<StdRng>>,
+    refusals: Refusals,
 }
 
 impl Io {
@@ -81,7 +82,7 @@ impl Io {
         wall_clock_ms: Arc<dyn Fn() -> u64 + Send + Sync>,
         rng: StdRng,
     ) -> Self {
-        Self { bind, dial, wall_clock_ms, rng: Arc::new(Mutex::new(rng)) }
+        Self { bind, dial, wall_clock_ms, rng: Arc::new(Mutex::new(rng)), refusals: Refusals::default() }
     }
 
     /// The machine's own sockets, clock and entropy.
@@ -107,6 +108,12 @@ impl Io {
     /// The same outside with another way to connect.
     pub fn with_dial(self, dial: Arc<Dial>) -> Self {
         Self { dial, ..self }
+    }
+
+    /// Returns the counts of what this machine has refused for lack of resources.
+    #[doc(hidden)]
+    pub const fn refusals(&self) -> &Refusals {
+        &self.refusals
     }
 
     /// Binds a listening socket.

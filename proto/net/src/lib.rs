@@ -17,6 +17,8 @@ pub mod join_code;
 pub mod log_filter;
 pub mod mysql;
 pub mod passes;
+#[doc(hidden)]
+pub mod paths;
 mod pipelining;
 pub mod places;
 pub mod private_file;
@@ -28,6 +30,8 @@ pub mod secret;
 pub mod seldom;
 pub mod server;
 pub mod settings;
+#[doc(hidden)]
+pub mod signals;
 pub mod signed;
 pub mod sizes;
 pub mod systemd;

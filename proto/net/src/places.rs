@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use loop_proto::overload::RefusalCounter;
 use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
@@ -33,6 +34,7 @@ pub struct Places {
     max: usize,
     of_one_max: usize,
     taken: Mutex<Taken>,
+    refusals: RefusalCounter,
 }
 
 #[derive(Default)]
@@ -56,6 +58,7 @@ impl Place {
         }
         let all = self.share.places.all.clone();
         let Ok(permit) = all.try_acquire_many_owned(more) else {
+            self.share.places.refusals.count();
             self.share.shrink(more);
             return false;
         };
@@ -106,8 +109,24 @@ impl Drop for Share {
 impl Places {
     /// So many places, and so many of them for one address.
     pub fn new(max: usize, of_one_max: usize) -> Arc<Self> {
+        Self::counting(max, of_one_max, RefusalCounter::default())
+    }
+
+    /// The same, and counts how often all places were taken. An address that has used up its own share is not counted.
+    #[doc(hidden)]
+    pub fn counting(max: usize, of_one_max: usize, refusals: RefusalCounter) -> Arc<Self> {
         let max = max.min(Semaphore::MAX_PERMITS);
-        Arc::new(Self { all: Arc::new(Semaphore::new(max)), max, of_one_max, taken: Mutex::default() })
+        Arc::new(Self {
+            all: Arc::new(Semaphore::new(max)),
+            max,
+            of_one_max,
+            taken: Mutex::default(),
+            refusals,
+        })
+    }
+
+    pub(crate) fn are_all_taken(&self) -> bool {
+        self.all.available_permits() == 0
     }
 
     /// A place for a connection from `from`, if one is free and that address has not all it may have.
@@ -118,7 +137,8 @@ impl Places {
     /// The same for something that takes so many places.
     pub fn take_many(self: &Arc<Self>, from: IpAddr, many: u32) -> Option<Place> {
         let share = self.share(from, many)?;
-        let permit = self.all.clone().try_acquire_many_owned(many).ok()?;
+        let permit =
+            self.all.clone().try_acquire_many_owned(many).inspect_err(|_| self.refusals.count()).ok()?;
         Some(Place { permit, share })
     }
 
@@ -180,6 +200,8 @@ impl Places {
 
 #[cfg(test)]
 mod tests {
+    use loop_proto::overload::{Refusals, Resource};
+
     use super::*;
 
     fn ip(text: &str) -> IpAddr {
@@ -198,6 +220,19 @@ mod tests {
         let _here = [places.take(ip("127.0.0.1")).unwrap(), places.take(ip("::1")).unwrap()];
         assert!(places.take(ip("192.0.2.2")).is_none(), "there are five");
         assert_eq!(places.taken.lock().by_address.len(), 2, "who has nothing leaves no trace");
+    }
+
+    #[test]
+    fn a_full_pool_counts_as_overload_and_a_used_up_share_does_not() {
+        let refusals = Refusals::default();
+        let places = Places::counting(3, 2, refusals.of(Resource::Buffers));
+        let mut greedy = places.take_many(ip("192.0.2.1"), 2).unwrap();
+        assert!(places.take(ip("192.0.2.1")).is_none() && !greedy.grow(1));
+        assert_eq!(refusals.total(Resource::Buffers), 0);
+
+        let mut last = places.take(ip("192.0.2.2")).unwrap();
+        assert!(places.take(ip("192.0.2.3")).is_none() && !last.grow(1));
+        assert_eq!(refusals.total(Resource::Buffers), 2);
     }
 
     #[test]

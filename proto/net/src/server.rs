@@ -27,6 +27,7 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::conn::auto,
 };
+use loop_proto::overload::{Refusals, Resource};
 use metrics::{counter, gauge};
 use tokio::{
     io::AsyncWriteExt,
@@ -125,11 +126,32 @@ pub async fn serve<S, F, B>(
     B: Body<Data = Bytes> + Send + Unpin + 'static,
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
+    serve_counting(acceptors, http, limits, service, shutdown, Refusals::default(), Resource::Connections)
+        .await;
+}
+
+/// The same, and counts in `refusals` whom it turns away for lack of resources. `resource` stands for this port's connections.
+#[doc(hidden)]
+pub async fn serve_counting<B, F>(
+    acceptors: Vec<Box<dyn Acceptor>>,
+    http: Protocol,
+    limits: Limits,
+    service: impl Fn(Request<Incoming>) -> F + Send + Sync + 'static,
+    shutdown: CancellationToken,
+    refusals: Refusals,
+    resource: Resource,
+) where
+    F: Future<Output = Response<B>> + Send + 'static,
+    B: Body<Data = Bytes> + Send + Unpin + 'static,
+    B::Error: Into<Box<dyn Error + Send + Sync>>,
+{
     let server = Arc::new(Server {
         places: Places::new(limits.connections_max, limits.of_one_address_max),
         turns: Arc::new(Semaphore::new(TURNS_MAX)),
         untaken: Arc::default(),
         connections: TaskTracker::new(),
+        refusals,
+        resource,
         http,
         limits,
         service,
@@ -152,6 +174,8 @@ struct Server<S> {
     /// Bytes of answers that nobody has taken yet.
     untaken: Arc<AtomicUsize>,
     connections: TaskTracker,
+    refusals: Refusals,
+    resource: Resource,
     http: Protocol,
     limits: Limits,
     service: S,
@@ -178,6 +202,7 @@ where
                 Err(error) if is_of_one_connection(&error) => {}
                 Err(error) => {
                     tracing::warn!(port = self.limits.port, %error, "cannot accept connections");
+                    self.refusals.count(Resource::Sockets);
                     tokio::select! {
                         biased;
                         () = self.shutdown.cancelled() => break,
@@ -204,7 +229,7 @@ where
             self.connections.spawn(server.connection(caller, place));
             return;
         }
-        let Ok(turn) = self.turns.clone().try_acquire_owned() else { return self.turned_away() };
+        let Ok(turn) = self.turns.clone().try_acquire_owned() else { return self.found_no_place() };
         self.connections.spawn(async move {
             match server.places.take_from_the_idle(from).await {
                 Some(place) => {
@@ -212,7 +237,7 @@ where
                     server.connection(caller, place).await;
                 }
                 None => {
-                    server.turned_away();
+                    server.found_no_place();
                     // Before a handshake nothing that is said would be understood.
                     let refusal = if caller.handshake.is_none() { server.limits.refusal } else { &[] };
                     refuse(caller.io, refusal).await;
@@ -224,6 +249,14 @@ where
     /// The address from whose share a connection is taken: a proxy's is from nobody's, as one from this machine.
     fn counts_for(&self, from: IpAddr) -> IpAddr {
         if self.limits.proxies.include(from) { Ipv4Addr::LOCALHOST.into() } else { from }
+    }
+
+    /// While places are free, the caller's address has only used up its own share, which is no overload.
+    fn found_no_place(&self) {
+        if self.places.are_all_taken() {
+            self.refusals.count(self.resource);
+        }
+        self.turned_away();
     }
 
     fn turned_away(&self) {
@@ -295,6 +328,7 @@ where
         let answering = Answering::new(body, request, (client, self.untaken.clone()));
         let is_too_much = self.untaken.load(Ordering::Relaxed) > self.limits.untaken_bytes_max;
         if is_too_much && self.places.cut_the_slowest() {
+            self.refusals.count(Resource::Buffers);
             self.turned_away();
         }
         answering

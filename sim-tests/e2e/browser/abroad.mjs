@@ -2,10 +2,12 @@
 // `node abroad.mjs PROGRAMS PORT PORT PORT PORT`.
 import assert from 'node:assert/strict';
 import { cp, readFile, writeFile } from 'node:fs/promises';
+import { get } from 'node:http';
 import { join } from 'node:path';
 import { build as esbuild } from 'esbuild';
 import { build as vite } from 'vite';
 import { launch } from './chromium.mjs';
+import { bePatient } from './patient.mjs';
 import { isServedByReaders, kept, reader, until, withShop } from './shop.mjs';
 
 const [programs, ...ports] = process.argv.slice(2);
@@ -71,7 +73,12 @@ async function inTheChat({ hub, forum, folder, session, api, hubctl, serve }, co
   await page.goto(home);
   await chat.locator('#sharing-notice').waitFor();
   await chat.locator('.picture img[src^=blob]').nth(1).waitFor();
+  const modules = () => frame().evaluate(() => performance.getEntriesByType('resource').flatMap(({ name }) => name.match(/assist\/(?:client|crowd)\.js/) ?? []));
+  assert.deepEqual(await modules(), ['assist/client.js'], 'the client comes in one piece');
   assert.equal(await kept(frame()), 0, 'who only reads stores nothing');
+  const picture = chat.locator('.picture img').first();
+  await picture.dispatchEvent('contextmenu');
+  assert.equal(await picture.getAttribute('src'), urls[0], 'the menu copies an address that works elsewhere');
 
   await chat.getByRole('button', { name: 'OK', exact: true }).click();
   await page.goto(home);
@@ -90,9 +97,17 @@ async function inTheChat({ hub, forum, folder, session, api, hubctl, serve }, co
   await page.goto(home);
   await chat.locator('.picture img[src^=http]').first().waitFor();
   assert.deepEqual([seen.sockets, seen.errors], [0, []]);
+  assert.deepEqual(await modules(), []);
+
+  const hurried = await reader(page.context().browser());
+  await hurried.page.route('**/assist/client.js', () => {});
+  await hurried.page.goto(home);
+  // The picture does not wait for a client that never arrives.
+  await hurried.page.frameLocator('iframe').locator('.picture img[src^=http]').first().waitFor();
+  await hurried.leave();
 }
 
-async function theOwnerSeesSavings({ hub, forum, session }, come) {
+async function theOwnerSeesSavings({ hub, forum, session, api }, come) {
   const { page } = await come();
   await page.context().addCookies(['ses', 'PHPSESSID'].map((name) => ({ name, value: session, url: hub })));
   await page.goto(`${hub}/search-secure.php?uniqueFeedbackId=${forum}`);
@@ -101,13 +116,56 @@ async function theOwnerSeesSavings({ hub, forum, session }, come) {
   await page.goto(`${hub}/sites`);
   await page.getByText(/^Embed/).first().click();
   await page.locator('#sharing-savings').filter({ hasText: 'readers have got' }).waitFor();
+  const [, picture] = /data-assist-src="([^"]+)"/.exec(await page.locator('#sharing-lines').inputValue());
+  assert.equal((await fetch(picture)).headers.get('content-type'), 'image/jpeg', picture);
+  assert.equal(await page.locator('#sharing-origins').count(), 0);
+
+  await api(session, 'site', { site: forum.split('/')[0], action: { configure: { name: 'Tea', origins: [] } } });
+  await page.reload();
+  await page.getByText(/^Embed/).first().click();
+  await page.locator('#sharing-origins').waitFor();
+}
+
+async function bannedVisitorsMeetNobody({ hub, forum, session, api }) {
+  const [home, elsewhere] = ['192.0.2.1', '192.0.2.2'];
+  const meet = (sessionId, address) => new Promise((resolve, reject) => {
+    const headers = {
+      connection: 'upgrade', upgrade: 'websocket', 'sec-websocket-version': '13', 'sec-websocket-key': btoa('sixteen letters.'), 'x-forwarded-for': address,
+    };
+    get(`${hub}/assist?${new URLSearchParams({ passcode: forum, sessionId })}`, { headers })
+      .on('upgrade', (_, socket) => resolve({ status: 101, socket: socket.resume() }))
+      .on('response', (response) => resolve({ status: response.resume().statusCode }))
+      .on('error', reject);
+  });
+  const { session: troll } = await api('', 'sessions', {});
+  const headers = { 'content-type': 'application/json', 'user-agent': 'Mozilla/5.0', 'loop-session': troll, 'x-forwarded-for': home };
+  await fetch(`${hub}/api/v1/messages`, { method: 'POST', headers, body: JSON.stringify({ forum, text: 'spam' }) });
+  const { messages: [{ author }] } = await api('', `messages?forum=${forum}`);
+  const ban = (mute) => api(session, 'site', { site: forum.split('/')[0], action: { ban: { user_id: author.id, address: true, mute } } });
+
+  await ban(true);
+  // The bystander connects first, so a time-out would end that connection first.
+  const bystander = await meet('', elsewhere);
+  const muted = await meet(troll, home);
+  assert.deepEqual([bystander.status, muted.status], [101, 101]);
+
+  await ban(false);
+  await until('the ban ends the connection', () => muted.socket.closed);
+  assert.equal(bystander.socket.closed, false);
+  assert.equal((await meet(troll, elsewhere)).status, 403, 'the session is banned');
+  assert.equal((await meet('', home)).status, 403, 'the address is banned');
 }
 
 await withShop({ programs, ports, pictures: 2 }, async (shop) => {
   const browser = await launch(['--allow-loopback-in-peer-connection']);
+  const come = async () => {
+    const someone = await reader(browser);
+    await bePatient(someone.page);
+    return someone;
+  };
   try {
-    for (const story of [onTheShopsPages, inTheChat, theOwnerSeesSavings]) {
-      await story(shop, () => reader(browser));
+    for (const story of [onTheShopsPages, inTheChat, theOwnerSeesSavings, bannedVisitorsMeetNobody]) {
+      await story(shop, come);
     }
   } finally {
     await browser.close();

@@ -4,6 +4,7 @@
 // page may have fifty WebSockets, and programs that use simple-peer take part as well.
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
+import { bePatient } from './patient.mjs';
 import { hubs } from './people.mjs';
 
 // Two browsers may take longer to find one another than a newcomer waits for it: then another one comes.
@@ -17,6 +18,7 @@ const MINUTE = 10;
 /** Somebody opens the forum at a hub and looks until the picture is there. How often the hub was asked for it, and how wide it is. */
 async function look(person, name, { hub = 1, prepare = async () => {} } = {}) {
   const someone = await person(name);
+  await bePatient(someone.page);
   await prepare(someone);
   const [asked, named] = [/\/images\/im\//, /\/assist\/names/].map((pattern) => someone.asksFor(pattern));
   const sees = async () => {

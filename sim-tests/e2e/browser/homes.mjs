@@ -65,7 +65,7 @@ const passes = async (laptops, flags, tries) => {
         browsers.push(await launch([`--unsafely-treat-insecure-origin-as-secure=${shop.origin}`], program));
       }
       const ann = await reader(browsers[0], []);
-      const page = shop.serve('/', shop.markup());
+      const page = shop.serve('/', shop.markup().replace(' async', ' data-wait-ms="2500" async'));
       await ann.sees(page);
       hasPassed = await isServedByReaders(() => reader(browsers[1], []), page, tries);
     } finally {

@@ -63,6 +63,7 @@ mod nowhere;
 mod old_age;
 mod operator;
 mod ordinary_text;
+mod overload;
 mod own_server;
 mod packet_loss;
 mod plugin_peers;

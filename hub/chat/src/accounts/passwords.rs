@@ -6,6 +6,7 @@ use argon2::{
 use loop_atomjump::{PASSWORD_BYTES_MAX, normalize, options::atomjumps_hash};
 use loop_hub_gateway::CallError;
 use loop_net::io::Io;
+use loop_proto::overload::Resource;
 use loop_raft_store::log_store::Sink;
 use tokio::sync::Semaphore;
 
@@ -94,7 +95,10 @@ impl Passwords {
         &self,
         job: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, CallError> {
-        let Ok(_place) = self.waiting.try_acquire() else { return Err(CallError::Overloaded) };
+        let Ok(_place) = self.waiting.try_acquire() else {
+            self.io.refusals().count(Resource::Logins);
+            return Err(CallError::Overloaded);
+        };
         let Ok(_turn) = self.running.acquire().await else { return Err(CallError::Overloaded) };
         self.work.run(job).await.map_err(|_| CallError::Overloaded)
     }

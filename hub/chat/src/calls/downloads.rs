@@ -3,6 +3,7 @@
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use loop_net::places::{Place, Places};
+use loop_proto::overload::{Refusals, Resource};
 
 /// Downloads at once: each has its messages in memory, and keeps replicas busy.
 const DOWNLOADS_MAX: usize = 4;
@@ -18,7 +19,14 @@ pub struct Downloads {
 impl Downloads {
     /// Messages of the last `delay` are in none of them.
     pub fn new(delay: Duration) -> Self {
-        Self { places: Places::new(DOWNLOADS_MAX, OF_ONE_ADDRESS_MAX), delay }
+        Self::counting(delay, &Refusals::default())
+    }
+
+    /// The same, and counts the downloads that find all places taken.
+    #[doc(hidden)]
+    pub fn counting(delay: Duration, refusals: &Refusals) -> Self {
+        let places = Places::counting(DOWNLOADS_MAX, OF_ONE_ADDRESS_MAX, refusals.of(Resource::History));
+        Self { places, delay }
     }
 
     /// A place for one more, for as long as it is held; none if all are taken, or all that address may have.

@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use loop_atomjump::ReadView;
 use loop_hub_consensus::log::AgreedLog;
-use loop_hub_gateway::CallError;
-use loop_proto::ids::ForumKey;
+use loop_hub_gateway::{CallError, ClientCall};
+use loop_proto::{ids::ForumKey, sites::Denial, v1};
+use loop_raft_store::machine::sites::Kind;
 use tokio::time::Instant;
 
 use crate::{
     access::Grant,
+    screening::{address_hash, scope_of},
     windows::{HubView, Missing, Windows},
 };
 
@@ -22,6 +24,26 @@ pub struct Readers {
 }
 
 impl Readers {
+    /// Returns a function that says whether the caller, or their IP address, is banned from the call's forum at that moment.
+    #[doc(hidden)]
+    pub fn ban_check(log: AgreedLog, call: ClientCall) -> impl Fn() -> bool + Send + Sync + 'static {
+        let name = call.forum_name().map(<[u8]>::to_vec);
+        let ClientCall { forum, from, request: v1::ClientRequest { session_id, .. }, .. } = call;
+        move || {
+            let now = log.now();
+            log.read(|state| {
+                let scope = forum.and_then(|forum| scope_of(state, forum, name.as_deref()));
+                // Few sites have bans, and so few checks pay for the hash.
+                let Some(scope) = scope.filter(|scope| state.sites().usage(*scope, Kind::Ban).0 > 0) else {
+                    return false;
+                };
+                let address = address_hash(state, scope, name.as_deref(), from);
+                let sender = v1::Sender { scope: scope.to_bytes(), address, ..Default::default() };
+                matches!(state.check_standing(&session_id, &sender, now), Err(Denial::Banned(_)))
+            })
+        }
+    }
+
     /// Whether a session may read a forum now. In one that nobody has opened there is nothing to read.
     pub async fn has(&self, session_id: &str, key: ForumKey, deadline: Instant) -> Result<bool, CallError> {
         self.log.fresh(deadline).await?;

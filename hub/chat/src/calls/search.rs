@@ -11,9 +11,10 @@ use loop_atomjump::{
     find::{FoundPage, Search, Wanted},
 };
 use loop_hub_gateway::{AccessRefusal, CallError, ClientCall, ForumError, MessageError};
-use loop_net::turns::Turns;
+use loop_net::turns::{Turn, Turns};
 use loop_proto::{
     ids::{ForumId, PeerId},
+    overload::Resource,
     uploads::{UploadName, Variant},
     v1,
 };
@@ -87,6 +88,15 @@ impl LookedThrough {
 }
 
 impl Calls {
+    /// Waits for a turn to search. Waiting in vain counts as overload, unless the address has only used up its own share.
+    pub(crate) async fn search_turn(&self, from: IpAddr, until: Instant) -> Option<Turn> {
+        let turn = self.searches.wait(from, until).await;
+        if turn.is_none() && !self.searches.are_left() {
+            self.log.refusals().count(Resource::History);
+        }
+        turn
+    }
+
     /// Serves a search, at the latest at `deadline`.
     pub fn search(
         &self,
@@ -194,7 +204,7 @@ impl Calls {
         (from, deadline): (IpAddr, Instant),
     ) {
         let until = deadline.min(Instant::now() + TURN_WITHIN);
-        let Some(_turn) = self.searches.wait(from, until).await else { return search.give_up() };
+        let Some(_turn) = self.search_turn(from, until).await else { return search.give_up() };
         let (forum, mut walk) =
             (grant.forum(), Walk::down(&self.windows, grant, floor).for_client(from, deadline));
 

@@ -9,12 +9,13 @@ use loop_hub_gateway::{AccessRefusal, CallError, ClientCall, Opening};
 use loop_net::traces::Span;
 use loop_proto::{
     ids::{ForumId, RequestId, TaskId},
+    overload::Resource,
     php_params,
     sites::{Denial, Scope},
     uploads::UploadName,
     v1::{self, Endpoint, RejectionCode, command},
 };
-use loop_raft_store::machine::{Exclusion, HubState, Principal, level};
+use loop_raft_store::machine::{Exclusion, HubState, Principal, deletions::WITHDRAWN, level};
 use prost::Message;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -77,7 +78,11 @@ impl Calls {
         let lid = call.params.text("msg_id");
         let mut asked = decoded(&mut call);
         match committed {
-            Committed::Answered(forum, receipt) => {
+            Committed::Answered(forum, mut receipt) => {
+                // A page finds its unsent message by this echo, which the log does not keep for a withdrawn post.
+                if receipt.status == WITHDRAWN {
+                    receipt.lid = lid;
+                }
                 self.show_committed(&call, &mut asked, forum, &receipt, deadline).await
             }
             Committed::Nothing(forum) => self.show(&call, &mut asked, forum, None, deadline).await,
@@ -94,6 +99,7 @@ impl Calls {
     /// Refuses a write that would only wait in line, or for which there is no disk space.
     pub(super) fn check_room(&self, call: &ClientCall) -> Result<(), CallError> {
         if self.log.is_full() || self.waiters.len() >= WAITING_MAX {
+            self.log.refusals().count(Resource::Writes);
             return Err(CallError::Overloaded);
         }
         // What is in the log already takes no more room, and whoever sends it again is told what came of it.

@@ -8,7 +8,7 @@ use std::{
 };
 
 use futures::{StreamExt, stream};
-use loop_atomjump::{Message, State, find::Sought};
+use loop_atomjump::{Message, State, Words, find::Sought};
 use loop_hub_gateway::{CallError, SiteError};
 use loop_proto::{
     ids::{ForumId, ForumKey},
@@ -29,6 +29,7 @@ use super::{
 use crate::{
     access::Grant,
     calls::trusted_for_search,
+    describe::Known,
     windows::{CheckedRow, Source, Walk},
 };
 
@@ -47,7 +48,7 @@ struct Matches {
     is_complete: bool,
 }
 
-/// A conversation and its newest match; `None`: its visitor's name or id matches.
+/// A conversation and its newest match; `None`: its visitor's name, id or address matches.
 struct Hit {
     key: Key,
     conversation: v1::Conversation,
@@ -57,6 +58,8 @@ struct Hit {
 struct Search<'a> {
     cx: &'a Context<'a>,
     sought: Sought,
+    /// The query names this user in the form "Anon 416".
+    nameless: Option<u32>,
     is_desk: bool,
     until: Instant,
     /// Outside desks, many conversations share a forum.
@@ -74,7 +77,9 @@ pub(super) async fn search(cx: &Context<'_>, asked: v1::SearchConversations) -> 
     })?;
     let until = cx.deadline.min(Instant::now() + SEARCH_WITHIN);
     let (read, hits) = Default::default();
-    let mut search = Search { cx, sought, is_desk: record.desk, until, read, hits, is_incomplete: false };
+    let nameless = nameless_user(&asked.q);
+    let mut search =
+        Search { cx, sought, nameless, is_desk: record.desk, until, read, hits, is_incomplete: false };
     let end = (asked.offset as usize).saturating_add(PAGE);
     search.run(site, end).await?;
 
@@ -96,7 +101,7 @@ impl Search<'_> {
     async fn run(&mut self, site: Scope, wanted: usize) -> Result<(), CallError> {
         let (cx, windows) = (self.cx, &self.cx.calls.windows);
         let from = cx.call.visitor.as_ref().map_or(Ipv4Addr::UNSPECIFIED.into(), |visitor| visitor.from);
-        let _turn = cx.calls.searches.wait(from, self.until).await.ok_or(CallError::Timeout)?;
+        let _turn = cx.calls.search_turn(from, self.until).await.ok_or(CallError::Timeout)?;
         let keys: Vec<Key> = cx.read(|state| {
             [false, true].into_iter().flat_map(|is_done| state.sites().conversations(site, is_done)).collect()
         });
@@ -104,6 +109,9 @@ impl Search<'_> {
         let mut by_visitor = cx.read(|state| self.by_visitor(state, site));
 
         for batch in keys.chunks(BATCH) {
+            if self.is_incomplete && Instant::now() >= self.until {
+                break;
+            }
             let (keys, grants): (Vec<Key>, Vec<Grant>) =
                 cx.read(|state| batch.iter().filter_map(|key| Some((*key, grant_of(state, key)?))).unzip());
             let ruled_out = windows.rule_out(&grants, &self.sought, self.until).await;
@@ -113,22 +121,23 @@ impl Search<'_> {
                 if self.hits.len() > wanted {
                     return Ok(());
                 }
-                if let Some(conversation) = by_visitor.remove(&key) {
-                    self.hits.push(Hit { key, conversation, row: None });
-                    continue;
-                }
+                // A matching message is the better hit, because the conversation opens there.
+                let of_visitor =
+                    by_visitor.remove(&key).map(|conversation| Hit { key, conversation, row: None });
                 if ruled_out.forums.contains(&grant.forum().get()) {
+                    self.hits.extend(of_visitor);
                     continue;
                 }
                 if Instant::now() >= self.until {
                     self.is_incomplete = true;
-                    return Ok(());
+                    self.hits.extend(of_visitor);
+                    continue;
                 }
                 if let Entry::Vacant(unread) = self.read.entry(grant.forum()) {
                     let walk = Walk::down(windows, grant, (u32::MAX.into(), 0)).for_client(from, self.until);
                     unread.insert(matches_of(cx, walk, grant.forum(), &self.sought).await);
                 }
-                self.look_at(key, grant.forum());
+                self.look_at(key, grant.forum(), of_visitor);
             }
             if self.hits.len() > wanted {
                 break;
@@ -137,13 +146,17 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// What the inbox shows of a visitor may be in no message: the site's id for them, or the name of a guest's heir.
+    /// What the inbox shows of a visitor may be in no message: the site's id for them, their address, their number, or the name of a
+    /// guest's heir. An address that the team may not see finds nothing.
     fn by_visitor(&self, state: &HubState, site: Scope) -> BTreeMap<Key, v1::Conversation> {
         let sites = state.sites();
         let label = |entry: &Arc<sites::Entry>| match &entry.value {
             Value::Identity(identity) => Some((identity.user_id, identity.sub.clone())),
             Value::Forum(forum) if forum.heir != 0 => {
                 Some((forum.heir, sites.member(site, forum.heir)?.name.clone()))
+            }
+            Value::Contact(contact) if contact.is_shown => {
+                Some((contact.user_id, Known::of(state, site, contact.user_id).email))
             }
             _ => None,
         };
@@ -157,19 +170,30 @@ impl Search<'_> {
             ))
         };
 
-        let entries = sites.of_kind(site, Kind::Identity).chain(sites.of_kind(site, Kind::Forum));
-        let users = entries.filter_map(label).filter_map(matching);
+        let entries = [Kind::Identity, Kind::Forum, Kind::Contact]
+            .into_iter()
+            .flat_map(|kind| sites.of_kind(site, kind));
+        let users = entries.filter_map(label).filter_map(matching).chain(self.nameless);
         users.flat_map(|user| sites.conversations_of(site, user)).filter_map(keyed).collect()
     }
 
-    fn look_at(&mut self, key: Key, forum: ForumId) {
+    fn look_at(&mut self, key: Key, forum: ForumId, of_visitor: Option<Hit>) {
         let Some(conversation) = self.cx.read(|state| conversations::at(state.sites(), &key)) else { return };
         let matches = &self.read[&forum];
         match matches.rows.iter().find(|row| belongs_to(&conversation, row, self.is_desk)) {
             Some(row) => self.hits.push(Hit { key, conversation, row: Some(row.clone()) }),
+            None if of_visitor.is_some() => self.hits.extend(of_visitor),
             None => self.is_incomplete |= !matches.is_complete || conversation.is_truncated && !self.is_desk,
         }
     }
+}
+
+/// Reads the name that the inbox gives a visitor without one, in any language.
+fn nameless_user(query: &str) -> Option<u32> {
+    let query = query.trim().trim_matches('"').to_lowercase();
+    let (word, number) = query.rsplit_once(' ')?;
+    let is_label = Words::all().iter().any(|words| words.say("nobody").to_lowercase() == word.trim());
+    number.parse().ok().filter(|_| is_label)
 }
 
 fn grant_of(state: &HubState, key: &Key) -> Option<Grant> {

@@ -15,6 +15,7 @@ use loop_hub_gateway::{CallError, UploadError};
 use loop_net::io::Io;
 use loop_proto::{
     ids::PeerId,
+    overload::Resource,
     session::IdempotencyKey,
     uploads::{UNNAMED_PATH, UploadName, Variant},
     v1,
@@ -86,7 +87,11 @@ impl Uploads {
         self.check_limits(session, number, 0)?;
         // A copy of what was served would be encoded once more, and get another hash.
         self.check_allowed([hash_of(&sent)])?;
-        let Picture { small, large } = self.preparer.prepare(sent, deadline).await?;
+        let prepared = self.preparer.prepare(sent, deadline).await;
+        if matches!(prepared, Err(UploadError::Unserved(CallError::Overloaded))) {
+            self.io.refusals().count(Resource::Uploads);
+        }
+        let Picture { small, large } = prepared?;
         self.check_limits(session, number, (small.len() + large.len()) as u64)?;
         let [small, large] = [small, large].map(|jpeg| Upload {
             path: UNNAMED_PATH.to_owned(),

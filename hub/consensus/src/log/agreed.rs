@@ -6,6 +6,7 @@ use loop_hub_gateway::CallError;
 use loop_net::io::Io;
 use loop_proto::{
     ids::{HubTime, RequestId},
+    overload::Refusals,
     time::millis,
     v1::{command, outcome},
 };
@@ -184,6 +185,12 @@ impl AgreedLog {
     ) {
         let on_outcome: OnOutcome = Box::new(on_outcome);
         self.proposer.submit(self.io.random_id(), body, PROPOSE_WITHIN, on_outcome).await;
+    }
+
+    /// Returns the counts of what this hub has refused for lack of resources.
+    #[doc(hidden)]
+    pub const fn refusals(&self) -> &Refusals {
+        self.io.refusals()
     }
 
     /// Whether a new write would have to wait behind a full queue.

@@ -31,8 +31,12 @@ pub struct DoctorView(Report);
 impl DoctorView {
     pub fn new(answers: &[Answer]) -> Self {
         let mut report = Report::default();
-        let mut told = BTreeSet::new();
         let all = || answers.iter().filter_map(|(_, answer)| answer.as_ref().ok());
+        // A hub that has answered names its own problems, so the other hubs need not quote them.
+        let is_quote =
+            |problem: &&String| all().any(|hub| problem.starts_with(&format!("h{} reports: ", hub.hub_id)));
+        let problems = all().filter_map(|status| status.health.as_ref()).flat_map(|health| &health.problems);
+        let mut told: BTreeSet<String> = problems.filter(is_quote).cloned().collect();
         let group = all().find_map(v1::StatusReply::group);
         for (at, answer) in answers {
             let lines = match answer {

@@ -4,7 +4,7 @@ use loop_proto::v1::{self, held_back_info::Who};
 use serde::Serialize;
 
 use super::{
-    super::table::{Table, Width},
+    super::table::{Table, Width, clean},
     View, long, more, size,
 };
 
@@ -12,6 +12,9 @@ use super::{
 #[derive(Debug, Serialize)]
 pub struct LimitsView {
     hub: u64,
+    /// What the hub has refused lately for lack of resources.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub overloads: Vec<String>,
     held: Vec<HeldView>,
     peers: Vec<HeldPeerView>,
     /// Whether there are more than were asked for.
@@ -75,7 +78,7 @@ impl From<v1::ListHeldBackReply> for LimitsView {
     fn from(reply: v1::ListHeldBackReply) -> Self {
         let held = reply.held.into_iter().map(HeldView::from).collect();
         let peers = reply.peers.into_iter().map(HeldPeerView::from).collect();
-        Self { hub: reply.hub_id, held, peers, more: reply.more }
+        Self { hub: reply.hub_id, overloads: Vec::new(), held, peers, more: reply.more }
     }
 }
 
@@ -127,11 +130,13 @@ impl LimitsView {
 impl View for LimitsView {
     fn text_within(&self, _now_ms: u64, width: Width) -> String {
         let hub = self.hub;
-        if self.held.is_empty() && self.peers.is_empty() {
+        if self.overloads.is_empty() && self.held.is_empty() && self.peers.is_empty() {
             return format!("h{hub} limits nobody now; each hub counts for itself (--hub names another)\n");
         }
         let each = format!("That is h{hub}; each hub counts for itself (--hub names another).");
-        self.of_clients(width) + &self.of_peers(width) + more(self.more) + &width.wrap(&each, 0)
+        let overload = |text: &String| width.wrap(&format!("Overload: {}.", clean(text)), 2);
+        let overloads: String = self.overloads.iter().map(overload).collect();
+        overloads + &self.of_clients(width) + &self.of_peers(width) + more(self.more) + &width.wrap(&each, 0)
     }
 }
 

@@ -115,7 +115,7 @@ impl Dashboard {
         token: Option<Secret>,
         down: CancellationToken,
     ) -> Self {
-        let bodies = Bodies::new(FORM_BYTES_MAX, FORMS_BYTES_MAX, FORM_WITHIN);
+        let bodies = Bodies::new(FORM_BYTES_MAX, FORMS_BYTES_MAX, FORM_WITHIN, &env.refusals());
         let (door, places) = (token.map(Door::new), Places::new(OPEN_PAGES_MAX, OPEN_PAGES_MAX));
         let recorder = Arc::new(Recorder::default());
         let newest = Arc::new(Newest::new(recorder.clone()));

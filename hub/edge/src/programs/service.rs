@@ -6,6 +6,7 @@ use futures::stream::BoxStream;
 use loop_atomjump::{Revision, normalize, options::Outcome};
 use loop_proto::{
     ids::MessageId,
+    overload::Resource,
     php_params::Params,
     v1::{
         self, BotRight, Endpoint,
@@ -16,7 +17,7 @@ use loop_proto::{
 };
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use tonic::{Code, Request, Response, Status};
+use tonic::{Code, Request, Response, Status, metadata::MetadataValue};
 
 use super::{
     asked::{self, Caller},
@@ -26,7 +27,7 @@ use crate::{
     answer::{GRACE, in_time},
     config::HttpConfig,
     environment::Environment,
-    gateway::{CallError, ForumError, Forums, Identified},
+    gateway::{CallError, ForumError, Forums, Identified, PostWarning},
     session::{Cookies, Session},
     shim::Call,
     sites,
@@ -58,7 +59,8 @@ impl ForumRpc {
         config: &HttpConfig,
         shutdown: CancellationToken,
     ) -> Self {
-        Self::among(Watching::new(config.lasting_max, shutdown), forums, env, config)
+        let refusals = env.refusals().of(Resource::InternalConnections);
+        Self::among(Watching::new(config.lasting_max, refusals, shutdown), forums, env, config)
     }
 
     /// On a port on which others watch, too.
@@ -114,8 +116,9 @@ impl ForumRpc {
     ) -> Result<Response<v1::PostReply>, Status> {
         let within = asked::within(request.metadata(), self.write_within);
         let call = self.writer(request).await?.posts(post, reply, &*self.env)?;
+        let warning = self.forums.post_warning(&call.call, post.whisper_to, within);
         let id = served(within, CallError::Indeterminate, self.forums.post(call.call, within)).await?;
-        Ok(Response::new(v1::PostReply { id: id.get() }))
+        Ok(with_warning(v1::PostReply { id: id.get() }, warning.await))
     }
 
     async fn revise<T: Sync>(
@@ -143,6 +146,15 @@ impl ForumRpc {
     pub fn server(self) -> ForumServer {
         ForumServiceServer::new(self).max_decoding_message_size(REQUEST_BYTES_MAX)
     }
+}
+
+/// The warning travels as metadata, because a new field would break Rust programs that construct a reply.
+fn with_warning<T>(reply: T, warning: Option<PostWarning>) -> Response<T> {
+    let mut response = Response::new(reply);
+    if let Some(warning) = warning {
+        response.metadata_mut().insert(PostWarning::METADATA, MetadataValue::from_static(warning.code()));
+    }
+    response
 }
 
 /// What comes of a call; `late`, if nothing does in time.
@@ -298,7 +310,8 @@ impl ForumService for ForumRpc {
         &self,
         request: Request<v1::SendMessageRequest>,
     ) -> Result<Response<v1::SendMessageReply>, Status> {
-        self.send(&request).await.map(Response::new)
+        let (reply, warning) = self.send(&request).await?;
+        Ok(with_warning(reply, warning))
     }
 
     async fn list_messages(

@@ -11,7 +11,9 @@ fn tell(story: &str) {
 
 #[test]
 fn unit_tests_of_the_chat_page_pass() {
-    for unit in ["core", "failover", "feed", "format", "sending", "sharing", "storage", "widget"] {
+    for unit in
+        ["core", "failover", "answers", "host", "feed", "format", "sending", "sharing", "storage", "widget"]
+    {
         tell(&format!("chat/{unit}.test.mjs"));
     }
 }
@@ -32,6 +34,11 @@ fn browsers_pass_resources_on_and_part_with_whoever_says_what_cannot_be() {
 #[test]
 fn whoever_comes_to_a_forum_meets_somebody_at_once_however_many_came_before() {
     tell("crowd.mjs");
+}
+
+#[test]
+fn a_picture_hardly_waits_for_readers_who_cannot_be_reached() {
+    tell("unreachable.mjs");
 }
 
 #[test]

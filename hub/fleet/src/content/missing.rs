@@ -121,6 +121,7 @@ impl Content {
             connection.missing_files.lock().reported.insert(file.hash);
             return;
         }
+        // If the queue is full, the leader copies the file later, as it does with every file that has too few holders.
         let _ = resends.try_send((peer, path));
     }
 

@@ -8,6 +8,8 @@ mod aside;
 pub mod audits;
 pub mod company;
 pub mod connection;
+#[doc(hidden)]
+pub mod hub_problems;
 mod keep;
 mod links;
 mod meetings;

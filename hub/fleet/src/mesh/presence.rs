@@ -145,6 +145,9 @@ pub struct Presence {
     /// The peers that this hub has turned away lately.
     #[doc(hidden)]
     pub refused: super::refused::RefusedPeers,
+    /// The problems that other hubs have reported of themselves.
+    #[doc(hidden)]
+    pub hub_problems: super::hub_problems::HubProblems,
     /// The copies that show what a recovery has lost.
     pub(crate) witnesses: super::witnesses::Witnesses,
 }

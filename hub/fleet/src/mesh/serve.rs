@@ -8,7 +8,6 @@ use loop_proto::{
     ids::PeerId,
     v1::{self, link_reply, link_request},
 };
-use loop_realtime::Receipt;
 use tokio::{
     sync::{Notify, mpsc},
     time::{Instant, MissedTickBehavior, interval},
@@ -66,6 +65,8 @@ impl LinkService {
         });
         let storms =
             mesh.realtime.storms().map(|_| tokio::spawn(tell_storms(mesh.realtime.clone(), tx.clone())));
+        let (receipts, unsent) = mpsc::unbounded_channel();
+        let receipt_sender = tokio::spawn(send_receipts(unsent, tx.clone()));
         let mut visitors = hall.map(|hall| meetings::visitors(hall, tx.clone()));
         tokio::spawn(async move {
             loop {
@@ -80,10 +81,10 @@ impl LinkService {
                         tokio::spawn(answer(mesh.presence.clone(), read, tx.clone()));
                     }
                     Some(link_request::Kind::RealtimeMessage(message)) => {
-                        send_receipt(mesh.realtime.heard_with_receipt(message), &tx)
+                        mesh.realtime.message_from_hub(&message, &receipts);
                     }
                     Some(link_request::Kind::SiteMessage(message)) => {
-                        send_receipt(mesh.realtime.heard_in_site(message), &tx)
+                        mesh.realtime.site_message_from_hub(&message, &receipts);
                     }
                     Some(link_request::Kind::RealtimeResync(_)) => {
                         rosters.iter().for_each(|(_, resync)| resync.notify_one())
@@ -103,6 +104,7 @@ impl LinkService {
             }
             presence.abort();
             company.abort();
+            receipt_sender.abort();
             rosters.iter().for_each(|(told, _)| told.abort());
             if let Some(storms) = storms {
                 storms.abort();
@@ -112,15 +114,14 @@ impl LinkService {
     }
 }
 
-/// Sends it once it is known. The other hub bounds how many it waits for.
-fn send_receipt(receipt: Option<Receipt>, tx: &Outgoing) {
-    let Some(receipt) = receipt else { return };
-    let tx = tx.clone();
-    tokio::spawn(async move {
-        let kind = Some(link_reply::Kind::RealtimeReceipt(receipt.await));
-        // A hub that has hung up tells its client that the outcome is unknown.
-        let _ = tx.send(Ok(v1::LinkReply { kind })).await;
-    });
+/// Sends the receipts for direct messages. The other hub bounds how many it waits for.
+async fn send_receipts(mut receipts: mpsc::UnboundedReceiver<v1::RealtimeReceipt>, tx: Outgoing) {
+    while let Some(receipt) = receipts.recv().await {
+        let kind = Some(link_reply::Kind::RealtimeReceipt(receipt));
+        if tx.send(Ok(v1::LinkReply { kind })).await.is_err() {
+            return;
+        }
+    }
 }
 
 /// What this hub runs; then presence when it changes and every heartbeat, the digests of its state, and the news for everybody.
@@ -151,13 +152,7 @@ async fn tell_presence(mesh: Mesh, heartbeat: Duration, version: v1::HubVersion,
     };
     let mut heartbeat = interval(heartbeat);
     heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    // Digests that were reported while there was no link; an operator of the other hub may wait for them.
-    for (peer, report) in mesh.audits.lately(Instant::now()) {
-        let audit = v1::LinkAudit { peer_id: peer.get(), report: Some(report) };
-        if tx.send(Ok(v1::LinkReply { kind: Some(link_reply::Kind::Audit(audit)) })).await.is_err() {
-            return;
-        }
-    }
+    repeat_audits(&mesh, &tx).await;
     loop {
         let kind = tokio::select! {
             _ = changed.changed() => presence(),
@@ -169,11 +164,24 @@ async fn tell_presence(mesh: Mesh, heartbeat: Duration, version: v1::HubVersion,
             },
             heard = news.recv() => match heard {
                 Ok(kind) => kind,
-                // The sender lives as long as this hub; what a slow link has missed is lost.
-                Err(_) => continue,
+                // This link was too slow for some news. Later figures of traffic replace the lost ones, but a digest is reported only once.
+                Err(_) => {
+                    repeat_audits(&mesh, &tx).await;
+                    continue;
+                }
             },
         };
         if tx.send(Ok(v1::LinkReply { kind: Some(kind) })).await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Sends the recent digests of this hub's peers, which a new or slow link has missed. An operator of the other hub may wait for them.
+async fn repeat_audits(mesh: &Mesh, tx: &Outgoing) {
+    for (peer, report) in mesh.audits.lately(Instant::now()) {
+        let audit = v1::LinkAudit { peer_id: peer.get(), report: Some(report) };
+        if tx.send(Ok(v1::LinkReply { kind: Some(link_reply::Kind::Audit(audit)) })).await.is_err() {
             return;
         }
     }
@@ -196,4 +204,28 @@ async fn answer(presence: Arc<Presence>, request: v1::LinkRows, tx: Outgoing) {
     let kind = Some(link_reply::Kind::Rows(v1::LinkRowsReply { link_id: request.link_id, reply }));
     // A hub that has hung up asks again elsewhere.
     let _ = tx.send(Ok(v1::LinkReply { kind })).await;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{super::test_util::lone_mesh, *};
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_link_still_gets_a_digest_that_other_news_have_pushed_out() {
+        let mesh = lone_mesh();
+        let (tx, rx) = mpsc::channel(1);
+        tokio::spawn(tell_presence(mesh.clone(), Duration::from_secs(1), v1::HubVersion::default(), tx));
+        tokio::time::sleep(Duration::from_secs(1)).await;
+
+        let report = v1::AuditReport::default();
+        mesh.audits.keep(PeerId::new(3).unwrap(), &report, Instant::now());
+        let audit = link_reply::Kind::Audit(v1::LinkAudit { peer_id: 3, report: Some(report) });
+        mesh.links.tell(audit.clone());
+        for _ in 0..1000 {
+            mesh.links.tell(link_reply::Kind::Traffic(v1::ForumTraffic::default()));
+        }
+
+        let told: Vec<_> = ReceiverStream::new(rx).take(300).map(|reply| reply.unwrap().kind).collect().await;
+        assert!(told.contains(&Some(audit)));
+    }
 }

@@ -15,7 +15,7 @@ use http::{HeaderValue, Request, Response};
 use http_body_util::{BodyExt, Limited};
 use loop_hub_consensus::log::AgreedLog;
 use loop_net::{callers::Fingerprint, join_code, pulse::Pulse, secret::Secret};
-use loop_proto::{credentials, ids::PeerId};
+use loop_proto::{credentials, ids::PeerId, overload::Resource};
 use parking_lot::Mutex;
 use tokio::time::timeout;
 use tonic::{Status, body::Body, metadata::MetadataMap, server::NamedService};
@@ -131,6 +131,7 @@ impl Gate {
         let peer = identify(&self.log, id, &secret).await?;
         let mut calls = self.calls.lock();
         if calls.all >= self.calls_max {
+            self.log.refusals().count(Resource::PeerConnections);
             return Err(Status::resource_exhausted(
                 "this hub has as many peers as it can have: try another one",
             ));

@@ -40,7 +40,11 @@ pub(super) fn overview(cx: &AdminContext, health: &v1::HealthReport) -> v1::Over
         needs_offline_volunteers: loss.protection() == Protection::Uncertain,
     };
 
-    let (state, working) = working(health, cx.health.fails_some_requests());
+    let overloads = cx.health.overloads();
+    let (state, working) = match health.ready && overloads.iter().any(|overload| overload.is_urgent) {
+        true => ("warning", "Partly. This hub was overloaded within the last minute.".to_owned()),
+        false => working(health, cx.health.fails_some_requests()),
+    };
     let (next_step, next) = next_step(health, progress);
     v1::OverviewReply {
         state: state.to_owned(),
@@ -54,12 +58,15 @@ pub(super) fn overview(cx: &AdminContext, health: &v1::HealthReport) -> v1::Over
         volunteers_connected: connected.count() as u64,
         has_downloads: cx.chat.has_bundled_peer() || cx.log.read(has_published_peer),
         public_url: cx.chat.public_url().unwrap_or_default().to_owned(),
+        overloads: overloads.into_iter().map(|overload| overload.text).collect(),
     }
 }
 
 fn has_published_peer(state: &HubState) -> bool {
     let paths = state.manifest().after(FOLDER).map(|(path, _)| path);
-    paths.take_while(|path| path.starts_with(FOLDER)).any(|path| PeerDownload::published_at(path).is_some())
+    paths
+        .take_while(|path| path.starts_with(FOLDER))
+        .any(|path| PeerDownload::published_at(path).is_some_and(|file| file.has_peer()))
 }
 
 fn working(health: &v1::HealthReport, fails_some_requests: bool) -> (&'static str, String) {

@@ -27,6 +27,7 @@ use tonic_health::{ServingStatus, server::HealthReporter};
 use super::{
     census::Census,
     files::{FileCensus, Holders},
+    own_problems::Sharing,
     problems,
     seen::Health,
 };
@@ -87,13 +88,17 @@ impl Health {
         }
     }
 
-    /// Warns of what is wrong between the hubs, since nobody may be asking for a report.
+    /// Warns of overload and of what is wrong between the hubs, since nobody may be asking for a report.
     async fn log_problems(&self) {
         // Whether the group committed at the last look that found a problem, and what was logged of that.
         let mut trouble: Option<(bool, Seldom)> = None;
         let mut has_warned = false;
+        let mut sharing = Sharing::default();
         loop {
             self.log.next_tick(LOG_EVERY).await;
+            self.log_overload();
+            self.share_own_problems(&mut sharing);
+
             let facts = self.facts();
             let Some(problem) = problems::of_group(&facts).filter(|_| !facts.voters.is_empty()) else {
                 if std::mem::take(&mut has_warned) {

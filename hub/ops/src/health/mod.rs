@@ -16,6 +16,8 @@ mod gauges;
 mod grpc;
 mod log_room;
 mod memory;
+mod overload;
+mod own_problems;
 mod problems;
 mod progress;
 mod refused;

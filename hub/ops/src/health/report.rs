@@ -61,9 +61,7 @@ impl Health {
         gauges::set(self.walked().as_deref(), &facts);
         gauges::set_hubs(&facts, &mut self.gauged.lock());
         let mut report = problems::report(&facts);
-        // Before those that can wait.
-        let urgent = report.problems.len() - report.not_urgent as usize;
-        drop(report.problems.splice(urgent..urgent, (self.beside)()));
+        self.add_problems_of_each_hub(&mut report);
         let mut warnings = if report.quorum { self.drain_problems() } else { Vec::new() };
         warnings.extend(self.log.read(usage::warnings));
         warnings.extend(self.memory_warning());

@@ -16,7 +16,7 @@ use loop_proto::{ids::ForumId, v1};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::{below::Below, census::Census, damage::Damage, files::FileCensus};
+use super::{below::Below, census::Census, damage::Damage, files::FileCensus, overload::Overload};
 use crate::archive_progress::ArchiveProgress;
 
 /// Forums named that have been short of copies for too long.
@@ -52,6 +52,8 @@ pub struct Health {
     /// What is wrong with this hub's anchor.
     pub(super) anchor_problem: Mutex<Option<String>>,
     pub(super) memory: OnceLock<Memory>,
+    /// What this hub has refused lately for lack of resources.
+    pub(super) overload: Mutex<Overload>,
     walked: Mutex<Option<Arc<Walked>>>,
 }
 
@@ -99,6 +101,7 @@ impl Health {
             archive: ArchiveProgress::default(),
             anchor_problem: Mutex::default(),
             memory: OnceLock::new(),
+            overload: Mutex::default(),
             walked,
         })
     }

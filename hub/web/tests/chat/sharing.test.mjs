@@ -1,13 +1,11 @@
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import test from 'node:test';
 import { advance, hub } from './browser.mjs';
 
-const links = [];
 const observed = [];
 Object.assign(window, { isSecureContext: true, RTCPeerConnection: class {} });
 // A page that nobody looks at seeks no other readers.
-Object.assign(document, { visibilityState: 'hidden', createElement: () => ({ append() {} }), head: { append: (...all) => links.push(...all) } });
+Object.assign(document, { visibilityState: 'hidden', createElement: () => ({ append() {} }) });
 globalThis.IntersectionObserver = class {
   observe = (image) => observed.push(image);
 };
@@ -32,31 +30,20 @@ async function pathsAskedFor(url) {
   return hub.requests.map(({ paths }) => paths);
 }
 
-function addModules(url, all = new Set()) {
-  if (!all.has(url.href)) {
-    all.add(url.href);
-    [...readFileSync(url, 'utf8').matchAll(/(?:from|import) '(.+)'/g)].forEach(([, name]) => addModules(new URL(name, url), all));
-  }
-  return all;
-}
-
-test('for a reader who refuses, or whose browser does, pictures come from the hub, no client is loaded, and the disk is emptied', async () => {
+test('for a reader who refuses, or whose browser does, pictures come from the hub, and the disk is emptied', async () => {
   for (const answer of [null, false]) {
     const image = {};
     answer === null || consent.set(answer);
     media.showPicture(image, new URL('http://hub/a.jpg'));
     await advance(0);
-    assert.deepEqual([image.src, links, hub.requests], ['http://hub/a.jpg', [], []]);
+    assert.deepEqual([image.src, hub.requests], ['http://hub/a.jpg', []]);
   }
   assert.equal(erasures, 2);
   consent.set(true);
 });
 
-test('the client and all that it imports are fetched at once, with the first picture', async () => {
-  assert.deepEqual(links, []);
-  assert.deepEqual(await pathsAskedFor('/api/films/my%20talk.jpg'), ['/films/my talk.jpg'], 'by the name that hubs know');
-  const web = new URL('../../', import.meta.url);
-  assert.deepEqual(links.map(({ href }) => new URL(href, web).href).sort(), [...addModules(new URL('assist/client.js', web))].sort());
+test('a picture is asked for by the name that hubs know', async () => {
+  assert.deepEqual(await pathsAskedFor('/api/films/my%20talk.jpg'), ['/films/my talk.jpg']);
 });
 
 test('only the newest hashes are remembered, and the hub is asked for others again', async () => {
