@@ -3,6 +3,7 @@
 
 use std::{fs, io, path::Path};
 
+use loop_net::paths::{self, Need};
 use loop_proto::hub_folder::JOIN_STRING;
 use loop_raft_store::log_store::REPLACE;
 
@@ -21,6 +22,10 @@ const ADVICE_BEGINS: [&str; 4] = [
 ];
 /// The words with which they name the damaged part. What Raft puts before them helps nobody.
 const PARTS: [&str; 2] = ["the Raft log in ", "the snapshot "];
+
+/// The words with which they say that `--node-id` or `--log-engine` does not fit the folder.
+pub const OTHER_HUB: &str = "this is the folder of";
+const OTHER_ENGINE: &str = "configure that engine";
 
 /// The addresses of the group's hubs, as the data folder last noted them. That file stays readable when the log is damaged.
 pub fn noted_hubs(data_dir: &Path) -> Option<String> {
@@ -50,9 +55,20 @@ pub fn cause(error: &str) -> &str {
 pub fn fit(config: &HubConfig, error: HubError) -> HubError {
     let advised = |text: String| {
         // sled reports some damage as a failure of the disk, and a wrong digit makes the folder another hub's.
-        let may_be_damage = text.contains("cannot use sled") || text.contains("this is the folder of");
+        let may_be_damage = text.contains("cannot use sled") || text.contains(OTHER_HUB);
+        // Permissions can change, and a disk can go away, while the hub runs.
+        if (may_be_damage || text.contains(REPLACE))
+            && config.data_dir.symlink_metadata().is_ok()
+            && let Err(obstacle) = paths::HUB.check(&config.data_dir, Need::Write)
+        {
+            return Some(obstacle.to_string());
+        }
+
         let remedy = remedy(is_alone(config));
         match text.contains(REPLACE) {
+            true if is_alone(config) && text.contains(OTHER_ENGINE) => {
+                Some(format!("{} with --log-engine", cause(&text)))
+            }
             true if is_alone(config) => Some(format!("{}. To repair that, {remedy}", cause(&text))),
             false if may_be_damage => {
                 Some(format!("{text}. If that is not the cause, a file is damaged: {remedy}"))

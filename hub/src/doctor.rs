@@ -4,13 +4,26 @@ use std::{net::SocketAddr, path::Path};
 
 pub use loop_hub_ops::doctor::time_left;
 use loop_hub_ops::doctor::{self, DoctorConfig};
-use loop_net::doctor::{Line, Report};
+use loop_net::{
+    doctor::{Line, Report},
+    paths::{self, Need},
+};
 use loop_raft_store::log_store::REPLACE;
 
 use crate::{advice, config::HubConfig, environment::Environment, recovery};
 
 /// Checks this machine, and the way to each other hub. `file` is the configuration file, if there is one.
 pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>) -> Report {
+    let mut report = Report::default();
+    // All later checks would take data that cannot be reached for lost.
+    if let Err(obstacle) = paths::HUB.check(&config.data_dir, Need::Write) {
+        report.add(None, Line::wrong("data folder", obstacle.cause, obstacle.remedy));
+        return report;
+    }
+    if let Some(absence) = paths::HUB.absence(&config.data_dir) {
+        report.add(None, Line::note("earlier data", absence.cause, absence.remedy));
+    }
+
     let more = config.realtime.ports.iter().map(|port| SocketAddr::new(config.http_listen.ip(), *port));
     let named = [("--http-listen", config.http_listen), ("--grpc-listen", config.grpc_listen)]
         .into_iter()
@@ -29,8 +42,13 @@ pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>)
         mail_server: config.scripts.mail.as_ref().map(|mail| (mail.server.host.clone(), mail.server.port)),
         projection: config.projection.clone(),
     };
-    let (mut report, examined) = (Report::default(), doctor::examine(&checked, env, file).await);
-    for (hub, line) in examined.into_lines() {
+    let mut is_other_hub = false;
+    for (hub, mut line) in doctor::examine(&checked, env, file).await.into_lines() {
+        if hub.is_none() && line.said.contains(advice::OTHER_HUB) {
+            is_other_hub = true;
+            let remedy = advice::remedy(advice::is_alone(config));
+            line.remedy = format!("check these options. If both are right, a file is damaged: {remedy}");
+        }
         let is_fitted = line.said.contains(REPLACE) && advice::is_alone(config);
         report.add(
             hub,
@@ -39,6 +57,10 @@ pub async fn examine(config: &HubConfig, env: &Environment, file: Option<&Path>)
     }
     if let Some(assist) = &config.assist {
         report.add(None, assist.reach());
+    }
+    // Under a mistyped number, intact files look damaged.
+    if is_other_hub {
+        return report;
     }
     // The log is read in a process of this program.
     for line in env.helper().map(|program| recovery::check(config, &program)).unwrap_or_default() {

@@ -18,7 +18,7 @@ use loop_hub::{
 use loop_net::{
     channel,
     io::Io,
-    join_code::{JoinCode, restore},
+    join_code::{JoinCode, restore, wrong_link},
     private_file,
     tls::{Client, Insecure, PlainText, is_this_machine},
 };
@@ -36,6 +36,9 @@ const CLAIM_FILE: &str = "hub-code-claim";
 /// How long one hub may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(15);
 
+/// People edit this file by hand, and a recovery would cost the secrets in it.
+const UNDO: &str = "If you have edited or moved it, correct that";
+
 const HEADER: &str = "# Written by loop-hub. It holds the secrets of the group: keep it to yourself.\n";
 
 /// The options of the data folder; `None`: this hub keeps none there. If the file is yet to be made and `is_dry_run`, they are
@@ -46,8 +49,10 @@ pub fn load(given: &Options, is_dry_run: bool) -> anyhow::Result<Option<Options>
     match read(given)? {
         Stored::Intact(stored) if is_dry_run => return Ok(Some(*stored)),
         Stored::Intact(stored) => return replace_secrets(*stored, given, &path).map(Some),
-        Stored::Damaged(damage) if is_of_group(&dir) => bail!("{damage}. Replace this hub: {REPLACE}"),
-        Stored::Damaged(damage) => bail!("{damage}. To repair that, {RECOVER}"),
+        Stored::Damaged(damage) if is_of_group(&dir) => {
+            bail!("{damage}. {UNDO}. Otherwise replace this hub: {REPLACE}")
+        }
+        Stored::Damaged(damage) => bail!("{damage}. {UNDO}. Otherwise {RECOVER}"),
         Stored::None => {}
     }
     let is_standalone = given.standalone == Some(true);
@@ -198,6 +203,9 @@ struct Invitation {
 impl Invitation {
     /// Fails unless a hub of this configuration could join by it.
     fn read(typed: &str, given: &Options, config: &HubConfig) -> anyhow::Result<Self> {
+        if let Some(why) = wrong_link(typed) {
+            bail!("--join-code: {why}");
+        }
         let typed = restore(typed).context("--join-code")?;
         let parts = typed.split_once('/').zip(JoinCode::read(&typed)?);
         let ((hubs, _), code) = parts.context("--join-code is not what `hubctl hub invite` prints: addresses, a slash, and ten groups of characters")?;

@@ -12,6 +12,7 @@ use std::{
 use anyhow::{Context, anyhow, ensure};
 use data_encoding::HEXLOWER;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use loop_net::paths;
 use loop_peer::backend::{
     Backend, InstallError, Progress, Scope,
     embedded::{
@@ -166,7 +167,9 @@ fn write<T>(
 /// read.
 pub fn import(dir: &Path, what: Import) -> anyhow::Result<(String, bool)> {
     let Import { file: from, time_zone, database, encoding, repair_text, json } = what;
-    fs::metadata(&from).with_context(|| format!("cannot read {}", from.display()))?;
+    fs::metadata(&from)
+        .map_err(|error| paths::explain(&from, &error))
+        .with_context(|| format!("cannot read {}", from.display()))?;
     let mut options = ImportOptions::default();
     options.zone = time_zone.unwrap_or_default();
     (options.database, options.encoding, options.repair_text) = (database, encoding, repair_text);

@@ -11,7 +11,7 @@ pub enum PeerError {
     /// First start without a token.
     #[error(
         "this peer has not joined yet: pass --join-token (or LOOP_PEER_JOIN_TOKEN) once, with the join code that the hubs' operator \
-         has given you"
+         has given you. If it has joined before, first check --data-dir, and that its disk is mounted"
     )]
     NoToken,
     /// The hubs refuse to let it join.

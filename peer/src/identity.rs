@@ -84,7 +84,8 @@ pub enum IdentityError {
     },
     /// The file is not an identity.
     #[error(
-        "{path} is not a peer's identity ({reason}). If it is lost, move the whole data folder away and start again: \
+        "{path} is not a peer's identity ({reason}). If you have edited it, undo that. \
+         If it is lost, move the whole data folder away and start again: \
          the peer will join as a new one and be given copies of forums again"
     )]
     Corrupt {
@@ -120,7 +121,7 @@ impl Identity {
         };
         let corrupt = |reason: &str| IdentityError::Corrupt { path: path.clone(), reason: reason.to_owned() };
         // serde's own message could quote the secret.
-        let stored: Stored = serde_json::from_str(&text)
+        let stored: Stored = serde_json::from_str(text.trim_start_matches('\u{feff}'))
             .map_err(|error| corrupt(&format!("line {} is malformed", error.line())))?;
         let secret =
             PeerSecret::from_hex(&stored.secret).ok_or_else(|| corrupt("its secret is not 64 hex digits"))?;

@@ -3,6 +3,7 @@
 use std::{io, path::Path};
 
 use loop_net::{
+    paths::{self, Need},
     secret::Secret,
     settings::read_text,
     tls::{MARK, is_this_machine},
@@ -31,7 +32,8 @@ pub fn credentials(
     };
     let (address, found_token) = found.unzip();
     let hubs = address.filter(|_| !names_hubs).map_or_else(|| hubs.to_vec(), |address| vec![address]);
-    Ok((hubs, token.or(found_token)))
+    // An empty file holds no token, so the hub says whether it needs one.
+    Ok((hubs, token.or(found_token.filter(|found| !found.expose().is_empty()))))
 }
 
 fn read(dir: &Path) -> io::Result<(String, Secret)> {
@@ -46,11 +48,17 @@ fn read(dir: &Path) -> io::Result<(String, Secret)> {
 }
 
 fn unreadable(dir: &Path, error: &io::Error) -> AdminError {
-    let remedy = match error.kind() {
-        io::ErrorKind::PermissionDenied => "run this as the hub's user, or with sudo",
-        _ => {
-            "no hub has run there with --standalone or --join-code; for other hubs, give --hub and --admin-token"
-        }
+    let why = if error.kind() == io::ErrorKind::PermissionDenied {
+        "Permission denied: run this as the hub's user, or with sudo".to_owned()
+    } else if error.kind() == io::ErrorKind::InvalidData {
+        format!("`{ADMIN_TOKEN_FILE}` or `{OPS_ADDRESS_FILE}`: {error}")
+    } else if let Err(obstacle) = paths::HUB.check(dir, Need::Read) {
+        obstacle.to_string()
+    } else {
+        let cause = paths::HUB.absence(dir).map_or_else(|| error.to_string(), |absence| absence.to_string());
+        format!(
+            "{cause}. Otherwise no hub has run there with --standalone or --join-code; for other hubs, give --hub and --admin-token"
+        )
     };
-    AdminError::Usage(format!("--data-dir {}: {error}: {remedy}", dir.display()))
+    AdminError::Usage(format!("--data-dir {}: {why}", dir.display()))
 }

@@ -10,11 +10,12 @@ use std::{
 
 use data_encoding::HEXLOWER;
 use loop_admin::AdminError;
+use loop_net::paths;
 use loop_proto::import_file::PEOPLE;
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
 
-use super::{progress, view::Kept};
+use super::{folder, progress, view::Kept};
 
 /// Hashes of all files, as `sha256sum --check` reads them. Written last.
 pub const SUMS: &str = "SHA256SUMS";
@@ -116,8 +117,9 @@ pub fn verify_only(
                 "cannot read {shown}: {error}; only the user who made a backup may read it"
             ));
         }
+        let why = paths::explain(&backup.join(SUMS), &error);
         AdminError::Usage(format!(
-            "there is no finished backup in {shown}: name a folder that `hubctl backup` has written"
+            "there is no finished backup in {shown}: name a folder that `hubctl backup` has written. {SUMS}: {why}"
         ))
     })?;
     let damaged = |name: &str, why: &str| {
@@ -132,7 +134,13 @@ pub fn verify_only(
     for line in bar.wrap_iter(sums.lines()) {
         let (sha256, name) = line.split_once("  ").ok_or_else(|| damaged(SUMS, "a line names no file"))?;
         if name == CONTENTS || wanted(name) {
-            let hash = hash_of(&backup.join(name)).map_err(|error| damaged(name, &error.to_string()))?;
+            let file = backup.join(name);
+            let hash = hash_of(&file).map_err(|error| {
+                if error.kind() == io::ErrorKind::PermissionDenied {
+                    return folder::unreadable(&file, &error);
+                }
+                damaged(name, &error.to_string())
+            })?;
             if hash != sha256 {
                 return Err(damaged(name, "its checksum is wrong"));
             }

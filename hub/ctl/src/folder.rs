@@ -9,6 +9,7 @@ use std::{
 
 use bytes::Bytes;
 use loop_admin::AdminError;
+use loop_net::paths;
 use loop_proto::{
     content::{self, ContentHash, FILE_BYTES_MAX, PATH_BYTES_MAX},
     pieces::PIECE_BYTES,
@@ -31,11 +32,12 @@ impl Found {
     pub fn is_long(&self) -> bool {
         self.size > FILE_BYTES_MAX
     }
+}
 
-    /// How many of all files that can be published it takes: in pieces, one for each and two for their lists.
-    fn counts(&self) -> u64 {
-        if self.is_long() { self.size.div_ceil(PIECE_BYTES as u64) + 2 } else { 1 }
-    }
+/// Returns how much of the bound `published-files` a file of this size takes. A long one takes one for each piece, and two for their
+/// lists.
+pub fn counts(size: u64) -> u64 {
+    if size > FILE_BYTES_MAX { size.div_ceil(PIECE_BYTES as u64) + 2 } else { 1 }
 }
 
 /// A prefix as an operator types it, as paths begin with it: `/x`, or nothing for `/`.
@@ -70,7 +72,7 @@ pub fn walk(dir: &Path, prefix: &str, files_max: u64) -> Result<Vec<Found>, Admi
                 folders.push((at, path));
             } else {
                 let file = check(&root, at, path)?;
-                count += file.counts();
+                count += counts(file.size);
                 found.push(file);
             }
         }
@@ -141,7 +143,7 @@ pub fn changed(found: &Found) -> AdminError {
 
 /// What to say of a file or folder that cannot be read.
 pub fn unreadable(at: &Path, error: &io::Error) -> AdminError {
-    AdminError::Usage(format!("cannot read {}: {error}", at.display()))
+    AdminError::Usage(format!("cannot read {}: {}", at.display(), paths::explain(at, error)))
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use loop_proto::{
 use sha2::{Digest, Sha256};
 
 use super::{
-    folder::{Found, unreadable},
+    folder::{Found, counts, unreadable},
     publish::{self, Publish},
     view::{DownloadsView, RemovedView},
 };
@@ -36,6 +36,7 @@ struct Choice {
 /// Publishes them. Each replaces the download of its kind, and the others stay.
 pub async fn publish(admin: &Admin, named: &[PathBuf], watched: bool) -> Result<DownloadsView, AdminError> {
     let Choice { by_kind, left_out } = choose(named)?;
+    check_sizes(by_kind.values(), publish::files_max(admin).await?)?;
     let found = by_kind.values().map(|file| locate(file)).collect::<Result<Vec<_>, _>>()?;
     let paths: Vec<String> = found.iter().map(|file| file.path.clone()).collect();
     let publish = Publish { found, prefix: FOLDER.to_owned(), prune: false, dry_run: false, watched };
@@ -92,6 +93,30 @@ fn choose(named: &[PathBuf]) -> Result<Choice, AdminError> {
     }
     choice.left_out.retain(|file| !choice.by_kind.values().any(|chosen| chosen == file));
     Ok(choice)
+}
+
+/// Refuses files that cannot be published, before hours are spent on their hashes.
+fn check_sizes<'a>(files: impl Iterator<Item = &'a PathBuf>, files_max: u64) -> Result<(), AdminError> {
+    let mut count = 0;
+    for file in files {
+        let found = fs::metadata(file).map_err(|error| unreadable(file, &error))?;
+        let shown = file.display();
+        if !found.is_file() || found.len() == 0 {
+            return Err(AdminError::Usage(format!(
+                "{shown} is empty, or not a regular file: build or copy it again"
+            )));
+        }
+        count += counts(found.len());
+        if count > files_max {
+            return Err(AdminError::Usage(format!(
+                "{shown} is too large: it has {} MiB, and all published files together may have {} MiB. Check that it is the right \
+                 file, or raise the limit with `hubctl bounds set published-files=…`, where each half MiB counts as one file",
+                found.len() >> 20,
+                (files_max * pieces::PIECE_BYTES as u64) >> 20
+            )));
+        }
+    }
+    Ok(())
 }
 
 fn name(file: &Path) -> &str {

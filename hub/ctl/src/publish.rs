@@ -14,7 +14,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use indicatif::ProgressBar;
 use loop_admin::{Admin, AdminError};
 use loop_proto::{
-    content::{ContentHash, FILES_PER_COMMAND_MAX},
+    content::{ContentHash, FILES_MAX, FILES_PER_COMMAND_MAX},
     pieces::{self, PIECE_BYTES, Pieces, SLICE_BYTES},
     v1,
 };
@@ -89,6 +89,12 @@ impl Publish {
         bar.finish_and_clear();
         Ok(view)
     }
+}
+
+/// Returns how many files the hubs allow to be published.
+pub async fn files_max(admin: &Admin) -> Result<u64, AdminError> {
+    let bound = admin.bounds().await?.into_iter().find(|bound| bound.name == "published-files");
+    Ok(bound.map_or(FILES_MAX as u64, |bound| bound.value))
 }
 
 /// The published paths of these files, and of all in folders that end with `/`. Fails if one of them is not published.

@@ -5,6 +5,7 @@ use std::{
     process::ExitStatus,
 };
 
+use loop_net::paths::{self, Need};
 use loop_proto::hub_folder::{LOG_FOLDER, TAKEN_OUT};
 
 use super::files;
@@ -96,7 +97,13 @@ pub(super) fn of_folder(folder: &Path, begun: bool) -> Option<Trouble> {
     if log.join(TAKEN_OUT).exists() {
         return Some(Trouble::TakenOut);
     }
-    (begun && !files::has_content(&log)).then(|| Trouble::DataGone(folder.to_path_buf()))
+    if !begun || files::has_content(&log) {
+        return None;
+    }
+    Some(match paths::HUB.check(folder, Need::Read) {
+        Ok(()) => Trouble::DataGone(folder.to_path_buf()),
+        Err(obstacle) => Trouble::CannotStart(obstacle.to_string()),
+    })
 }
 
 /// Why a process has ended. A hub may have been told something that it has written down.

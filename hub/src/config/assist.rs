@@ -4,7 +4,7 @@ use std::{path::PathBuf, sync::Arc};
 
 use loop_assist::{GeoDatabase, IceServer, ice_servers};
 use loop_hub_chat::config::AssistedForums;
-use loop_net::doctor::Line;
+use loop_net::{doctor::Line, paths};
 
 use super::{
     error::{ConfigError, invalid},
@@ -105,6 +105,10 @@ impl AssistConfig {
 
 fn geo(options: &Options) -> Result<Option<Arc<GeoDatabase>>, ConfigError> {
     let Some(path) = &options.geo_database else { return Ok(None) };
+    // All of the file is read into memory. The largest databases of cities have a fraction of this size.
+    if let Err(error) = paths::open(path, 2 << 30) {
+        return invalid(format!("--geo-database {}: {error}", path.display()));
+    }
     match GeoDatabase::open(path) {
         Ok(database) => Ok(Some(Arc::new(database))),
         Err(error) => invalid(format!("--geo-database {}: {error}", path.display())),

@@ -7,7 +7,7 @@ use std::{fs::File, io::BufReader, net::SocketAddr, path::Path, time::Duration};
 use anyhow::{Context, Result, bail, ensure};
 use data_encoding::HEXLOWER;
 use loop_hubctl::backups::{Backup, ForumFile, hash_of};
-use loop_net::io::Io;
+use loop_net::{io::Io, paths};
 use loop_peer::backend::embedded::read_checkpoint_with_users;
 use loop_proto::v1::fact::Kind as Row;
 use metrics_exporter_prometheus::PrometheusBuilder;
@@ -32,6 +32,9 @@ const READY_EVERY: Duration = Duration::from_millis(50);
 pub fn add_rows(backup: &Backup, merge: &mut Merge<'_>, is_own: bool) -> Result<()> {
     for ForumFile { path, sha256, record, .. } in &backup.forums {
         let damaged = || format!("{} is damaged: take it from another copy of the backup", path.display());
+        if let Err(error) = paths::open(path, u64::MAX) {
+            ensure!(error.kind() != std::io::ErrorKind::PermissionDenied, "cannot read the backup: {error}");
+        }
         let rows = || {
             anyhow::Ok(read_checkpoint_with_users(BufReader::new(File::open(path).with_context(damaged)?)))
         };

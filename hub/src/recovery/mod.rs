@@ -32,7 +32,7 @@ use loop_archive::RecoveryKey;
 use loop_atomjump::dates;
 use loop_hub_consensus::membership::check_format;
 use loop_hubctl::backups::Backup;
-use loop_net::io::Io;
+use loop_net::{io::Io, paths};
 use loop_peer::{
     backend::embedded::{Rebuild, Salvage, is_in_use},
     identity::{Identity, PeerSecret},
@@ -74,7 +74,9 @@ impl Lock {
     /// Fails if the folder is in use, or is another user's.
     pub fn take(data_dir: &Path) -> Result<Self> {
         let shown = data_dir.display();
-        let folder = File::open(data_dir).with_context(|| format!("cannot open the data folder {shown}"))?;
+        let folder = File::open(data_dir)
+            .map_err(|error| paths::explain(data_dir, &error))
+            .with_context(|| format!("cannot open the data folder {shown}"))?;
         ensure!(
             folder.metadata()?.uid() == rustix::process::geteuid().as_raw(),
             "{shown} belongs to another user, who could not read the new files: run this as that user (`sudo -u loop-hub`)"
@@ -97,7 +99,7 @@ pub fn check_has_log(config: &HubConfig) -> Result<()> {
     let is_empty = std::fs::read_dir(&log).map_or(!log.exists(), |mut items| items.next().is_none());
     ensure!(
         !(is_empty && snapshots.join("current.snapshot").exists() && is_alone(config)),
-        "the Raft log in {} is missing. To repair that, {RECOVER}",
+        "the Raft log in {} is missing. If it was moved, or its disk is not mounted, bring it back. Otherwise {RECOVER}",
         log.display()
     );
     Ok(())
@@ -206,7 +208,11 @@ fn prepare(config: &HubConfig, request: &Request, program: &Path) -> Result<bool
 
 fn open_peer(dir: &Path) -> Result<Salvage> {
     let database = Salvage::of_folder(dir);
-    ensure!(database.path.exists(), "--peer {}: this is not a peer's data folder", dir.display());
+    database
+        .path
+        .metadata()
+        .map_err(|error| paths::explain(&database.path, &error))
+        .with_context(|| format!("--peer {}: this is not a peer's data folder", dir.display()))?;
     ensure!(!is_in_use(dir)?, "--peer {}: stop that peer first", dir.display());
     Ok(database)
 }

@@ -1,11 +1,11 @@
 //! Where the owner's passphrase comes from: a file that was named, else whoever sits at the terminal.
 
 use std::{
-    fs::File,
     io::{self, IsTerminal, Read},
     path::Path,
 };
 
+use loop_net::paths;
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 
 use crate::vault::Vault;
@@ -16,7 +16,11 @@ const BYTES_MAX: u64 = 1024;
 /// The passphrase of a folder. `None`: it has none, or nobody is there to say it.
 pub fn of(folder: &Path, file: Option<&Path>) -> io::Result<Option<String>> {
     match file {
-        Some(file) => read(File::open(file)?).map(Some),
+        // Only the first line is read, so the file may have any size.
+        Some(file) => paths::open(file, u64::MAX)
+            .and_then(read)
+            .map(Some)
+            .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", file.display()))),
         None if Vault::is_locked_in(folder) && io::stdin().is_terminal() => ask().map(Some),
         None => Ok(None),
     }

@@ -157,6 +157,8 @@ fn unlocked(kept: &[u8], passphrase: &str) -> Result<Key, VaultError> {
     match sealing::open(&stretched(passphrase, salt)?, sealed) {
         Some(key) => key.try_into().map_err(|_| VaultError::Damaged),
         None if typed != passphrase => unlocked(kept, typed),
+        // Editors and copying add spaces that nobody sees.
+        None if typed.trim() != typed => unlocked(kept, typed.trim()),
         None => Err(VaultError::Wrong),
     }
 }

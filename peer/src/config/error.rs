@@ -36,7 +36,7 @@ pub enum ConfigError {
     #[error(
         "hub {0} is not on this machine, and there is no key by which to know it: that is part of each join code. A join code has ten \
          groups of five characters behind the slash, and a join string ends with `.tls.` and 32 digits: look whether all of it is \
-         there, or ask the hubs' operator for a join code"
+         there, or ask the hubs' operator for a join code. If you have a shortened link, open it in a browser, and copy the code there"
     )]
     Plaintext(String),
     /// A join code with a mistake.

@@ -5,6 +5,7 @@ mod error;
 mod file;
 mod flags;
 mod hubs;
+mod token;
 
 use std::{
     num::NonZeroU32,
@@ -12,7 +13,7 @@ use std::{
 };
 
 pub use loop_net::join_code::{JoinCode, Mistyped};
-use loop_net::{join_code::restore, tls::GroupKey, traces::TracesConfig};
+use loop_net::traces::TracesConfig;
 use serde::Serialize;
 
 use crate::{
@@ -129,7 +130,7 @@ impl Config {
 
     fn merge(flags: Flags, file: File, warnings: Vec<String>, machine: &str) -> Result<Self, ConfigError> {
         let mut hubs = if flags.hub.is_empty() { file.hub } else { flags.hub };
-        let mut handed_out = flags.join_token.or(file.join_token).as_deref().map(restore).transpose()?;
+        let mut handed_out = flags.join_token.or(file.join_token).as_deref().map(token::read).transpose()?;
         if let Some((named, token)) = handed_out.as_deref().filter(|_| hubs.is_empty()).and_then(taken_apart)
         {
             (hubs, handed_out) = (named, Some(token.to_owned()));
@@ -155,7 +156,7 @@ impl Config {
             forum_bytes: size(flags.max_forum_size, file.max_forum_size),
             free_bytes: flags.min_free.or(file.min_free).map(|size| size.0),
         };
-        let (join_token, key) = handed_out.as_deref().map(permission).transpose()?.unzip();
+        let (join_token, key) = handed_out.as_deref().map(token::permission).transpose()?.unzip();
         let (server_dir, name) = (flags.server_dir.or(file.server_dir), flags.name.or(file.name));
         // Whoever names one of the two now does without the other one, though the file may have it.
         let (fpm, php_url) = match (flags.php_fpm, flags.php_url) {
@@ -314,15 +315,6 @@ impl Config {
     }
 }
 
-/// What hubs are shown to join, and by which key they are known.
-fn permission(handed_out: &str) -> Result<(JoinToken, Option<GroupKey>), ConfigError> {
-    if let Some(code) = JoinCode::read(handed_out)? {
-        return Ok((JoinToken::new(code.token()), Some(code.key())));
-    }
-    let (token, key) = GroupKey::split(handed_out)?;
-    Ok((JoinToken::new(token), key))
-}
-
 /// Where the volunteer's PHP is asked: by itself, if that can be.
 fn php_place(
     fpm: Option<String>,
@@ -357,6 +349,8 @@ fn content_bytes(content_mib: Option<u32>, disk_bytes: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use loop_net::tls::GroupKey;
+
     use super::*;
 
     fn flags() -> Flags {

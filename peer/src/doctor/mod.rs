@@ -7,7 +7,10 @@ mod here;
 mod hubs;
 
 use futures::future::join_all;
-use loop_net::doctor::Report;
+use loop_net::{
+    doctor::{Line, Report},
+    paths::{self, Need},
+};
 
 use self::finding::Finding;
 use crate::{
@@ -29,6 +32,17 @@ impl Settings {
 }
 
 async fn look(config: &Config, monthly_bytes: u64, io: &Io) -> Report {
+    let mut report = Report::default();
+    // All later checks would take data that cannot be reached for lost.
+    if let Err(obstacle) = paths::PEER.check(&config.data_dir, Need::Write) {
+        report.add(None, Line::wrong("data folder", obstacle.cause, obstacle.remedy));
+        return report;
+    }
+    // Whoever gives a code expects a new peer.
+    if let Some(absence) = paths::PEER.absence(&config.data_dir).filter(|_| config.join_token.is_none()) {
+        report.add(None, Line::note("earlier data", absence.cause, absence.remedy));
+    }
+
     let (mut found, member) = here::look(config, monthly_bytes, io);
     if let Some((server, database)) = config.php() {
         let looked =
@@ -39,7 +53,6 @@ async fn look(config: &Config, monthly_bytes: u64, io: &Io) -> Report {
     for (hub, way) in config.hubs.iter().zip(join_all(ways).await) {
         found.extend(way.into_iter().map(|at| Finding::Hub(hub.clone(), at)));
     }
-    let mut report = Report::default();
     for finding in &found {
         report.add(finding.hub().map(ToString::to_string), finding.line());
     }

@@ -309,8 +309,8 @@ impl Session {
     /// That hubs know no such peer, and all that is to be done.
     fn unknown(&self) -> String {
         format!(
-            "{}: they have lost their data, this folder is an old copy, or they are others than it has joined. To join them, ask their \
-             operator for a new join code, {}",
+            "{}: they have lost their data, this folder is an old copy, or they are others than it has joined. First check the hubs' \
+             address and --data-dir. To join them, ask their operator for a new join code, {}",
             said::UNKNOWN,
             self.how_to_join_anew()
         )

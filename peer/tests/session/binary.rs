@@ -225,8 +225,10 @@ async fn a_mistake_is_answered_with_a_sentence() {
         (&["--hub", "hub.example.org:9080"][..], "for a join code"),
         (&["--hub", "nonsense"][..], "host:port"),
         (&["--log", "=[=", "--join-token", "t"][..], "--log"),
+        (&["--join-token", "http://127.0.0.1:1/join?utm_source=mail"][..], "cut off"),
         (&["status"][..], "not a peer's data folder"),
         (&[][..], "--join-token"),
+        (&["import", "/dev/zero"][..], "blank at its start"),
     ] {
         let mut command = program(&dir);
         command.args(arguments);

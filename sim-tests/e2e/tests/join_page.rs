@@ -50,18 +50,28 @@ async fn a_link_leads_to_downloads_and_admits_one_peer() -> Result<()> {
     let at = |name: &str| folder.path().join(name);
     fs::File::create(at("loop-peer-small.ova"))?.set_len(FILE_BYTES_MAX + 1)?;
     fs::write(at("loop-peer_1_arm64.deb"), "old")?;
+    fs::write(at("loop-device_1_amd64.deb"), "not for volunteers")?;
     hub.done(&format!("invite publish {}", folder.path().display())).await?;
     assert_eq!(offered(&hub, &link, folder.path()).await?, ["loop-peer-small.ova", "loop-peer_1_arm64.deb"]);
     fs::write(at("loop-peer_2_arm64.deb"), "new")?;
     hub.done(&format!("invite publish {}", at("loop-peer_2_arm64.deb").display())).await?;
     assert_eq!(offered(&hub, &link, folder.path()).await?, ["loop-peer-small.ova", "loop-peer_2_arm64.deb"]);
 
+    fs::File::create(at("loop-peer-small.ova"))?.set_len(200 << 30)?;
+    let refused = hub.hubctl(&format!("invite publish {}", at("loop-peer-small.ova").display())).await?;
+    assert!(refused.err.contains("too large"), "{refused:?}");
+
+    for changed in [link.replace('#', "/#"), link.replace('#', "%23")] {
+        let page = client(PATIENCE).get(changed).send().await?.error_for_status()?;
+        assert_eq!(page.url().path(), "/join");
+    }
+
     let (_, code) = link.rsplit_once('/').context("no code")?;
     let forged = check(&hub, &format!("#other.example;reboot/{code}")).await?;
     assert!(link.ends_with(&format!("#{}", forged["join_code"].as_str().context("no code")?)), "{forged}");
 
     let mut peer = Installation::peer()?;
-    peer.start(&format!("--join-token {link}"))?;
+    peer.start(&format!("--join-token {}", link.replace('#', "/?utm_source=mail%23")))?;
     eventually("used", PATIENCE, || async {
         anyhow::ensure!(check(&hub, &link).await?["state"] == "used", "{}", peer.log());
         Ok(())
@@ -75,7 +85,8 @@ async fn a_link_leads_to_downloads_and_admits_one_peer() -> Result<()> {
     let for_hub = format!("#{}", hub.done("hub invite").await?["join_code"].as_str().context("no code")?);
     let archive = invite(&hub, "--archive-only").await?;
     let good = invite(&hub, "--owner <i>dee</i>").await?;
-    let links = json!({"good": good, "archive": archive, "used": link, "expired": expired, "revoked": revoked,
+    let device = hub.done("device invite <i>Eve</i>").await?;
+    let links = json!({"device": device["link"], "good": good, "archive": archive, "used": link, "expired": expired, "revoked": revoked,
         "unknown": format!("{}/join{for_hub}", hub.url)});
     browser::tell_standalone("join", &hub.url, &[("LOOP_LINKS", &links.to_string())]).await?;
     assert!(!hub.log().contains(code), "{}", hub.log());

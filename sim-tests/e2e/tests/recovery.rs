@@ -1,7 +1,7 @@
 //! `loop-hub recover` where the matrix of damage does not lead: without a backup, from peers' folders, and after a copy of a running
 //! server. Also the anchor that rebuilds itself, and the rescue by `loop-peer export`.
 
-use std::{fs, path::PathBuf};
+use std::{fs, os::unix::fs::symlink, path::PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use loop_peer::backend::embedded::Salvage;
@@ -32,6 +32,28 @@ async fn assert_run(hub: &Installation, line: &str, code: i32, words: &str) -> R
         said.code == Some(code) && (said.out.contains(words) || said.err.contains(words)),
         "{line}: {said:?}"
     );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mistyped_option_or_an_absent_disk_is_not_taken_for_damage() -> Result<()> {
+    let mut hub = Installation::standalone().await?;
+    hub.kill().await?;
+    let said = hub.run("--node-id 2 doctor").await?;
+    assert!(said.out.contains("--node-id 1") && !said.out.contains("missing or damaged"), "{said:?}");
+    let said = hub.run("--log-engine segment").await?;
+    assert!(said.err.contains("--log-engine") && !said.err.contains("recover"), "{said:?}");
+
+    let peer = Installation::peer()?;
+    let disk = hub.data_dir().join("absent");
+    fs::remove_dir_all(hub.data_dir().join("log"))?;
+    symlink(&disk, hub.data_dir().join("log"))?;
+    symlink(&disk, peer.data_dir())?;
+    for (program, repair) in [(&hub, "recover"), (&peer, "reset-identity")] {
+        for line in ["", "doctor", repair] {
+            assert_run(program, line, 1, "mount that disk").await?;
+        }
+    }
     Ok(())
 }
 

@@ -209,7 +209,7 @@ fn joining(seen: &Seen, trouble: Option<&str>, lines: &mut Vec<String>) {
 const COPIED: &str = "There is another machine that is the same volunteer as this one: one of the two is a copy. The other one is \
                       at work, so this one waits. It takes over by itself if the other one is gone.";
 const FORGOTTEN: &str = "The hubs do not know this machine any more. They may have lost their data: tell their operator what it \
-                         keeps. If they cannot recover, ask for a new join code.";
+                         keeps. If the address is right and they cannot recover, ask for a new join code.";
 
 fn refused(why: &str, wrong: Option<&str>, lines: &mut Vec<String>) {
     paragraph(why, lines);

@@ -4,7 +4,7 @@
 use std::str::FromStr;
 
 use loop_net::{
-    join_code::{JoinCode, restore},
+    join_code::{JoinCode, restore, wrong_link},
     tls::GroupKey,
     typography::unquote,
 };
@@ -57,12 +57,22 @@ pub enum NotAJoin {
     /// More than a peer dials.
     #[error("It names more than {HUBS_MAX} hubs.")]
     TooManyHubs,
-    /// A web address.
-    #[error("This is a web address. A join string begins with the hub's name, without {0}")]
+    /// A web address that is no invitation. This is its scheme, or what is wrong with it.
+    #[error("{}", of_web_address(.0))]
     WebAddress(&'static str),
     /// An address that is none.
     #[error("`{0}` is not a hub's address, which is a name and a number: hub.example:9080")]
     NotAHub(String),
+}
+
+fn of_web_address(detail: &str) -> String {
+    if detail.ends_with("://") {
+        format!(
+            "This is a web address without a join code. A join string begins with the hub's name, without {detail}"
+        )
+    } else {
+        format!("Look once more: {detail}.")
+    }
 }
 
 impl FromStr for Join {
@@ -75,6 +85,9 @@ impl FromStr for Join {
         }
         if text.len() > BYTES_MAX {
             return Err(NotAJoin::TooLong);
+        }
+        if let Some(why) = wrong_link(text) {
+            return Err(NotAJoin::WebAddress(why));
         }
         let text = restore(text)?;
         if text.chars().any(char::is_control) {
@@ -195,6 +208,11 @@ mod tests {
         {
             assert_eq!(read(text), None, "{text}");
         }
+    }
+
+    #[test]
+    fn a_link_without_its_code_is_called_cut_off() {
+        assert!(parsed("https://a.example/join").unwrap_err().to_string().contains("cut off"));
     }
 
     #[test]

@@ -107,7 +107,9 @@ pub fn parse(bytes: &[u8]) -> Result<Option<Seed>, NotASeed> {
         }
         let (key, value) = key_and_value(line).unwrap_or_else(|| ("join".to_owned(), line));
         let twice = |key: &str| NotASeed::Twice { line: at, key: key.to_owned() };
-        if key == "join" {
+        // A line from a mail has a label of its own, such as `Link:`.
+        let is_labelled = !keys().any(|known| known == key) && matches!(JoinCode::read(value), Ok(Some(_)));
+        if key == "join" || is_labelled {
             let (value, more) = unwrapped(value, lines.clone().map(|(_, line)| line));
             lines.by_ref().take(more).for_each(drop);
             let read = value.parse().map_err(|wrong| NotASeed::Join { line: at, wrong })?;
@@ -194,6 +196,7 @@ mod tests {
     #[test]
     fn a_file_in_utf_16_with_a_wrapped_code_and_curly_quotes_is_read() {
         let code = JoinCode::new([7; 9], loop_net::tls::GroupKey::of(b"a public key")).to_string();
+        assert_eq!(read(&format!("Link: https://a.example/join/#a:1/{code}")), read(&format!("a:1/{code}")));
         let text = format!(
             "\u{feff}join = <http://a.example/{}\r\n> {}>\r\nname = “attic”\r\n",
             &code[..8],

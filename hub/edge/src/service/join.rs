@@ -9,7 +9,7 @@ use hyper::body::Incoming;
 use loop_net::{
     buckets::{Pace, seconds},
     callers::counted,
-    join_code::{JoinCode, Mistyped},
+    join_code::{JoinCode, Mistyped, PAGE},
 };
 use loop_proto::{peer_downloads::PeerDownload, v1::JoinCodeState};
 use serde_json::{Value, json};
@@ -36,29 +36,48 @@ impl Edge {
         if let Some(Err(wait)) = counted(head.from).map(|from| self.join_checks.take(1, &[(from, CHECKS)])) {
             return simple(answer::unserved(&CallError::TooFast(seconds(wait))), label, Some(body));
         }
+        let is_of_device = parts.uri.query() == Some("device");
         let read = self.bodies.read(body, head.from, waits_for_continue(&parts.headers)).await;
         let answer = match (read, self.slots.take(Wanted::Look)) {
-            (Ok(link), Some(_slot)) => self.check(&String::from_utf8_lossy(&link.bytes)).await,
+            (Ok(link), Some(_slot)) => self.check(&String::from_utf8_lossy(&link.bytes), is_of_device).await,
             (Ok(_), None) => answer::crowded(),
             (Err(error), _) => answer::body_refused(error),
         };
         simple(answer, label, None)
     }
 
-    async fn check(&self, link: &str) -> Answer {
+    async fn check(&self, link: &str, is_of_device: bool) -> Answer {
         let verdict = match JoinCode::read(link) {
             Err(Mistyped::Group(group)) => json!({ "state": "mistyped", "group": group }),
             Err(Mistyped::Groups(_)) | Ok(None) => json!({ "state": "incomplete" }),
             Ok(Some(code)) => {
                 let within = self.config.read_within;
-                match in_time(self.gateway.invitation(code.hash(), within), within, CallError::Timeout).await
-                {
+                let asked = match is_of_device {
+                    true => self.gateway.device_invitation(code.to_string(), within),
+                    false => self.gateway.invitation(code.hash(), within),
+                };
+                match in_time(asked, within, CallError::Timeout).await {
                     Ok(invitation) => describe(&code, &invitation),
                     Err(error) => return answer::unserved(&error),
                 }
             }
         };
         answer::json(StatusCode::OK, verdict.to_string())
+    }
+}
+
+/// Sends the browser to the invitation page, if no file was found because a mail program has changed the link to `/join/#…` or
+/// `/join%23…`. The new address is relative, for a hub in a proxy's folder.
+pub(super) fn or_invitation(parts: &Parts, file: Answer) -> Answer {
+    if file.status() != StatusCode::NOT_FOUND {
+        return file;
+    }
+    let Some(rest) = parts.uri.path().strip_prefix(PAGE) else { return file };
+    let up = "../".repeat(rest.matches('/').count());
+    match rest.trim_start_matches('/').strip_prefix("%23") {
+        Some(fragment) => answer::redirect(&format!("{up}join#{fragment}")),
+        None if rest == "/" => answer::redirect("../join"),
+        None => file,
     }
 }
 
@@ -71,6 +90,9 @@ fn describe(code: &JoinCode, invitation: &Invitation) -> Value {
         JoinCodeState::Revoked => return json!({ "state": "revoked" }),
         JoinCodeState::Unspecified => return json!({ "state": "unknown" }),
     };
+    // A device dials the address of the page, so its code names no hubs.
+    let join_code =
+        if invitation.hubs.is_empty() { code.to_string() } else { format!("{}/{code}", invitation.hubs) };
     // The path is relative, for a hub in a proxy's folder.
     let download = |file: &PeerDownload| {
         let path = format!(".{}", file.path());
@@ -81,7 +103,7 @@ fn describe(code: &JoinCode, invitation: &Invitation) -> Value {
         "owner": invitation.owner,
         "expires_at_ms": invitation.expires_at_ms,
         "archive_only": invitation.is_archive_only,
-        "join_code": format!("{}/{code}", invitation.hubs),
+        "join_code": join_code,
         "downloads": invitation.downloads.iter().map(download).collect::<Vec<_>>(),
     })
 }

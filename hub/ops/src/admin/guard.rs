@@ -27,8 +27,8 @@ const ADDRESSES_MAX: usize = 4096;
 const WRONG_MAX: usize = 256;
 
 /// Where operators find the token.
-const WHERE: &str =
-    "the hubs' configuration has it as `admin-token`, and `make run` keeps it in data/admin-token";
+const WHERE: &str = "the hubs' configuration has it as `admin-token`, and `make run` keeps it in data/admin-token. On a standalone \
+    server's machine, hubctl finds it with sudo or --data-dir";
 
 /// Lets operators through. Cheap to clone: all clones count tries together.
 #[derive(Clone)]

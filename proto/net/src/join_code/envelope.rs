@@ -1,9 +1,7 @@
 //! Removes what mail and chat programs put around and into a join code or string. Never knows the code's digits. Pure.
 
+use super::{escapes::unescaped, link::is_wrapping};
 use crate::typography::{fold, is_blank, is_quote};
-
-/// The path of the page to which an invitation link leads.
-pub const PAGE: &str = "/join";
 
 /// The lines of the text without their quoting (`>`) and indentation, joined by `\n`.
 pub(super) fn unquoted_lines(text: &str) -> String {
@@ -13,20 +11,16 @@ pub(super) fn unquoted_lines(text: &str) -> String {
     lines.filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
 }
 
-/// The text of a join code in ASCII, and once only.
-pub(super) fn plain(text: &str) -> String {
-    let text = unquoted_lines(&fold(text)).replace("=\n", "\n").replace("\\\n", "\n");
-    without_page(without_link_targets(&text.replace("%2F", "/").replace("%2f", "/")))
+/// Returns a pasted link, code or key as it was written: without quoting, typographic characters, escapes and repeated links.
+#[doc(hidden)]
+pub fn plain(text: &str) -> String {
+    without_link_targets(&unescaped(&unquoted_lines(&fold(text))))
 }
 
-/// Of an invitation link, what follows its `#`. The page's host may be a proxy, which peers cannot dial.
-fn without_page(text: String) -> String {
-    let ends_page = |at: &usize| text[..*at].replace('\n', "").ends_with(PAGE);
-    let Some(at) = text.match_indices('#').map(|(at, _)| at).find(ends_page) else { return text };
-    // The addresses begin right there, so a line break in them cannot be the end of a word.
-    let fragment = &text[at + 1..];
+/// The addresses begin right after a link's `#`, so a line break in them cannot be the end of a word.
+pub(super) fn of_fragment(fragment: &str) -> String {
     let (hubs, code) = fragment.split_at(fragment.find('/').unwrap_or(0));
-    hubs.replace('\n', "") + code
+    hubs.replace(is_wrapping, "") + code
 }
 
 /// The plain form of a link repeats its text: `text<http://text>`, `[text](http://text)`, `<http://text|text>`.

@@ -1,5 +1,6 @@
 //! Join codes and strings as mail and chat programs pass them on.
 
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use super::*;
@@ -55,6 +56,66 @@ fn an_invitation_link_is_its_join_code() {
         assert_eq!(restore(&link[..link.len() - 12]), Err(Mistyped::Groups(8)));
     }
     assert_eq!(restore("to/join#ken"), Ok("to/join#ken".to_owned()), "another token stays as it is");
+}
+
+/// Returns what mail, chat, shells and link scanners make of a link.
+fn forms_of(link: &str) -> Vec<String> {
+    let escape = |text: &str| utf8_percent_encode(text, NON_ALPHANUMERIC).to_string();
+    let scanned =
+        |link: &str| format!("https://scanner.example/?url={}&data=05%7C02&reserved=0", escape(link));
+    let tracker =
+        format!("{}utm_source=a%20b&ref=https://c.example/#", if link.contains('?') { '&' } else { '?' });
+    let short = &link[..link.len() - 20];
+    let mut forms = vec![
+        format!("Your link: {link}\nThanks, see https://bob.example/#top"),
+        link.replace("http", "Http").replace('/', "/\u{200b}"),
+        link.replace('#', &tracker),
+        format!("{link}?utm_source=mail&fbclid=a/b"),
+        link.replace('#', "%23"),
+        link.replace("/join", "/join/").replace("/devices", "/devices/"),
+        link.replace('#', "\\#").replace('?', "\\?").replace('/', "\\/"),
+        link.replace('-', "%E2%80%91"),
+        link.replace('-', "-<wbr>"),
+        format!("{} > {}", &link[..45], &link[45..]),
+        format!("<a href=\"{link}\">{short}…</a>"),
+        format!("[{short}…]({link})"),
+        format!("&lt;{link}&gt;"),
+        format!("<{link}|Join us>"),
+        format!("{link}<{}>", scanned(link)),
+        scanned(&scanned(link)),
+        format!("https://scanner.example/v3/__{}__;Iw!!a-b$", link.replace('#', "*")),
+        format!(
+            "https://scanner.example/v2/url?u={}&d=a-23",
+            escape(link).replace("%2F", "_").replace('%', "-")
+        ),
+    ];
+    let long = scanned(link);
+    forms.extend((1..long.len()).map(|at| format!("> {}\r\n> {}", &long[..at], &long[at..])));
+    forms
+}
+
+#[test]
+fn links_of_both_kinds_survive_trackers_and_scanners() {
+    let server = "https://chat.example/Loop";
+    let clean = format!("{HUBS}/{}", code());
+    for text in forms_of(&format!("{server}/join#{clean}")) {
+        assert_eq!((restore(&text), wrong_link(&text)), (Ok(clean.clone()), None), "{text}");
+    }
+    for text in forms_of(&format!("{server}/devices?invitation#{}", code())) {
+        assert_eq!(JoinCode::of_device_link(&text), Ok(Some((server.to_owned(), code()))), "{text}");
+        assert!(wrong_link(&text).is_some_and(|why| why.contains("loop-device")), "{text}");
+    }
+}
+
+#[test]
+fn a_link_that_was_cut_off_is_named() {
+    for end in ["", "/", "?utm_source=mail", "#", "#hub1.example:9080/"] {
+        let why = wrong_link(&format!("https://chat.example/join{end}"));
+        assert!(why.is_some_and(|why| why.contains("cut off")), "{end}");
+    }
+    let cut = format!("https://chat.example/join#{HUBS}/{}&utm_source=a-b", &code().to_string()[..47]);
+    assert_eq!(restore(&cut), Err(Mistyped::Groups(8)));
+    assert_eq!((wrong_link("to/join#ken"), wrong_link("http://token")), (None, None));
 }
 
 #[test]

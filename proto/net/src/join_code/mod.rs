@@ -1,9 +1,13 @@
 //! Join codes as people have them: ten groups of five characters that can be read out, with a secret that is good for some machines
 //! and a while, and the key by which the hubs are known. Owns their form, and finds out which group was mistyped.
 //!
+//! This is the one reader of pasted text: invitation links of all kinds and recovery keys also pass through it.
+//!
 //! Never knows what a code is good for. Never prints a secret but as part of the code. Pure.
 
 mod envelope;
+mod escapes;
+mod link;
 #[cfg(test)]
 mod mail_tests;
 
@@ -12,7 +16,10 @@ use std::fmt;
 use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 
-pub use self::envelope::PAGE;
+#[doc(hidden)]
+pub use self::envelope::plain;
+pub use self::link::PAGE;
+use self::link::{DEVICE_PAGE, links};
 use crate::{
     tls::{GroupKey, MARK},
     typography::fold,
@@ -61,6 +68,25 @@ pub enum Mistyped {
     Group(usize),
 }
 
+/// A code that was found in a text, after the addresses that belong to it.
+type Reading = Result<Option<(String, JoinCode)>, Mistyped>;
+
+/// Says why a text is the wrong link for a peer or a hub. Returns `None` for a join code, even a mistyped one, and for a token.
+#[doc(hidden)]
+pub fn wrong_link(pasted: &str) -> Option<&'static str> {
+    if JoinCode::of_device_link(pasted) != Ok(None) {
+        return Some("this link invites a device to a circle: give it to `loop-device --join`");
+    }
+    if pasted.len() > BYTES_MAX || JoinCode::read(pasted) != Ok(None) {
+        return None;
+    }
+    let text = plain(pasted).replace('\n', "");
+    // The added `#` makes a link of one that has lost its own.
+    let is_cut = text.contains("://") && !text.contains(MARK) && !links(&format!("{text}#"), PAGE).is_empty();
+    is_cut
+        .then_some("this link is cut off, and has no join code: copy all of it, with the part after the `#`")
+}
+
 /// Returns whether no other machine can reach the hubs that a join code names before its slash.
 #[doc(hidden)]
 pub fn names_only_this_machine(join_code: &str) -> bool {
@@ -83,15 +109,56 @@ impl JoinCode {
     }
 
     /// What stands before the code's slash, and the code.
-    fn find(text: &str) -> Result<Option<(String, Self)>, Mistyped> {
+    fn find(text: &str) -> Reading {
         if text.len() > BYTES_MAX {
             return Ok(None);
         }
-        let text = envelope::plain(text);
+        let text = plain(text);
+        // Only what follows a link's `#` counts. The page's host may be a proxy, which peers cannot dial.
+        let links = links(&text, PAGE);
+        if links.is_empty() {
+            return Self::only_one(&text, [Self::after_hubs(&text)]);
+        }
+        Self::only_one(
+            &text,
+            links.iter().map(|link| Self::after_hubs(&envelope::of_fragment(link.fragment))),
+        )
+    }
+
+    /// Returns the server's URL and the code of a device's invitation link, or `None` if the text has no such link with a code.
+    #[doc(hidden)]
+    pub fn of_device_link(text: &str) -> Result<Option<(String, Self)>, Mistyped> {
+        if text.len() > BYTES_MAX {
+            return Ok(None);
+        }
+        let text = plain(text);
+        let links = links(&text, DEVICE_PAGE).into_iter();
+        Self::only_one(
+            &text,
+            links.map(|link| Ok(Self::of_part(link.fragment)?.map(|code| (link.server, code)))),
+        )
+    }
+
+    /// Returns the first reading that has a code, or else the first mistake. Fails if the text also has another code.
+    fn only_one(text: &str, readings: impl IntoIterator<Item = Reading>) -> Reading {
+        let best = readings.into_iter().filter_map(Result::transpose).min_by_key(Result::is_err);
+        let Some((place, code)) = best.transpose()? else { return Ok(None) };
+
+        let digits: String = text.chars().filter(char::is_ascii_alphanumeric).collect();
+        let mut others =
+            (LENGTH..=digits.len()).filter_map(|end| Self::of_digits(&digits[end - LENGTH..end]));
+        if others.any(|other| other != code) {
+            return Err(Mistyped::Groups(2 * GROUPS));
+        }
+        Ok(Some((place, code)))
+    }
+
+    /// Reads `hubs/code`, or a code alone.
+    fn after_hubs(text: &str) -> Reading {
         if text.replace('\n', "").contains(MARK) {
             return Ok(None);
         }
-        let (mut before, mut rest) = (Vec::new(), text.as_str());
+        let (mut before, mut rest) = (Vec::new(), text);
         let code = loop {
             let (part, after) = envelope::split(rest);
             match (Self::of_part(part.unwrap_or(after)), part) {
@@ -103,12 +170,6 @@ impl JoinCode {
             }
             rest = after;
         };
-        let digits: String = text.chars().filter(char::is_ascii_alphanumeric).collect();
-        let mut others =
-            (LENGTH..=digits.len()).filter_map(|end| Self::of_digits(&digits[end - LENGTH..end]));
-        if others.any(|other| other != code) {
-            return Err(Mistyped::Groups(2 * GROUPS));
-        }
         // A path before the code may be a redirection through another host. No address has a space, so that is refused.
         Ok(Some((before.join(" "), code)))
     }

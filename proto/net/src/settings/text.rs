@@ -1,10 +1,6 @@
 //! Decodes small text files in the encodings that editors and shells save them in.
 
-use std::{
-    fs::File,
-    io::{self, Read},
-    path::Path,
-};
+use std::{io, path::Path};
 
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
@@ -13,12 +9,7 @@ const BYTES_MAX: u64 = 1 << 20;
 
 /// The text of a file, as [`decode`] reads it.
 pub fn read_text(path: &Path) -> io::Result<String> {
-    let mut bytes = Vec::new();
-    File::open(path)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > BYTES_MAX {
-        return Err(invalid(format!("longer than {BYTES_MAX} bytes")));
-    }
-    decode(&bytes)
+    decode(&crate::paths::read(path, BYTES_MAX)?)
 }
 
 /// UTF-8 or UTF-16, with or without a byte order mark. Code pages cannot be told apart, so they are refused.

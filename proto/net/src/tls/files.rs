@@ -1,7 +1,7 @@
 //! HTTPS for browsers, by a certificate in files that somebody renews.
 
 use std::{
-    fmt, fs, io,
+    fmt, io,
     path::{Path, PathBuf},
     sync::{Arc, Weak},
     time::Duration,
@@ -24,10 +24,13 @@ use super::{
     self_made,
     server::Server,
 };
-use crate::{io::Acceptor, private_file};
+use crate::{io::Acceptor, paths, private_file};
 
 /// How often it is looked whether the files have changed.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
+
+/// No chain of certificates is nearly as long, bytes.
+const BYTES_MAX: u64 = 1 << 20;
 
 /// What is said to whoever asks by http:// from another machine.
 const REFUSAL: &str = "this port speaks HTTPS: ask for the same address with https://";
@@ -107,7 +110,8 @@ impl CertificateFiles {
 
     fn read(&self) -> Result<Texts, String> {
         let read = |path: &Path| {
-            let bytes = fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
+            let bytes =
+                paths::read(path, BYTES_MAX).map_err(|error| format!("{}: {error}", path.display()))?;
             // A byte order mark would hide the first certificate of a chain.
             Ok::<_, String>(crate::settings::decode(&bytes).map_or(bytes, String::into_bytes))
         };
@@ -297,6 +301,8 @@ async fn follow(newest: Weak<Newest>) {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use data_encoding::BASE64;
     use rcgen::{
         BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, PKCS_ECDSA_P256_SHA256,

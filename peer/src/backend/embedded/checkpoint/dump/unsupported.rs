@@ -19,6 +19,10 @@ pub fn binary_format(head: &[u8]) -> Option<String> {
         _ if head.starts_with(b"SQLite format 3") => {
             ("an SQLite database", "if it is a peer's, write its forums to files with `loop-peer export`")
         }
+        _ if head.starts_with(&[0; 512]) => (
+            "blank at its start, as a disk image or an unfinished download is",
+            "check its name, or copy it again",
+        ),
         _ if head.starts_with(b"XBSTCK") => ("a physical backup of a server", DUMP_AGAIN),
         _ if [&b"Salted__"[..], b"age-encryption.org", b"-----BEGIN "]
             .iter()
