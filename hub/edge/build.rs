@@ -9,9 +9,17 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed=../web/assist");
     println!("cargo::rerun-if-changed=../web/dashboard");
     let mut paths = Vec::new();
-    for folder in
-        ["chat", "chat/core", "chat/state", "chat/view", "sites", "assist", "dashboard", "dashboard/views"]
-    {
+    for folder in [
+        "chat",
+        "chat/core",
+        "chat/state",
+        "chat/view",
+        "sites",
+        "sites/app",
+        "assist",
+        "dashboard",
+        "dashboard/views",
+    ] {
         for entry in fs::read_dir(format!("../web/{folder}"))? {
             paths.push(format!("{folder}/{}", entry?.file_name().to_string_lossy()));
         }

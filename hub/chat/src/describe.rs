@@ -32,6 +32,7 @@ impl<'a> Describer<'a> {
         if let Some(author) = &mut message.author {
             self.identify(author);
         }
+        message.mentions.iter_mut().for_each(number_nameless);
         let image = |name: UploadName| {
             let file = self.state.uploads().get(name, Variant::Small)?;
             Some(v1::MessageImage {
@@ -47,18 +48,17 @@ impl<'a> Describer<'a> {
 
     /// Adds what the hubs know of an author. Staff who have given no name get their saved one, or else their site's.
     pub fn identify(&self, author: &mut v1::MessageAuthor) {
+        number_nameless(author);
         author.role = self.role(author.id).map(str::to_owned);
-        let site = self.scope.and_then(|scope| Some((scope, self.state.sites().site(scope)?)));
-        let Some((scope, record)) = site else { return };
+        let Some(scope) = self.scope.filter(|scope| self.state.sites().site(*scope).is_some()) else {
+            return;
+        };
         if author.role.is_none() {
             author.signed_on = self.state.sites().sub(scope, author.id).map(|_| true);
-        } else if is_made_up(&author.name) {
-            let saved = self.state.accounts().of_user(author.id).map(|account| &account.name);
-            let of_site = record.settings.as_ref().map(|settings| &settings.name);
-            if let Some(name) = saved.filter(|name| !is_made_up(name)).or(of_site) {
-                author.name.clone_from(name);
-                author.mark = None;
-            }
+        } else if is_made_up(&author.name)
+            && let Some(name) = staff_name(self.state, scope, author.id)
+        {
+            author.name.clone_from(name);
         }
     }
 
@@ -69,6 +69,28 @@ impl<'a> Describer<'a> {
             role => Some(role.name()),
         }
     }
+}
+
+/// Returns the name of staff who type none: their saved one, or else their site's.
+pub(crate) fn staff_name(state: &HubState, site: Scope, user: u32) -> Option<&String> {
+    let of_site = state.sites().site(site)?.settings.as_ref().map(|settings| &settings.name);
+    let saved = state.accounts().of_user(user).map(|account| &account.name);
+    saved.filter(|name| !is_made_up(name)).or(of_site)
+}
+
+/// A row's made-up name has two digits of a network address. The API uses the user's id instead, as the pages do.
+fn number_nameless(author: &mut v1::MessageAuthor) {
+    if author.id != 0 && is_made_up(&author.name) {
+        author.name = display_name("", Some(author.id));
+        author.mark = None;
+    }
+}
+
+/// Describes the author of a message that waits for approval.
+pub(crate) fn author_of_held(held: &v1::HeldMessage) -> v1::MessageAuthor {
+    let mut author = v1::MessageAuthor { id: held.user_id, name: held.name.clone(), ..Default::default() };
+    number_nameless(&mut author);
+    author
 }
 
 /// Such a name is shown with its user's number.

@@ -23,7 +23,7 @@ use tokio::time::Instant;
 pub(crate) use self::outcome::{Cause, Outcome, backoff};
 use crate::{
     access::Grant,
-    describe::{Describer, Known},
+    describe::{Describer, Known, author_of_held},
     inbox_items::{conversation_id, item_id},
     screening::origins,
     windows::Windows,
@@ -176,8 +176,8 @@ fn in_state(state: &HubState, site: Scope, notification: &v1::Notification) -> O
 }
 
 fn of_held(held: &v1::HeldMessage, subject: Subject) -> Subject {
-    let (name, signed_on) = (held.name.clone(), subject.visitor.signed_on.then_some(true));
-    let author = Some(v1::MessageAuthor { id: held.user_id, name, signed_on, ..Default::default() });
+    let signed_on = subject.visitor.signed_on.then_some(true);
+    let author = Some(v1::MessageAuthor { signed_on, ..author_of_held(held) });
     let (at, text, private) = (held.at_s, held.text.clone(), held.to_staff);
     Subject {
         forum: held.forum.clone(),

@@ -59,13 +59,13 @@ fn reachable(base_url: &str, hubs: &[String]) -> Vec<String> {
 }
 
 /// The policy of a page of ours with a chat on it, which goes on through another hub where its own is gone. Nobody shows such a
-/// page in a frame: it is where a group introduces itself.
+/// page in a frame: it is where a group introduces itself. The inbox finds a hub that answers by loading its icon.
 fn with_chat(hubs: &[String]) -> HeaderValue {
     let others: String =
         hubs.iter().skip(1).filter(|url| is_plain(url)).map(|url| format!(" {url}")).collect();
     let policy = format!(
-        "default-src 'self'; script-src 'self'; frame-src 'self'{others}; object-src 'none'; base-uri 'none'; \
-         form-action 'none'; frame-ancestors 'none'"
+        "default-src 'self'; script-src 'self'; frame-src 'self'{others}; img-src 'self'{others}; \
+         object-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
     );
     HeaderValue::from_str(&policy).unwrap_or(answer::TEXT_PAGE)
 }
@@ -107,13 +107,18 @@ pub fn privacy() -> Answer {
 
 /// `/join`: explains an invitation to a volunteer. It is the same for all, because its script reads the code.
 pub fn join() -> Answer {
+    invitation(include_str!("../../web/join/page.html"))
+}
+
+/// `/devices?invitation`: the same for a colleague who is invited to the circle of devices.
+pub(crate) fn join_circle() -> Answer {
+    invitation(include_str!("../../web/join/device.html"))
+}
+
+fn invitation(html: &'static str) -> Answer {
     let policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; \
                   form-action 'none'; frame-ancestors 'none'";
-    answer::private_page(
-        StatusCode::OK,
-        include_str!("../../web/join/page.html"),
-        HeaderValue::from_static(policy),
-    )
+    answer::private_page(StatusCode::OK, html, HeaderValue::from_static(policy))
 }
 
 fn own_page(page: String, policy: HeaderValue) -> Answer {

@@ -2,14 +2,17 @@
 
 import { account } from './state/account.js';
 import { dropSession } from './state/api.js';
+import { retried, retriedChanged } from './state/changes.js';
 import { connection } from './state/connection.js';
 import { failover } from './state/failover.js';
 import { feed } from './state/feed.js';
 import { connectWidget } from './state/host.js';
+import { ownFrame } from './state/inbox.js';
 import { outbox } from './state/outbox.js';
-import { fetchTitle, page } from './state/page.js';
+import { fetchTitle, page, tellParent, text } from './state/page.js';
 import { reportSeen } from './state/seen.js';
 import { site } from './state/site.js';
+import { hasUnstoredMessage } from './state/storage.js';
 import { stream } from './state/stream.js';
 import { typing } from './state/typing.js';
 import { unread } from './state/unread.js';
@@ -26,6 +29,19 @@ import { startPointer } from './view/pointer.js';
 import { startSearch } from './view/search.js';
 import { startSettings } from './view/settings.js';
 import { startSupport } from './view/support.js';
+
+/** Whether something is on its way that no later page could send. */
+const isBusy = () => attachments.isBusy() || retried.size > 0 || hasUnstoredMessage();
+
+function guardUnsent() {
+  window.addEventListener('beforeunload', (event) => isBusy() && !failover.hasLeft && event.preventDefault());
+  if (ownFrame?.envelope) {
+    ownFrame.chat = { isBusy, hasUnstoredMessage, packPictures: attachments.pack };
+  } else if (page.options.has('widget')) {
+    const tell = () => tellParent({ unsent: isBusy() || outbox.unsent().length ? text('not-sent') : '' });
+    [outbox.changed, attachments.changed, retriedChanged].forEach((signal) => signal.on(tell));
+  }
+}
 
 async function start() {
   startFrame();
@@ -46,11 +62,12 @@ async function start() {
   site.follow();
   account.restore();
   unread.reload();
+  guardUnsent();
   if (site.signInError) {
     composer.refuseSending();
   } else {
     composer.allowSending();
-    attachments.unpack(brought?.pictures ?? []);
+    attachments.unpack(brought?.pictures ?? ownFrame?.pictures ?? []);
     outbox.start(brought?.waiting ?? []);
   }
   reportSeen();

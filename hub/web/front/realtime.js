@@ -159,6 +159,11 @@
     receipts.delete(ref);
     line.textContent = outcome.delivered ? 'Delivered' : (outcome.delivered === false ? 'Not delivered: ' : 'Not confirmed: ') + outcome.message;
     line.classList.toggle('refusal', !outcome.delivered);
+    // A message that the hub has not echoed is not in the list.
+    if (!outcome.delivered && !line.isConnected) {
+      refusalLine.textContent = line.textContent;
+      textField.value = textField.value || line.dataset.text;
+    }
   }
 
   byId('connect-form').addEventListener('submit', function (event) {
@@ -183,6 +188,7 @@
     lastCallback += 1;
     var ref = PAGE + lastCallback;
     receipts.set(ref, element('div', 'Sending…', 'meta'));
+    receipts.get(ref).dataset.text = textField.value;
     emit('im', { from: nameField.value, to: toField.value, text: textField.value, forwarded: false, ref: ref }, lastCallback);
     refusalLine.textContent = '';
     textField.value = '';

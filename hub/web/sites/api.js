@@ -18,26 +18,62 @@
  * @typedef {(site: Site, redraw: () => Promise<void>) => Promise<HTMLElement[]>} Panel
  */
 
+import { isRetryable } from '../chat/core/retry.js';
+import { Signal } from '../chat/core/signal.js';
+import { store } from './storage.js';
 import { text } from './texts.js';
 
 const STORED = 'loop-chat/session';
 /** Items in a page of a list. */
 const PAGE = 100;
 const COOKIE_SECONDS = 3 * 365 * 86_400;
+/** A hub that stands still keeps its connections open. One that works answers long before this. */
+const TIMEOUT_MS = 30_000;
+
+/** A request has failed in a way that may pass. */
+export const failed = new Signal();
+
+export class RequestError extends Error {
+  /**
+   * @param {string} sentence
+   * @param {Response} [response]
+   */
+  constructor(sentence, response) {
+    super(sentence);
+    this.status = response?.status ?? 0;
+    this.waitSeconds = Number(response?.headers.get('retry-after')) || 0;
+  }
+}
+
+/**
+ * Whether the hub has said no, so that asking again would not help.
+ * @param {unknown} error
+ * @returns {error is RequestError}
+ */
+export const isRefusal = (error) => error instanceof RequestError && !isRetryable(error.status);
 
 /** @param {string} id */
 function keep(id) {
   document.cookie = `ses=${id}; path=/; max-age=${COOKIE_SECONDS}`;
-  try {
-    localStorage.setItem(STORED, JSON.stringify(id));
-  } catch {
-    // The cookie is enough.
-  }
+  store(STORED, id);
   return id;
 }
 
 const newSession = () => Array.from(crypto.getRandomValues(new Uint8Array(26)), (byte) => (byte % 32).toString(32)).join('');
 let session = keep(/(?:^|; )ses=([\w,-]+)/.exec(document.cookie)?.[1] ?? newSession());
+
+export const currentSession = () => session;
+
+/** @param {string} id The page of another hub has had this session. */
+export function continueSession(id) {
+  session = keep(id);
+}
+
+/** @returns {never} */
+function unreachable() {
+  failed.emit();
+  throw new RequestError(text('unreachable'));
+}
 
 /**
  * Rejects with the hub's sentence.
@@ -45,14 +81,15 @@ let session = keep(/(?:^|; )ses=([\w,-]+)/.exec(document.cookie)?.[1] ?? newSess
  * @param {RequestInit} options
  */
 async function post(path, options) {
-  const response = await fetch(path, { method: 'POST', ...options }).catch(() => {
-    throw new Error(text('unreachable'));
-  });
-  const body = (await response.text()).trim();
+  const response = await fetch(path, { method: 'POST', signal: AbortSignal.timeout?.(TIMEOUT_MS), ...options }).catch(unreachable);
+  const body = (await response.text().catch(unreachable)).trim();
+  if (isRetryable(response.status)) {
+    failed.emit();
+  }
   if (!response.ok) {
     const type = response.headers.get('content-type') ?? '';
     const sentence = type.startsWith('application/problem+json') ? JSON.parse(body).detail : type.startsWith('text/plain') && body;
-    throw new Error(sentence ? sentence[0].toUpperCase() + sentence.slice(1) : text('server-error', response.status));
+    throw new RequestError(sentence ? sentence[0].toUpperCase() + sentence.slice(1) : text('server-error', response.status), response);
   }
   // Whoever logs in goes on under a new id.
   session = keep(response.headers.get('loop-session') ?? session);
@@ -121,20 +158,5 @@ export async function savingsOf(forum) {
 /** @param {string} forum */
 export const chatAddress = (forum) => `search-secure.php?${new URLSearchParams({ uniqueFeedbackId: forum })}`;
 
-/** Removes the drafts and waiting answers that the chat has stored for somebody who has logged out. */
-export function forgetDrafts() {
-  try {
-    Object.keys(localStorage).filter((key) => /^loop-chat\/.*\/(draft|waiting)(\/\d+)?$/.test(key)).forEach((key) => localStorage.removeItem(key));
-  } catch {
-    // There is no storage.
-  }
-}
-
 /** Has the open chats of this browser ask who their visitor is now. */
-export function tellChats() {
-  try {
-    localStorage.setItem('loop-chat/user', JSON.stringify([session, null, Date.now()]));
-  } catch {
-    // They ask when they are looked at.
-  }
-}
+export const tellChats = () => store('loop-chat/user', [session, null, Date.now()]);

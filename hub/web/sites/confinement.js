@@ -29,13 +29,17 @@ export async function confinementForm(site) {
   members.onchange = () => { confined.checked ||= members.checked; };
   confined.onchange = () => { members.checked &&= confined.checked; };
 
+  function showLater() {
+    setTimeout(() => form.isConnected && show({ show_confinement: {} }).catch(showLater), POLL_MS);
+  }
+
   /** @param {object} action */
   async function show(action) {
     /** @type {Info} */
     const info = (await ask(site.id, action)).confinement;
     state.textContent = describe(info);
     if (info.exposed_forums + info.exposed_images) {
-      setTimeout(() => form.isConnected && show({ show_confinement: {} }).catch(() => {}), POLL_MS);
+      showLater();
     }
     return info.confinement;
   }

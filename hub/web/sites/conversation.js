@@ -2,9 +2,10 @@
 
 import { h, isolated } from '../chat/view/dom.js';
 import { link } from '../chat/view/parts.js';
-import { ask, chatAddress } from './api.js';
+import { ask, chatAddress, failed } from './api.js';
 import { button, hint, line } from './dom.js';
 import { banButton, markOf, nameOf } from './messages.js';
+import { outbox } from './outbox.js';
 import { language, text } from './texts.js';
 
 /**
@@ -12,6 +13,8 @@ import { language, text } from './texts.js';
  * @typedef {{ id: string, forum: string, user_id: number, name: string, page: string, at_s: number, done: boolean, answered: boolean,
  *   last_message_id: number, text: string, gets_mail: boolean, mail_refused: boolean, signed_on: boolean, sub: string, email: string, guest_id: number,
  *   found_message_id: number }} Conversation
+ * @typedef {{ id: string, found_message_id?: number, pictures?: string[] }} Wanted Without a message's id, the first unread one is shown.
+ * @typedef {HTMLIFrameElement & import('../chat/state/inbox.js').Handover & { isBroken?: boolean }} Frame
  */
 
 /** A page beyond the last message: the reply has only what is known about the conversation. */
@@ -21,13 +24,31 @@ const NO_MESSAGES = 2 ** 31;
  * `chat/state/inbox.js` reads what the element says.
  * @param {import('./api.js').Site} site
  * @param {Conversation} conversation
- * @param {number} shownFirst A message's id; 0: the first unread one.
+ * @param {Wanted} wanted
  */
-function chatFrame(site, { id, forum, user_id: visitor, guest_id: guest = 0 }, shownFirst) {
-  const frame = h('iframe', { src: `${chatAddress(forum)}&lang=${language}${shownFirst ? `&mid=${shownFirst}` : ''}` });
+function chatFrame(site, conversation, { found_message_id: found, pictures }) {
+  const { id, forum, user_id: visitor, guest_id: guest = 0 } = conversation;
+  /** @type {Frame} */
+  const frame = h('iframe', { src: `${chatAddress(forum)}&lang=${language}${found ? `&mid=${found}` : ''}` });
   Object.assign(frame.dataset, { conversation: id, visitor, guest, kind: site.desk ? 'desk' : 'private' });
+  frame.envelope = { site: site.id, conversation: id, forum, name: nameOf(conversation), author: outbox.author };
+  frame.pictures = pictures;
+  frame.onload = () => {
+    // The page or its script has not arrived, so the next look makes a new frame.
+    frame.isBroken = !frame.contentDocument?.querySelector('.in-inbox');
+    if (frame.isBroken) {
+      failed.emit();
+    }
+  };
   return frame;
 }
+
+/**
+ * The hub refuses this if the conversation has a message that the page does not know yet.
+ * @param {string} site
+ * @param {Conversation} conversation
+ */
+export const toggleDone = (site, { id, done, last_message_id }) => ask(site, { resolve_conversation: { id, done: !done, last_message_id } });
 
 /** @param {Conversation} conversation */
 function factsOf({ sub, email, page, gets_mail: getsMail, mail_refused: isRefused }) {
@@ -42,16 +63,17 @@ function factsOf({ sub, email, page, gets_mail: getsMail, mail_refused: isRefuse
 
 /**
  * @param {import('./api.js').Site} site
- * @param {{ id: string, found_message_id?: number }} wanted
+ * @param {Wanted} wanted
  * @param {{ refresh: () => Promise<void>, close: () => Promise<void> }} inbox
  */
-export function conversationView(site, { id, found_message_id: found = 0 }, inbox) {
+export function conversationView(site, wanted, inbox) {
+  const { id } = wanted;
   const back = Object.assign(button('', inbox.close, 'plain back'), { ariaLabel: text('back'), title: text('back') });
-  const [head, body] = [h('header', {}, line(back)), h('div', { className: 'chat' })];
+  const [head, body] = [h('header', {}, line(back)), h('div', { className: 'chat' }, hint(text('connecting')))];
   const options = h('details', { className: 'menu' });
   /** @type {Conversation | undefined} */
   let info;
-  /** @type {HTMLIFrameElement | null} */
+  /** @type {Frame | null} */
   let frame = null;
   let looks = 0;
 
@@ -62,7 +84,7 @@ export function conversationView(site, { id, found_message_id: found = 0 }, inbo
   function drawHead(now, isTruncated) {
     const label = text(now.done ? 'reopen' : 'dismiss');
     const resolve = button(label, async () => {
-      await ask(site.id, { resolve_conversation: { id, done: !now.done, last_message_id: now.last_message_id } });
+      await toggleDone(site.id, now);
       await (now.done ? inbox.refresh() : inbox.close());
     }, `plain resolve${now.done ? ' reopen' : ''}`);
     // A phone shows a symbol in place of the label.
@@ -82,13 +104,13 @@ export function conversationView(site, { id, found_message_id: found = 0 }, inbo
     const reply = await ask(site.id, { show_conversation: { id, offset: NO_MESSAGES } });
     /** @type {Conversation} */
     const now = reply.conversations[0];
-    if (look !== looks || JSON.stringify(now) === JSON.stringify(info)) {
+    if (look !== looks || (!frame?.isBroken && JSON.stringify(now) === JSON.stringify(info))) {
       return;
     }
     drawHead(now, reply.truncated);
     // A guest who logs in is another user from then on.
-    if (now.forum !== info?.forum || now.user_id !== info.user_id) {
-      frame = now.forum ? chatFrame(site, now, found) : null;
+    if (now.forum !== info?.forum || now.user_id !== info.user_id || frame?.isBroken) {
+      frame = now.forum ? chatFrame(site, now, frame?.chat ? { id } : wanted) : null;
       body.replaceChildren(frame ?? hint(text('deleted')));
     }
     frame?.setAttribute('title', text('answer-to', nameOf(now)));
@@ -96,5 +118,5 @@ export function conversationView(site, { id, found_message_id: found = 0 }, inbo
     info = now;
   }
 
-  return { id, element: h('section', { className: 'conversation' }, head, body), refresh, focus: () => frame?.focus() };
+  return { id, element: h('section', { className: 'conversation' }, head, body), refresh, focus: () => frame?.focus(), chat: () => frame?.chat };
 }

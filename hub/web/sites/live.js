@@ -5,7 +5,7 @@ import { Signal } from '../chat/core/signal.js';
 import { openEvents } from './api.js';
 
 /** The hub sends a heartbeat every ten seconds. */
-const SILENT_MS = 30_000;
+const SILENT_MS = 15_000;
 const RETRY_MS = 3000;
 /** A flood of events costs one look at the inbox in this time. */
 const GATHER_MS = 1000;

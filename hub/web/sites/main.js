@@ -2,16 +2,21 @@
 
 import { h, inputById } from '../chat/view/dom.js';
 import { alertChoices, alertOfNews, waitingIn } from './alerts.js';
-import { ask, collect, forgetDrafts, script, tellChats } from './api.js';
+import { ask, collect, failed, script, tellChats } from './api.js';
+import { showLapsed, showUnsent } from './banners.js';
 import { attempt, button, onSubmit } from './dom.js';
 import { embed } from './embed.js';
-import { createInbox } from './inbox.js';
+import { failover } from './failover.js';
+import { Inbox } from './inbox.js';
+import { moveByKeys, setTabStop } from './keys.js';
 import { bans, forums, log, members } from './lists.js';
 import { live } from './live.js';
 import { notifications, warnings } from './notifications.js';
+import { outbox } from './outbox.js';
 import { fetchProfile, nameForm } from './profile.js';
-import { forgetDevice, ownDevice } from './push.js';
+import { forgetDevice, lapsed, ownDevice } from './push.js';
 import { settings } from './settings.js';
+import { forgetDrafts } from './storage.js';
 import { bots, team } from './team.js';
 import { language, text } from './texts.js';
 
@@ -24,8 +29,16 @@ const FOR_OWNERS = ['members', 'settings', 'team', 'bots', 'log'];
 
 let [shownSite, panel] = ['', ''];
 let [draws, looks] = [0, 0];
-/** @type {ReturnType<typeof createInbox> | null} While it is shown. */
+/** @type {Inbox | null} While it is shown. */
 let inbox = null;
+/** @type {string[]} The page has brought these from another hub, for the conversation that it opens first. */
+let pictures = [];
+/** The last drawing of the page has not finished, perhaps because the hub was away. */
+let isOutdated = true;
+/** Somebody has typed into a panel's form, which would be empty on another hub. */
+let isEditing = false;
+
+const mayLeave = () => inbox?.mayLeave() ?? true;
 
 /** @param {Record<string, unknown>} parts By their ids: whether each is shown. */
 const show = (parts) => Object.entries(parts).forEach(([id, isShown]) => { inputById(id).hidden = !isShown; });
@@ -69,8 +82,13 @@ const listSites = () => collect('', (offset) => ({ list_sites: { offset } }), 's
 async function refreshCounts() {
   const look = ++looks;
   const { items } = await listSites();
-  if (look === looks) {
-    showCounts(items);
+  if (look !== looks) {
+    return;
+  }
+  showCounts(items);
+  // The session has ended, or its person has left the team.
+  if (shownSite && !items.some(({ id }) => id === shownSite)) {
+    await draw();
   }
 }
 
@@ -81,16 +99,22 @@ function showProfile(profile) {
   inputById('own-address').textContent = profile.email;
   inputById('own-name').replaceChildren(nameForm(profile, saved));
   inputById('nameless').replaceChildren(...(inbox && !profile.name ? [h('span', {}, text('nameless')), nameForm(profile, saved)] : []));
+  const count = document.querySelectorAll('#notices .warning:not(:empty)').length;
+  inputById('notices').firstElementChild?.replaceChildren(`${text('notices')} (${count})`);
+  show({ notices: count });
 }
 
 /** @param {string[]} names */
 function drawTabs(names) {
   const bar = inputById('tabs');
   const hadFocus = bar.contains(document.activeElement);
-  bar.replaceChildren(...names.map((name) => Object.assign(button(text(name), () => {
-    panel = name;
-    return draw();
+  bar.replaceChildren(...names.map((name) => Object.assign(button(text(name), async () => {
+    if (mayLeave()) {
+      panel = name;
+      await draw();
+    }
   }, ''), { ariaCurrent: name === panel ? 'page' : null })));
+  setTabStop(bar, bar.children[names.indexOf(panel)]);
   if (hadFocus) {
     /** @type {HTMLElement | undefined} */ (bar.children[names.indexOf(panel)])?.focus();
   }
@@ -98,6 +122,8 @@ function drawTabs(names) {
 
 async function draw() {
   const number = ++draws;
+  isOutdated = true;
+  isEditing = false;
   const [profile, { items, reply: listed }] = await Promise.all([fetchProfile(), listSites()]);
   const [{ email }, sites, mayCreate] = [profile, /** @type {Site[]} */ (items), listed.policy.enabled && listed.policy.creators !== 'operator'];
   const [wanted, place = ''] = window.location.hash.slice(1).split('/');
@@ -112,11 +138,17 @@ async function draw() {
     .filter((name) => name !== 'members' || site?.confinement?.members_only);
   panel = names.includes(panel) ? panel : site && !site.forums && !site.inbox && !place ? 'embed' : 'inbox';
   const content = site && panel !== 'inbox' ? await PANELS[panel](site, draw) : [];
+  const notices = site && panel === 'inbox' ? await warnings(site, draw) : [];
   if (number !== draws) {
     return;
   }
   [shownSite, looks] = [id, looks + 1];
-  inbox = site && panel === 'inbox' ? createInbox(site, place || (!counts?.open && counts?.moderation ? 'moderation' : '')) : null;
+  isOutdated = false;
+  failover.settle();
+  outbox.author = email ? profile.user : 0;
+  inbox = site && panel === 'inbox' ? new Inbox(site, place || (!counts?.open && counts?.moderation ? 'moderation' : ''), pictures.splice(0)) : null;
+  outbox.wake();
+  inputById('warnings').replaceChildren(...notices);
   show({ 'invited': !email && invitation(), 'login': !email, 'account': email, 'chooser': sites.length, 'create': email && !site && mayCreate });
   show({ 'closed': email && !site && !mayCreate, 'tabs': site, 'without-site': !site && !listed.policy.sites_only });
   showProfile(profile);
@@ -124,22 +156,26 @@ async function draw() {
   inputById('site').value = id || NEW;
   drawTabs(names);
   showCounts(sites);
-  inputById('panel').replaceChildren(...(site && inbox ? [...warnings(site, draw), inbox.element] : content));
+  inputById('panel').replaceChildren(...(inbox ? [inbox.element] : content));
   live.follow(id);
   await inbox?.refresh();
 }
 
 /** @param {string} id */
-function choose(id) {
+async function choose(id) {
+  if (!mayLeave()) {
+    inputById('site').value = shownSite;
+    return;
+  }
   window.history.replaceState(null, '', `#${id}`);
   panel = '';
-  return draw();
+  await draw();
 }
 
 /** Draws the page, and accepts an invitation once somebody is logged in. */
-async function enter() {
+async function enter(wantedPanel = '') {
   const [site, token] = invitation() ?? [];
-  panel = '';
+  panel = wantedPanel;
   await draw();
   if (!site || inputById('account').hidden) {
     return '';
@@ -166,7 +202,11 @@ inputById('forgot').onclick = () => attempt(async () => {
   return JSON.parse((await script('clear-pass-phone.php', { email: inputById('email').value.trim(), lang: language })).replace(/^\((.*)\)$/s, '$1'));
 });
 inputById('logout').onclick = () => attempt(async () => {
+  if (!(outbox.isEmpty() ? mayLeave() : window.confirm(text('unsent-question')))) {
+    return;
+  }
   await script('logout.php', {});
+  outbox.author = 0;
   await forgetDevice(() => true);
   inputById('account').removeAttribute('open');
   // A conversation stores its draft as it goes.
@@ -175,14 +215,29 @@ inputById('logout').onclick = () => attempt(async () => {
   tellChats();
   await draw();
 });
-inputById('alerts').append(...alertChoices());
 // A menu closes with Escape, and when something else is pressed. A press in the conversation's frame only takes the focus from this window.
 const closeMenus = (/** @type {Event} */ { target }) => document.querySelectorAll('.menu[open]').forEach((menu) => {
   menu.toggleAttribute('open', target instanceof Node ? menu.contains(target) : !document.hasFocus());
 });
 window.addEventListener('pointerdown', closeMenus);
 window.addEventListener('blur', closeMenus);
-window.addEventListener('keydown', ({ key }) => key === 'Escape' && /** @type {HTMLElement | null} */ (document.querySelector('.menu[open] summary'))?.click());
+window.addEventListener('keydown', (event) => {
+  const menu = document.querySelector('.menu[open] summary');
+  if (event.key === 'Escape' && menu instanceof HTMLElement) {
+    menu.click();
+    menu.focus();
+  } else {
+    inbox?.takeKey(event);
+  }
+});
+// The conversation's frame passes Escape on.
+window.addEventListener('message', ({ origin, data }) => origin === window.location.origin && data?.close && attempt(async () => inbox?.close()));
+moveByKeys(inputById('tabs'));
+// On a phone, the notices are folded into one line.
+const wide = window.matchMedia('(min-width: 48.01rem) and (min-height: 30.01rem)');
+const foldNotices = () => inputById('notices').toggleAttribute('open', wide.matches || inputById('nameless').matches(':focus-within'));
+wide.addEventListener('change', foldNotices);
+foldNotices();
 inputById('site').onchange = () => attempt(() => choose(inputById('site').value));
 onSubmit(inputById('create'), async () => {
   const [name, origin] = [inputById('new-name'), inputById('new-origin')];
@@ -191,15 +246,51 @@ onSubmit(inputById('create'), async () => {
   await choose(sites[0].id);
 });
 
-// A look that fails is repeated with the next event, or when the stream is back.
+outbox.isOpen = (id) => inbox?.current?.id === id && Boolean(inbox.current.chat());
+outbox.changed.on(() => {
+  inbox?.drawRows();
+  showUnsent(inbox?.current?.id, (site, id) => (inbox && site === shownSite ? inbox.select({ id }) : choose(`${site}/${id}`)));
+});
+lapsed.changed.on(() => showLapsed(draw));
+
+async function packView() {
+  if (isEditing || inbox?.current?.chat()?.hasUnstoredMessage()) {
+    return null;
+  }
+  const view = { panel, pictures: await inbox?.current?.chat()?.packPictures() ?? pictures };
+  // A conversation stores its draft as it goes.
+  inputById('panel').replaceChildren(text('moving'));
+  return view;
+}
+
+// A look that fails is repeated when the hub is back.
 const refreshQuietly = () => Promise.all([refreshCounts(), inbox?.refresh()]).catch(() => {});
 live.changed.on(refreshQuietly);
 // Of the other sites, the stream tells only of unanswered conversations. Held messages and reports are asked for.
 live.idle.on(() => refreshCounts().catch(() => {}));
-live.connected.on((isConnected) => show({ offline: !isConnected }));
-document.addEventListener('visibilitychange', () => document.hidden || refreshQuietly());
-window.addEventListener('hashchange', () => attempt(enter));
+live.connected.on((isConnected) => (isConnected ? show({ offline: false }) : failed.emit()));
+failed.on(() => failover.watch(packView));
+failover.lost.on(() => show({ offline: true }));
+// Without a stream, each failed attempt to open one leads here, so the inbox stays current.
+failover.restored.on(() => {
+  show({ offline: false });
+  return isOutdated && !isEditing && !inbox?.current ? attempt(() => enter(panel)) : refreshQuietly();
+});
+inputById('panel').addEventListener('input', () => { isEditing = !inbox; });
+document.addEventListener('visibilitychange', () => document.hidden || Promise.all([refreshQuietly(), shownSite && ownDevice(shownSite)]));
+window.addEventListener('hashchange', () => attempt(async () => {
+  const [site, place] = window.location.hash.slice(1).split('/');
+  if (inbox && site === shownSite && place) {
+    return inbox.follow(place);
+  }
+  return mayLeave() ? enter() : '';
+}));
 // The service worker says where a notification leads that was tapped.
 navigator.serviceWorker?.addEventListener('message', ({ data: place }) => attempt(() => choose(place)));
 navigator.serviceWorker?.startMessages();
-attempt(enter);
+attempt(async () => {
+  const brought = await failover.arrive();
+  pictures = brought?.pictures ?? [];
+  inputById('alerts').append(...alertChoices());
+  return enter(brought?.panel);
+});

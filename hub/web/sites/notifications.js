@@ -53,14 +53,23 @@ function mailWarnings(site, redraw) {
 }
 
 /**
+ * Whether a webhook has given events up, or keeps them because its receiver does not take them.
+ * @param {Site} site
+ */
+async function hasWebhookTrouble(site) {
+  const logs = await Promise.all(site.webhooks.filter(({ waiting }) => waiting).map(({ id }) => ask(site.id, { list_deliveries: { id } })));
+  return site.webhooks.some(({ off, failed }) => off || failed) || logs.some(({ deliveries }) => deliveries[0]?.delivered === false);
+}
+
+/**
  * What the inbox says of notifications that do not arrive. Whoever gets them on this device needs no mail.
  * @param {Site} site
  * @param {() => Promise<void>} redraw
  */
-export const warnings = (site, redraw) => [
+export const warnings = async (site, redraw) => [
   ...(rings(site.device) ? [] : mailWarnings(site, redraw)),
   ...(site.device?.last?.delivered === false ? warning(text('push-trouble')) : []),
-  ...(site.webhooks.some(({ off, failed }) => off || failed) ? warning(text('webhook-trouble')) : []),
+  ...(await hasWebhookTrouble(site) ? warning(text('webhook-trouble')) : []),
 ];
 
 /** @param {Delivery} attempted */

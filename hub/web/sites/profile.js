@@ -6,12 +6,12 @@ import { script, tellChats } from './api.js';
 import { line, onSubmit } from './dom.js';
 import { language, text } from './texts.js';
 
-/** @typedef {{ email: string, name: string }} Profile An empty address: nobody is logged in. An empty name: they have given none. */
+/** @typedef {{ user: number, email: string, name: string }} Profile An empty address: nobody is logged in. An empty name: they have given none. */
 
 /** @returns {Promise<Profile>} */
 export async function fetchProfile() {
-  const { email, name } = JSON.parse(await script('session', {}));
-  return { email, name: isMadeUp(name) ? '' : name };
+  const { user, email, name } = JSON.parse(await script('session', {}));
+  return { user: Number(user), email, name: isMadeUp(name) ? '' : name };
 }
 
 /**

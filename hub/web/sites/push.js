@@ -1,7 +1,9 @@
 // This browser's subscriptions to Web Push. A subscription is bound to one key, and each site has its own. So each site gets a registration
 // of the service worker, under a scope that has no page.
 
-import { ask } from './api.js';
+import { Signal } from '../chat/core/signal.js';
+import { ask, currentSession } from './api.js';
+import { deviceOf, readNote, removeNotes, renew, siteOf, writeNote } from './renewal.js';
 import { language, text } from './texts.js';
 
 /**
@@ -16,6 +18,9 @@ const SYSTEMS = Object.entries({ Android: 'Android', iPhone: 'iPhone', iPad: 'iP
 
 /** Until `turnOn` has ended, the hub does not know the new subscription. */
 let isTurningOn = false;
+
+/** In these sites, this browser's notifications have ended although nobody has turned them off here. */
+export const lapsed = { sites: /** @type {Set<string>} */ (new Set()), changed: new Signal() };
 
 export const canPush = 'serviceWorker' in navigator && 'PushManager' in window;
 
@@ -41,9 +46,7 @@ const subscriptionOf = async (site) => (await registrations(site))[0]?.pushManag
 export async function showPush(site) {
   /** @type {[{ push: { devices: Device[] } }, PushSubscription | null | undefined]} */
   const [{ push: { devices } }, subscription] = await Promise.all([ask(site, { show_push: {} }), subscriptionOf(site)]);
-  const hash = subscription && new Uint8Array(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(subscription.endpoint)));
-  const hex = hash && Array.from(hash, (byte) => byte.toString(16).padStart(2, '0')).join('');
-  return { devices, own: devices.find((one) => one.endpoint_sha256 === hex) };
+  return { devices, own: await deviceOf(devices, subscription) };
 }
 
 /**
@@ -61,33 +64,73 @@ export async function subscribe(site, topics) {
 }
 
 /**
+ * @param {string} site
+ * @param {number} id It is 0 if the hub knows no such device.
+ */
+const noteDevice = (site, id) => writeNote(site, { id, session: id ? currentSession() : '', language, ended: text('push-lapsed') });
+
+/**
+ * Finds this browser among a site's devices, and renews its subscription if that is needed. One that is not this person's is ended: it may
+ * show what is written to the one before.
+ * @param {string} site
+ */
+async function findOrRenew(site) {
+  const { own } = await showPush(site);
+  const [registration] = await registrations(site);
+  if (own || !registration || isTurningOn) {
+    return own;
+  }
+  // After a failure, the page says that notifications have ended, and tries again with its next look.
+  const isRenewed = await renew(registration, currentSession()).catch(() => null);
+  if (isRenewed === false && !isTurningOn) {
+    await unregister(registration);
+    await noteDevice(site, 0);
+  }
+  return isRenewed ? (await showPush(site)).own : undefined;
+}
+
+/**
  * This browser as a device of a site; none if that is not certain. One from an earlier session is bound to this one, so that it ends with
- * the next log-out. A subscription that is not this person's is ended: it may show what is written to the one before.
+ * the next log-out.
  * @param {string} site
  */
 export async function ownDevice(site) {
   try {
-    if (isTurningOn || !await subscriptionOf(site)) {
+    if (!canPush || isTurningOn || !(await subscriptionOf(site) || await readNote(site))) {
       return undefined;
     }
-    const { own } = await showPush(site);
-    await (own ? own.current || subscribe(site) : isTurningOn || forgetDevice((one) => one === site));
+    const own = await findOrRenew(site);
+    lapsed.sites[own || isTurningOn ? 'delete' : 'add'](site);
+    lapsed.changed.emit();
+    if (own) {
+      await (own.current || subscribe(site));
+      await noteDevice(site, own.id);
+    }
     return own;
   } catch {
+    // The hub is away, or the browser keeps no data. The page's own alerts go on.
     return undefined;
   }
 }
 
 /**
- * Ends this browser's subscriptions at their push service, and takes their notifications off the screen.
+ * Ends a subscription at its push service, and takes its notifications off the screen.
+ * @param {ServiceWorkerRegistration} registration
+ */
+async function unregister(registration) {
+  (await registration.getNotifications()).forEach((shown) => shown.close());
+  await registration.unregister();
+}
+
+/**
+ * Ends this browser's subscriptions for good.
  * @param {(site: string) => boolean} isEnded
  */
 export async function forgetDevice(isEnded) {
-  const ended = (await registrations('')).filter(({ scope }) => isEnded(scope.slice(scopeOf('').length)));
-  await Promise.allSettled(ended.map(async (registration) => {
-    (await registration.getNotifications()).forEach((shown) => shown.close());
-    await registration.unregister();
-  }));
+  const ended = (await registrations('')).filter(({ scope }) => isEnded(siteOf(scope)));
+  await Promise.allSettled([...ended.map(unregister), removeNotes(isEnded)]);
+  [...lapsed.sites].filter(isEnded).forEach((site) => lapsed.sites.delete(site));
+  lapsed.changed.emit();
 }
 
 /**

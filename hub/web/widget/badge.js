@@ -8,6 +8,7 @@
  * @property {string} [read] The id of the last message that was read.
  * @property {string[]} hubs
  * @property {string} words The page's text for a count.
+ * @property {string} [unsent] The frame has had something to send, so the next page loads it although the chat is closed.
  * @property {Fold} [fold]
  * @typedef {import('./embed.js').Unread & { at: number, after: number, until: number }} Fold Many messages that were counted before, so
  *   that the hub need not go through them with each poll. The newest of them is not included, and is counted again.

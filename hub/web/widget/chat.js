@@ -1,4 +1,4 @@
-// One chat on a page: its frame, which exists only while it is open, and its API.
+// One chat on a page: its frame, which exists only while it is open or has something to send, and its API.
 
 import { forget, poll, stored } from './badge.js';
 import { createView, h, MARK } from './view.js';
@@ -31,6 +31,8 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   let link = new URLSearchParams();
   /** @type {import('./embed.js').Unread} */
   let unread = { count: 0, isForYou: false };
+  /** These are the frame's words for something unsent. They are empty if all is sent. */
+  let unsent = marker?.unsent;
   let polling = new AbortController();
   /** Negative once the frame has answered. */
   let timer = 0;
@@ -59,7 +61,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   /** @param {typeof unread} next */
   function show(next) {
     const isNew = next.count !== unread.count || next.isForYou !== unread.isForYou;
-    view.showUnread(unread = next, marker?.words);
+    view.showUnread(unread = next, marker?.words, unsent);
     if (isNew) {
       changed();
       api.dispatchEvent(new CustomEvent('unread', { detail: unread }));
@@ -86,6 +88,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     const secrets = [options.token && `token=${options.token}`, ...ofLink, wayBack()].filter(Boolean).join('&');
     const src = `${server}/search-secure.php?${query}${secrets && `#${secrets}`}`;
     const next = /** @type {HTMLIFrameElement} */ (h('iframe', { title: view.label, loading: target ? 'lazy' : 'eager', src, allow: 'fullscreen' }));
+    const staysClosed = attempt > 0 && panel.hidden;
     unload();
     const retry = () => { timer = window.setTimeout(load, READY_WITHIN_MS * (attempt + 1), attempt + 1); };
     // A lazy frame may wait for long before it loads.
@@ -104,7 +107,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
       next.contentWindow?.postMessage('loaded', '*');
     };
     panel.prepend(frame = next);
-    panel.hidden = false;
+    panel.hidden = staysClosed;
     // While the button has the focus, a space typed too early would close the chat.
     if (takesFocus) {
       panel.focus();
@@ -120,10 +123,19 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     polling.abort();
     frame?.remove();
     frame = null;
+    hide();
+  }
+
+  function hide() {
     [panel.hidden, opener.hidden] = [true, Boolean(target)];
   }
 
   function rest() {
+    if (unsent) {
+      load(0);
+      hide();
+      return;
+    }
     unload();
     polling = new AbortController();
     poll(forum, markerOf, marker, show, polling.signal);
@@ -144,14 +156,23 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     clearTimeout(timer);
     timer = -1;
     if (data.ready) {
-      opener.hidden = true;
+      opener.hidden ||= !panel.hidden;
       link = new URLSearchParams();
     } else if (data.close) {
       dismiss();
     } else if (data.stays !== undefined) {
-      wasOpen(data.stays && !target && !isUnasked);
+      wasOpen(data.stays && api.isOpen && !target && !isUnasked);
       if (data.way !== undefined && data.way !== wayBack()) {
         wayBack({ way: data.way });
+      }
+    } else if (data.unsent !== undefined) {
+      ({ unsent } = data);
+      if (markerOf()) {
+        markerOf(marker &&= { ...marker, unsent });
+      }
+      show(unread);
+      if (panel.hidden && !unsent) {
+        rest();
       }
     } else if (data.left) {
       forget(`@${data.left}/${forum.slice(0, 16)}`);
@@ -160,7 +181,7 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
     } else if (data.unread) {
       // The visitor may close the chat before the frame has its key.
       const reader = data.reader || marker?.reader;
-      marker = reader && data.marker ? { ...data.marker, reader, hubs: [...new Set([...hubs, ...data.hubs])] } : marker;
+      marker = reader && data.marker ? { ...data.marker, reader, unsent, hubs: [...new Set([...hubs, ...data.hubs])] } : marker;
       if (data.isStored !== false) {
         markerOf(marker);
         stored('', home);
@@ -171,20 +192,25 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
 
   const api = /** @type {import('./embed.js').LoopChat} */ (Object.defineProperties(new EventTarget(), Object.getOwnPropertyDescriptors({
     get forum() { return forum; },
-    get isOpen() { return Boolean(frame); },
+    get isOpen() { return !panel.hidden; },
     get unread() { return unread; },
     open() {
-      if (!frame && host.isConnected) {
+      if (panel.hidden && host.isConnected) {
         document.querySelectorAll(`[${MARK}=${host.getAttribute(MARK)}]`).forEach((other) => other.dispatchEvent(new Event(MARK)));
         isUnasked = false;
-        load(0, true);
+        if (frame) {
+          [panel.hidden, opener.hidden] = [false, true];
+          frame.focus();
+        } else {
+          load(0, true);
+        }
         stored('', home);
       }
     },
     close() {
       if (frame) {
         wasOpen(false);
-        rest();
+        (unsent ? hide : rest)();
       }
     },
     /** @param {string} name */
@@ -192,8 +218,9 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
       if (name && name !== forum) {
         host.dataset.forum = forum = name;
         marker = markerOf();
+        unsent = marker?.unsent;
         show({ count: 0, isForYou: false });
-        (frame ? load : rest)(0);
+        (api.isOpen ? load : rest)(0);
       }
     },
     destroy() {
@@ -210,9 +237,9 @@ export function createChat(options, forum, target, hubs, changed, isOpen, subjec
   host.addEventListener(MARK, () => target || api.close());
   // The panel has the focus while the chat loads. A space would scroll the page.
   panel.onkeydown = ({ key }) => (key === 'Escape' ? dismiss() : key !== ' ');
-  opener.onclick = () => (frame ? api.close() : api.open());
+  opener.onclick = () => (api.isOpen ? api.close() : api.open());
   addEventListener('message', hear);
-  view.showUnread(unread);
+  show(unread);
   // On a phone, an open chat would cover the page that the visitor has asked for.
   isUnasked = !(wasOpen() && matchMedia('(min-width:513px) and (min-height:481px)').matches);
   // A column of text, and the chat beside it.

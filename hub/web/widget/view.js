@@ -85,11 +85,12 @@ export function createView(options, target) {
   /**
    * @param {import('./embed.js').Unread} state
    * @param {string} [words] What to say of unread messages, in the frame's language.
+   * @param {string} [unsent] These words say that something is not sent yet.
    */
-  function showUnread({ count, isForYou, hasMore }, words = '{}') {
+  function showUnread({ count, isForYou, hasMore }, words = '{}', unsent = '') {
     const shown = `${isForYou ? '@ ' : ''}${count}${hasMore ? '+' : ''}`;
-    Object.assign(badge, { hidden: !count, textContent: shown }).classList.toggle('for-you', isForYou);
-    opener.setAttribute('aria-label', count ? `${label}, ${words.replace('{}', shown)}` : label);
+    Object.assign(badge, { hidden: !count && !unsent, textContent: unsent ? '!' : shown }).classList.toggle('for-you', isForYou);
+    opener.setAttribute('aria-label', count || unsent ? `${label}, ${unsent || words.replace('{}', shown)}` : label);
   }
 
   return { host, shadow, opener, panel, label, showUnread, parameters: { lang, theme, color: color.slice(1), title: options.title ?? '', site: options.site ?? '' } };

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { hubs } from './people.mjs';
+import { hubs, Person } from './people.mjs';
 import { isFine, linkIn, PHONE } from './support.mjs';
 
 const PASSWORD = 'correct horse';
@@ -56,7 +56,29 @@ async function goes(someone, url, clicks = false) {
 /** Waits until the chat has the hub's list, and that is empty. */
 async function seesNothing(someone) {
   await someone.place.locator('#messages > li').first().waitFor({ state: 'attached' });
-  assert.doesNotMatch(await someone.screen(), /stock|left|voucher|log in/);
+  assert.doesNotMatch(await someone.screen(), /stock|left|voucher|log in|parcel/);
+}
+
+/** The session of a tab ends at the hub. The tab says so, and does not let its customer write on as a guest. */
+async function losesSignOn(someone, origin) {
+  await someone.page.context().addCookies([{ name: 'customer', value: 'cai', url: origin }]);
+  await goes(someone, `${origin}/about`, true);
+  await someone.say('Where is my parcel?');
+  await someone.sees('my parcel');
+  const ses = await someone.place.locator('#ses').inputValue();
+  await fetch(`${hubs[0]}/logout.php`, { method: 'POST', body: new URLSearchParams({ ses }) });
+  await someone.place.locator('#site-said').filter({ hasText: 'Log in to this website' }).waitFor();
+  await someone.seesNoMore('my parcel');
+  assert.equal(await someone.place.locator('#message').isVisible(), false);
+
+  // He signs on again, and then logs out of the shop in another tab.
+  await someone.closesChat();
+  await goes(someone, `${origin}/basket`, true);
+  await someone.sees('my parcel');
+  await someone.page.context().clearCookies({ name: 'customer' });
+  await goes(new Person(await someone.page.context().newPage(), '', 'His other tab'), `${origin}/about`, true);
+  await someone.seesNoMore('my parcel');
+  await seesNothing(someone);
 }
 
 export default async (person) => {
@@ -136,6 +158,7 @@ export default async (person) => {
   await seesNothing(ann);
   await ann.page.waitForFunction(() => !/@ann|pass=/.test(JSON.stringify(localStorage)));
   await ann.page.frames()[1].waitForFunction(() => !/loop-person\/ann|session\/|Half a thought/.test(JSON.stringify(localStorage)));
+  await losesSignOn(await person('Cai'), origin);
 
   // Vera has an account. The first conversation in her browser is somebody else's, and the second one hers.
   await account('vera@example.org');

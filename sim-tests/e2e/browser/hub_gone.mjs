@@ -1,8 +1,11 @@
 // Their hub is gone. Ann's page goes on through another one: as the same person, with what she was typing and what was not sent yet. So
 // does Cleo's, with the picture that she shares: her message waits for it. Olga, who runs the hubs, moves their forum before, by the page
 // for operators, and sees there what happens as it does. Eve only reads, and misses no change that is made while her hub is gone.
+// Sam's inbox moves too, with its answers, its draft and its picture.
 import assert from 'node:assert/strict';
+import { clientOf } from './api.mjs';
 import { converse } from './conversation.mjs';
+import { logsIn, opens } from './inbox.mjs';
 import { hubs, PATIENCE, please } from './people.mjs';
 import { Program } from './program.mjs';
 
@@ -71,7 +74,34 @@ async function readsLongChat(eve) {
   };
 }
 
-export default async (person) => {
+/** Opens an inbox on the first hub, where nothing gets through. Resolves with a function that waits until it works on another one. */
+async function worksInInbox(sam, address) {
+  const { api, guest, account } = clientOf(hubs[1]);
+  const [desk] = (await api(await account(address), 'site', { action: { create: { name: 'Tea', desk: true } } })).sites;
+  const forum = `${desk.id}/chat`;
+  const customer = await guest();
+  await api(customer, 'messages', { forum, text: 'a first question' });
+  await api(await guest(), 'messages', { forum, text: 'a second question' });
+  await logsIn(sam, address, `#${desk.id}`);
+  const isPost = ({ origin, pathname }) => origin === hubs[0] && /(messages|images)$/.test(pathname);
+  await sam.page.route(isPost, (route) => (route.request().method() === 'POST' ? route.abort() : route.continue()));
+  await opens(sam, 'a first question');
+  await sam.saysAll(['a late answer', 'and another']);
+  await opens(sam, 'a second question');
+  await sam.fills('half an answer');
+  await sam.pastes(32, 20);
+  return async () => {
+    await sam.page.context().clearCookies();
+    await moves(sam);
+    await sam.place.locator('#pictures img').waitFor({ timeout: 2 * PATIENCE });
+    assert.equal(await sam.place.locator('#message').inputValue(), 'half an answer');
+    await sam.page.locator('.row').filter({ hasText: /Answered.*a first question/ }).waitFor();
+    await sam.page.locator('#unsent').waitFor({ state: 'hidden' });
+    assert.deepEqual((await api(customer, `messages?forum=${forum}`)).messages.map(({ text }) => text), ['and another', 'a late answer', 'a first question']);
+  };
+}
+
+export default async (person, { email }) => {
   await please('start all hubs');
   const [ann, ben, cleo] = [await person('Ann'), await person('Ben'), await person('Cleo')];
   await Promise.all([ann.open(1), ben.open(2), cleo.open(1)]);
@@ -93,11 +123,12 @@ export default async (person) => {
   await movesTheForum(olga);
 
   const changeOldMessages = await readsLongChat(await person('Eve'));
+  const inboxGoesOn = await worksInInbox(await person('Sam'), email('sam'));
 
   // Hubs of one machine share cookies, and others do not.
   await ann.page.context().clearCookies();
   await please('kill hub 1');
-  await Promise.all([writes(ann), sharesPicture(cleo), seesIt(olga, gone), changeOldMessages()]);
+  await Promise.all([writes(ann), sharesPicture(cleo), seesIt(olga, gone), changeOldMessages(), inboxGoesOn()]);
   await Promise.all([moves(ann), moves(cleo)]);
   await ann.sees('written when it was gone', 2 * PATIENCE);
   await ben.sees('written when it was gone');

@@ -35,7 +35,7 @@ async function openShop() {
   return sites;
 }
 
-async function logsIn(someone, address, place) {
+export async function logsIn(someone, address, place) {
   const { page } = someone;
   await someone.comesToFront();
   await page.goto(`${hubs[0]}/sites${place}`);
@@ -47,7 +47,7 @@ async function logsIn(someone, address, place) {
 }
 
 /** Opens the conversation whose row has these words, and waits for them in the chat. */
-async function opens(someone, words) {
+export async function opens(someone, words) {
   await someone.comesToFront();
   await someone.page.locator('.row').filter({ hasText: words }).click();
   await someone.item(words).first().waitFor();
@@ -69,6 +69,7 @@ async function answersInTheChat({ olga, desk, ann }) {
   await olga.sees('A red pot');
   await hasTitle(olga, 'Mill Lane Tea');
   assert.equal((await ann.reads())[0].author.name, desk.settings.name);
+  assert.equal(await olga.place.locator('#who').textContent(), desk.settings.name);
   await isFine(olga, 'nameless');
   await savesName(olga, 'Olga');
   await olga.place.locator('#who').filter({ hasText: 'Olga' }).waitFor({ state: 'attached' });
@@ -89,9 +90,9 @@ async function answersInTheChat({ olga, desk, ann }) {
 
 async function sharesAConversation({ olga, max, desk }) {
   const [{ id }] = (await desk.act({ list_conversations: {} })).conversations;
-  await max.page.setViewportSize(PHONE);
   await logsIn(max, MAX, `?lang=de#${desk.id}/${id}`);
   await savesName(max, 'Max');
+  await max.page.setViewportSize(PHONE);
   await max.place.locator('#who').filter({ hasText: 'Max' }).waitFor({ state: 'attached' });
   await max.type('I will wrap it');
   await olga.place.locator('#typists').filter({ hasText: 'Max' }).waitFor();
@@ -255,6 +256,71 @@ async function readsOnlyWhatIsOnScreen({ olga, desk }) {
   assert.deepEqual(mails.filter(({ to, text }) => to[0] === OLGA && text.includes('Thanks in advance')), []);
 }
 
+async function answersOnABadLine({ olga, desk, club }) {
+  const { page } = olga;
+  const hal = await customer(desk, 'Hal');
+  const ida = await customer(club, 'Ida');
+  await hal.writes('Is there oolong?');
+  await ida.writes('Is there a meeting?');
+  await page.setViewportSize(DESKTOP);
+  const posts = /api\/v1\/(messages|images)/;
+  await page.route(posts, (route) => (route.request().method() === 'POST' ? route.abort() : route.continue()));
+  await opens(olga, 'oolong');
+  await olga.saysAll(['Yes', 'Two kinds']);
+  await page.locator('.row').filter({ hasText: /Not sent yet.*oolong/ }).waitFor();
+
+  // The outbox cannot keep a picture, so she is asked, and stays.
+  await olga.pastes(32, 20);
+  await olga.place.locator('#pictures .waits').waitFor();
+  await page.evaluate(() => { window.confirm = (question) => { window.asked = question; }; });
+  await page.locator('.row').filter({ hasText: 'green tea' }).click();
+  assert.match(await page.evaluate(() => window.asked), /not sent yet/);
+  await olga.place.locator('#pictures .remove').click();
+
+  await page.getByRole('button', { name: 'Mark as done' }).click();
+  await page.locator('#unsent').getByRole('button', { name: 'Hal' }).waitFor();
+  await page.locator('#site').selectOption(club.id);
+  await opens(olga, 'a meeting');
+  await olga.saysAll(['On Friday', 'At six']);
+  await page.locator('#site').selectOption(desk.id);
+  await page.locator('#unsent').getByRole('button', { name: 'Ida' }).waitFor();
+  await page.reload();
+  await page.locator('#unsent').filter({ hasText: /Hal.*Ida/ }).waitFor();
+  await isFine(olga, 'unsent', [DESKTOP]);
+
+  await page.unroute(posts);
+  await page.locator('#unsent').waitFor({ state: 'hidden' });
+  assert.deepEqual((await hal.reads()).map(({ text }) => text), ['Two kinds', 'Yes', 'Is there oolong?']);
+  assert.deepEqual((await ida.reads()).filter((one) => one.private).map(({ text }) => text), ['At six', 'On Friday', 'Is there a meeting?']);
+}
+
+async function usesKeysAndAPhone({ olga }) {
+  const { page } = olga;
+  const press = (key) => page.keyboard.press(key);
+  const isOn = (id) => page.locator(`.row[value="${id}"]:focus`).waitFor();
+  const ids = await page.locator('.row').evaluateAll((rows) => rows.map(({ value }) => value));
+  await page.locator('#site').focus();
+  for (const stop of ['#tabs', '#elsewhere', '#account', '.filters [role=toolbar]', '[role=search]', '.rows']) {
+    await press('Tab');
+    await page.locator(`${stop}:focus-within`).waitFor();
+  }
+  await press('ArrowDown');
+  await press('Enter');
+  await olga.place.locator('#message:focus').waitFor();
+  await press('Escape');
+  await isOn(ids[1]);
+  await press('e');
+  await isOn(ids[2]);
+  await press('/');
+  await page.locator('[type=search]:focus').waitFor();
+
+  await page.setViewportSize(PHONE);
+  assert.ok((await page.locator('.row').first().boundingBox()).y < PHONE.height / 3);
+  await opens(olga, 'green tea');
+  await page.evaluate(() => window.history.back());
+  await page.locator('.row:focus').filter({ hasText: 'green tea' }).waitFor();
+}
+
 async function leaves({ olga, desk }) {
   const { page } = olga;
   await page.setViewportSize(DESKTOP);
@@ -282,7 +348,11 @@ export default async (person) => {
   await day.ann.writes('Which pots do you have?');
   await day.olga.page.setViewportSize(DESKTOP);
   await logsIn(day.olga, OLGA, `#${desk.id}`);
-  for (const part of [answersInTheChat, sharesAConversation, knowsWhoWrites, keepsDrafts, searches, hearsOfOtherSites, answersInAPublicChat, readsOnlyWhatIsOnScreen, leaves]) {
+  const parts = [
+    answersInTheChat, sharesAConversation, knowsWhoWrites, keepsDrafts, searches, hearsOfOtherSites, answersInAPublicChat, readsOnlyWhatIsOnScreen,
+    answersOnABadLine, usesKeysAndAPhone, leaves,
+  ];
+  for (const part of parts) {
     await part(day);
   }
 };

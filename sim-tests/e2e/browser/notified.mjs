@@ -143,6 +143,37 @@ async function isToldOnce({ olga, devTools, front, desk, endpoint }) {
   assert.equal(await tap(), conversation);
 }
 
+/** The browser replaces its subscription twice: first it tells the service worker, and then it does not. Later the hub loses the device. */
+async function renews({ olga, front, desk, endpoint }) {
+  const { page } = olga;
+  const shown = async () => (await desk.act({ show_push: {} })).push;
+  const { key, devices: [first] } = await shown();
+  const keys = await (await fetch(`${endpoint}2`, { method: 'PUT', body: key })).json();
+  await page.context().serviceWorkers().at(-1).evaluate((json) => new Promise((waitUntil) => {
+    PushManager.prototype.getSubscription = async () => ({ ...json, toJSON: () => json });
+    self.dispatchEvent(Object.assign(new Event('pushsubscriptionchange'), { waitUntil }));
+  }), { endpoint: keys.endpoint, keys });
+  const { devices: [second, ...others] } = await shown();
+  assert.deepEqual([second.name, others], [first.name, []]);
+  await desk.act({ test_push: { id: second.id } });
+  await eventually('pushed to the new address', async () => (await (await fetch(keys.endpoint)).json())[0]?.notice);
+
+  await page.evaluate(() => localStorage.removeItem('push'));
+  await page.goto(`${front}/sites#${desk.id}`);
+  await page.locator('.row').waitFor();
+  assert.deepEqual((await shown()).devices.map(({ id }) => id), [first.id]);
+
+  await desk.act({ unsubscribe_push: { id: first.id } });
+  await page.reload();
+  await page.getByText('Notifications on this device have ended.').waitFor();
+  await page.locator('.row').waitFor();
+  await isFine(olga, 'ended', [PHONE]);
+  assert.deepEqual((await shown()).devices, [], 'a removed device does not come back by itself');
+  await page.getByRole('button', { name: 'Turn on' }).click();
+  await page.locator('#lapsed').waitFor({ state: 'hidden' });
+  assert.equal((await shown()).devices.length, 1);
+}
+
 async function mendsAWebhook({ olga, front, desk }) {
   const { page } = olga;
   const press = (name) => page.getByRole('button', { name, exact: true }).click();
@@ -155,6 +186,7 @@ async function mendsAWebhook({ olga, front, desk }) {
     await eventually(`failed with ${status}`, async () => hasFailed(await hook()));
   }
   await page.goto(`${front}/sites#${desk.id}`);
+  await page.locator('#notices summary').click();
   await page.getByText('A webhook has failed').waitFor();
   await press('Notifications');
   await page.getByLabel('Address for replies').fill('help@tea.example');
@@ -227,7 +259,7 @@ export default async (person) => {
   // Firefox's driver cannot hand a push to a service worker.
   const devTools = !FIREFOX && await olga.page.context().newCDPSession(olga.page);
   const day = { olga, cleo, front, desk, devTools, endpoint: `http://127.0.0.1:${service.address().port}/phone` };
-  for (const part of [logsIn, ...(devTools ? [turnsItOn, canInstall, isToldOnce, sharesTheBrowser, logsOut, logsIn] : []), mendsAWebhook, hearsOfATypo]) {
+  for (const part of [logsIn, ...(devTools ? [turnsItOn, canInstall, isToldOnce, renews, sharesTheBrowser, logsOut, logsIn] : []), mendsAWebhook, hearsOfATypo]) {
     await part(day);
   }
 };

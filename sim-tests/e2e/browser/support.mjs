@@ -115,6 +115,7 @@ export default async (person) => {
   assert.equal(await page.title(), '(1) Tea <shop>');
   const events = await (await fetch(`${SINK}/hook/shop`, { method: 'PUT', body: secret })).json();
   assert.deepEqual(events.map(({ body }) => [body.type, body.data.message?.text]), [['test', undefined], ['message.private', QUESTION]]);
+  await page.setViewportSize(DESKTOP);
   await page.locator('#nameless input').fill('Olga');
   await page.locator('#nameless input').press('Enter');
   await olga.place.locator('#who').filter({ hasText: 'Olga' }).waitFor({ state: 'attached' });

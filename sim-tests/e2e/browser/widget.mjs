@@ -125,6 +125,19 @@ async function api(ann, ben, forum) {
   await ann.page.evaluate(() => window.chat.close());
   await ben.say('while it is closed');
   await ann.page.waitForFunction(() => window.heard.at(-1).count === 1 && !window.chat.isOpen);
+
+  // A closed chat says that a message waits, and goes on sending it. What arrives meanwhile is unread.
+  const posts = /api\/v1\/messages/;
+  await ann.page.route(posts, (route) => (route.request().method() === 'POST' ? route.abort() : route.continue()));
+  await ann.opensChat();
+  await ann.say('on a bad line');
+  await ann.place.locator('#close').click();
+  await ann.page.getByRole('button', { name: /Not sent yet/ }).waitFor();
+  await ben.say('behind her back');
+  await ann.page.waitForFunction(() => window.heard.some(({ text }) => text === 'behind her back') && window.chat.unread.count === 1 && !window.chat.isOpen);
+  await ann.page.unroute(posts);
+  await ben.sees('on a bad line');
+  await ann.page.locator('iframe').waitFor({ state: 'detached' });
   await ann.page.evaluate(() => window.chat.destroy());
   assert.deepEqual([await ann.page.locator('[data-loop-chat]').count(), await ann.page.title()], [0, '']);
 }

@@ -4,6 +4,7 @@ use anyhow::{Context, Result};
 use loop_sim_tests::{
     client::client,
     expect::eventually,
+    images::{fetch, noise, upload},
     installation::{Installation, PATIENCE},
     site::{PASSWORD, Person},
 };
@@ -96,8 +97,10 @@ async fn a_signed_on_customer_is_marked_and_answered_at_the_tokens_address() -> 
     let conversation = shop.newest().await?;
     assert_eq!(known(&conversation), json!([true, "c-7007", ADDRESS]));
 
-    let found = shop.owner.act(&shop.site, "", json!({"search_conversations": {"q": "c-7007"}})).await?;
-    assert_eq!(found["conversations"][0]["id"], conversation["id"]);
+    for q in ["c-7007", ADDRESS] {
+        let found = shop.owner.act(&shop.site, "", json!({"search_conversations": {"q": q}})).await?;
+        assert_eq!(found["conversations"][0]["id"], conversation["id"], "{q}");
+    }
 
     let events = eventually("called twice", PATIENCE, || async {
         Some(shop.sink.events(&hook).await?).filter(|events| events.len() == 2).context("not yet")
@@ -160,6 +163,16 @@ async fn the_team_sees_a_guests_address_only_by_her_choice() -> Result<()> {
     assert_eq!(found["conversations"][0]["id"], conversation["id"]);
     shop.answer(&conversation, "Still mailed").await?;
     shop.sink.mail_with("ann@home.example", "> Still mailed").await;
+
+    let nameless = shop.guest("", 4)?;
+    let listed = shop.ask(&nameless, "Hello").await?;
+    let page = nameless.call(&format!("GET messages?forum={}", shop.forum), "").await?;
+    assert_eq!(page["messages"][0]["author"]["name"], listed["name"]);
+    let number = format!("Anon {}", listed["user_id"]);
+    for (q, count) in [("Bea@Home.example", 1), ("ann@home.example", 0), (&number, 1)] {
+        let found = shop.owner.act(&shop.site, "", json!({"search_conversations": {"q": q}})).await?;
+        assert_eq!(found["conversations"].as_array().map(Vec::len), Some(count), "{q}");
+    }
     Ok(())
 }
 
@@ -338,5 +351,105 @@ async fn the_team_shares_a_conversation_in_a_public_chat_and_its_export_names_it
         json!([visitor, conversation]),
     ];
     assert_eq!(Vec::from_iter(told), expected);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_heir_gets_the_guests_due_mail_and_takes_the_guests_images_into_an_erasure() -> Result<()> {
+    let shop = Shop::open().await?;
+    let guest = shop.guest("Bea", 2)?;
+    shop.ask(&guest, "Hello").await?;
+    let mut images = Vec::new();
+    for seed in [1, 2] {
+        images.push(upload(&shop.hub.url, &guest.session, &noise(seed)?).await.map_err(anyhow::Error::msg)?);
+    }
+    // No message shows the second image, so only its owner leads to it.
+    let conversation = shop.ask(&guest, &images[0]).await?;
+    shop.leave_address(&guest, json!({"email": "bea@home.example"})).await?;
+
+    let delay = |seconds: u32| json!({"set_support": {"mail": true, "mail_delay_s": seconds}});
+    shop.owner.act(&shop.site, "", delay(600)).await?;
+    shop.answer(&conversation, "A voucher").await?;
+    let heir = shop.sign_on(&guest, json!({"sub": "7", "name": "Bea"})).await?;
+    shop.owner.act(&shop.site, "", delay(1)).await?;
+    shop.sink.mail_with("bea@home.example", "> A voucher").await;
+
+    let user = heir.user().await?;
+    for (flag, is_served) in [("--dry-run", true), ("--yes", false)] {
+        let report = shop.hub.done(&format!("erase user u{user} {flag}")).await?;
+        assert_eq!([&report["messages"], &report["forums"], &report["images"]], [2, 1, 2], "{report}");
+        for image in &images {
+            assert_eq!(fetch("", image).await.is_ok(), is_served, "{flag}");
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deletion_tells_an_inherited_conversation_from_the_guests_later_one() -> Result<()> {
+    let shop = Shop::open().await?;
+    for (address, case) in (2..).zip(["purge-heir", "purge-by-old-message", "erase-heir", "purge-guest"]) {
+        let guest = shop.guest("Gus", address)?;
+        let first = shop.ask(&guest, "First").await?;
+        // With a message elsewhere, the guest's session outlasts the sign-on.
+        guest.write("elsewhere", "Hello").await?;
+        let heir = shop.sign_on(&guest, json!({"sub": case, "name": "Gus"})).await?;
+        let later = shop.ask(&guest, "Later").await?;
+        shop.leave_address(&guest, json!({"email": format!("{case}@home.example")})).await?;
+
+        let inherited = first["forum"].as_str().context("no forum")?;
+        let (forum, user_id) = match case {
+            "purge-guest" => ("", guest.user().await?),
+            "purge-by-old-message" => (inherited, guest.user().await?),
+            _ => ("", heir.user().await?),
+        };
+        let preview = shop.owner.act(&shop.site, forum, json!({"show_user": {"user_id": user_id}})).await?;
+        assert_eq!(preview["user"]["aliases"], 0, "{case}");
+        if case == "erase-heir" {
+            shop.hub.done(&format!("erase user u{user_id} --yes")).await?;
+        } else {
+            shop.owner.act(&shop.site, forum, json!({"delete_messages": {"user_id": user_id}})).await?;
+        }
+
+        let mut left = texts(&shop.owner, inherited).await?;
+        left.extend(texts(&guest, &shop.forum).await?);
+        let listed = shop.newest().await?;
+        if case == "purge-guest" {
+            assert_eq!(json!([left, listed["id"]]), json!([["First"], first["id"]]));
+        } else {
+            assert_eq!(
+                json!([left, listed["id"], listed["gets_mail"]]),
+                json!([["Later"], later["id"], true]),
+                "{case}"
+            );
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_later_backup_brings_the_heir_of_an_earlier_ones_guest() -> Result<()> {
+    let shop = Shop::open().await?;
+    let folder = tempfile::tempdir()?;
+    let [monday, tuesday] = ["monday", "tuesday"].map(|day| folder.path().join(day).display().to_string());
+    let guest = shop.guest("Bea", 2)?;
+    let conversation = shop.ask(&guest, "As a guest").await?;
+    shop.hub.done(&format!("backup {monday}")).await?;
+    let heir = shop.sign_on(&guest, json!({"sub": "7", "name": "Bea"})).await?;
+    shop.ask(&heir, "As a customer").await?;
+    shop.hub.done(&format!("backup {tuesday}")).await?;
+
+    let restored = Installation::standalone().await?;
+    for backup in [&monday, &tuesday, &monday] {
+        restored.done(&format!("restore {backup}")).await?;
+    }
+    let [guest, heir, owner] = [&guest, &heir, &shop.owner].map(|person| person.at(&restored.url));
+    assert_eq!(texts(&heir, &shop.forum).await?, ["As a guest", "As a customer"]);
+    assert!(texts(&guest, &shop.forum).await?.is_empty());
+
+    heir.act("", "", json!({"erase_self": {}})).await?;
+    restored.done(&format!("restore {tuesday}")).await?;
+    assert!(texts(&owner, conversation["forum"].as_str().context("no forum")?).await?.is_empty());
+    assert_eq!(conversations(&owner, &shop.site).await?, json!([]));
     Ok(())
 }

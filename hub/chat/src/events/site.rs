@@ -34,7 +34,7 @@ use super::{
 };
 use crate::{
     calls::Calls,
-    describe::people_of,
+    describe::{author_of_held, people_of},
     inbox_items::{arrival, conversation_id, item_id},
     sites::NO_SITE,
     watchers::{
@@ -318,11 +318,7 @@ impl SiteFollower {
     fn items(&self, state: &HubState) -> BTreeMap<String, v1::ForumEvent> {
         let describe = |entry: &Entry| match &entry.value {
             Value::Held(held) => {
-                let author = Some(v1::MessageAuthor {
-                    id: held.user_id,
-                    name: held.name.clone(),
-                    ..Default::default()
-                });
+                let author = Some(author_of_held(held));
                 let message = v1::ChatMessage {
                     at: held.at_s,
                     author,

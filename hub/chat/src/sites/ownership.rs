@@ -231,7 +231,11 @@ pub(super) fn staff(state: &HubState, scope: Scope, role: SiteRole) -> Vec<v1::S
     let member = |account: &Account| v1::StaffMember {
         user_id: account.user,
         role: state.user_role(scope, account.user).name().to_owned(),
-        name: if role > SiteRole::Visitor { account.name.clone() } else { String::new() },
+        name: if role > SiteRole::Visitor {
+            loop_atomjump::display_name(&account.name, Some(account.user))
+        } else {
+            String::new()
+        },
         email: if role >= SiteRole::Owner { account.email.clone() } else { String::new() },
         unconfirmed: role >= SiteRole::Owner && !account.is_confirmed,
     };

@@ -21,7 +21,9 @@ use super::{
     inbox,
     ownership::staff,
 };
-use crate::{access::Grant, calls::Calls, screening::address_hash, watchers::key_of_site};
+use crate::{
+    access::Grant, calls::Calls, describe::staff_name, screening::address_hash, watchers::key_of_site,
+};
 
 const REASON_CHARS_MAX: usize = 200;
 const BLOCKS_MAX: usize = 200;
@@ -112,6 +114,10 @@ pub(super) fn status(cx: &Context<'_>) -> Reply {
             status.inbox = inbox::count(state, scope);
         }
         let Some(user) = user else { return };
+        // The page shows staff the name under which their messages appear.
+        if let Some(own) = status.staff.iter_mut().find(|member| member.user_id == user) {
+            own.name = staff_name(state, scope, user).cloned().unwrap_or_default();
+        }
         status.blocked = blocks(state, scope, user).collect();
         status.signed_in = sites.of_identity(user) == Some(scope);
         let is_own = |entry: &&std::sync::Arc<Entry>| matches!(&entry.value, Value::Held(held) if held.user_id == user && held.forum == cx.call.request.forum);

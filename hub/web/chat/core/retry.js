@@ -17,6 +17,16 @@ import { cleanName } from './people.js';
  * @property {boolean} isDone
  * @property {boolean} [isForApproval] A hub keeps it until a moderator decides.
  * @property {boolean} [hasLeft] It was taken along to another hub.
+ * @property {Envelope} [envelope] An answer that was written in an inbox has one.
+ */
+
+/**
+ * @typedef {object} Envelope With this, an inbox sends and lists an answer whose conversation is not open.
+ * @property {string} site
+ * @property {string} conversation
+ * @property {string} forum
+ * @property {string} name The visitor is called so.
+ * @property {number} author Only this user's inbox sends the answer.
  */
 
 const FIRST_PAUSE_MS = 1000;
@@ -26,6 +36,12 @@ const KNOWN_MS = 600_000;
 
 /** @param {number} status 0: no answer. */
 export const isRetryable = (status) => status === 0 || status >= 500 || status === 408 || status === 429;
+
+/**
+ * Whether a hub has refused a message before anything was written.
+ * @param {number} status
+ */
+export const isUnwritten = (status) => [403, 429, 503].includes(status);
 
 /**
  * @param {number} lastMs
@@ -61,14 +77,21 @@ export function requestOf({ number, sid, fields }) {
 }
 
 /**
- * The outbox of a new page, in order. What went to another hub long ago has been sent from there.
+ * What went to another hub long ago has been sent from there.
+ * @param {Pending} message
+ * @param {number} now
+ */
+export const isSentElsewhere = (message, now) => Boolean(message.hasLeft) && mayDouble(message, now);
+
+/**
+ * The outbox of a new page, in order.
  * @param {Pending[]} stored
  * @param {Pending[]} brought From the page of another hub.
  * @param {number} now
  * @returns {Pending[]}
  */
 export function restore(stored, brought, now) {
-  const here = stored.filter((message) => !(message.hasLeft && mayDouble(message, now)));
+  const here = stored.filter((message) => !isSentElsewhere(message, now));
   const byNumber = new Map([...here, ...brought].map((message) => [message.number, { ...message, hasFailed: true, heldFor: 0, hasLeft: false }]));
   return [...byNumber.values()].sort((one, other) => one.writtenAt - other.writtenAt);
 }

@@ -116,8 +116,8 @@ export const account = {
     account.changed.emit();
   },
 
-  /** The visitor as an author. */
-  self: () => ({ shown: account.name || 'Anon 0', user: account.user }),
+  /** The visitor as an author. The hub tells staff without a name which one they write under. */
+  self: () => ({ shown: account.name || site.status.staff.find((one) => one.user_id === account.user)?.name || 'Anon 0', user: account.user }),
 
   /** What follows `@` to mention the visitor. */
   handles: () => [account.name && shownName.startsWith(account.name) ? shownName : account.name, account.user ? `Anon ${account.user}` : ''].filter(Boolean),

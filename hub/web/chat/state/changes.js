@@ -1,6 +1,7 @@
 // Edits, reactions and deletions. Each can be repeated without harm, so it is tried again while the hub is busy or away.
 
 import { isRetryable, nextPause } from '../core/retry.js';
+import { Signal } from '../core/signal.js';
 import { account } from './account.js';
 import { refusalOf, write } from './api.js';
 import { connection } from './connection.js';
@@ -12,6 +13,9 @@ const ATTEMPTS_MAX = 4;
 
 /** The last change of each message, which the next one waits for: else a reaction and its removal could swap. */
 const queues = /** @type {Map<number, Promise<string>>} */ (new Map());
+/** This has the ids of the messages whose change has failed so far. Changes are not stored, so they end with the page. */
+export const retried = new Set();
+export const retriedChanged = new Signal();
 
 /**
  * @param {Message} message
@@ -32,6 +36,8 @@ async function attempt(message, method, path, body) {
     if (!isRetryable(answer.status) || (attempts >= ATTEMPTS_MAX && answer.status !== 429)) {
       return refusalOf(answer);
     }
+    retried.add(message.id);
+    retriedChanged.emit();
     pauseMs = nextPause(pauseMs, answer.waitSeconds);
     await new Promise((resolve) => { setTimeout(resolve, pauseMs); });
   }
@@ -45,7 +51,13 @@ function enqueue(...change) {
   const { id } = change[0];
   const done = (queues.get(id) ?? Promise.resolve('')).then(() => attempt(...change));
   queues.set(id, done);
-  return done.finally(() => queues.get(id) === done && queues.delete(id));
+  return done.finally(() => {
+    if (queues.get(id) === done) {
+      queues.delete(id);
+      retried.delete(id);
+      retriedChanged.emit();
+    }
+  });
 }
 
 /**

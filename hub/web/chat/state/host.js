@@ -6,6 +6,7 @@ import { account } from './account.js';
 import { session } from './api.js';
 import { failover } from './failover.js';
 import { feed } from './feed.js';
+import { outbox } from './outbox.js';
 import { page, tellParent, text } from './page.js';
 import { site } from './site.js';
 import { isStored, kept } from './storage.js';
@@ -13,6 +14,8 @@ import { unread } from './unread.js';
 
 let told = '';
 let identified = '';
+/** Each batch of messages waits for the one before, so the widget gets them in order. */
+let telling = Promise.resolve();
 
 function tellUnread() {
   // Until then the count is unknown, and not zero.
@@ -56,12 +59,19 @@ function tellMessage(message) {
   tellParent({ message: { id: message.id, isOwn: account.wrote(message), isPrivate: message.isPrivate, ...content } });
 }
 
+/** @param {import('../core/timeline.js').Message[]} arrived */
+function tellMessages(arrived) {
+  // A first message makes the visitor a user, and may be pushed before the page knows which one.
+  const userKnown = arrived.length && !account.user && outbox.unsent().some(({ refusal }) => !refusal) && account.refresh();
+  telling = Promise.all([telling, userKnown]).then(() => arrived.forEach(tellMessage));
+}
+
 export function connectWidget() {
   unread.changed.on(tellUnread);
   kept.on(tellUnread);
   site.changed.on(tellConversation);
   account.changed.on(tellConversation);
-  feed.changed.on((arrived) => arrived.forEach(tellMessage));
+  feed.changed.on(tellMessages);
   window.addEventListener('message', ({ data }) => data === 'loaded' && tellParent({ ready: true }));
   tellParent({ ready: true });
 }

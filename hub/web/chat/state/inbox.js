@@ -8,9 +8,15 @@ import { personStore } from './storage.js';
 /**
  * @typedef {import('./api.js').Answer} Answer
  * @typedef {{ id: number, at_s: number, user_id: number, name: string, role: string, unavailable: boolean, text: string }} SiteMessage Of `sites.proto`.
+ * @typedef {object} Handover The inbox and the chat put these on the frame's element for one another.
+ * @property {import('../core/retry.js').Envelope} [envelope]
+ * @property {string[]} [pictures] The inbox has brought these from another hub.
+ * @property {{ isBusy: () => boolean, hasUnstoredMessage: () => boolean, packPictures: () => Promise<string[]> }} [chat]
+ *   The chat sets this when it begins to send.
  */
 
-const described = /** @type {HTMLElement | null} */ (window.frameElement)?.dataset ?? {};
+export const ownFrame = /** @type {HTMLElement & Handover | null} */ (window.frameElement);
+const described = ownFrame?.dataset ?? {};
 
 export const inbox = {
   /** Its id; empty: the page is in no inbox. */

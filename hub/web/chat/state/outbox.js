@@ -1,12 +1,13 @@
 // Messages on their way. Each is stored until a hub has confirmed it, and is sent in order and with the same number, so that it arrives once.
 
 import { canSolve, solve } from '../core/proof.js';
-import { isRetryable, mayDouble, nextPause, requestOf, restore } from '../core/retry.js';
+import { isRetryable, isUnwritten, mayDouble, nextPause, requestOf, restore } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
 import { account } from './account.js';
 import { isAfterUpgrade, read, refusalOf, session, write } from './api.js';
 import { connection } from './connection.js';
 import { feed, timeline } from './feed.js';
+import { ownFrame } from './inbox.js';
 import { field, text } from './page.js';
 import { site } from './site.js';
 import { personStore } from './storage.js';
@@ -29,8 +30,10 @@ let inFlight = /** @type {{ message: Pending, isPushed: boolean } | null} */ (nu
 let pauseMs = 0;
 let timer = 0;
 
+const isOffline = () => window.navigator?.onLine === false;
+
 /** @param {Pending} message */
-const save = (message) => personStore.set(`waiting/${message.number}`, message.isDone ? null : message);
+const save = (message) => personStore.set(`waiting/${message.number}`, message.isDone ? null : { envelope: ownFrame?.envelope, ...message });
 
 /**
  * @param {Pending} message
@@ -114,6 +117,7 @@ async function send(message) {
     return true;
   }
   noteAttempt(message);
+  const wasOffline = isOffline();
   const late = setTimeout(feed.read, LATE_MS);
   // Hubs may have forgotten its key. It takes the id of its typing notice, so it has arrived if that message exists.
   const answer = await (isDoubtful ? read(`messages/${message.sid}`) : postWithProof(message));
@@ -138,9 +142,10 @@ async function send(message) {
   if (!messages.includes(message)) {
     return true;
   }
-  if ([403, 429, 503].includes(answer.status)) {
-    // Refused before anything was written.
+  if (!message.hasLeft && (isUnwritten(answer.status) || (!answer.status && wasOffline && isOffline()))) {
+    // This attempt cannot have arrived, so it does not count however long the outage lasts.
     message.triedAt = triedBefore;
+    save(message);
   }
   message.heldFor = answer.status === 429 ? answer.waitSeconds : 0;
   // An upgrade may take days, and other messages need not wait for it.
@@ -180,7 +185,9 @@ export const outbox = {
   changed: new Signal(),
   confirmed: new Signal(),
 
-  isFull: () => messages.filter((message) => !message.isDone).length >= MESSAGES_MAX,
+  unsent: () => messages.filter((message) => !message.isDone),
+
+  isFull: () => outbox.unsent().length >= MESSAGES_MAX,
 
   /** Those that the timeline does not show. A message may be pushed before its author is answered. */
   unseen() {
@@ -191,7 +198,9 @@ export const outbox = {
 
   /** @param {Pick<Pending, 'number' | 'sid' | 'words' | 'isPrivate' | 'fields'>} message */
   add(message) {
-    const pending = { ...message, writtenAt: Date.now(), triedAt: 0, heldFor: 0, refusal: '', hasFailed: false, isDone: false };
+    // Stored messages are ordered by this time, so no two may have the same.
+    const writtenAt = Math.max(Date.now(), (messages.at(-1)?.writtenAt || 0) + 1);
+    const pending = { ...message, writtenAt, triedAt: 0, heldFor: 0, refusal: '', hasFailed: false, isDone: false };
     messages.push(pending);
     save(pending);
     flush();
@@ -214,8 +223,8 @@ export const outbox = {
 
   /** What waits, to be taken to another hub. What stays here is sent again only if it is surely recognised. */
   pack() {
-    const packed = messages.filter((message) => !message.isDone);
-    packed.forEach((message) => save({ ...message, triedAt: message.triedAt || Date.now(), hasLeft: true }));
+    const packed = outbox.unsent().map((message) => ({ ...message }));
+    outbox.unsent().forEach((message) => save(Object.assign(message, { triedAt: message.triedAt || Date.now(), hasLeft: true })));
     return packed;
   },
 
@@ -230,7 +239,9 @@ export const outbox = {
 
   /** The page is left, and gets no more answers. What has arrived before is recognised by its number. */
   leave() {
-    for (const message of messages.filter((one) => !one.isDone && !one.refusal && !mayDouble(one, Date.now()))) {
+    const due = outbox.unsent().filter((one) => !isOffline() && !one.refusal && !mayDouble(one, Date.now()));
+    // These requests can overtake one another. An inbox sends later and failed answers itself, in order.
+    for (const message of ownFrame?.envelope ? due.slice(0, 1).filter((one) => !one.hasFailed) : due) {
       noteAttempt(message);
       attempt(message);
     }

@@ -1,6 +1,7 @@
 // Tells the hub which messages have been on the visitor's screen, so that they are not mailed or pushed.
 
 import { account } from './account.js';
+import { connection } from './connection.js';
 import { site } from './site.js';
 
 /** @typedef {import('../core/timeline.js').Message} Message */
@@ -42,5 +43,6 @@ export function noteSeen(messages) {
 
 export function reportSeen() {
   site.changed.on(tellSoon);
+  connection.restored.on(tellSoon);
   account.left.on(() => seen.clear());
 }

@@ -1,5 +1,6 @@
 // What the forum's site says: who its staff are, what is pinned, and whether the visitor may write. Also single sign-on.
 
+import { isRetryable, nextPause } from '../core/retry.js';
 import { Signal } from '../core/signal.js';
 import { get, hasActed, keepVisitor, localRefusal, refusalOf, session, sessionChanged, setCookie, setSiteSession, write } from './api.js';
 import { feed } from './feed.js';
@@ -13,7 +14,7 @@ import { stream } from './stream.js';
  * @typedef {object} Status `ForumStatus` of `sites.proto`.
  * @property {string} site
  * @property {string} role
- * @property {{ user_id: number, role: string }[]} staff
+ * @property {{ user_id: number, role: string, name?: string }[]} staff
  * @property {number} pinned_message_id
  * @property {string} refusal
  * @property {number} until_s
@@ -76,13 +77,25 @@ async function isGuestHere() {
   return Boolean(status?.desk && status.has_conversation) && (await get('session', [['ses', session()]])).value?.email === '';
 }
 
+/**
+ * Logs a session out, and repeats that until a hub has answered.
+ * @param {string} ses
+ */
+async function endSession(ses, pauseMs = 0) {
+  const answer = await fetch('logout.php', { method: 'POST', body: new URLSearchParams({ ses, no_cookie: '1' }), keepalive: true }).catch(() => null);
+  if (isRetryable(answer?.status ?? 0)) {
+    const next = nextPause(pauseMs, 0);
+    setTimeout(endSession, next, ses, next);
+  }
+}
+
 /** A desk's page that was loaded after somebody signed on, and lacks their token, says that they have logged out of the site. */
 function forgetFormer() {
   const isLater = Number(page.options.get('since')) > former.at;
   if (!former.session || former.subject === page.subject || !site.status.desk || !isLater || site.signInError) {
     return;
   }
-  fetch('logout.php', { method: 'POST', body: new URLSearchParams({ ses: former.session, no_cookie: '1' }), keepalive: true }).catch(() => {});
+  endSession(former.session);
   forgetPerson(former.subject, slot);
   if (store.get(`session/${slot}`) === former.session) {
     ['session', 'subject', 'signed-on'].forEach((name) => store.set(`${name}/${slot}`, null));

@@ -107,6 +107,9 @@ export function keepStored() {
   kept.emit();
 }
 
+/** Whether a waiting message would go with the page, because the storage is full or forbidden. */
+export const hasUnstoredMessage = () => [...inMemory.keys()].some((key) => key.includes('/waiting/'));
+
 export const isStored = () => isKept;
 
 /** Release eed0c6ca had one store for everybody. A waiting message names its session, and the rest is of whoever has signed on there last. */

@@ -48,6 +48,9 @@ function report(message, error) {
   item?.querySelector('.refusal')?.remove();
   if (error && item) {
     item.appendChild(h('p', { className: 'refusal' }, error)).setAttribute('role', 'alert');
+  } else if (error) {
+    // Only messages near the view have elements.
+    composer.complain(error);
   }
 }
 

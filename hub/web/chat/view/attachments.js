@@ -211,11 +211,14 @@ export const attachments = {
     urls.forEach((url) => showPreview(begin(url)));
   },
 
-  /** Those that no hub has yet, to be taken to another one. */
-  pack: async () => (await Promise.all(uploads.flatMap(({ url, file }) => (!url && file ? [pack(file)] : [])))).filter(Boolean),
+  /** Those that no hub has yet, to be taken to another one. One that cannot be taken is empty. */
+  pack: () => Promise.all(uploads.filter(({ url }) => !url).map(({ file }) => (file ? pack(file) : ''))),
 
   /** @param {string[]} packed */
   unpack(packed) {
+    if (packed.includes('')) {
+      attachments.refused.emit(text('picture-lost'));
+    }
     attachments.add(packed.flatMap((one) => {
       const [, type, data] = /^data:(image\/[\w.+-]+);base64,([\w+/=]+)$/.exec(one) ?? [];
       return type ? [new File([Uint8Array.from(atob(data), (byte) => byte.charCodeAt(0))], text('picture'), { type })] : [];

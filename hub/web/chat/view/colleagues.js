@@ -44,9 +44,9 @@ async function change(about) {
   const wasReader = isReader;
   const others = (await readers(about))?.filter((one) => userOf(one) !== userOf(about.address));
   if (others) {
-    await account.change([['users', [NOBODY, ...others, ...(wasReader ? [] : [about.address])].join(',')]]);
+    const error = await account.change([['users', [NOBODY, ...others, ...(wasReader ? [] : [about.address])].join(',')]]);
     if (await readers(about) && person === about && isReader === wasReader) {
-      said.textContent = text('colleague-refused', about.name);
+      said.textContent = error || text('colleague-refused', about.name);
     }
   }
 }

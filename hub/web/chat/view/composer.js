@@ -161,7 +161,15 @@ function commit() {
 
 /** Ends an edit or a reply. */
 function cancel() {
-  show(editing ? editing.draft : { text: entry.value, whisperTo, pictures: attachments.urls() });
+  if (editing) {
+    show(editing.draft);
+  } else {
+    // A picture that is on its way stays, but the changed message waits for another Enter.
+    replyTo = null;
+    isQueued = false;
+    say(notice, '');
+    showContext();
+  }
   entry.focus();
 }
 

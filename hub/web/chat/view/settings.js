@@ -74,7 +74,7 @@ function followAccess() {
 function show() {
   const { standing } = account;
   byId('who').textContent = nameOf(account.self());
-  yourName.placeholder = nameOf({ shown: 'Anon 0', user: account.user });
+  yourName.placeholder = nameOf(account.name ? { shown: 'Anon 0', user: account.user } : account.self());
   follow(yourName, account.name);
   const maySubscribe = Boolean(standing?.subscribed || standing?.may_subscribe || standing?.must_confirm);
   const visible = {

@@ -1,4 +1,6 @@
-// The service worker of `/sites`: shows what the hub pushes, and opens it on a tap. It serves no request, and stores nothing.
+// The service worker of `/sites`: shows what the hub pushes, opens it on a tap, and renews the subscription. It serves no request.
+
+import { readNote, renew, siteOf } from '../renewal.js';
 
 /**
  * What is used here of a service worker's types, which cannot be loaded beside those of pages.
@@ -36,6 +38,16 @@ async function follow(link) {
   await (page ? page.focus() : worker.clients.openWindow(link.href));
 }
 
+async function renewOrTell() {
+  const site = siteOf(worker.registration.scope);
+  const isRenewed = await renew(worker.registration).catch(() => false);
+  const note = await readNote(site);
+  if (note && !isRenewed) {
+    await show({ title: INBOX.host, body: note.ended, link: `#${site}`, tag: 'ended' });
+  }
+}
+
+worker.addEventListener('pushsubscriptionchange', (event) => event.waitUntil(renewOrTell()));
 worker.addEventListener('install', () => worker.skipWaiting());
 worker.addEventListener('push', (event) => event.waitUntil(show(event.data.json())));
 worker.addEventListener('notificationclick', (event) => {

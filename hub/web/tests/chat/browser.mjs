@@ -68,7 +68,7 @@ async function fetch(url, { method = 'GET', body, headers: given, signal } = {})
   hub.requests.push(request);
   const { status = 200, value = {}, headers = {} } = await hub.answer(request);
   const [text, type] = typeof value === 'string' ? [value, 'text/plain'] : [JSON.stringify(value), status < 300 ? 'application/json' : 'application/problem+json'];
-  return { status, headers: new Headers({ 'content-type': type, ...headers }), text: async () => text };
+  return { status, ok: status < 300, headers: new Headers({ 'content-type': type, ...headers }), text: async () => text };
 }
 
 class Image {
@@ -96,9 +96,9 @@ window.parent = window;
 const document = Object.assign(new EventTarget(), {
   visibilityState: 'visible',
   cookie: 'ses=first',
-  getElementById: (id) => ({ 'page-variables': { textContent: JSON.stringify(variables) }, 'shout-form': form }[id] ?? { contains: () => true }),
+  getElementById: (id) => ({ 'page-variables': { textContent: JSON.stringify(variables) }, 'texts': { textContent: JSON.stringify(texts) }, 'shout-form': form }[id] ?? { contains: () => true }),
 });
-Object.assign(globalThis, { window, document, fetch, Image, setTimeout, clearTimeout: (id) => timers.delete(id) });
+Object.assign(globalThis, { window, document, localStorage: storage, fetch, Image, setTimeout, clearTimeout: (id) => timers.delete(id) });
 Date.now = () => now;
 
 /** A message as hubs send it. */

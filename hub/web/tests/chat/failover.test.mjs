@@ -44,9 +44,14 @@ test('a page goes on through a hub that answers, with what was not sent', async 
   await failover.consider(pack);
   const { origin, hash } = new URL(window.location.replaced);
   window.location.hash = hash;
-  hub.answer = serve;
   document.referrer = 'http://hub/';
-  assert.deepEqual([origin, (await failover.arrive()).draft], [HUBS[2], { text: 'typed' }]);
+  // The new page does not know the hubs, and its first request for them fails.
+  failover.hubs = [];
+  const arrived = failover.arrive();
+  await advance(0);
+  hub.answer = serve;
+  await advance(1000);
+  assert.deepEqual([origin, (await arrived).draft], [HUBS[2], { text: 'typed' }]);
   document.referrer = 'http://mail.example/';
   assert.equal(await failover.arrive(), null, 'only a hub is believed');
 });

@@ -82,6 +82,17 @@ test('after an hour, a message is looked up by the id of its typing notice, and 
   }
 });
 
+test('a message that was written offline is sent unasked after a long time', async () => {
+  window.navigator = { onLine: false };
+  answers();
+  outbox.add(message('134'));
+  await advance(700_000);
+  window.navigator.onLine = true;
+  answers({ value: { id: 51 } });
+  await advance(20_000);
+  assert.deepEqual([hub.requests.length, stored()], [1, []]);
+});
+
 test('a refused message stays with the reason, and does not hold up the next', async () => {
   answers(problem(413, 'TOO_LONG', 'too long'), { value: { id: 5 } });
   ['14', '15'].forEach((number) => outbox.add(message(number)));

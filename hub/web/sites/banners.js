@@ -1,0 +1,54 @@
+// The banners that say what has not worked in any of a person's sites: answers that are not sent, and notifications that have ended.
+
+import { byId, h } from '../chat/view/dom.js';
+import { button, danger } from './dom.js';
+import { outbox } from './outbox.js';
+import { forgetDevice, lapsed, turnOn } from './push.js';
+import { text } from './texts.js';
+
+/**
+ * Draws a banner only if it has changed, so that it keeps the focus and is not read out again.
+ * @param {string} id
+ * @param {unknown[]} items The banner is empty without any.
+ * @param {() => HTMLElement[]} render
+ */
+function drawBanner(id, items, render) {
+  const banner = byId(id);
+  if (banner.dataset.drawn !== JSON.stringify(items)) {
+    banner.dataset.drawn = JSON.stringify(items);
+    banner.replaceChildren(...(items.length ? render() : []));
+  }
+}
+
+/**
+ * @param {string | undefined} openId This conversation shows its answers itself.
+ * @param {(site: string, conversation: string) => Promise<void>} open
+ */
+export function showUnsent(openId, open) {
+  const answers = outbox.overdue().filter(({ envelope }) => envelope.conversation !== openId);
+  const envelopes = new Map(answers.map(({ envelope }) => [envelope.conversation, envelope]));
+  const refused = answers.filter(({ refusal }) => refusal).map(({ words, refusal }) => `${words}\n(${refusal})`);
+  // A conversation that was erased cannot be opened any more, so its answers are discarded here.
+  const question = () => [text('discard-unsent-question'), ...refused].join('\n\n');
+  drawBanner('unsent', answers.map(({ number, refusal }) => number + refusal), () => [
+    h('strong', { className: 'failed' }, text('not-sent')),
+    ...[...envelopes.values()].map(({ site, conversation, name }) => Object.assign(button(name, () => open(site, conversation)), { dir: 'auto' })),
+    ...(refused.length ? [danger(text('discard'), question, async () => outbox.discardRefused())] : []),
+  ]);
+}
+
+/** @param {() => Promise<void>} redraw */
+export function showLapsed(redraw) {
+  const sites = [...lapsed.sites];
+  const turnAllOn = async () => {
+    for (const site of sites) {
+      await turnOn(site);
+    }
+    await redraw();
+  };
+  drawBanner('lapsed', sites, () => [
+    h('span', {}, text('push-lapsed')),
+    button(text('push-again'), turnAllOn),
+    Object.assign(button('×', () => forgetDevice((site) => sites.includes(site))), { ariaLabel: text('close') }),
+  ]);
+}
