@@ -16,7 +16,7 @@ use loop_proto::{
 use crate::{
     answer::{self, Answer, in_time},
     environment::Environment,
-    gateway::{CallError, ClientCall, Forums, SiteCall, SiteError, SiteVisitor},
+    gateway::{AccessRefusal, CallError, ClientCall, Forums, SiteCall, SiteError, SiteVisitor},
     session::{Cookies, Session},
     shim::Head,
 };
@@ -54,9 +54,13 @@ pub async fn serve(
     let (mut named, none) = (Params::default(), Params::default());
     named.set("ses", session);
     let sessions = [choose(&named), choose(&none)];
+    let is_weak = bot_key.is_none() && sessions[0].is_weak();
     let session_id = bot_key.unwrap_or_else(|| sessions[0].key());
     let visitor = Some(SiteVisitor { session_id, next_session_id: sessions[1].key(), from });
     let call = SiteCall { request, visitor, base_url };
+    if is_weak && !forums.allows_weak_session(&call) {
+        return Err(CallError::from(AccessRefusal::WeakSession).into());
+    }
     let served = match key {
         Some(key) => forums.site_once(call, key, within),
         None => forums.site(call, within),

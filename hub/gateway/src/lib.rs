@@ -28,7 +28,9 @@ use loop_proto::{
 pub use self::{
     errors::{CallError, ForumError, ReviseError, UploadError},
     invitation::Invitation,
-    messages::{Anchor, EventCursor, Events, FINGERPRINT_MARK, MessageError, Sent, SharedEvent, Span},
+    messages::{
+        Anchor, EventCursor, Events, FINGERPRINT_MARK, MessageError, PostWarning, Sent, SharedEvent, Span,
+    },
     refusal::AccessRefusal,
 };
 
@@ -388,6 +390,16 @@ pub trait Gateway: Send + Sync + 'static {
         Box::pin(async { Err(CallError::Upgrading) })
     }
 
+    /// The same for the code of an invitation to the circle of devices.
+    #[doc(hidden)]
+    fn device_invitation(
+        &self,
+        _code: String,
+        _within: Duration,
+    ) -> BoxFuture<'_, Result<Invitation, CallError>> {
+        Box::pin(async { Err(CallError::Upgrading) })
+    }
+
     /// HTTP addresses of all hubs, this one first.
     fn hub_http_addrs(&self) -> Vec<String>;
 }
@@ -559,6 +571,18 @@ pub trait Forums: Send + Sync + 'static {
         within: Duration,
     ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
         self.site(call, within)
+    }
+
+    /// Returns whether a request is served although others could guess its session's id.
+    #[doc(hidden)]
+    fn allows_weak_session(&self, _call: &SiteCall) -> bool {
+        true
+    }
+
+    /// Finds the warning for a post, whose recipient may be 0. Call this before the post, and await it afterwards.
+    #[doc(hidden)]
+    fn post_warning(&self, _: &ClientCall, _to: u32, _: Duration) -> BoxFuture<'_, Option<PostWarning>> {
+        Box::pin(async { None })
     }
 
     /// Logs out, or mails a link to a new password, as the call's endpoint says.

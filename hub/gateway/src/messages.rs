@@ -159,3 +159,36 @@ impl SharedEvent {
 
 /// A forum's events, those that wait together. The first item comes at once, and ends with a cursor.
 pub type Events = BoxStream<'static, Result<Vec<Arc<SharedEvent>>, ForumError>>;
+
+/// Says why an accepted post may not have the effect that its sender expects.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum PostWarning {
+    #[error("no visitor gets this message: at a desk, give the `user_id` of a conversation as `to`")]
+    NoVisitor,
+    #[error(
+        "this session had ended, so the message was posted as a new guest: log in again, or get a new session"
+    )]
+    SessionEnded,
+    #[error(
+        "an earlier attempt has posted this message, so `session` is not its author's: get a session from \
+         POST /api/v1/sessions before you post"
+    )]
+    NotAuthorsSession,
+}
+
+impl PostWarning {
+    /// This is the name of the gRPC metadata that has the code.
+    pub const METADATA: &str = "loop-warning";
+    /// These are all warnings.
+    pub const ALL: [Self; 3] = [Self::NoVisitor, Self::SessionEnded, Self::NotAuthorsSession];
+
+    /// Returns the word on which programs can rely.
+    pub const fn code(self) -> &'static str {
+        match self {
+            Self::NoVisitor => "NO_VISITOR",
+            Self::SessionEnded => "SESSION_ENDED",
+            Self::NotAuthorsSession => "NOT_AUTHORS_SESSION",
+        }
+    }
+}

@@ -8,7 +8,7 @@ use loop_atomjump::{Revision, Unread, find::Wanted, options::Outcome, post::Post
 use loop_hub_chat::sites::Sites;
 use loop_hub_edge::gateway::{
     AccessRefusal, CallError, ClientCall, EventCursor, Events, Followed, ForumError, Forums, Gateway,
-    Identified, MessageError, ReviseError, Sent, SiteCall, SiteError, Span,
+    Identified, MessageError, PostWarning, ReviseError, Sent, SiteCall, SiteError, Span,
 };
 use loop_proto::{
     bots::BotToken,
@@ -272,6 +272,19 @@ impl Forums for HubGateway {
         within: Duration,
     ) -> BoxFuture<'_, Result<v1::SiteReply, SiteError>> {
         Box::pin(self.serve_site(call, Some(key), Instant::now() + within))
+    }
+
+    fn allows_weak_session(&self, call: &SiteCall) -> bool {
+        self.calls.allows_weak_session(call)
+    }
+
+    fn post_warning(
+        &self,
+        call: &ClientCall,
+        to: u32,
+        within: Duration,
+    ) -> BoxFuture<'_, Option<PostWarning>> {
+        self.calls.post_warning(call, to, Instant::now() + within)
     }
 
     fn manage_account(&self, call: ClientCall, within: Duration) -> BoxFuture<'_, Result<(), SiteError>> {

@@ -1,8 +1,9 @@
-//! What operators are told of what a hub uses and does not see to itself: its database, its mail server, its certificate for browsers.
+//! What operators are told of what a hub uses and does not see to itself: its database, its mail server, push services, its certificate for browsers.
 
 use std::sync::Arc;
 
-use loop_hub_chat::mail::Mailer;
+use loop_hub_chat::{mail::Mailer, webhooks::push_problem};
+use loop_hub_consensus::log::AgreedLog;
 use loop_hub_ops::{doctor::lifetime_left, health::Beside};
 use loop_hub_projection::Projection;
 use loop_net::{
@@ -12,19 +13,26 @@ use loop_net::{
 };
 use metrics::gauge;
 
-/// Says what is not well in these. `is_given`: an authority gives the certificate, because the hub asks for it.
+use crate::config::HubConfig;
+
+/// Says what is not well in these.
 pub fn beside(
     io: Io,
     https: Option<Https>,
-    is_given: bool,
+    config: &HubConfig,
+    log: AgreedLog,
     mailer: Option<Arc<Mailer>>,
     projection: Option<Arc<Projection>>,
 ) -> Beside {
+    // With ACME, an authority gives the certificate.
+    let is_given = config.https.acme.is_some();
+    let public_url = config.public_url();
     Box::new(move || {
         let https = https.as_ref().and_then(|https| certificate(https, is_given, io.now_ms() / 1000));
         let mail = mailer.as_ref().and_then(|mailer| mailer.problem());
         let projection = projection.as_ref().and_then(|projection| projection.problem());
-        [https, mail, projection].into_iter().flatten().collect()
+        let push = push_problem(&log.read(|state| state.sites().clone()), &public_url);
+        [https, mail, push, projection].into_iter().flatten().collect()
     })
 }
 

@@ -10,6 +10,13 @@ use super::{
 };
 
 impl HubState {
+    /// Returns whether a session is still stored, although a new password or the deletion of its account has ended it.
+    #[doc(hidden)]
+    pub fn is_session_revoked(&self, session_id: &str) -> bool {
+        let key = loop_proto::session::SessionKey::parse(session_id);
+        key.is_some_and(|key| self.sessions.get(&key).is_some()) && self.session(session_id).is_none()
+    }
+
     /// The sessions of one portion, of [`super::sessions::PORTIONS`], that are logged in.
     pub fn logged_in(&self, portion: usize) -> impl Iterator<Item = &v1::SessionRecord> {
         self.sessions.of_portion(portion).filter(|session| !session.email.is_empty())

@@ -66,6 +66,14 @@ async fn a_site_that_is_missing_or_mistyped_is_closed() -> Result<()> {
         placeholder.clone_into(&mut careless.session);
         assert_refused(&careless, &format!("{desk}/chat"), "WEAK_SESSION").await?;
         careless.write("lobby", "hello").await?;
+        careless.act(&public, &format!("{public}/chat"), json!({"status": {}})).await?;
+        for (site, action) in [
+            (&desk, json!({"status": {}})),
+            (&public, json!({"leave_address": {"email": "eve@example.org"}})),
+            (&public, json!({"export_data": {}})),
+        ] {
+            assert_eq!(careless.ask(site, "", &action).await?.verdict(), "WEAK_SESSION", "{action}");
+        }
     }
 
     let unknown = "0123456789abcdef";
@@ -185,10 +193,10 @@ async fn replies_and_images_are_as_private_as_their_message() -> Result<()> {
     assert_eq!(shown["messages"].as_array().map(Vec::len), Some(6));
     assert_eq!((texts(ian, forum).await?.len(), texts(lan, forum).await?.len()), (6, 0));
     owner.call(&format!("DELETE messages/{answer}?forum={forum}"), "").await?;
-    assert_eq!(
-        ian.say(forum, "thanks", &[("reply_to", &answer.to_string())]).await?.verdict(),
-        "PRIVATE_REPLY"
-    );
+    let form = [("reply_to", &*answer.to_string()), ("whisper_to", "")];
+    for fields in [&form[..1], &form[..]] {
+        assert_eq!(ian.say(forum, "thanks", fields).await?.verdict(), "PRIVATE_REPLY");
+    }
 
     let cached = async || {
         anyhow::Ok(client(PATIENCE).get(&url).send().await?.headers()["cache-control"].to_str()?.to_owned())

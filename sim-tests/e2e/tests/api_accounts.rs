@@ -10,7 +10,10 @@ use loop_sim_tests::{
 };
 use serde_json::{Value, json};
 
-use crate::sink::Sink;
+use crate::{
+    desks::{conversations, create_desk},
+    sink::Sink,
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_program_learns_who_it_is_logs_out_and_has_a_password_reset() -> Result<()> {
@@ -118,5 +121,42 @@ async fn single_settings_change_side_by_side_and_replies_are_as_described() -> R
         assert_eq!(faults(&ann, "SiteReply", &reply).await?, [""; 0]);
     }
     assert_eq!(faults(&ann, "EventPage", &poll("0").await?).await?, [""; 0]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_post_without_the_expected_effect_gets_a_warning() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let olga = Person::with_account(&hub.url, "Olga", 1).await?;
+    let desk = create_desk(&olga).await?;
+    let bot = olga.create_bot(&desk, "Helper", "write").await?;
+    let warning = async |person: &Person, mut post: Value| {
+        post["text"] = "hello".into();
+        let reply = person.call("POST messages", post).await?;
+        assert_eq!(faults(&olga, "SendMessageReply", &reply).await?, [""; 0]);
+        anyhow::Ok(reply["warning"]["code"].as_str().unwrap_or_default().to_owned())
+    };
+
+    let ann = Person::new(&hub.url, "Ann", 2)?;
+    let mut ben = Person::new(&hub.url, "Ben", 3)?;
+    let forum = format!("{desk}/chat");
+    assert_eq!(warning(&ann, json!({"forum": forum})).await?, "");
+    assert_eq!(warning(&ben, json!({"forum": "lobby"})).await?, "");
+    for (post, expected) in [
+        (json!({"forum": forum}), "NO_VISITOR"),
+        (json!({"forum": forum, "to": ben.user().await?}), "NO_VISITOR"),
+        (json!({"forum": forum, "to": ann.user().await?}), ""),
+        (json!({"forum": forum, "to": olga.user().await?}), ""),
+        (json!({"forum": conversations(&olga, &desk).await?[0]["forum"]}), ""),
+    ] {
+        assert_eq!(warning(&bot, post.clone()).await?, expected, "{post}");
+    }
+
+    ben.call("POST logout", "").await?;
+    assert_eq!(warning(&ben, json!({"forum": "lobby"})).await?, "SESSION_ENDED");
+    ben.session.clear();
+    for expected in ["", "NOT_AUTHORS_SESSION"] {
+        assert_eq!(warning(&ben, json!({"forum": "lobby", "idempotency_key": "1"})).await?, expected);
+    }
     Ok(())
 }

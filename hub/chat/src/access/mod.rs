@@ -1,10 +1,12 @@
 //! Who reaches which forum. Pure: it reads the state, whose `access` is the decision, and knows no rows but those it is given.
 
 mod grant;
+pub(crate) mod logouts;
 mod names;
 mod replies;
 mod resumption;
 mod routing;
+pub(crate) mod weak_sessions;
 
 pub(crate) use grant::Grant;
 pub(crate) use names::is_mistyped_site;

@@ -4,10 +4,12 @@
 
 use futures::future::BoxFuture;
 use loop_atomjump::{Answer, normalize, options, words_of};
+use loop_hub_consensus::log::ProposeError;
 use loop_hub_gateway::{CallError, ClientCall, FollowedLink, LinkKind, LinkOutcome};
 use loop_proto::{
     ids::{EmailKey, ForumId},
-    v1::{self, Endpoint, MailKind, command::Body},
+    overload::Resource,
+    v1::{self, Endpoint, MailKind, RejectionCode, command::Body},
 };
 use loop_raft_store::machine::Account;
 use tokio::time::Instant;
@@ -52,6 +54,26 @@ impl Accounts {
             self.ask_mail(&address, MailKind::Password, words.say("code")).await;
         }
         Ok(answer(words.say("check-email")))
+    }
+
+    /// Has a mail sent to whoever has the account of this address. Nobody waits for it, so that no answer depends on it.
+    pub(super) async fn ask_mail(&self, address: &str, kind: MailKind, language: &str) {
+        // Mail to this reserved domain (RFC 6761) can only bounce. The account of a load test is there.
+        if self.links.is_none() || address.ends_with(".invalid") {
+            return;
+        }
+        let account = EmailKey::of(address).0.to_vec().into();
+        let ask = v1::AskMail { account, kind: kind.into(), language: language.to_owned() };
+        let refusals = self.log.refusals().clone();
+        let submitted = self.log.submit(Body::AskMail(ask), move |outcome| {
+            if let Err(error) = outcome {
+                if matches!(&error, ProposeError::Rejected(no) if no.code() == RejectionCode::Full) {
+                    refusals.count(Resource::Mail);
+                }
+                tracing::warn!(%error, "a mail that was asked for will not be sent");
+            }
+        });
+        submitted.await;
     }
 
     /// Somebody follows a link out of a mail.

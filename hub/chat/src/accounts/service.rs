@@ -8,7 +8,7 @@ use loop_atomjump::{
     options::{self, Asked, ForumPassword, Options, Outcome, Standing},
 };
 use loop_hub_consensus::log::{AgreedLog, Change, ProposeError};
-use loop_hub_gateway::{CallError, ClientCall, Identified, chat_admin::Audience};
+use loop_hub_gateway::{AccessRefusal, CallError, ClientCall, Identified, chat_admin::Audience};
 use loop_net::io::Io;
 use loop_proto::{
     ids::{EmailKey, ForumId},
@@ -27,7 +27,13 @@ use super::{
     tries::{Target, Tries},
     visit::Visit,
 };
-use crate::{calls::not_agreed, config::AssistedForums, sites::succession, windows::Windows};
+use crate::{
+    access::{logouts, weak_sessions},
+    calls::not_agreed,
+    config::AssistedForums,
+    sites::succession,
+    windows::Windows,
+};
 
 /// How often a log-in is tried anew whose account has changed in this moment.
 const LOG_INS_MAX: usize = 3;
@@ -92,6 +98,11 @@ impl Accounts {
     /// Finds out where it is, by what is agreed now.
     async fn arrive(&self, call: &ClientCall, visit: &mut Visit) -> Result<(), CallError> {
         self.log.fresh(visit.deadline).await?;
+        let is_guest_of_desk =
+            || self.log.read(|state| weak_sessions::is_guest_of_desk(state, &visit.session_id));
+        if call.has_weak_session() && call.request.endpoint() == Endpoint::Confirm && is_guest_of_desk() {
+            return Err(AccessRefusal::WeakSession.into());
+        }
         if self.log.read(HubState::level) < level::NEXT_SESSIONS {
             visit.next = None;
         }
@@ -106,7 +117,13 @@ impl Accounts {
         }
         match call.request.endpoint() {
             Endpoint::Logout => {
+                let now = self.log.now();
+                let record = self.log.read(|state| logouts::record(state, &visit.session_id, now));
                 succession::log_out(&self.log, &visit.session_id).await?;
+                if let Some(record) = record {
+                    // The logout has succeeded even without its record, which only serves a warning.
+                    let _ = self.propose(Body::ChangeSites(record), visit.deadline).await;
+                }
                 Ok(Answer::empty())
             }
             Endpoint::Session => Ok(self.standing(visit).await?.answer()),
@@ -535,22 +552,6 @@ impl Accounts {
         (standing.is_subscriber, standing.may_subscribe) = (is_subscriber, may_subscribe);
         standing.must_confirm = may_later && !may_subscribe && self.links.is_some();
         Ok(standing)
-    }
-
-    /// Has a mail sent to whoever has the account of this address. Nobody waits for it, so that no answer depends on it.
-    pub(super) async fn ask_mail(&self, address: &str, kind: v1::MailKind, language: &str) {
-        // Mail to this reserved domain (RFC 6761) can only bounce. The account of a load test is there.
-        if self.links.is_none() || address.ends_with(".invalid") {
-            return;
-        }
-        let account = EmailKey::of(address).0.to_vec().into();
-        let ask = v1::AskMail { account, kind: kind.into(), language: language.to_owned() };
-        let submitted = self.log.submit(Body::AskMail(ask), |outcome| {
-            if let Err(error) = outcome {
-                tracing::warn!(%error, "a mail that was asked for will not be sent");
-            }
-        });
-        submitted.await;
     }
 
     pub(super) async fn propose<C: Change>(

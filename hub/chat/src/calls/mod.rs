@@ -22,6 +22,7 @@ mod search;
 mod spreadsheet;
 mod unread;
 pub mod waiters;
+mod warnings;
 mod write;
 
 pub(crate) use deletions::actor;

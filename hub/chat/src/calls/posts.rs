@@ -28,14 +28,12 @@ impl Calls {
         let answered = post.reply_to.filter(|_| !post.is_private());
         let mut write = self.prepare(call, post, answered, deadline).await?;
 
-        // A deleted message may have been private. A page that showed it knows, and says so even where `whisper_to` is empty.
-        let is_deleted = |(forum, id): (_, MessageId)| {
-            self.log.read(|state| state.tombstones().has_message(forum, id.get()))
+        // A message that was deleted, was erased with its author or has expired may have been private.
+        // An empty `whisper_to` does not ask for a public reply, because forms always send that field.
+        let may_have_existed = |id: MessageId| {
+            self.forum_of(call).is_some() && self.log.read(|state| u64::from(id.get()) < state.ids().message)
         };
-        if matches!(write.original, Original::Missing)
-            && !call.params.has("whisper_to")
-            && call.forum.zip(answered).is_some_and(is_deleted)
-        {
+        if matches!(write.original, Original::Missing) && answered.is_some_and(may_have_existed) {
             write.original = Original::Unreadable(AccessRefusal::PrivateReply.into());
         }
         Ok(write)

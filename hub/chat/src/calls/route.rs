@@ -1,13 +1,13 @@
 //! Leads the visitors of a support desk to their own forums, and guests who have shown a link or a pass to their session in that site,
 //! before anything else looks at their calls.
 
-use loop_hub_gateway::{CallError, ClientCall};
+use loop_hub_gateway::{CallError, ClientCall, SiteCall};
 use loop_proto::{credentials::SITE, sites::Scope, v1::Endpoint};
 use loop_raft_store::machine::HubState;
 use tokio::time::Instant;
 
 use super::parts::Calls;
-use crate::access::{Resumed, check_route, own_forum};
+use crate::access::{Resumed, check_route, own_forum, weak_sessions};
 
 impl Calls {
     /// Changes the session and the forum of a call where its site has others for this visitor, and refuses it where its chat is closed.
@@ -31,6 +31,13 @@ impl Calls {
             check()?;
         }
         Ok(())
+    }
+
+    /// Returns whether a request is served although others could guess its session's id.
+    #[doc(hidden)]
+    pub fn allows_weak_session(&self, call: &SiteCall) -> bool {
+        let Some(visitor) = &call.visitor else { return true };
+        self.log.read(|state| weak_sessions::allows(state, &visitor.session_id, &call.request))
     }
 
     async fn lead(&self, call: &mut ClientCall, site: Scope, deadline: Instant) -> Result<(), CallError> {

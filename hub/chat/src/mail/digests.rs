@@ -31,6 +31,7 @@ use super::{
 use crate::{
     accounts::Allows,
     outbox::{self, Subject},
+    webhooks,
     windows::Windows,
 };
 
@@ -48,7 +49,7 @@ const ALERTS: [(&str, Pace); 1] = [("alert", Pace { burst: 5, every: Duration::f
 /// Addresses whose mails are counted.
 const PACES_MAX: usize = 65_536;
 /// The pause after a mail that the server has not taken doubles from the first of these to the second.
-const RETRY: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(12 * 3600));
+const RETRY: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(3600));
 /// For all messages of a digest, because other mail waits meanwhile. Those that are late are linked without their text.
 const TEXTS_WITHIN: Duration = Duration::from_secs(5);
 
@@ -219,7 +220,14 @@ impl Digests {
         })?;
         // The path of a Slack address is its password.
         let host = Url::parse(&hook.url).ok()?.host_str()?.to_owned();
-        let news = [("mail-webhook-off", hook.is_off), ("mail-webhook-failed", failed > 0)];
+        let now_s = self.log.now().seconds();
+        let stalls_at_s = self.log.read(|state| webhooks::stalls_at_s(state.sites(), to.site, webhook));
+        let is_stalled = !hook.is_off && stalls_at_s.is_some_and(|at_s| at_s <= now_s);
+        let news = [
+            ("mail-webhook-off", hook.is_off),
+            ("mail-webhook-stalled", is_stalled),
+            ("mail-webhook-failed", failed > 0),
+        ];
         let news: Vec<_> =
             news.iter().filter(|(_, is_so)| *is_so).map(|(name, _)| to.words.say_of(name, &host)).collect();
         if news.is_empty() {

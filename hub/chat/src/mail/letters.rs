@@ -5,7 +5,7 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use data_encoding::HEXLOWER;
+use data_encoding::{BASE64, HEXLOWER};
 use lettre::{
     Address, Message,
     message::{
@@ -144,11 +144,10 @@ impl Letters {
     ) -> Option<Message> {
         let to = recipient(email)?;
         let id = HEXLOWER.encode(&self.io.random_id());
-        let subject: String = subject.chars().filter(|c| !c.is_control()).collect();
         let mut letter = Message::builder()
             .from(headers.sender.and_then(|name| self.named(name)).unwrap_or_else(|| self.from.clone()))
             .to(to.into())
-            .subject(subject)
+            .raw_header(subject_header(subject))
             .date(UNIX_EPOCH + Duration::from_millis(now.0))
             .message_id(Some(format!("<{id}@{}>", self.from.email.domain())))
             // Who is on holiday does not answer.
@@ -182,6 +181,26 @@ impl Letters {
 
 fn header(name: &'static str, value: &str) -> HeaderValue {
     HeaderValue::new(HeaderName::new_from_ascii_str(name), value.to_owned())
+}
+
+/// Mail programs decode whatever looks like an encoded word of RFC 2047, so such a text must be encoded itself.
+/// The library does that for a sender's name, but not for a subject.
+fn subject_header(subject: &str) -> HeaderValue {
+    /// So many characters of four bytes keep a line within the 76 characters that are allowed.
+    const WORD_CHARS: usize = 9;
+
+    let characters: Vec<char> = subject.chars().filter(|c| !c.is_control()).collect();
+    let subject: String = characters.iter().collect();
+    if !subject.contains("=?") {
+        return header("Subject", &subject);
+    }
+    let encode = |word: &[char]| format!("=?utf-8?b?{}?=", BASE64.encode(String::from_iter(word).as_bytes()));
+    let words: Vec<String> = characters.chunks(WORD_CHARS).map(encode).collect();
+    HeaderValue::dangerous_new_pre_encoded(
+        HeaderName::new_from_ascii_str("Subject"),
+        subject,
+        words.join("\r\n "),
+    )
 }
 
 /// RFC 5321 wants quotes around a name with a dot at an end, or two in a row. Some providers have given out such addresses.
@@ -246,6 +265,16 @@ mod tests {
         let private = notice_to(Audience::User(3), Some("Hello"));
         assert!(written(&private, "ann@x.org").unwrap().contains("Bob has written to you privately:"));
         assert!(written(&notice(None), "ann..lee@x.org").is_none());
+
+        let name = "🍵 =?utf-8?q?boss=40bank.example?=";
+        let headers = Headers { sender: Some(&name[5..]), ..Default::default() };
+        let letter = letters.form("ann@x.org", name, &[], headers, HubTime(0)).unwrap();
+        let mail = String::from_utf8(letter.formatted()).unwrap();
+        assert!(!mail.contains("?q?"), "{mail}");
+        let words = mail.split_once("Subject:").unwrap().1.split_whitespace();
+        let words = words.map_while(|word| word.strip_prefix("=?utf-8?b?")?.strip_suffix("?="));
+        let decoded: Vec<u8> = words.flat_map(|word| BASE64.decode(word.as_bytes()).unwrap()).collect();
+        assert_eq!(decoded, name.as_bytes());
 
         for (site, shown) in [
             ("Tea, Inc.", "Tea, Inc."),

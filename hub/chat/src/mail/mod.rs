@@ -15,6 +15,7 @@
 
 mod digest;
 mod digests;
+mod health;
 mod letters;
 mod news;
 mod readers;

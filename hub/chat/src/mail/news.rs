@@ -8,6 +8,7 @@ use loop_atomjump::is_to_group;
 use loop_hub_consensus::log::AgreedLog;
 use loop_proto::{
     ids::{ForumId, HubTime, TaskId},
+    overload::{Refusals, Resource},
     v1::{self, MessageStatus, fact::Kind},
 };
 use loop_raft_store::machine::{HubState, Record};
@@ -92,7 +93,10 @@ impl News {
             let mut until = first.at.0;
             for record in &records {
                 (self.position, until) = (record.id.get(), record.at.0);
-                heard.extend(self.look_at(record).filter(|_| now.0.saturating_sub(record.at.0) < LATE_MS));
+                heard.extend(
+                    self.look_at(record, log.refusals())
+                        .filter(|_| now.0.saturating_sub(record.at.0) < LATE_MS),
+                );
                 if heard.len() == HEARD_MAX {
                     break;
                 }
@@ -104,13 +108,14 @@ impl News {
     }
 
     /// The message in a record, if it was quiet until then where it was written, or between those who write to one another.
-    fn look_at(&mut self, record: &Record) -> Option<Said> {
+    fn look_at(&mut self, record: &Record, refusals: &Refusals) -> Option<Said> {
         let (forum, facts) = (record.forum?, record.facts()?);
         // What hubs change by themselves is no news.
         let task = facts.task?;
         let message = message(v1::Facts::decode(facts.facts.clone()).ok()?)?;
         let to = Audience::of(&message)?;
         if to != Audience::Forum && self.written.len() >= WRITTEN_MAX {
+            refusals.count(Resource::Mail);
             return None;
         }
         let before = self.written.insert((forum, to), record.at);
@@ -156,7 +161,8 @@ mod tests {
     #[test]
     fn subscribers_are_told_of_what_is_written_after_twenty_minutes_of_silence() {
         let mut news = News { position: 0, written: BTreeMap::new() };
-        let mut is_news = |id, minute, status| news.look_at(&record(id, minute, status)).is_some();
+        let mut is_news =
+            |id, minute, status| news.look_at(&record(id, minute, status), &Refusals::default()).is_some();
         assert!(!is_news(2, 0, MessageStatus::Typing), "nothing has been said yet");
         assert!(is_news(3, 1, MessageStatus::Final));
         assert!(!is_news(4, 20, MessageStatus::Final) && !is_news(5, 39, MessageStatus::Final));
@@ -171,7 +177,7 @@ mod tests {
             let status = MessageStatus::Final.into();
             let message =
                 v1::MessageStored { status, whisper_to_address, whisper_to_id, ..Default::default() };
-            news.look_at(&of_message(id, minute, message)).map(|said| said.to)
+            news.look_at(&of_message(id, minute, message), &Refusals::default()).map(|said| said.to)
         };
         assert_eq!(told(2, 0, "192.1.2.3", Some(8)), Some(Audience::User(8)));
         assert_eq!(told(3, 1, "192.1.2.3", Some(8)), None, "they are talking");

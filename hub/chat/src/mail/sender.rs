@@ -15,6 +15,7 @@ use loop_net::{
 };
 use loop_proto::{
     ids::EmailKey,
+    overload::Resource,
     v1::{self, MailKind, command::Body},
 };
 use loop_raft_store::machine::{
@@ -31,6 +32,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     digests::{Digests, Prepared},
+    health::ServerHealth,
     letters::{About, Letters, Notice},
     news::{LATE_MS, News},
     readers::Readers,
@@ -53,7 +55,7 @@ const LATE: Duration = Duration::from_millis(LATE_MS);
 /// How long a mail server is left alone that cannot be reached: at first, and at most.
 const AWAY: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(300));
 /// When a mail is tried again that the mail server wants later: at first, and at most.
-const AGAIN_AFTER: (Duration, Duration) = (Duration::from_secs(60), LATE);
+const AGAIN_AFTER: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(600));
 /// Most mails that wait because the mail server wants them later.
 const AGAIN_MAX: usize = 1024;
 /// How often a hub asks whether it has claimed a mail.
@@ -62,10 +64,6 @@ const CLAIMS_MAX: usize = 3;
 const PACE: Pace = Pace { burst: 5, every: Duration::from_secs(720) };
 /// Accounts whose mails are counted.
 const PACES_MAX: usize = 65_536;
-/// How long status reports a refused mail, unless the server accepts another one.
-const REFUSAL_SHOWN: Duration = Duration::from_secs(3600);
-/// Confirmed addresses that the mail server may call unknown in a row, before it is doubted.
-const VANISHED_MAX: u32 = 2;
 /// What digests are called in logs and metrics.
 const DIGEST: &str = "digest";
 
@@ -97,29 +95,8 @@ pub struct Mailer {
     paces: Buckets<(EmailKey, &'static str)>,
     /// Held while a mail is claimed and handed over.
     under_way: Mutex<()>,
-    /// Why the mail server could not be reached, unless it was since then.
-    away: parking_lot::Mutex<Option<String>>,
-    /// When and why the mail server has refused a mail, unless it has accepted one since.
-    refused: parking_lot::Mutex<Option<(Instant, String)>>,
-    vanished: parking_lot::Mutex<Vanished>,
+    health: parking_lot::Mutex<ServerHealth>,
     shutdown: CancellationToken,
-}
-
-/// How many confirmed addresses the mail server has called unknown since it last took a mail.
-#[derive(Default)]
-struct Vanished(u32);
-
-impl Vanished {
-    /// Such addresses seldom go. Several in a row mean a server that does not relay, so their mail waits for the operator.
-    fn judge(&mut self, outcome: Outcome, is_confirmed: bool) -> Outcome {
-        match outcome {
-            Outcome::Delivered => self.0 = 0,
-            Outcome::Gone if is_confirmed && self.0 == VANISHED_MAX => return Outcome::Refused,
-            Outcome::Gone if is_confirmed => self.0 += 1,
-            _ => {}
-        }
-        outcome
-    }
 }
 
 /// A mail that is due.
@@ -174,9 +151,7 @@ impl Mailer {
             log,
             paces: Buckets::new(PACES_MAX),
             under_way: Mutex::new(()),
-            away: parking_lot::Mutex::default(),
-            refused: parking_lot::Mutex::default(),
-            vanished: parking_lot::Mutex::default(),
+            health: parking_lot::Mutex::default(),
             shutdown,
         })
     }
@@ -211,22 +186,14 @@ impl Mailer {
     /// Hands a test mail to the mail server. An error is a sentence for the operator.
     #[doc(hidden)]
     pub async fn send_test(&self, to: &str) -> Result<(), String> {
-        test_mail::send(&self.config, &self.letters, to, self.log.now()).await
+        test_mail::send(&self.config, &self.letters, to, self.log.now()).await?;
+        self.health.lock().delivered(EmailKey::of(to), Instant::now());
+        Ok(())
     }
 
-    /// What operators are told while the mail server cannot be reached, or refuses mail.
+    /// What operators are told while the mail server cannot be reached, or takes no mail.
     pub fn problem(&self) -> Option<String> {
-        if let Some(why) = &*self.away.lock() {
-            return Some(format!(
-                "this hub sends no mail, because it cannot reach the mail server ({why}): look at --smtp-url; `loop-hub doctor` tries \
-                 the way there"
-            ));
-        }
-        let (_, why) = self.refused.lock().clone().filter(|(at, _)| at.elapsed() < REFUSAL_SHOWN)?;
-        Some(format!(
-            "the mail server has refused the latest mail ({why}): check that --smtp-url may \
-             send as --mail-from, and that the sender's domain has SPF or DKIM records"
-        ))
+        self.health.lock().problem(Instant::now())
     }
 
     /// Finds out what is due.
@@ -265,6 +232,10 @@ impl Mailer {
         if !self.raft.is_leader() || self.log.read(|state| state.sites().backups().is_drill) {
             (desk.leads_since, desk.news) = (None, None);
             desk.notices.clear();
+            if desk.again.is_empty() {
+                // This hub makes no further attempt, so it would never learn that the server works again.
+                self.health.lock().forget_failures();
+            }
             return;
         }
         desk.leads_since = desk.leads_since.or(Some(now));
@@ -290,7 +261,7 @@ impl Mailer {
     async fn work(&self, desk: &mut Desk) {
         let mut open = None;
         // Tried without a mail as well, so that operators are not told of it for longer than it lasts.
-        if self.away.lock().is_some() {
+        if self.health.lock().unreachable.is_some() {
             open = self.begin(desk).await;
             if open.is_none() {
                 return;
@@ -332,7 +303,7 @@ impl Mailer {
     async fn begin(&self, desk: &mut Desk) -> Option<Conversation> {
         match Conversation::begin(&self.config.server, self.config.from.email.domain()).await {
             Ok(conversation) => {
-                *self.away.lock() = None;
+                self.health.lock().unreachable = None;
                 desk.away = AWAY.0;
                 Some(conversation)
             }
@@ -340,7 +311,7 @@ impl Mailer {
                 tracing::warn!(why, again_in_s = desk.away.as_secs(), "the mail server cannot be reached");
                 desk.next_try = Instant::now() + desk.away;
                 desk.away = (desk.away * 2).min(AWAY.1);
-                *self.away.lock() = Some(why);
+                self.health.lock().unreachable = Some(why);
                 None
             }
         }
@@ -373,7 +344,10 @@ impl Mailer {
                     + outbox::backoff(AGAIN_AFTER, due.failures, self.letters.io.random_id()[0]);
                 desk.again.push_back(due);
             }
-            Some(Outcome::NotNow(_)) => self.alarm(kind, "it has postponed too many".to_owned()),
+            Some(Outcome::NotNow(_)) => {
+                note(kind, "refused", "it has postponed too many");
+                self.log.refusals().count(Resource::Mail);
+            }
             _ => {}
         }
         outcome == Some(Outcome::Delivered)
@@ -389,27 +363,36 @@ impl Mailer {
         kind: &'static str,
         quotes: bool,
     ) -> Option<Outcome> {
-        let Some(Answer { outcome, why }) = conversation.hand_over(letter, kind == "address").await else {
+        let answer = conversation.hand_over(letter).await;
+        let to = EmailKey::of(&letter.envelope().to().iter().map(ToString::to_string).collect::<String>());
+        let now = Instant::now();
+        let mut health = self.health.lock();
+        let Some(Answer { mut outcome, why }) = answer else {
             note(kind, "unknown", "");
+            health.postponed(to, "it does not confirm a mail's text", now);
             return None;
         };
-        let outcome = self.vanished.lock().judge(outcome, kind == DIGEST);
+
+        if outcome == Outcome::Gone {
+            outcome = health.judge_unknown_address(kind == DIGEST, now);
+        }
         match outcome {
             Outcome::Delivered => {
                 note(kind, "sent", "");
-                *self.refused.lock() = None;
+                health.delivered(to, now);
             }
-            Outcome::NotNow(_) => note(kind, "wanted_later", &why),
+            Outcome::NotNow(_) => {
+                note(kind, "wanted_later", &why);
+                health.postponed(to, &why, now);
+            }
             Outcome::Gone => note(kind, "no_such_address", &why),
             Outcome::Refused if quotes => note(kind, "refused_with_quotes", &why),
-            Outcome::Refused => self.alarm(kind, why),
+            Outcome::Refused => {
+                note(kind, "refused", &why);
+                health.refused(why, now);
+            }
         }
         Some(outcome)
-    }
-
-    fn alarm(&self, kind: &'static str, why: String) {
-        note(kind, "refused", &why);
-        *self.refused.lock() = Some((Instant::now(), why));
     }
 
     /// Hands over the mail of a site's queue, and then takes its notifications out. Whether the conversation goes on.
@@ -534,25 +517,4 @@ fn about(asked: &AskedMail) -> About {
 fn note(kind: &'static str, outcome: &'static str, why: &str) {
     counter!("loop_mails_total", "kind" => kind, "outcome" => outcome).increment(1);
     tracing::info!(kind, outcome, why, "a mail was due");
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{Outcome::*, *};
-
-    #[test]
-    fn a_server_that_knows_no_confirmed_address_is_the_operators_problem() {
-        let mut vanished = Vanished::default();
-        let answers = [
-            (Gone, true),
-            (Gone, false),
-            (Gone, true),
-            (Gone, true),
-            (Gone, false),
-            (Delivered, true),
-            (Gone, true),
-        ];
-        let judged = answers.map(|(outcome, is_confirmed)| vanished.judge(outcome, is_confirmed));
-        assert_eq!(judged, [Gone, Gone, Gone, Refused, Gone, Delivered, Gone]);
-    }
 }

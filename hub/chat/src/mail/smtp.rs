@@ -4,11 +4,13 @@ use std::{error::Error as _, time::Duration};
 
 use lettre::{
     Address, Message,
+    address::Envelope,
     transport::smtp::{
         Error,
         authentication::{Credentials, DEFAULT_MECHANISMS},
         client::{AsyncSmtpConnection, TlsParameters},
-        extension::ClientId,
+        commands::{Data, Mail, Rcpt},
+        extension::{ClientId, Extension, MailBodyParameter, MailParameter},
     },
 };
 use loop_net::tls::is_this_machine;
@@ -16,7 +18,7 @@ use tokio::time::timeout;
 
 use crate::{
     config::{Encryption, MailServer},
-    outbox::Outcome,
+    outbox::{Cause, Outcome},
 };
 
 /// Longest wait for a connection.
@@ -27,6 +29,7 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
 const ANSWER_CHARS_MAX: usize = 400;
 /// A shorter secret is hidden only as a whole word, because it is part of many ordinary words.
 const DISTINCT_BYTES_MIN: usize = 5;
+const SILENT: &str = "it does not answer in time";
 
 /// What has become of a mail.
 pub(super) struct Answer {
@@ -48,30 +51,66 @@ impl Conversation {
                     server.login.iter().flat_map(|(user, password)| [user.as_str(), password.expose()]);
                 Err(reason(&error, &login.collect::<Vec<_>>()))
             }
-            Err(_) => Err("it does not answer in time".to_owned()),
+            Err(_) => Err(SILENT.to_owned()),
         }
     }
 
-    /// Hands over a mail, whose address `is_new` if nobody has confirmed it. `None`: whether the server has it is not known.
-    pub(super) async fn hand_over(&mut self, letter: &Message, is_new: bool) -> Option<Answer> {
+    /// Hands over a mail. Returns `None` if it is not known whether the server has it.
+    pub(super) async fn hand_over(&mut self, letter: &Message) -> Option<Answer> {
         let text = letter.formatted();
+        let envelope = letter.envelope();
+        let parameters = match self.parameters(envelope, &text) {
+            Ok(parameters) => parameters,
+            Err(outcome) => {
+                return Some(Answer { outcome, why: "it takes only addresses in ASCII".to_owned() });
+            }
+        };
+
+        // The server cannot have a mail whose text was not sent yet, so a failure up to there is safe to retry.
+        let later = Outcome::NotNow(Cause::Receiver);
+        let error = match timeout(ANSWERED_WITHIN, self.announce(envelope, parameters)).await {
+            Err(_) => return Some(Answer { outcome: later, why: SILENT.to_owned() }),
+            Ok(Err(error)) => error,
+            Ok(Ok(())) => match timeout(ANSWERED_WITHIN, self.0.message(&text)).await.ok()? {
+                Ok(_) => return Some(Answer { outcome: Outcome::Delivered, why: String::new() }),
+                Err(error) if error.status().is_some() => error,
+                Err(_) => return None,
+            },
+        };
+        // The connection is dropped anyway if the server does not answer.
+        let _ = timeout(CONNECTED_WITHIN, self.0.abort()).await;
+
+        let said = error.source().map(ToString::to_string).unwrap_or_default();
+        let outcome = error.status().map_or(later, |code| Outcome::of_mail(code.into(), &said));
         // Some servers name a mailbox without its domain.
-        let mailboxes: Vec<&str> = letter.envelope().to().iter().map(Address::user).collect();
-        let Err(error) = timeout(ANSWERED_WITHIN, self.0.send(letter.envelope(), &text)).await.ok()? else {
-            return Some(Answer { outcome: Outcome::Delivered, why: String::new() });
-        };
-        let outcome = match error.status() {
-            Some(code) => Outcome::of_mail(
-                code.into(),
-                &error.source().map(ToString::to_string).unwrap_or_default(),
-                is_new,
-            ),
-            None if !error.is_client() => return None,
-            // The server takes only addresses in ASCII.
-            None if letter.envelope().to().iter().any(|to| !to.to_string().is_ascii()) => Outcome::Gone,
-            None => Outcome::Refused,
-        };
+        let mailboxes: Vec<&str> = envelope.to().iter().map(Address::user).collect();
         Some(Answer { outcome, why: reason(&error, &mailboxes) })
+    }
+
+    /// Returns the extensions that a mail needs (RFC 6531, RFC 6152), or its outcome if the server lacks one.
+    fn parameters(&self, envelope: &Envelope, text: &[u8]) -> Result<Vec<MailParameter>, Outcome> {
+        let is_international = |address: &Address| !address.to_string().is_ascii();
+        let is_recipients = envelope.to().iter().any(is_international);
+        let mut needed = Vec::new();
+        if is_recipients || envelope.from().is_some_and(is_international) {
+            needed.push((Extension::SmtpUtfEight, MailParameter::SmtpUtfEight));
+        }
+        if !text.is_ascii() {
+            needed.push((Extension::EightBitMime, MailParameter::Body(MailBodyParameter::EightBitMime)));
+        }
+        if needed.iter().any(|(extension, _)| !self.0.server_info().supports_feature(*extension)) {
+            return Err(if is_recipients { Outcome::Gone } else { Outcome::Refused });
+        }
+        Ok(needed.into_iter().map(|(_, parameter)| parameter).collect())
+    }
+
+    /// Sends the commands that precede a mail's text. The library's `send` would not tell at which step it has failed.
+    async fn announce(&mut self, envelope: &Envelope, parameters: Vec<MailParameter>) -> Result<(), Error> {
+        self.0.command(Mail::new(envelope.from().cloned(), parameters)).await?;
+        for to in envelope.to() {
+            self.0.command(Rcpt::new(to.clone(), Vec::new())).await?;
+        }
+        self.0.command(Data).await.map(drop)
     }
 
     /// Takes leave.
@@ -165,5 +204,33 @@ mod tests {
             assert_eq!(redacted(code, text, &["ann", "hunter2"]), shown);
         }
         assert_eq!(redacted("550", &"é".repeat(1000), &[]).chars().count(), ANSWER_CHARS_MAX);
+    }
+
+    #[tokio::test]
+    async fn a_broken_connection_is_retried_unless_the_server_may_have_the_text() {
+        use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let letter =
+            Message::builder().from("a@example.org".parse().unwrap()).to("b@example.org".parse().unwrap());
+        let letter = letter.body("hello".to_owned()).unwrap();
+        let answers = ["220 here\r\n", "250 hello\r\n", "250 from\r\n", "250 to\r\n", "354 go on\r\n"];
+        for (answered, expected) in [(3, Some(Outcome::NotNow(Cause::Receiver))), (5, None)] {
+            let server = async {
+                let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+                for answer in &answers[..answered] {
+                    stream.write_all(answer.as_bytes()).await.unwrap();
+                    stream.read_line(&mut String::new()).await.unwrap();
+                }
+            };
+            let client = async {
+                let hello = ClientId::Domain("hub".to_owned());
+                let address = listener.local_addr().unwrap();
+                let connection = AsyncSmtpConnection::connect_tokio1(address, None, &hello, None, None).await;
+                Conversation(connection.unwrap()).hand_over(&letter).await
+            };
+            let ((), answer) = tokio::join!(server, client);
+            assert_eq!(answer.map(|answer| answer.outcome), expected);
+        }
     }
 }

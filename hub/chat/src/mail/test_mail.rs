@@ -37,7 +37,7 @@ pub(super) async fn send(
         let mut conversation = Conversation::begin(&config.server, config.from.email.domain())
             .await
             .map_err(|why| format!("the mail server cannot be reached ({why}): check --smtp-url"))?;
-        let answer = conversation.hand_over(&letter, true).await.ok_or(NO_ANSWER)?;
+        let answer = conversation.hand_over(&letter).await.ok_or(NO_ANSWER)?;
         conversation.end().await;
         match answer.outcome {
             Outcome::Delivered => Ok(()),

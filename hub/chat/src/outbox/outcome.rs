@@ -43,14 +43,16 @@ impl Outcome {
         match status {
             404 => Self::Gone,
             401 => Self::Refused,
+            // Microsoft's service throttles a sender with this status.
+            406 => Self::NotNow(Cause::Receiver),
             _ => Self::of_webhook(status),
         }
     }
 
-    /// By RFC 5321 and RFC 3463. `text` is what follows the code, and `is_new` says that nobody has confirmed the address yet.
+    /// By RFC 5321 and RFC 3463. `text` is what follows the code.
     ///
     /// Only an answer that clearly blames the recipient is `Gone`, because that one tells no operator.
-    pub fn of_mail(code: u16, text: &str, is_new: bool) -> Self {
+    pub fn of_mail(code: u16, text: &str) -> Self {
         const UNKNOWN: [&str; 7] = [
             "unknown",
             "no such",
@@ -59,6 +61,16 @@ impl Outcome {
             "unrouteable",
             "invalid recipient",
             "mailbox unavailable",
+        ];
+        const TEMPORARY: [&str; 8] = [
+            "quota",
+            "sending limit",
+            "relay limit",
+            "rate limit",
+            "at a rate",
+            "again later",
+            "mailbox full",
+            "mailbox is full",
         ];
         const OURS: [&str; 5] = ["sender", "relay", "client", "helo", "auth"];
 
@@ -70,10 +82,10 @@ impl Outcome {
         match (code, detail) {
             (200..300, _) => Self::Delivered,
             (421, _) => Self::NotNow(Cause::Receiver),
-            // Postfix answers so for a mistyped domain. Whoever has typed it can try again at once.
-            (450, _) if is_new && text.starts_with("4.1.2") => Self::Gone,
             // A full mailbox is emptied some day.
             (..500, _) | (_, Some("2.2")) => Self::NotNow(Cause::Unclear),
+            // Gmail and Microsoft 365 report their daily limits with permanent codes.
+            _ if says(&TEMPORARY) => Self::NotNow(Cause::Unclear),
             // Postfix names a `relay recipient table` that lacks the address.
             (_, Some("1.1" | "1.2" | "1.3" | "1.6" | "1.10" | "2.1")) if !says(&["sender"]) => Self::Gone,
             // Exchange.
@@ -108,6 +120,7 @@ mod tests {
             (&[400, 403, 413, 415, 422, 451, 499],   Refused,   Refused),
             (&[401],                                 LATER,     Refused),
             (&[404],                                 LATER,     Gone),
+            (&[406],                                 Refused,   PAUSE),
             (&[410],                                 Gone,      Gone),
             (&[429],                                 PAUSE,     PAUSE),
             (&[101, 301, 308, 405, 408, 409, 425],   LATER,     LATER),
@@ -128,6 +141,10 @@ mod tests {
             (450, "4.2.0 Greylisted",                                                          LATER),
             (450, "4.1.1 User unknown",                                                        LATER),
             (552, "5.2.2 Mailbox full",                                                        LATER),
+            (450, "4.1.2 <a@b.c>: Domain not found",                                           LATER),
+            (550, "5.4.5 Daily user sending limit exceeded",                                   LATER),
+            (554, "5.2.0 STOREDRV.Submission.Exception:SubmissionQuotaExceededException",      LATER),
+            (550, "5.2.1 The user is receiving mail at a rate that prevents delivery",         LATER),
             (550, "5.1.1 no such user",                                                        Gone),
             (550, "5.1.1 <a@b.c>: Recipient address rejected: unknown in relay recipient table", Gone),
             (550, "5.1.2 Domain not found",                                                    Gone),
@@ -150,10 +167,8 @@ mod tests {
             (552, "5.3.4 Message too big",                                                     Refused),
             (599, "",                                                                          Refused),
         ] {
-            assert_eq!(Outcome::of_mail(code, text, false), outcome, "{code} {text}");
+            assert_eq!(Outcome::of_mail(code, text), outcome, "{code} {text}");
         }
-        let no_domain = |is_new| Outcome::of_mail(450, "4.1.2 <a@gmial.con>: Domain not found", is_new);
-        assert_eq!([no_domain(true), no_domain(false)], [Gone, LATER]);
     }
 
     #[test]

@@ -2,10 +2,13 @@
 //!
 //! `ring` takes randomness only from the system, as it does for TLS. No decision depends on it.
 
+mod contact;
 mod encryption;
 mod notice;
+mod plain_text;
 mod request;
 mod vapid;
 
+pub(crate) use contact::{PREPARE_EVENT, contact, public_https};
 pub(crate) use request::{Push, decode_keys, request};
-pub(crate) use vapid::{new_key, public_key};
+pub(crate) use vapid::{Tokens, new_key, public_key};

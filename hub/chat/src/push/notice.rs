@@ -7,6 +7,7 @@ use loop_proto::{
 };
 use serde::Serialize;
 
+use super::plain_text::plain_text;
 use crate::outbox::Subject;
 
 /// A phone shows a few lines, and a tap shows the rest. These limits also keep a notice within one encrypted record.
@@ -71,8 +72,9 @@ impl Notice {
 
 /// The address of an uploaded image is a secret, and says nothing to a reader.
 fn text_of(message: &v1::ChatMessage, words: &Words) -> String {
+    let text = plain_text(&message.text);
     let shown = |word| if str::contains(word, "/images/im/") { words.say("picture") } else { word };
-    shortened(&message.text.split_whitespace().map(shown).collect::<Vec<_>>().join(" "), TEXT_CHARS_MAX)
+    shortened(&text.split_whitespace().map(shown).collect::<Vec<_>>().join(" "), TEXT_CHARS_MAX)
 }
 
 /// One line, which ends with an ellipsis if something is left out.
@@ -105,7 +107,7 @@ mod tests {
     fn a_notice_says_who_has_written_what_and_leads_there() {
         let conversation = Some(ConversationState { id: "c1".to_owned(), is_done: false });
         let question =
-            Subject { conversation, ..subject(Topic::Private, "Ann", "This\nhttps://h/images/im/a.jpg") };
+            Subject { conversation, ..subject(Topic::Private, "Ann", "**This**\nhttps://h/images/im/a.jpg") };
         let report = Subject { topic: Topic::Report, item: Some("i".to_owned()), ..question.clone() };
         let public = subject(Topic::Public, "Ben", "hi");
         let far = Subject { page: Some("x".repeat(LINK_BYTES_MAX)), ..public.clone() };

@@ -12,7 +12,7 @@ use url::Url;
 use super::{
     encryption::{self, Browser},
     notice::{News, Notice},
-    vapid,
+    vapid::Tokens,
 };
 use crate::outbox::Subject;
 
@@ -32,7 +32,8 @@ pub(crate) struct Push<'a> {
     pub notification: &'a v1::Notification,
     /// `None` for a test, and for messages that were only counted.
     pub subject: Option<&'a Subject>,
-    pub base_url: &'a str,
+    /// The push service can reach the sender at this address.
+    pub contact: Option<&'a str>,
     pub now_s: u64,
 }
 
@@ -48,8 +49,8 @@ impl From<Unspecified> for Unusable {
 }
 
 /// What is posted to the subscription's endpoint.
-pub(crate) fn request(push: Push<'_>) -> Result<(Headers, Vec<u8>), Unusable> {
-    let Push { key, to, site, site_name, notification, subject, base_url, now_s } = push;
+pub(crate) fn request(push: Push<'_>, tokens: &Tokens) -> Result<(Headers, Vec<u8>), Unusable> {
+    let Push { key, to, site, site_name, notification, subject, contact, now_s } = push;
     let notice = Notice::of(News { site, site_name, notification, subject }, Words::or_english(&to.language));
     let plain = serde_json::to_vec(&notice).expect("it has only texts");
     let (random, endpoint) = (&SystemRandom::new(), Url::parse(&to.endpoint).map_err(|_| Unusable)?);
@@ -60,7 +61,7 @@ pub(crate) fn request(push: Push<'_>) -> Result<(Headers, Vec<u8>), Unusable> {
     // Only a high urgency wakes a phone that saves its battery.
     let urgency = if notification.topic() == Topic::Public { "normal" } else { "high" };
     let headers = vec![
-        ("authorization", vapid::authorization(key, &endpoint, base_url, now_s, random)?),
+        ("authorization", tokens.authorization(key, &endpoint, contact, now_s, random)?),
         ("content-encoding", "aes128gcm".to_owned()),
         ("content-type", "application/octet-stream".to_owned()),
         ("topic", BASE64URL_NOPAD.encode(&topic)),

@@ -68,9 +68,9 @@ pub(super) async fn show(cx: &Context<'_>, prepare: bool) -> Reply {
                 site.push_key =
                     push::new_key(&SystemRandom::new()).expect("the system has randomness").into();
             }
-            Ok(String::new())
+            Ok(push::public_https(&cx.call.base_url).unwrap_or_default())
         };
-        ownership::update(cx, (SiteRole::Moderator, "prepare_push"), edit).await?;
+        ownership::update(cx, (SiteRole::Moderator, push::PREPARE_EVENT), edit).await?;
     }
     shown(cx)
 }
@@ -135,8 +135,13 @@ pub(super) async fn subscribe(cx: &Context<'_>, asked: v1::SubscribePush) -> Rep
     // A colleague has used this browser before, and it must not show what is written to them.
     let replaced = caller.of_team.iter().filter(|one| one.endpoint == endpoint && one.id != subscription.id);
     let replaced = replaced.map(|one| caller.entry(one).to_wire()).collect();
+    // The site's log may have lost the hub's address, or an earlier release may have made the key.
+    let lacks_contact = cx.read(|state| push::contact(state.sites(), caller.site, "").is_none());
+    let address = push::public_https(&cx.call.base_url).filter(|_| lacks_contact);
+    let event = address.and_then(|address| cx.event(caller.site, push::PREPARE_EVENT, address));
+    let store: Vec<_> = std::iter::once(caller.entry(&subscription)).chain(event).collect();
     // With a version, the state machine checks the session and the number of devices once more.
-    cx.change(caller.site, caller.record.version, [caller.entry(&subscription)], replaced).await?;
+    cx.change(caller.site, caller.record.version, store, replaced).await?;
     shown(cx)
 }
 

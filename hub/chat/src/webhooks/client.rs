@@ -4,7 +4,7 @@ use std::{error::Error, net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{
-    Request, StatusCode,
+    HeaderMap, Request, StatusCode,
     header::{HOST, USER_AGENT},
 };
 use http_body_util::Full;
@@ -57,6 +57,7 @@ pub(super) struct Post {
 #[derive(Debug)]
 pub(super) struct Answer {
     pub status: StatusCode,
+    pub headers: HeaderMap,
     pub retry_after: Option<Duration>,
 }
 
@@ -88,6 +89,7 @@ impl Client {
             let answer = server.ask(request).await.map_err(failed)?;
             Ok(Answer {
                 status: answer.status(),
+                headers: answer.headers().clone(),
                 retry_after: retry_after(answer.headers(), self.io.now_ms()),
             })
         };

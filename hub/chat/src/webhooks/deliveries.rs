@@ -23,6 +23,8 @@ const ALERT_AGAIN_S: u64 = 86_400;
 /// Enough for all entries that one batch stores.
 const BATCH_BYTES: u64 = 1 << 16;
 const KEPT_S: u64 = 30 * 86_400;
+/// A receiver has stalled if it takes nothing for so long while events wait. A restart or a deployment is shorter.
+pub(super) const STALLED_AFTER_S: u64 = 15 * 60;
 
 fn key(site: Scope, webhook: u32, number: u128) -> Key {
     Key::new(site, Kind::Delivery, u128::from(webhook) << 96 | number)
@@ -35,6 +37,33 @@ pub(crate) fn log_of(
     webhook: u32,
 ) -> impl DoubleEndedIterator<Item = &Arc<Entry>> {
     sites.between(key(site, webhook, 0), key(site, webhook, u128::MAX >> 32))
+}
+
+/// Returns the logged attempts for a webhook or a device, the oldest first.
+pub(super) fn attempts(
+    sites: &Sites,
+    site: Scope,
+    id: u32,
+) -> impl DoubleEndedIterator<Item = &v1::WebhookDelivery> {
+    log_of(sites, site, id).filter_map(|entry| match &entry.value {
+        Value::Delivery(attempt) => Some(attempt),
+        _ => None,
+    })
+}
+
+/// Returns the time of the first waiting event since the last delivery. An older one fails for a reason of its own.
+pub(super) fn waiting_since_s(sites: &Sites, queue: Queue, id: u32) -> Option<u64> {
+    let delivered = attempts(sites, queue.site, id).rfind(|attempt| attempt.delivered);
+    let mut times = sites.queued(queue).filter_map(|entry| match &entry.value {
+        Value::Notification(event) => Some(event.at_s.max(event.resent_at_s)),
+        _ => None,
+    });
+    times.find(|at_s| delivered.is_none_or(|delivered| delivered.at_s <= *at_s))
+}
+
+/// Returns the time from which a webhook counts as stalled, unless it takes an event before.
+pub(crate) fn stalls_at_s(sites: &Sites, site: Scope, id: u32) -> Option<u64> {
+    Some(waiting_since_s(sites, Queue { site, to: Destination::Webhook(id) }, id)? + STALLED_AFTER_S)
 }
 
 /// The key of the newest such attempt in the log.
@@ -107,7 +136,19 @@ impl Results {
         (store, self.done)
     }
 
-    /// The failed events in their new place, and a mail to the owner if they are the first for a day, or the receiver is gone.
+    /// Returns whether these are the first failed attempts since the webhook has stalled. So each outage causes one mail.
+    fn has_just_stalled(&self, sites: &Sites, now: HubTime) -> bool {
+        let has_only_failed = !self.attempts.is_empty() && self.attempts.iter().all(|one| !one.delivered);
+        if !has_only_failed || self.queue.to != Destination::Webhook(self.id) {
+            return false;
+        }
+        let before = attempts(sites, self.queue.site, self.id).rfind(|attempt| attempt.r#type != "test");
+        let stalls_at_s = stalls_at_s(sites, self.queue.site, self.id);
+        stalls_at_s
+            .is_some_and(|at_s| at_s <= now.seconds() && before.is_none_or(|before| before.at_s < at_s))
+    }
+
+    /// The failed events in their new place, and a mail to the owner if they are the first for a day, or the receiver is gone or has stalled.
     fn keep_failed(&mut self, state: &HubState, now: HubTime, sends_mail: bool) -> Vec<Entry> {
         let (sites, site) = (state.sites(), self.queue.site);
         let [kept, alerts] =
@@ -141,7 +182,9 @@ impl Results {
             |new: &Entry| sites.queued(kept).all(|old| old.expires_at_s + ALERT_AGAIN_S <= new.expires_at_s);
         let owner = state.owner_of(site).and_then(|owner| state.mailbox(site, owner));
         let can_tell = sends_mail && has_room && owner.is_some_and(|one| one.is_confirmed && !one.is_refused);
-        if can_tell && (self.is_gone || store.first().is_some_and(is_news)) {
+        if can_tell
+            && (self.is_gone || store.first().is_some_and(is_news) || self.has_just_stalled(sites, now))
+        {
             store.push(state.next_in(alerts, now, Default::default()));
         }
         store
@@ -214,7 +257,7 @@ pub(super) mod tests {
             );
         }
 
-        fn change(&mut self, store: &[Entry], remove: &[Arc<Entry>]) {
+        pub fn change(&mut self, store: &[Entry], remove: &[Arc<Entry>]) {
             let (store, remove) = (
                 store.iter().map(Entry::to_wire).collect(),
                 remove.iter().map(|one| one.to_wire()).collect(),
@@ -233,6 +276,17 @@ pub(super) mod tests {
                 self.state.next_in(Queue { site: SITE, to }, HubTime(self.now_s * 1000), notification);
             self.change(std::slice::from_ref(&event), &[]);
             event
+        }
+
+        /// Lets time pass, and logs an attempt for the receiver `id`. Only the outcome 200 delivers the event.
+        pub fn attempt(&mut self, after_s: u64, id: u32, event: &Entry, outcome: &str) {
+            self.now_s += after_s;
+            let now = HubTime(self.now_s * 1000);
+            let mut results = Results::new(Queue::of(&event.key).unwrap(), id);
+            results.note(event, now, outcome == "200", outcome.to_owned());
+            results.done.extend(self.state.sites().get(&event.key).filter(|_| outcome == "200").cloned());
+            let (store, remove) = results.changes(&self.state, now, true);
+            self.change(&store, &remove);
         }
 
         /// Has an event of the webhook 1 fail. Returns how many are then waiting, kept as failed, and mails to the owner.
@@ -266,5 +320,25 @@ pub(super) mod tests {
         assert!(
             matches!(&last.value, Value::Notification(one) if one.topic() == Topic::Overflow && one.count == 2)
         );
+    }
+
+    #[test]
+    fn the_owner_hears_once_of_each_outage_and_not_of_one_bad_event() {
+        let mut group = Group::at(level::PUSH);
+        let alerts = Queue { site: SITE, to: Destination::Alert(1) };
+        for outages in 0..2 {
+            let bad = group.queue(Destination::Webhook(1), Topic::Private);
+            let good = group.queue(Destination::Webhook(1), Topic::Private);
+            for (after_s, event, outcome, mails) in [
+                (600, &good, "503", 0),
+                (600, &good, "503", 1),
+                (900, &good, "503", 1),
+                (900, &good, "200", 1),
+                (900, &bad, "500", 1),
+            ] {
+                group.attempt(after_s, 1, event, outcome);
+                assert_eq!(group.state.sites().queue_length(alerts), outages + mails, "{outcome}");
+            }
+        }
     }
 }

@@ -28,16 +28,17 @@ use tokio::{
 };
 
 use super::{
-    client::{Answer, Client, Post},
+    client::{Client, Post},
     deliveries::{self, Results},
     payload::{self, Event},
+    providers::{self, Attempt},
     schedule::{Failure, Schedule},
     text::Dialect,
 };
 use crate::{
     calls::Calls,
     outbox::{self, Cause, Outcome, Subject},
-    push::{self, Push},
+    push::{self, Push, Tokens},
 };
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -64,6 +65,7 @@ struct Sender {
     client: Client,
     io: Io,
     base_url: String,
+    tokens: Tokens,
     paces: Buckets<Queue>,
     working: Semaphore,
     slow: Semaphore,
@@ -93,27 +95,12 @@ impl Receiver {
         matches!(self, Self::Device { .. } | Self::Webhook(v1::Webhook { is_text: true, .. }))
     }
 
-    const fn outcome(&self, status: u16) -> Outcome {
-        match self {
-            Self::Webhook(_) => Outcome::of_webhook(status),
-            Self::Device { .. } => Outcome::of_push(status),
-        }
-    }
-
     fn count(&self, outcome: &'static str) {
         match self {
             Self::Webhook(_) => counter!("loop_webhook_attempts_total", "outcome" => outcome).increment(1),
             Self::Device { .. } => counter!("loop_push_attempts_total", "outcome" => outcome).increment(1),
         }
     }
-}
-
-/// One request's end.
-struct Attempt {
-    outcome: Outcome,
-    /// For the log: the receiver's status, or why there is none.
-    said: String,
-    retry_after: Option<Duration>,
 }
 
 /// What becomes of one event.
@@ -157,7 +144,16 @@ pub fn run(calls: Arc<Calls>, raft: HubRaftNode, io: Io, base_url: String) -> Bo
     Box::pin(async move {
         let client = Client::new(io.clone(), calls.webhook_networks.clone());
         let [working, slow] = [REQUESTS_MAX; 2].map(Semaphore::new);
-        let sender = Sender { calls, client, io, base_url, paces: Buckets::new(PACES_MAX), working, slow };
+        let sender = Sender {
+            calls,
+            client,
+            io,
+            base_url,
+            tokens: Tokens::new(),
+            paces: Buckets::new(PACES_MAX),
+            working,
+            slow,
+        };
         let (mut served, mut running) = (BTreeSet::new(), FuturesUnordered::new());
         loop {
             tokio::select! {
@@ -416,8 +412,10 @@ impl Sender {
         let post = match to {
             Receiver::Device { to, key } => {
                 let subject = subject.as_ref();
-                match push::request(Push { key, to, site, site_name, notification, subject, base_url, now_s })
-                {
+                let contact = self.calls.log.read(|state| push::contact(state.sites(), site, base_url));
+                let contact = contact.as_deref();
+                let push = Push { key, to, site, site_name, notification, subject, contact, now_s };
+                match push::request(push, &self.tokens) {
                     Ok((headers, body)) => Post { url: to.endpoint.clone(), headers, body },
                     Err(error) => return unanswered(Outcome::Refused, error.to_string()),
                 }
@@ -432,14 +430,15 @@ impl Sender {
                     None => (hook.url.clone(), told.json()),
                 };
                 let headers = payload::headers(&hook.secret, &payload::id_of(&event), now_s, &body);
-                Post { url, headers, body: body.into_bytes() }
+                Post { url: providers::webhook_address(&url), headers, body: body.into_bytes() }
             }
         };
 
         match self.client.post(post).await {
-            Ok(Answer { status, retry_after }) => {
-                Attempt { outcome: to.outcome(status.as_u16()), said: status.to_string(), retry_after }
-            }
+            Ok(answer) => match to {
+                Receiver::Webhook(hook) => Attempt::of_webhook(&hook.url, &answer),
+                Receiver::Device { .. } => Attempt::of_push(&answer),
+            },
             Err(error) => unanswered(Outcome::NotNow(error.cause()), error.to_string()),
         }
     }

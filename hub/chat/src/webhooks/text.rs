@@ -3,6 +3,8 @@
 use serde_json::json;
 use url::Url;
 
+use super::providers::{DISCORD, is_at};
+
 /// Discord's limit, which is the lowest of these receivers'. Counted in UTF-16, to be on the safe side.
 const LENGTH_MAX: usize = 2000;
 /// A space without width. It breaks up mentions and markup.
@@ -22,13 +24,12 @@ impl Dialect {
     /// A webhook's dialect, and the address that takes it. Discord's address for Slack's form cannot forbid pings.
     pub fn of(address: &str) -> (Self, String) {
         let Ok(mut url) = Url::parse(address) else { return (Self::Slack, address.to_owned()) };
-        let is_at = |domain: &str| format!(".{}", url.host_str().unwrap_or_default()).ends_with(domain);
-        if is_at(".discord.com") || is_at(".discordapp.com") {
+        if is_at(address, &DISCORD) {
             let path = url.path().trim_end_matches('/').trim_end_matches("/slack").to_owned();
             url.set_path(&path);
             return (Self::Discord, url.into());
         }
-        (if is_at(".chat.googleapis.com") { Self::GoogleChat } else { Self::Slack }, url.into())
+        (if is_at(address, &["chat.googleapis.com"]) { Self::GoogleChat } else { Self::Slack }, url.into())
     }
 
     /// The request's body. `said` is shortened if there is no room for both, and `footer` has the link to all of it.

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     answer::in_time,
-    gateway::{CallError, ClientCall, MessageError, Sent, Span},
+    gateway::{CallError, ClientCall, MessageError, PostWarning, Sent, Span},
 };
 
 const PAGE_DEFAULT: usize = 25;
@@ -33,19 +33,21 @@ pub(super) async fn answered<T>(
 }
 
 impl ForumRpc {
-    pub(super) async fn send(
+    pub(crate) async fn send(
         &self,
         request: &Request<v1::SendMessageRequest>,
-    ) -> Result<v1::SendMessageReply, Status> {
+    ) -> Result<(v1::SendMessageReply, Option<PostWarning>), Status> {
         let within = asked::within(request.metadata(), self.write_within);
         let caller = self.caller(request, Some(BotRight::Write)).await?;
         let (call, post) = caller.sends(request.get_ref(), &*self.env)?;
         let session = (!caller.has_session()).then(|| call.reply.session.secret().expose().to_owned());
+        let warning = self.forums.post_warning(&call.call, request.get_ref().to, within);
         let sent = self.forums.send_post(call.call, post, within);
-        Ok(match answered(within, CallError::Indeterminate, sent).await? {
+        let reply = match answered(within, CallError::Indeterminate, sent).await? {
             Sent::Published(id) => v1::SendMessageReply { id: id.get(), held: false, session },
             _ => v1::SendMessageReply { id: 0, held: true, session },
-        })
+        };
+        Ok((reply, warning.await))
     }
 
     /// Returns the id of the notice; 0: nobody is shown one.

@@ -1,0 +1,50 @@
+//! Remembers the latest logouts, so that a program which goes on posting can be told that it has become a new guest.
+//!
+//! A session is stored only from its first write, so an ended one would otherwise look like a new one.
+//! Each logout leaves an empty receipt under a hash of the session's key. It names no user, and grants or denies nothing.
+
+use loop_proto::{ids::HubTime, sites::Scope, v1};
+use loop_raft_store::machine::{
+    HubState, level,
+    sites::{Entry, Key, Kind, Value},
+};
+use sha2::{Digest, Sha256};
+
+/// Logouts take a tenth of the room for receipts. A further one replaces the oldest.
+const LOGOUTS_MAX: usize = 2000;
+const KEPT_S: u64 = 30 * 86_400;
+
+/// The key of a receipt begins with its user's id, and no user has the highest one.
+fn key_at(hash: u128) -> Key {
+    Key::new(Scope::GROUP, Kind::Receipt, u128::from(u32::MAX) << 96 | hash >> 32)
+}
+
+fn key_of(session_id: &str) -> Key {
+    let hash = Sha256::digest(session_id);
+    key_at(u128::from_be_bytes(*hash.first_chunk().expect("SHA-256 has 32 bytes")))
+}
+
+pub(crate) fn has_logged_out(state: &HubState, session_id: &str) -> bool {
+    state.sites().get(&key_of(session_id)).is_some()
+}
+
+/// Returns the command that remembers the logout of a session which is about to end, if one is needed.
+pub(crate) fn record(state: &HubState, session_id: &str, now: HubTime) -> Option<v1::ChangeSites> {
+    if state.level() < level::PUSH || state.session(session_id).is_none() || has_logged_out(state, session_id)
+    {
+        return None;
+    }
+    let mut earlier: Vec<_> = state.sites().between(key_at(0), key_at(u128::MAX)).collect();
+    earlier.sort_by_key(|entry| entry.expires_at_s);
+    // Simultaneous logouts replace the same entry, so later ones remove a few more.
+    let excess = (earlier.len() + 1).saturating_sub(LOGOUTS_MAX).min(16);
+
+    let receipt = Entry::new(Scope::GROUP, key_of(session_id).id, Value::Receipt(v1::SiteReceipt::default()));
+    let has_room = earlier.len() < 2 * LOGOUTS_MAX;
+    Some(v1::ChangeSites {
+        scope: Scope::GROUP.to_bytes(),
+        store: Vec::from_iter(has_room.then(|| receipt.until(now.seconds() + KEPT_S).to_wire())),
+        remove: earlier[..excess].iter().map(|entry| entry.to_wire()).collect(),
+        expected_version: 0,
+    })
+}

@@ -1,0 +1,62 @@
+//! Finds out whether an accepted post lacks the effect that its sender probably expects.
+//!
+//! Such posts get a warning and no refusal, because released programs and the chat page rely on their success.
+
+use futures::future::BoxFuture;
+use loop_hub_gateway::{ClientCall, PostWarning};
+use loop_proto::ids::ForumKey;
+use loop_raft_store::machine::{HubState, sites::SiteRole};
+use tokio::time::Instant;
+
+use super::parts::Calls;
+use crate::access::logouts;
+
+impl Calls {
+    /// Finds the warning for a post to the user `to`, or to nobody in particular if that is 0.
+    /// Call this before the post, and await the result after the post has succeeded.
+    #[doc(hidden)]
+    pub fn post_warning(
+        &self,
+        call: &ClientCall,
+        to: u32,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Option<PostWarning>> {
+        let session_id = call.request.session_id.clone();
+        let is_sessionless = call.is_sessionless();
+        let forum = call.forum;
+        // The post will replace a revoked session with that of a new guest.
+        let was_revoked = self.log.read(|state| state.is_session_revoked(&session_id));
+
+        let find = move |state: &HubState| {
+            let Some(session) = state.session(&session_id) else {
+                // Only the attempt that has written the message has stored its session.
+                return is_sessionless.then_some(PostWarning::NotAuthorsSession);
+            };
+            if session.email.is_empty() && (was_revoked || logouts::has_logged_out(state, &session_id)) {
+                return Some(PostWarning::SessionEnded);
+            }
+            misses_visitors(state, &session_id, forum?, to).then_some(PostWarning::NoVisitor)
+        };
+        Box::pin(async move {
+            self.log.read(&find)?;
+            // This hub may not have applied the post yet. If it cannot catch up, it warns of what it knows.
+            let _ = Box::pin(self.log.fresh(deadline)).await;
+            self.log.read(&find)
+        })
+    }
+}
+
+/// Returns whether a desk's team has written where no visitor reads. A message to a colleague is meant that way.
+fn misses_visitors(state: &HubState, session_id: &str, forum: ForumKey, to: u32) -> bool {
+    let sites = state.sites();
+    let Some(desk) =
+        sites.of_forum(forum).filter(|site| sites.is_desk(*site) && state.is_of_team(*site, session_id))
+    else {
+        return false;
+    };
+    if to == 0 {
+        return sites.forum(desk, forum).is_some_and(|forum| forum.visitor == 0);
+    }
+    let is_colleague = sites.site(desk).is_some_and(|record| SiteRole::of(record, to) > SiteRole::Visitor);
+    !is_colleague && state.forum_of_visitor(desk, sites.successor(desk, to), None).is_none()
+}

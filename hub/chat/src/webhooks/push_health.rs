@@ -1,0 +1,104 @@
+//! Finds the failures of Web Push that only the operator can mend. Pure.
+//!
+//! It reads the replicated log of deliveries, so every hub gives the same answer. A device's owner sees its other failures.
+
+use loop_raft_store::machine::sites::{Destination, Queue, Sites};
+use url::Url;
+
+use super::{deliveries, providers::is_at};
+use crate::push;
+
+const APPLE: &str = "push.apple.com";
+/// Anybody can subscribe an address that never answers, so only the browser makers' services count as unreachable.
+const SERVICES: [&str; 4] = [APPLE, "fcm.googleapis.com", "push.services.mozilla.com", "notify.windows.com"];
+
+/// Returns the sentence for the operator's status. `base_url` is the hub's configured address.
+#[doc(hidden)]
+pub fn push_problem(sites: &Sites, base_url: &str) -> Option<String> {
+    if push::public_https(base_url).is_none() && lacks_contact(sites) {
+        return Some(
+            "push notifications fail, because their service wants this server's public address, and the hub knows none: \
+             set --public-url on every hub"
+                .to_owned(),
+        );
+    }
+    let (since_s, why) = sites.queues().filter_map(|(queue, _)| unreachable(sites, queue)).max()?;
+    let has_answered_since = sites.all().any(|site| {
+        let mut attempts =
+            sites.subscriptions(site).flat_map(|device| deliveries::attempts(sites, site, device.id));
+        attempts.any(|attempt| attempt.at_s >= since_s && has_status(&attempt.outcome))
+    });
+    (!has_answered_since).then(|| {
+        format!("no push notification leaves, because no push service can be reached ({why}): let every hub resolve public names and connect to port 443")
+    })
+}
+
+/// Returns whether a site's tokens name no sender, although one of its push services needs that.
+fn lacks_contact(sites: &Sites) -> bool {
+    sites.all().any(|site| {
+        let needs_contact = sites.subscriptions(site).any(|device| {
+            let mut attempts = deliveries::attempts(sites, site, device.id);
+            is_at(&device.endpoint, &[APPLE])
+                || attempts.any(|one| matches!(one.outcome.get(..3), Some("401" | "403")))
+        });
+        needs_contact && push::contact(sites, site, "").is_none()
+    })
+}
+
+/// Returns since when and why a device's notifications wait, if its service has long been out of reach.
+fn unreachable(sites: &Sites, queue: Queue) -> Option<(u64, &str)> {
+    let Destination::Push(id) = queue.to else { return None };
+    let device = sites.subscription(queue.site, id)?;
+    let last = deliveries::attempts(sites, queue.site, id).next_back()?;
+    let since_s = deliveries::waiting_since_s(sites, queue, id)?;
+    let is_lasting = last.at_s >= since_s + deliveries::STALLED_AFTER_S;
+    (is_lasting && !has_status(&last.outcome) && is_known_service(&device.endpoint))
+        .then_some((since_s, last.outcome.as_str()))
+}
+
+fn is_known_service(endpoint: &str) -> bool {
+    is_at(endpoint, &SERVICES)
+        && Url::parse(endpoint).is_ok_and(|url| url.port_or_known_default() == Some(443))
+}
+
+fn has_status(outcome: &str) -> bool {
+    outcome.starts_with(|first: char| first.is_ascii_digit())
+}
+
+#[cfg(test)]
+mod tests {
+    use loop_proto::v1::{self, Topic};
+    use loop_raft_store::machine::{
+        level,
+        sites::{Entry, Value},
+    };
+
+    use super::*;
+    use crate::webhooks::deliveries::tests::{Group, SITE};
+
+    #[test]
+    #[rustfmt::skip]
+    fn the_operator_hears_only_of_what_they_can_mend() {
+        for (service, hub, outcome, waited_s, advice) in [
+            ("web.push.apple.com", "localhost",   "503",       0,   Some("--public-url")),
+            ("push.example",       "localhost",   "403",       0,   Some("--public-url")),
+            ("web.push.apple.com", "hub.example", "403",       0,   None),
+            ("fcm.googleapis.com", "localhost",   "no answer", 60,  None),
+            ("fcm.googleapis.com", "localhost",   "no answer", 900, Some("port 443")),
+            ("fcm.googleapis.com", "localhost",   "503",       900, None),
+            ("push.apple.com:81",  "hub.example", "no answer", 900, None),
+            ("push.example",       "localhost",   "no answer", 900, None),
+        ] {
+            let mut group = Group::at(level::KNOWN);
+            let user_id = group.state.owner_of(SITE).unwrap();
+            let device = v1::PushSubscription { id: 2, user_id, endpoint: format!("https://{service}/a"), ..Default::default() };
+            group.change(&[Entry::of(SITE, Value::Push(Box::new(device)))], &[]);
+            let event = group.queue(Destination::Push(2), Topic::Private);
+            group.attempt(waited_s, 2, &event, outcome);
+
+            let problem = push_problem(group.state.sites(), &format!("https://{hub}"));
+            assert_eq!(problem.is_some(), advice.is_some(), "{service} {outcome}: {problem:?}");
+            assert!(problem.unwrap_or_default().contains(advice.unwrap_or_default()), "{service} {outcome}");
+        }
+    }
+}
