@@ -5,6 +5,7 @@
 mod anchor;
 mod anchor_repair;
 mod beside;
+mod device_papers;
 mod following;
 mod mounts;
 mod parts;
@@ -91,6 +92,7 @@ async fn live(
     let https = ports.https.clone();
     let hub = parts::open(Arc::new(config), env, https.clone(), hub_down.clone()).await?;
     hub.membership().recall().await.map_err(|fatal| HubError::Fatal(fatal.to_string()))?;
+    hub.mesh.realtime.count_refusals_in(hub.log.refusals().clone());
     hub.mesh.realtime.admit_by(Arc::new(hub.realtime_admission()));
     // The gateway holds these weakly, so they last as long as this hub lives.
     let site_rules = loop_hub_chat::sites::socket_rules(hub.sites(), hub.limits.clone());
@@ -135,6 +137,7 @@ async fn live(
     }
     hub_down.cancel();
     drain(&mut servers, drain_within).await;
+    hub.device_papers.store().await;
     if let Some(projection) = &hub.projection {
         projection.ended(DRAIN_WITHIN).await;
     }

@@ -1,4 +1,4 @@
-//! The files that the invitation page offers to volunteers: how they are named, and where they are served. Pure.
+//! The files that the invitation page offers to volunteers and academics: how they are named, and where they are served. Pure.
 //!
 //! Each is served at `/peer-downloads/SHA256/NAME`. So the list of published files is their index, and no cache can answer with
 //! an older file of the same name.
@@ -9,7 +9,9 @@ use crate::{content::ContentHash, pieces};
 pub const FOLDER: &str = "/peer-downloads";
 
 /// How the names of `make dist` and `make vm` begin and end, and the kind of each. The page offers one file of a kind.
-const KINDS: [(&str, &str, &str); 9] = [
+const KINDS: [(&str, &str, &str); 11] = [
+    ("loop-device_", "_amd64.deb", "deb-device-amd64"),
+    ("loop-device_", "_arm64.deb", "deb-device-arm64"),
     ("loop-peer_", "_amd64.deb", "deb-amd64"),
     ("loop-peer_", "_arm64.deb", "deb-arm64"),
     ("loop-server-p2p-", "-linux-amd64.tar.gz", "tar-amd64"),
@@ -33,7 +35,7 @@ pub struct PeerDownload {
     pub sha256: ContentHash,
 }
 
-/// The kind of a file with this name; `None`: it is not for volunteers.
+/// The kind of a file with this name; `None`: no page offers it.
 pub fn kind_of(name: &str) -> Option<&'static str> {
     let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-+~".contains(&byte));
     let known = KINDS.iter().find(|(start, end, _)| name.starts_with(start) && name.ends_with(end));
@@ -41,7 +43,7 @@ pub fn kind_of(name: &str) -> Option<&'static str> {
 }
 
 impl PeerDownload {
-    /// `None`: a file of this name is not for volunteers.
+    /// `None`: no page offers a file of this name.
     pub fn new(name: &str, sha256: ContentHash) -> Option<Self> {
         Some(Self { kind: kind_of(name)?, name: name.to_owned(), sha256 })
     }
@@ -51,6 +53,18 @@ impl PeerDownload {
         let path = if pieces::is_list(path) { pieces::whole(path) } else { path };
         let (hash, name) = path.strip_prefix(FOLDER)?.strip_prefix('/')?.split_once('/')?;
         Self::new(name, ContentHash::from_hex(hash)?)
+    }
+
+    /// Whether it contains `loop-peer`.
+    #[doc(hidden)]
+    pub fn has_peer(&self) -> bool {
+        !self.kind.starts_with("deb-device")
+    }
+
+    /// Whether it contains `loop-device`.
+    #[doc(hidden)]
+    pub fn has_device(&self) -> bool {
+        self.kind.starts_with("deb-device") || self.kind.starts_with("tar")
     }
 
     /// Where it is served.

@@ -44,7 +44,7 @@ pub enum InviteCommand {
     },
     /// Publish the downloads that the invitation page offers: `hubctl invite publish target/dist target/vm`
     ///
-    /// Takes from a folder the peer's packages, the archives of the programs, and loop-peer-small.ova. Name other images
+    /// Takes from a folder the packages of peer and device, the archives of the programs, and loop-peer-small.ova. Name other images
     /// of the virtual machine as files. Each file replaces the download for the same system.
     Publish {
         /// Folders or files that `make dist` and `make vm` have written

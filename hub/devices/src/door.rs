@@ -10,6 +10,7 @@ use http::{
 };
 use http_body_util::Full;
 use hyper_util::rt::TokioIo;
+use loop_proto::overload::Refusals;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     sync::watch,
@@ -26,7 +27,7 @@ use tokio_tungstenite::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    circle::{CIRCLE_QUERY, INVITATION_PATH, Join, Notice, OPEN_QUERY, Roster},
+    circle::{CIRCLE_QUERY, INVITATION_PATH, Join, Notice, OPEN_QUERY, ProvenBan, Roster},
     core::{Card, Change, Device, DeviceId, Limits, to_hex},
     links::{BANNED, Entered, Links, sentence, text, undelivered},
     wire::{Frame, FromHub, Kind, MESSAGE_BYTES_MAX, ToHub, is_signed, to_sign},
@@ -41,7 +42,7 @@ const READ_BUFFER_BYTES: usize = 4096;
 /// So many notices fit into one message, even if each has a paper with the longest texts.
 const NOTICES_AT_ONCE: usize = 50;
 
-/// For whoever opens the link of an invitation in a browser.
+/// For a program that fetches the link of an invitation. Browsers get a page from the edge instead.
 const INVITED: &str = "You are invited to a circle of colleagues who share papers.\n\n\
     Start loop-device, open the page that it prints, and paste the whole link there. The link works for one device.\n";
 
@@ -55,6 +56,12 @@ pub trait Registry: Send + Sync {
 
     /// Lets a member in that shows its code, or makes a device a member by a new one. The roster has it afterwards. The error is for people.
     fn admit<'a>(&'a self, device: DeviceId, code: &'a str) -> BoxFuture<'a, Result<(), &'static str>>;
+
+    /// Stores those of the hubs' own bans again that a restore has lost. The error is for people.
+    #[doc(hidden)]
+    fn recall_bans(&self, _bans: Vec<ProvenBan>) -> BoxFuture<'_, Result<(), &'static str>> {
+        Box::pin(async { Ok(()) })
+    }
 }
 
 /// What a device has asked for in its address.
@@ -128,6 +135,39 @@ impl Door {
     /// The same with a circle and bans. Unless `is_open`, it serves only the circle.
     pub fn governed(self, registry: Arc<dyn Registry>, is_open: bool) -> Self {
         Self { registry: Some(registry), is_open, ..self }
+    }
+
+    /// Counts there what is refused because a directory or its relay is full.
+    #[doc(hidden)]
+    pub fn count_in(&self, refusals: &Refusals) {
+        self.links.count_in(refusals);
+        self.circle.count_in(refusals);
+    }
+
+    /// The papers of both directories, as [`Self::restore_papers`] reads them after a restart.
+    #[doc(hidden)]
+    pub fn papers_to_store(&self) -> Vec<u8> {
+        serde_json::to_vec(&(self.links.to_stored(), self.circle.to_stored()))
+            .expect("texts and numbers can be written")
+    }
+
+    /// Lists stored papers as those of offline devices. Call it before any device connects.
+    #[doc(hidden)]
+    pub fn restore_papers(&self, stored: &[u8]) -> std::io::Result<()> {
+        let (open, circle) = serde_json::from_slice(stored)?;
+        self.links.restore(open);
+        self.circle.restore(circle);
+        Ok(())
+    }
+
+    /// Resolves when a directory has changed since the last call. Only one task may wait for that.
+    #[doc(hidden)]
+    pub async fn changed(&self) {
+        tokio::select! {
+            biased;
+            () = self.links.changed.notified() => {}
+            () = self.circle.changed.notified() => {}
+        }
     }
 
     /// Enforces what has changed in the registry, and tells devices of it.
@@ -263,9 +303,10 @@ impl Door {
         entrance: Entrance,
     ) -> Result<(DeviceId, Card), &'static str> {
         const UNREADABLE: &str = "the first message must register a device";
-        let (id, proof, card, code) = if entrance == Entrance::Circle {
-            let Join { id, proof, card, code, .. } = serde_json::from_str(first).map_err(|_| UNREADABLE)?;
-            (id, proof, card, Some(code))
+        let (id, proof, card, as_member) = if entrance == Entrance::Circle {
+            let Join { id, proof, card, code, bans, .. } =
+                serde_json::from_str(first).map_err(|_| UNREADABLE)?;
+            (id, proof, card, Some((code, bans)))
         } else {
             let Ok(ToHub::Register { id, proof, card }) = serde_json::from_str(first) else {
                 return Err(UNREADABLE);
@@ -279,8 +320,10 @@ impl Door {
         if self.roster.borrow().devices.get(&id).is_some_and(|standing| standing.is_banned) {
             return Err(BANNED);
         }
-        if let Some(code) = code {
-            self.registry.as_ref().ok_or("this hub has no circle")?.admit(id, &code).await?;
+        if let Some((code, bans)) = as_member {
+            let registry = self.registry.as_ref().ok_or("this hub has no circle")?;
+            registry.admit(id, &code).await?;
+            registry.recall_bans(bans).await?;
             self.refresh();
         }
         Ok((id, card))
@@ -348,6 +391,7 @@ impl Listed {
                 let frame = Frame::decode(&bytes)?;
                 let asked = frame.kind == Kind::Ask;
                 let arrived = self.links.pass_on(self.device, frame.clone());
+                // The asker of a lost answer has no room for a notice either. Its question times out, and it asks again.
                 let answer = (asked && !arrived).then(|| Message::Binary(undelivered(&frame)));
                 Some((answer, Duration::ZERO))
             }

@@ -2,8 +2,9 @@
 //! one another.
 //!
 //! Owns the directory's rules (`core`, purely) and the door at `/devices`. Never knows
-//! what devices tell one another: that is sealed. Nothing here is stored: each device says again what it holds whenever it comes, and
-//! a [`Registry`] knows who is banned, and who belongs to the closed circle, which has a directory of its own.
+//! what devices tell one another: that is sealed. Each device says again what it holds whenever it comes, so the hub stores
+//! that only for those that stay away.
+//! A [`Registry`] knows who is banned, and who belongs to the closed circle, which has a directory of its own.
 
 pub mod core;
 mod door;

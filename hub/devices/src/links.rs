@@ -5,11 +5,12 @@
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use loop_proto::overload::{Refusals, Resource};
 use metrics::{counter, gauge};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore, broadcast, mpsc},
+    sync::{Notify, OwnedSemaphorePermit, Semaphore, broadcast, mpsc},
     time::Instant,
 };
 use tokio_tungstenite::tungstenite::Utf8Bytes;
@@ -17,7 +18,10 @@ use tokio_tungstenite::tungstenite::Utf8Bytes;
 use crate::{
     addresses::{is_public, network},
     circle::{Roster, admits},
-    core::{Absent, Card, Change, Device, DeviceId, Directory, Limits, Pace, Paper, PaperHash, Refused},
+    core::{
+        ABSENT_PAPERS_MAX, Absent, Card, Change, Device, DeviceId, Directory, Limits, Pace, Paper, PaperHash,
+        Refused, Stored,
+    },
     wire::{Frame, FromHub, Kind, ToHub},
 };
 
@@ -97,6 +101,7 @@ struct State {
     absent: Absent,
     /// This directory's part of the gauge of online devices.
     counted: usize,
+    refusals: Refusals,
 }
 
 impl State {
@@ -127,6 +132,8 @@ pub struct Links {
     /// The list as it was shown last, and when.
     shown: Mutex<Option<(Instant, Bytes)>>,
     began: Instant,
+    /// Wakes the task that stores the papers.
+    pub changed: Notify,
 }
 
 impl Links {
@@ -141,6 +148,7 @@ impl Links {
             relay_units,
             shown: Mutex::default(),
             began: Instant::now(),
+            changed: Notify::new(),
         }
     }
 
@@ -175,6 +183,32 @@ impl Links {
         shown.map(|(id, device)| (id, device.clone())).collect()
     }
 
+    /// The papers that the hub's next start should list. Online devices count too, because they may not come back.
+    pub fn to_stored(&self) -> Vec<Stored> {
+        let now_ms = self.now_ms();
+        let state = self.state.lock();
+        let mut absent = state.absent.clone();
+        let mut papers = 0;
+        for (id, device) in state.directory.view().devices() {
+            if !device.papers.is_empty() && papers + device.papers.len() <= ABSENT_PAPERS_MAX {
+                papers += device.papers.len();
+                absent.note(*id, device.clone(), now_ms);
+            }
+        }
+        drop(state);
+        absent.to_stored(now_ms)
+    }
+
+    /// Lists them as the papers of offline devices.
+    pub fn restore(&self, stored: Vec<Stored>) {
+        self.state.lock().absent.restore(stored, self.now_ms());
+    }
+
+    /// Counts there what is refused because the directory or the relay is full.
+    pub fn count_in(&self, refusals: &Refusals) {
+        self.state.lock().refusals = refusals.clone();
+    }
+
     /// Shows `look` each device, and whether it is online.
     pub fn visit(&self, look: &mut dyn FnMut(DeviceId, &Device, bool)) {
         self.absent().iter().for_each(|(id, device)| look(*id, device, false));
@@ -202,7 +236,11 @@ impl Links {
             None => (serial, Arc::new(Semaphore::new(self.relay_units / SHARE))),
         };
         let card = state.named(&device, card);
-        let changes = state.directory.register(device, card, origin).map_err(sentence)?;
+        let registered = state.directory.register(device, card, origin);
+        if registered == Err(Refused::Devices) {
+            state.refusals.count(Resource::DeviceConnections);
+        }
+        let changes = registered.map_err(sentence)?;
         state.absent.forget(&device);
         let news = self.news.subscribe();
         self.publish(&mut state, party, changes);
@@ -295,7 +333,13 @@ impl Links {
             }
             // Its holder knows that from a notice.
             ToHub::Hold(paper) if state.roster.delisted.contains(&paper.hash) => Vec::new(),
-            ToHub::Hold(paper) => state.directory.hold(device, paper)?.into_iter().collect(),
+            ToHub::Hold(paper) => {
+                let held = state.directory.hold(device, paper);
+                if held.is_err() && state.directory.is_full_of_papers() {
+                    state.refusals.count(Resource::DevicePapers);
+                }
+                held?.into_iter().collect()
+            }
             ToHub::Release(hash) => state.directory.release(device, hash).into_iter().collect(),
             ToHub::Vote { on, failed } => state.directory.vote(device, on, failed, now_ms),
         };
@@ -306,11 +350,14 @@ impl Links {
     pub fn pass_on(&self, from: DeviceId, frame: Frame) -> bool {
         let bytes = Frame { other: from, ..frame.clone() }.encode();
         let units = u32::try_from(bytes.len().div_ceil(ROOM_UNIT)).unwrap_or(u32::MAX);
-        let Ok(room) = self.relay_room.clone().try_acquire_many_owned(units) else { return false };
         let size = bytes.len() as u64;
         let state = self.state.lock();
         let Some(link) = state.links.get(&frame.other).filter(|_| state.admits(&from)) else { return false };
         let Ok(share) = link.share.clone().try_acquire_many_owned(units) else { return false };
+        let Ok(room) = self.relay_room.clone().try_acquire_many_owned(units) else {
+            state.refusals.count(Resource::DeviceRelay);
+            return false;
+        };
         let sent = link.frames.try_send(Waiting { bytes, _room: [room, share] }).is_ok();
         if sent {
             counter!("loop_devices_relayed_bytes_total").increment(size);
@@ -327,6 +374,7 @@ impl Links {
             if let Change::Offline { device } = &change {
                 state.links.remove(device);
             }
+            self.changed.notify_one();
             // Nobody listens while nobody is there.
             let _ = self.news.send(text(&FromHub::Change(change)));
         }
@@ -503,5 +551,26 @@ mod tests {
         assert!((0..10_000).any(|n| says(0, n) > Duration::from_secs(1)));
         assert!(links.enter(id(3), Card::default(), "1.1.1.1".parse().unwrap()).is_err());
         assert_eq!(says(1, 0), Duration::ZERO);
+    }
+
+    #[test]
+    fn only_what_is_full_for_everybody_counts_as_the_hubs_refusal() {
+        let links = Links::new(Limits { devices_max: 9, papers_max: 0, ..Limits::default() }, 8 * ROOM_UNIT);
+        let refusals = Refusals::default();
+        links.count_in(&refusals);
+        let enter = |n| links.enter(id(n), Card::default(), IpAddr::from([127, 0, 0, 1])).ok();
+        let entered: Vec<Entered> = (0..10).filter_map(enter).collect();
+
+        // The first device exceeds its share, the ninth finds the relay full, and the tenth is not there.
+        for to in [0, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9] {
+            links.pass_on(id(0), Frame { other: id(to), call: 1, kind: Kind::Ask, sealed: Bytes::new() });
+        }
+        let paper =
+            json!({ "hash": id(7), "size": 1, "file_name": "", "title": "", "author": "", "keywords": "" });
+        links
+            .hear(id(0), entered[0].serial, ToHub::Hold(serde_json::from_value(paper).unwrap()))
+            .unwrap_err();
+        let resources = [Resource::DeviceConnections, Resource::DeviceRelay, Resource::DevicePapers];
+        assert_eq!(resources.map(|resource| refusals.total(resource)), [1; 3]);
     }
 }

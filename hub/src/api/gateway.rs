@@ -20,7 +20,10 @@ use loop_hub_fleet::{
     content::{Content, file_at},
     mesh::Mesh,
 };
-use loop_hub_ops::{admin::hubs_in_join_code, health::Health};
+use loop_hub_ops::{
+    admin::{DeviceRegistry, hubs_in_join_code},
+    health::Health,
+};
 use loop_hub_projection::{Live, Wants};
 use loop_net::io::Io;
 use loop_proto::{
@@ -33,7 +36,7 @@ use loop_proto::{
 use loop_raft_store::machine::HubState;
 use tokio::time::{Instant, timeout};
 
-use super::BundledPeer;
+use super::BundledPackage;
 
 /// The hub's own gateway.
 pub struct HubGateway {
@@ -57,8 +60,8 @@ pub struct HubGateway {
     pub health: Arc<Health>,
     /// Where reads and files are noted, if there is a database to show them in.
     pub live: Option<Arc<Live>>,
-    /// The peer's package, if this hub's package has brought it.
-    pub bundled_peer: Option<BundledPeer>,
+    /// The packages that this hub's package has brought.
+    pub bundled: Vec<BundledPackage>,
     /// The outside.
     pub io: Io,
 }
@@ -196,7 +199,7 @@ impl Gateway for HubGateway {
     fn published(&self, path: &str) -> Option<Published> {
         let file = self.log.read(|state| published(state, path));
         file.inspect(|file| self.content.note_read(file.hash))
-            .or_else(|| self.bundled_peer.as_ref()?.at(path))
+            .or_else(|| self.bundled.iter().find_map(|package| package.at(path)))
     }
 
     fn uploaded<'a>(
@@ -215,7 +218,7 @@ impl Gateway for HubGateway {
         file: &'a Published,
         within: Duration,
     ) -> BoxFuture<'a, Result<Bytes, CallError>> {
-        if let Some(bundled) = self.bundled_peer.as_ref().filter(|peer| peer.download.sha256 == file.hash) {
+        if let Some(bundled) = self.bundled.iter().find(|package| package.download.sha256 == file.hash) {
             return Box::pin(bundled.read());
         }
         let served = async move {
@@ -285,11 +288,22 @@ impl Gateway for HubGateway {
                     invitation.expires_at_ms = code.expires_at.0;
                     invitation.is_archive_only = state.archive().only_codes.contains(&number);
                 }
-                let paths = state.manifest().after(FOLDER).map(|(path, _)| path);
-                let paths = paths.take_while(|path| path.starts_with(FOLDER));
-                invitation.downloads = paths.filter_map(|path| PeerDownload::published_at(path)).collect();
+                invitation.downloads = downloads(state, &self.bundled, PeerDownload::has_peer);
             });
-            invitation.downloads.extend(self.bundled_peer.as_ref().map(|peer| peer.download.clone()));
+            Ok(invitation)
+        })
+    }
+
+    fn device_invitation(
+        &self,
+        code: String,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Invitation, CallError>> {
+        Box::pin(async move {
+            self.log.fresh(Instant::now() + within).await?;
+            let mut invitation = DeviceRegistry::new(self.log.clone()).invitation(&code);
+            invitation.downloads =
+                self.log.read(|state| downloads(state, &self.bundled, PeerDownload::has_device));
             Ok(invitation)
         })
     }
@@ -297,6 +311,18 @@ impl Gateway for HubGateway {
     fn hub_http_addrs(&self) -> Vec<String> {
         self.mesh.group.all().into_iter().map(|node| node.http_addr).collect()
     }
+}
+
+/// The files that an invitation page offers. Published ones come first.
+fn downloads(
+    state: &HubState,
+    bundled: &[BundledPackage],
+    is_wanted: fn(&PeerDownload) -> bool,
+) -> Vec<PeerDownload> {
+    let paths = state.manifest().after(FOLDER).map(|(path, _)| path);
+    let paths = paths.take_while(|path| path.starts_with(FOLDER));
+    let published = paths.filter_map(|path| PeerDownload::published_at(path));
+    published.chain(bundled.iter().map(|package| package.download.clone())).filter(is_wanted).collect()
 }
 
 fn published(state: &HubState, path: &str) -> Option<Published> {

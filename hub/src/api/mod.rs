@@ -1,7 +1,7 @@
 //! What a hub offers over gRPC to operators and to other hubs, and to its HTTP server, behind which are browsers and programs.
 
 mod assist_door;
-mod bundled_peer;
+mod bundled;
 mod chat_admin;
 mod doors;
 mod forums;
@@ -10,7 +10,7 @@ mod metrics;
 mod site_origins;
 
 pub use assist_door::{AssistDoor, AssistGate, FugitiveDoor};
-pub use bundled_peer::BundledPeer;
+pub use bundled::BundledPackage;
 pub use chat_admin::HubChatAdmin;
 pub use doors::{DevicesDoor, RealtimeAdmission, RealtimeDoor};
 pub use gateway::HubGateway;

@@ -93,6 +93,7 @@ pub fn directory(
     (settings.ping_every, settings.ping_timeout) = (ping_every, ping_every / 2);
     let registry = Arc::new(DeviceRegistry::new(log.clone()));
     let door = DirectoryDoor::new(settings, shutdown.clone()).governed(registry, config.devices.is_on);
+    door.count_in(log.refusals());
     tokio::spawn(shutdown.clone().run_until_cancelled_owned(follow_log(door.clone(), log.clone())));
     door
 }

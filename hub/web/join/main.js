@@ -1,5 +1,5 @@
-// The invitation page: has the hub check the code behind the `#`, and shows the steps for the reader's computer.
-import { downloadFor, installation, upkeep } from './commands.js';
+// The volunteers' and the devices' invitation page: has the hub check the code behind the `#`, and shows the steps for the reader's computer.
+import { deviceCommands, downloadFor, installation, upkeep } from './commands.js';
 
 /** @typedef {import('./commands.js').Download} Download */
 /**
@@ -13,6 +13,8 @@ const RETRY_MS = 5000;
 const PURPOSES = {
   'deb-amd64': 'Debian and Ubuntu, Intel or AMD',
   'deb-arm64': 'Debian, Ubuntu and Raspberry Pi OS, ARM',
+  'deb-device-amd64': 'Debian and Ubuntu, Intel or AMD',
+  'deb-device-arm64': 'Debian and Ubuntu, ARM',
   'tar-amd64': 'Other Linux, Intel or AMD',
   'tar-arm64': 'Other Linux, ARM',
   ova: 'VirtualBox and VMware',
@@ -25,6 +27,7 @@ const PURPOSES = {
 /** @param {string} selector */
 const all = (selector) => /** @type {HTMLElement[]} */ ([...document.querySelectorAll(selector)]);
 const form = /** @type {HTMLFormElement} */ (all('#choices')[0]);
+const isDevice = document.body.dataset.program === 'loop-device';
 const agent = navigator.userAgent;
 // An iPad says that it is a Mac.
 const isPhone = /Android|iPhone|iPad|Mobile/.test(agent) || (/Macintosh/.test(agent) && navigator.maxTouchPoints > 1);
@@ -42,10 +45,11 @@ const element = (tag, properties = {}) => Object.assign(document.createElement(t
 
 function render() {
   const { state, downloads = [], join_code: code = '', expires_at_ms: expires = 0 } = invitation;
-  const choices = { system: form.system.value, architecture: form.architecture.value, disk: form.disk.value, traffic: form.traffic.value };
-  const file = downloadFor(downloads, choices);
+  const choices = { system: form.system.value, architecture: form.architecture.value, disk: form.disk?.value, traffic: form.traffic?.value };
+  const file = downloadFor(downloads, choices, isDevice);
 
-  const facts = [state, choices.system, invitation.archive_only ? 'archive' : 'forums', isPhone && 'phone', choices.system && (file ? 'offered' : 'missing')];
+  const facts = [state, choices.system, downloads.length > 0 && 'downloads',
+    invitation.archive_only ? 'archive' : 'forums', isPhone && 'phone', choices.system && (file ? 'offered' : 'missing')];
   for (const part of all('[data-if]')) {
     part.hidden = !part.dataset.if?.split(' ').some((fact) => facts.includes(fact));
   }
@@ -62,13 +66,15 @@ function render() {
   }
 
   /** @type {Record<string, string>} */
-  const commands = { code, ...upkeep(choices.system), ...(file && installation(file, location.href, code, choices)) };
+  const commands = isDevice
+    ? deviceCommands(file, location.href, code, choices.system)
+    : { code, ...upkeep(choices.system), ...(file && installation(file, location.href, code, choices)) };
   for (const box of all('[data-command]')) {
     const text = element('code', { textContent: commands[box.dataset.command ?? ''] ?? '' });
     const button = element('button', { type: 'button', textContent: 'Copy', onclick: () => copy(text.textContent ?? '', button, text) });
     box.replaceChildren(text, button);
   }
-  all('#image')[0].setAttribute('href', file?.path ?? '');
+  all('#image')[0]?.setAttribute('href', file?.path ?? '');
 }
 
 /**
@@ -106,7 +112,7 @@ async function ask() {
   // Mail programs escape some characters of a link.
   const body = location.hash.slice(1).replace(/%([0-7][0-9a-f])/gi, (_, hex) => String.fromCharCode(parseInt(hex, 16)));
   try {
-    const response = await fetch('join', { method: 'POST', body });
+    const response = await fetch(isDevice ? 'join?device' : 'join', { method: 'POST', body });
     if (response.ok) {
       return await response.json();
     }

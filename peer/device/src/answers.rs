@@ -40,9 +40,10 @@ impl Answers {
     /// Answers a sealed question. `None` if it is none for this device, or comes from one that is not admitted.
     pub async fn answer(&self, sealed: &[u8]) -> Option<Vec<u8>> {
         let (from, question, key) = self.keys.open(sealed)?;
-        if !self.hubs.admits(&from) {
+        if !self.hubs.admits(&from).await {
             return None;
         }
+        self.reach.try_again(&from);
         let (ask, _) = decode::<Ask>(question)?;
         let (answer, bytes) = self.of(from, ask).await.unwrap_or_else(|error| {
             tracing::error!(%error, "a question cannot be answered");

@@ -30,6 +30,9 @@ const ROUNDS_MAX: u32 = 100;
 /// Exchanges at once. After a start, each member of each room is asked what it has.
 const AT_ONCE: usize = 64;
 
+/// Without a hub, a colleague may have no way to this device. So everybody is asked for news after this many turns.
+const POLL_TURNS: usize = 10;
+
 /// What came of one exchange.
 enum Round {
     /// One of the two knows more than before.
@@ -83,8 +86,11 @@ impl Courier {
     fn look(self: &Arc<Self>, turn: Option<usize>) {
         let online = self.hubs.online();
         let is_there = |device: &DeviceId| online.contains_key(device);
-        if let Err(error) = self.talk.remove_revoked(is_there) {
+        if let Err(error) = self.talk.reopen_emptied().and_then(|()| self.talk.remove_revoked(is_there)) {
             tracing::error!(%error, "the removal of a revoked device cannot be kept");
+        }
+        if turn.is_some_and(|turn| turn.is_multiple_of(POLL_TURNS)) && self.hubs.is_cut_off() {
+            self.store.ask_all_again();
         }
         for (id, mut due) in self.store.to_tell(is_there) {
             let mut on_the_way = self.on_the_way.lock();

@@ -63,6 +63,13 @@ impl Dials {
         true
     }
 
+    /// Allows another try at an address that has not answered.
+    pub fn end_pause(&mut self, address: SocketAddr, now: Instant) {
+        if let Some(tried) = self.tried.get_mut(&address) {
+            tried.at = now;
+        }
+    }
+
     /// How it ended.
     pub fn ended(&mut self, address: SocketAddr, answers: bool, now: Instant) {
         if let Some(tried) = self.tried.get_mut(&address) {

@@ -111,7 +111,7 @@ mod tests {
     };
 
     #[tokio::test]
-    async fn in_a_circle_only_members_get_an_answer_and_only_while_a_hub_could_tell_of_bans() {
+    async fn in_a_circle_only_members_get_an_answer_and_only_once_the_hubs_were_asked_for_bans() {
         let folder = tempfile::tempdir().unwrap();
         let (ann, hubs) = device(&folder);
         let listener = crate::environment::bind(([127, 0, 0, 1], 0).into()).await.unwrap();
@@ -141,5 +141,9 @@ mod tests {
         let _said = hubs.meet(online(callers[2].id(), None));
         assert_eq!(answered().await, [true, false, false]);
         assert!(hubs.online().is_empty(), "a hub that lists a stranger is not believed");
+        hubs.lose_all(false);
+        assert_eq!(answered().await, [false; 3]);
+        hubs.lose_all(true);
+        assert_eq!(answered().await, [true, false, false]);
     }
 }

@@ -55,6 +55,8 @@ pub struct Progress {
     pub done: u64,
     /// From whom it is coming; nobody who has it is there otherwise.
     pub from: Vec<DeviceId>,
+    /// Why the last attempt has failed on this device, for example because its disk is full.
+    pub trouble: Option<String>,
 }
 
 /// How an attempt with some holders ended.
@@ -92,7 +94,7 @@ impl Downloads {
         let wanted = store.all::<Paper>(Kind::Wanted)?.into_iter().map(|(_, paper)| {
             let part = std::fs::metadata(library.part(&paper.hash));
             let done = part.map_or(0, |part| blocks::bytes_in(part.len()));
-            (paper.hash, Progress { paper, done, from: Vec::new() })
+            (paper.hash, Progress { paper, done, from: Vec::new(), trouble: None })
         });
         let wanted = Mutex::new(wanted.collect());
         Ok(Self {
@@ -111,7 +113,12 @@ impl Downloads {
     /// Wants a paper that others have. Nothing happens if it is wanted already.
     pub fn want(&self, paper: Paper) -> Result<(), StoreError> {
         self.store.put(Kind::Wanted, &paper.hash.to_string(), &paper)?;
-        self.wanted.lock().entry(paper.hash).or_insert(Progress { paper, done: 0, from: Vec::new() });
+        self.wanted.lock().entry(paper.hash).or_insert(Progress {
+            paper,
+            done: 0,
+            from: Vec::new(),
+            trouble: None,
+        });
         self.pulse.beat();
         Ok(())
     }
@@ -162,11 +169,16 @@ impl Downloads {
         holders.sort_by_key(|holder| took.get(holder).copied().unwrap_or(u32::MAX));
         let at_once = if self.unfit.lock().contains(&hash) { 1 } else { HOLDERS_MAX };
         for holders in holders.chunks(at_once) {
-            match self.fetch_from(hash, holders).await {
+            let trouble = match self.fetch_from(hash, holders).await {
                 Ok(Ended::Whole) => return,
-                Ok(Ended::Elsewhere) => {}
-                Err(error) => tracing::warn!(%hash, %error, "a paper cannot be fetched"),
-            }
+                Ok(Ended::Elsewhere) => None,
+                Err(error) => {
+                    tracing::warn!(%hash, %error, "a paper cannot be fetched");
+                    self.pulse.beat();
+                    Some(error.to_string())
+                }
+            };
+            self.wanted.lock().entry(hash).and_modify(|progress| progress.trouble = trouble);
             self.at(&hash, None, &[]);
         }
     }
@@ -313,6 +325,17 @@ mod tests {
         let (library, reach, store) = (bob.library.clone(), bob.reach.clone(), bob.store.clone());
         let downloads = Downloads::open(library, reach, hubs, store, Pulse::default()).unwrap();
         assert_eq!(downloads.progress()[0].done, here as u64);
+
+        // A folder is in the way of the file.
+        let part = bob.library.part(&paper.hash);
+        let aside = part.with_extension("aside");
+        std::fs::rename(&part, &aside).unwrap();
+        std::fs::create_dir(&part).unwrap();
+        downloads.fetch(paper.hash).await;
+        assert!(downloads.progress()[0].trouble.is_some(), "the page says why nothing arrives");
+        std::fs::remove_dir(&part).unwrap();
+        std::fs::rename(&aside, &part).unwrap();
+
         downloads.fetch(paper.hash).await;
         assert_eq!(bob.library.paper(&paper.hash).unwrap(), Some(paper));
     }

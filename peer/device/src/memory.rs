@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeMap, fmt::Display, str::FromStr, sync::Arc, time::Duration};
 
-use loop_device_proto::core::{Card, DeviceId, Paper, PaperHash};
+use loop_device_proto::core::{Card, DeviceId, PaperHash};
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use tokio::time::sleep;
 
 use crate::{
@@ -19,21 +19,12 @@ const WRITE_EVERY: Duration = Duration::from_secs(1);
 const PEOPLE_AT_ONCE: usize = 1000;
 const PAPERS_AT_ONCE: usize = 2500;
 
-/// A paper that others had.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Seen {
-    /// What it is.
-    pub paper: Paper,
-    /// Who had it last.
-    pub holders: Vec<DeviceId>,
-}
-
 /// All that was seen.
 pub struct Memory {
     store: Arc<Store>,
     hubs: Arc<Hubs>,
     people: Mutex<BTreeMap<DeviceId, Card>>,
-    papers: Mutex<BTreeMap<PaperHash, Seen>>,
+    papers: Mutex<BTreeMap<PaperHash, Listed>>,
 }
 
 impl Memory {
@@ -41,7 +32,7 @@ impl Memory {
     pub fn open(store: Arc<Store>, hubs: Arc<Hubs>) -> Result<Self, StoreError> {
         let people = store.all::<Card>(Kind::Person)?;
         let people = people.into_iter().filter_map(|(id, card)| Some((id.parse().ok()?, card))).collect();
-        let papers = store.all::<Seen>(Kind::Seen)?;
+        let papers = store.all::<Listed>(Kind::Seen)?;
         let papers = papers.into_iter().map(|(_, seen)| (seen.paper.hash, seen)).collect();
         Ok(Self { store, hubs, people: Mutex::new(people), papers: Mutex::new(papers) })
     }
@@ -87,6 +78,10 @@ impl Memory {
     }
 
     fn write(&self) -> Result<(), StoreError> {
+        // What is shown without a hub is a part of what was written here.
+        if self.hubs.is_cut_off() {
+            return Ok(());
+        }
         let online = self.hubs.online();
         let (mut people, mut papers) = self.hubs.absent();
         // One hub may have missed a colleague's return.
@@ -127,10 +122,8 @@ impl Memory {
             papers.remove(&hash);
         }
         let there = listed.iter().take(PAPERS_AT_ONCE);
-        let new: Vec<(PaperHash, Seen)> = there
-            .map(|(hash, Listed { paper, holders })| {
-                (*hash, Seen { paper: paper.clone(), holders: holders.clone() })
-            })
+        let new: Vec<(PaperHash, Listed)> = there
+            .map(|(hash, listed)| (*hash, listed.clone()))
             .filter(|(hash, seen)| papers.get(hash) != Some(seen))
             .collect();
         self.keep(Kind::Seen, &mut papers, new)
@@ -155,7 +148,7 @@ impl Memory {
     }
 
     /// Whoever had it is there and has it no longer, or is shut out.
-    fn is_given_up(&self, seen: &Seen, online: &BTreeMap<DeviceId, Card>) -> bool {
+    fn is_given_up(&self, seen: &Listed, online: &BTreeMap<DeviceId, Card>) -> bool {
         seen.holders.iter().all(|holder| online.contains_key(holder) || !self.hubs.circle().admits(holder))
     }
 }

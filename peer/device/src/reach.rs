@@ -66,18 +66,28 @@ impl Reach {
     /// Asks a device. `None` if it is not there, or what came is no answer.
     pub async fn ask(&self, to: DeviceId, ask: &Ask) -> Option<(Answer, Bytes)> {
         let question = encode(ask, &[]);
-        if let Some((address, is_near)) = self.hubs.address(&to)
-            && self.dials.lock().begin(address, is_near, Instant::now())
+        if let Some(route) = self.hubs.route(&to)
+            && self.dials.lock().begin(route.address, route.is_near, Instant::now())
         {
             let (sealed, key) = self.keys.seal(&to, &question)?;
-            let answer = self.post(address, sealed).await.and_then(|answer| decode(key.open(&answer)?));
-            self.dials.lock().ended(address, answer.is_some(), Instant::now());
+            let answer = self.post(route.address, sealed).await.and_then(|answer| decode(key.open(&answer)?));
+            self.dials.lock().ended(route.address, answer.is_some(), Instant::now());
+            self.hubs.tried(to, &route, answer.is_some());
             if answer.is_some() {
                 return answer;
             }
         }
         let (sealed, key) = self.keys.seal(&to, &question)?;
         decode(key.open(&self.hubs.relay(to, sealed).await?)?)
+    }
+
+    /// Without hubs, allows another try at a silent device's address. Nobody tells this device then that the other is back.
+    pub fn try_again(&self, device: &DeviceId) {
+        if self.hubs.is_cut_off()
+            && let Some(route) = self.hubs.route(device)
+        {
+            self.dials.lock().end_pause(route.address, Instant::now());
+        }
     }
 
     async fn post(&self, address: SocketAddr, sealed: Vec<u8>) -> Option<Vec<u8>> {
@@ -106,6 +116,7 @@ impl Reach {
         rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut changed = self.hubs.changes();
         let mut asked: Vec<DeviceId> = Vec::new();
+        let mut turn = 0;
         loop {
             // Those who come are asked at once, everybody else in turn.
             let everybody = tokio::select! {
@@ -113,6 +124,15 @@ impl Reach {
                 _ = changed.changed() => false,
             };
             let there = self.neighbours();
+            if everybody {
+                // After an outage of the network, both sides would pause for up to an hour. One try a round is within the limit on dials.
+                let silent: Vec<&DeviceId> =
+                    there.iter().filter(|device| self.hubs.card(device).is_none()).collect();
+                if !silent.is_empty() {
+                    turn = (turn + 1) % silent.len();
+                    self.try_again(silent[turn]);
+                }
+            }
             let due = there.iter().filter(|device| everybody || !asked.contains(device)).copied();
             stream::iter(due.collect::<Vec<_>>()).for_each_concurrent(8, |device| self.ping(device)).await;
             asked = there;
@@ -120,6 +140,9 @@ impl Reach {
     }
 
     fn neighbours(&self) -> Vec<DeviceId> {
+        if self.hubs.is_cut_off() {
+            return self.hubs.reached_before();
+        }
         let online = self.hubs.online();
         self.known.lock().retain(|device, _| online.contains_key(device));
         neighbours(self.keys.id(), &online)

@@ -24,6 +24,12 @@ use crate::{
 /// Most conversations in which the owner takes part.
 const ROOMS_MAX: usize = 2000;
 
+/// In a circle, a conversation stays without an answer while there are fewer than this. So colleagues cannot use up the owner's room.
+const KEPT_UNASKED_MAX: usize = ROOMS_MAX / 2;
+
+/// Entries that are searched for the last message before a room's end. It is more than a room can have changes of members.
+const SEARCHED_MAX: usize = 1000;
+
 /// Most that strangers have begun and the owner has not answered. One more drives out the one in which nothing has happened for longest.
 const UNANSWERED_MAX: usize = 100;
 
@@ -132,8 +138,13 @@ impl Talk {
         self.write(id, body)
     }
 
-    /// Changes a room's members, or deletes it.
+    /// Changes a room's members, or deletes it. A device that adds itself reopens a room that a revoked device has ended.
     pub fn change(&self, id: &RoomId, change: Change) -> Result<(), TalkError> {
+        if change == Change::Add(self.keys.id())
+            && let Some((reopening, _)) = self.reopening(id)?
+        {
+            return self.write(id, reopening.body());
+        }
         match change {
             Change::Add(device) if self.is_revoked(&device) => Err(TalkError::Revoked),
             _ => self.write(id, change.body()),
@@ -150,6 +161,37 @@ impl Talk {
         said.ok_or(TalkError::Unknown)??;
         self.pulse.beat();
         Ok(())
+    }
+
+    /// Whether a revoked device has removed this one from a room, or has deleted it.
+    pub fn can_reopen(&self, room: &Conversation) -> bool {
+        room.ended_by(|device| self.is_revoked(device)).is_some()
+    }
+
+    /// The change that reopens such a room, and who returns by it.
+    fn reopening(&self, id: &RoomId) -> Result<Option<(Change, Vec<DeviceId>)>, StoreError> {
+        let Some(room) = self.store.room(id) else { return Ok(None) };
+        let Some(end) = room.ended_by(|device| self.is_revoked(device)) else { return Ok(None) };
+        let newest = self.store.newest(id, None, SEARCHED_MAX)?;
+        Ok(Some(room.reopening(end, newest.iter().map(|arrived| &arrived.entry))))
+    }
+
+    /// Reopens a room, if this device can, and if that brings `device` back.
+    fn reopen_for(&self, id: &RoomId, device: &DeviceId) -> Result<(), StoreError> {
+        let reopening = self.reopening(id)?.filter(|(_, returning)| returning.contains(device));
+        match reopening.map(|(change, _)| self.write(id, change.body())) {
+            Some(Err(TalkError::Store(error))) => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    /// Reopens the rooms in which a revoked device has left nobody who could add a member.
+    pub fn reopen_emptied(&self) -> Result<(), StoreError> {
+        let me = self.keys.id();
+        let can_add = |member: DeviceId| member == me || self.hubs.circle().admits(&member);
+        let is_due =
+            |room: &Conversation| !room.roster().with(Standing::Member).any(can_add) && self.can_reopen(room);
+        self.store.rooms_where(is_due).iter().try_for_each(|id| self.reopen_for(id, &me))
     }
 
     fn is_revoked(&self, device: &DeviceId) -> bool {
@@ -204,7 +246,7 @@ impl Talk {
         let new = told.map(|charter| Conversation::new(self.keys.id(), charter));
         let Some(room) = known.as_ref().or(new.as_ref()) else { return Ok(None) };
         let latest = now_ms().saturating_add(AHEAD_MAX);
-        said.changes.retain(|change| change.at_ms <= latest && !room.has_change(change));
+        said.changes.retain(|change| change.at_ms <= latest && !room.changes().contains(change));
         said.exchange.entries.retain(|entry| entry.at_ms <= latest);
         let entries = || said.changes.iter().chain(&said.exchange.entries);
         let signed = |entry: &Entry| {
@@ -217,12 +259,23 @@ impl Talk {
         if entries().any(|entry| Change::of(&entry.body).is_some() && self.is_revoked(&entry.author)) {
             self.remove_revoked_from(&id)?;
         }
+        // A former member's reopening is not believed. But a device that was shut out together with it does the same.
+        if entries().any(|entry| matches!(Change::of(&entry.body), Some(Change::Reopen { .. }))) {
+            self.reopen_for(&id, &from)?;
+        }
 
         // Of the host that is known nobody has to be convinced again.
         let term = said.exchange.term;
         let is_new = room.hosting().term().epoch < term.epoch;
         said.exchange.mandate.take_if(|mandate| !is_new || !is_signed_by_all(&id, &term, mandate));
+        // The limits on unanswered conversations are for strangers, and a circle has none.
+        let stays = !room.is_owners()
+            && self.hubs.circle().is_closed()
+            && self.store.rooms_of_owner() < KEPT_UNASKED_MAX;
         let heard = self.store.change_history(&id, new, |room, history| {
+            if stays {
+                room.want();
+            }
             Ok(room.hear(from, said, history)?.map(|entries| (id, entries)))
         })?;
         if known.is_none() {

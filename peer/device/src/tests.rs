@@ -169,3 +169,96 @@ async fn two_chat_and_are_invited_to_rooms_over_the_connections_that_their_devic
     assert!(bob.store.room(&room).is_some());
     assert_eq!(connections(), [1, 1]);
 }
+
+/// A room of five devices, whose creator is the first. That one has rightly removed the last, before a message.
+struct Lab {
+    devices: [Arc<Answers>; 5],
+    room: RoomId,
+    _folders: [TempDir; 5],
+}
+
+impl Lab {
+    fn new() -> Self {
+        let folders = [(); 5].map(|()| tempfile::tempdir().unwrap());
+        let devices = folders.each_ref().map(|folder| device(folder).0);
+        let room =
+            devices[0].talk.open_room("Lab", devices.iter().map(|one| one.keys.id()).collect()).unwrap();
+        let lab = Self { devices, room, _folders: folders };
+        lab.settle(&[0, 1, 2, 3, 4]);
+        lab.change(0, Change::Remove, 4).unwrap();
+        lab.devices[0].talk.say(&room, "among us".into()).unwrap();
+        lab.settle(&[0, 1, 2, 3, 4]);
+        lab
+    }
+
+    fn change(&self, who: usize, change: fn(DeviceId) -> Change, other: usize) -> Result<(), TalkError> {
+        self.devices[who].talk.change(&self.room, change(self.devices[other].keys.id()))
+    }
+
+    /// These devices do what their couriers would.
+    fn settle(&self, online: &[usize]) {
+        let online = || online.iter().map(|who| &self.devices[*who]);
+        for from in (0..3).flat_map(|_| online()) {
+            from.talk.reopen_emptied().unwrap();
+            let Some(room) = from.store.room(&self.room) else { continue };
+            for to in online().filter(|to| room.due(&to.keys.id()).is_some()) {
+                for (from, to) in [(from, to), (to, from)] {
+                    let told = from.talk.tell(&self.room, &to.keys.id()).unwrap().unwrap();
+                    to.talk.hear(from.keys.id(), told).unwrap();
+                }
+            }
+        }
+    }
+
+    fn ban_creator(&self) {
+        let mut banned = Standing::default();
+        banned.is_banned = true;
+        let notices = [Notice::Device(self.devices[0].keys.id(), banned)];
+        self.devices[1..].iter().for_each(|device| device.hubs.circle().hear_from(None, &notices));
+    }
+
+    /// Who gets a new message of the second device.
+    fn readers(&self, online: &[usize]) -> Vec<usize> {
+        self.settle(online);
+        self.devices[1].talk.say(&self.room, "back".into()).unwrap();
+        self.settle(online);
+        let last = |who: usize| {
+            self.devices[who].store.newest(&self.room, None, 1).unwrap().pop().map(|last| last.entry)
+        };
+        (0..5).filter(|who| last(*who) == last(1)).collect()
+    }
+}
+
+#[test]
+fn a_room_that_a_thief_has_emptied_reopens_without_a_member_who_was_removed_earlier() {
+    let lab = Lab::new();
+    (1..=3).for_each(|who| lab.change(0, Change::Remove, who).unwrap());
+    lab.settle(&[0, 1, 2, 3]);
+    assert!(lab.change(3, Change::Add, 3).is_err(), "only a ban allows that");
+    lab.ban_creator();
+    lab.change(4, Change::Add, 4).unwrap();
+    assert_eq!(lab.readers(&[4, 1, 2, 3]), [1, 2, 3]);
+}
+
+#[test]
+fn a_member_reopens_a_room_while_the_last_one_that_the_thief_has_removed_is_away() {
+    let lab = Lab::new();
+    (1..=3).for_each(|who| lab.change(0, Change::Remove, who).unwrap());
+    lab.settle(&[0, 1, 2]);
+    lab.ban_creator();
+    lab.change(1, Change::Add, 1).unwrap();
+    assert_eq!(lab.readers(&[1, 2, 4]), [1, 2]);
+    assert_eq!(lab.readers(&[1, 2, 3, 4]), [1, 2, 3]);
+}
+
+#[test]
+fn a_room_that_a_banned_device_has_deleted_reopens_only_when_a_member_asks() {
+    let lab = Lab::new();
+    lab.change(0, |_| Change::Delete, 0).unwrap();
+    lab.settle(&[0, 1, 2, 3]);
+    lab.ban_creator();
+    lab.settle(&[1, 2, 3, 4]);
+    assert!(lab.devices[1].talk.say(&lab.room, "anybody?".into()).is_err());
+    lab.change(2, Change::Add, 2).unwrap();
+    assert_eq!(lab.readers(&[1, 2, 3, 4]), [1, 2, 3]);
+}

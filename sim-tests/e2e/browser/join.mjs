@@ -53,5 +53,17 @@ export default async (person) => {
   await sees('Download the virtual machine');
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 320, 'nothing stands over the edge of a phone');
 
-  assert.deepEqual(addresses.filter((address) => address.includes(links.good.slice(-11))), []);
+  // A colleague's link has come through a mail program.
+  await page.goto(links.device.replace('?invitation', '/?utm_source=mail&invitation='));
+  await sees('<i>Eve</i>');
+  await page.getByLabel('Debian, Ubuntu').check();
+  await page.getByLabel('Processor').selectOption('arm64');
+  await sees('no download for this computer');
+  await page.getByLabel('Processor').selectOption('amd64');
+  await sees('apt-get install -y ./loop-device_1_amd64.deb');
+  await sees(`--join '${links.device}'`);
+  await page.goto(links.device.replace(/#.*/, new URL(links.good).hash));
+  await sees('is not valid');
+
+  assert.deepEqual(addresses.filter((address) => [links.good, links.device].some((link) => address.includes(link.slice(-11)))), []);
 };

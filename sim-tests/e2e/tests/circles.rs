@@ -93,6 +93,35 @@ impl Device {
         self.shows((&format!("network?query={words}"), "papers"), shown, expected).await;
     }
 
+    /// Writes into the room with this path, and waits until `reader` has the message.
+    async fn tells(&self, reader: &Self, room: &str, message: &str) -> Result<()> {
+        self.call("POST", room, json!({ "text": message })).await?;
+        eventually(message, PATIENCE, || async {
+            let history = reader.call("GET", room, Value::Null).await?.to_string();
+            ensure!(history.contains(message), "it has not arrived");
+            Ok(())
+        })
+        .await;
+        Ok(())
+    }
+
+    /// Waits until these are the removed members of the room with this path.
+    async fn sees_removed(&self, room: &str, expected: &[&String]) {
+        eventually("the removed members", PATIENCE, || async {
+            let state = self.call("GET", "state", Value::Null).await?;
+            let mut rooms = state["rooms"].as_array().context("no rooms")?.iter();
+            let shown =
+                rooms.find(|one| one["id"] == room.trim_start_matches("rooms/")).context("no room")?;
+            let removed = shown["removed"].as_array().context("no list")?;
+            ensure!(
+                removed.len() == expected.len() && expected.iter().all(|id| removed.contains(&json!(id))),
+                "{shown}"
+            );
+            Ok(())
+        })
+        .await;
+    }
+
     async fn is_banned_at(&self, hubs: usize) {
         eventually("hubs refuse it", PATIENCE, || async {
             let troubles = self.call("GET", "state", Value::Null).await?["hubs"].to_string();
@@ -164,6 +193,10 @@ async fn circle_is_closed_to_strangers_and_to_a_lost_laptop() -> Result<()> {
 
     let cancelled = first.done("device invite Eve").await?;
     first.done(&format!("device cancel {}", &text(&cancelled["invitations"][0]["id"])?[..8])).await?;
+    let (_, code) = for_ann.split_once('#').context("no code")?;
+    let checked =
+        client(PATIENCE).post(format!("{}/join?device", second.url)).body(code.to_owned()).send().await?;
+    assert_eq!(serde_json::from_str::<Value>(&checked.text().await?)?["state"], "used");
     for link in [for_ann, text(&cancelled["link"])?] {
         let refused = stranger.call("PUT", "circle", json!({ "invitation": link })).await;
         assert!(refused.is_err_and(|why| why.to_string().contains("used, expired, cancelled")));
@@ -269,5 +302,96 @@ async fn open_directory_tells_names_apart_remembers_papers_and_obeys_its_operato
     newcomer.finds("", &["[Köln]"]).await;
     hub.done(&format!("device unban {twin_id}")).await?;
     newcomer.finds("", &["[Köln]", "more", "spam"]).await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rooms_and_papers_outlast_a_thief_and_the_hub() -> Result<()> {
+    let mut hub = Installation::standalone().await?;
+    let ann = Device::start(&["--join", &invite(&hub, "Ann").await?]).await?;
+    let bob = Device::start(&["--join", &invite(&hub, "Bob").await?]).await?;
+    let thief = Device::start(&["--join", &invite(&hub, "Cleo").await?]).await?;
+    let [ann_id, bob_id, stolen] = [ann.own("id").await?, bob.own("id").await?, thief.own("id").await?];
+    let sand = ann.add("sand").await?;
+    thief.add("spam").await?;
+    let open = async |name: &str| {
+        let made = ann.call("POST", "rooms", json!({ "name": name, "members": [bob_id, stolen] })).await?;
+        anyhow::Ok(format!("rooms/{}", text(&made["id"])?))
+    };
+    let [quiet, emptied] = [open("Quiet").await?, open("Emptied").await?];
+
+    // The ban takes the thief out of one room, and gives the other back to its members.
+    ann.tells(&thief, &emptied, "hello Cleo").await?;
+    thief.tells(&bob, &emptied, "hello Bob").await?;
+    for member in [&ann_id, &bob_id] {
+        thief.call("DELETE", &format!("{emptied}/members/{member}"), Value::Null).await?;
+    }
+    bob.sees_removed(&emptied, &[&ann_id, &bob_id]).await;
+    hub.done(&format!("device ban {stolen}")).await?;
+    for room in [&quiet, &emptied] {
+        bob.sees_removed(room, &[&stolen]).await;
+        ann.sees_removed(room, &[&stolen]).await;
+    }
+    ann.tells(&bob, &emptied, "among us").await?;
+
+    // Bob has never written, and gets more than he would take from a stranger.
+    for _ in 0..300 {
+        ann.call("POST", &quiet, json!({ "text": "a note" })).await?;
+    }
+    ann.tells(&bob, &quiet, "the last note").await?;
+
+    // A device writes down its colleagues' papers once a second.
+    tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+
+    // They go on without the hub, also when Bob restarts at a port that Ann does not know.
+    hub.kill().await?;
+    ann.tells(&bob, &emptied, "still there?").await?;
+    let bob = Device::start_in(bob.stop().await?, &[]).await?;
+    bob.tells(&ann, &emptied, "back again").await?;
+    ann.tells(&bob, &emptied, "welcome back").await?;
+    bob.finds("", &["sand"]).await;
+    bob.call("PUT", &format!("downloads/{sand}"), Value::Null).await?;
+    bob.shows(("state", "papers"), |paper| greyed(&paper["title"], &true.into()), &["sand"]).await;
+    assert!(!thief.call("GET", &emptied, Value::Null).await?.to_string().contains("among us"));
+
+    ann.stop().await?;
+    bob.stop().await?;
+    hub.start("")?;
+    hub.ready().await;
+    let newcomer = Device::start(&["--join", &invite(&hub, "Nora").await?]).await?;
+    newcomer.finds("", &["[sand]"]).await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_ban_outlasts_the_restore_of_an_older_backup() -> Result<()> {
+    let mut hub = Installation::standalone().await?;
+    let ann = Device::start(&["--join", &invite(&hub, "Ann").await?]).await?;
+    let bob = Device::start(&["--join", &invite(&hub, "Bob").await?]).await?;
+    bob.sees_people(&["Ann"]).await;
+    let folder = tempfile::tempdir()?;
+    let backup = folder.path().join("backup").display().to_string();
+    hub.done(&format!("backup {backup}")).await?;
+
+    let lost = ann.own("id").await?;
+    let thief = ann.stop().await?;
+    hub.done(&format!("device ban {lost}")).await?;
+    bob.sees_people(&["[Ann (no access)]"]).await;
+    let is_banned = |list: &Value| {
+        let banned = list["devices"].as_array().into_iter().flatten().filter(|one| one["banned"] == true);
+        banned.map(|one| one["id"].as_str()).eq([Some(lost.as_str())])
+    };
+    hub.done(&format!("restore {backup}")).await?;
+    assert!(is_banned(&hub.done("device list").await?));
+
+    // A new server learns of the ban from Bob.
+    let bob = bob.stop().await?;
+    hub.kill().await?;
+    std::fs::remove_dir_all(hub.data_dir())?;
+    ensure!(hub.starts().await?, "{}", hub.log());
+    hub.done(&format!("restore {backup}")).await?;
+    let _bob = Device::start_in(bob, &[]).await?;
+    hub.until("the ban is back", "device list", is_banned).await;
+    Device::start_in(thief, &[]).await?.is_banned_at(1).await;
     Ok(())
 }

@@ -80,7 +80,7 @@ impl View for DevicesView {
                  within the hub's own network. The hub's --public-url sets its address."
             }
             DeviceAction::Invite => {
-                "Send this link. It admits one device: its owner pastes it on the page of loop-device, or gives it to --join."
+                "Send this link. It admits one device: its page has the program, and the steps for joining."
             }
             DeviceAction::Ban => {
                 "Hubs refuse this device now, and so does each device as soon as it is connected to one. It keeps what it has. \

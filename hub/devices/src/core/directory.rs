@@ -105,6 +105,11 @@ impl Directory {
         vec![self.changed(Change::Offline { device })]
     }
 
+    /// Whether all devices together hold as many papers as can be listed.
+    pub(crate) fn is_full_of_papers(&self) -> bool {
+        self.view.papers() >= self.limits.papers_max
+    }
+
     /// A device holds a paper.
     pub fn hold(&mut self, device: DeviceId, paper: Paper) -> Result<Option<Change>, Refused> {
         let Some(holder) = self.view.device(&device) else { return Ok(None) };
@@ -112,7 +117,7 @@ impl Directory {
             Some(known) if *known == paper => return Ok(None),
             Some(_) => {}
             None if holder.papers.len() >= self.limits.papers_of_one_max => return Err(Refused::Papers),
-            None if self.view.papers() >= self.limits.papers_max => return Err(Refused::Papers),
+            None if self.is_full_of_papers() => return Err(Refused::Papers),
             None => {}
         }
         Ok(Some(self.changed(Change::Holds { device, paper })))

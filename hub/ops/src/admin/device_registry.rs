@@ -5,10 +5,11 @@ use std::{sync::Arc, time::Duration};
 use futures::future::BoxFuture;
 use loop_devices::{
     Registry,
-    circle::{Roster, Standing},
+    circle::{ProvenBan, Roster, Standing},
     core::{DeviceId, Line, PaperHash},
 };
 use loop_hub_consensus::log::{AgreedLog, ProposeError};
+use loop_hub_gateway::Invitation;
 use loop_proto::{
     sites::Scope,
     v1::{self, RejectionCode, command::Body},
@@ -45,6 +46,20 @@ pub(super) fn record_of(state: &HubState, device: DeviceId) -> v1::DeviceRecord 
     }
 }
 
+/// The proof of a member's ban. It takes that member's invitation and the millisecond of its use. Backups have both, and no other member.
+fn ban_proof(record: &v1::DeviceRecord, at_ms: u64) -> Option<[u8; 16]> {
+    let parts: [&[u8]; 5] =
+        [b"ban", &record.invitation, &record.joined_at_ms.to_be_bytes(), &record.key, &at_ms.to_be_bytes()];
+    (!record.invitation.is_empty()).then(|| entry_id(parts.concat()))
+}
+
+/// Whether the hubs have made this ban after the last decision that they remember.
+fn is_lost(record: &v1::DeviceRecord, ban: &ProvenBan, now_ms: u64) -> bool {
+    // Hashes are compared, so that the time taken says nothing about the right proof.
+    let is_proven = || ban_proof(record, ban.at_ms).map(entry_id) == Some(entry_id(ban.proof));
+    !record.is_banned && record.ban_changed_at_ms < ban.at_ms && ban.at_ms <= now_ms && is_proven()
+}
+
 pub(super) fn change(store: Option<Entry>, remove: Option<&Entry>) -> Body {
     let (store, remove) =
         (store.iter().map(Entry::to_wire).collect(), remove.iter().map(|entry| entry.to_wire()).collect());
@@ -64,10 +79,58 @@ impl DeviceRegistry {
         Self { log, cache: Mutex::default() }
     }
 
+    /// What the invitation page says about a code. The hubs keep nothing of one that was cancelled, or has expired.
+    #[doc(hidden)]
+    pub fn invitation(&self, code: &str) -> Invitation {
+        let id = entry_id(code);
+        let now_s = self.log.now().seconds();
+        let has_used_it =
+            |entry: &Arc<Entry>| matches!(&entry.value, Value::Device(record) if record.invitation == id[..]);
+        let mut invitation = Invitation::default();
+        self.log.read(|state| {
+            let open = stored(state, Kind::DeviceInvitation, id).filter(|entry| entry.expires_at_s > now_s);
+            if let Some(entry) = open
+                && let Value::DeviceInvitation(invited) = &entry.value
+            {
+                invitation.state = v1::JoinCodeState::Good;
+                invitation.owner.clone_from(&invited.name);
+                invitation.expires_at_ms = entry.expires_at_s * 1000;
+            } else if state.sites().of_kind(Scope::GROUP, Kind::Device).any(has_used_it) {
+                invitation.state = v1::JoinCodeState::Used;
+            }
+        });
+        invitation
+    }
+
     /// A hub that lags behind could admit a banned device, so each admission waits for the leader's word.
     async fn is_member(&self, device: DeviceId, invitation: [u8; 16]) -> Result<bool, &'static str> {
         self.log.fresh(self.log.deadline(PATIENCE)).await.map_err(|_| NO_LEADER)?;
         Ok(self.log.read(|state| record_of(state, device).invitation == invitation[..]))
+    }
+
+    async fn recall(&self, mut bans: Vec<ProvenBan>) -> Result<(), &'static str> {
+        // A connection gets one try for each device.
+        bans.sort_by_key(|ban| ban.device);
+        bans.dedup_by_key(|ban| ban.device);
+
+        for ban in bans {
+            let lacking_it = || {
+                let record = self.log.read(|state| record_of(state, ban.device));
+                is_lost(&record, &ban, self.log.now().0).then_some(record)
+            };
+            if lacking_it().is_none() {
+                continue;
+            }
+            // A hub that only lags behind must not undo a later decision.
+            self.log.fresh(self.log.deadline(PATIENCE)).await.map_err(|_| NO_LEADER)?;
+            let Some(record) = lacking_it() else { continue };
+
+            let record = v1::DeviceRecord { is_banned: true, ban_changed_at_ms: ban.at_ms, ..record };
+            let entry = Entry::new(Scope::GROUP, entry_id(ban.device.0), Value::Device(Box::new(record)));
+            self.log.propose(change(Some(entry), None), PATIENCE).await.map_err(|_| NO_LEADER)?;
+            tracing::warn!(device = %ban.device, "a member has brought back a device's ban that the hubs had lost");
+        }
+        Ok(())
     }
 
     async fn join(&self, device: DeviceId, code: &str) -> Result<(), &'static str> {
@@ -129,6 +192,10 @@ impl Registry for DeviceRegistry {
     fn admit<'a>(&'a self, device: DeviceId, code: &'a str) -> BoxFuture<'a, Result<(), &'static str>> {
         Box::pin(self.join(device, code))
     }
+
+    fn recall_bans(&self, bans: Vec<ProvenBan>) -> BoxFuture<'_, Result<(), &'static str>> {
+        Box::pin(self.recall(bans))
+    }
 }
 
 /// What the entries of devices and papers say.
@@ -141,6 +208,7 @@ pub(super) fn roster<'a>(entries: impl IntoIterator<Item = &'a Arc<Entry>>) -> R
                 standing.name = (!record.name.is_empty()).then(|| Line::fit(&record.name));
                 (standing.is_banned, standing.ban_changed_at_ms) =
                     (record.is_banned, record.ban_changed_at_ms);
+                standing.ban_proof = ban_proof(record, record.ban_changed_at_ms).filter(|_| record.is_banned);
                 roster.devices.extend(record.key[..].try_into().ok().map(|key| (DeviceId(key), standing)));
             }
             Value::Paper(record) if record.is_delisted => {
@@ -150,4 +218,30 @@ pub(super) fn roster<'a>(entries: impl IntoIterator<Item = &'a Arc<Entry>>) -> R
         }
     }
     roster
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_ban_that_the_hubs_have_made_and_not_lifted_comes_back() {
+        let member = |secret: &'static [u8], ban_changed_at_ms| v1::DeviceRecord {
+            invitation: secret.into(),
+            ban_changed_at_ms,
+            ..Default::default()
+        };
+        let proof = ban_proof(&member(b"ann", 0), 50).unwrap();
+        for (case, record, at_ms, now_ms, expected) in [
+            ("it was lost", member(b"ann", 0), 50, 100, true),
+            ("it was lifted", member(b"ann", 60), 50, 100, false),
+            ("its date was changed", member(b"ann", 60), 70, 100, false),
+            ("it is another member's", member(b"bob", 0), 50, 100, false),
+            ("the device is no member", member(b"", 0), 50, 100, false),
+            ("it is dated ahead", member(b"ann", 0), 50, 40, false),
+        ] {
+            let ban = ProvenBan { device: DeviceId([1; 32]), at_ms, proof };
+            assert_eq!(is_lost(&record, &ban, now_ms), expected, "{case}");
+        }
+    }
 }

@@ -55,14 +55,14 @@ function show(next) {
   // Without a name it does not connect, and there is nothing wrong with that.
   const standings = [
     there.length ? 'connected' : 'not connected',
-    there.length > 0 && `${online} ${online === 1 ? 'colleague' : 'colleagues'} online`,
+    (there.length > 0 || online > 0) && `${online} ${online === 1 ? 'colleague' : 'colleagues'} online`,
     hasNews && 'new messages',
   ];
   standing.textContent = registered ? standings.filter(Boolean).join(' · ') : '';
   standing.dataset.state = there.length ? 'connected' : 'offline';
   alone.hidden = !registered || there.length > 0;
   alone.textContent = `No hub is connected: ${state.hubs.map((hub) => `${hub.address} (${hub.trouble})`).join(', ')}.`
-    + ' This device tries again by itself. What you write waits until a hub lets it in.';
+    + ' This device tries again by itself. Until then, what you write goes only to colleagues whom it reaches directly.';
   document.title = hasNews ? 'New messages – My device' : 'My device';
   const part = registered ? parts[shown] : { element: welcome, show: fill };
   if (main.firstElementChild !== part.element) main.replaceChildren(part.element);

@@ -68,7 +68,9 @@ export function repository() {
     status, part, list, dialog);
   const show = (state) => {
     const papers = state.papers.map((paper) => h('li', {},
-      about(paper, state.delisted.includes(paper.hash) && h('p', { className: 'refusal' }, 'The hubs’ operator has taken this paper off the lists.')),
+      about(paper, state.delisted.includes(paper.hash) && h('p', { className: 'refusal' }, 'The hubs’ operator has taken this paper off the lists.'),
+        state.unlisted.includes(paper.hash) && h('p', { className: 'refusal' },
+          'Colleagues do not see this paper, because the hubs have no room to list it. It is listed when others are deleted.')),
       button('Edit', `edit-${paper.hash}`, () => edit(paper), { className: 'plain' }),
       button('Save file', `save-${paper.hash}`, () => save(paper), { className: 'plain' }),
       button('Delete', `delete-${paper.hash}`, () => {
@@ -111,7 +113,8 @@ export function explore() {
   return { element, show };
 }
 
-const progress = ({ paper, done, from }) => h('span', { className: 'row' },
+const progress = ({ paper, done, from, trouble }) => h('span', { className: 'row' },
   h('progress', { max: paper.size || 1, value: done, 'aria-label': `Copy of ${paper.title}` }),
-  h('span', { className: 'dim' }, from.length ? `${Math.floor((100 * done) / (paper.size || 1))} %` : 'waiting for a colleague who has it'),
+  h('span', { className: 'dim' }, from.length ? `${Math.floor((100 * done) / (paper.size || 1))} %`
+    : trouble ?? 'waiting for a colleague who has it'),
   button('Cancel', `cancel-${paper.hash}`, () => act('DELETE', `downloads/${paper.hash}`), { className: 'plain' }));

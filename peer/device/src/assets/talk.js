@@ -83,7 +83,7 @@ export function talk(refresh) {
    */
   function listMembers(room, others) {
     const note = (id) => (room.older.includes(id) ? 'Has an older loop-device, which gives messages to removed members and none to added ones.'
-      : room.refusing.includes(id) ? 'Does not take you for a member: it has not heard of you yet, or needs an update.' : '');
+      : room.refusing.includes(id) ? 'Does not take you for a member: it has not heard of you yet, needs an update, or must add you again.' : '');
     const remove = (id) => confirm(`Remove ${name(id)} from “${room.name}”? They keep what they have read.`)
       && act('DELETE', `rooms/${room.id}/members/${id}`);
     replace(members, others.map((id) => h('li', {},
@@ -105,6 +105,7 @@ export function talk(refresh) {
     facts.textContent = room.deleted ? 'This room is deleted. What was said stays on your device.'
       : room.removed.includes(state.id) ? 'You were removed. What was said until then stays on your device.'
       : over ? 'You have left. What was said stays on your device.' : about;
+    if (room.can_reopen) facts.textContent += ' The device that did this is banned now.';
     if (room.most && !over) {
       facts.textContent += `. Until you answer or press Keep, at most ${room.most} messages are stored here, and the conversation is deleted`
         + ' when many others begin conversations with you.';
@@ -120,13 +121,15 @@ export function talk(refresh) {
     const remove = button('Delete the room', `remove-${room.id}`, () => confirm(`Delete “${room.name}” for everybody? They keep what was said.`)
       && act('DELETE', `rooms/${room.id}`), { className: 'plain' });
     const keep = button('Keep', `keep-${room.id}`, () => act('PUT', `rooms/${room.id}`), { className: 'plain' });
+    const reopen = button('Reopen the room', `reopen-${room.id}`, () => act('PUT', `rooms/${room.id}/members/${state.id}`));
     const ofRoom = room.creator === state.id ? [leave, remove] : [leave];
-    replace(orders, over ? [] : [room.most ? keep : null, ...(room.of_two ? [] : ofRoom)]);
+    replace(orders, over ? [room.can_reopen && reopen] : [room.most ? keep : null, ...(room.of_two ? [] : ofRoom)]);
   }
 
   function entry({ author, at_ms, came_ms, body, sent, missed, counts }) {
     if (!counts) return null;
     if (body.added) return h('li', { className: 'event' }, `${name(author)} added ${name(body.added)}`);
+    if (body.reopened) return h('li', { className: 'event' }, `${name(author)} reopened the room without ${name(body.removed)}`);
     // Each member's device removes a banned one by itself, so its owner must not seem to have done it.
     if (state.people.some(({ id, banned }) => banned && id === body.removed)) {
       return h('li', { className: 'event' }, `${name(body.removed)} is banned by the operator, and was removed`);

@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::SocketAddr,
     sync::Arc,
     time::Duration,
 };
@@ -27,6 +26,7 @@ use crate::{
 
 use super::{
     dial::of_group,
+    direct::{Direct, Route},
     seen::{Hub, Listed, list},
 };
 
@@ -36,8 +36,15 @@ pub const HUBS_MAX: usize = 16;
 /// How long an answer through a hub may take.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
-/// Questions from others that may wait; more are told that they did not arrive, by silence.
+/// Questions from others that may wait; more are told that they did not arrive.
 const QUESTIONS_MAX: usize = 64;
+
+/// A hub tells colleagues of this device before its welcome arrives here. Their first questions wait this long for it, because after a
+/// refusal they would avoid the direct route for a minute.
+const WELCOME_WITHIN: Duration = Duration::from_secs(2);
+
+/// Refused papers that are offered to a hub again at once.
+const OFFERS_MAX: usize = 32;
 
 /// A question that came through a hub.
 pub struct Relayed {
@@ -79,6 +86,7 @@ pub struct Hubs {
     circle: Arc<Circle>,
     /// Those that the owner or an invitation has named, and others of their groups. They go only when the device joins a circle.
     hubs: Mutex<Vec<Arc<Hub>>>,
+    pub(super) direct: Direct,
     waiting: Mutex<BTreeMap<u64, oneshot::Sender<Option<Bytes>>>>,
     questions: mpsc::Sender<Relayed>,
 }
@@ -106,8 +114,9 @@ impl Hubs {
             true => circle.membership().map(of_circle).unwrap_or_default(),
             false => addresses.iter().map(|address| Arc::new(Hub::named(address, None))).collect(),
         });
+        let direct = Direct::open(store.clone());
         let waiting = Mutex::default();
-        (Arc::new(Self { keys, store, pulse, listens, circle, hubs, waiting, questions }), asked)
+        (Arc::new(Self { keys, store, pulse, listens, circle, hubs, direct, waiting, questions }), asked)
     }
 
     /// This device.
@@ -120,10 +129,66 @@ impl Hubs {
         &self.circle
     }
 
-    /// Whether a device gets an answer now. Without a hub, a member could not know that it was revoked; and nobody is introduced to a
-    /// device that no hub lists.
-    pub fn admits(&self, device: &DeviceId) -> bool {
-        self.circle.admits(device) && (!self.circle.is_closed() || self.any())
+    /// Whether a device gets an answer now. A member that has no connection first asks the hubs for the bans that it has missed. If it reaches
+    /// none, it goes by the last list of members that it had.
+    pub async fn admits(&self, device: &DeviceId) -> bool {
+        let is_ready = || !self.circle.is_closed() || self.any() || self.is_cut_off();
+        let mut changes = self.changes();
+        let ready = async { while !is_ready() && changes.changed().await.is_ok() {} };
+        // The hubs' notices may ban the device meanwhile.
+        self.circle.admits(device)
+            && tokio::time::timeout(WELCOME_WITHIN, ready).await.is_ok()
+            && self.circle.admits(device)
+    }
+
+    /// Whether every hub was tried in vain. A broken connection is not enough: a laptop that wakes up should first hear of bans.
+    pub fn is_cut_off(&self) -> bool {
+        self.hubs.lock().iter().all(|hub| hub.seen.lock().has_failed)
+    }
+
+    /// The directories that say who is there.
+    fn directories(&self) -> Vec<Arc<Hub>> {
+        if self.is_cut_off() { vec![self.direct.directory.clone()] } else { self.all() }
+    }
+
+    /// The colleagues who have answered directly before.
+    pub fn reached_before(&self) -> Vec<DeviceId> {
+        self.direct.devices().into_iter().filter(|device| self.is_colleague(device)).collect()
+    }
+
+    /// Notes whether a device has answered on its direct route.
+    pub fn tried(&self, device: DeviceId, route: &Route, answers: bool) {
+        if answers && let Err(error) = self.direct.remember(device, route) {
+            tracing::warn!(%error, "a colleague's address cannot be written down");
+        }
+        if self.is_cut_off() && self.direct.list(device, route, answers) {
+            self.pulse.beat();
+        }
+    }
+
+    /// Those of this device's papers for which no hub has room.
+    pub fn unlisted(&self, own: &[Paper]) -> Vec<PaperHash> {
+        let hubs = self.all();
+        if !hubs.iter().any(|hub| hub.seen.lock().is_full) {
+            return Vec::new();
+        }
+        let me = self.keys.id();
+        let is_unlisted = |hash: &PaperHash| hubs.iter().all(|hub| hub.seen.lock().lacks(&me, hash));
+        own.iter().map(|paper| paper.hash).filter(is_unlisted).collect()
+    }
+
+    /// Offers a hub some of the papers again for which it had no room.
+    pub(super) fn offer_again(&self, hub: &Hub) {
+        if !hub.seen.lock().is_full {
+            return;
+        }
+        let Ok(mut papers) = self.store.all::<Paper>(store::Kind::Paper) else { return };
+        let mut seen = hub.seen.lock();
+        papers.retain(|(_, paper)| seen.lacks(&self.keys.id(), &paper.hash));
+        seen.is_full = !papers.is_empty();
+        for (_, paper) in papers.into_iter().take(OFFERS_MAX) {
+            seen.say(&ToHub::Hold(paper));
+        }
     }
 
     /// Whether a hub's word about a device counts. One that lags behind may still list a banned one.
@@ -245,25 +310,32 @@ impl Hubs {
     /// What a device says of itself, if it is there.
     pub fn card(&self, device: &DeviceId) -> Option<Card> {
         self.circle.admits(device).then_some(())?;
-        self.all().iter().find_map(|hub| Some(hub.seen.lock().view.device(device)?.card.clone()))
+        self.directories().iter().find_map(|hub| Some(hub.seen.lock().view.device(device)?.card.clone()))
     }
 
-    /// Where a device says that it listens, and whether a hub has seen it come from the same address as this one.
-    pub fn address(&self, device: &DeviceId) -> Option<(SocketAddr, bool)> {
+    /// The direct way to a device, as a hub shows it. Without hubs, it is the one that has last worked.
+    pub fn route(&self, device: &DeviceId) -> Option<Route> {
         self.circle.admits(device).then_some(())?;
+        if self.is_cut_off() {
+            return self.direct.route(device);
+        }
         self.all().iter().find_map(|hub| {
             let seen = hub.seen.lock();
             let theirs = seen.view.device(device)?;
             let address = theirs.card.address.as_ref()?.as_str().parse().ok()?;
             let ours = seen.view.device(&self.keys.id()).and_then(|ours| ours.origin);
-            Some((address, ours.is_some() && theirs.origin == ours))
+            Some(Route {
+                address,
+                is_near: ours.is_some() && theirs.origin == ours,
+                card: theirs.card.clone(),
+            })
         })
     }
 
     /// All others that are there.
     pub fn online(&self) -> BTreeMap<DeviceId, Card> {
         let mut online = BTreeMap::new();
-        for hub in self.all() {
+        for hub in self.directories() {
             let seen = hub.seen.lock();
             online.extend(seen.view.devices().iter().map(|(id, device)| (*id, device.card.clone())));
         }
@@ -274,7 +346,7 @@ impl Hubs {
     /// All papers on others that are there.
     pub fn papers(&self) -> BTreeMap<PaperHash, Listed> {
         let mut papers = BTreeMap::new();
-        self.all()
+        self.directories()
             .iter()
             .for_each(|hub| list(&hub.seen.lock().view, |id| self.is_colleague(id), &mut papers));
         papers
@@ -283,13 +355,13 @@ impl Hubs {
     /// How many papers a device has.
     pub fn papers_of(&self, device: &DeviceId) -> usize {
         let of_one = |hub: &Arc<Hub>| Some(hub.seen.lock().view.device(device)?.papers.len());
-        self.all().iter().filter_map(of_one).max().unwrap_or(0)
+        self.directories().iter().filter_map(of_one).max().unwrap_or(0)
     }
 
     /// Who has a paper, this device apart.
     pub fn holders(&self, hash: &PaperHash) -> Vec<DeviceId> {
         let mut holders = Vec::new();
-        self.all().iter().for_each(|hub| holders.extend(hub.seen.lock().view.holders(hash)));
+        self.directories().iter().for_each(|hub| holders.extend(hub.seen.lock().view.holders(hash)));
         holders.retain(|holder| self.is_colleague(holder));
         holders.sort_unstable();
         holders.dedup();
@@ -298,7 +370,9 @@ impl Hubs {
 
     /// What a holder says of a paper.
     pub fn described(&self, hash: &PaperHash, holder: &DeviceId) -> Option<Paper> {
-        self.all().iter().find_map(|hub| hub.seen.lock().view.device(holder)?.papers.get(hash).cloned())
+        self.directories()
+            .iter()
+            .find_map(|hub| hub.seen.lock().view.device(holder)?.papers.get(hash).cloned())
     }
 
     /// Asks a device through whichever hub has it. `None` if none could, or no answer came.
@@ -322,7 +396,7 @@ impl Hubs {
         None
     }
 
-    /// Answers a question that came through a hub, the same way.
+    /// Answers a question that came through a hub, the same way. If the way is full, the question fails after [`ANSWER_WITHIN`].
     pub fn answer(&self, asked: &Relayed, sealed: Vec<u8>) {
         let frame = Frame { other: asked.from, call: asked.call, kind: Kind::Answer, sealed: sealed.into() };
         asked.hub.seen.lock().pass(&frame);
@@ -332,8 +406,16 @@ impl Hubs {
     pub(super) fn heard_frame(&self, hub: &Arc<Hub>, frame: Frame) {
         let Frame { other: from, call, kind, sealed } = frame;
         match kind {
-            // The asker hears nothing, and asks again.
-            Kind::Ask => drop(self.questions.try_send(Relayed { sealed, hub: hub.clone(), from, call })),
+            Kind::Ask => {
+                if self.questions.try_send(Relayed { sealed, hub: hub.clone(), from, call }).is_err() {
+                    hub.seen.lock().pass(&Frame {
+                        other: from,
+                        call,
+                        kind: Kind::Undelivered,
+                        sealed: Bytes::new(),
+                    });
+                }
+            }
             Kind::Answer | Kind::Undelivered => {
                 if let Some(waits) = self.waiting.lock().remove(&call) {
                     let _ = waits.send((kind == Kind::Answer).then_some(sealed));
@@ -356,6 +438,15 @@ impl Hubs {
         seen.view.apply(shown);
         seen.out = Some(out);
         said
+    }
+
+    /// As if all connections had broken, and perhaps new ones had failed too.
+    pub fn lose_all(&self, has_failed: bool) {
+        for hub in self.all() {
+            let mut seen = hub.seen.lock();
+            seen.disconnect("it does not answer".to_owned());
+            seen.has_failed = has_failed;
+        }
     }
 }
 
@@ -410,5 +501,19 @@ mod tests {
         lists(1, my_id, &[4]);
         let found = hubs.papers().into_iter().map(|(hash, listed)| (hash.0[0], listed.holders));
         assert!(found.eq([(1, vec![ann, bob]), (2, vec![ann]), (3, vec![bob])]));
+    }
+
+    #[test]
+    fn the_asker_is_told_of_a_question_that_finds_no_room() {
+        let folder = tempfile::tempdir().unwrap();
+        let store = Arc::new(Store::open(folder.path(), None).unwrap());
+        let keys = Arc::new(Keys::new(&[3; 32]));
+        let (hubs, _unread) = Hubs::new(&["hub:1".to_owned()], None, keys, store, Pulse::default());
+        let other = DeviceId([1; 32]);
+        let mut said = hubs.meet(Change::Online { device: other, card: Card::default(), origin: None });
+
+        let frame = |call: usize, kind| Frame { other, call: call as u64, kind, sealed: Bytes::new() };
+        (0..=QUESTIONS_MAX).for_each(|call| hubs.heard_frame(&hubs.all()[0], frame(call, Kind::Ask)));
+        assert_eq!(said.try_recv().unwrap().into_data(), frame(QUESTIONS_MAX, Kind::Undelivered).encode());
     }
 }

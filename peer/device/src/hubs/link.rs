@@ -105,7 +105,11 @@ async fn keep(hubs: Arc<Hubs>, hub: Arc<Hub>) {
     let mut pause = PAUSES.0;
     named(&hubs).await;
     loop {
-        let why = match greet(&hubs, &hub).await {
+        let greeted = greet(&hubs, &hub).await;
+        // A banned device does not go on without the hub. All releases of hubs use these words.
+        let is_banned = greeted.as_ref().is_err_and(|why| why.contains("has banned"));
+        hub.seen.lock().has_failed = !is_banned && !matches!(greeted, Ok(Some(_)));
+        let why = match greeted {
             Ok(Some((socket, notices))) => {
                 {
                     let mut seen = hub.seen.lock();
@@ -114,6 +118,7 @@ async fn keep(hubs: Arc<Hubs>, hub: Arc<Hub>) {
                 if hub.code.is_some() {
                     hubs.circle().hear_all_from(hub.code.as_deref(), &notices);
                 }
+                hubs.direct.directory.seen.lock().view = Default::default();
                 hubs.heard_notices(&hub, notices);
                 tracing::info!(hub = hub.address, "this device is listed at a hub");
                 let began = Instant::now();
@@ -130,11 +135,7 @@ async fn keep(hubs: Arc<Hubs>, hub: Arc<Hub>) {
             }
             Err(why) => why,
         };
-        {
-            let mut seen = hub.seen.lock();
-            seen.view = Default::default();
-            (seen.out, seen.why) = (None, Some(why));
-        }
+        hub.seen.lock().disconnect(why);
         hubs.pulse.beat();
         sleep(pause).await;
         pause = (pause * 2).min(PAUSES.1);
@@ -177,7 +178,10 @@ async fn greet(hubs: &Hubs, hub: &Arc<Hub>) -> Result<Option<(Socket, Vec<Notice
     }
     let (id, proof) = (hubs.keys.id(), hubs.keys.sign(&to_sign(&nonce)));
     let first = match hub.code.clone() {
-        Some(code) => serde_json::to_string(&Join::new(id, proof, own_card(hubs), code)),
+        Some(code) => {
+            let join = Join::new(id, proof, own_card(hubs), code);
+            serde_json::to_string(&join.with_bans(&hubs.circle().standings()))
+        }
         None => serde_json::to_string(&ToHub::Register { id, proof, card: own_card(hubs) }),
     };
     socket
@@ -284,7 +288,15 @@ async fn read(hubs: &Hubs, hub: &Arc<Hub>, mut from: SplitStream<Socket>) {
                     }
                     Ok(Heard::Notices(notices)) => hubs.heard_notices(hub, notices),
                     Ok(Heard::Word(FromHub::Refused { why })) => {
-                        tracing::warn!(hub = hub.address, why, "a hub refuses")
+                        // After its welcome, a hub refuses only papers.
+                        if !std::mem::replace(&mut hub.seen.lock().is_full, true) {
+                            tracing::warn!(
+                                hub = hub.address,
+                                why,
+                                "a hub refuses a paper, which is offered again later"
+                            );
+                            hubs.pulse.beat();
+                        }
                     }
                     Ok(_) => {}
                     Err(error) => return tracing::warn!(%error, "a hub says what cannot be read"),
@@ -297,6 +309,7 @@ async fn read(hubs: &Hubs, hub: &Arc<Hub>, mut from: SplitStream<Socket>) {
                     return tracing::warn!(hub = hub.address, "a hub shows more than there can be");
                 }
             }
+            Message::Ping(_) => hubs.offer_again(hub),
             Message::Binary(bytes) => {
                 if let Some(frame) = Frame::decode(&bytes) {
                     hubs.heard_frame(hub, frame);

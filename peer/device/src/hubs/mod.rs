@@ -6,6 +6,7 @@
 
 mod all;
 mod dial;
+mod direct;
 mod invitation;
 mod link;
 mod seen;

@@ -7,11 +7,12 @@ use loop_device_proto::{
     wire::{Frame, ToHub},
 };
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 use tokio_tungstenite::tungstenite::Message;
 
 /// A paper on other devices.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listed {
     /// As one of them describes it.
     pub paper: Paper,
@@ -62,6 +63,10 @@ pub(super) struct Seen {
     pub out: Option<mpsc::Sender<Message>>,
     /// Why it is not there, if that is known.
     pub why: Option<String>,
+    /// The last attempt to connect has failed.
+    pub has_failed: bool,
+    /// It has had no room for one of this device's papers.
+    pub is_full: bool,
 }
 
 impl Seen {
@@ -73,12 +78,26 @@ impl Seen {
         }
     }
 
+    /// Forgets what is true only while it is connected.
+    pub fn disconnect(&mut self, why: String) {
+        self.view = View::default();
+        self.out = None;
+        self.is_full = false;
+        self.why = Some(why);
+    }
+
     /// Says something, if it is there. One that does not keep up is let go: it is told all when it is back.
     pub fn say(&mut self, said: &ToHub) {
         let text = serde_json::to_string(said).expect("texts and numbers can be written");
         if self.out.as_ref().is_some_and(|out| out.try_send(Message::text(text)).is_err()) {
             self.out = None;
         }
+    }
+
+    /// Whether it should list a paper of a device, and does not.
+    pub fn lacks(&self, holder: &DeviceId, hash: &PaperHash) -> bool {
+        !self.delisted.contains(hash)
+            && self.view.device(holder).is_none_or(|device| !device.papers.contains_key(hash))
     }
 
     /// Has a frame passed on, if it knows the device.

@@ -38,6 +38,7 @@ pub fn overview(device: &Device, version: u64) -> Result<Value, StoreError> {
     });
     let (downloads, hubs) = (device.downloads.progress(), device.hubs.standing());
     let rooms = device.store.rooms();
+    let papers = device.library.papers()?;
     Ok(json!({
         "version": version,
         "id": device.keys.id(),
@@ -49,7 +50,9 @@ pub fn overview(device: &Device, version: u64) -> Result<Value, StoreError> {
         "circle": circle.is_closed(),
         "delisted": device.hubs.delisted(),
         "people": people.collect::<Value>(),
-        "papers": device.library.papers()?,
+        // Own papers for which no hub has room.
+        "unlisted": device.hubs.unlisted(&papers),
+        "papers": papers,
         "downloads": downloads,
         "rooms": rooms.iter().map(|(id, room)| room_view(device, id, room)).collect::<Result<Value, _>>()?,
     }))
@@ -100,6 +103,8 @@ fn room_view(device: &Device, id: &RoomId, room: &Conversation) -> Result<Value,
         // Members who do not take this device for one.
         "refusing": room.refusing().collect::<Vec<_>>(),
         "deleted": room.has_ended(),
+        // A banned device has deleted it, or has removed this one.
+        "can_reopen": device.talk.can_reopen(room),
         // So much of it is taken until the owner takes part in it; nothing if that is so.
         "most": (!room.is_owners()).then_some(ENTRIES_UNANSWERED_MAX),
         // The entry that has arrived last.
@@ -129,6 +134,7 @@ fn entry_view(room: &Conversation, Arrived { number, came_ms, entry }: Arrived) 
         "body": match Change::of(&entry.body) {
             Some(Change::Add(device)) => json!({ "added": device }),
             Some(Change::Remove(device)) => json!({ "removed": device }),
+            Some(Change::Reopen { banned, .. }) => json!({ "removed": banned, "reopened": true }),
             _ => json!(entry.body),
         },
     })

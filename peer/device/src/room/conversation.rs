@@ -24,7 +24,7 @@ use super::{
 };
 
 /// Most changes that count, the first in the history's order. After the last addition there is room for each member to go.
-const CHANGES_TAKEN_MAX: usize = CHANGES_MAX + MEMBERS_MAX;
+pub(super) const CHANGES_TAKEN_MAX: usize = CHANGES_MAX + MEMBERS_MAX;
 
 /// How far one entry moves the clock, ms: centuries. Whoever could name the last time there is would end all order.
 const LEAP_MAX: u64 = 1 << 43;
@@ -230,15 +230,16 @@ impl Conversation {
         self.refusing.iter().copied().filter(|device| self.roster().is_member(device))
     }
 
-    /// Whether this change of members is known.
-    pub fn has_change(&self, entry: &Entry) -> bool {
-        self.kept.changes.contains(entry)
+    /// The changes of members, in the history's order.
+    pub fn changes(&self) -> &[Entry] {
+        &self.kept.changes
     }
 
     /// Writes an entry; it is to be kept.
     pub fn say(&mut self, body: Body, now: u64, sign: impl Fn(&Entry) -> String) -> Result<Entry, Denied> {
         let (me, change) = (self.kept.me, Change::of(&body));
-        if self.roster().is_member(&me) && self.roster().is_deleted() {
+        let reopens = matches!(change, Some(Change::Reopen { .. }));
+        if self.roster().is_member(&me) && self.roster().is_deleted() && !reopens {
             return Err(NotNow::Deleted.into());
         }
         self.roster().allows(self.charter(), &me, change)?;
@@ -491,7 +492,10 @@ impl Conversation {
     fn note(&mut self, from: DeviceId, epoch: u64, summary: Summary) {
         self.refusing.remove(&from);
         self.refusing.extend(summary.shuts_out.then_some(from));
-        let (our_changes, was_out) = (self.roster().digest(), self.roster().is_out(&from));
+        let our_changes = self.roster().digest();
+        // Its first word after its removal may answer a question from before, which has not told it.
+        let is_second = self.theirs.get(&from).is_some_and(|before| before.our_changes == our_changes);
+        let was_out = is_second && self.roster().is_out(&from);
         self.theirs.insert(from, Arc::new(Theirs { epoch, summary, our_changes, was_out }));
     }
 
@@ -499,7 +503,7 @@ impl Conversation {
     fn is_before_leaving(&self, entry: &Entry) -> bool {
         let last = self.kept.changes[..self.roster().since(&entry.author)].last();
         last.is_some_and(|last| last.body == Body::Left && entry.seq <= last.seq)
-            && (Change::of(&entry.body).is_none() || self.has_change(entry))
+            && (Change::of(&entry.body).is_none() || self.changes().contains(entry))
     }
 
     /// Takes those of `entries` that are new, and leave no gap in their log.

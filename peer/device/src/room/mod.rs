@@ -8,6 +8,7 @@ mod charter;
 mod conversation;
 mod election;
 mod entry;
+mod reopening;
 mod roster;
 mod state;
 

@@ -45,6 +45,7 @@ fn step() -> impl Strategy<Value = Step> {
     let change = prop_oneof![
         6 => who().prop_map(|other| Change::Add(id(other))),
         3 => who().prop_map(|other| Change::Remove(id(other))),
+        2 => who().prop_map(|other| Change::Reopen { banned: id(other), since_ms: 0 }),
         1 => Just(Change::Leave),
         1 => Just(Change::Delete),
     ];
@@ -231,6 +232,17 @@ fn a_removed_device_is_told_so_and_no_date_gives_it_a_say() {
     assert_eq!((world.texts(0), world.texts(2)), (vec!["still here"], vec!["among us"]));
     assert!(!world.room(0).is_sent(&unsent) && !world.texts(3).contains(&"among us"));
     assert_eq!(world.say(0, "and now?"), Err(Denied::Removed));
+}
+
+#[test]
+fn a_device_that_is_removed_while_its_answer_is_under_way_is_told_so() {
+    let mut world = World::settled(2, 2);
+    let answer = world.told(1, 0);
+    world.change(0, Change::Remove(id(1))).unwrap();
+    world.hear(0, 1, answer);
+    world.settle();
+    assert_eq!(world.say(1, "hello?"), Err(Denied::Removed));
+    assert!(world.due(0).is_empty());
 }
 
 #[test]

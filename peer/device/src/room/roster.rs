@@ -17,10 +17,15 @@ use super::{
 /// Most changes of a room's members, after which nobody is added. All of them must fit into one exchange.
 pub const CHANGES_MAX: usize = 200;
 
+/// A removal that is further than a day from the end of a room is taken for the rightful owner's, and no reopening undoes it.
+pub(super) const THEFT_MS_MAX: u64 = 86_400_000;
+
 /// A change is written as a text, so that earlier versions store it, pass it on, and show it with this advice.
 const ADVICE: &str = ". Update loop-device to follow changes of members.";
 const ADDED: &str = "\0Added device ";
 const REMOVED: &str = "\0Removed device ";
+const REOPENED: &str = "\0Reopened the room without device ";
+const SINCE: &str = ", whose removals are void since ";
 
 /// An entry that is no message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +38,9 @@ pub enum Change {
     Leave,
     /// The creator deletes the room.
     Delete,
+    /// Removes a banned device, which voids its deletion of the room. The members whom it has removed since a time return, and any of
+    /// them may write this.
+    Reopen { banned: DeviceId, since_ms: u64 },
 }
 
 impl Change {
@@ -43,6 +51,12 @@ impl Change {
             Body::Deleted => return Some(Self::Delete),
             Body::Text(text) => text.strip_suffix(ADVICE)?,
         };
+        if let Some((banned, since_ms)) = text.strip_prefix(REOPENED).and_then(|rest| rest.split_once(SINCE))
+        {
+            let change = Self::Reopen { banned: banned.parse().ok()?, since_ms: since_ms.parse().ok()? };
+            // Changes that are padded with zeros would not all fit into one exchange.
+            return (change.body() == *body).then_some(change);
+        }
         let device = |verb: &str| text.strip_prefix(verb)?.parse().ok();
         device(ADDED).map(Self::Add).or_else(|| device(REMOVED).map(Self::Remove))
     }
@@ -54,6 +68,9 @@ impl Change {
             Self::Remove(device) => Body::Text(format!("{REMOVED}{device}{ADVICE}")),
             Self::Leave => Body::Left,
             Self::Delete => Body::Deleted,
+            Self::Reopen { banned, since_ms } => {
+                Body::Text(format!("{REOPENED}{banned}{SINCE}{since_ms}{ADVICE}"))
+            }
         }
     }
 }
@@ -120,6 +137,16 @@ impl Roster {
                 Some(Change::Add(device)) => (device, Standing::Member),
                 Some(Change::Remove(device)) => (device, Standing::Removed),
                 Some(Change::Leave) => (entry.author, Standing::Left),
+                Some(Change::Reopen { banned, since_ms }) => {
+                    let returning = roster.removed_by(changes, &banned, since_ms);
+                    if !roster.is_member(&entry.author) && !returning.contains(&entry.author) {
+                        continue;
+                    }
+                    roster
+                        .standings
+                        .extend(returning.into_iter().map(|device| (device, (Standing::Member, count))));
+                    (banned, Standing::Removed)
+                }
                 Some(Change::Delete) => {
                     deletions.push(entry.print());
                     continue;
@@ -145,10 +172,37 @@ impl Roster {
         roster
     }
 
+    /// The change that has removed a device, unless that had left by itself. `changes` are those of which the roster is made.
+    pub fn removal<'a>(&self, changes: &'a [Entry], device: &DeviceId) -> Option<&'a Entry> {
+        let concerns_it = |entry: &&Entry| match Change::of(&entry.body) {
+            Some(Change::Add(other) | Change::Remove(other) | Change::Reopen { banned: other, .. }) => {
+                other == *device
+            }
+            Some(Change::Leave) => entry.author == *device,
+            _ => false,
+        };
+        let newest_first = changes[..self.since(device)].iter().rev();
+        let mut its_changes = newest_first.filter(concerns_it).filter(|entry| !self.is_void(entry));
+        let last = its_changes.next().filter(|_| self.standing(device) == Some(Standing::Removed))?;
+        its_changes.next().is_none_or(|before| before.body != Body::Left).then_some(last)
+    }
+
+    /// The members whom `author` has removed in the two days from a time on, and who are still out.
+    pub fn removed_by(&self, changes: &[Entry], author: &DeviceId, since_ms: u64) -> Vec<DeviceId> {
+        let theft = since_ms..=since_ms.saturating_add(2 * THEFT_MS_MAX);
+        let is_meant = |entry: &Entry| entry.author == *author && theft.contains(&entry.at_ms);
+        let is_removed_so = |device: &DeviceId| {
+            is_meant(&changes[self.since(device) - 1]) && self.removal(changes, device).is_some()
+        };
+        self.with(Standing::Removed).filter(is_removed_so).collect()
+    }
+
     /// Whether `author` may make a change, or write a message if there is none.
     pub fn allows(&self, charter: &Charter, author: &DeviceId, change: Option<Change>) -> Result<(), Denied> {
         match self.standing(author) {
             Some(Standing::Member) => {}
+            // It counts only if the author is among those who return.
+            Some(Standing::Removed) if matches!(change, Some(Change::Reopen { .. })) => {}
             Some(Standing::Left) => return Err(NotNow::Left.into()),
             Some(Standing::Removed) | None => return Err(Denied::Removed),
         }
@@ -222,7 +276,8 @@ mod tests {
         let check = |changes: &[(DeviceId, Change)], members: &[DeviceId], deleted: bool| {
             let entry = |((author, change), seq): (&(DeviceId, Change), u64)| {
                 assert_eq!(Change::of(&change.body()), Some(*change));
-                Entry { author: *author, seq, at_ms: seq, body: change.body(), signature: seq.to_string() }
+                let at_ms = seq * THEFT_MS_MAX;
+                Entry { author: *author, seq, at_ms, body: change.body(), signature: seq.to_string() }
             };
             let roster = Roster::of(&charter, &changes.iter().zip(1..).map(entry).collect::<Vec<_>>());
             let found: Vec<DeviceId> = roster.with(Standing::Member).collect();
@@ -237,5 +292,20 @@ mod tests {
         check(&[(ann, Delete), (ann, Leave)], &[bob, carol], true);
         check(&[(bob, Remove(ann)), (ann, Delete)], &[bob, carol], false);
         check(&[(ann, Delete), (ann, Leave), (bob, Remove(ann))], &[bob, carol], false);
+
+        let reopen = |day: u64| Reopen { banned: ann, since_ms: day * THEFT_MS_MAX };
+        let emptied = |last| [(ann, Remove(bob)), (ann, Remove(carol)), last];
+        check(&emptied((bob, reopen(1))), &[bob, carol], false);
+        check(&emptied((carol, reopen(2))), &[carol], false);
+        check(&emptied((bob, reopen(2))), &[ann], false);
+        check(
+            &[(ann, Remove(bob)), (ann, Add(dave)), (ann, Remove(carol)), (bob, reopen(0))],
+            &[bob, dave],
+            false,
+        );
+        check(&emptied((dave, reopen(1))), &[ann], false);
+        check(&[(carol, Remove(bob)), (bob, reopen(1))], &[ann, carol], false);
+        check(&[(bob, Leave), (ann, Remove(bob)), (carol, reopen(1))], &[carol], false);
+        check(&[(ann, Remove(bob)), (ann, Delete), (ann, Leave), (carol, reopen(1))], &[bob, carol], false);
     }
 }

@@ -50,6 +50,11 @@ impl Store {
         self.rooms.lock().iter_mut().map(due).collect()
     }
 
+    /// Forgets what other devices have said that they have, so that each of them is due for an exchange.
+    pub fn ask_all_again(&self) {
+        self.rooms.lock().values_mut().for_each(|room| room.forget_absent(|_| false));
+    }
+
     /// Forgets conversations in which the owner takes no part until there are no more than `most`: first those in which nothing has
     /// happened for longest.
     pub fn forget_rooms(&self, most: usize) -> Result<(), StoreError> {

@@ -26,6 +26,8 @@ pub enum Kind {
     Wanted,
     /// People who were seen.
     Person,
+    /// Where colleagues have answered directly.
+    Address,
     /// Conversations.
     Room,
 }
@@ -38,6 +40,7 @@ impl Kind {
             Self::Seen => "seen",
             Self::Wanted => "wanted",
             Self::Person => "person",
+            Self::Address => "address",
             Self::Room => "room",
         }
     }
@@ -46,7 +49,7 @@ impl Kind {
     const fn most(self) -> Option<usize> {
         match self {
             Self::Seen => Some(5000),
-            Self::Person => Some(2000),
+            Self::Person | Self::Address => Some(2000),
             _ => None,
         }
     }

@@ -3,11 +3,12 @@
 use std::{
     io::Write,
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use reqwest::Method;
 use rustls::{ServerConfig, crypto::ring, pki_types::PrivateKeyDer};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, copy, copy_bidirectional},
@@ -15,7 +16,7 @@ use tokio::{
 };
 use tokio_rustls::TlsAcceptor;
 
-use crate::support::{Device, Directory, until};
+use crate::support::{Device, Directory, serve_with, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn who_knows_one_hub_of_a_group_finds_everybody_and_stays_when_it_falls() {
@@ -135,4 +136,24 @@ async fn a_hub_that_passes_on_what_two_tell_one_another_reads_nothing_of_it() {
     for secret in ["estuary", "Ann@example.org", "the sand moves"] {
         assert!(!is_heard(secret), "{secret}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_paper_for_which_the_hub_has_no_room_is_marked_and_listed_later() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let hub = Directory::served_elsewhere(listener.local_addr().unwrap());
+    serve_with(listener, |settings| {
+        settings.limits.papers_of_one_max = 1;
+        settings.ping_every = Duration::from_millis(200);
+    });
+    let hubs = [&hub];
+    let (ann, bob) = tokio::join!(Device::start("Ann", &hubs, &[]), Device::start("Bob", &hubs, &[]));
+    let mud = ann.uploads("mud.txt", b"Mud".to_vec()).await;
+    bob.finds(&mud, true, 1).await;
+
+    let sand = ann.uploads("sand.txt", b"Sand".to_vec()).await;
+    until("the mark", async || (ann.state().await["unlisted"] == json!([sand])).then_some(())).await;
+    ann.does(Method::DELETE, &format!("papers/{mud}"), Value::Null).await;
+    bob.finds(&sand, true, 1).await;
+    until("no mark", async || (ann.state().await["unlisted"] == json!([])).then_some(())).await;
 }

@@ -35,9 +35,16 @@ pub struct Directory {
 
 /// Serves an empty directory until it is cancelled.
 fn serve(listener: TcpListener, group: Vec<String>) -> CancellationToken {
+    let group = Arc::new(move || group.clone());
+    serve_with(listener, |settings| settings.group = group)
+}
+
+/// The same with other settings.
+pub fn serve_with(listener: TcpListener, change: impl FnOnce(&mut Settings)) -> CancellationToken {
     let shutdown = CancellationToken::new();
     let random = |bytes: &mut [u8]| rand::Rng::fill_bytes(&mut rand::rng(), bytes);
-    let settings = Settings { group: Arc::new(move || group.clone()), ..Settings::new(Arc::new(random)) };
+    let mut settings = Settings::new(Arc::new(random));
+    change(&mut settings);
     let door = Door::new(settings, shutdown.clone());
     let answer = move |request: Request| {
         let answer = door.answer(request, Ipv4Addr::LOCALHOST.into());

@@ -1,5 +1,5 @@
-//! The peer's Debian package, which the hub's package brings along. With it, the invitation page has a download before anything is
-//! published.
+//! The Debian packages of peer and device, which the hub's package brings along. With them, the invitation pages have a download before
+//! anything is published.
 
 use std::{env, fs, path::PathBuf};
 
@@ -13,28 +13,30 @@ use loop_proto::{
 use sha2::{Digest, Sha256};
 use tokio::task::spawn_blocking;
 
-/// Where the package is, seen from the folder of the hub's program.
+/// Where the packages are, seen from the folder of the hub's program.
 const FOLDER: &str = "../share/loop-hub";
 
-/// That file, as it was when the hub started.
+/// One of them, as it was when the hub started.
 #[derive(Clone)]
-pub struct BundledPeer {
+pub struct BundledPackage {
     /// How the page offers it.
     pub download: PeerDownload,
     file: PathBuf,
     size: u64,
 }
 
-impl BundledPeer {
-    /// `None`: this hub is not from the package.
-    pub fn find() -> Option<Self> {
-        let entries = fs::read_dir(env::current_exe().ok()?.parent()?.join(FOLDER)).ok()?;
-        entries.flatten().find_map(|entry| {
+impl BundledPackage {
+    /// All of them. There are none if this hub is not from the package.
+    pub fn find() -> Vec<Self> {
+        let entries =
+            env::current_exe().ok().and_then(|program| fs::read_dir(program.parent()?.join(FOLDER)).ok());
+        let packages = entries.into_iter().flatten().flatten().filter_map(|entry| {
             let name = entry.file_name().into_string().ok().filter(|name| kind_of(name).is_some())?;
             let bytes = fs::read(entry.path()).ok()?;
             let download = PeerDownload::new(&name, hash_of(&bytes))?;
             Some(Self { download, file: entry.path(), size: bytes.len() as u64 })
-        })
+        });
+        packages.collect()
     }
 
     /// Describes it like a published file, if `path` is its own.

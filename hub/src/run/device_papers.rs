@@ -1,0 +1,73 @@
+//! Keeps the list of academics' papers in a file, so that the hub still shows those of offline devices after a restart.
+//!
+//! The file is a cache: a device tells its papers whenever it connects. So a hub works on if it cannot read or write it.
+
+use std::{
+    fs,
+    io::ErrorKind,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use loop_devices::Door;
+use loop_net::private_file;
+use sha2::{Digest, Sha256};
+use tokio::{sync::Mutex, task::spawn_blocking, time::sleep};
+use tokio_util::sync::CancellationToken;
+
+const FILE: &str = "device-papers.json";
+
+/// Strangers can change the list all the time, and the disk also has the log. So a pause follows each write, longer for a long list.
+const PAUSE: Duration = Duration::from_millis(250);
+const BYTES_PER_MS: u64 = 100;
+
+/// The file, and the directories whose papers it has.
+pub struct DevicePapers {
+    door: Door,
+    path: PathBuf,
+    /// The hash of what is stored. Its lock orders the writes.
+    stored: Mutex<[u8; 32]>,
+}
+
+impl DevicePapers {
+    /// Gives the directories what the file has, and keeps it current until `shutdown`.
+    pub fn open(door: Door, data_dir: &Path, shutdown: CancellationToken) -> Arc<Self> {
+        let path = data_dir.join(FILE);
+        let restored = fs::read(&path).and_then(|bytes| door.restore_papers(&bytes));
+        if let Some(error) = restored.err().filter(|error| error.kind() != ErrorKind::NotFound) {
+            tracing::warn!(%error, "{FILE} cannot be read: the papers of offline devices are listed again when these connect");
+        }
+
+        let stored = Mutex::new(Sha256::digest(door.papers_to_store()).into());
+        let papers = Arc::new(Self { door, path, stored });
+        tokio::spawn(papers.clone().follow(shutdown));
+        papers
+    }
+
+    async fn follow(self: Arc<Self>, shutdown: CancellationToken) {
+        while shutdown.run_until_cancelled(self.door.changed()).await.is_some() {
+            let size = self.store().await;
+            shutdown.run_until_cancelled(sleep(PAUSE + Duration::from_millis(size / BYTES_PER_MS))).await;
+        }
+    }
+
+    /// Writes the list if it has changed, and returns its size.
+    pub async fn store(&self) -> u64 {
+        let mut stored = self.stored.lock().await;
+        let bytes = self.door.papers_to_store();
+        let size = bytes.len() as u64;
+        let hash: [u8; 32] = Sha256::digest(&bytes).into();
+        if *stored != hash {
+            let path = self.path.clone();
+            let written = spawn_blocking(move || private_file::replace(&path, &bytes)).await;
+            match written.unwrap_or_else(|error| Err(error.into())) {
+                Ok(()) => *stored = hash,
+                Err(error) => {
+                    tracing::warn!(%error, "{FILE} cannot be written: a restart would forget papers of offline devices")
+                }
+            }
+        }
+        size
+    }
+}
