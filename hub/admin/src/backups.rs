@@ -38,6 +38,16 @@ impl Admin {
         }
     }
 
+    /// Those images of a backup's piece that the hubs would take; `None`: the hub is of a release that does not say.
+    #[doc(hidden)]
+    pub async fn select_images(
+        &self,
+        piece: v1::ImportRequest,
+    ) -> Result<Option<v1::RestoreUploads>, AdminError> {
+        let ask = |mut hub: Client, request| async move { if_known(hub.select_images(request).await) };
+        self.ask(piece, ask).await
+    }
+
     /// Tells the hubs that a verified backup has just been finished.
     pub async fn note_backup(&self) -> Result<(), AdminError> {
         let ask = |mut hub: Client, request| async move { if_known(hub.note_backup(request).await) };

@@ -95,11 +95,14 @@ impl<'a> FileRestore<'a> {
     ) -> Result<(), AdminError> {
         let forum_id = v1::ImportState::decode(state.clone()).map_or(0, |state| state.forum_id);
         for some in images.chunks(FILES_PER_COMMAND_MAX) {
+            let taken = select(admin, some, key, state).await?;
+            if taken.is_empty() {
+                continue;
+            }
             let uploads =
-                stream::iter(some).map(|(entry, image)| self.image(admin, entry, image, key, forum_id));
+                stream::iter(&taken).map(|(entry, image)| self.image(admin, entry, image, key, forum_id));
             let uploads = uploads.buffered(AT_ONCE).try_collect().await?;
-            let part = v1::ImportPart { kind: Some(Part::Images(v1::RestoreUploads { uploads })) };
-            hand_over(admin, part.encode_to_vec().into(), state.clone(), true).await?;
+            hand_over(admin, piece(uploads), state.clone(), true).await?;
         }
         Ok(())
     }
@@ -166,7 +169,7 @@ impl<'a> FileRestore<'a> {
         Ok(())
     }
 
-    /// The hub fills in the id that the forum has there.
+    /// Gives an image's bytes to peers.
     async fn image(
         &self,
         admin: &Admin,
@@ -181,17 +184,10 @@ impl<'a> FileRestore<'a> {
             named.is_some() && image.forums.len() == 1 && !self.known.contains_key(&entry.path);
         let is_public = image.public && self.takes_public && is_of_one_forum;
         let path = &if is_public { public_path_in(forum_id) } else { UNNAMED_PATH.to_owned() };
-        let message = |id: &u32| v1::NamingMessage { message_id: *id, forum_id: 0 };
         Ok(v1::Upload {
-            name: UploadName::of_path(&entry.path).map(|(name, _)| name.to_wire()),
             small: Some(self.upload(admin, path, &entry.file).await?),
             large: Some(self.upload(admin, path, &image.large).await?),
-            stored_at_ms: 0,
-            forums: if named == Some(&None) { vec![0] } else { Vec::new() },
-            messages: named.into_iter().flatten().flatten().map(message).collect(),
-            pinned: image.pinned,
-            withheld: false,
-            public: false,
+            ..describe(entry, image, key)
         })
     }
 
@@ -203,6 +199,53 @@ impl<'a> FileRestore<'a> {
         let holders = patiently(true, || admin.upload_content(path, hash, bytes.clone())).await?;
         Ok(v1::UploadFile { sha256: hash.to_bytes(), size: blob.size, holders })
     }
+}
+
+/// An image of the forum with this key, without holders. The hub fills in the id that the forum has there.
+fn describe(entry: &Entry, image: &Image, key: &str) -> v1::Upload {
+    let named = image.forums.get(key);
+    let message = |id: &u32| v1::NamingMessage { message_id: *id, forum_id: 0 };
+    let file = |blob: &Blob| {
+        let sha256 = ContentHash::from_hex(&blob.sha256)?.to_bytes();
+        Some(v1::UploadFile { sha256, size: blob.size, holders: Vec::new() })
+    };
+    v1::Upload {
+        name: name_of(entry),
+        small: file(&entry.file),
+        large: file(&image.large),
+        forums: if named == Some(&None) { vec![0] } else { Vec::new() },
+        messages: named.into_iter().flatten().flatten().map(message).collect(),
+        pinned: image.pinned,
+        ..Default::default()
+    }
+}
+
+fn name_of(entry: &Entry) -> Option<v1::UploadName> {
+    UploadName::of_path(&entry.path).map(|(name, _)| name.to_wire())
+}
+
+fn piece(uploads: Vec<v1::Upload>) -> Bytes {
+    v1::ImportPart { kind: Some(Part::Images(v1::RestoreUploads { uploads })) }.encode_to_vec().into()
+}
+
+/// Asks the hubs which images they take, so that no peer gets the bytes of an erased one.
+async fn select<'a>(
+    admin: &Admin,
+    images: &[(&'a Entry, &'a Image)],
+    key: &str,
+    state: &Bytes,
+) -> Result<Vec<(&'a Entry, &'a Image)>, AdminError> {
+    let part = piece(images.iter().map(|(entry, image)| describe(entry, image, key)).collect());
+    let request = v1::ImportRequest { part, state: state.clone() };
+
+    let mut images = images.to_vec();
+    if let Some(taken) = patiently(true, || admin.select_images(request.clone())).await? {
+        images.retain(|(entry, _)| {
+            let name = name_of(entry);
+            taken.uploads.iter().any(|image| image.name == name)
+        });
+    }
+    Ok(images)
 }
 
 /// How many of the files `given` are not the same `there`. Messages above `message_last` were written while the backup was made, and

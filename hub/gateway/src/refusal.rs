@@ -16,7 +16,7 @@ pub enum AccessRefusal {
     WeakSession,
     /// It answers a private message, and the hubs cannot tell whom the answer is for.
     PrivateReply,
-    /// A plugin has hidden the message.
+    /// A plugin has hidden the message, or an erasure has withdrawn it.
     Hidden,
     /// Its idempotency key is that of another request.
     KeyReused,
@@ -60,7 +60,9 @@ impl From<AccessRefusal> for CallError {
             AccessRefusal::PrivateReply => {
                 "a reply to this private or deleted message must name its recipient"
             }
-            AccessRefusal::Hidden => "a filter of this forum has hidden the message",
+            AccessRefusal::Hidden => {
+                "a filter of this forum has hidden the message, or it was deleted while it waited"
+            }
             AccessRefusal::KeyReused => {
                 "this idempotency key was used for another request: give each request a key of its own"
             }

@@ -10,7 +10,7 @@ use std::{
 };
 
 use loop_proto::ids::{ForumId, HubTime, MessageId};
-use loop_raft_store::machine::{HubState, Record, RecordBody};
+use loop_raft_store::machine::{HubState, Record, RecordBody, deletions::erased_by};
 
 use super::rows::{Cell, Key, RequestRow, RowChange, Table};
 
@@ -40,6 +40,8 @@ enum Meaning {
     Answered { task: u64, peer: u32, at: HubTime },
     /// A forum is gone, and whoever waits in it is told of no answer.
     Closed { forum: u32 },
+    /// A user is erased, so no row may say any longer where they have written.
+    Erased { user: u32 },
     /// Nothing.
     Other,
 }
@@ -93,7 +95,7 @@ impl Meaning {
                 }
             }),
             (RecordBody::Closed { forum, .. }, _) => Self::Closed { forum: forum.get() },
-            _ => Self::Other,
+            _ => erased_by(record).map_or(Self::Other, |user| Self::Erased { user }),
         }
     }
 }
@@ -259,6 +261,12 @@ impl Window {
             }
             Meaning::Closed { forum } => {
                 self.closed(forum, net);
+                Undo::Nothing
+            }
+            Meaning::Erased { user } => {
+                for ((_, forum), _) in self.users.extract_if((user, 0)..=(user, u32::MAX), |_, _| true) {
+                    net.set(Table::UserLayer, [user.into(), forum.into()], None);
+                }
                 Undo::Nothing
             }
             Meaning::Other => Undo::Nothing,

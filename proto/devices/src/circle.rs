@@ -30,12 +30,44 @@ pub struct Join {
     pub card: Card,
     /// The code of its invitation. Another group's hub could pass a nonce on to get a proof, but it never gets this.
     pub code: String,
+    /// The bans that it knows of, for hubs that were restored from an older backup.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bans: Vec<ProvenBan>,
 }
+
+/// A ban as a member hands it back to the hubs.
+#[doc(hidden)]
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub struct ProvenBan {
+    /// The banned device.
+    pub device: DeviceId,
+    /// When the operator banned it.
+    pub at_ms: u64,
+    /// See [`Standing::ban_proof`].
+    pub proof: [u8; 16],
+}
+
+/// So many bans take less than half of a message.
+const PROVEN_BANS_MAX: usize = 500;
 
 impl Join {
     /// With these fields.
     pub const fn new(id: DeviceId, proof: String, card: Card, code: String) -> Self {
-        Self { id, proof, card, code }
+        Self { id, proof, card, code, bans: Vec::new() }
+    }
+
+    /// Adds the newest bans among these standings.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_bans(mut self, standings: &BTreeMap<DeviceId, Standing>) -> Self {
+        for (device, standing) in standings {
+            let ban = |proof| ProvenBan { device: *device, at_ms: standing.ban_changed_at_ms, proof };
+            self.bans.extend(standing.ban_proof.map(ban));
+        }
+        self.bans.sort_by_key(|ban| std::cmp::Reverse(ban.at_ms));
+        self.bans.truncate(PROVEN_BANS_MAX);
+        self
     }
 }
 
@@ -49,6 +81,10 @@ pub struct Standing {
     pub is_banned: bool,
     /// When that was decided; 0: never.
     pub ban_changed_at_ms: u64,
+    /// A code by which hubs recognise a member's ban as their own. No other member can make it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ban_proof: Option<[u8; 16]>,
 }
 
 impl Standing {
@@ -57,6 +93,7 @@ impl Standing {
         self.name = told.name.clone().or(self.name.take());
         if (told.ban_changed_at_ms, told.is_banned) > (self.ban_changed_at_ms, self.is_banned) {
             (self.ban_changed_at_ms, self.is_banned) = (told.ban_changed_at_ms, told.is_banned);
+            self.ban_proof = told.ban_proof;
         }
     }
 }
@@ -97,7 +134,9 @@ impl Roster {
         let changed = self.devices.iter().filter(|(id, standing)| earlier.devices.get(id) != Some(standing));
         let told = changed.filter(|(_, standing)| is_circle || standing.ban_changed_at_ms != 0);
         let devices = told.map(|(id, standing)| {
-            Notice::Device(*id, Standing { name: standing.name.clone().filter(|_| is_circle), ..*standing })
+            let name = standing.name.clone().filter(|_| is_circle);
+            let ban_proof = standing.ban_proof.filter(|_| is_circle);
+            Notice::Device(*id, Standing { name, ban_proof, ..*standing })
         });
         let delisted = self.delisted.difference(&earlier.delisted).copied().map(Notice::Delisted);
         let relisted = earlier.delisted.difference(&self.delisted).copied().map(Notice::Relisted);
@@ -110,7 +149,12 @@ mod tests {
     use super::*;
 
     fn standing(name: &str, is_banned: bool, ban_changed_at_ms: u64) -> Standing {
-        Standing { name: (!name.is_empty()).then(|| Line::fit(name)), is_banned, ban_changed_at_ms }
+        Standing {
+            name: (!name.is_empty()).then(|| Line::fit(name)),
+            is_banned,
+            ban_changed_at_ms,
+            ban_proof: None,
+        }
     }
 
     #[test]

@@ -44,7 +44,7 @@ impl HubState {
             accounts => [Account],
             uploads => [Images],
             open_messages => [Typing],
-            // Rows on their way to the peers. A scrub redacts the deleted ones.
+            // Rows on their way to the peers. Waiting posts are withdrawn, and a scrub redacts what was deleted.
             tasks | aside => [User, Rows],
             // Numbers and hashes, which follow the rows or lapse.
             authors | fingerprints | last_said | recent_changes | receipts => [Rows],

@@ -132,6 +132,9 @@ pub const CIRCLE: u32 = 29;
 /// From here on a peer that has lost a file can be taken off its holders.
 #[doc(hidden)]
 pub const MISSING_FILES: u32 = 30;
+/// From here on an erasure or a bulk deletion withdraws its users' posts that wait for a peer, and an erasure refuses new ones.
+#[doc(hidden)]
+pub const WITHDRAWALS: u32 = 30;
 /// The newest level that this version knows.
 pub const KNOWN: u32 = 30;
 

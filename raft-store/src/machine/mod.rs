@@ -17,6 +17,8 @@ pub mod command;
 mod confinement;
 pub mod content;
 mod decide;
+#[doc(hidden)]
+pub mod deletions;
 mod derived_conversations;
 mod desks;
 mod drafts;

@@ -26,4 +26,5 @@ mod settings;
 mod story;
 mod upgrade;
 mod uploads;
+mod withdrawals;
 mod writes;

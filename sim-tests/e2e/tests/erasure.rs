@@ -188,6 +188,12 @@ async fn neither_an_older_backup_nor_a_new_upload_brings_it_back() -> Result<()>
     hub.done("erase wait").await?;
     assert_eq!(stored.traces(&[&hub]), []);
 
+    // The images' forum comes back, and no peer gets their bytes even until the next scrub.
+    hub.done(&format!("forum close --name {} --yes", FORUMS[0])).await?;
+    hub.done(&format!("restore {backup}")).await?;
+    stored.assert_hidden(&hub.url).await?;
+    assert_eq!(stored.traces(&[&hub]), []);
+
     let newcomer = Person::new(&hub.url, "Cleo", 4)?;
     newcomer.post(FORUMS[0], "hello").await?;
     let refusal = upload(&hub.url, &newcomer.session, &photo(200, 200)?).await.expect_err("it is blocked");

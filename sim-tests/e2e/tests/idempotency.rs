@@ -131,3 +131,30 @@ async fn a_picture_comes_as_a_form_too_and_keeps_its_address() -> Result<()> {
     assert_eq!(shown["images"].as_array().map(Vec::len), Some(1));
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn receipts_have_a_limit_for_each_caller_and_go_with_the_person_whom_they_name() -> Result<()> {
+    let hub = Installation::standalone().await?;
+    let owner = Person::with_account(&hub.url, "Olga", 1).await?;
+    let moderator = Person::with_account(&hub.url, "Max", 2).await?;
+    let site = owner.create_site(json!({})).await?;
+    owner.invite(&site, &moderator).await?;
+    let troll = Person::new(&hub.url, "Troll", 3)?;
+    troll.write(&format!("{site}/chat"), "boo").await?;
+    let user_id = troll.user().await?;
+
+    let ban = async |staff: &Person, key: u32| {
+        let request = json!({"site": site, "action": {"ban": {"user_id": user_id}}});
+        anyhow::Ok(keyed(staff, "POST site", &key.to_string(), request).await?.status)
+    };
+    for first in (0..1000).step_by(10) {
+        assert_eq!(try_join_all((first..first + 10).map(|key| ban(&owner, key))).await?, [200; 10]);
+    }
+    assert_eq!(ban(&owner, 1000).await?, 429);
+    assert_eq!(ban(&owner, 0).await?, 200, "a repeat needs no room");
+    assert_eq!(ban(&moderator, 1000).await?, 200, "each caller has a limit of their own");
+
+    hub.done(&format!("erase user u{user_id} --yes")).await?;
+    assert_eq!(ban(&owner, 1000).await?, 200, "the receipts that named the erased user are gone");
+    Ok(())
+}

@@ -10,7 +10,7 @@ use loop_proto::{
 };
 use prost::Message;
 
-use super::Invariant;
+use super::{Invariant, is_withdrawal};
 
 /// The rule.
 #[derive(Default)]
@@ -57,6 +57,9 @@ impl AnswersFollowFromTasks {
         let Some((forum, at_ms, task)) = answer.task_id.and_then(|task| self.open.remove(&task)) else {
             return Ok(());
         };
+        if is_withdrawal(answer) {
+            return Ok(());
+        }
         let given = Given {
             message_id: task.message_id.and_then(MessageId::new),
             open_message: task.open_message.and_then(MessageId::new),

@@ -10,7 +10,7 @@ use loop_proto::{
 };
 use prost::Message;
 
-use super::{Invariant, facts_of};
+use super::{Invariant, facts_of, is_withdrawal};
 
 /// The rule.
 #[derive(Default)]
@@ -46,7 +46,9 @@ impl Invariant for DraftsEqualExecutions {
         let rows = self.forums.entry(forum).or_insert_with(whole);
         match answer.task_id.and_then(|task| self.open.remove(&task)) {
             Some(open) if answer.peer_id == 0 => {
-                compare(record, &open.task, answer, rows)?;
+                if !is_withdrawal(answer) {
+                    compare(record, &open.task, answer, rows)?;
+                }
                 let passed = self.open.values_mut().filter(|open| open.forum == forum);
                 passed.for_each(|open| open.passed_in = Some(answer.epoch));
             }

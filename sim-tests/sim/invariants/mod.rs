@@ -419,6 +419,14 @@ pub trait Invariant: Send {
     }
 }
 
+/// Whether the hubs have closed a task without any rows, because its author's messages were deleted.
+fn is_withdrawal(answer: &v1::TaskFacts) -> bool {
+    let status = answer.receipt.as_ref().map(|receipt| receipt.status);
+    answer.peer_id == 0
+        && answer.facts.is_empty()
+        && status == Some(loop_raft_store::machine::deletions::WITHDRAWN)
+}
+
 /// The rows a record changes; of one that cannot be read, none.
 pub(crate) fn facts_of(record: &v1::Record) -> Vec<fact::Kind> {
     let Some(Body::Facts(facts)) = &record.body else { return Vec::new() };

@@ -78,7 +78,9 @@ impl Removal<'_> {
     fn takes_item(self, state: &HubState, author: u32, forum: Option<ForumKey>, at_s: u64) -> bool {
         match self {
             Self::User { user, keeps_messages } => user == author && !keeps_messages,
-            Self::Messages { users, .. } => users.contains(&author),
+            Self::Messages { users, .. } => {
+                users.contains(&forum.map_or(author, |forum| state.person_in(forum, author)))
+            }
             Self::Expired { before_s, .. } => forum.is_some_and(|forum| at_s < before_s(state, forum)),
             Self::Account { .. }
             | Self::Address { .. }
@@ -112,10 +114,26 @@ pub(crate) fn fate(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fat
     if own != Fate::Keep || entry.key.kind == Kind::Conversation {
         return own;
     }
-    let guests = state.sites().inherited(user).filter(|(site, ..)| *site == entry.key.scope);
+    let guests = state.sites().inherited(user).filter(|&(site, forum, guest)| {
+        site == entry.key.scope && is_handed_over(state, entry, forum, guest)
+    });
     let mut fates =
         guests.map(|(.., user)| fate_for_one(state, entry, Removal::User { user, keeps_messages }));
     fates.find(|fate| *fate != Fate::Keep).unwrap_or(Fate::Keep)
+}
+
+/// Whether an entry belongs to the conversation that a guest has handed over in `forum`, and not to a later one of theirs.
+fn is_handed_over(state: &HubState, entry: &Entry, forum: ForumKey, guest: u32) -> bool {
+    let about = match &entry.value {
+        Value::Held(held) => Some(ForumKey::of_name(held.forum.as_bytes())),
+        Value::Report(item) | Value::Private(item) => ForumKey::from_bytes(&item.forum_key),
+        Value::Notification(notification) => ForumKey::from_bytes(&notification.forum_key),
+        _ => None,
+    };
+    match about {
+        Some(about) => about == forum,
+        None => state.sites().conversations_of(entry.key.scope, guest).next().is_none(),
+    }
 }
 
 fn fate_for_one(state: &HubState, entry: &Entry, removal: Removal<'_>) -> Fate {

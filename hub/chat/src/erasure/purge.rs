@@ -39,6 +39,7 @@ pub(crate) async fn run(
     done: &mut BTreeSet<ForumKey>,
 ) -> Result<(), DeletionError> {
     let (Value::Purge(purge), scope) = (&entry.value, entry.key.scope) else { return Ok(()) };
+    rows::withdraw_posts(calls, entry).await?;
     let mut forums = match calls.log.read(|state| state.sites().site(scope).is_some()) {
         true => forums_by_activity(calls, scope).await.into_iter().map(|(_, key)| key).collect(),
         false => vec![ForumKey(scope.0)],
@@ -91,7 +92,7 @@ async fn purge_forum(calls: &Calls, key: ForumKey, purge: &v1::Purge) -> Result<
     // Rows that cannot be read must not keep the names in those that can.
     let walked = loop {
         match walk.next().await {
-            Ok(Some(rows)) => purge_rows(calls, forum, rows, purge, &mut left).await?,
+            Ok(Some(rows)) => purge_rows(calls, (forum, key), rows, purge, &mut left).await?,
             end => break end,
         }
     };
@@ -119,12 +120,13 @@ struct Left {
 
 async fn purge_rows(
     calls: &Calls,
-    forum: ForumId,
+    (forum, key): (ForumId, ForumKey),
     all: Vec<CheckedRow>,
     purge: &v1::Purge,
     left: &mut Left,
 ) -> Result<(), DeletionError> {
-    let (robots, is_purged) = (loop_atomjump::fake_ip(b""), |user| purge.users.contains(&user));
+    let robots = loop_atomjump::fake_ip(b"");
+    let is_purged = |user: u32| purge.users.contains(&calls.log.read(|state| state.person_in(key, user)));
     let (own, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|row| {
         // Imported messages may have no author either, and are no robot's.
         let author = row.author_id.filter(|user| *user != 0).or((row.author_address == robots).then_some(0));

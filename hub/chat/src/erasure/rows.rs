@@ -10,7 +10,7 @@ use loop_proto::{
     ids::{ForumId, ForumKey},
     v1::{self, command::Body},
 };
-use loop_raft_store::machine::{HubState, level};
+use loop_raft_store::machine::{HubState, level, sites::Entry};
 use tokio::time::{Instant, timeout_at};
 
 use crate::{
@@ -66,6 +66,31 @@ pub(crate) async fn attempt(
         Err(_) => "it takes longer than a request may".to_owned(),
     };
     v1::SiteReply { pending: true, pending_reason, ..Default::default() }
+}
+
+/// Withdraws the waiting posts that did not fit into the command which stored a job. Storing the job again withdraws the next ones.
+pub(crate) async fn withdraw_posts(calls: &Calls, job: &Entry) -> Result<(), DeletionError> {
+    let count = |state: &HubState| {
+        let is_stored = state.sites().get(&job.key).is_some_and(|stored| stored.value == job.value);
+        if is_stored && state.level() >= level::WITHDRAWALS { state.waiting_posts(job).count() } else { 0 }
+    };
+    let mut before = usize::MAX;
+    loop {
+        let left = calls.log.read(count);
+        // A full log withdraws nothing. The open tasks then keep the job unfinished.
+        if left == 0 || left >= before {
+            return Ok(());
+        }
+        before = left;
+
+        let again = v1::ChangeSites {
+            scope: job.key.scope.to_bytes(),
+            store: vec![job.to_wire()],
+            ..Default::default()
+        };
+        calls.log.propose(Body::ChangeSites(again), PROPOSE_WITHIN).await?;
+        catch_up(calls).await?;
+    }
 }
 
 pub(crate) async fn unsubscribe(calls: &Calls, forum: ForumId, user_id: u32) -> Result<(), ProposeError> {

@@ -21,6 +21,7 @@ use loop_proto::{
 use loop_raft_store::machine::{
     HubState, PersonalData,
     command::ERASED_IMAGES_MAX,
+    deletions::{erased_row, sender},
     sites::{Entry, Kind, Value},
 };
 use tokio::task::yield_now;
@@ -90,6 +91,8 @@ pub(crate) async fn run(
     job: &v1::UserErasure,
     done: &mut BTreeSet<ForumKey>,
 ) -> Result<(), DeletionError> {
+    let entry = Entry::of(Scope::GROUP, Value::Erasure(*job));
+    rows::withdraw_posts(calls, &entry).await?;
     if !done.contains(&HUBS) {
         let removal = Removal::User { user: job.user_id, keeps_messages: job.keep_messages };
         for record in calls.log.read(HubState::inventory) {
@@ -97,6 +100,11 @@ pub(crate) async fn run(
         }
         done.insert(HUBS);
     }
+    // A task that stays open has the user's name, and may yet add a row. The index of authors does not know it.
+    let waiting: BTreeMap<ForumKey, ForumId> = calls.log.read(|state| {
+        let own = state.open_tasks().filter(|task| state.is_task_of(&entry, task));
+        own.filter_map(|task| state.forum(task.forum?)).map(|forum| (forum.key, forum.id)).collect()
+    });
     let mut left = written_in(calls, job.user_id).await;
     left.retain(|one| !done.contains(&one.key));
     let mut result = Ok(());
@@ -105,11 +113,15 @@ pub(crate) async fn run(
     while let Some(passed) = passes.next().await {
         result = result.and(passed.map(|key| _ = done.insert(key)));
     }
+    for (key, forum) in waiting {
+        done.remove(&key);
+        result = result.and(Err(DeletionError::Incomplete(forum)));
+    }
     result?;
     // Only now are all the messages deleted that held replies may answer.
     catch_up(calls).await?;
     sweep::entries(&calls.log, Removal::Quotes(None)).await?;
-    let remove = vec![Entry::of(Scope::GROUP, Value::Erasure(*job)).to_wire()];
+    let remove = vec![entry.to_wire()];
     let finish = v1::ChangeSites { scope: Scope::GROUP.to_bytes(), remove, ..Default::default() };
     propose(calls, Body::ChangeSites(finish)).await?;
     Ok(catch_up(calls).await?)
@@ -122,16 +134,55 @@ async fn propose(calls: &Calls, command: Body) -> Result<(), ProposeError> {
 /// Whether a guest has written nothing but what this heir has taken over.
 pub(crate) fn is_absorbed(state: &HubState, guest: u32, heir: u32) -> bool {
     let is_inherited = |key| state.sites().inherited(heir).any(|(_, forum, _)| forum == key);
-    let forums = state.authors().forums_of(guest);
-    forums.into_iter().filter_map(|(forum, _)| state.forum(forum)).all(|forum| is_inherited(forum.key))
+    let written = state.authors().forums_of(guest).into_iter().map(|(forum, _)| forum);
+    let waiting = state.open_tasks().filter(|record| record.task().map(sender) == Some(guest));
+    let forums = written.chain(waiting.filter_map(|record| record.forum));
+    forums.filter_map(|forum| state.forum(forum)).all(|forum| is_inherited(forum.key))
+}
+
+/// The guests that a user was, as far as these are nobody else.
+fn absorbed_guests(state: &HubState, user: u32) -> BTreeSet<u32> {
+    let guests = state.sites().inherited(user).map(|(.., guest)| guest);
+    guests
+        .filter(|guest| state.accounts().of_user(*guest).is_none() && is_absorbed(state, *guest, user))
+        .collect()
 }
 
 /// A user's images, with those of the guests that they were and nothing else.
 pub(crate) fn images_of(state: &HubState, group: u64, user: u32) -> Vec<UploadName> {
-    let guests = state.sites().inherited(user).map(|(.., guest)| guest);
-    let users: BTreeSet<u32> =
-        guests.filter(|guest| is_absorbed(state, *guest, user)).chain([user]).collect();
+    let mut users = absorbed_guests(state, user);
+    users.insert(user);
     users.into_iter().flat_map(|one| own_images(state, group, one)).collect()
+}
+
+/// Counts the messages that an erasure would delete. The report is right so far at each moment, because the caller may stop waiting.
+/// Returns whether all forums could be read.
+pub(crate) async fn count_messages(calls: &Calls, report: &mut v1::ErasureReport) -> bool {
+    let user_id = report.user_id;
+    let mut forums = BTreeSet::new();
+    let mut count = |forum: ForumId| {
+        report.messages += 1;
+        report.forums += u32::from(forums.insert(forum));
+    };
+
+    let job = Entry::of(Scope::GROUP, Value::Erasure(v1::UserErasure { user_id, ..Default::default() }));
+    calls.log.read(|state| {
+        let new = state
+            .waiting_posts(&job)
+            .filter(|post| post.task().is_some_and(|task| task.message_id.is_some()));
+        new.filter_map(|post| post.forum).for_each(&mut count);
+    });
+
+    let mut is_exact = true;
+    for Written { forum, after, guest, .. } in written_in(calls, user_id).await {
+        let mut walk = calls.walk(Grant::of_hub(forum), after);
+        while let Ok(Some(rows)) = walk.next().await {
+            let authors = rows.iter().filter_map(|row| row.author_id);
+            authors.filter(|author| *author == user_id || Some(*author) == guest).for_each(|_| count(forum));
+        }
+        is_exact &= walk.is_over();
+    }
+    is_exact
 }
 
 /// The images that are certainly a user's. Those of another group's backup keep their names, and so that group's user ids. Where these
@@ -203,11 +254,13 @@ async fn erase(
                 rows::remove(calls, forum, vec![message.get()], 0).await?;
             }
         }
-        // The row of an imported user has the address from which they came.
         (PersonalData::User, Removal::User { .. }, _) => {
-            let row = v1::UserStored { id: user, balance: "0.000".to_owned(), ..Default::default() };
-            let rows = vec![v1::Fact { kind: Some(v1::fact::Kind::UserStored(row)) }];
-            propose(calls, Body::StoreRows(v1::StoreRows { forum_id: 0, rows, newest_record: 0 })).await?;
+            erase_row(calls, user).await?;
+            for guest in log.read(|state| absorbed_guests(state, user)) {
+                if sweep::sessions_of(log, guest).await.is_empty() {
+                    erase_row(calls, guest).await?;
+                }
+            }
         }
         (PersonalData::Rows, Removal::Account { .. }, _) => {
             rows::end_subscriptions(calls, user, |_, _| true).await?;
@@ -216,6 +269,12 @@ async fn erase(
         _ => {}
     }
     Ok(())
+}
+
+/// The row of an imported user has the address from which they came. The SQL projection also forgets a user at this record.
+async fn erase_row(calls: &Calls, user: u32) -> Result<(), ProposeError> {
+    let rows = vec![erased_row(user)];
+    propose(calls, Body::StoreRows(v1::StoreRows { forum_id: 0, rows, newest_record: 0 })).await
 }
 
 async fn erase_written(calls: &Calls, job: v1::UserErasure, one: Written) -> Result<ForumKey, DeletionError> {

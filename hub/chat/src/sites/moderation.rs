@@ -8,7 +8,7 @@ use std::{
 use loop_hub_gateway::SiteError;
 use loop_proto::{sites::Scope, v1};
 use loop_raft_store::machine::{
-    HubState,
+    HubState, level,
     sites::{Entry, Key, Kind, SiteRole, Value},
 };
 
@@ -49,9 +49,10 @@ impl Person {
     }
 
     /// Refuses the staff, so that no moderator can lock out or silence another one.
-    fn find(state: &HubState, scope: Scope, user: u32) -> Result<Self, SiteError> {
+    fn find(cx: &Context<'_>, state: &HubState, scope: Scope, user: u32) -> Result<Self, SiteError> {
         // A guest's messages keep their author, who has become somebody else since.
-        let user = state.sites().successor(scope, user);
+        let forum = cx.forum().ok().filter(|forum| state.sites().of_forum(*forum) == Some(scope));
+        let user = state.sites().successor(scope, forum.map_or(user, |forum| state.person_in(forum, user)));
         if state.user_role(scope, user) > SiteRole::Visitor {
             return Err(SiteError::Forbidden("this is an owner or a moderator"));
         }
@@ -87,11 +88,24 @@ impl Person {
         other.user == self.user || is_anonymous && (other.is_sessionless || is_namesake)
     }
 
-    /// With the users who are taken for the same person.
+    /// With the users who are taken for the same person. A guest that they were is none of these: a deletion covers that guest only in
+    /// the conversation that was handed over.
     fn users(&self, state: &HubState, scope: Scope) -> BTreeSet<u32> {
+        let is_former_self = |user: u32| {
+            state.sites().inherited(self.user).any(|(site, _, guest)| site == scope && guest == user)
+        };
         let aliases = self.neighbours(state, scope).filter(|other| self.is_also(state, other));
-        let guests = state.sites().inherited(self.user).filter(|(site, ..)| *site == scope);
-        aliases.map(|other| other.user).chain(guests.map(|(.., guest)| guest)).chain([self.user]).collect()
+        aliases.map(|other| other.user).filter(|user| !is_former_self(*user)).chain([self.user]).collect()
+    }
+
+    /// A hub of an earlier release may finish a deletion, and knows no heirs in it. So it is told the guests who have nothing else here.
+    fn guests_for_old_hubs(&self, state: &HubState, scope: Scope) -> Vec<u32> {
+        if state.level() >= level::WITHDRAWALS {
+            return Vec::new();
+        }
+        let sites = state.sites();
+        let guests = sites.inherited(self.user).filter(|(site, ..)| *site == scope).map(|(.., guest)| guest);
+        guests.filter(|guest| sites.conversations_of(scope, *guest).next().is_none()).collect()
     }
 
     fn shown(&self) -> String {
@@ -106,7 +120,7 @@ impl Person {
 pub(super) fn show_user(cx: &Context<'_>, user: u32) -> Reply {
     let scope = cx.require(SiteRole::Moderator)?;
     cx.read(|state| {
-        let person = Person::find(state, scope, user)?;
+        let person = Person::find(cx, state, scope, user)?;
         let (users, user) = (person.users(state, scope), person.user);
         let Known { signed_on, sub, .. } = Known::of(state, scope, user);
         let (aliases, others): (Vec<_>, Vec<_>) = person
@@ -151,7 +165,7 @@ fn is_removed_member(cx: &Context<'_>, scope: Scope, user: u32) -> bool {
 
 pub(super) async fn ban(cx: &Context<'_>, asked: v1::BanUser) -> Reply {
     let scope = cx.require(SiteRole::Moderator)?;
-    let mut person = cx.read(|state| Person::find(state, scope, asked.user_id))?;
+    let mut person = cx.read(|state| Person::find(cx, state, scope, asked.user_id))?;
     if person.name.is_empty() && cx.read(|state| state.sites().of_identity(person.user)) == Some(scope) {
         person.name = names_in_sessions(cx, &[person.user]).await.remove(&person.user).unwrap_or_default();
     }
@@ -201,17 +215,17 @@ pub(super) async fn unban(cx: &Context<'_>, user: u32) -> Reply {
 pub(super) async fn delete_messages(cx: &Context<'_>, user: u32) -> Reply {
     let scope = cx.require(SiteRole::Moderator)?;
     let (person, users, purge) = cx.read(|state| {
-        let person = Person::find(state, scope, user)?;
+        let person = Person::find(cx, state, scope, user)?;
         let users = person.users(state, scope);
         let purge = v1::Purge {
-            users: users.iter().copied().collect(),
+            users: users.iter().copied().chain(person.guests_for_old_hubs(state, scope)).collect(),
             before_message_id: u32::try_from(state.ids().message).unwrap_or(u32::MAX),
             through_record: state.newest(),
             at_s: cx.now.seconds(),
         };
         Ok::<_, SiteError>((person, users, purge))
     })?;
-    let detail = match purge.users.len() - 1 {
+    let detail = match users.len() - 1 {
         0 => person.label(),
         others => format!("{}, and {others} more sessions at their address", person.label()),
     };

@@ -11,8 +11,10 @@ use loop_proto::{
     v1::{self, command::Body},
 };
 use loop_raft_store::machine::{
-    HubState, level,
-    sites::{Entry, Key, Kind, SiteRole, Value},
+    HubState,
+    command::SITE_BATCH_MAX,
+    level,
+    sites::{Destination, Entry, Key, Kind, Queue, SiteRole, Value},
 };
 use tokio::time::Instant;
 
@@ -109,7 +111,11 @@ fn change(state: &HubState, guest: Guest, heir: &Heir) -> Option<v1::ChangeSites
         && state.user_role(site, heir.user) == SiteRole::Visitor
         && sites.of_identity(heir.user).is_none_or(|home| home == site)
         && state.bots(site).all(|(bot, _)| bot != heir.user);
-    if !can_inherit || !sites.is_desk(site) || state.level() < level::HEIRS {
+    // An unfinished deletion of the guest's messages would take them for the heir's, and leave them.
+    let is_purged = sites
+        .of_kind(site, Kind::Purge)
+        .any(|job| matches!(&job.value, Value::Purge(purge) if purge.users.contains(&guest.user)));
+    if !can_inherit || is_purged || !sites.is_desk(site) || state.level() < level::HEIRS {
         return None;
     }
     let inherit = |conversation: &v1::Conversation| {
@@ -136,6 +142,17 @@ fn change(state: &HubState, guest: Guest, heir: &Heir) -> Option<v1::ChangeSites
         store.extend(moved.map(|value| Entry::of(site, value).until(entry.expires_at_s).to_wire()));
         // A ban that cannot move still covers its network address.
         remove.extend((kind != Kind::Ban || can_move).then(|| entry.to_wire()));
+    }
+
+    // The guest has no address any more, so the answers that wait for a mail go to the heir. One mail tells of them all.
+    let room = SITE_BATCH_MAX.saturating_sub(store.len().max(remove.len()));
+    for entry in sites.queued(Queue { site, to: Destination::Mail(guest.user) }).take(room) {
+        if let Value::Notification(due) = &entry.value
+            && state.has_room_in(site, Kind::Notification, entry.bytes())
+        {
+            store.push(state.moved_to(Destination::Mail(heir.user), entry.key, (**due).clone()).to_wire());
+            remove.push(entry.to_wire());
+        }
     }
     Some(v1::ChangeSites { scope: site.to_bytes(), store, remove, ..Default::default() })
 }

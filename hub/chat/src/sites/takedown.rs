@@ -231,32 +231,19 @@ fn find_user(state: &HubState, typed: &str) -> Result<u32, SiteError> {
 pub(super) async fn erase_user(cx: &Context<'_>, asked: v1::EraseUser) -> Reply {
     require_operator(cx)?;
     let group = cx.calls.log.group_id();
-    let (mut erased, authors) = cx.read(|state| {
+    let mut erased = cx.read(|state| {
         let user_id = find_user(state, &asked.user)?;
         users::check(state, user_id).and_then(|()| check_room(state))?;
         let account =
             state.accounts().of_user(user_id).map(|account| account.email.clone()).unwrap_or_default();
         let images = users::images_of(state, group, user_id).len() as u32;
-        Ok::<_, SiteError>((
-            v1::ErasureReport { user_id, account, images, ..Default::default() },
-            state.authors().clone(),
-        ))
+        Ok::<_, SiteError>(v1::ErasureReport { user_id, account, images, ..Default::default() })
     })?;
-    let (user, forums) = (erased.user_id, authors.forums_of(erased.user_id));
+    let user = erased.user_id;
     erased.sessions = sweep::sessions_of(&cx.calls.log, user).await.len() as u32;
-    let count = async {
-        let mut is_exact = true;
-        for (forum, after) in forums {
-            let (mut walk, before) = (cx.calls.walk(Grant::of_hub(forum), after), erased.messages);
-            while let Ok(Some(rows)) = walk.next().await {
-                erased.messages += rows.iter().filter(|row| row.author_id == Some(user)).count() as u32;
-            }
-            erased.forums += u32::from(erased.messages > before);
-            is_exact &= walk.is_over();
-        }
-        is_exact
-    };
-    erased.at_least = timeout_at(Instant::now() + COUNTED_WITHIN, count).await != Ok(true);
+    let counted =
+        timeout_at(Instant::now() + COUNTED_WITHIN, users::count_messages(cx.calls, &mut erased)).await;
+    erased.at_least = counted != Ok(true);
     if asked.dry_run {
         return report(erased);
     }

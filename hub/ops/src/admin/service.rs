@@ -67,6 +67,7 @@ dispatch! { |cx, call|
     remove_account(RemoveAccountRequest) -> RemoveAccountReply =
         accounts::remove_account(cx, call.into_inner()).await?;
     import(ImportRequest) -> ImportReply = import::import(cx, call.into_inner()).await?;
+    select_images(ImportRequest) -> RestoreUploads = import::select_images(cx, call.into_inner()).await?;
     reclaim(ReclaimRequest) -> ImportReply = import::reclaim(cx, call.into_inner()).await?;
     list_accounts(ListAccountsRequest) -> ListAccountsReply =
         people::list(for_page(cx, call.get_ref().after == 0).await, call.into_inner()).await?;

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use loop_raft_store::machine::{Bounds, HubState, apply_command};
+use loop_proto::v1::{self, command::Body};
+use loop_raft_store::machine::{Bounds, HubState, apply_command, deletions::erased_row, level};
 
 use super::{
     super::{
@@ -102,6 +103,33 @@ fn rows_that_follow_the_log_are_those_of_the_state_at_every_step() {
         state.check_invariants().unwrap();
     }
     assert_eq!(seen.len(), 3 + TABLES.len(), "the histories reach everything: {seen:?}");
+}
+
+#[test]
+fn no_row_links_an_erased_user_to_a_forum_even_after_a_rebuild() {
+    let mut history = History::from(1);
+    let mut state = HubState::new(tight());
+    apply_command(&mut state, history.command(Body::RaiseLevel(v1::RaiseLevel { level: level::KNOWN })));
+    for _ in 0..200 {
+        let command = history.next(&state);
+        apply_command(&mut state, command);
+    }
+    let users = |rows: &Rows| -> BTreeSet<u64> {
+        rows.keys().filter(|(table, _)| *table == Table::UserLayer).map(|(_, [user, _])| *user).collect()
+    };
+    let (mut rows, mut window) = rows_of(&state, 2_000);
+    let mut others = users(&rows);
+    let erased = others.pop_first().unwrap();
+    assert!(!others.is_empty());
+
+    let erasure = v1::StoreRows { rows: vec![erased_row(erased.try_into().unwrap())], ..Default::default() };
+    let events = apply_command(&mut state, history.command(Body::StoreRows(erasure))).events;
+    let mut net = Net::default();
+    follow(&mut window, Portion::of(&state, &events, 1), &mut net);
+    write(&mut rows, &net);
+
+    assert_eq!(users(&rows), others);
+    assert_eq!(users(&rows_of(&state, 2_000).0), others);
 }
 
 /// The first row that differs, if any does.

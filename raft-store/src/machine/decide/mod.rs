@@ -28,6 +28,7 @@ mod settings;
 mod sites;
 mod tasks;
 mod uploads;
+mod withdrawals;
 
 use std::sync::Arc;
 

@@ -32,6 +32,7 @@ use super::{
     session::BegunSession,
     tasks::append_task,
     uploads::release_held,
+    withdrawals::withdraw,
 };
 
 const DAY_S: u64 = 86_400;
@@ -43,7 +44,11 @@ const DEVICES_MAX: usize = 5;
 pub(super) fn decide(state: &HubState, request: RequestId, command: SiteCommand) -> Decided {
     match command {
         SiteCommand::Change { scope, expected_version, store, remove } => {
-            change(state, scope, expected_version, store, remove)
+            // A full log must not keep an erasure from beginning. Its job asks again.
+            let withdrawn = withdraw(state, request, &store).unwrap_or_default();
+            let mut decision = change(state, scope, expected_version, store, remove)?;
+            decision.changes.extend(withdrawn);
+            Ok(decision)
         }
         SiteCommand::Append(sender, task) => {
             let appended = append_task(state, request, task.clone())?;
@@ -289,6 +294,9 @@ fn hold(
     check_room_for_work(state)?;
     let session = session.map(|id| BegunSession::find(state, id)).transpose()?;
     message.user_id = session.as_ref().map_or(0, |session| session.record.user_id);
+    if state.is_being_erased(message.user_id) {
+        return Err(outdated());
+    }
     message.at_s = state.now.seconds();
     if state.level < level::OUTBOX {
         message.page.clear();

@@ -88,6 +88,9 @@ impl<'a> NewTask<'a> {
         let ahead = session.as_ref().map_or(0, BegunSession::records);
         let id = next_record(state, ahead)?;
         let user = session.as_ref().map(|session| session.record.user_id);
+        if user.is_some_and(|user| state.is_being_erased(user)) {
+            return Err(rejection(RejectionCode::NotCaughtUp, 0, 0));
+        }
         let (creates, open_message) = state.target_of(&command, user);
         let message_id = if creates { Some(next_message(state)?) } else { None };
         let pictures = message_id

@@ -71,7 +71,7 @@ impl World {
         if self.chance(25) {
             text = format!("{text} {}", LISTED[0]);
         }
-        if self.model.people[who].kind == Kind::Bot || !self.chance(25) {
+        if self.model.people[who].kind == Kind::Bot || self.volunteer.is_some() || !self.chance(25) {
             return Ok(text);
         }
         let own = self.model.images.iter().filter(|image| image.owner == who && self.model.is_served(image));

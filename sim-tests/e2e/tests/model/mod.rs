@@ -8,6 +8,7 @@ mod continuity;
 mod identity;
 mod loss;
 mod reference;
+mod sleepers;
 mod world;
 
 use std::{env, time::Duration};
@@ -73,4 +74,9 @@ async fn private_sites_stay_private_and_whole_through_restores_and_recoveries() 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_conversation_follows_its_person_through_logins_bans_and_erasures() -> Result<()> {
     with_each_seed(STEPS / 2, identity::run).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn people_are_erased_while_their_writes_wait_for_a_sleeping_peer() -> Result<()> {
+    with_each_seed(STEPS / 10, sleepers::run).await
 }

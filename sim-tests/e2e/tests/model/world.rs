@@ -16,6 +16,8 @@ use crate::{erasure::files_with, sink::Sink, sites::token};
 
 pub struct World {
     pub hub: Installation,
+    /// The only peer that holds the forums, if that is not the anchor. Nobody shares images then, because a new one needs the anchor.
+    pub volunteer: Option<Installation>,
     pub sink: Sink,
     pub site: String,
     pub forums: [String; 2],
@@ -44,6 +46,7 @@ impl World {
         let (site, forums, model, clients, image_bytes, markers) = Default::default();
         let mut world = Self {
             hub,
+            volunteer: None,
             sink,
             site,
             forums,
@@ -253,19 +256,20 @@ impl World {
                 "docs/design/sites.md does not say how an erasure reaches {name}"
             );
         }
+        let search = |bytes: &[u8]| -> Vec<_> {
+            let machines = self.volunteer.iter().chain([&self.hub]);
+            machines.flat_map(|machine| files_with(&machine.data_dir(), bytes)).collect()
+        };
         let images = self.model.images.iter().zip(&self.image_bytes);
         let images = images.map(|(image, bytes)| (&image.url, &bytes[..], self.model.is_served(image)));
         for (what, bytes, is_kept) in
             self.deleted_markers().map(|marker| (marker, marker.as_bytes(), false)).chain(images)
         {
-            let files = files_with(&folder, bytes);
+            let files = search(bytes);
             ensure!(files.is_empty() != is_kept, "{what} is in {files:?}");
         }
         for kept in self.model.messages.iter().take(3) {
-            ensure!(
-                !files_with(&folder, kept.text.as_bytes()).is_empty(),
-                "the search does not find {kept:?}"
-            );
+            ensure!(!search(kept.text.as_bytes()).is_empty(), "the search does not find {kept:?}");
         }
         Ok(())
     }

@@ -53,12 +53,25 @@ pub(super) async fn reclaim(cx: &AdminContext, asked: v1::ReclaimRequest) -> Res
     reclaim::take(cx, asked).await
 }
 
+fn decode(cx: &AdminContext, asked: v1::ImportRequest) -> Result<(Import<'_>, Part), Status> {
+    let part = v1::ImportPart::decode(asked.part).ok().and_then(|part| part.kind).ok_or_else(damaged)?;
+    let state = v1::ImportState::decode(asked.state).map_err(|_| damaged())?;
+    Ok((Import { cx, state, opened: None, notes: Vec::new() }, part))
+}
+
+/// Says which images of a piece would be taken.
+pub(super) async fn select_images(
+    cx: &AdminContext,
+    asked: v1::ImportRequest,
+) -> Result<v1::RestoreUploads, Status> {
+    let (import, Part::Images(images)) = decode(cx, asked)? else { return Err(damaged()) };
+    import.select_images(images).await
+}
+
 /// Takes a piece.
 pub(super) async fn import(cx: &AdminContext, asked: v1::ImportRequest) -> Result<v1::ImportReply, Status> {
     check_room(cx)?;
-    let part = v1::ImportPart::decode(asked.part).ok().and_then(|part| part.kind).ok_or_else(damaged)?;
-    let state = v1::ImportState::decode(asked.state).map_err(|_| damaged())?;
-    let mut import = Import { cx, state, opened: None, notes: Vec::new() };
+    let (mut import, part) = decode(cx, asked)?;
     let left_out = match part {
         Part::Survey(head) => return import.survey(head).await,
         Part::Head(head) => import.head(head).await?,

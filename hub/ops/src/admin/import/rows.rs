@@ -227,8 +227,8 @@ impl Import<'_> {
         Ok(false)
     }
 
-    /// Gives images the ids that their forum and messages have here. Those of a forum that was left out stay out.
-    pub async fn images(&self, mut part: v1::RestoreUploads) -> Result<LeftOut, Status> {
+    /// Leaves out the images that were erased here, and those of a forum that was left out.
+    pub async fn select_images(&self, mut part: v1::RestoreUploads) -> Result<v1::RestoreUploads, Status> {
         let forum_id = self.state.forum_id;
         part.uploads.retain(|image| forum_id != 0 || image.forums.is_empty() && image.messages.is_empty());
         fresh(self.cx).await?;
@@ -237,7 +237,14 @@ impl Import<'_> {
             let forum = ForumId::new(forum_id).and_then(|forum| state.forum(forum)).map(|forum| forum.key);
             part.uploads.retain(|image| !erased.has_image(state, forum, image));
         });
-        let ranges = self.ranges(&erased);
+        Ok(part)
+    }
+
+    /// Gives images the ids that their forum and messages have here.
+    pub async fn images(&self, part: v1::RestoreUploads) -> Result<LeftOut, Status> {
+        let forum_id = self.state.forum_id;
+        let mut part = self.select_images(part).await?;
+        let ranges = self.ranges(&self.erased());
         // A message without a place was written while the backup was made, and its id may be another one's here.
         let here = |message: &v1::NamingMessage| {
             Some(v1::NamingMessage {

@@ -24,8 +24,8 @@ use super::{
 const SITES_ONLY: &str = "the backup's policy applies: no new forum is opened outside sites, and Socket.IO is closed if it was there. \
                           `hubctl site policy` changes that";
 
-const CIRCLE: &str = "the circle of devices is back as it was at the backup. Ban again the devices that were lost since, and invite again \
-                      those that have joined since: see `hubctl device list`";
+const CIRCLE: &str = "the circle of devices is back as it was at the backup. Later bans return when a member connects who knows of them. \
+                      Check that with `hubctl device list`, and invite again the devices that have joined since";
 const UNREADABLE: &str = "this hubctl cannot read some entries of the backup, such as bans of devices, and has left them out: restore it \
                           with the hubctl of the hubs' version";
 
@@ -139,10 +139,17 @@ impl Import<'_> {
         // A backup leaves out forums with nothing in them.
         let is_open = |id| state.forum_by_key(ForumKey(id)).is_some();
         let is_free = |id| is_open(id) && !is_refused(id) && sites.of_forum(ForumKey(id)).is_none();
+        // The guest of an earlier backup has signed on since.
+        let gains_heir = |saved: &v1::SiteForum| {
+            let here = sites.forum(scope, ForumKey(entry.key.id));
+            !self.state.is_repeated
+                && saved.heir != 0
+                && here.is_some_and(|here| here.visitor == saved.visitor && here.heir == 0)
+        };
         match &entry.value {
             _ if is_refused(scope.0) => false,
             Value::FormerSite(_) | Value::LinkKey(_) if state.level() < level::FAITHFUL_RESTORES => false,
-            Value::Forum(_) => has_site && is_free(entry.key.id),
+            Value::Forum(saved) => has_site && (is_free(entry.key.id) || gains_heir(saved)),
             Value::FormerSite(_) => is_free(scope.0),
             Value::Policy(_) => sites.all().len() == 0,
             Value::Confinement(record) if scope == Scope::GROUP => record.confined || sites.all().len() == 0,
