@@ -30,6 +30,12 @@ pub trait SiteRules: Send + Sync {
         from: IpAddr,
     ) -> BoxFuture<'a, Result<(u32, String), Refusal>>;
 
+    /// The user who has signed on with this `sub` in their token.
+    #[doc(hidden)]
+    fn user_of(&self, _site: Scope, _sub: &str) -> Option<u32> {
+        None
+    }
+
     /// Whether a user who has entered still may.
     fn may_stay(&self, site: Scope, user: u32, origin: Option<&str>) -> Result<(), Refusal>;
 

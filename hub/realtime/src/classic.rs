@@ -1,18 +1,23 @@
 //! Links to servers of node-multi-server-chat. Each member of their mesh is a client of all others, and tells them on its own link what
 //! they must know.
+//!
+//! These servers send no receipts. But they read in order, so the answer to a ping confirms every message that was sent before it.
 
 use std::{future::pending, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use futures::{SinkExt, StreamExt};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    time::{Instant, interval, sleep, sleep_until, timeout},
+    time::{Instant, sleep, sleep_until, timeout},
 };
 use tokio_tungstenite::{WebSocketStream, client_async, tungstenite::Message};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    core::classic::{number, told},
+    core::{
+        classic::{number, told},
+        receipt::Fate,
+    },
     gateway::Realtime,
     settings::ClassicServer,
 };
@@ -23,9 +28,9 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 /// How long it is waited before the next attempt.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// How often one is asked whether it is there, and how long it may be silent, or take nothing.
+/// How often one is asked whether it is there, and how long it may take to answer or to read.
 const PING_EVERY: Duration = Duration::from_secs(10);
-const SILENT_MAX: Duration = Duration::from_secs(30);
+const SILENT_MAX: Duration = Duration::from_secs(8);
 
 /// When its own link is open, such a server forgets whose users are here: at once, or later if it is busy. So it is told them again, so long
 /// after it has connected.
@@ -44,6 +49,7 @@ where
             if let Ok(Some(socket)) = timeout(CONNECT_WITHIN, connect(&server, dial(server.at))).await {
                 tracing::info!(server = server.id, "a server of node-multi-server-chat is linked");
                 let _ = tell(&realtime, number(at), socket).await;
+                realtime.link_broke(number(at));
                 tracing::info!(
                     server = server.id,
                     "the link to a server of node-multi-server-chat has ended"
@@ -76,7 +82,11 @@ where
     let (_open, mut waiting) = realtime.classic().open(number);
     let (mut version, mut came) = (realtime.follow(), realtime.classic().follow());
     let own = realtime.called(realtime.settings().own_hub);
-    let (mut ping, mut heard_at, mut known) = (interval(PING_EVERY), Instant::now(), None);
+    let mut known = None;
+    let mut pinged_at = Instant::now();
+    // These are the messages before the ping that is under way, if one is, and those since the last ping.
+    let mut before_ping: Option<Vec<u64>> = None;
+    let mut since_ping = Vec::new();
     // One that has just been started may have connected before this link was open, and forget all the same what it is told first.
     let (mut came_at, mut times) = (Instant::now(), 0);
     loop {
@@ -89,18 +99,28 @@ where
                 send(&mut socket, format!("4{event}")).await?;
             }
         }
+        if before_ping.is_none() && (!since_ping.is_empty() || pinged_at.elapsed() >= PING_EVERY) {
+            before_ping = Some(std::mem::take(&mut since_ping));
+            send(&mut socket, "2".to_owned()).await?;
+            pinged_at = Instant::now();
+        }
+        let patience = if before_ping.is_some() { SILENT_MAX } else { PING_EVERY };
         tokio::select! {
             changed = version.changed() => changed.ok()?,
-            event = waiting.recv() => send(&mut socket, format!("4{}", event?)).await?,
-            heard = socket.next() => {
-                heard?.ok()?;
-                heard_at = Instant::now();
+            outgoing = waiting.recv() => {
+                let outgoing = outgoing?;
+                since_ping.extend(outgoing.id);
+                send(&mut socket, format!("4{}", outgoing.event)).await?;
             }
-            _ = ping.tick() => {
-                if heard_at.elapsed() > SILENT_MAX {
+            heard = socket.next() => {
+                if heard?.ok()? == Message::text("3") {
+                    realtime.report(number, &before_ping.take().unwrap_or_default(), Some(Fate::PassedOn));
+                }
+            }
+            () = sleep_until(pinged_at + patience) => {
+                if before_ping.is_some() {
                     return None;
                 }
-                send(&mut socket, "2".to_owned()).await?;
             }
             _ = came.changed() => {
                 came_at = Instant::now();

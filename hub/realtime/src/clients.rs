@@ -4,14 +4,13 @@ use std::{fmt, sync::Arc};
 
 use bytes::Bytes;
 use engineioxide::{DisconnectReason, Socket, Str, handler::EngineIoHandler};
-use loop_proto::v1;
 use serde_json::{json, value::RawValue};
 
 use crate::{
     core::{
         name::UserName,
         packet::{DEFAULT, Malformed, Packet, binary_event_namespace, is_for, no_such_namespace, refusal},
-        receipt::{Asker, Outcome, Refusal, callback_number},
+        receipt::{Asker, Refusal, callback_number},
         rejection::Rejection,
         site,
         storm::{self, messages::Said},
@@ -48,6 +47,9 @@ impl EngineIoHandler for Clients {
         let id = self.realtime.began(client.clone());
         // This is called once for each session.
         let _ = client.data.0.set(id);
+        if let Some(of_websocket) = client.req_parts.extensions.get::<Arc<Tag>>() {
+            let _ = of_websocket.0.set(id);
+        }
         if sessions::engine3(&client) {
             // Clients 1.x and 2.x are in the default namespace unasked.
             self.realtime.tell(id, "0");
@@ -202,8 +204,7 @@ impl Clients {
                 self.realtime.heard_server(asker.id, update.get());
             }
             ("im", Some(message)) if self.are_servers => {
-                self.realtime
-                    .heard_message(v1::RealtimeMessage { json: message.get().to_owned(), receipt_id: 0 });
+                self.realtime.message_from_server(asker.id, message.get());
             }
             _ if self.are_servers => measure::dropped(Dropped::Malformed),
             ("identify", name) => match name.and_then(UserName::of_json) {
@@ -220,7 +221,7 @@ impl Clients {
             _ => {
                 measure::dropped(Dropped::Malformed);
                 let why = "the events are identify, im and follow_users";
-                self.realtime.answer(asker, &Outcome::Refused(Refusal::new("unknown_event", why)).json());
+                self.realtime.answer(asker, &Refusal::new("unknown_event", why).outcome());
             }
         }
     }

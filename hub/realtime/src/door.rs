@@ -1,6 +1,6 @@
 //! HTTP at `/socket.io/`: cross-origin rules, bounds of bodies and sessions, and what clients 1.x do to text. The rest is Engine.IO's.
 
-use std::{error::Error, net::IpAddr, sync::Arc};
+use std::{error::Error, net::IpAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use engineioxide::{
@@ -19,26 +19,29 @@ use http::{
 };
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::{body::Body, service::Service, upgrade::OnUpgrade};
+use hyper_util::rt::TokioIo;
 use loop_proto::v1;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::{
     clients::Clients,
     core::{
         payload::{Coding, Payload},
         query::{Query, id_at},
-        unread::EACH_MAX,
+        unread::{HOLDING_BYTES, WITH_RESERVE_BYTES_MAX},
+        users::ConnectionId,
     },
     gateway::Realtime,
     packets::Packets,
-    sessions::Origin,
+    sessions::{Origin, Tag},
+    throttle::{Throttle, Throttled},
 };
 
 /// Where clients look for it.
 const PATH: &str = "/socket.io";
 
 /// Bytes of packets in one answer to a polling request, which is held until it is read. More than any packet: Engine.IO holds back
-/// the one that does not fit, and loses it if the client changes to a WebSocket in that moment.
+/// the one that does not fit until the next request.
 const ANSWER_BYTES_MAX: u64 = 192 * 1024;
 
 /// What clients 1.x and 2.x call a body with binary packets, and Engine.IO any other.
@@ -56,6 +59,10 @@ const SERVER_BYTES_MAX: usize = 8 << 20;
 
 /// Bytes a WebSocket reads at once; each connection holds so many.
 const READ_BUFFER_BYTES: usize = 1024;
+
+/// A change to a WebSocket waits so long for a moment in which no packet is held back, and looks so often. Else the client goes on polling.
+const UPGRADE_WITHIN: Duration = Duration::from_secs(10);
+const UPGRADE_RETRY: Duration = Duration::from_millis(20);
 
 type Answer = Response<Full<Bytes>>;
 
@@ -87,7 +94,7 @@ impl Door {
             .ping_interval(settings.ping_interval)
             .ping_timeout(settings.ping_timeout)
             // Lists do not wait there: of those a client gets the newest.
-            .max_buffer_size(EACH_MAX)
+            .max_buffer_size(WITH_RESERVE_BYTES_MAX / HOLDING_BYTES)
             // It bounds requests as well.
             .max_payload(ANSWER_BYTES_MAX.max(body_bytes_max as u64))
             .ws_read_buffer_size(READ_BUFFER_BYTES)
@@ -186,9 +193,12 @@ impl Door {
             answer.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("5"));
             return answer;
         }
+        let session = query.session().and_then(|sid| self.realtime.session_of(sid));
         let packets = match parts.method == Method::POST {
             true => match self.packets(parts, query, body).await {
-                Ok(packets) => packets,
+                Ok(payload) => {
+                    Packets::new(payload, Throttle::new(self.realtime.clone(), Tag::shared(session)))
+                }
                 Err(status) => return self.body_refusal(status),
             },
             false => Packets::default(),
@@ -203,11 +213,20 @@ impl Door {
                 request.extensions_mut().insert(Origin(origin.unwrap_or("null").to_owned()));
             }
         }
+        let (first, packets) = request.into_parts();
+        let upgrade = parts.extensions.get::<OnUpgrade>().map(|upgrade| (upgrade.clone(), first.clone()));
         // Neither this service nor the one inside of it fails.
-        let Ok(answer) = self.engine.call(request).await;
+        let Ok(answer) = self.engine.call(Request::from_parts(first, packets)).await;
         let (mut head, body) = answer.into_parts();
         let Ok(body) = body.collect().await;
         let mut body = body.to_bytes();
+        if let Some((upgrade, first)) = upgrade.filter(|_| head.status == StatusCode::SWITCHING_PROTOCOLS) {
+            tokio::spawn(self.clone().serve_websocket(upgrade, first, session));
+        } else if let Some(id) =
+            session.filter(|_| parts.method == Method::GET && head.status == StatusCode::OK)
+        {
+            self.realtime.polled(id, (ANSWER_BYTES_MAX as usize).saturating_sub(body.len()));
+        }
         let told = query.begins().then(|| as_told(&body, settings.own_hub, self.body_bytes_max));
         if let Some(told) = told.flatten() {
             head.headers.insert(CONTENT_LENGTH, HeaderValue::from(told.len()));
@@ -216,8 +235,32 @@ impl Door {
         Response::from_parts(head, Full::new(body))
     }
 
+    /// Hands Engine.IO the connection whose request it has accepted, behind a throttle. `session` is set if the client has polled so far.
+    async fn serve_websocket(self, upgrade: OnUpgrade, mut request: Parts, session: Option<ConnectionId>) {
+        let Ok(connection) = upgrade.await else { return };
+        let safe_moment = async {
+            while session.is_some_and(|id| !self.realtime.begin_upgrade(id)) {
+                sleep(UPGRADE_RETRY).await;
+            }
+        };
+        if timeout(UPGRADE_WITHIN, safe_moment).await.is_err() {
+            return;
+        }
+
+        let tag = Tag::shared(session);
+        request.extensions.insert(tag.clone());
+        let stream = Throttled::new(TokioIo::new(connection), Throttle::new(self.realtime.clone(), tag));
+        // This fails only for a request that Engine.IO cannot read, and it has read this one before.
+        let _ = self.engine.call((stream, Request::from_parts(request, ()))).into_inner();
+    }
+
     /// A polling request's packets, within bounds and with their text mended.
-    async fn packets<B>(&self, parts: &Parts, query: Query<'_>, body: B) -> Result<Packets, StatusCode>
+    async fn packets<B>(
+        &self,
+        parts: &Parts,
+        query: Query<'_>,
+        body: B,
+    ) -> Result<Option<Payload>, StatusCode>
     where
         B: Body<Data = Bytes, Error: Into<Box<dyn Error + Send + Sync>>> + Send,
     {
@@ -227,7 +270,7 @@ impl Door {
             (true, false) => Coding::Counted,
             (true, true) => Coding::CountedBytes,
         };
-        Ok(Payload::read(body, coding).into())
+        Ok(Payload::read(body, coding))
     }
 
     /// The answer to a body that was not read. Socket.IO clients pass its text on with their transport error.
@@ -262,9 +305,6 @@ fn bare<B>(parts: &Parts, query: Query<'_>, body: B) -> http::Result<Request<B>>
     {
         request = request.header(SEC_WEBSOCKET_KEY, key.as_bytes().to_vec());
     }
-    if let Some(upgrade) = parts.extensions.get::<OnUpgrade>() {
-        request = request.extension(upgrade.clone());
-    }
     request.body(body)
 }
 
@@ -273,8 +313,7 @@ fn is_binary(headers: &HeaderMap) -> bool {
 }
 
 /// The first packet of a session as its client is told it: with an id that leads to its hub, and with the longest body that is taken,
-/// by which clients 4.x divide what they send. Engine.IO knows one limit for both ways, and holds back what is above it: when a client
-/// then changes to a WebSocket, that is lost.
+/// by which clients 4.x divide what they send. Engine.IO knows one limit for both ways, and holds back what is above it.
 fn as_told(packet: &[u8], hub: u64, bytes_max: usize) -> Option<String> {
     let packet = std::str::from_utf8(packet).ok()?;
     // To clients 1.x and 2.x its length is told before it.

@@ -8,6 +8,7 @@ use std::{
     },
 };
 
+use loop_proto::overload::{Refusals, Resource};
 use serde_json::Value;
 use tokio::task::yield_now;
 use tokio_util::sync::CancellationToken;
@@ -16,7 +17,12 @@ use super::*;
 use crate::{Forward, Passed, Seat, Seats, Settings, core::storm::messages::answer, forward::NoOtherHub};
 
 fn door(sessions_max: usize) -> Door {
-    Door::new(Realtime::new(Settings::new(1, 1, sessions_max), Arc::new(NoOtherHub)))
+    running(Realtime::new(Settings::new(1, 1, sessions_max), Arc::new(NoOtherHub)))
+}
+
+fn running(realtime: Arc<Realtime>) -> Door {
+    tokio::spawn(realtime.clone().take_care(CancellationToken::new()));
+    Door::new(realtime)
 }
 
 /// The way to the one other hub there is.
@@ -45,7 +51,7 @@ fn two_hubs() -> [Door; 2] {
     let hub = |number: u64, way: &Arc<OtherHub>| {
         let storm: crate::Clock = Arc::new(|| 1_000);
         let settings = Settings { storm: Some(storm), ..Settings::new(number, 1, 16) };
-        Door::new(Realtime::new(settings, way.clone()))
+        running(Realtime::new(settings, way.clone()))
     };
     let [one, two] = [hub(1, &ways[0]), hub(2, &ways[1])];
     assert!(ways[0].0.set(two.clone()).is_ok() && ways[1].0.set(one.clone()).is_ok());
@@ -274,9 +280,42 @@ async fn whoever_says_no_name_takes_nobody_the_place() {
 }
 
 #[tokio::test]
+async fn a_client_that_finds_no_place_is_counted() {
+    let (door, refusals) = (door(1), Refusals::default());
+    door.realtime.count_refusals_in(refusals.clone());
+    Polling::named(&door, "Anna").await;
+    assert_eq!(ask(&door, Method::GET, "EIO=4", String::new()).await.0, StatusCode::SERVICE_UNAVAILABLE);
+    assert_eq!(refusals.total(Resource::RealtimeSessions), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sender_waits_until_it_reads_its_own_copies_and_its_client_that_misses_one_is_disconnected() {
+    let door = door(4);
+    let (anna, idle) = (Polling::named(&door, "Anna").await, Polling::named(&door, "Anna").await);
+    let note = format!(r#"42["im",{{"from":"Anna","to":"Anna","text":"{}"}}]"#, "x".repeat(30_000));
+    let mut burst = std::pin::pin!(async {
+        for _ in 0..60 {
+            assert_eq!(anna.say(&note).await, StatusCode::OK);
+        }
+    });
+    assert!(timeout(Duration::from_secs(5), &mut burst).await.is_err());
+
+    let read = async {
+        let mut notes = 0;
+        while notes < 60 {
+            let (status, heard) = anna.hear().await;
+            assert_eq!(status, StatusCode::OK);
+            notes += heard.matches("\"im\"").count();
+        }
+    };
+    tokio::join!(burst, read);
+    assert_eq!(idle.hear().await.0, StatusCode::BAD_REQUEST);
+}
+
+#[tokio::test(start_paused = true)]
 async fn what_waits_for_a_client_that_does_not_read_is_bounded_in_bytes() {
     let door = door(4);
-    let (anna, billy) = (Polling::named(&door, "Anna").await, Polling::named(&door, "Billy").await);
+    let (anna, billy) = (Polling::named(&door, "Anna").await, Polling::open(&door).await);
     let text = "é".repeat(10_000);
     for at in 0..40 {
         let message =
@@ -286,6 +325,7 @@ async fn what_waits_for_a_client_that_does_not_read_is_bounded_in_bytes() {
     // Whoever reads goes on, with what there was room for.
     let mut heard = anna.hear().await.1;
     assert!(heard.contains("\"at\":0,"));
+    assert!(!door.realtime.begin_upgrade(ConnectionId(1)), "a WebSocket would miss the next packet");
     billy.say("42[\"im\",{\"from\":\"Billy\",\"to\":\"Anna\",\"text\":\"there again\"}]").await;
     while !heard.contains("there again") {
         let (_, more) = anna.hear().await;
@@ -294,6 +334,8 @@ async fn what_waits_for_a_client_that_does_not_read_is_bounded_in_bytes() {
     }
     let messages = heard.matches("\"at\":").count();
     assert!((10..30).contains(&messages), "{messages} messages waited, {} bytes", heard.len());
+    assert_eq!(billy.hear().await.1.matches("unreachable").count(), 40 - messages);
+    assert!(door.realtime.begin_upgrade(ConnectionId(1)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -404,7 +446,6 @@ async fn closing_disconnects_clients_and_leaves_the_servers_of_the_mesh() {
     let for_servers = Door::for_servers(door.realtime.clone());
     assert_eq!(for_servers.answer(request, None).await.status(), StatusCode::OK);
 
-    tokio::spawn(door.realtime.clone().take_care(CancellationToken::new()));
     tokio::time::sleep(std::time::Duration::from_secs(1)).await;
     let names: Vec<_> = door.realtime.connections(0, 10).0.into_iter().map(|one| one.name).collect();
     assert_eq!(names, [None]);

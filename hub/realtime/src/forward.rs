@@ -21,7 +21,13 @@ pub trait Forward: Send + Sync + 'static {
         false
     }
 
-    /// The same for what storms have to say, which is handed back if it cannot be taken now.
+    /// Whether there is a way to a hub, however much waits for it.
+    #[doc(hidden)]
+    fn is_linked(&self, _hub: u64) -> bool {
+        false
+    }
+
+    /// Like [`Self::forward`], for what storms have to say, which is handed back if it cannot be taken now.
     fn storm(&self, hub: u64, news: v1::StormNews) -> Result<(), v1::StormNews>;
 
     /// Has a hub answer a polling request of a client whose session it has.

@@ -3,6 +3,9 @@
 //! What clients are told follows under one lock, in the order in which it was heard, so that no message overtakes another. JSON is
 //! made outside of it.
 
+mod compat;
+mod delivery;
+mod flow;
 mod lists;
 mod receipts;
 mod servers;
@@ -11,16 +14,20 @@ mod sites;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
-    slice::from_ref,
     sync::{Arc, OnceLock, Weak},
     time::Duration,
 };
 
 use engineioxide::Str;
-use loop_proto::{sites::Scope, time::millis, v1};
+use loop_proto::{
+    overload::{Refusals, Resource},
+    sites::Scope,
+    time::millis,
+    v1,
+};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
-    sync::{Notify, mpsc, watch},
+    sync::{Notify, watch},
     time::{Instant, sleep},
 };
 use tokio_util::sync::CancellationToken;
@@ -29,19 +36,19 @@ use crate::{
     admission::{Admission, SiteRules},
     core::{
         classic::place,
-        message::Message,
-        name::UserName,
+        ledger::{Ledger, MESSAGES_MAX},
+        name::{NAME_BYTES_MAX, UserName, in_order},
         pace::MANY_USERS,
-        packet::event_for_client,
-        receipt::{AWAITED_MAX, Asker, Handed, Refusal},
+        receipt::{Asker, Refusal},
         rejection::Rejection,
         site::Person,
-        unread::{ALL_BYTES_MAX, Unread},
+        unread::{ALL_BYTES_MAX, Unread, WITH_RESERVE_BYTES_MAX},
         users::{Change, ConnectionId, LEASE, Users},
     },
-    forward::{Forward, Receipt},
+    forward::Forward,
     lines,
-    measure::{self, Dropped, Way},
+    measure::{self, Dropped},
+    reply_to::ReplyTo,
     sessions::{self, Client, Sessions},
     settings::Settings,
     storms::{Packets, Storms},
@@ -60,6 +67,7 @@ pub struct Realtime {
     admission: OnceLock<Arc<dyn Admission>>,
     /// Weak, because what decides about sites holds the whole hub, and so this gateway.
     site_rules: OnceLock<Weak<dyn SiteRules>>,
+    refusals: OnceLock<Refusals>,
     began: Instant,
     forward: Arc<dyn Forward>,
     classic: Ways,
@@ -92,9 +100,9 @@ struct State {
     members: Users,
     /// Sites with a client that has no list yet.
     stale_sites: BTreeSet<Scope>,
-    /// Where the receipts for messages with a callback go, by their ids.
-    awaited: BTreeMap<u64, mpsc::UnboundedSender<Option<bool>>>,
-    last_receipt_id: u64,
+    ledger: Ledger<ReplyTo>,
+    /// Clients that are not heard now, each with the token that ends its pause.
+    paused: BTreeMap<ConnectionId, CancellationToken>,
 }
 
 impl Realtime {
@@ -108,6 +116,7 @@ impl Realtime {
             settings,
             admission: OnceLock::new(),
             site_rules: OnceLock::new(),
+            refusals: OnceLock::new(),
             began: Instant::now(),
             forward,
             classic: Ways::default(),
@@ -124,6 +133,18 @@ impl Realtime {
     /// Puts clients under these rules; until then there are none. Only the first call counts.
     pub fn admit_by(&self, admission: Arc<dyn Admission>) {
         let _ = self.admission.set(admission);
+    }
+
+    /// Counts what this gateway refuses for lack of resources there. Only the first call has an effect.
+    #[doc(hidden)]
+    pub fn count_refusals_in(&self, refusals: Refusals) {
+        let _ = self.refusals.set(refusals);
+    }
+
+    fn count_refusal(&self, resource: Resource) {
+        if let Some(refusals) = self.refusals.get() {
+            refusals.count(resource);
+        }
     }
 
     /// Whether clients outside sites are served now.
@@ -172,6 +193,9 @@ impl Realtime {
         }
         let oldest = state.sessions.oldest_unnamed().and_then(|id| self.part(&mut state, id));
         drop(state);
+        if oldest.is_none() {
+            self.count_refusal(Resource::RealtimeSessions);
+        }
         oldest.as_ref().map(sessions::close).is_some()
     }
 
@@ -179,6 +203,8 @@ impl Realtime {
     fn part(&self, state: &mut State, id: ConnectionId) -> Option<Client> {
         let client = state.sessions.remove(id);
         state.unread.remove(id);
+        state.ledger.client_left(id);
+        state.resume(id);
         if let Some(storms) = &self.storms {
             storms.leave(id);
         }
@@ -207,7 +233,9 @@ impl Realtime {
 
     /// A session has ended.
     pub(crate) fn ended(&self, id: ConnectionId) {
-        self.part(&mut self.state.lock(), id);
+        let mut state = self.state.lock();
+        self.part(&mut state, id);
+        self.settle(state, Vec::new());
     }
 
     /// A client enters the default namespace. Whether it was not in there yet.
@@ -268,18 +296,6 @@ impl Realtime {
         Ok(())
     }
 
-    /// A client sends a message.
-    pub(crate) fn send(self: &Arc<Self>, asker: Asker, from: Option<IpAddr>, json: &str) {
-        match self.check_rate(from).map(|()| Message::parse(json)) {
-            Ok(Ok(message)) => {
-                measure::message(Way::FromClient, 1);
-                self.trace(asker, |receipt_id| self.deliver(&message, receipt_id));
-            }
-            Ok(Err(rejection)) => self.reject(asker, rejection),
-            Err(refusal) => self.refuse(asker, refusal),
-        }
-    }
-
     /// Tells a client why its packet was not delivered.
     pub(crate) fn reject(&self, asker: Asker, rejection: Rejection) {
         measure::dropped(rejection.into());
@@ -288,81 +304,51 @@ impl Realtime {
 
     /// Tells one client something that is for it alone.
     pub(crate) fn tell(&self, id: ConnectionId, packet: &str) {
-        self.send_all(self.state.lock(), &[id], packet);
+        self.tell_all(self.state.lock(), &[id], packet);
     }
 
-    /// Sends a packet to each of these. Returns those that will get it.
-    fn send_all(
-        &self,
-        mut state: MutexGuard<'_, State>,
-        to: &[ConnectionId],
-        packet: &str,
-    ) -> Vec<ConnectionId> {
-        let sent = to.iter().copied().filter(|id| self.send_to(&mut state, *id, packet)).collect();
-        self.close_all(state, Vec::new());
-        sent
+    /// Sends each of these a packet that it must not miss. A client that has no room for it is disconnected.
+    fn tell_all(&self, mut state: MutexGuard<'_, State>, to: &[ConnectionId], packet: &str) {
+        let misses =
+            |id: &ConnectionId| self.send_to(&mut state, *id, packet, WITH_RESERVE_BYTES_MAX).is_none();
+        let missed = to.iter().copied().filter(misses).collect();
+        self.settle(state, missed);
     }
 
-    /// Closes these, and the slowest if too much waits for all clients together.
-    fn close_all(&self, mut state: MutexGuard<'_, State>, mut clients: Vec<ConnectionId>) {
-        clients.extend(state.unread.slowest());
-        let clients: Vec<Client> = clients.into_iter().filter_map(|id| self.part(&mut state, id)).collect();
-        drop(state);
-        clients.iter().for_each(sessions::close);
-    }
-
-    /// Whether it will get it.
-    fn send_to(&self, state: &mut State, id: ConnectionId, packet: &str) -> bool {
-        let Some(session) = state.sessions.get(id) else { return false };
-        // A copy of its own, by which it is known when it has been read.
-        let packet = Str::copy_from_slice(packet);
-        let is_sent =
-            state.unread.add(id, packet.clone().into(), self.now()) && session.client.emit(packet).is_ok();
-        if !is_sent {
-            measure::dropped(Dropped::SlowClient);
+    /// Ends a change of the state: acts on the ledger's notices, and disconnects these clients. If too much waits for all clients
+    /// together, it disconnects the slowest as well.
+    fn settle(&self, mut state: MutexGuard<'_, State>, mut to_close: Vec<ConnectionId>) {
+        for id in state.unread.slowest() {
+            self.count_refusal(Resource::RealtimeMessages);
+            to_close.push(id);
         }
-        is_sent
-    }
 
-    /// Sends an event to the connections here of two of these users. Also returns the hubs that have connections of either.
-    fn hand_over(
-        &self,
-        state: MutexGuard<'_, State>,
-        users: fn(&State) -> &Users,
-        [from, to]: [&[UserName]; 2],
-        event: &str,
-    ) -> (Handed, Vec<u64>) {
-        let users = users(&state);
-        let (route, is_online) = (users.route_between(from, to), to.iter().any(|name| users.is_online(name)));
-        let mut here: Vec<ConnectionId> = to.iter().flat_map(|name| users.here(name)).copied().collect();
-        let sent = self.send_all(state, &route.here, event);
-        measure::message(Way::ToClient, sent.len() as u64);
-        here.retain(|id| sent.contains(id));
-        (Handed { is_online, here, at: self.now(), ..Handed::default() }, route.hubs)
-    }
-
-    /// Other hubs are asked for a receipt unless its id is 0.
-    fn deliver(&self, message: &Message, receipt_id: u64) -> Handed {
-        let (event, names) = (message.event(), [&message.from, &message.to].map(from_ref));
-        let state = self.state.lock();
-        lines::message(message, &state.users);
-        let (mut handed, hubs) = self.hand_over(state, |state| &state.users, names, &event);
-        if message.forwarded || hubs.is_empty() {
-            return handed;
-        }
-        // A client is heard one packet at a time: this needs no lock to keep its order.
-        let json = message.forwarded_json();
-        for hub in hubs {
-            tracing::trace!(target: "classic", "Forwarding to peer: {}...", self.called(hub));
-            if place(hub).is_some() {
-                handed.is_untraceable |=
-                    measure::passed_on(self.classic.send(hub, event_for_client("im", &json)));
+        // A client that leaves causes notices, and a notice can find its client's queue full.
+        let mut closed = Vec::new();
+        loop {
+            if let Some(id) = to_close.pop() {
+                closed.extend(self.part(&mut state, id));
+            } else if let Some(notice) = state.ledger.next_notice() {
+                to_close.extend(self.act_on(&mut state, notice));
             } else {
-                let message = v1::RealtimeMessage { json: json.clone(), receipt_id };
-                handed.hubs += usize::from(measure::passed_on(self.forward.forward(hub, message)));
+                break;
             }
         }
-        handed
+        drop(state);
+        closed.iter().for_each(sessions::close);
+    }
+
+    /// Queues a packet, unless more than `limit` bytes would then wait for its client. Returns its number among that client's packets.
+    fn send_to(&self, state: &mut State, id: ConnectionId, packet: &str, limit: usize) -> Option<u64> {
+        let session = state.sessions.get_mut(id)?;
+        // A copy of its own, by which it is known when it has been read.
+        let packet = Str::copy_from_slice(packet);
+        if !state.unread.add_within(id, packet.clone().into(), self.now(), limit) {
+            measure::dropped(Dropped::SlowClient);
+            return None;
+        }
+        session.packets += 1;
+        session.client.emit(packet).is_ok().then_some(session.packets)
     }
 
     /// Something clients or other hubs are told has changed.
@@ -380,31 +366,6 @@ impl Realtime {
 
     // What other hubs say, and are told.
 
-    /// A hub passes on a message of one of its clients.
-    pub fn heard_message(&self, message: v1::RealtimeMessage) {
-        self.deliver_forwarded(&message.json);
-    }
-
-    /// The same, with the receipt if that hub wants one.
-    pub fn heard_with_receipt(self: &Arc<Self>, message: v1::RealtimeMessage) -> Option<Receipt> {
-        self.receipt(message.receipt_id, self.deliver_forwarded(&message.json))
-    }
-
-    fn deliver_forwarded(&self, json: &str) -> Handed {
-        match Message::parse_forwarded(json) {
-            Ok(mut message) => {
-                measure::message(Way::FromHub, 1);
-                // Whatever it says of itself: it is never passed on again.
-                message.forwarded = true;
-                self.deliver(&message, 0)
-            }
-            Err(refused) => {
-                measure::dropped(refused.into());
-                Handed::default()
-            }
-        }
-    }
-
     /// A hub says who is connected to it. `false`: something was missed, and it is to say it all.
     pub fn heard_users(&self, hub: u64, news: v1::RealtimeUsers) -> bool {
         let mut state = self.state.lock();
@@ -421,6 +382,7 @@ impl Realtime {
             self.care.notify_one();
         }
         drop(state);
+        self.link_broke(hub);
         if let Some(storms) = &self.storms {
             storms.lost(hub);
         }
@@ -446,17 +408,31 @@ impl Realtime {
 
     // What operators ask.
 
-    /// Up to `limit` users whose names come after `after`; and whether there are more.
+    /// Up to `limit` users whose names come after `after`; and whether there are more. A user of a site is named `SITE/NAME#ID`.
     pub fn users(&self, after: &str, limit: usize) -> (Vec<v1::RealtimeUserInfo>, bool) {
         let state = self.state.lock();
-        let after = UserName::new(after);
-        let mut page = state.users.page(self.settings.own_hub, after.as_ref());
+        let own = self.settings.own_hub;
+        // With its site and id, a name can be one byte longer than any other.
+        let open_after = UserName::new(after.get(..NAME_BYTES_MAX).unwrap_or(after));
+        let open = state.users.page(own, open_after.as_ref()).take(limit.saturating_add(1));
+        let mut all: Vec<_> = open.map(|(name, hubs)| (name.as_str().to_owned(), hubs)).collect();
+        let members: Vec<_> = state.members.page(own, None).collect();
+        drop(state);
+
+        all.extend(members.into_iter().filter_map(|(key, hubs)| {
+            let person = Person::of_key(key)?;
+            Some((format!("{}/{}#{}", person.site.site_id(), person.name(), person.id), hubs))
+        }));
+        all.retain(|(name, _)| in_order(name, after).is_gt());
+        all.sort_by(|(one, _), (other, _)| in_order(one, other));
+
+        let mut page = all.into_iter();
         let on = |(hub_id, connections)| match place(hub_id) {
             Some(_) => v1::RealtimeUserOn { hub_id: 0, connections, server: self.called(hub_id) },
             None => v1::RealtimeUserOn { hub_id, connections, server: String::new() },
         };
-        let info = |(name, hubs): (UserName, Vec<(u64, u32)>)| v1::RealtimeUserInfo {
-            name: name.as_str().to_owned(),
+        let info = |(name, hubs): (String, Vec<(u64, u32)>)| v1::RealtimeUserInfo {
+            name,
             on: hubs.into_iter().map(on).collect(),
         };
         let users = page.by_ref().take(limit).map(info).collect();
@@ -488,7 +464,7 @@ impl Realtime {
         let connections = (state.sessions.count(), self.settings.sessions_max);
         let unread = (state.unread.bytes(), ALL_BYTES_MAX);
         let storms = self.storms.as_ref().map(|storms| ("storm_clients", storms.held()));
-        let callbacks = ("realtime_callbacks", (state.awaited.len(), AWAITED_MAX));
+        let callbacks = ("realtime_callbacks", (state.ledger.count(), MESSAGES_MAX));
         [("realtime_connections", connections), ("realtime_unread_bytes", unread), callbacks]
             .into_iter()
             .chain(storms)
@@ -523,8 +499,10 @@ impl Realtime {
             }
             let something = {
                 let state = self.state.lock();
-                let something =
-                    state.sessions.count() > 0 || state.users.any_lost() || state.members.any_lost();
+                let something = state.sessions.count() > 0
+                    || state.ledger.count() > 0
+                    || state.users.any_lost()
+                    || state.members.any_lost();
                 if !something || is_due {
                     measure::sessions(state.sessions.counts());
                     counted = Some(self.now());
@@ -565,7 +543,8 @@ impl Realtime {
             let outsiders = all.filter(|session| session.is_outsider(now, self.settings.connect_within));
             overdue.extend(outsiders.map(|session| session.client.clone()));
         }
-        drop(state);
+        state.ledger.check(now);
+        self.settle(state, Vec::new());
         overdue.iter().for_each(sessions::close);
     }
 }

@@ -13,9 +13,11 @@ mod gateway;
 mod lines;
 mod measure;
 mod packets;
+mod reply_to;
 mod sessions;
 mod settings;
 mod storms;
+mod throttle;
 mod ways;
 
 pub use admission::{Admission, SiteRules};

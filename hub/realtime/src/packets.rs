@@ -9,7 +9,10 @@ use bytes::Bytes;
 use hyper::body::{Body, Frame};
 use tokio::task::coop::poll_proceed;
 
-use crate::core::{packet::Malformed, payload::Payload};
+use crate::{
+    core::{packet::Malformed, payload::Payload},
+    throttle::Throttle,
+};
 
 /// A request's body. Engine.IO's reader copies for each packet everything it has got of the body: of a body in one piece it
 /// would copy gigabytes.
@@ -22,11 +25,20 @@ pub struct Packets {
     taken: usize,
     /// Where the last of them ended.
     end: usize,
+    /// A request without a body has none.
+    throttle: Option<Throttle>,
 }
 
-impl From<Option<Payload>> for Packets {
-    fn from(payload: Option<Payload>) -> Self {
-        Self { is_malformed: payload.is_none(), payload: payload.unwrap_or_default(), taken: 0, end: 0 }
+impl Packets {
+    /// `payload` is `None` if the body is malformed.
+    pub fn new(payload: Option<Payload>, throttle: Throttle) -> Self {
+        Self {
+            is_malformed: payload.is_none(),
+            payload: payload.unwrap_or_default(),
+            taken: 0,
+            end: 0,
+            throttle: Some(throttle),
+        }
     }
 }
 
@@ -43,6 +55,9 @@ impl Body for Packets {
         }
         let turn = ready!(poll_proceed(cx));
         let Some(end) = self.payload.ends.get(self.taken).copied() else { return Poll::Ready(None) };
+        if let Some(throttle) = &mut self.throttle {
+            ready!(throttle.poll_ready(cx));
+        }
         turn.made_progress();
         let packet = self.payload.body.slice(self.end..end);
         (self.taken, self.end) = (self.taken + 1, end);

@@ -15,6 +15,13 @@ use crate::core::users::ConnectionId;
 #[derive(Debug, Default)]
 pub struct Tag(pub OnceLock<ConnectionId>);
 
+impl Tag {
+    /// A tag for a transport, which is empty if its session has yet to begin.
+    pub fn shared(id: Option<ConnectionId>) -> Arc<Self> {
+        Arc::new(Self(id.map(OnceLock::from).unwrap_or_default()))
+    }
+}
+
 /// The origin of the page that has begun a session.
 #[derive(Clone)]
 pub struct Origin(pub String);
@@ -39,9 +46,20 @@ pub struct Session {
     pub follows: bool,
     /// When it began, since the gateway did.
     pub began: Duration,
+    /// How many packets were queued for it.
+    pub packets: u64,
+    /// Whether a packet did not fit into its last polling answer. Engine.IO keeps that packet where a WebSocket does not look.
+    pub holds_back: bool,
+    /// Whether it has begun to change from polling to a WebSocket.
+    pub has_begun_upgrade: bool,
 }
 
 impl Session {
+    /// Whether it is between polling and a WebSocket.
+    pub fn is_upgrading(&self) -> bool {
+        self.has_begun_upgrade && !is_websocket(&self.client)
+    }
+
     const fn is_in_use(&self) -> bool {
         self.entered || self.elsewhere || self.in_site
     }
@@ -61,6 +79,8 @@ pub struct Sessions {
     entering: VecDeque<(Duration, ConnectionId)>,
     /// Those in which nobody has said a name.
     unnamed: BTreeSet<ConnectionId>,
+    /// The sessions that began by polling, by Engine.IO's ids. Only these get further requests.
+    sids: BTreeMap<String, ConnectionId>,
     next: u64,
 }
 
@@ -78,10 +98,24 @@ impl Sessions {
         if !entered {
             self.entering.push_back((now, id));
         }
+        if !is_websocket(&client) {
+            self.sids.insert(client.id.to_string(), id);
+        }
         let (elsewhere, in_site, follows) = (false, false, false);
         self.all.insert(
             id,
-            Session { client, entered, elsewhere, in_site, outside_since: now, follows, began: now },
+            Session {
+                client,
+                entered,
+                elsewhere,
+                in_site,
+                outside_since: now,
+                follows,
+                began: now,
+                packets: 0,
+                holds_back: false,
+                has_begun_upgrade: false,
+            },
         );
         self.unnamed.insert(id);
         id
@@ -90,7 +124,9 @@ impl Sessions {
     /// A session has ended, or is to end.
     pub fn remove(&mut self, id: ConnectionId) -> Option<Client> {
         self.unnamed.remove(&id);
-        self.all.remove(&id).map(|session| session.client)
+        let client = self.all.remove(&id)?.client;
+        self.sids.remove(&client.id.to_string());
+        Some(client)
     }
 
     /// A session has a name now, or has it no more.
@@ -110,6 +146,16 @@ impl Sessions {
     /// A session, while there is one.
     pub fn get(&self, id: ConnectionId) -> Option<&Session> {
         self.all.get(&id)
+    }
+
+    /// The same, to change it.
+    pub fn get_mut(&mut self, id: ConnectionId) -> Option<&mut Session> {
+        self.all.get_mut(&id)
+    }
+
+    /// The session that a request names.
+    pub fn by_sid(&self, sid: &str) -> Option<ConnectionId> {
+        self.sids.get(sid).copied()
     }
 
     /// A session enters the default namespace, or leaves it. Whether it was in there before.

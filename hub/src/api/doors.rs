@@ -49,8 +49,10 @@ pub struct RealtimeAdmission {
 
 impl Admission for RealtimeAdmission {
     fn is_open(&self) -> bool {
-        self.choice.unwrap_or_else(|| {
-            self.state.read(|state| !state.sites().policy().is_some_and(|policy| policy.closes_realtime))
+        self.state.read(|state| {
+            let is_allowed = || !state.sites().policy().is_some_and(|policy| policy.closes_realtime);
+            // A restore that another hub has awaited also ends the sessions that began here before it.
+            self.choice.unwrap_or_else(is_allowed) && !state.sites().backups().holds_visitors
         })
     }
 

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import http from 'node:http';
+import { bursts } from './bursts.mjs';
 import { Client, GENERATIONS, HUBS, TRANSPORTS, closeAll, please, until } from './clients.mjs';
 import { rejections } from './rejections.mjs';
 import { storm } from './storm.mjs';
@@ -307,9 +308,8 @@ async function hubs() {
   console.log('hubs that die and return');
 }
 
-// One hub alone is a mesh of one.
+// One hub alone is a mesh of one. Hub 2 is dead already.
 async function alone() {
-  await please('kill 2');
   await please('kill 3');
   const [anna, billy] = [await new Client(1).as('Anna'), await new Client(1, { version: '1.4.5' }).as('Billy')];
   billy.say('Billy', 'Anna', 'just us');
@@ -330,6 +330,8 @@ await balanced();
 await python();
 await storm([1, 2, 3, 2].map((hub) => `${HUBS[hub - 1]}/storm`));
 await hubs();
+const untold = await bursts();
+assert.ok(untold <= 0, `${untold} messages were lost in silence`);
 await alone();
 closeAll();
 process.exit(0);

@@ -97,6 +97,10 @@ async function apart() {
   assert.equal(await outcome(ann, { to: 'Bob', text: 'which?' }), 'invalid_message');
   assert.equal(await outcome(ann, { to_id: namesake.id, text: 'this one' }), 'delivered');
   await namesake.gets('this one');
+  assert.equal(await outcome(ann, { to_sub: 'another Bob', text: 'by our own id' }), 'delivered');
+  assert.equal((await namesake.gets('by our own id')).to_id, namesake.id);
+  assert.equal(await outcome(ann, { to_sub: 'Cy' }), 'offline');
+  await please(`find ${tea.id}/Bob#${namesake.id}`);
   assert.deepEqual([bob.with('this one'), open.with('hello'), stranger.messages], [[], [], []]);
   assert.ok(stranger.lists.every(({ list }) => `${list}` === 'Cy') && open.lists.every(({ list }) => !/Ann\b|Cy/.test(`${list}`)));
 

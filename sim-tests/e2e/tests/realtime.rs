@@ -4,8 +4,8 @@
 use std::{path::Path, process::Stdio, time::Duration};
 
 use anyhow::{Context, Result, bail, ensure};
-use loop_local::Who;
-use loop_sim_tests::{hubctl, stories::tell, system::System};
+use loop_local::{Who, free_ports};
+use loop_sim_tests::{hubctl, installation::Installation, stories::tell, system::System};
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
@@ -30,9 +30,35 @@ async fn programs_and_socket_io_clients_go_on_while_hubs_are_killed() -> Result<
     Ok(())
 }
 
+/// Each of two hubs takes the other for a server of node-multi-server-chat, so both directions of that protocol are used.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_burst_through_a_mesh_arrives_in_order_or_is_refused() -> Result<()> {
+    let ports = free_ports(2, &[])?;
+    let mut hubs = [Installation::hub()?, Installation::hub()?];
+    let mut operators = Vec::new();
+    for (at, hub) in hubs.iter_mut().enumerate() {
+        let own = format!("--node-id {} --mesh-listen 127.0.0.1:{}", at + 1, ports[at]);
+        let other = format!("--mesh-peer server-{}=http://127.0.0.1:{}", 2 - at, ports[1 - at]);
+        hub.start(&format!("--join-token volunteers {own} {other}"))?;
+        operators.push(format!("http://{}", hub.flag("--ops-listen").context("no port for operators")?));
+    }
+    let urls = hubs.each_ref().map(|hub| hub.url.clone());
+    let mut node = start(&urls, &operators, "mesh.mjs")?;
+    let mut lines = BufReader::new(node.stdout.take().context("a pipe")?).lines();
+    while let Some(line) = timeout(STORY_WITHIN, lines.next_line()).await?? {
+        println!("{line}");
+        if line == "!kill 2" {
+            hubs[1].kill().await?;
+            node.stdin.as_mut().context("a pipe")?.write_all(b"done\n").await?;
+        }
+    }
+    ensure!(node.wait().await?.success(), "the story ended badly: {}", hubs[0].log());
+    Ok(())
+}
+
 /// Runs a script of `realtime/`, and carries out its orders.
 pub async fn run_story(system: &mut System, script: &str) -> Result<()> {
-    let mut node = start(system, script)?;
+    let mut node = start(&system.hubs(), &system.for_operators(), script)?;
     let told = timeout(STORY_WITHIN, listen(&mut node, system)).await;
     told.with_context(|| format!("the story was not told within {STORY_WITHIN:?}"))??;
     let ended = node.wait().await?;
@@ -40,7 +66,7 @@ pub async fn run_story(system: &mut System, script: &str) -> Result<()> {
     Ok(())
 }
 
-fn start(system: &System, script: &str) -> Result<Child> {
+fn start(hubs: &[String], operators: &[String], script: &str) -> Result<Child> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("e2e/realtime");
     ensure!(
         folder.join("node_modules").is_dir(),
@@ -48,7 +74,8 @@ fn start(system: &System, script: &str) -> Result<Child> {
     );
     Command::new("node")
         .arg(folder.join(script))
-        .env("LOOP_HUBS", system.hubs().join(","))
+        .env("LOOP_HUBS", hubs.join(","))
+        .env("LOOP_OPERATORS", operators.join(","))
         .env("LOOP_PYTHON", python()?)
         .current_dir(&folder)
         .stdin(Stdio::piped())
@@ -72,6 +99,10 @@ async fn listen(node: &mut Child, system: &mut System) -> Result<()> {
                 system.cluster.wait_ready().await?;
             }
             Some(("hubctl", line)) => _ = hubctl::done(system, 0, line).await?,
+            Some(("find", name)) => {
+                let users = hubctl::ask(system, 0, "realtime users").await?.out;
+                ensure!(users.contains(name), "{name} is not in\n{users}");
+            }
             None if order == "look" => operators_see(system).await?,
             _ => bail!("an unknown order: {order}"),
         }

@@ -86,6 +86,10 @@ async fn visitors_wait_for_the_restore_and_are_the_same_people_afterwards() -> R
     for (probe, status) in [("healthz", 200), ("readyz", 503)] {
         assert_eq!(ben.at(&new.url).get(probe, &[]).await?.status, status);
     }
+    for service in ["socket.io/", "devices"] {
+        let early = ben.at(&new.url).get(service, &[("EIO", "4"), ("transport", "polling")]).await?;
+        assert!(early.status == 503 && early.body.contains("being restored"), "{early:?}");
+    }
     assert_exit(&new, &format!("backup {backup}-empty"), 7, "awaits a restore").await?;
     new.done(&format!("restore {backup} --drill")).await?;
 

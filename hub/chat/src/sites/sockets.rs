@@ -75,13 +75,7 @@ impl Rules {
         let identity = token::verify(token.trim(), &keys, &site.site_id(), log.now().seconds());
         let identity =
             identity.map_err(|why| Refusal::new("invalid_token", format!("the token is refused: {why}")))?;
-        let key = Key { scope: site, kind: Kind::Identity, id: identity.subject };
-        let user = || {
-            log.read(|state| match &state.sites().get(&key)?.value {
-                Value::Identity(known) => Some(known.user_id),
-                _ => None,
-            })
-        };
+        let user = || log.read(|state| user_with_subject(state, site, identity.subject));
 
         // Only a person's first visit writes to the log. It gives them the user whom moderators can ban.
         if user().is_none() {
@@ -114,6 +108,11 @@ impl SiteRules for Rules {
         Box::pin(self.enter(site, token, origin, from))
     }
 
+    fn user_of(&self, site: Scope, sub: &str) -> Option<u32> {
+        let subject = token::subject(&site.site_id(), sub);
+        self.sites.0.log.read(|state| user_with_subject(state, site, subject))
+    }
+
     fn may_stay(&self, site: Scope, user: u32, origin: Option<&str>) -> Result<(), Refusal> {
         self.check(|state, now| {
             check_access(state, site, user, now)?;
@@ -135,6 +134,13 @@ impl SiteRules for Rules {
             let message = v1::Sender { scope: site.to_bytes(), address, recipient, ..Default::default() };
             state.admit_direct(sender, &message, now).map_err(|denial| denied(&denial))
         })
+    }
+}
+
+fn user_with_subject(state: &HubState, site: Scope, subject: [u8; 16]) -> Option<u32> {
+    match &state.sites().get(&Key { scope: site, kind: Kind::Identity, id: subject })?.value {
+        Value::Identity(known) => Some(known.user_id),
+        _ => None,
     }
 }
 

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use futures::StreamExt;
 use loop_assist::Hall;
 use loop_hub_consensus::group::{Disk, Freshness};
-use loop_net::{channel::MESSAGE_BYTES_MAX, queue::Queue, tls::Insecure};
+use loop_net::{channel::MESSAGE_BYTES_MAX, tls::Insecure};
 use loop_proto::{
     ids::PeerId,
     time::millis,
@@ -18,10 +18,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use tonic::Code;
 
-use super::{
-    links::{Link, OUTGOING_KILOBYTES_MAX, OUTGOING_MAX},
-    parts::Mesh,
-};
+use super::{links::Link, parts::Mesh};
 
 /// How often the set of hubs is looked at, and how long a broken link waits.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
@@ -75,10 +72,10 @@ impl LinkKeeper {
     async fn keep(&self, other: u64) {
         let Mesh { group, .. } = &self.mesh;
         let Some(channel) = group.channel(other) else { return };
-        let (tx, rx) = Queue::new(OUTGOING_MAX, OUTGOING_KILOBYTES_MAX);
+        let (link, rx) = Link::new();
         let hello = link_request::Kind::Hello(group.own_id());
         // The channel is new and has room for its first message.
-        let _ = tx.try_send(v1::LinkRequest { kind: Some(hello) });
+        link.send(hello);
         let mut client = HubServiceClient::new(channel)
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX);
@@ -109,7 +106,6 @@ impl LinkKeeper {
                 return group.look_elsewhere(other);
             }
         };
-        let link = Link { outgoing: tx, unanswered: Arc::default(), next_request: Arc::default() };
         let _open = Open::new(&self.mesh, self.hall.as_deref(), other, &link);
         let mut replies = replies.into_inner();
         // The other hub speaks at least once every heartbeat; a silent link is a broken one. Lost packets take round trips to replace.
@@ -208,7 +204,7 @@ impl LinkKeeper {
                     link.send(link_request::Kind::RealtimeResync(true));
                 }
             }
-            link_reply::Kind::RealtimeReceipt(receipt) => self.mesh.realtime.heard_receipt(receipt),
+            link_reply::Kind::RealtimeReceipt(receipt) => self.mesh.realtime.receipt_from_hub(other, receipt),
             link_reply::Kind::StormClients(news) => {
                 if let Some(storms) = self.mesh.realtime.storms() {
                     storms.heard_clients(other, news);
@@ -262,8 +258,7 @@ mod tests {
     async fn a_link_to_a_hub_that_has_left_the_group_does_not_count_as_open_and_who_asked_over_it_is_told() {
         let mesh = lone_mesh();
         let links = mesh.links.clone();
-        let (tx, _rx) = Queue::new(8, 8);
-        let link = Link { outgoing: tx, unanswered: Arc::default(), next_request: Arc::default() };
+        let (link, _rx) = Link::new();
         let task = tokio::spawn({
             let mesh = mesh.clone();
             async move {

@@ -10,6 +10,7 @@ use std::{
     },
 };
 
+use futures::{Stream, stream};
 use loop_net::queue::{Gone, Queue};
 use loop_proto::v1::{self, link_reply, link_request};
 use parking_lot::Mutex;
@@ -20,7 +21,12 @@ pub(super) const OUTGOING_MAX: usize = 1024;
 /// And their kilobytes.
 pub(super) const OUTGOING_KILOBYTES_MAX: u32 = 64 * 1024;
 
-/// What direct messages may take of it, the one part in so many: beside them there is always room for requests for rows, by which
+/// Direct messages of Socket.IO have a queue of their own, of so many messages and kilobytes. Their senders are slowed down long before
+/// it is full, and are told if it is.
+const DIRECT_MAX: usize = 16_384;
+const DIRECT_KILOBYTES_MAX: u32 = 16 * 1024;
+
+/// What meetings and storms may take of the first queue, the one part in so many: beside them there is always room for requests for rows, by which
 /// forums are read.
 const OF_WHICH_MESSAGES: usize = 4;
 
@@ -44,6 +50,7 @@ impl Default for Links {
 #[derive(Clone)]
 pub(super) struct Link {
     pub(super) outgoing: Queue<v1::LinkRequest>,
+    direct: Queue<v1::LinkRequest>,
     pub(super) unanswered: Arc<Mutex<BTreeMap<u64, oneshot::Sender<v1::RowsReply>>>>,
     pub(super) next_request: Arc<AtomicU64>,
 }
@@ -101,6 +108,12 @@ impl Links {
         rx.await.map_err(|_| Gone)
     }
 
+    /// Sends a direct message to another hub. `false`: there is no link to it, or too much waits for it.
+    pub(super) fn send_direct(&self, hub: u64, kind: link_request::Kind) -> bool {
+        let request = v1::LinkRequest { kind: Some(kind) };
+        self.open.lock().get(&hub).is_some_and(|link| link.direct.try_send(request).is_ok())
+    }
+
     /// Sends what clients have to say at another hub. `false`: there is no link to it, or too much waits for it.
     pub(super) fn send_message(&self, hub: u64, kind: link_request::Kind) -> bool {
         self.for_messages(hub).is_some_and(|link| link.send(kind))
@@ -113,6 +126,14 @@ impl Links {
 }
 
 impl Link {
+    /// A link, and the stream that empties its two queues in turn.
+    pub(super) fn new() -> (Self, impl Stream<Item = v1::LinkRequest> + Send + Unpin + 'static) {
+        let (outgoing, requests) = Queue::new(OUTGOING_MAX, OUTGOING_KILOBYTES_MAX);
+        let (direct, messages) = Queue::new(DIRECT_MAX, DIRECT_KILOBYTES_MAX);
+        let link = Self { outgoing, direct, unanswered: Arc::default(), next_request: Arc::default() };
+        (link, stream::select(requests, messages))
+    }
+
     fn takes_messages(&self) -> bool {
         self.outgoing.waiting() < OUTGOING_MAX / OF_WHICH_MESSAGES
             && self.outgoing.kilobytes_waiting() < OUTGOING_KILOBYTES_MAX as usize / OF_WHICH_MESSAGES
@@ -145,13 +166,13 @@ mod tests {
     async fn however_many_direct_messages_there_are_forums_are_still_read_over_the_same_link() {
         let links = Links::default();
         for message in ["x".into(), "x".repeat(32 * 1024)] {
-            let (outgoing, _unread) = Queue::new(OUTGOING_MAX, OUTGOING_KILOBYTES_MAX);
-            let link = Link { outgoing, unanswered: Arc::default(), next_request: Arc::default() };
+            let (link, _unread) = Link::new();
             links.open.lock().insert(2, link.clone());
             let message =
                 link_request::Kind::RealtimeMessage(v1::RealtimeMessage { json: message, receipt_id: 0 });
             let sent = (0..2 * OUTGOING_MAX).take_while(|_| links.send_message(2, message.clone())).count();
             assert!(sent > 100, "{sent}");
+            assert!((0..=DIRECT_MAX).any(|_| !links.send_direct(2, message.clone())));
             let before = link.outgoing.waiting();
             for _ in 0..OUTGOING_MAX / 2 {
                 let asked = links.ask_rows(2, 1, v1::RowsRequest::default()).now_or_never();

@@ -64,11 +64,15 @@ impl Ways {
 
 impl Forward for Ways {
     fn forward(&self, hub: u64, message: v1::RealtimeMessage) -> bool {
-        self.links.send_message(hub, link_request::Kind::RealtimeMessage(message))
+        self.links.send_direct(hub, link_request::Kind::RealtimeMessage(message))
     }
 
     fn forward_in_site(&self, hub: u64, message: v1::RealtimeSiteMessage) -> bool {
-        self.links.send_message(hub, link_request::Kind::SiteMessage(message))
+        self.links.send_direct(hub, link_request::Kind::SiteMessage(message))
+    }
+
+    fn is_linked(&self, hub: u64) -> bool {
+        self.links.count(|other| other == hub) > 0
     }
 
     fn storm(&self, hub: u64, news: v1::StormNews) -> Result<(), v1::StormNews> {

@@ -5,6 +5,9 @@ use std::fmt::Write;
 
 /// The same JSON text in ASCII. Such characters stand in strings only, so that escaping them changes no meaning.
 pub fn to_ascii(json: &str) -> String {
+    if json.is_ascii() {
+        return json.to_owned();
+    }
     let mut ascii = String::with_capacity(json.len());
     for character in json.chars() {
         if character.is_ascii() {

@@ -4,7 +4,7 @@ use loop_proto::v1;
 use serde::Deserialize;
 use serde_json::{Value, json, value::RawValue};
 
-use super::{name::UserName, packet::event_for_client};
+use super::{name::UserName, packet::event_for_client, receipt::Refusal};
 
 /// Most of them.
 pub const SERVERS_MAX: usize = 16;
@@ -70,6 +70,26 @@ pub fn told(own: &str, news: &[v1::RealtimeUsers]) -> Vec<String> {
         true => vec![event(json!({ "peerId": own, "list": users.collect::<Vec<_>>() }))],
         false => users.map(|user| event(json!({ "peerId": own, "user": user }))).collect(),
     }
+}
+
+/// The fields that say who a message is between, and whether it is a bounce. They can be read of a message above the limits, too.
+#[derive(Deserialize)]
+pub(crate) struct Envelope<'a> {
+    #[serde(borrow)]
+    pub from: &'a RawValue,
+    #[serde(borrow)]
+    pub to: &'a RawValue,
+    #[serde(borrow)]
+    pub error: Option<&'a RawValue>,
+}
+
+/// Tells a user of such a server that their message has failed. These servers pass on nothing but messages, so it is one from `own`.
+pub(crate) fn bounce(own: &str, [from, to]: [&UserName; 2], refusal: &Refusal) -> String {
+    let error = refusal.about(to);
+    let text =
+        format!("A message to {} has failed: {}", to.as_str(), error["message"].as_str().unwrap_or_default());
+    let message = json!({"from": own, "to": from.as_str(), "text": text, "error": error, "forwarded": true});
+    event_for_client("im", &message.to_string())
 }
 
 #[cfg(test)]

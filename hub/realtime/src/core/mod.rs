@@ -6,6 +6,7 @@ pub mod changes;
 pub mod classic;
 pub mod double_utf8;
 pub mod error_event;
+pub(crate) mod ledger;
 pub mod list;
 pub mod message;
 pub mod name;

@@ -43,6 +43,10 @@ const WHOLE_MAX: u64 = 1 << 53;
 
 /// How two names stand to one another in the order of JavaScript.
 pub fn in_order(one: &str, other: &str) -> Ordering {
+    // Each message looks up several names, and most of them need no conversion.
+    if one.is_ascii() || other.is_ascii() {
+        return one.cmp(other);
+    }
     one.encode_utf16().cmp(other.encode_utf16())
 }
 

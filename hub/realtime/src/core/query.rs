@@ -38,6 +38,11 @@ impl<'a> Query<'a> {
         self.session.is_none()
     }
 
+    /// Engine.IO's id of the session.
+    pub(crate) fn session(&self) -> Option<&'a str> {
+        self.session
+    }
+
     /// The hub that has the session, as far as that is said.
     pub fn hub(&self) -> Option<u64> {
         self.hub

@@ -1,13 +1,14 @@
-//! What a client's callback is told: whether its message was delivered, or why its event was refused.
-
-use std::time::Duration;
+//! What a client is told of its event: whether its message was delivered, or why the event was refused.
 
 use serde::Serialize;
+use serde_json::{Value, json};
 
-use super::{ascii::to_ascii, packet::head, users::ConnectionId};
-
-/// Callbacks that may wait on one hub. Beyond that a message is still sent, and is not confirmed.
-pub(crate) const AWAITED_MAX: usize = 16_384;
+use super::{
+    ascii::to_ascii,
+    name::UserName,
+    packet::{event_in, head},
+    users::ConnectionId,
+};
 
 /// Where the answer to an event goes.
 #[derive(Clone, Copy)]
@@ -16,20 +17,6 @@ pub(crate) struct Asker {
     pub namespace: &'static str,
     /// The number of its callback, if it has one.
     pub callback: Option<u64>,
-}
-
-/// Where a message has gone.
-#[derive(Default)]
-pub(crate) struct Handed {
-    /// Whether its recipient is connected anywhere.
-    pub is_online: bool,
-    /// The recipient's connections in whose queue it is, and since when.
-    pub here: Vec<ConnectionId>,
-    pub at: Duration,
-    /// Hubs that were asked for a receipt.
-    pub hubs: usize,
-    /// Whether a server of the original has it. These send no receipts.
-    pub is_untraceable: bool,
 }
 
 /// Why a client may not do something.
@@ -73,33 +60,67 @@ impl Refusal {
         serde_json::to_string(self).unwrap_or_default()
     }
 
+    /// The argument of the callback of a refused event.
+    pub(crate) fn outcome(&self) -> String {
+        self.json().replacen('{', r#"{"delivered":false,"#, 1)
+    }
+
+    /// The argument of an `error` event about a message for this user.
+    pub(crate) fn about(&self, to: &UserName) -> Value {
+        let mut error = json!(self);
+        error["to"] = to.as_str().into();
+        error
+    }
+
     /// The packet that a client sees as `connect_error`.
     pub(crate) fn connect_error(&self, namespace: &str) -> String {
         format!("{}{}", head('4', namespace), serde_json::json!({"message": self.message, "data": self}))
     }
 }
 
-/// What has become of a message.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
-    /// A connection of the recipient has taken it.
-    Delivered,
-    /// None has, and none will.
-    Refused(Refusal),
+/// What has become of a message, from worst to best. A message that went to several places has the best of their results.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Fate {
+    /// The recipient is connected nowhere.
+    Offline,
+    /// No connection of the recipient has taken it, and none will.
+    Unreachable,
     /// It was sent, and nobody has said that it arrived.
     Unconfirmed,
+    /// A server of node-multi-server-chat has read it. These do not say whether their client has.
+    PassedOn,
+    /// A connection of the recipient has taken it.
+    Delivered,
 }
 
-impl Outcome {
-    /// The argument of the callback.
-    pub fn json(&self) -> String {
-        let unconfirmed = || Refusal::new("unconfirmed", "the message was sent, and may or may not arrive");
-        let (delivered, why) = match self {
-            Self::Delivered => return r#"{"delivered":true}"#.to_owned(),
-            Self::Refused(refusal) => ("false", refusal.json()),
-            Self::Unconfirmed => ("null", unconfirmed().json()),
+impl Fate {
+    /// Why the message does not count as delivered.
+    pub fn refusal(self) -> Option<Refusal> {
+        match self {
+            Self::Offline => Some(Refusal::offline()),
+            Self::Unreachable => {
+                let why = "the recipient has just left or reads too slowly, or their hub cannot be reached";
+                Some(Refusal::new("unreachable", why))
+            }
+            Self::Unconfirmed | Self::PassedOn => {
+                Some(Refusal::new("unconfirmed", "the message was sent, and may or may not arrive"))
+            }
+            Self::Delivered => None,
+        }
+    }
+
+    /// The packet for the sender. A sender without a callback hears only of failures.
+    pub fn packet(self, asker: Asker, to: &UserName) -> Option<String> {
+        let Some(number) = asker.callback else {
+            let error = self.refusal().filter(|_| self != Self::PassedOn)?.about(to);
+            return Some(to_ascii(&event_in(asker.namespace, "error", &error.to_string())));
         };
-        why.replacen('{', &format!("{{\"delivered\":{delivered},"), 1)
+        let outcome = match self.refusal() {
+            None => r#"{"delivered":true}"#.to_owned(),
+            Some(refusal) if self <= Self::Unreachable => refusal.outcome(),
+            Some(doubt) => doubt.json().replacen('{', r#"{"delivered":null,"#, 1),
+        };
+        Some(callback_packet(asker.namespace, number, &outcome))
     }
 }
 

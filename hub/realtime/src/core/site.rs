@@ -101,23 +101,55 @@ pub fn connection_in_use() -> Refusal {
     Refusal::new("connection_in_use", "a site needs a connection of its own: give the option forceNew")
 }
 
+/// How a message names its recipient.
+enum Address {
+    /// The hubs know the user by this id.
+    Id(u32),
+    /// The site's own application knows the user by this id, which is the `sub` of their token.
+    Sub(String),
+}
+
+impl Address {
+    fn of(fields: &Fields<'_>) -> Result<Self, &'static str> {
+        const MISSING: &str = "in a site, a message needs to_id, one of the ids in update_client, or to_sub, the sub in the recipient's token";
+        if let Some(id) = fields.get("to_id").filter(|id| id.get() != "null") {
+            return serde_json::from_str(id.get()).map(Self::Id).map_err(|_| MISSING);
+        }
+        match fields.get("to_sub").and_then(|sub| serde_json::from_str(sub.get()).ok()) {
+            Some(Value::String(sub)) if sub.contains('@') => {
+                Err("to_sub takes no e-mail address, because any user could find out whose it is: use to_id")
+            }
+            Some(Value::String(sub)) if !sub.is_empty() => Ok(Self::Sub(sub)),
+            Some(Value::Number(sub)) => Ok(Self::Sub(sub.to_string())),
+            _ => Err(MISSING),
+        }
+    }
+}
+
+/// The person with this id, if they are connected.
+pub fn recipient(all: &Users, site: Scope, id: u32) -> Result<Person, Refusal> {
+    keys(all, site, Some(id)).into_iter().find_map(Person::of_key).ok_or_else(Refusal::offline)
+}
+
 /// A message as a client of a site has written it.
 pub struct Draft<'a> {
-    to_id: u32,
+    to: Address,
     fields: Fields<'a>,
 }
 
 impl<'a> Draft<'a> {
     pub fn parse(json: &'a str) -> Result<Self, Refusal> {
         let fields = Fields::within(json, MESSAGE_BYTES_MAX, FIELDS_MAX)?;
-        let to_id = fields.get("to_id").and_then(|id| serde_json::from_str(id.get()).ok());
-        let why = "in a site, a message needs to_id: one of the ids in update_client";
-        Ok(Self { to_id: to_id.ok_or_else(|| Refusal::new("invalid_message", why))?, fields })
+        let to = Address::of(&fields).map_err(|why| Refusal::new("invalid_message", why))?;
+        Ok(Self { to, fields })
     }
 
-    /// Whom it is for.
-    pub fn recipient(&self, all: &Users, site: Scope) -> Result<Person, Refusal> {
-        keys(all, site, Some(self.to_id)).into_iter().find_map(Person::of_key).ok_or_else(Refusal::offline)
+    /// The id of the user whom it is for. Somebody who has never signed on is offline.
+    pub fn to_id(&self, user_of: impl FnOnce(&str) -> Option<u32>) -> Result<u32, Refusal> {
+        match &self.to {
+            Address::Id(id) => Ok(*id),
+            Address::Sub(sub) => user_of(sub).ok_or_else(Refusal::offline),
+        }
     }
 
     /// Its JSON, in which the hub says who it is from and for, whatever the client has claimed.
@@ -150,12 +182,18 @@ mod tests {
         for (json, expected) in [
             (r#"{"to_id":1}"#, Ok(1)),
             (r#"{"to":"Zoë","to_id":12}"#, Ok(12)),
+            (r#"{"to_sub":"42"}"#, Ok(12)),
+            (r#"{"to_sub":42,"to_id":null}"#, Ok(12)),
+            (r#"{"to_sub":42,"to_id":1}"#, Ok(1)),
+            (r#"{"to_sub":12}"#, Err("offline")),
+            (r#"{"to_sub":"bob@example.org"}"#, Err("invalid_message")),
             (r#"{"to_id":4}"#, Err("offline")),
             (r#"{"to_id":2}"#, Err("offline")),
             (r#"{"to":"Zoë"}"#, Err("invalid_message")),
             (r#"{"to_id":"1"}"#, Err("invalid_message")),
         ] {
-            let found = Draft::parse(json).and_then(|draft| draft.recipient(&connected(), TEA));
+            let id = Draft::parse(json).and_then(|draft| draft.to_id(|sub| (sub == "42").then_some(12)));
+            let found = id.and_then(|id| recipient(&connected(), TEA, id));
             let found = found.map(|person| person.id).map_err(|refusal| json!(refusal)["code"].clone());
             assert_eq!(found, expected.map_err(Value::from), "{json}");
         }

@@ -15,9 +15,12 @@ use super::users::ConnectionId;
 pub const EACH_BYTES_MAX: usize = 1280 * 1024;
 
 /// What it takes to hold a packet, beside its own bytes: its places here and in Engine.IO's queue, and what they share.
-const HOLDING_BYTES: usize = 256;
+pub(crate) const HOLDING_BYTES: usize = 256;
 
-/// No more packets than this ever wait for one client.
+/// Answers to a client's own events may fill its queue up to this. When a recipient leaves, thousands of errors can be due at once.
+pub(crate) const WITH_RESERVE_BYTES_MAX: usize = 4 * EACH_BYTES_MAX;
+
+/// No more messages of others than this ever wait for one client.
 pub const EACH_MAX: usize = EACH_BYTES_MAX / HOLDING_BYTES;
 
 /// Bytes that may wait for all clients.
@@ -63,10 +66,21 @@ fn cost(packet: &Bytes) -> usize {
 impl Unread {
     /// A client is to be sent this packet, which must be nobody else's. `false`: too much waits for it already.
     pub fn add(&mut self, to: ConnectionId, packet: Bytes, now: Duration) -> bool {
+        self.add_within(to, packet, now, EACH_BYTES_MAX)
+    }
+
+    /// The same with another limit, in bytes.
+    pub(crate) fn add_within(
+        &mut self,
+        to: ConnectionId,
+        packet: Bytes,
+        now: Duration,
+        limit: usize,
+    ) -> bool {
         let waiting = self.waiting.entry(to).or_default();
         self.bytes -= waiting.forget_read();
         let cost = cost(&packet);
-        if waiting.bytes + cost > EACH_BYTES_MAX {
+        if waiting.bytes + cost > limit {
             return false;
         }
         waiting.bytes += cost;
@@ -84,11 +98,21 @@ impl Unread {
         });
     }
 
-    /// Whether a client has read all that it was sent up to this time.
-    pub(crate) fn has_read(&mut self, client: ConnectionId, at: Duration) -> bool {
-        let Some(waiting) = self.waiting.get_mut(&client) else { return true };
+    /// Forgets what a client has read, and returns how many packets still wait for it.
+    pub(crate) fn count_of(&mut self, client: ConnectionId) -> usize {
+        let Some(waiting) = self.waiting.get_mut(&client) else { return 0 };
         self.bytes -= waiting.forget_read();
-        waiting.since().is_none_or(|since| since > at)
+        waiting.packets.len()
+    }
+
+    /// Bytes that wait for one client.
+    pub(crate) fn bytes_of(&self, client: ConnectionId) -> usize {
+        self.waiting.get(&client).map_or(0, |waiting| waiting.bytes)
+    }
+
+    /// The length of the next packet for a client.
+    pub(crate) fn next_bytes(&self, client: ConnectionId) -> Option<usize> {
+        self.waiting.get(&client)?.packets.front().map(|(_, packet)| packet.len())
     }
 
     /// A client is gone.

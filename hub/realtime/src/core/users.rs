@@ -52,6 +52,20 @@ pub struct Route {
     pub hubs: Vec<u64>,
 }
 
+/// Who gets a message.
+pub(crate) struct Audience {
+    /// The recipient's connections on this gateway.
+    pub recipients: Vec<ConnectionId>,
+    /// The sender's connections on this gateway, which get a copy.
+    pub copies: Vec<ConnectionId>,
+    /// The hubs to which it is forwarded.
+    pub hubs: Vec<u64>,
+    /// Those of them that have only the sender's connections.
+    pub copy_hubs: Vec<u64>,
+    /// Whether the recipient has a connection on another gateway.
+    pub is_elsewhere: bool,
+}
+
 /// Everybody who is connected.
 #[derive(Debug, Default)]
 pub struct Users {
@@ -179,29 +193,35 @@ impl Users {
 
     /// Where a message goes. One that is forwarded goes to no other hub, whatever is believed of it.
     pub fn route(&self, message: &Message) -> Route {
-        let Route { here, hubs } = self.route_between(from_ref(&message.from), from_ref(&message.to));
-        Route { here, hubs: if message.forwarded { Vec::new() } else { hubs } }
+        let audience = self.audience(from_ref(&message.from), from_ref(&message.to), message.forwarded);
+        Route { here: [audience.recipients, audience.copies].concat(), hubs: audience.hubs }
     }
 
-    /// Where one goes that no hub has passed on. Its sender and its recipient may each have several names.
-    pub(crate) fn route_between(&self, from: &[UserName], to: &[UserName]) -> Route {
-        let names = || to.iter().chain(from.iter().filter(|name| !to.contains(name)));
-        let here = names().flat_map(|name| self.here(name)).copied().collect();
-        let has = |remote: &Remote| names().any(|name| remote.connections(name) > 0);
-        Route {
-            here,
-            hubs: self.there.iter().filter(|(_, remote)| has(remote)).map(|(hub, _)| *hub).collect(),
+    /// Who gets a message. Its sender and its recipient may each have several names.
+    pub(crate) fn audience(&self, from: &[UserName], to: &[UserName], is_forwarded: bool) -> Audience {
+        let senders = from.iter().filter(|name| !to.contains(name));
+        let mut audience = Audience {
+            recipients: to.iter().flat_map(|name| self.here(name)).copied().collect(),
+            copies: senders.flat_map(|name| self.here(name)).copied().collect(),
+            hubs: Vec::new(),
+            copy_hubs: Vec::new(),
+            is_elsewhere: false,
+        };
+        for (hub, remote) in &self.there {
+            let has = |names: &[UserName]| names.iter().any(|name| remote.connections(name) > 0);
+            let has_recipient = has(to);
+            audience.is_elsewhere |= has_recipient;
+            if !is_forwarded && (has_recipient || has(from)) {
+                audience.hubs.push(*hub);
+                audience.copy_hubs.extend((!has_recipient).then_some(*hub));
+            }
         }
+        audience
     }
 
     /// A user's connections on this gateway.
     pub(crate) fn here(&self, name: &UserName) -> &[ConnectionId] {
         self.here.get(name).map_or(&[], Vec::as_slice)
-    }
-
-    /// Whether a user is connected anywhere.
-    pub(crate) fn is_online(&self, name: &UserName) -> bool {
-        self.gateways(name) > 0
     }
 
     /// The users whose names are longer than `prefix` and begin with it, in order.

@@ -139,14 +139,8 @@ impl Realtime {
         }
         let packet = event_in(DEFAULT, event, argument);
         for some in to.chunks((AT_ONCE_BYTES / packet.len()).clamp(1, AT_ONCE)) {
-            self.tell_or_close(some, &packet);
+            self.tell_all(self.state.lock(), some, &packet);
             sleep(interval(0, packet.len(), some.len())).await;
         }
-    }
-
-    fn tell_or_close(&self, to: &[ConnectionId], packet: &str) {
-        let mut state = self.state.lock();
-        let missed = to.iter().copied().filter(|id| !self.send_to(&mut state, *id, packet)).collect();
-        self.close_all(state, missed);
     }
 }

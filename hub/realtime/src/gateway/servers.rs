@@ -1,15 +1,22 @@
 //! Servers of node-multi-server-chat that are members of the mesh, as they speak on their own links to this gateway.
 
+use std::slice::from_ref;
+
 use loop_proto::v1;
 
 use super::{Realtime, State};
 use crate::{
     core::{
-        classic::{Update, number},
+        classic::{Envelope, Update, bounce, number},
+        message::Message,
+        name::UserName,
+        packet::event_for_client,
+        receipt::Refusal,
         users::{Change, ConnectionId},
     },
     lines,
     measure::{self, Dropped},
+    reply_to::ReplyTo,
 };
 
 impl Realtime {
@@ -45,8 +52,53 @@ impl Realtime {
         self.changed(&mut state, change.unwrap_or(Change::Nothing));
         if change.is_none() {
             // It has connected another time since, and only there it has told all.
-            self.close_all(state, vec![id]);
+            self.settle(state, vec![id]);
         }
+    }
+
+    /// One of them passes on a message of one of its clients.
+    pub(crate) fn message_from_server(&self, connection: ConnectionId, json: &str) {
+        let envelope = serde_json::from_str(json).ok().and_then(|Envelope { from, to, error }| {
+            Some((UserName::of_json(from)?, UserName::of_json(to)?, error))
+        });
+        let Some((from, to, error)) = envelope else { return measure::dropped(Dropped::Malformed) };
+        let message = Message::parse_forwarded(json);
+
+        let state = self.state.lock();
+        let message = match message {
+            Ok(message) => message,
+            Err(rejection) => {
+                measure::dropped(rejection.into());
+                return self.bounce(&state, connection, [&from, &to], &rejection.into());
+            }
+        };
+        let audience = state.users.audience(from_ref(&from), from_ref(&to), true);
+        if let Some(error) = error
+            && self.settings.classic.iter().any(|server| server.id == from.as_str())
+        {
+            // That server is a hub too, and this is its bounce.
+            return self.tell_all(state, &audience.recipients, &event_for_client("error", error.get()));
+        }
+        drop(state);
+
+        let is_only_a_copy = audience.recipients.is_empty() && !audience.copies.is_empty();
+        let reply_to =
+            if is_only_a_copy { ReplyTo::Nobody } else { ReplyTo::Server { connection, from, to } };
+        self.deliver_forwarded(message, reply_to);
+    }
+
+    /// Tells the sender of a message that came on this connection why it has failed. `names` are the sender and the recipient.
+    pub(super) fn bounce(
+        &self,
+        state: &State,
+        connection: ConnectionId,
+        names: [&UserName; 2],
+        refusal: &Refusal,
+    ) {
+        // A server that has never named a user has nobody to tell.
+        let Some(&(server, _)) = state.servers.get(&connection) else { return };
+        let event = bounce(&self.called(self.settings.own_hub), names, refusal);
+        self.count_forwarding(server, self.classic.send(server, event, None));
     }
 
     /// A connection has ended that may have been one of theirs.

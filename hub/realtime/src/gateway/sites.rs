@@ -18,13 +18,13 @@ use crate::{
         name::UserName,
         pace::interval,
         packet::{event_in, head},
-        receipt::{Asker, Handed, Refusal},
+        receipt::{Asker, Refusal},
         rejection::Rejection,
         site::{self, Draft, NAMESPACE, Person},
         users::{Change, ConnectionId},
     },
-    forward::Receipt,
     measure::{self, Way},
+    reply_to::{Receipts, ReplyTo},
     sessions::{self, Client},
 };
 
@@ -99,7 +99,7 @@ impl Realtime {
         state.members.identify(id, person.key);
         state.stale_sites.insert(site);
         self.members_changed(&state, Change::List);
-        self.send_all(state, &[id], &format!("{}{{\"sid\":\"{}\"}}", head('0', NAMESPACE), client.id));
+        self.tell_all(state, &[id], &format!("{}{{\"sid\":\"{}\"}}", head('0', NAMESPACE), client.id));
         Ok(())
     }
 
@@ -150,12 +150,13 @@ impl Realtime {
     }
 
     /// A member sends a message.
-    pub(crate) fn send_in_site(self: &Arc<Self>, asker: Asker, client: &Client, from: &Person, json: &str) {
+    pub(crate) fn send_in_site(&self, asker: Asker, client: &Client, from: &Person, json: &str) {
         let address = sessions::address(client);
         let checked = self.check_rate(address).and_then(|()| {
             let (draft, rules) = (Draft::parse(json)?, self.rules()?);
             rules.may_stay(from.site, from.id, sessions::origin(client))?;
-            let to = draft.recipient(&self.state.lock().members, from.site)?;
+            let to_id = draft.to_id(|sub| rules.user_of(from.site, sub))?;
+            let to = site::recipient(&self.state.lock().members, from.site, to_id)?;
             rules.may_send(from.site, from.id, to.id, address)?;
             Ok((draft.signed(from, &to), to))
         });
@@ -164,35 +165,39 @@ impl Realtime {
             Err(refusal) => return self.refuse(asker, refusal),
         };
         measure::message(Way::FromClient, 1);
-        self.trace(asker, |receipt_id| {
-            let (mut handed, hubs) = self.hand_to_members(from, &to, &json);
-            let (sender, recipient) = (from.key.as_str().to_owned(), to.key.as_str().to_owned());
-            let message = v1::RealtimeSiteMessage { json, receipt_id, sender, recipient };
-            let is_sent = |hub: &u64| measure::passed_on(self.forward.forward_in_site(*hub, message.clone()));
-            handed.hubs = hubs.into_iter().filter(is_sent).count();
-            handed
-        });
+        let name = UserName::new(to.name()).unwrap_or_else(|| to.key.clone());
+        let (receipt_id, hubs) = self.hand_to_members(from, &to, &json, ReplyTo::Client { asker, to: name });
+
+        let (sender, recipient) = (from.key.as_str().to_owned(), to.key.as_str().to_owned());
+        let message = v1::RealtimeSiteMessage { json, receipt_id, sender, recipient };
+        for hub in hubs {
+            self.note_forwarding(hub, receipt_id, self.forward.forward_in_site(hub, message.clone()));
+        }
     }
 
-    fn hand_to_members(&self, from: &Person, to: &Person, json: &str) -> (Handed, Vec<u64>) {
+    /// Returns the message's id in the ledger, and the hubs to which it must be forwarded.
+    fn hand_to_members(&self, from: &Person, to: &Person, json: &str, reply_to: ReplyTo) -> (u64, Vec<u64>) {
         let event = event_in(NAMESPACE, "im", json);
+        let is_forwarded = reply_to.connection().is_none();
         let state = self.state.lock();
         let [from, to] = [from.id, to.id].map(|user| site::keys(&state.members, to.site, Some(user)));
-        self.hand_over(state, |state| &state.members, [&from, &to], &event)
+        let audience = state.members.audience(&from, &to, is_forwarded);
+        (self.hand_over(state, &audience, &event, reply_to), audience.hubs)
     }
 
     /// A hub passes on a message of a member. This one checks it again, because that one may not know of a ban yet.
-    pub fn heard_in_site(self: &Arc<Self>, message: v1::RealtimeSiteMessage) -> Option<Receipt> {
+    #[doc(hidden)]
+    pub fn site_message_from_hub(&self, message: &v1::RealtimeSiteMessage, receipts: &Receipts) {
         let [from, to] = [&message.sender, &message.recipient].map(|key| Person::of_key(UserName::new(key)?));
         let is_allowed = |(from, to): &(Person, Person)| {
             self.rules().and_then(|rules| rules.may_send(to.site, from.id, to.id, None)).is_ok()
         };
         measure::message(Way::FromHub, 1);
-        let handed = from
-            .zip(to)
-            .filter(is_allowed)
-            .map(|(from, to)| self.hand_to_members(&from, &to, &message.json).0);
-        self.receipt(message.receipt_id, handed.unwrap_or_default())
+        let reply_to = ReplyTo::hub(receipts, message.receipt_id);
+        match from.zip(to).filter(is_allowed) {
+            Some((from, to)) => _ = self.hand_to_members(&from, &to, &message.json, reply_to),
+            None => Self::turn_back(&reply_to),
+        }
     }
 
     /// Like [`Self::heard_users`], for the people of sites.
