@@ -220,7 +220,7 @@ impl Edge {
             Route::Plugin if self.config.plugins => return self.plugin(parts, &head, body).await,
             Route::ImageExists => uploads::exists(parts),
             Route::MissingImage => uploads::missing(),
-            Route::File => join::or_invitation(parts, self.file(parts, &head).await),
+            Route::File => self.file_or_invitation(parts, &head).await,
             Route::Front => pages::front(&self.config, &head.base_url, &hubs()),
             Route::Site => return self.site(parts, &head, body).await,
             Route::Join => return self.join(parts, &head, body).await,

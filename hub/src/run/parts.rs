@@ -99,8 +99,7 @@ pub(super) async fn open(
     let mesh = Mesh::new(known_hubs(&config, &io, &folder, &storage), mounts::realtime(&config, &io));
     let browsers = Browsers::default();
     let cache = WindowCache::new(state.clone(), config.window_bytes_max);
-    // A leader's word counts for two election times.
-    let freshness = Arc::new(Freshness::new(config.election.1 * 2, mesh.group.topology.clone()));
+    let freshness = freshness(&config, &mesh);
     let counted = Counted { traffic: mesh.traffic.clone(), freshness: freshness.clone() };
     let mut sink: Arc<dyn ApplySink> =
         OnApplied::new(mesh.presence.clone(), browsers.clone(), cache.clone(), counted, state.clone());
@@ -116,8 +115,7 @@ pub(super) async fn open(
     let routes = Routes { group: mesh.group.clone(), door: door.clone(), own_log };
     let proposer = Proposer::start(routes, follow_leader(&raft), shutdown.clone());
     let log = AgreedLog::new(state, proposer, freshness, mesh.group.clone(), io.clone());
-    let opinions = Opinions::new(mesh.clone(), log.clone(), io.clone(), fleet.policy.clone());
-    let windows = Windows::new(cache, PeerRows::new(mesh.clone(), io.clone()), Some(opinions));
+    let windows = windows(cache, &mesh, &log, &io, &fleet);
     let people = People::new(&config, &env, &raft, &log, &windows, &shutdown);
     let beside = beside(io, https, &config, log.clone(), people.mailer.clone(), projection.clone());
     let health =
@@ -157,6 +155,22 @@ pub(super) async fn open(
         traces,
         shutdown,
     })
+}
+
+/// A leader's word counts for two election times.
+fn freshness(config: &HubConfig, mesh: &Mesh) -> Arc<Freshness> {
+    Arc::new(Freshness::new(config.election.1 * 2, mesh.group.topology.clone()))
+}
+
+fn windows(
+    cache: Arc<WindowCache>,
+    mesh: &Mesh,
+    log: &AgreedLog,
+    io: &Io,
+    fleet: &FleetConfig,
+) -> Arc<Windows> {
+    let opinions = Opinions::new(mesh.clone(), log.clone(), io.clone(), fleet.policy.clone());
+    Windows::new(cache, PeerRows::new(mesh.clone(), io.clone()), Some(opinions))
 }
 
 fn watch_resources(health: &Health, config: &HubConfig, env: &Environment, windows: Arc<Windows>) {

@@ -87,6 +87,7 @@ mod staff;
 mod standalone;
 mod static_files;
 mod storms;
+mod subscribers;
 mod traces;
 mod truth;
 mod uploads;

@@ -7,7 +7,8 @@
 //! Mails that somebody has requested are in a short replicated list. Subscribers' notifications follow from the
 //! messages in the log; only the position up to which people were notified is replicated. When the leader has
 //! reached the mail server, it claims a mail in the log, and then sends it. So a mail is lost if its hub fails in
-//! between. People then request the link again, and subscribers are notified of the next message.
+//! between. People then request the link again, and subscribers are notified of the next message. The same holds for
+//! a notification that waits for its forum's peers while later ones are claimed.
 //!
 //! # Digests: at least once
 //!
@@ -18,6 +19,7 @@ mod digests;
 mod health;
 mod letters;
 mod news;
+mod postponed;
 mod readers;
 mod sender;
 mod smtp;

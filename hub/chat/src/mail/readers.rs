@@ -2,7 +2,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures::future::join_all;
 use loop_atomjump::{ForumWindow, Words, words_of};
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_gateway::CallError;
@@ -41,42 +40,32 @@ pub struct Readers {
 type Users = Vec<u32>;
 
 impl Readers {
-    /// Each person who is told of one of these messages, in the order in which they are told.
-    pub async fn of(&self, mut said: Vec<Said>) -> Vec<(Told, EmailKey, Arc<Notice>)> {
-        // Most forums have no subscribers, and most people no account: then nobody is asked for the forum's rows.
-        self.log.read(|state| said.retain(|said| may_tell_anybody(state, said)));
-        let notices = join_all(said.into_iter().map(|said| self.look_up(said))).await;
+    /// Returns each person who is told of a message, in the order of their mails. It fails if the forum cannot be loaded now.
+    pub async fn of(&self, said: &Arc<Said>) -> Result<Vec<(Told, EmailKey, Arc<Notice>)>, CallError> {
         let mut told = Vec::new();
-        for (record, users, notice) in notices.into_iter().flatten() {
-            // Only who has shown that they read the mail of their address.
-            let reader = |state: &HubState, user: u32| {
-                let account = state.accounts().of_user(user).filter(|account| account.is_confirmed)?;
-                Some((Told { record, user }, EmailKey::of(&account.email), notice.clone()))
-            };
-            for users in users.chunks(PORTION) {
-                self.log.read(|state| told.extend(users.iter().filter_map(|user| reader(state, *user))));
-            }
+        // Most forums have no subscribers, and most people no account: then nobody is asked for the forum's rows.
+        if !self.log.read(|state| may_tell_anybody(state, said)) {
+            return Ok(told);
         }
-        told
-    }
+        let Some((users, notice)) = self.notice(said).await? else { return Ok(told) };
+        let notice = Arc::new(notice);
 
-    /// What is told of a message, by the record that it is in, and to whom.
-    async fn look_up(&self, said: Said) -> Option<(u64, Users, Arc<Notice>)> {
-        let said = Arc::new(said);
-        match self.notice(&said).await {
-            Ok(found) => found.map(|(users, notice)| (said.record, users, Arc::new(notice))),
-            Err(error) => {
-                tracing::warn!(forum = %said.forum, %error, "nobody can say whom to tell of a message");
-                None
-            }
+        // Only who has shown that they read the mail of their address.
+        let reader = |state: &HubState, user: u32| {
+            let account = state.accounts().of_user(user).filter(|account| account.is_confirmed)?;
+            Some((Told { record: said.record, user }, EmailKey::of(&account.email), notice.clone()))
+        };
+        for users in users.chunks(PORTION) {
+            self.log.read(|state| told.extend(users.iter().filter_map(|user| reader(state, *user))));
         }
+        Ok(told)
     }
 
     /// What this person is told of the same message now. `None`: nothing any more. While a mail waits people delete what they have
     /// written, come back by themselves, or want to hear no more.
-    pub async fn again(&self, notice: &Notice, user: u32) -> Option<Notice> {
-        let (users, notice) = self.notice(&notice.said).await.ok()??;
-        users.contains(&user).then_some(notice)
+    pub async fn again(&self, notice: &Notice, user: u32) -> Result<Option<Notice>, CallError> {
+        let found = self.notice(&notice.said).await?;
+        Ok(found.filter(|(users, _)| users.contains(&user)).map(|(_, notice)| notice))
     }
 
     /// What is told of a message, and to whom; `None`: it is deleted.

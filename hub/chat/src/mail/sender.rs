@@ -2,13 +2,14 @@
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use lettre::Message;
 use loop_atomjump::Words;
 use loop_hub_consensus::{
     log::{AgreedLog, PROPOSE_WITHIN, ProposeError},
     raft::HubRaftNode,
 };
+use loop_hub_gateway::CallError;
 use loop_net::{
     buckets::{Buckets, Pace},
     io::Io,
@@ -20,7 +21,7 @@ use loop_proto::{
 };
 use loop_raft_store::machine::{
     HubState, level,
-    mail::AskedMail,
+    mail::{AskedMail, Told},
     sites::{Destination, Queue},
 };
 use metrics::counter;
@@ -35,6 +36,7 @@ use super::{
     health::ServerHealth,
     letters::{About, Letters, Notice},
     news::{LATE_MS, News},
+    postponed::{Announcement, Postponed},
     readers::Readers,
     smtp::{Answer, Conversation},
     test_mail,
@@ -48,7 +50,7 @@ use crate::{
 
 /// How often it is looked what is due.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// What a new leader gives peers to show up before it asks them who subscribes: of what nobody can say then, nobody is told.
+/// What a new leader gives peers to show up before it asks them who subscribes.
 const SETTLE: Duration = Duration::from_secs(3);
 /// How long a mail waits at most.
 const LATE: Duration = Duration::from_millis(LATE_MS);
@@ -125,6 +127,7 @@ struct Desk {
     /// When it was looked what was asked for.
     asked_at: Instant,
     notices: VecDeque<Due>,
+    postponed: Postponed,
     /// Claimed by this hub, and wanted later.
     again: VecDeque<Due>,
     digests: Digests,
@@ -204,6 +207,11 @@ impl Mailer {
         }
         let told = |state: &HubState| (state.level() >= level::MAIL).then(|| state.mail().told());
         let Some(told) = self.log.read(told) else { return };
+        if desk.notices.is_empty() {
+            let messages = desk.postponed.take_due(Instant::now());
+            self.announce(desk, messages, told).await;
+        }
+
         let now = Instant::now();
         // Most forums have no subscribers: then the next messages are looked at.
         while desk.notices.is_empty() && now.elapsed() < CHECK_INTERVAL {
@@ -214,13 +222,43 @@ impl Mailer {
             }
             // Of those before it all are told.
             said.retain(|said| said.record >= told.record);
-            let notices = self.readers.of(said).await;
-            let untold = notices.into_iter().filter(|(notice, ..)| *notice > told);
-            desk.notices.extend(untold.map(|(notice, to, about)| {
-                let claim = v1::ClaimMail { asked: 0, record_id: notice.record, user_id: notice.user };
-                Due::new(to, About::Message(about), claim, now + LATE)
-            }));
+            let messages = said.into_iter().map(|said| Announcement { said: Arc::new(said), told });
+            self.announce(desk, messages.collect(), told).await;
         }
+    }
+
+    /// Queues the mails about these messages, or postpones them. The mails up to `claimed` can no longer be claimed.
+    async fn announce(&self, desk: &mut Desk, messages: Vec<Announcement>, claimed: Told) {
+        let found = join_all(messages.iter().map(|message| self.readers.of(&message.said))).await;
+        let now = Instant::now();
+        for (message, readers) in messages.into_iter().zip(found) {
+            let Ok(readers) = readers else {
+                tracing::info!(forum = %message.said.forum, "mails to subscribers wait for their forum's peers");
+                if !desk.postponed.add(message, now) {
+                    self.log.refusals().count(Resource::Mail);
+                }
+                continue;
+            };
+            for (notice, to, about) in readers.into_iter().filter(|(notice, ..)| *notice > message.told) {
+                let claim = v1::ClaimMail { asked: 0, record_id: notice.record, user_id: notice.user };
+                let due = Due::new(to, About::Message(about), claim, now + LATE);
+                if notice > claimed {
+                    desk.notices.push_back(due);
+                } else if self.is_within_pace(&due) {
+                    // This hub has claimed a later mail meanwhile, so no other hub will send this one.
+                    desk.notices.push_back(Due { claim: None, ..due });
+                }
+            }
+        }
+    }
+
+    /// Counts a mail towards its recipient's rate limit.
+    fn is_within_pace(&self, due: &Due) -> bool {
+        let is_allowed = self.paces.take(1, &[((due.to, due.about.kind()), PACE)]).is_ok();
+        if !is_allowed {
+            note(due.about.kind(), "too_many", "");
+        }
+        is_allowed
     }
 
     /// Finds out what was asked for. A hub that leads no more is left with what it has claimed.
@@ -232,6 +270,7 @@ impl Mailer {
         if !self.raft.is_leader() || self.log.read(|state| state.sites().backups().is_drill) {
             (desk.leads_since, desk.news) = (None, None);
             desk.notices.clear();
+            desk.postponed = Postponed::default();
             if desk.again.is_empty() {
                 // This hub makes no further attempt, so it would never learn that the server works again.
                 self.health.lock().forget_failures();
@@ -320,37 +359,42 @@ impl Mailer {
     /// Claims a mail and hands it over. Whether the conversation goes on.
     async fn send(&self, mut due: Due, conversation: &mut Conversation, desk: &mut Desk) -> bool {
         let kind = due.about.kind();
-        if let Some(claim) = due.claim.take() {
-            if !self.claim(claim).await {
-                return true;
-            }
-            if self.paces.take(1, &[((due.to, kind), PACE)]).is_err() {
-                note(kind, "too_many", "");
-                return true;
-            }
-        }
-        let letter = self.letter(&due).await;
-        let Some(letter) = letter.filter(|_| Instant::now() < due.until) else {
-            note(kind, "too_late", "");
+        if let Some(claim) = due.claim.take()
+            && !(self.claim(claim).await && self.is_within_pace(&due))
+        {
             return true;
-        };
+        }
         let quotes = matches!(due.about, About::Message(_)) && !due.is_plain;
-        let outcome = self.hand_over(conversation, &letter, kind, quotes).await;
+        let letter = if Instant::now() < due.until { self.letter(&due).await } else { Ok(None) };
+        let outcome = match letter {
+            Ok(Some(letter)) => self.hand_over(conversation, &letter, kind, quotes).await,
+            Ok(None) => {
+                note(kind, "too_late", "");
+                return true;
+            }
+            Err(_) => {
+                self.try_later(due, desk);
+                return true;
+            }
+        };
         match outcome {
             Some(Outcome::Refused) if quotes => desk.again.push_front(Due { is_plain: true, ..due }),
-            Some(Outcome::NotNow(_)) if desk.again.len() < AGAIN_MAX => {
-                due.failures += 1;
-                due.from = Instant::now()
-                    + outbox::backoff(AGAIN_AFTER, due.failures, self.letters.io.random_id()[0]);
-                desk.again.push_back(due);
-            }
-            Some(Outcome::NotNow(_)) => {
-                note(kind, "refused", "it has postponed too many");
-                self.log.refusals().count(Resource::Mail);
-            }
+            Some(Outcome::NotNow(_)) => self.try_later(due, desk),
             _ => {}
         }
         outcome == Some(Outcome::Delivered)
+    }
+
+    /// Keeps a claimed mail for another attempt, if there is room.
+    fn try_later(&self, mut due: Due, desk: &mut Desk) {
+        if desk.again.len() >= AGAIN_MAX {
+            note(due.about.kind(), "refused", "it has postponed too many");
+            return self.log.refusals().count(Resource::Mail);
+        }
+        due.failures += 1;
+        due.from =
+            Instant::now() + outbox::backoff(AGAIN_AFTER, due.failures, self.letters.io.random_id()[0]);
+        desk.again.push_back(due);
     }
 
     /// Hands over a mail, and counts the outcome; `None`: that is not known. `quotes`: it may have visitors' words.
@@ -430,22 +474,25 @@ impl Mailer {
         !is_gone
     }
 
-    /// The mail as it is to be now; `None`: nobody is to get it any more.
-    async fn letter(&self, due: &Due) -> Option<Message> {
-        let mut account = self.log.read(|state| state.accounts().by_key(&due.to).cloned())?;
-        if let About::NewAddress(_) = due.about {
-            let is_its = |change: &&v1::AddressChange| change.user_id == account.user;
-            account.email =
-                self.log.read(|state| Some(address::waiting(state).find(is_its)?.email.clone()))?;
-        }
+    /// Writes the mail as it must be now, unless nobody is to get it any more. It fails if its forum cannot be loaded.
+    async fn letter(&self, due: &Due) -> Result<Option<Message>, CallError> {
+        let account = self.log.read(|state| {
+            let mut account = state.accounts().by_key(&due.to)?.clone();
+            if let About::NewAddress(_) = due.about {
+                let change = address::waiting(state).find(|change| change.user_id == account.user)?;
+                account.email.clone_from(&change.email);
+            }
+            Some(account)
+        });
+        let Some(account) = account else { return Ok(None) };
         let about = match &due.about {
             About::Message(notice) => {
-                let notice = self.readers.again(notice, account.user).await?;
+                let Some(notice) = self.readers.again(notice, account.user).await? else { return Ok(None) };
                 About::Message(Arc::new(Notice { text: notice.text.filter(|_| !due.is_plain), ..notice }))
             }
             asked => asked.clone(),
         };
-        self.letters.write(&about, &account, self.log.now())
+        Ok(self.letters.write(&about, &account, self.log.now()))
     }
 
     /// Whether this hub sends the mail, and nobody else ever will.
@@ -479,6 +526,7 @@ impl Desk {
             asked: VecDeque::new(),
             asked_at: now,
             notices: VecDeque::new(),
+            postponed: Postponed::default(),
             again: VecDeque::new(),
             next_try: now,
             away: AWAY.0,

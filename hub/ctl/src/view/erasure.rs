@@ -43,8 +43,7 @@ impl ErasedView {
             (!report.account.is_empty()).then(|| format!("the account {}", report.account)),
             count(report.sessions, "session"),
             messages.map(|(messages, forums)| format!("{at_least}{messages} in {forums}")),
-            (report.at_least && report.messages == 0)
-                .then(|| "messages that could not be counted".to_owned()),
+            (report.at_least && report.messages == 0).then(|| "an unknown number of messages".to_owned()),
             count(report.images, "image"),
             count(report.inbox_items, "inbox item"),
         ];
@@ -109,7 +108,7 @@ impl ScrubView {
         }
         (self.0.deletions > 0).then(|| {
             format!(
-                "{} deletions of messages or images are not finished, as when a forum's peers are away (`hubctl status`). \
+                "deletions of messages or images are not finished ({} left), as when a forum's peers are away (`hubctl status`). \
                  The hubs go on by themselves",
                 self.0.deletions
             )

@@ -64,20 +64,21 @@ impl Edge {
         };
         answer::json(StatusCode::OK, verdict.to_string())
     }
-}
 
-/// Sends the browser to the invitation page, if no file was found because a mail program has changed the link to `/join/#…` or
-/// `/join%23…`. The new address is relative, for a hub in a proxy's folder.
-pub(super) fn or_invitation(parts: &Parts, file: Answer) -> Answer {
-    if file.status() != StatusCode::NOT_FOUND {
-        return file;
-    }
-    let Some(rest) = parts.uri.path().strip_prefix(PAGE) else { return file };
-    let up = "../".repeat(rest.matches('/').count());
-    match rest.trim_start_matches('/').strip_prefix("%23") {
-        Some(fragment) => answer::redirect(&format!("{up}join#{fragment}")),
-        None if rest == "/" => answer::redirect("../join"),
-        None => file,
+    /// Serves a file. It redirects to the invitation page if there is none, because a mail program has changed the link to `/join/#…` or
+    /// `/join%23…`. The new address is relative, for a hub in a proxy's folder.
+    pub(super) async fn file_or_invitation(&self, parts: &Parts, head: &Head<'_>) -> Answer {
+        let file = self.file(parts, head).await;
+        if file.status() != StatusCode::NOT_FOUND {
+            return file;
+        }
+        let Some(rest) = parts.uri.path().strip_prefix(PAGE) else { return file };
+        let up = "../".repeat(rest.matches('/').count());
+        match rest.trim_start_matches('/').strip_prefix("%23") {
+            Some(fragment) => answer::redirect(&format!("{up}join#{fragment}")),
+            None if rest == "/" => answer::redirect("../join"),
+            None => file,
+        }
     }
 }
 

@@ -108,9 +108,10 @@ fn identity(config: &DoctorConfig, log: &Path) -> (Line, Option<Identity>) {
         (Ok(None), None) if *has_hub_code => {
             Line::fine(WHAT, "no data yet; this hub will spend its hub code, and join that group")
         }
-        (Ok(None), None) if config.bootstrap => {
-            Line::fine(WHAT, "no data yet; this hub will form a group with those of --cluster")
-        }
+        (Ok(None), None) if config.bootstrap => Line::fine(
+            WHAT,
+            "no data yet; this hub will start a new server, with any other hubs of --cluster",
+        ),
         (Ok(None), None) => Line::wrong(
             WHAT,
             "no data yet, and nothing that would bring this hub into a group",

@@ -144,7 +144,9 @@ const fn explain(resource: Resource, connections_remedy: &str) -> (&str, &str) {
         Resource::DeviceRelay => {
             ("data between devices was not relayed", "the relay's memory is used up; raise --memory-mib")
         }
-        Resource::Mail => ("mails were not sent", "too many wait for the mail server; check it"),
+        Resource::Mail => {
+            ("mails were not sent", "too many wait for the mail server or for offline peers; check both")
+        }
     }
 }
 

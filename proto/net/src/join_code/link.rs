@@ -42,7 +42,11 @@ fn server(text: &str, page: &str) -> Option<String> {
     let schemes = ["http://", "https://"].into_iter();
     if let Some((at, scheme)) = schemes.filter_map(|scheme| Some((lower[..end].rfind(scheme)?, scheme))).max()
     {
-        return Some(format!("{scheme}{}", &joined[at + scheme.len()..end]));
+        // A space within a line ends a URL. The scheme then belongs to another link in the same sentence.
+        let lines: String = text.split(['\n', '>']).map(str::trim).collect();
+        if lines.contains(&joined[at..end]) {
+            return Some(format!("{scheme}{}", &joined[at + scheme.len()..end]));
+        }
     }
 
     // Without a scheme, a word could be a part of the host's name. So spaces stay, and make the address invalid.

@@ -108,6 +108,12 @@ fn links_of_both_kinds_survive_trackers_and_scanners() {
 }
 
 #[test]
+fn a_link_does_not_take_the_host_of_another_one() {
+    let text = format!("See https://wiki.example/help and join: chat.example/devices?invitation#{}", code());
+    assert_eq!(JoinCode::of_device_link(&text), Ok(Some(("chat.example".to_owned(), code()))));
+}
+
+#[test]
 fn a_link_that_was_cut_off_is_named() {
     for end in ["", "/", "?utm_source=mail", "#", "#hub1.example:9080/"] {
         let why = wrong_link(&format!("https://chat.example/join{end}"));

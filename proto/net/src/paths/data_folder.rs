@@ -168,13 +168,24 @@ fn check_all(top: PathBuf, of_folders: Access, of_files: Access, tree: &Path) ->
         for entry in fs::read_dir(&folder).into_iter().flatten().flatten() {
             let name = entry.file_name();
             if !entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-                // The log's identity is its only file that is never changed in place.
-                let wanted = if name == IDENTITY { Access::READ_OK } else { of_files };
-                check_access(&entry.path(), wanted, Some(tree))?;
+                if let Some(wanted) = access_to(&name.to_string_lossy(), of_files) {
+                    check_access(&entry.path(), wanted, Some(tree))?;
+                }
             } else if name != "lost+found" {
                 folders.push(entry.path());
             }
         }
     }
     Ok(())
+}
+
+/// Returns how much of the `usual` access a file needs, or `None` for a stray file such as `db.bak`.
+fn access_to(name: &str, usual: Access) -> Option<Access> {
+    // The log's identity and sled's snapshots are never changed in place.
+    if name == IDENTITY || name.starts_with("snap.") {
+        return Some(Access::READ_OK);
+    }
+    let is_ours =
+        name.rsplit_once('.').is_none_or(|(_, ending)| ["seg", "snapshot", "sql"].contains(&ending));
+    is_ours.then_some(usual)
 }

@@ -28,7 +28,15 @@ fn as_user<T: Send>(check: impl FnOnce() -> T + Send) -> T {
 }
 
 fn make_hub(dir: &Path) {
-    for name in ["group.toml", "notes.txt", "log/sled/db", "log/lost+found/1", "anchor/content/a"] {
+    for name in [
+        "group.toml",
+        "notes.txt",
+        "log/sled/db",
+        "log/sled/db.bak",
+        "log/1.seg",
+        "log/lost+found/1",
+        "anchor/content/a",
+    ] {
         fs::create_dir_all(dir.join(name).parent().unwrap()).unwrap();
         fs::write(dir.join(name), "").unwrap();
     }
@@ -45,6 +53,8 @@ fn only_the_permissions_that_a_program_needs_are_obstacles() {
         ("hub/anchor/content", 0o500, Need::Write, true),
         ("hub/log/sled/db", 0o400, Need::Write, true),
         ("hub/log/sled/db", 0o400, Need::Read, false),
+        ("hub/log/sled/db.bak", 0o000, Need::Write, false),
+        ("hub/log/1.seg", 0o400, Need::Write, true),
         ("hub/group.toml", 0o000, Need::Write, true),
         ("hub/log/lost+found", 0o000, Need::Write, false),
         ("hub/notes.txt", 0o000, Need::Write, false),

@@ -39,9 +39,13 @@ impl Sink {
         self.hub_with("").await
     }
 
+    pub fn mail_flags(&self) -> String {
+        format!("--smtp-url smtp://127.0.0.1:{} --mail-from chat@example.org", self.smtp_port)
+    }
+
     pub async fn hub_with(&self, flags: &str) -> Result<Installation> {
         let mut hub = Installation::hub()?;
-        let mail = format!("--smtp-url smtp://127.0.0.1:{} --mail-from chat@example.org", self.smtp_port);
+        let mail = self.mail_flags();
         let usual = format!("--standalone {mail} --public-url {} --webhook-networks 127.0.0.1", hub.url);
         hub.start(format!("{usual} {flags}").trim())?;
         hub.ready().await;
