@@ -73,6 +73,8 @@ export default async (person, { email }) => {
   await ben.say('see https://ben.example');
   await ben.place.locator('#waiting').filter({ hasText: 'approval' }).waitFor();
   await press('Inbox');
+  // On a phone, the notices are folded below the list.
+  await page.getByText('Notices (2)').click();
   await page.getByText('This server cannot send mail').waitFor();
   await press('To moderate (2)');
   await page.getByText('Reported').waitFor();
