@@ -53,6 +53,11 @@ def describe(community: Community, desk: dict[str, Any]) -> dict[str, Any]:
 
 
 def check(community: Community, desk: dict[str, Any]) -> None:
+    # The API of 0.3.0 wrongly gave a nameless visitor another number than its inbox did.
+    for author in (message["author"] for message in desk["seen"]["heir"]):
+        if author["name"].startswith("Anon "):
+            author["name"] = f"Anon {author['id']}"
+
     def compare() -> None:
         for role, found in describe(community, desk).items():
             require(includes(found, desk["seen"][role]), f"{role}: was {desk['seen'][role]}, and is {found}")
