@@ -4,7 +4,7 @@ from typing import Any
 
 from community import Community
 from moderated import act, log_in, user_id
-from standalone import call
+from standalone import call, correct_numbers
 from system import eventually, includes, require
 from visitor import Visitor
 
@@ -53,10 +53,7 @@ def describe(community: Community, desk: dict[str, Any]) -> dict[str, Any]:
 
 
 def check(community: Community, desk: dict[str, Any]) -> None:
-    # The API of 0.3.0 wrongly gave a nameless visitor another number than its inbox did.
-    for author in (message["author"] for message in desk["seen"]["heir"]):
-        if author["name"].startswith("Anon "):
-            author["name"] = f"Anon {author['id']}"
+    correct_numbers([message["author"] for message in desk["seen"]["heir"]], "id")
 
     def compare() -> None:
         for role, found in describe(community, desk).items():

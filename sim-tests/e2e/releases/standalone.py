@@ -124,10 +124,19 @@ def correct_staff_names(seen: dict[str, Any]) -> None:
             author["name"] = seen["sites"][0]["settings"]["name"]
 
 
+def correct_numbers(people: list[dict[str, Any]], id_field: str) -> None:
+    """Up to 0.3.0, the API has given a person without a name another number than the pages, which show the user's id."""
+    for person in people:
+        if person["name"].startswith("Anon "):
+            person["name"] = f"Anon {person[id_field]}"
+
+
 def check(programs: Path, release: Path, work: Path) -> None:
     folder = unpack(release / "standalone.tar.xz", work / "standalone")
     recorded = json.loads((folder / "contents.json").read_text())
     correct_staff_names(recorded["seen"])
+    correct_numbers([message["author"] for message in recorded["seen"]["found"]], "id")
+    correct_numbers([person for site in recorded["seen"]["sites"] for person in site["staff"]], "user_id")
     with serve(programs, folder / "data") as server:
         check_whole(server, recorded)
     with serve(programs, folder / "restored") as server:
