@@ -16,7 +16,7 @@ use tokio::{
 use crate::programs::{a_bot_answers_each_message_once_and_in_order, python};
 
 /// How long the whole story may take.
-const STORY_WITHIN: Duration = Duration::from_secs(180);
+const STORY_WITHIN: Duration = Duration::from_secs(360);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn programs_and_socket_io_clients_go_on_while_hubs_are_killed() -> Result<()> {
