@@ -37,10 +37,13 @@ pub(super) fn shrinking(world: &mut World) -> Result<(), Failure> {
         }
     }
     world.heal();
-    world.run_until("every image is shared", secs(180), |_| match album.shared.load(Ordering::Relaxed) {
-        IMAGES => Ok(()),
-        shared => Err(format!("{shared} are")),
-    })?;
+    // Each upload waits for an eviction, so the total time depends on the seed. No single upload may stall.
+    for wanted in album.shared.load(Ordering::Relaxed) + 1..=IMAGES {
+        world.run_until("the next image is shared", secs(30), |_| {
+            let shared = album.shared.load(Ordering::Relaxed);
+            if shared >= wanted { Ok(()) } else { Err(format!("{shared} are")) }
+        })?;
+    }
     world.run_for(secs(10))?;
     world.settle()?;
     if let Some(path) = album.lost.lock().take() {
