@@ -281,7 +281,8 @@ async fn whoever_says_no_name_takes_nobody_the_place() {
 
 #[tokio::test]
 async fn a_client_that_finds_no_place_is_counted() {
-    let (door, refusals) = (door(1), Refusals::default());
+    let door = door(1);
+    let refusals = Refusals::default();
     door.realtime.count_refusals_in(refusals.clone());
     Polling::named(&door, "Anna").await;
     assert_eq!(ask(&door, Method::GET, "EIO=4", String::new()).await.0, StatusCode::SERVICE_UNAVAILABLE);
@@ -291,7 +292,8 @@ async fn a_client_that_finds_no_place_is_counted() {
 #[tokio::test(start_paused = true)]
 async fn a_sender_waits_until_it_reads_its_own_copies_and_its_client_that_misses_one_is_disconnected() {
     let door = door(4);
-    let (anna, idle) = (Polling::named(&door, "Anna").await, Polling::named(&door, "Anna").await);
+    let anna = Polling::named(&door, "Anna").await;
+    let idle = Polling::named(&door, "Anna").await;
     let note = format!(r#"42["im",{{"from":"Anna","to":"Anna","text":"{}"}}]"#, "x".repeat(30_000));
     let mut burst = std::pin::pin!(async {
         for _ in 0..60 {
@@ -315,7 +317,8 @@ async fn a_sender_waits_until_it_reads_its_own_copies_and_its_client_that_misses
 #[tokio::test(start_paused = true)]
 async fn what_waits_for_a_client_that_does_not_read_is_bounded_in_bytes() {
     let door = door(4);
-    let (anna, billy) = (Polling::named(&door, "Anna").await, Polling::open(&door).await);
+    let anna = Polling::named(&door, "Anna").await;
+    let billy = Polling::open(&door).await;
     let text = "é".repeat(10_000);
     for at in 0..40 {
         let message =

@@ -357,7 +357,8 @@ mod tests {
 
     #[test]
     fn a_message_to_two_hubs_is_refused_only_if_both_refuse_it() {
-        let (yes, no) = (Some(Fate::Delivered), Some(Fate::Unreachable));
+        let yes = Some(Fate::Delivered);
+        let no = Some(Fate::Unreachable);
         for (reports, told, must_wait) in [
             (vec![(2, no), (2, no)], None, true),
             (vec![(2, no), (3, no)], no, false),

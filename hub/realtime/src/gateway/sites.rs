@@ -168,7 +168,8 @@ impl Realtime {
         let name = UserName::new(to.name()).unwrap_or_else(|| to.key.clone());
         let (receipt_id, hubs) = self.hand_to_members(from, &to, &json, ReplyTo::Client { asker, to: name });
 
-        let (sender, recipient) = (from.key.as_str().to_owned(), to.key.as_str().to_owned());
+        let sender = from.key.as_str().to_owned();
+        let recipient = to.key.as_str().to_owned();
         let message = v1::RealtimeSiteMessage { json, receipt_id, sender, recipient };
         for hub in hubs {
             self.note_forwarding(hub, receipt_id, self.forward.forward_in_site(hub, message.clone()));

@@ -158,7 +158,8 @@ impl JoinCode {
         if text.replace('\n', "").contains(MARK) {
             return Ok(None);
         }
-        let (mut before, mut rest) = (Vec::new(), text);
+        let mut before = Vec::new();
+        let mut rest = text;
         let code = loop {
             let (part, after) = envelope::split(rest);
             match (Self::of_part(part.unwrap_or(after)), part) {
