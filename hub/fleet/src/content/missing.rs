@@ -1,7 +1,7 @@
 //! Takes a peer off the holders of the files that it has reported missing, and then sends them to it again.
 //!
 //! The holders are corrected in the log, so that every hub and every command counts the same copies. A lying peer can take off only
-//! itself, and is added again only within a quota. Whatever is not sent again here is short of a copy, which the leader makes
+//! itself, and this module adds it again only within a quota. Whatever is not sent again here is short of a copy, which the leader makes
 //! as for any other file.
 
 use std::time::Duration;
@@ -156,7 +156,7 @@ impl Content {
             let quota = quotas.entry(peer).or_default();
             let is_allowed = quota.take(change, held, Instant::now());
             if quota.is_used_up(Instant::now()) && quota.should_warn() {
-                tracing::warn!(%peer, "a peer loses files too often, so this hub gives it no more today: check its disk");
+                tracing::warn!(%peer, "a peer has reported missing files too often within a day: check its disk, or remove it");
             }
             if !is_allowed {
                 return true;
