@@ -175,13 +175,18 @@ pub enum PostWarning {
          POST /api/v1/sessions before you post"
     )]
     NotAuthorsSession,
+    #[error(
+        "this session was not known, so the message was posted as a new guest: that is normal for a session's \
+         first post; otherwise the session had expired or was erased"
+    )]
+    NewGuest,
 }
 
 impl PostWarning {
     /// This is the name of the gRPC metadata that has the code.
     pub const METADATA: &str = "loop-warning";
     /// These are all warnings.
-    pub const ALL: [Self; 3] = [Self::NoVisitor, Self::SessionEnded, Self::NotAuthorsSession];
+    pub const ALL: [Self; 4] = [Self::NoVisitor, Self::SessionEnded, Self::NotAuthorsSession, Self::NewGuest];
 
     /// Returns the word on which programs can rely.
     pub const fn code(self) -> &'static str {
@@ -189,6 +194,7 @@ impl PostWarning {
             Self::NoVisitor => "NO_VISITOR",
             Self::SessionEnded => "SESSION_ENDED",
             Self::NotAuthorsSession => "NOT_AUTHORS_SESSION",
+            Self::NewGuest => "NEW_GUEST",
         }
     }
 }

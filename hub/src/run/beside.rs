@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use loop_hub_chat::{mail::Mailer, webhooks::push_problem};
+use loop_hub_chat::{mail::Mailer, webhooks::PushHealth};
 use loop_hub_consensus::log::AgreedLog;
 use loop_hub_ops::{doctor::lifetime_left, health::Beside};
 use loop_hub_projection::Projection;
@@ -12,6 +12,8 @@ use loop_net::{
     tls::Https,
 };
 use metrics::gauge;
+use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use crate::config::HubConfig;
 
@@ -27,11 +29,13 @@ pub fn beside(
     // With ACME, an authority gives the certificate.
     let is_given = config.https.acme.is_some();
     let public_url = config.public_url();
+    let push = Mutex::new(PushHealth::default());
     Box::new(move || {
         let https = https.as_ref().and_then(|https| certificate(https, is_given, io.now_ms() / 1000));
         let mail = mailer.as_ref().and_then(|mailer| mailer.problem());
         let projection = projection.as_ref().and_then(|projection| projection.problem());
-        let push = push_problem(&log.read(|state| state.sites().clone()), &public_url);
+        let sites = log.read(|state| state.sites().clone());
+        let push = push.lock().problem(&sites, &public_url, Instant::now());
         [https, mail, push, projection].into_iter().flatten().collect()
     })
 }

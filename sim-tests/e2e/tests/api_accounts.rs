@@ -140,8 +140,10 @@ async fn a_post_without_the_expected_effect_gets_a_warning() -> Result<()> {
     let ann = Person::new(&hub.url, "Ann", 2)?;
     let mut ben = Person::new(&hub.url, "Ben", 3)?;
     let forum = format!("{desk}/chat");
-    assert_eq!(warning(&ann, json!({"forum": forum})).await?, "");
-    assert_eq!(warning(&ben, json!({"forum": "lobby"})).await?, "");
+    for expected in ["NEW_GUEST", ""] {
+        assert_eq!(warning(&ann, json!({"forum": forum})).await?, expected);
+        assert_eq!(warning(&ben, json!({"forum": "lobby"})).await?, expected);
+    }
     for (post, expected) in [
         (json!({"forum": forum}), "NO_VISITOR"),
         (json!({"forum": forum, "to": ben.user().await?}), "NO_VISITOR"),
@@ -152,6 +154,8 @@ async fn a_post_without_the_expected_effect_gets_a_warning() -> Result<()> {
         assert_eq!(warning(&bot, post.clone()).await?, expected, "{post}");
     }
 
+    hub.done(&format!("erase user u{} --yes", ann.user().await?)).await?;
+    assert_eq!(warning(&ann, json!({"forum": "lobby"})).await?, "NEW_GUEST");
     ben.call("POST logout", "").await?;
     assert_eq!(warning(&ben, json!({"forum": "lobby"})).await?, "SESSION_ENDED");
     ben.session.clear();

@@ -453,3 +453,30 @@ async fn a_later_backup_brings_the_heir_of_an_earlier_ones_guest() -> Result<()>
     assert_eq!(conversations(&owner, &shop.site).await?, json!([]));
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_guest_does_not_escape_an_unfinished_purge_by_signing_on() -> Result<()> {
+    let mut shop = Shop::open().await?;
+    let spammer = shop.guest("Gus", 2)?;
+    let user_id = shop.ask(&spammer, "Spam").await?["user_id"].take();
+    shop.ask(&shop.guest("Ann", 3)?, "Hello").await?;
+
+    // A damaged row in another conversation keeps the purge unfinished.
+    shop.hub.done(&format!("backup {}", shop.hub.data_dir().with_file_name("backup").display())).await?;
+    shop.hub.done("erase wait").await?;
+    shop.hub.kill().await?;
+    rusqlite::Connection::open(shop.hub.data_dir().join("anchor/loop.sqlite3"))?
+        .execute_batch(&format!("UPDATE tbl_ssshout SET int_author_id = {user_id}"))?;
+    assert!(shop.hub.starts().await?);
+    eventually("the forum", PATIENCE, || texts(&spammer, &shop.forum)).await;
+    let purge = json!({"delete_messages": {"user_id": user_id}});
+    assert_eq!(shop.owner.act(&shop.site, "", purge).await?["pending"], true);
+
+    // The purge would take the messages of an inherited conversation for the heir's, and leave them.
+    for (guest, is_inherited) in [(spammer, false), (shop.guest("Bea", 4)?, true)] {
+        shop.ask(&guest, "Anybody there?").await?;
+        let heir = shop.sign_on(&guest, json!({"sub": guest.name, "name": guest.name})).await?;
+        assert_eq!(shop.newest().await?["user_id"] == heir.user().await?, is_inherited, "{}", guest.name);
+    }
+    Ok(())
+}

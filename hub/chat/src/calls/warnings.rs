@@ -26,6 +26,13 @@ impl Calls {
         let forum = call.forum;
         // The post will replace a revoked session with that of a new guest.
         let was_revoked = self.log.read(|state| state.is_session_revoked(&session_id));
+        // A session is stored from its first write, so an expired or erased one looks like a new one.
+        let was_unknown = !is_sessionless && self.log.read(|state| state.session(&session_id).is_none());
+        // This hub may learn only with the post that the session has logged in at another one.
+        let is_guest = {
+            let session_id = session_id.clone();
+            move |state: &HubState| state.session(&session_id).is_none_or(|session| session.email.is_empty())
+        };
 
         let find = move |state: &HubState| {
             let Some(session) = state.session(&session_id) else {
@@ -38,10 +45,13 @@ impl Calls {
             misses_visitors(state, &session_id, forum?, to).then_some(PostWarning::NoVisitor)
         };
         Box::pin(async move {
-            self.log.read(&find)?;
-            // This hub may not have applied the post yet. If it cannot catch up, it warns of what it knows.
-            let _ = Box::pin(self.log.fresh(deadline)).await;
-            self.log.read(&find)
+            let mut warning = self.log.read(&find);
+            if warning.is_some() {
+                // This hub may not have applied the post yet. If it cannot catch up, it warns of what it knows.
+                let _ = Box::pin(self.log.fresh(deadline)).await;
+                warning = self.log.read(&find);
+            }
+            warning.or_else(|| (was_unknown && self.log.read(is_guest)).then_some(PostWarning::NewGuest))
         })
     }
 }

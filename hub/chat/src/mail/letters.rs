@@ -236,7 +236,14 @@ mod tests {
         };
         let said = |to| {
             let (forum, task) = (ForumId::new(7).unwrap(), TaskId::new(4).unwrap());
-            Arc::new(Said { record: 5, forum, task, to, message: v1::MessageStored::default() })
+            Arc::new(Said {
+                record: 5,
+                at: HubTime(0),
+                forum,
+                task,
+                to,
+                message: v1::MessageStored::default(),
+            })
         };
         let notice_to = |to, text: Option<&str>| {
             About::Message(Arc::new(Notice {

@@ -16,6 +16,7 @@
 
 mod digest;
 mod digests;
+mod due;
 mod health;
 mod letters;
 mod news;

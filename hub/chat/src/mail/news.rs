@@ -17,8 +17,8 @@ use tokio::task::yield_now;
 
 /// How long nobody has written, milliseconds: AtomJump's 20 minutes.
 pub const QUIET_MS: u64 = 20 * 60_000;
-/// Of messages that are older, milliseconds, nobody is told any more.
-pub const LATE_MS: u64 = 60 * 60_000;
+/// A new leader looks back for so many milliseconds. What is written while it leads may wait longer.
+const LATE_MS: u64 = 60 * 60_000;
 /// Records looked at in one go while the state is locked for reading.
 const PORTION: usize = 1024;
 /// Most messages that are told of at a time.
@@ -51,6 +51,8 @@ impl Audience {
 pub struct Said {
     /// The record that it is in.
     pub record: u64,
+    /// When the log got it.
+    pub at: HubTime,
     /// Where it was written.
     pub forum: ForumId,
     /// What its author has sent.
@@ -64,6 +66,8 @@ pub struct Said {
 /// A place in the log, and when somebody last wrote in each forum, and to whom there, before that.
 pub struct News {
     position: u64,
+    /// This was the newest record when the hub began to follow the log.
+    began_after: u64,
     /// Those that are not quiet.
     written: BTreeMap<(ForumId, Audience), HubTime>,
 }
@@ -77,7 +81,7 @@ impl News {
             position = position.saturating_sub(PORTION as u64);
             let is_before = state.records_after(position).next().is_none_or(|record| record.at.0 < since);
             if is_before || position <= state.trimmed_through() {
-                return Self { position, written: BTreeMap::new() };
+                return Self { position, began_after: state.newest(), written: BTreeMap::new() };
             }
         }
     }
@@ -93,10 +97,8 @@ impl News {
             let mut until = first.at.0;
             for record in &records {
                 (self.position, until) = (record.id.get(), record.at.0);
-                heard.extend(
-                    self.look_at(record, log.refusals())
-                        .filter(|_| now.0.saturating_sub(record.at.0) < LATE_MS),
-                );
+                let is_news = self.position > self.began_after || now.0.saturating_sub(record.at.0) < LATE_MS;
+                heard.extend(self.look_at(record, log.refusals()).filter(|_| is_news));
                 if heard.len() == HEARD_MAX {
                     break;
                 }
@@ -120,7 +122,7 @@ impl News {
         }
         let before = self.written.insert((forum, to), record.at);
         let was_quiet = before.is_none_or(|before| record.at.0.abs_diff(before.0) >= QUIET_MS);
-        was_quiet.then(|| Said { record: record.id.get(), forum, task, to, message })
+        was_quiet.then(|| Said { record: record.id.get(), at: record.at, forum, task, to, message })
     }
 }
 
@@ -160,7 +162,7 @@ mod tests {
 
     #[test]
     fn subscribers_are_told_of_what_is_written_after_twenty_minutes_of_silence() {
-        let mut news = News { position: 0, written: BTreeMap::new() };
+        let mut news = News { position: 0, began_after: 0, written: BTreeMap::new() };
         let mut is_news =
             |id, minute, status| news.look_at(&record(id, minute, status), &Refusals::default()).is_some();
         assert!(!is_news(2, 0, MessageStatus::Typing), "nothing has been said yet");
@@ -171,7 +173,7 @@ mod tests {
 
     #[test]
     fn a_private_message_is_news_to_whom_it_is_for_and_breaks_nobody_elses_silence() {
-        let mut news = News { position: 0, written: BTreeMap::new() };
+        let mut news = News { position: 0, began_after: 0, written: BTreeMap::new() };
         let mut told = |id, minute, address: &str, user| {
             let (whisper_to_address, whisper_to_id) = (address.to_owned(), user);
             let status = MessageStatus::Final.into();

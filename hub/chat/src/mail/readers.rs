@@ -22,11 +22,12 @@ use super::{
 use crate::windows::Windows;
 
 /// How long a forum's replicas may take to say who subscribes.
-const ROWS_WITHIN: Duration = Duration::from_secs(5);
+pub const ROWS_WITHIN: Duration = Duration::from_secs(5);
 /// Accounts looked up in one go while the state is locked for reading.
 const PORTION: usize = 1024;
 
 /// Where it is known who is told, and what.
+#[derive(Clone)]
 pub struct Readers {
     /// What is agreed.
     pub log: AgreedLog,
@@ -39,15 +40,18 @@ pub struct Readers {
 /// Who reads a message, in the order in which they are told.
 type Users = Vec<u32>;
 
+/// Each recipient of a message has a place in the order of mails, an account, and a notice.
+pub type Recipients = Vec<(Told, EmailKey, Arc<Notice>)>;
+
 impl Readers {
     /// Returns each person who is told of a message, in the order of their mails. It fails if the forum cannot be loaded now.
-    pub async fn of(&self, said: &Arc<Said>) -> Result<Vec<(Told, EmailKey, Arc<Notice>)>, CallError> {
+    pub async fn of(&self, said: &Arc<Said>, within: Duration) -> Result<Recipients, CallError> {
         let mut told = Vec::new();
         // Most forums have no subscribers, and most people no account: then nobody is asked for the forum's rows.
         if !self.log.read(|state| may_tell_anybody(state, said)) {
             return Ok(told);
         }
-        let Some((users, notice)) = self.notice(said).await? else { return Ok(told) };
+        let Some((users, notice)) = self.notice(said, within).await? else { return Ok(told) };
         let notice = Arc::new(notice);
 
         // Only who has shown that they read the mail of their address.
@@ -64,12 +68,12 @@ impl Readers {
     /// What this person is told of the same message now. `None`: nothing any more. While a mail waits people delete what they have
     /// written, come back by themselves, or want to hear no more.
     pub async fn again(&self, notice: &Notice, user: u32) -> Result<Option<Notice>, CallError> {
-        let found = self.notice(&notice.said).await?;
+        let found = self.notice(&notice.said, ROWS_WITHIN).await?;
         Ok(found.filter(|(users, _)| users.contains(&user)).map(|(_, notice)| notice))
     }
 
     /// What is told of a message, and to whom; `None`: it is deleted.
-    async fn notice(&self, said: &Arc<Said>) -> Result<Option<(Users, Notice)>, CallError> {
+    async fn notice(&self, said: &Arc<Said>, within: Duration) -> Result<Option<(Users, Notice)>, CallError> {
         let message = &said.message;
         // The window has a record a moment after the log.
         self.log.state().wait_told().await.map_err(|_| CallError::NoLeader)?;
@@ -79,7 +83,7 @@ impl Readers {
         if self.log.read(|state| Some(state.forum(said.forum)?.key)).is_some_and(is_deleted) {
             return Ok(None);
         }
-        let look = self.windows.read(Some(said.forum), Instant::now() + ROWS_WITHIN, |view| {
+        let look = self.windows.read(Some(said.forum), Instant::now() + within, |view| {
             let Some(window) = view.window else { return Ok(None) };
             let Some(row) = window.forum() else { return Ok(None) };
             if !is_there(window, message) {
@@ -192,7 +196,10 @@ fn is_there(window: &ForumWindow, message: &v1::MessageStored) -> bool {
 #[cfg(test)]
 mod tests {
     use loop_atomjump::Rows;
-    use loop_proto::{ids::ForumId, v1::command::Body};
+    use loop_proto::{
+        ids::{ForumId, HubTime},
+        v1::command::Body,
+    };
     use loop_raft_store::machine::{self, Bounds, level};
 
     use super::*;
@@ -201,7 +208,7 @@ mod tests {
     const MINUTE_S: u64 = 60;
 
     fn said(forum: ForumId, to: Audience, message: v1::MessageStored) -> Said {
-        Said { record: 5, forum, task: TaskId::new(4).unwrap(), to, message }
+        Said { record: 5, at: HubTime(0), forum, task: TaskId::new(4).unwrap(), to, message }
     }
 
     #[test]

@@ -15,7 +15,7 @@ use loop_net::{
     io::Io,
 };
 use loop_proto::{
-    ids::EmailKey,
+    ids::{EmailKey, ForumId},
     overload::Resource,
     v1::{self, MailKind, command::Body},
 };
@@ -33,11 +33,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     digests::{Digests, Prepared},
+    due::{Due, delay_forum, time_left},
     health::ServerHealth,
     letters::{About, Letters, Notice},
-    news::{LATE_MS, News},
-    postponed::{Announcement, Postponed},
-    readers::Readers,
+    news::News,
+    postponed::{Announcement, LookedUp, Postponed},
+    readers::{ROWS_WITHIN, Readers},
     smtp::{Answer, Conversation},
     test_mail,
 };
@@ -52,14 +53,10 @@ use crate::{
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// What a new leader gives peers to show up before it asks them who subscribes.
 const SETTLE: Duration = Duration::from_secs(3);
-/// How long a mail waits at most.
-const LATE: Duration = Duration::from_millis(LATE_MS);
+/// Other mail waits for the first look-up of a message's subscribers, so a slower forum is postponed.
+const FIRST_LOOK_WITHIN: Duration = Duration::from_secs(1);
 /// How long a mail server is left alone that cannot be reached: at first, and at most.
 const AWAY: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(300));
-/// When a mail is tried again that the mail server wants later: at first, and at most.
-const AGAIN_AFTER: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(600));
-/// Most mails that wait because the mail server wants them later.
-const AGAIN_MAX: usize = 1024;
 /// How often a hub asks whether it has claimed a mail.
 const CLAIMS_MAX: usize = 3;
 /// Mails of one kind to one account: never more than ten in an hour, and five where it goes on.
@@ -101,22 +98,6 @@ pub struct Mailer {
     shutdown: CancellationToken,
 }
 
-/// A mail that is due.
-struct Due {
-    to: EmailKey,
-    about: About,
-    /// How it is claimed; `None`: this hub has.
-    claim: Option<v1::ClaimMail>,
-    /// It is not sent after that.
-    until: Instant,
-    /// It is not tried before that.
-    from: Instant,
-    /// How often the mail server has wanted it later.
-    failures: u32,
-    /// The mail server has refused it with a visitor's words, so it goes without them.
-    is_plain: bool,
-}
-
 /// What one hub has in hand.
 struct Desk {
     /// Since when it leads; nothing: it does not.
@@ -145,6 +126,7 @@ impl Mailer {
         // An alert uses these, and Prometheus does not count the first value of a series as an increase.
         for kind in About::KINDS.into_iter().chain([DIGEST]) {
             counter!("loop_mails_total", "kind" => kind, "outcome" => "refused").increment(0);
+            counter!("loop_mails_total", "kind" => kind, "outcome" => "given_up").increment(0);
         }
         Arc::new(Self {
             raft,
@@ -208,8 +190,9 @@ impl Mailer {
         let told = |state: &HubState| (state.level() >= level::MAIL).then(|| state.mail().told());
         let Some(told) = self.log.read(told) else { return };
         if desk.notices.is_empty() {
-            let messages = desk.postponed.take_due(Instant::now());
-            self.announce(desk, messages, told).await;
+            let again = |messages| look_up(self.readers.clone(), messages, ROWS_WITHIN);
+            let found = desk.postponed.retry(Instant::now(), again);
+            self.announce(desk, found, told);
         }
 
         let now = Instant::now();
@@ -222,26 +205,31 @@ impl Mailer {
             }
             // Of those before it all are told.
             said.retain(|said| said.record >= told.record);
-            let messages = said.into_iter().map(|said| Announcement { said: Arc::new(said), told });
-            self.announce(desk, messages.collect(), told).await;
+            let messages = said.into_iter().map(|said| {
+                let until = now + time_left(said.at, self.log.now());
+                Announcement { said: Arc::new(said), told, until }
+            });
+            let found = look_up(self.readers.clone(), messages.collect(), FIRST_LOOK_WITHIN).await;
+            for (message, _) in found.iter().filter(|(_, readers)| readers.is_none()) {
+                tracing::info!(forum = %message.said.forum, "mails to subscribers wait for their forum's peers");
+            }
+            self.announce(desk, found, told);
         }
     }
 
     /// Queues the mails about these messages, or postpones them. The mails up to `claimed` can no longer be claimed.
-    async fn announce(&self, desk: &mut Desk, messages: Vec<Announcement>, claimed: Told) {
-        let found = join_all(messages.iter().map(|message| self.readers.of(&message.said))).await;
+    fn announce(&self, desk: &mut Desk, found: LookedUp, claimed: Told) {
         let now = Instant::now();
-        for (message, readers) in messages.into_iter().zip(found) {
-            let Ok(readers) = readers else {
-                tracing::info!(forum = %message.said.forum, "mails to subscribers wait for their forum's peers");
-                if !desk.postponed.add(message, now) {
-                    self.log.refusals().count(Resource::Mail);
+        for (message, readers) in found {
+            let Some(readers) = readers else {
+                if let Some(lost) = desk.postponed.add(message, now) {
+                    self.give_up("message", Some(lost.said.forum), lost.until);
                 }
                 continue;
             };
             for (notice, to, about) in readers.into_iter().filter(|(notice, ..)| *notice > message.told) {
                 let claim = v1::ClaimMail { asked: 0, record_id: notice.record, user_id: notice.user };
-                let due = Due::new(to, About::Message(about), claim, now + LATE);
+                let due = Due::new(to, About::Message(about), claim, now, message.until);
                 if notice > claimed {
                     desk.notices.push_back(due);
                 } else if self.is_within_pace(&due) {
@@ -279,11 +267,10 @@ impl Mailer {
         }
         desk.leads_since = desk.leads_since.or(Some(now));
         self.log.read(|state| {
-            let elapsed_time = state.elapsed_time().0;
             desk.asked.extend(state.mail().asked().map(|(number, asked)| {
-                let waited = Duration::from_millis(elapsed_time.saturating_sub(asked.asked_at.0));
+                let until = now + time_left(asked.asked_at, state.elapsed_time());
                 let claim = v1::ClaimMail { asked: number, ..Default::default() };
-                Due::new(asked.mail.account, about(asked), claim, now + LATE.saturating_sub(waited))
+                Due::new(asked.mail.account, about(asked), claim, now, until)
             }));
         });
     }
@@ -364,15 +351,19 @@ impl Mailer {
         {
             return true;
         }
+        if Instant::now() >= due.until {
+            self.give_up(kind, due.forum(), due.until);
+            return true;
+        }
         let quotes = matches!(due.about, About::Message(_)) && !due.is_plain;
-        let letter = if Instant::now() < due.until { self.letter(&due).await } else { Ok(None) };
-        let outcome = match letter {
+        let outcome = match self.letter(&due).await {
             Ok(Some(letter)) => self.hand_over(conversation, &letter, kind, quotes).await,
             Ok(None) => {
                 note(kind, "too_late", "");
                 return true;
             }
             Err(_) => {
+                delay_forum(&mut desk.again, due.forum(), Instant::now());
                 self.try_later(due, desk);
                 return true;
             }
@@ -385,16 +376,23 @@ impl Mailer {
         outcome == Some(Outcome::Delivered)
     }
 
-    /// Keeps a claimed mail for another attempt, if there is room.
-    fn try_later(&self, mut due: Due, desk: &mut Desk) {
-        if desk.again.len() >= AGAIN_MAX {
-            note(due.about.kind(), "refused", "it has postponed too many");
-            return self.log.refusals().count(Resource::Mail);
+    /// Keeps a claimed mail for another attempt.
+    fn try_later(&self, due: Due, desk: &mut Desk) {
+        if let Some(lost) = due.queue_again(&mut desk.again, Instant::now(), self.letters.io.random_id()[0]) {
+            self.give_up(lost.about.kind(), lost.forum(), lost.until);
         }
-        due.failures += 1;
-        due.from =
-            Instant::now() + outbox::backoff(AGAIN_AFTER, due.failures, self.letters.io.random_id()[0]);
-        desk.again.push_back(due);
+    }
+
+    /// Counts and logs a mail that will never be sent. Before `until`, that happens only for lack of room.
+    fn give_up(&self, kind: &'static str, forum: Option<ForumId>, until: Instant) {
+        let why = if Instant::now() < until {
+            self.log.refusals().count(Resource::Mail);
+            "too many mails wait"
+        } else {
+            "it has waited for over a day"
+        };
+        counter!("loop_mails_total", "kind" => kind, "outcome" => "given_up").increment(1);
+        tracing::warn!(kind, forum = forum.map(tracing::field::display), why, "a mail was given up");
     }
 
     /// Hands over a mail, and counts the outcome; `None`: that is not known. `quotes`: it may have visitors' words.
@@ -511,12 +509,6 @@ impl Mailer {
     }
 }
 
-impl Due {
-    fn new(to: EmailKey, about: About, claim: v1::ClaimMail, until: Instant) -> Self {
-        Self { to, about, claim: Some(claim), until, from: Instant::now(), failures: 0, is_plain: false }
-    }
-}
-
 impl Desk {
     fn new(now: Instant, digests: Digests) -> Self {
         Self {
@@ -550,6 +542,11 @@ impl Desk {
             (Some(_), About::Password(_) | About::Address(_) | About::NewAddress(_)) => {}
         }
     }
+}
+
+async fn look_up(readers: Readers, messages: Vec<Announcement>, within: Duration) -> LookedUp {
+    let found = join_all(messages.iter().map(|message| readers.of(&message.said, within))).await;
+    messages.into_iter().zip(found.into_iter().map(Result::ok)).collect()
 }
 
 fn about(asked: &AskedMail) -> About {

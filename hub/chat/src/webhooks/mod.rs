@@ -17,5 +17,5 @@ pub(crate) use addresses::{UrlError, check_url};
 pub(crate) use deliveries::{log_of, stalls_at_s};
 pub(crate) use payload::SECRET_PREFIX;
 #[doc(hidden)]
-pub use push_health::push_problem;
+pub use push_health::PushHealth;
 pub use sender::run;

@@ -2,19 +2,40 @@
 //!
 //! It reads the replicated log of deliveries, so every hub gives the same answer. A device's owner sees its other failures.
 
+use std::time::Duration;
+
 use loop_raft_store::machine::sites::{Destination, Queue, Sites};
+use tokio::time::Instant;
 use url::Url;
 
 use super::{deliveries, providers::is_at};
 use crate::push;
 
+const KEPT_MS_MAX: usize = 300_000;
 const APPLE: &str = "push.apple.com";
 /// Anybody can subscribe an address that never answers, so only the browser makers' services count as unreachable.
 const SERVICES: [&str; 4] = [APPLE, "fcm.googleapis.com", "push.services.mozilla.com", "notify.windows.com"];
 
-/// Returns the sentence for the operator's status. `base_url` is the hub's configured address.
+/// Finding a problem may take a look at every site, so a result is kept for a millisecond per site.
 #[doc(hidden)]
-pub fn push_problem(sites: &Sites, base_url: &str) -> Option<String> {
+#[derive(Default)]
+pub struct PushHealth {
+    problem: Option<String>,
+    kept_until: Option<Instant>,
+}
+
+impl PushHealth {
+    /// Returns the sentence for the operator's status. `base_url` is the hub's configured address.
+    pub fn problem(&mut self, sites: &Sites, base_url: &str, now: Instant) -> Option<String> {
+        if self.kept_until.is_none_or(|until| now >= until) {
+            self.problem = push_problem(sites, base_url);
+            self.kept_until = Some(now + Duration::from_millis(sites.all().take(KEPT_MS_MAX).count() as u64));
+        }
+        self.problem.clone()
+    }
+}
+
+fn push_problem(sites: &Sites, base_url: &str) -> Option<String> {
     if push::public_https(base_url).is_none() && lacks_contact(sites) {
         return Some(
             "push notifications fail, because their service wants this server's public address, and the hub knows none: \
@@ -90,13 +111,19 @@ mod tests {
             ("push.example",       "localhost",   "no answer", 900, None),
         ] {
             let mut group = Group::at(level::KNOWN);
+            let mut health = PushHealth::default();
+            let mut ask = |group: &Group, at| health.problem(group.state.sites(), &format!("https://{hub}"), at);
+            let now = Instant::now();
+            assert_eq!(ask(&group, now), None);
+
             let user_id = group.state.owner_of(SITE).unwrap();
             let device = v1::PushSubscription { id: 2, user_id, endpoint: format!("https://{service}/a"), ..Default::default() };
             group.change(&[Entry::of(SITE, Value::Push(Box::new(device)))], &[]);
             let event = group.queue(Destination::Push(2), Topic::Private);
             group.attempt(waited_s, 2, &event, outcome);
 
-            let problem = push_problem(group.state.sites(), &format!("https://{hub}"));
+            assert_eq!(ask(&group, now), None, "the last result is kept");
+            let problem = ask(&group, now + Duration::from_secs(1));
             assert_eq!(problem.is_some(), advice.is_some(), "{service} {outcome}: {problem:?}");
             assert!(problem.unwrap_or_default().contains(advice.unwrap_or_default()), "{service} {outcome}");
         }
